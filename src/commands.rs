@@ -280,7 +280,7 @@ fn run_if_worker() -> Option<Result<(), Failure>> {
     arguments
         .next()
         .filter(|command| command == runtime::WORKER)?;
-    Some(runtime::work(&arguments.collect::<Vec<_>>()).map_err(Failure::Failed))
+    Some(runtime::worker_main(&arguments.collect::<Vec<_>>()).map_err(Failure::Failed))
 }
 
 /// All commands, with their examples and the options that all of them take.
@@ -291,16 +291,16 @@ fn program() -> clap::Command {
 /// Builds the clap tree like [`program`], but adds examples and options only to the wanted
 /// commands. Adding them to all would take much of a command's run time.
 fn program_with(is_wanted: impl Fn(&clap::Command) -> bool) -> clap::Command {
-    fn complete(command: clap::Command, parent_path: &str) -> clap::Command {
+    fn decorate_recursively(command: clap::Command, parent_path: &str) -> clap::Command {
         let path = format!("{parent_path} {}", command.get_name());
-        let command = help::name_the_object(command, path.trim());
+        let command = help::adapt_name_help(command, path.trim());
         let command = help::add_examples(options::add_missing(command, path.trim()), path.trim());
         vocabulary::add_aliases(command, path.trim())
-            .mut_subcommands(|subcommand| complete(subcommand, &path))
+            .mut_subcommands(|subcommand| decorate_recursively(subcommand, &path))
     }
     let program = Arguments::command().mut_subcommands(|command| {
         if is_wanted(&command) {
-            complete(command, "")
+            decorate_recursively(command, "")
         } else {
             command
         }
@@ -313,7 +313,7 @@ fn program_for(words: &[OsString]) -> clap::Command {
     program_with(|noun| {
         words
             .iter()
-            .any(|word| vocabulary::means(&word.to_string_lossy(), noun.get_name()))
+            .any(|word| vocabulary::is_noun_or_alias(&word.to_string_lossy(), noun.get_name()))
     })
 }
 
@@ -324,14 +324,14 @@ fn parse() -> Result<Command, Failure> {
     let arguments = Vec::from_iter(arguments);
     let program = program_for(&arguments);
     let line = options::Line::read(&program, &arguments);
-    if let Some(advice) = line.wrong_verb() {
+    if let Some(advice) = line.wrong_verb_advice() {
         return Err(Failure::Usage(advice));
     }
-    let ordered = line.ordered();
+    let ordered = line.into_reordered_words();
     let matches = program.get_matches_from(name.into_iter().chain(ordered));
     output::begin(options::chosen_format(&matches));
     if options::is_confirmed(&matches) {
-        cli::requests::confirm_harm();
+        cli::requests::set_confirmed();
     }
     Ok(Arguments::from_arg_matches(&matches)
         .unwrap_or_else(|error| error.exit())
@@ -345,7 +345,7 @@ fn dispatch(command: Command) -> Result<(), Failure> {
         Command::Check(arguments) => check::run(&arguments),
         Command::Serve(arguments) => serve::run(&arguments),
         Command::Engines(arguments) => engines::run(&arguments),
-        Command::Registrar => engines::registrar(),
+        Command::Registrar => engines::run_registrar(),
         Command::Status(arguments) => status::run(&arguments),
         Command::Readiness(arguments) => compute::readiness::run(&arguments),
         Command::Calls(arguments) => compute::calls::run(&arguments),
@@ -373,11 +373,11 @@ fn dispatch(command: Command) -> Result<(), Failure> {
         Command::Explain(arguments) => explain::run(&arguments),
         Command::Server(command) => compute::server::run(&command),
         Command::Storage(command) => compute::storage::run(&command),
-        Command::Capacity(command) => compute::quotas::capacity(&command),
+        Command::Capacity(command) => compute::quotas::run_capacity(&command),
         Command::Network(command) => compute::network::run(&command),
         Command::Certificate(command) => compute::certificate::run(&command),
         Command::Image(command) => compute::image::run(&command),
-        Command::Template(command) => compute::storage::templates(&command),
+        Command::Template(command) => compute::storage::run_templates(&command),
         Command::Replication(command) => compute::replication::run(&command),
         Command::Site(command) => compute::site::run(&command),
         Command::Backup(command) => compute::backup::run(&command),
@@ -400,8 +400,8 @@ fn dispatch(command: Command) -> Result<(), Failure> {
         Command::PanicOpen(arguments) => panic_open::run(&arguments),
         Command::Doctor(arguments) => doctor::run(&arguments),
         Command::Support(command) => support::run(&command),
-        Command::Completions(arguments) => completion::script(&arguments),
-        Command::Complete(arguments) => completion::propose(&arguments, &program()),
-        Command::Manual(arguments) => manual::manual(&arguments, program()),
+        Command::Completions(arguments) => completion::print_script(&arguments),
+        Command::Complete(arguments) => completion::print_completions(&arguments, &program()),
+        Command::Manual(arguments) => manual::write_manual(&arguments, program()),
     }
 }

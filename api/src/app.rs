@@ -52,7 +52,7 @@ pub(crate) struct App {
     pub(crate) auth: Auth,
     pub(crate) streams: Streams,
     /// One file is imported at a time: each may need some 64 MiB.
-    pub(crate) importing: Semaphore,
+    pub(crate) import_permit: Semaphore,
     pub(crate) searches: SearchCaches,
     pub(crate) row_orders: crate::pages::RowOrderCache,
     pub(crate) ids: RequestIds,
@@ -104,7 +104,7 @@ impl App {
         Ok(Self {
             auth: Auth::new([local_token, metrics_token], cookie, ports.random.clone())?,
             streams: Streams::new(&limits),
-            importing: Semaphore::new(1),
+            import_permit: Semaphore::new(1),
             searches: SearchCaches::default(),
             row_orders: Default::default(),
             keys: IdempotencyKeys::new(&ports.random)?,
@@ -140,17 +140,17 @@ impl App {
 
     /// Charges an action to the rate limits of a user and the user's customers. Returns `false` if
     /// a limit is reached.
-    pub(crate) fn take(&self, action: LimitedAction, user: UserId, customers: &[String]) -> bool {
-        lock(&self.rate_limiter).take_for(action, Some(user), customers, self.clock())
+    pub(crate) fn try_charge_rate_limit(&self, action: LimitedAction, user: UserId, customers: &[String]) -> bool {
+        lock(&self.rate_limiter).try_acquire_for_user(action, Some(user), customers, self.clock())
     }
 
     /// Counts a connection that found no free slot, and logs a warning once a minute.
-    pub(crate) fn count_refused(&self, remote: SocketAddr) {
+    pub(crate) fn count_refused_connection(&self, remote: SocketAddr) {
         let total = self
             .refused_connections
             .fetch_add(1, Ordering::Relaxed)
             .saturating_add(1);
-        if lock(&self.rate_limiter).take(RateLimitKey::ConnectionWarnings, self.clock()) {
+        if lock(&self.rate_limiter).try_acquire(RateLimitKey::ConnectionWarnings, self.clock()) {
             tracing::warn!(%remote, total, "too many connections to the console; new ones are refused");
         }
     }
@@ -162,6 +162,6 @@ impl App {
 }
 
 /// Waits until the host stops; a dropped sender counts as that.
-pub(crate) async fn stopped(stop: &mut watch::Receiver<bool>) {
+pub(crate) async fn wait_for_stop(stop: &mut watch::Receiver<bool>) {
     drop(stop.wait_for(|stop| *stop).await);
 }

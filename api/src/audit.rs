@@ -16,7 +16,7 @@ use log_format::ids::LogIndex;
 use projections::audit::Record;
 
 pub use self::json::json;
-pub(crate) use self::json::shown;
+pub(crate) use self::json::to_api_record;
 pub use self::pseudonyms::Pseudonyms;
 
 pub(crate) const fn media_type(format: Format) -> &'static str {
@@ -36,25 +36,25 @@ pub const fn heading(format: Format) -> &'static str {
 }
 
 /// Formats a record as one line, without the line ending. The log is sealed up to `sealed`.
-pub fn line(format: Format, record: &Record, sealed: LogIndex) -> String {
+pub fn format_record(format: Format, record: &Record, sealed: LogIndex) -> String {
     match format {
         Format::Jsonl => json(record, sealed).to_string(),
         Format::Csv => table::row(record, sealed),
-        Format::Cef => cef::event(record, sealed),
+        Format::Cef => cef::format_event(record, sealed),
         Format::Ocsf => ocsf::event(record, sealed).to_string(),
     }
 }
 
 /// Records as lines of a file.
-pub fn lines(
+pub fn format_records(
     format: Format,
     records: Vec<Record>,
     sealed: LogIndex,
     pseudonyms: Option<&Pseudonyms>,
 ) -> String {
     let terminated_line = |record| match pseudonyms {
-        Some(pseudonyms) => line(format, &pseudonyms.apply(record), sealed) + "\n",
-        None => line(format, &record, sealed) + "\n",
+        Some(pseudonyms) => format_record(format, &pseudonyms.apply(record), sealed) + "\n",
+        None => format_record(format, &record, sealed) + "\n",
     };
     records.into_iter().map(terminated_line).collect()
 }

@@ -43,16 +43,16 @@ impl AuditQueue {
     }
 
     /// Requeues a note that the log cannot accept yet.
-    pub(crate) fn put_back(&mut self, note: RequestNoted) {
+    pub(crate) fn requeue(&mut self, note: RequestNoted) {
         self.waiting.push_front(note);
     }
 
-    pub(crate) fn note_use(&mut self, token_use: TokenUse) {
+    pub(crate) fn record_token_use(&mut self, token_use: TokenUse) {
         self.uses.insert(token_use.token, token_use);
     }
 
     /// Takes the next command that is due.
-    pub(crate) fn take(&mut self, now: Instant) -> Option<CommandBody> {
+    pub(crate) fn take_due_command(&mut self, now: Instant) -> Option<CommandBody> {
         if !self.uses.is_empty() && self.uses_due.is_none_or(|due| due <= now) {
             let uses = std::iter::from_fn(|| self.uses.pop_first().map(|(_, used)| used));
             let uses = uses.take(ApiTokensUsed::MAX_USES).collect();
@@ -71,7 +71,7 @@ impl AuditQueue {
     fn try_acquire(&mut self, note: &RequestNoted, now: Instant) -> bool {
         let user = note.caller.user.as_ref();
         if note.requested.is_none() {
-            return self.rate_limiter.take(
+            return self.rate_limiter.try_acquire(
                 user.map_or(RateLimitKey::Anonymous, |_| RateLimitKey::NamedUsers),
                 now,
             );
@@ -79,7 +79,7 @@ impl AuditQueue {
         let customers = user
             .map(|user| rate_limited_customers(&user.customers))
             .unwrap_or_default();
-        self.rate_limiter.take_for(
+        self.rate_limiter.try_acquire_for_user(
             LimitedAction::Refusal,
             user.map(|user| user.id),
             customers,
@@ -118,7 +118,7 @@ mod tests {
                     now,
                 );
             }
-            while let Some(CommandBody::Account(event)) = audit_queue.take(now) {
+            while let Some(CommandBody::Account(event)) = audit_queue.take_due_command(now) {
                 let AccountEvent::RequestNoted(note) = *event else {
                     panic!("{event:?}")
                 };

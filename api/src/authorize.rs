@@ -69,12 +69,12 @@ impl VerifiedCredential {
             .session
             .as_ref()
             .is_none_or(|(key, _)| app.auth.is_live(key, app.clock()));
-        let principal = self.clone().admit(app).ok()?;
+        let principal = self.clone().into_principal(app).ok()?;
         is_live.then_some(principal.rights)
     }
 
     /// Looks up the credential's user and rights in the read models.
-    pub(crate) fn admit(self, app: &App) -> Result<Principal, ApiError> {
+    pub(crate) fn into_principal(self, app: &App) -> Result<Principal, ApiError> {
         if self.credential.kind == CredentialKind::LocalToken {
             return Ok(Principal {
                 name: auth::LOCAL.to_owned(),
@@ -120,10 +120,10 @@ pub(crate) async fn authenticate(
     if is_write {
         auth::check_origin(&request.headers, app.auth.cookie())?;
     }
-    if is_open(app, permission, request) {
+    if needs_no_credentials(app, permission, request) {
         return Ok(None);
     }
-    let unauthenticated = || ApiError::new(Code::Unauthenticated, advice(permission));
+    let unauthenticated = || ApiError::new(Code::Unauthenticated, authentication_advice(permission));
     let (kind, id, session) = match app
         .auth
         .identify(&request.headers)
@@ -138,7 +138,7 @@ pub(crate) async fn authenticate(
         }
         PresentedSecret::LocalToken(id) => (CredentialKind::LocalToken, id, None),
         PresentedSecret::Session(key) => {
-            let session = auth::resume::find(app, key.id)
+            let session = auth::resume::find_and_touch(app, key.id)
                 .await
                 .ok_or_else(unauthenticated)?;
             (session.kind, key.id, Some((key, session)))
@@ -162,20 +162,20 @@ pub(crate) async fn authenticate(
         credential: Credential { kind, id, address },
         session,
     }
-    .admit(app)?;
+    .into_principal(app)?;
     if let Some((key, _)) = &caller.verified_credential.session {
         if is_write {
             auth::check_token(&request.headers, key)?;
         }
         // The firewall exempts this address, so the user must be one who could unblock it anyway.
         let may_unblock = caller.rights.has(Privilege::SipBlock);
-        app.auth.used_from(key, may_unblock.then_some(address));
+        app.auth.record_source_address(key, may_unblock.then_some(address));
     }
     Ok(Some(caller))
 }
 
 /// Checks that a caller has a route's permission.
-pub(crate) fn permit(permission: Permission, caller: &Principal) -> Result<(), ApiError> {
+pub(crate) fn check_permission(permission: Permission, caller: &Principal) -> Result<(), ApiError> {
     let privilege = match permission {
         Permission::UseHostShell
             if caller.verified_credential.credential.kind != CredentialKind::LocalToken =>
@@ -198,7 +198,7 @@ pub(crate) fn permit(permission: Permission, caller: &Principal) -> Result<(), A
     }
     let is_in_own = matches!(permission, Permission::HasInOwn(_));
     if is_in_own {
-        caller.rights.require_in_own(privilege)
+        caller.rights.require_for_own_customers(privilege)
     } else {
         caller.rights.require(privilege)
     }?;
@@ -218,7 +218,7 @@ pub(crate) fn check_freshness(
         permission,
         Permission::Has(UserRead | TokenAdmin | AuditRead | AuditExport | LogRead | ServerRead)
     ) || (matches!(permission, Permission::HasInOwn(_))
-        && !caller.rights.reaches(projections::decide::SYSTEM))
+        && !caller.rights.has_access_to(projections::decide::SYSTEM))
         || PERSONAL_PATHS.iter().any(|prefix| path.starts_with(prefix));
     if is_personal
         && caller.rights.token.is_some()
@@ -248,7 +248,7 @@ pub(crate) fn no_leader_error() -> ApiError {
 }
 
 /// Whether the route needs no session or token of this caller.
-fn is_open(app: &App, permission: Permission, request: &Request) -> bool {
+fn needs_no_credentials(app: &App, permission: Permission, request: &Request) -> bool {
     match permission {
         Permission::Public => true,
         Permission::ReadPublishedFeed => {
@@ -265,7 +265,7 @@ fn is_open(app: &App, permission: Permission, request: &Request) -> bool {
     }
 }
 
-fn advice(permission: Permission) -> &'static str {
+fn authentication_advice(permission: Permission) -> &'static str {
     if permission == Permission::ReadMetrics {
         "send the text of the file metrics-token in this host's data directory as a bearer token"
     } else {

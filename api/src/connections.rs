@@ -46,7 +46,7 @@ impl<K: Ord> Default for OwnerSlots<K> {
 
 impl<K: Ord + Clone> OwnerSlots<K> {
     /// Takes a slot; `None` if the owner has `limit` already.
-    pub fn take(&self, owner: K, limit: usize) -> Option<OwnerSlot<K>> {
+    pub fn try_acquire(&self, owner: K, limit: usize) -> Option<OwnerSlot<K>> {
         let mut taken = self.taken.lock().unwrap_or_else(PoisonError::into_inner);
         let count = taken.get(&owner).copied().unwrap_or_default();
         if limit <= count {
@@ -62,7 +62,7 @@ impl<K: Ord + Clone> OwnerSlots<K> {
     /// Takes one of `total` slots for the owner in `owners` that has the fewest. An owner gets up
     /// to `limit`, and only while it has fewer than are free, so that busy owners leave some to
     /// others.
-    pub fn take_share(&self, owners: &[K], limit: usize, total: usize) -> Option<OwnerSlot<K>> {
+    pub fn try_acquire_fair_share(&self, owners: &[K], limit: usize, total: usize) -> Option<OwnerSlot<K>> {
         let mut taken = self.taken.lock().unwrap_or_else(PoisonError::into_inner);
         let free = total.saturating_sub(taken.values().sum());
         let counts = owners
@@ -97,17 +97,17 @@ mod tests {
     fn a_dropped_place_is_free_again() {
         let slots = OwnerSlots::default();
         let address = SourcePrefix::of(IpAddr::from([198, 51, 100, 1]));
-        let first = slots.take(address, 2);
-        let second = slots.take(address, 2);
+        let first = slots.try_acquire(address, 2);
+        let second = slots.try_acquire(address, 2);
         assert!(first.is_some() && second.is_some());
-        assert!(slots.take(address, 2).is_none());
+        assert!(slots.try_acquire(address, 2).is_none());
         assert!(
             slots
-                .take(SourcePrefix::of(IpAddr::from([198, 51, 100, 2])), 2)
+                .try_acquire(SourcePrefix::of(IpAddr::from([198, 51, 100, 2])), 2)
                 .is_some()
         );
         drop(first);
-        assert!(slots.take(address, 2).is_some());
+        assert!(slots.try_acquire(address, 2).is_some());
         drop(second);
         assert!(
             slots.taken.lock().unwrap().is_empty(),

@@ -19,12 +19,12 @@ use crate::entity_tag;
 use crate::error::{ApiError, Code};
 
 /// The page may load from and connect to this server only, and no other page may embed it.
-const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; font-src 'self'; \
+const CONTENT_POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; font-src 'self'; \
     connect-src 'self'; manifest-src 'self'; base-uri 'none'; form-action 'self'; frame-ancestors 'none'; \
     require-trusted-types-for 'script'; trusted-types svelte-trusted-html";
 /// The headers that are sent with every file.
 const HEADERS: [(HeaderName, &str); 5] = [
-    (http::header::CONTENT_SECURITY_POLICY, POLICY),
+    (http::header::CONTENT_SECURITY_POLICY, CONTENT_POLICY),
     (http::header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
     (http::header::REFERRER_POLICY, "no-referrer"),
     (
@@ -87,7 +87,7 @@ pub(crate) fn answer(
 ) -> Result<Response, ApiError> {
     let name = path.trim_start_matches('/');
     let is_asset = path.starts_with("/assets/");
-    if let Some((file, encoding)) = find(files, name, headers) {
+    if let Some((file, encoding)) = find_in_best_encoding(files, name, headers) {
         return Ok(respond(
             file,
             encoding,
@@ -106,7 +106,7 @@ pub(crate) fn answer(
             "there is no such file; a newer version may be installed: reload the page",
         ));
     }
-    match find(files, "index.html", headers) {
+    match find_in_best_encoding(files, "index.html", headers) {
         Some((page, encoding)) => Ok(respond(
             page,
             encoding,
@@ -118,7 +118,7 @@ pub(crate) fn answer(
     }
 }
 
-fn find(files: ConsoleFiles, name: &str, headers: &HeaderMap) -> Option<(ConsoleFile, Encoding)> {
+fn find_in_best_encoding(files: ConsoleFiles, name: &str, headers: &HeaderMap) -> Option<(ConsoleFile, Encoding)> {
     // A compressed file is an encoding of its original, and has no path of its own.
     let is_compressed_name = [Encoding::Brotli, Encoding::Gzip]
         .iter()
@@ -137,11 +137,11 @@ fn find(files: ConsoleFiles, name: &str, headers: &HeaderMap) -> Option<(Console
         .filter_map(|encoding| Some((files(&[name, encoding.suffix()].concat())?, encoding)));
     variants
         .next()
-        .or_else(|| Some((unpack(files, name)?, Encoding::Identity)))
+        .or_else(|| Some((decompress(files, name)?, Encoding::Identity)))
 }
 
 /// Decompresses a file. The binary embeds most files only in compressed form.
-fn unpack(files: ConsoleFiles, name: &str) -> Option<ConsoleFile> {
+fn decompress(files: ConsoleFiles, name: &str) -> Option<ConsoleFile> {
     let packed = files(&[name, Encoding::Gzip.suffix()].concat())?;
     let mut bytes = Vec::new();
     GzDecoder::new(&*packed.bytes)
@@ -177,12 +177,12 @@ fn respond(
     request_headers: &HeaderMap,
 ) -> Response {
     // Every encoding of a file has its own bytes, hence its own tag.
-    let tag = entity_tag::of(&file.sha256);
+    let tag = entity_tag::from_hash(&file.sha256);
     let mut response = Response::new(match file.bytes {
         Cow::Borrowed(bytes) => bytes.into(),
         Cow::Owned(bytes) => bytes.into(),
     });
-    if entity_tag::is_known(request_headers, &tag) {
+    if entity_tag::matches_if_none_match(request_headers, &tag) {
         response = Response::new(Vec::new().into());
         *response.status_mut() = StatusCode::NOT_MODIFIED;
     }
@@ -311,7 +311,7 @@ mod tests {
                 None
             }
         };
-        let (found, encoding) = find(only_packed, name, &HeaderMap::new()).unwrap();
+        let (found, encoding) = find_in_best_encoding(only_packed, name, &HeaderMap::new()).unwrap();
         assert_eq!(
             (found.bytes, encoding),
             (fixture(name).unwrap().bytes, Encoding::Identity)

@@ -15,8 +15,8 @@ use crate::rate_limit::LimitedAction;
 use crate::write::IdempotentWrite;
 
 /// Fails if this host cannot check users' credentials: it has no keys, or its log may be behind.
-pub(crate) async fn check_host(app: &App) -> Result<(), ApiError> {
-    check_role(app)?;
+pub(crate) async fn ensure_can_check_credentials(app: &App) -> Result<(), ApiError> {
+    refuse_if_sensor_only(app)?;
     app.ports
         .reads
         .confirm()
@@ -25,8 +25,8 @@ pub(crate) async fn check_host(app: &App) -> Result<(), ApiError> {
         .ok_or_else(no_leader_error)
 }
 
-fn check_role(app: &App) -> Result<(), ApiError> {
-    let host = app.ports.reads.cluster().this;
+fn refuse_if_sensor_only(app: &App) -> Result<(), ApiError> {
+    let host = app.ports.reads.cluster().this_host;
     if app
         .ports
         .reads
@@ -46,12 +46,12 @@ pub(crate) async fn seal_password(
     user: UserId,
     new_password: String,
 ) -> Result<Sealed, ApiError> {
-    check_role(app)?;
+    refuse_if_sensor_only(app)?;
     password::check_length(&new_password)?;
     let stored = app
         .auth
         .hasher
-        .store(new_password, auth::generate(&app.ports.random)?)
+        .hash_for_storage(new_password, auth::generate(&app.ports.random)?)
         .await?;
     Ok(app
         .ports
@@ -104,7 +104,7 @@ pub(crate) async fn reauthenticate(
     field: &str,
     entered_password: String,
 ) -> Result<(), ApiError> {
-    app.auth.admit(from, Some(&user.profile.email))?;
+    app.auth.admit_attempt(from, Some(&user.profile.email))?;
     let key = check_password(app, Some(user), entered_password).await?;
     key.ok_or_else(|| ApiError::invalid_field(field, "this is not your password"))?;
     reset_back_off(app, user, from, Some(&user.profile.email));
@@ -113,7 +113,7 @@ pub(crate) async fn reauthenticate(
 
 /// Resets the back-off after a correct password or password link.
 pub(crate) fn reset_back_off(app: &App, user: &User, from: IpAddr, account: Option<&str>) {
-    if app.take(
+    if app.try_charge_rate_limit(
         LimitedAction::BackOffReset,
         user.id,
         rate_limited_customers(&user.profile.customers),
@@ -148,10 +148,10 @@ pub(crate) async fn check_factor(
         .secrets
         .open(second_factor.seed.clone(), purpose("seed", user.id))
         .await?;
-    if let Some(step) = totp::step_of(&seed, &code, app.ports.reads.now()) {
+    if let Some(step) = totp::matching_step(&seed, &code, app.ports.reads.now()) {
         return Ok(Factor::Step(step));
     }
-    report(
+    submit_as_system(
         app,
         CommandBody::account(TotpFailed {
             user: user.person(),
@@ -163,7 +163,7 @@ pub(crate) async fn check_factor(
 
 /// Submits a command about a credential that this host has checked. The client's `Idempotency-Key`
 /// is ignored, since it would let a used code pass again.
-pub(crate) async fn report(app: &App, command: CommandBody) -> Result<LogIndex, ApiError> {
+pub(crate) async fn submit_as_system(app: &App, command: CommandBody) -> Result<LogIndex, ApiError> {
     let write = IdempotentWrite::new(
         &http::HeaderMap::new(),
         &app.keys,

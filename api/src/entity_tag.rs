@@ -4,13 +4,13 @@ use http::HeaderMap;
 use http::header::IF_NONE_MATCH;
 
 /// The tag of content with this SHA-256.
-pub(crate) fn of(hash: &[u8; 32]) -> String {
+pub(crate) fn from_hash(hash: &[u8; 32]) -> String {
     let digits = data_encoding::HEXLOWER.encode(hash.get(..16).unwrap_or_default());
     format!("\"{digits}\"")
 }
 
 /// Whether `If-None-Match` names the tag.
-pub(crate) fn is_known(request: &HeaderMap, tag: &str) -> bool {
+pub(crate) fn matches_if_none_match(request: &HeaderMap, tag: &str) -> bool {
     let headers = request
         .get_all(IF_NONE_MATCH)
         .iter()

@@ -238,7 +238,7 @@ impl ApiError {
     }
 
     /// The same error for a member of the body that has fields of its own.
-    pub(crate) fn within(self, member: &str) -> Self {
+    pub(crate) fn nested_in(self, member: &str) -> Self {
         let field = self.field().map(|field| format!("{member}.{field}"));
         field.into_iter().fold(self, Self::in_field)
     }
@@ -287,14 +287,14 @@ impl ApiError {
 
     /// Names the methods of the path.
     #[must_use]
-    pub(crate) fn allowing(mut self, methods: String) -> Self {
+    pub(crate) fn with_allowed_methods(mut self, methods: String) -> Self {
         self.0.allow = Some(methods);
         self
     }
 
     /// Closes the connection after the answer: its next bytes may belong to a refused body.
     #[must_use]
-    pub(crate) fn closing(mut self) -> Self {
+    pub(crate) fn with_connection_close(mut self) -> Self {
         self.0.must_close = true;
         self
     }
@@ -345,7 +345,7 @@ impl ApiError {
         problem.detail = text.to_string();
         problem.brief = text.brief().map(str::to_owned);
         problem.remedy = text.remedy().map(str::to_owned);
-        problem.reason = without_name(&problem).map(str::to_owned);
+        problem.reason = reason_without_field_name(&problem).map(str::to_owned);
         // Texts and numbers can always be written.
         let mut response =
             Response::new(serde_json::to_string(&problem).unwrap_or_default().into());
@@ -353,7 +353,7 @@ impl ApiError {
         let headers = response.headers_mut();
         headers.insert(CONTENT_TYPE, HeaderValue::from_static(PROBLEM_JSON));
         if let Some(wait) = retry_after {
-            headers.insert(RETRY_AFTER, HeaderValue::from(whole_seconds(wait)));
+            headers.insert(RETRY_AFTER, HeaderValue::from(seconds_rounded_up(wait)));
         }
         if let Some(methods) = allow.and_then(|methods| HeaderValue::from_str(&methods).ok()) {
             headers.insert(ALLOW, methods);
@@ -403,7 +403,7 @@ impl From<NoRandomness> for ApiError {
 }
 
 /// The message after the name of its field or parameter. A field within a member is named alone.
-fn without_name(problem: &Problem) -> Option<&str> {
+fn reason_without_field_name(problem: &Problem) -> Option<&str> {
     let name = problem.field.as_deref().or(problem.parameter.as_deref())?;
     let (prefix, reason) = problem
         .brief
@@ -424,7 +424,7 @@ fn with_api_field_names(text: &str) -> String {
 }
 
 /// Rounded up, so that a client that waits this long is not early.
-fn whole_seconds(wait: Duration) -> u64 {
+fn seconds_rounded_up(wait: Duration) -> u64 {
     wait.as_secs() + u64::from(wait.subsec_nanos() != 0)
 }
 

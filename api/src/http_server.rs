@@ -27,7 +27,7 @@ use tokio::task::JoinHandle;
 use tokio_rustls::{LazyConfigAcceptor, TlsAcceptor};
 use warp::reply::Response;
 
-use crate::app::{App, Config, stopped};
+use crate::app::{App, Config, wait_for_stop};
 use crate::auth::{AllowedHosts, Cookie};
 use crate::connections::{OwnerSlots, SourcePrefix};
 use crate::limits::Limits;
@@ -71,7 +71,7 @@ pub struct CertificateSetter {
 impl CertificateSetter {
     /// Presents this certificate to clients that ask for `name` (SNI). `pem` holds the key and the
     /// chain.
-    pub fn set_for(&self, name: &str, pem: &[u8]) -> Result<(), TransportError> {
+    pub fn set_for_name(&self, name: &str, pem: &[u8]) -> Result<(), TransportError> {
         let config = Arc::new(tls::server_config(pem, pem)?);
         self.by_name
             .write()
@@ -80,7 +80,7 @@ impl CertificateSetter {
         Ok(())
     }
 
-    /// Undoes [`Self::set_for`].
+    /// Undoes [`Self::set_for_name`].
     pub fn remove(&self, name: &str) {
         self.by_name
             .write()
@@ -105,8 +105,8 @@ pub struct SessionSources {
 
 impl SessionSources {
     /// The addresses from which live sessions were used last.
-    pub fn now(&self) -> BTreeSet<IpAddr> {
-        self.app.auth.sources(self.app.clock())
+    pub fn addresses(&self) -> BTreeSet<IpAddr> {
+        self.app.auth.session_addresses(self.app.clock())
     }
 }
 
@@ -189,7 +189,7 @@ impl HttpServer {
         self.app.auth.issue_password()
     }
 
-    pub async fn finished(self) {
+    pub async fn join(self) {
         if let Err(error) = self.accept_task.await {
             tracing::error!(
                 error = &error as &dyn std::error::Error,
@@ -241,7 +241,7 @@ impl AcceptLoop {
         loop {
             let accepted = tokio::select! {
                 accepted = accept(&listener) => accepted,
-                () = stopped(&mut self.stop) => break,
+                () = wait_for_stop(&mut self.stop) => break,
             };
             let Some((socket, remote)) = accepted else {
                 continue;
@@ -253,18 +253,18 @@ impl AcceptLoop {
                 &remote_permits
             })
             .try_acquire_owned();
-            let slot = slots.take(
+            let slot = slots.try_acquire(
                 (is_local, SourcePrefix::of(remote.ip())),
                 self.limits.connections_per_address,
             );
             let regular_slot = permit.ok().zip(slot);
             let spare_slot = if regular_slot.is_none() && is_local {
-                spare_slots.take(self.limits.spare_connections)
+                spare_slots.acquire_or_evict(self.limits.spare_connections)
             } else {
                 None
             };
             if regular_slot.is_none() && spare_slot.is_none() {
-                app.count_refused(remote);
+                app.count_refused_connection(remote);
                 continue;
             }
             let accept_loop = self.clone();
@@ -288,7 +288,7 @@ impl AcceptLoop {
                     () = spare_slot.evicted() => {}
                 }
                 if !spare_slot.is_kept() {
-                    app.count_refused(remote);
+                    app.count_refused_connection(remote);
                 }
             }));
         }
@@ -321,7 +321,7 @@ impl AcceptLoop {
             tracing::debug!(%remote, error = &error as &dyn std::error::Error, "set nodelay");
         }
         let guarded = StallGuard::new(socket, self.limits.stalled_write_time)
-            .unless(connection.stall_exemption.clone());
+            .with_exemption(connection.stall_exemption.clone());
         let acceptor = self.acceptor.borrow().clone();
         match acceptor {
             None => self.serve_http(guarded, connection, service).await,
@@ -372,7 +372,7 @@ impl AcceptLoop {
         let result = tokio::select! {
             result = connection.as_mut() => result,
             () = disconnect.notified() => return tracing::debug!(%remote, "connection closed: its client reads too slowly"),
-            () = stopped(&mut self.stop) => {
+            () = wait_for_stop(&mut self.stop) => {
                 connection.as_mut().graceful_shutdown();
                 match tokio::time::timeout(self.limits.drain_time, connection.as_mut()).await {
                     Ok(result) => result,

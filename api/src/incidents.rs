@@ -39,7 +39,7 @@ pub struct Incident {
 
 impl Incident {
     /// The incident of an alert that is not in the log, in the same form as for a recorded alert.
-    pub fn of_direct(message: &DirectMessage, cluster: &ClusterView) -> Self {
+    pub fn from_direct_message(message: &DirectMessage, cluster: &ClusterView) -> Self {
         let DirectMessage {
             alert, is_end, at, ..
         } = message;
@@ -48,7 +48,7 @@ impl Incident {
             name: alert.subject.name.clone(),
         });
         let alert = for_reader(alert, host, is_end.then_some(*at), |_| true);
-        Self::about(
+        Self::from_alert(
             alert,
             &format!("{}-{}", message.alert.id, at.nanos()),
             *at,
@@ -57,7 +57,7 @@ impl Incident {
     }
 
     /// The incident of an alert's beginning, or of its end if it has one.
-    fn about(alert: ClusterAlert, id: &str, at: Timestamp, cluster: &ClusterView) -> Self {
+    fn from_alert(alert: ClusterAlert, id: &str, at: Timestamp, cluster: &ClusterView) -> Self {
         let (kind, text) = match alert.ended_at {
             None => (alert.kind.clone(), alert.text.clone()),
             Some(_) => (
@@ -84,7 +84,7 @@ pub fn of_message(
     entry: Option<&Envelope>,
     cluster: &ClusterView,
 ) -> Option<Incident> {
-    let redacted = entry.map(|entry| Audience::Viewer.copy_of(entry));
+    let redacted = entry.map(|entry| Audience::Viewer.redacted_copy(entry));
     let entry = redacted.as_ref();
     if let Topic::Incident { ordinal } = message.topic {
         return of_event(message.index, ordinal.into(), entry?, cluster);
@@ -109,7 +109,7 @@ pub fn of_failure(topic: &Topic, at: Timestamp, cluster: &ClusterView) -> Option
     else {
         return None;
     };
-    let name = name_of(*host, cluster);
+    let name = host_name(*host, cluster);
     Some(Incident {
         // The enforced index does not advance until the firewall works again, so one failure keeps
         // one id.
@@ -125,8 +125,8 @@ pub fn of_failure(topic: &Topic, at: Timestamp, cluster: &ClusterView) -> Option
 }
 
 /// The message that tests the webhook.
-pub fn test(cluster: &ClusterView, now: Timestamp) -> Incident {
-    let name = name_of(cluster.this, cluster);
+pub fn webhook_test(cluster: &ClusterView, now: Timestamp) -> Incident {
+    let name = host_name(cluster.this_host, cluster);
     Incident {
         id: format!("{}-test-{}", cluster.cluster, now.nanos()),
         kind: "test".to_owned(),
@@ -147,7 +147,7 @@ pub(crate) fn of_event(
     cluster: &ClusterView,
 ) -> Option<Incident> {
     let found = incident(&envelope.events.get(ordinal)?.event, &|host| {
-        name_of(host, cluster)
+        host_name(host, cluster)
     });
     let incidents::Incident {
         kind,
@@ -189,7 +189,7 @@ fn of_alert(
     let logged_alert = alerts.get(usize::from(position))?;
     let host = logged_alert.host.map(|host| HostName {
         id: host.to_string(),
-        name: name_of(host, cluster),
+        name: host_name(host, cluster),
     });
     let alert = for_reader(logged_alert, host, ended_at, |_| true);
     let address =
@@ -199,7 +199,7 @@ fn of_alert(
     let recovery_text = is_back.then(|| format!("{} answers again", alert.subject.name));
     let incident = Incident {
         address,
-        ..Incident::about(alert, &format!("{index}-{ordinal}-{position}"), at, cluster)
+        ..Incident::from_alert(alert, &format!("{index}-{ordinal}-{position}"), at, cluster)
     };
     Some(match recovery_text {
         Some(text) => Incident {
@@ -211,7 +211,7 @@ fn of_alert(
     })
 }
 
-fn name_of(host: HostId, cluster: &ClusterView) -> String {
+fn host_name(host: HostId, cluster: &ClusterView) -> String {
     let known = cluster.hosts.iter().find(|known| known.id == host);
     known.map_or_else(|| format!("host {host}"), |known| known.name.clone())
 }

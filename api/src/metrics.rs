@@ -32,17 +32,17 @@ pub(crate) fn show(app: &App) -> Response {
         &reads.monitoring_counters(),
         &app.version,
         reads.now(),
-    ) + &access(app)
+    ) + &access_metrics(app)
         + &alerts::exposition(app)
         + &servers::exposition(app)
-        + &capacity(app);
+        + &capacity_metrics(app);
     let mut response = Response::new(text.into());
     response.headers_mut().insert(CONTENT_TYPE, TEXT_FORMAT);
     response
 }
 
 /// The HTTP server's own counters.
-fn access(app: &App) -> String {
+fn access_metrics(app: &App) -> String {
     let mut out = Exposition::default();
     let sign_ins = app.sign_ins();
     out.family(
@@ -63,8 +63,8 @@ fn access(app: &App) -> String {
 
 /// What this host has last reported of its memory and its pools. Empty if it has made no such
 /// report, as on a host that is not set up for servers.
-fn capacity(app: &App) -> String {
-    let host = app.ports.reads.cluster().this;
+fn capacity_metrics(app: &App) -> String {
+    let host = app.ports.reads.cluster().this_host;
     let mut out = Exposition::default();
     let views = app.ports.reads.views();
     let Some(Capacity { pools, .. }) = views.compute.capacity_of(host) else {
@@ -81,7 +81,7 @@ fn capacity(app: &App) -> String {
         "palisade_pool_size_bytes",
         "The size of a pool of this host.",
     )
-    .each(
+    .labelled_series(
         "pool",
         pools
             .iter()
@@ -92,7 +92,7 @@ fn capacity(app: &App) -> String {
         "palisade_pool_free_bytes",
         "The free space of a pool, to within 5 % of its size.",
     )
-    .each(
+    .labelled_series(
         "pool",
         pools
             .iter()
@@ -103,7 +103,7 @@ fn capacity(app: &App) -> String {
         "palisade_pool_nearly_full",
         "Whether a pool of this host is nearly full.",
     )
-    .each(
+    .labelled_series(
         "pool",
         pools
             .iter()
@@ -139,7 +139,7 @@ impl Exposition {
             Kind::Histogram => "histogram",
         };
         self.line(format_args!("# HELP {name} {help}\n# TYPE {name} {kind}"));
-        Series { to: self, name }
+        Series { exposition: self, name }
     }
 
     fn line(&mut self, line: impl Display) {
@@ -150,18 +150,18 @@ impl Exposition {
 
 /// The series of one metric.
 struct Series<'a> {
-    to: &'a mut Exposition,
+    exposition: &'a mut Exposition,
     name: &'static str,
 }
 
 impl Series<'_> {
     fn value(&mut self, value: impl Display) -> &mut Self {
-        self.to.line(format_args!("{} {value}", self.name));
+        self.exposition.line(format_args!("{} {value}", self.name));
         self
     }
 
     fn labelled(&mut self, label: &str, label_value: &str, value: impl Display) -> &mut Self {
-        self.to.line(format_args!(
+        self.exposition.line(format_args!(
             "{}{{{label}=\"{}\"}} {value}",
             self.name,
             escaped(label_value)
@@ -169,7 +169,7 @@ impl Series<'_> {
         self
     }
 
-    fn each<'b, V: Display>(&mut self, label: &str, series: impl Iterator<Item = (&'b str, V)>) {
+    fn labelled_series<'b, V: Display>(&mut self, label: &str, series: impl Iterator<Item = (&'b str, V)>) {
         for (label_value, value) in series {
             self.labelled(label, label_value, value);
         }
@@ -204,8 +204,8 @@ fn exposition(
         "When the process started, in seconds since 1970.",
     )
     .value(monitoring.started.nanos() / 1_000_000_000);
-    if let Some(view) = cluster.hosts.iter().find(|host| host.id == cluster.this) {
-        host(&mut out, view);
+    if let Some(view) = cluster.hosts.iter().find(|host| host.id == cluster.this_host) {
+        write_host_metrics(&mut out, view);
     }
     out.family(
         Gauge,
@@ -213,17 +213,17 @@ fn exposition(
         "The number of host problems that cluster status lists.",
     )
     .value(cluster.dangers().len());
-    sensor(&mut out, monitoring);
-    firewall(&mut out, monitoring);
-    drop_delays(&mut out, &monitoring.drop_delays);
-    consensus(&mut out, cluster, now);
+    write_sensor_metrics(&mut out, monitoring);
+    write_firewall_metrics(&mut out, monitoring);
+    write_drop_delays(&mut out, &monitoring.drop_delays);
+    write_consensus_metrics(&mut out, cluster, now);
     out.text
 }
 
 /// The metrics that the host also reports to the other hosts.
-fn host(out: &mut Exposition, this_host: &HostView) {
+fn write_host_metrics(out: &mut Exposition, this_host: &HostView) {
     use Kind::{Counter, Gauge};
-    let is_enforcing = this_host.firewall() == Some(FirewallMode::Enforcing);
+    let is_enforcing = this_host.firewall_mode() == Some(FirewallMode::Enforcing);
     out.family(
         Gauge,
         "palisade_firewall_enforcing",
@@ -259,7 +259,7 @@ fn host(out: &mut Exposition, this_host: &HostView) {
     }
 }
 
-fn sensor(out: &mut Exposition, monitoring: &MonitoringCounters) {
+fn write_sensor_metrics(out: &mut Exposition, monitoring: &MonitoringCounters) {
     use Kind::{Counter, Gauge};
     let MonitoringCounters {
         rules,
@@ -273,7 +273,7 @@ fn sensor(out: &mut Exposition, monitoring: &MonitoringCounters) {
         "palisade_rule_verdicts_total",
         "Verdicts of this host's sensor, by rule.",
     )
-    .each("rule", rules.iter().map(|rule| (rule.name, rule.verdicts)));
+    .labelled_series("rule", rules.iter().map(|rule| (rule.name, rule.verdicts)));
     let idle = |since: Option<Duration>| {
         since.map_or("+Inf".to_owned(), |since| since.as_secs().to_string())
     };
@@ -282,7 +282,7 @@ fn sensor(out: &mut Exposition, monitoring: &MonitoringCounters) {
         "palisade_rule_idle_seconds",
         "Time since a rule last triggered here; +Inf: not since the start.",
     )
-    .each(
+    .labelled_series(
         "rule",
         rules.iter().map(|rule| (rule.name, idle(rule.idle))),
     );
@@ -291,16 +291,16 @@ fn sensor(out: &mut Exposition, monitoring: &MonitoringCounters) {
         "palisade_sensor_table_entries",
         "Entries in the sensor's tables, by table; bytes where its name says so.",
     )
-    .each(
+    .labelled_series(
         "table",
-        tables.iter().map(|table| (table.name.as_str(), table.held)),
+        tables.iter().map(|table| (table.name.as_str(), table.entries)),
     );
     out.family(
         Gauge,
         "palisade_sensor_table_capacity",
         "Capacity of the sensor's tables.",
     )
-    .each(
+    .labelled_series(
         "table",
         tables
             .iter()
@@ -320,7 +320,7 @@ fn sensor(out: &mut Exposition, monitoring: &MonitoringCounters) {
     .value(panics);
 }
 
-fn firewall(out: &mut Exposition, monitoring: &MonitoringCounters) {
+fn write_firewall_metrics(out: &mut Exposition, monitoring: &MonitoringCounters) {
     use Kind::{Counter, Gauge};
     let MonitoringCounters {
         drops, sets, drift, ..
@@ -330,25 +330,25 @@ fn firewall(out: &mut Exposition, monitoring: &MonitoringCounters) {
         "palisade_firewall_dropped_packets_total",
         "Packets that the firewall dropped, by set.",
     )
-    .each("set", drops.iter().map(|drop| (drop.set, drop.packets)));
+    .labelled_series("set", drops.iter().map(|drop| (drop.set, drop.packets)));
     out.family(
         Counter,
         "palisade_firewall_dropped_bytes_total",
         "Bytes that the firewall dropped, by set.",
     )
-    .each("set", drops.iter().map(|drop| (drop.set, drop.bytes)));
+    .labelled_series("set", drops.iter().map(|drop| (drop.set, drop.bytes)));
     out.family(
         Gauge,
         "palisade_firewall_set_entries",
         "Entries in the firewall's sets of single addresses.",
     )
-    .each("set", sets.iter().map(|set| (set.name.as_str(), set.held)));
+    .labelled_series("set", sets.iter().map(|set| (set.name.as_str(), set.entries)));
     out.family(
         Gauge,
         "palisade_firewall_set_capacity",
         "Capacity of the firewall's sets.",
     )
-    .each(
+    .labelled_series(
         "set",
         sets.iter().map(|set| (set.name.as_str(), set.capacity)),
     );
@@ -357,7 +357,7 @@ fn firewall(out: &mut Exposition, monitoring: &MonitoringCounters) {
         "palisade_firewall_drift_total",
         "Firewall entries that differed between the kernel and the log, by kind.",
     )
-    .each(
+    .labelled_series(
         "kind",
         [
             ("missing", drift.missing),
@@ -374,7 +374,7 @@ fn firewall(out: &mut Exposition, monitoring: &MonitoringCounters) {
     .value(drift.tables);
 }
 
-fn drop_delays(out: &mut Exposition, delays: &DropDelays) {
+fn write_drop_delays(out: &mut Exposition, delays: &DropDelays) {
     const NAME: &str = "palisade_drop_delay_seconds";
     let help =
         "Time from the packet that triggered a rule to the block in the kernel, on this host.";
@@ -387,7 +387,7 @@ fn drop_delays(out: &mut Exposition, delays: &DropDelays) {
             bound.as_secs_f64()
         ));
     }
-    let total = cumulative.saturating_add(delays.longer);
+    let total = cumulative.saturating_add(delays.overflow_count);
     out.line(format_args!("{NAME}_bucket{{le=\"+Inf\"}} {total}"));
     out.line(format_args!(
         "{NAME}_sum {}\n{NAME}_count {total}",
@@ -395,9 +395,9 @@ fn drop_delays(out: &mut Exposition, delays: &DropDelays) {
     ));
 }
 
-fn consensus(out: &mut Exposition, cluster: &ClusterView, now: Timestamp) {
+fn write_consensus_metrics(out: &mut Exposition, cluster: &ClusterView, now: Timestamp) {
     use Kind::Gauge;
-    let this_host = cluster.hosts.iter().find(|host| host.id == cluster.this);
+    let this_host = cluster.hosts.iter().find(|host| host.id == cluster.this_host);
     let enforced = this_host
         .and_then(|view| view.status.as_ref())
         .map(|status| status.enforced)
@@ -407,7 +407,7 @@ fn consensus(out: &mut Exposition, cluster: &ClusterView, now: Timestamp) {
         "palisade_log_index",
         "The last log entry that is committed, applied or enforced here, by the label upto.",
     )
-    .each(
+    .labelled_series(
         "upto",
         [
             ("committed", cluster.commit),
@@ -429,7 +429,7 @@ fn consensus(out: &mut Exposition, cluster: &ClusterView, now: Timestamp) {
     )
     .value(u8::from(cluster.leader.is_some()));
     out.family(Gauge, "palisade_leader", "Whether this host is the leader.")
-        .value(u8::from(cluster.leader == Some(cluster.this)));
+        .value(u8::from(cluster.leader == Some(cluster.this_host)));
     out.family(
         Gauge,
         "palisade_staleness_seconds",
@@ -445,7 +445,7 @@ fn consensus(out: &mut Exposition, cluster: &ClusterView, now: Timestamp) {
         "palisade_host_active",
         "Whether a host answers this one, by host.",
     )
-    .each(
+    .labelled_series(
         "host",
         cluster
             .hosts
@@ -461,7 +461,7 @@ fn consensus(out: &mut Exposition, cluster: &ClusterView, now: Timestamp) {
         "palisade_host_unknown_seconds",
         "How long a host has not answered this one; 0: it answers.",
     )
-    .each(
+    .labelled_series(
         "host",
         cluster
             .hosts

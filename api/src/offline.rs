@@ -60,42 +60,42 @@ pub fn view(name: &str, views: &ReadModels, now: Timestamp) -> Option<serde_json
     };
     Some(match name {
         "summary" => serde_json::to_value(summary(views, &cluster, now)),
-        "blocks" => list(
+        "blocks" => list_json(
             views
                 .denylist
                 .rows(now)
-                .map(|row| block(BlockData::of_row(&row), context)),
+                .map(|row| block(BlockData::from_row(&row), context)),
         ),
-        "allowed" => list(
+        "allowed" => list_json(
             views
                 .denylist
                 .allowed(now)
-                .map(|(network, row)| allowed(network, row)),
+                .map(|(network, row)| allowance_json(network, row)),
         ),
         "attacks" => {
             let newest = views
                 .attacks
                 .clone()
                 .into_rows(AttackFilter::kept_at(now), AttackOrder::Newest);
-            list(newest.map(|row| attack(&row, &cluster, &views.endpoints, &views.attack_context)))
+            list_json(newest.map(|row| attack(&row, &cluster, &views.endpoints, &views.attack_context)))
         }
-        "notes" => list(views.notes.newest_first(now).map(|row| note(row, &cluster))),
-        "history" => list(views.history.counts().map(|count| {
+        "notes" => list_json(views.notes.newest_first(now).map(|row| note(row, &cluster))),
+        "history" => list_json(views.history.counts().map(|count| {
             let day = count.day.to_string();
             let host = count.host.to_string();
             json!({ "day": day, "host": host, "type": count.attack.name(), "count": count.count })
         })),
-        "hosts" => list(views.hosts.rows().map(host)),
+        "hosts" => list_json(views.hosts.rows().map(host_json)),
         "settings" => serde_json::to_value(firewall_settings(
             views.settings.current(),
             views.settings.is_chosen(),
             now,
         )),
-        "endpoints" => list(views.endpoints.iter().map(endpoint)),
-        "join-tokens" => list(
+        "endpoints" => list_json(views.endpoints.iter().map(endpoint)),
+        "join-tokens" => list_json(
             views
                 .join_tokens
-                .open(now)
+                .valid_at(now)
                 .map(|(token, open)| join_token(token, open)),
         ),
         _ => return hosting::view(name, views, now),
@@ -114,7 +114,7 @@ pub fn explain(
         threshold: views.settings.current().block_threshold,
         view: &cluster,
     };
-    let feeds = if views.feeds.iter().any(|(_, feed)| feed.live(now).is_some()) {
+    let feeds = if views.feeds.iter().any(|(_, feed)| feed.valid_file(now).is_some()) {
         FeedListings::Forgotten
     } else {
         FeedListings::By(Vec::new())
@@ -136,17 +136,17 @@ pub fn backtested(
     since: Timestamp,
     until: Timestamp,
 ) -> Backtested {
-    backtest::backtested(actual, simulated, since, until, None)
+    backtest::compare_penalties(actual, simulated, since, until, None)
 }
 
-fn list<T: Serialize>(items: impl Iterator<Item = T>) -> serde_json::Result<Value> {
+fn list_json<T: Serialize>(items: impl Iterator<Item = T>) -> serde_json::Result<Value> {
     let items = items
         .map(serde_json::to_value)
         .collect::<Result<Vec<_>, _>>()?;
     Ok(json!({ "total": items.len(), "items": items }))
 }
 
-fn allowed(network: ipnet::IpNet, row: &AllowedRow) -> Value {
+fn allowance_json(network: ipnet::IpNet, row: &AllowedRow) -> Value {
     let AllowedRow {
         since,
         until,
@@ -165,7 +165,7 @@ fn allowed(network: ipnet::IpNet, row: &AllowedRow) -> Value {
 }
 
 /// A host as the log has it, without the state that hosts report.
-fn host(row: &HostRow) -> Value {
+fn host_json(row: &HostRow) -> Value {
     let HostRow {
         host,
         name,

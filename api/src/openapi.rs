@@ -18,7 +18,7 @@ use std::fs;
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value, json};
 
-use self::operation::{OperationDocs, problem};
+use self::operation::{OperationDocs, problem_response};
 use crate::routes::{PREFIX, routes};
 
 const ROOT: &str = env!("CARGO_MANIFEST_DIR");
@@ -30,14 +30,14 @@ type Object = Map<String, Value>;
 
 /// The OpenAPI document of the code as it is now.
 pub(crate) fn document() -> Value {
-    let mut shared: Value = read("shared.json");
+    let mut shared: Value = read_json_file("shared.json");
     let mut components = shared["components"].take();
     for error in components["responses"]
         .as_object_mut()
         .unwrap()
         .values_mut()
     {
-        *error = problem(error);
+        *error = problem_response(error);
     }
     components["schemas"] = schemas().into();
     json!({
@@ -52,7 +52,7 @@ pub(crate) fn document() -> Value {
 fn paths(components: &Value) -> Value {
     let mut described: Object = AREAS
         .iter()
-        .flat_map(|area| read::<Object>(&format!("operations/{area}.json")))
+        .flat_map(|area| read_json_file::<Object>(&format!("operations/{area}.json")))
         .collect();
     let mut paths = json!({});
     for route in routes() {
@@ -85,7 +85,7 @@ fn schemas() -> Object {
     schemas
 }
 
-fn read<T: DeserializeOwned>(name: &str) -> T {
+fn read_json_file<T: DeserializeOwned>(name: &str) -> T {
     let text = fs::read_to_string(format!("{ROOT}/openapi/{name}")).unwrap();
     serde_json::from_str(&text).unwrap_or_else(|error| panic!("openapi/{name}: {error}"))
 }

@@ -39,7 +39,7 @@ pub(crate) struct Pages {
     row_orders: RowOrderCache,
     list: ListId,
     /// The cached row order that the reader has selected with `as_of`.
-    held: Option<(LogIndex, Arc<[u64]>)>,
+    selected_order: Option<(LogIndex, Arc<[u64]>)>,
 }
 
 impl RowOrderCache {
@@ -66,11 +66,11 @@ impl RowOrderCache {
         Ok(Pages {
             row_orders: self.clone(),
             list,
-            held: selected,
+            selected_order: selected,
         })
     }
 
-    fn remember(&self, list: ListId, as_of: LogIndex, rows: Vec<u64>) {
+    fn cache_order(&self, list: ListId, as_of: LogIndex, rows: Vec<u64>) {
         let mut row_orders = lock(&self.0);
         let last = row_orders
             .iter()
@@ -123,10 +123,10 @@ impl Pages {
                     .or_default(),
             )
         }));
-        let Some((as_of, order)) = &self.held else {
+        let Some((as_of, order)) = &self.selected_order else {
             let total = all_rows.len();
             if page.take != usize::MAX {
-                self.row_orders.remember(self.list, views.applied(), hashes);
+                self.row_orders.cache_order(self.list, views.applied(), hashes);
             }
             let items = all_rows
                 .into_iter()

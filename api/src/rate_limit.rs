@@ -41,7 +41,7 @@ pub(crate) enum RateLimitKey {
 
 impl RateLimitKey {
     /// The size of the bucket, and the time in which it regains one token.
-    const fn size(&self) -> (u32, Duration) {
+    const fn burst_and_refill_interval(&self) -> (u32, Duration) {
         let (burst, millis) = match self {
             Self::Anonymous | Self::NamedUsers => (20, 60_000),
             Self::ConnectionWarnings => (1, 60_000),
@@ -66,14 +66,14 @@ pub(crate) struct RateLimiter(BTreeMap<RateLimitKey, Instant>);
 
 impl RateLimiter {
     /// Takes a token, if one is left.
-    pub(crate) fn take(&mut self, key: RateLimitKey, now: Instant) -> bool {
+    pub(crate) fn try_acquire(&mut self, key: RateLimitKey, now: Instant) -> bool {
         self.forget_full_buckets(now);
-        self.spend(key, 1, now)
+        self.try_spend(key, 1, now)
     }
 
     /// Takes a token for a user's action, if one is left. Of `customers`, which is empty for the
     /// provider, the one with the most tokens is charged too. A refused action costs nothing.
-    pub(crate) fn take_for(
+    pub(crate) fn try_acquire_for_user(
         &mut self,
         action: LimitedAction,
         user: Option<UserId>,
@@ -95,19 +95,19 @@ impl RateLimiter {
             } else {
                 CROWDED_COST
             };
-            if !self.spend(payer, cost, now) {
+            if !self.try_spend(payer, cost, now) {
                 return false;
             }
-            self.spend(all_customers_key, 1, now);
+            self.try_spend(all_customers_key, 1, now);
         }
-        self.spend(user_key, 1, now)
+        self.try_spend(user_key, 1, now)
     }
 
     fn forget_full_buckets(&mut self, now: Instant) {
         self.0.retain(|_, full_at| now < *full_at);
     }
 
-    fn spend(&mut self, key: RateLimitKey, cost: u32, now: Instant) -> bool {
+    fn try_spend(&mut self, key: RateLimitKey, cost: u32, now: Instant) -> bool {
         let Some(full_at) = self.full_after(&key, cost, now) else {
             return false;
         };
@@ -117,7 +117,7 @@ impl RateLimiter {
 
     /// When a bucket would be full again after this cost; `None` if it has too few tokens.
     fn full_after(&self, key: &RateLimitKey, cost: u32, now: Instant) -> Option<Instant> {
-        let (burst, refill_interval) = key.size();
+        let (burst, refill_interval) = key.burst_and_refill_interval();
         let full_at = self.0.get(key).copied().unwrap_or(now) + refill_interval * cost;
         (full_at <= now + refill_interval * burst).then_some(full_at)
     }
@@ -137,7 +137,7 @@ mod tests {
         let customers: Vec<String> = customers.iter().map(|name| (*name).to_owned()).collect();
         let user = Some(UserId::new([user; 16]));
         let mut count = 0;
-        while count < 2_000 && rate_limiter.take_for(LimitedAction::Record, user, &customers, now) {
+        while count < 2_000 && rate_limiter.try_acquire_for_user(LimitedAction::Record, user, &customers, now) {
             count += 1;
         }
         count

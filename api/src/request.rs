@@ -86,8 +86,8 @@ impl RequestIds {
 /// A body that was not read yet. It is in memory only if the handler reads it.
 pub(crate) struct Body {
     stream: BoxStream<'static, Result<Bytes, warp::Error>>,
-    largest: usize,
-    within: Duration,
+    max_bytes: usize,
+    time_limit: Duration,
 }
 
 impl Body {
@@ -102,30 +102,30 @@ impl Body {
             .boxed();
         Self {
             stream,
-            largest: limits.body_bytes,
-            within: limits.body_time,
+            max_bytes: limits.body_bytes,
+            time_limit: limits.body_time,
         }
     }
 
     /// Sets the maximum size of the body.
-    pub(crate) const fn allow(&mut self, bytes: usize) {
-        self.largest = bytes;
+    pub(crate) const fn set_max_bytes(&mut self, bytes: usize) {
+        self.max_bytes = bytes;
     }
 
     /// Raises the limits of size and time to those for a file.
     pub(crate) fn expect_file(&mut self, limits: &Limits) {
-        self.largest = limits.file_bytes;
-        self.within = limits.file_time;
+        self.max_bytes = limits.file_bytes;
+        self.time_limit = limits.file_time;
     }
 
     /// Takes the body's parts as they arrive, without a limit for size or time.
-    pub(crate) fn take_parts(&mut self) -> BoxStream<'static, Result<Bytes, warp::Error>> {
+    pub(crate) fn take_chunks(&mut self) -> BoxStream<'static, Result<Bytes, warp::Error>> {
         std::mem::replace(&mut self.stream, futures_util::stream::empty().boxed())
     }
 
     async fn read(&mut self) -> Result<Bytes, ApiError> {
         let mut buffer = BytesMut::new();
-        self.each_part(|part| {
+        self.for_each_chunk(|part| {
             buffer.extend_from_slice(part);
             Ok(())
         })
@@ -135,13 +135,13 @@ impl Body {
 
     /// Passes each chunk of the body to `take` without buffering. Stops at the first error of
     /// `take`.
-    pub(crate) async fn each_part(
+    pub(crate) async fn for_each_chunk(
         &mut self,
         take: impl FnMut(&[u8]) -> Result<(), ApiError>,
     ) -> Result<(), ApiError> {
-        let max_bytes = self.largest;
-        let time_limit = self.within;
-        match tokio::time::timeout(time_limit, self.pass_on(take)).await {
+        let max_bytes = self.max_bytes;
+        let time_limit = self.time_limit;
+        match tokio::time::timeout(time_limit, self.read_chunks(take)).await {
             Ok(read) => read,
             Err(_) => Err(ApiError::new(
                 Code::IncompleteBody,
@@ -150,12 +150,12 @@ impl Body {
                     time_limit.as_secs()
                 ),
             )
-            .closing()),
+            .with_connection_close()),
         }
         .inspect_err(|_| tracing::debug!(largest = max_bytes, "request body refused"))
     }
 
-    async fn pass_on(
+    async fn read_chunks(
         &mut self,
         mut take: impl FnMut(&[u8]) -> Result<(), ApiError>,
     ) -> Result<(), ApiError> {
@@ -166,11 +166,11 @@ impl Body {
                     Code::IncompleteBody,
                     "the connection ended within the body; send the request again",
                 )
-                .closing()
+                .with_connection_close()
             })?;
             length = length.saturating_add(part.len());
-            if self.largest < length {
-                return Err(too_large(self.largest));
+            if self.max_bytes < length {
+                return Err(too_large_error(self.max_bytes));
             }
             take(&part)?;
         }
@@ -179,7 +179,7 @@ impl Body {
 
     /// Checks a body's headers before it is read, and returns which of `kinds` is its content type.
     /// Bodies are never decompressed.
-    pub(crate) fn declared<'a>(
+    pub(crate) fn check_content_type<'a>(
         &self,
         headers: &HeaderMap,
         kinds: &[&'a str],
@@ -204,7 +204,7 @@ impl Body {
         accepted.ok_or_else(|| {
             let kinds = kinds.join(" or ");
             let advice = format!("send the body as content-type {kinds}, without content-encoding");
-            ApiError::new(Code::UnsupportedMediaType, advice).closing()
+            ApiError::new(Code::UnsupportedMediaType, advice).with_connection_close()
         })
     }
 
@@ -212,8 +212,8 @@ impl Body {
         let length = headers
             .get(CONTENT_LENGTH)
             .and_then(|value| value.to_str().ok()?.parse::<usize>().ok());
-        if length.is_some_and(|length| self.largest < length) {
-            return Err(too_large(self.largest));
+        if length.is_some_and(|length| self.max_bytes < length) {
+            return Err(too_large_error(self.max_bytes));
         }
         Ok(())
     }
@@ -222,7 +222,7 @@ impl Body {
 impl fmt::Debug for Body {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Body")
-            .field("largest", &self.largest)
+            .field("largest", &self.max_bytes)
             .finish_non_exhaustive()
     }
 }
@@ -248,7 +248,7 @@ impl Request {
     }
 
     /// A copy of a request whose body was read.
-    pub(crate) fn again(&self, body: Bytes, limits: &Limits) -> Self {
+    pub(crate) fn clone_with_body(&self, body: Bytes, limits: &Limits) -> Self {
         Self {
             id: self.id.clone(),
             method: self.method.clone(),
@@ -296,7 +296,7 @@ impl Request {
             Method::PATCH => &["application/json", "application/merge-patch+json"],
             _ => &["application/json"],
         };
-        self.body.declared(&self.headers, kinds)?;
+        self.body.check_content_type(&self.headers, kinds)?;
         let bytes = self.body.read().await?;
         let parsed = serde_json::from_slice(&bytes).map_err(|error| {
             ApiError::new(
@@ -308,10 +308,10 @@ impl Request {
     }
 }
 
-fn too_large(max_bytes: usize) -> ApiError {
+fn too_large_error(max_bytes: usize) -> ApiError {
     ApiError::new(
         Code::BodyTooLarge,
         format!("a body may have {max_bytes} bytes at most"),
     )
-    .closing()
+    .with_connection_close()
 }

@@ -35,19 +35,19 @@ impl<T> Default for SearchCache<T> {
 
 impl<T> SearchCache<T> {
     /// The result of a query. Runs `search` unless the result is cached or already being computed.
-    pub(crate) async fn get(
+    pub(crate) async fn get_or_search(
         &self,
         cache_key: String,
         search: impl Future<Output = Result<Vec<T>, ApiError>>,
     ) -> Result<Arc<Vec<T>>, ApiError> {
-        let answer = self.answer(cache_key);
+        let answer = self.cell_for(cache_key);
         answer
             .get_or_try_init(|| async { search.await.map(Arc::new) })
             .await
             .cloned()
     }
 
-    fn answer(&self, cache_key: String) -> Answer<T> {
+    fn cell_for(&self, cache_key: String) -> Answer<T> {
         let mut cached = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some((_, answer)) = cached.iter().find(|(key, _)| *key == cache_key) {
             return Arc::clone(answer);
@@ -71,7 +71,7 @@ mod tests {
         let cache = SearchCache::default();
         let ask = async |question: usize, found: usize| {
             let search = std::future::ready(Ok(vec![found]));
-            cache.get(question.to_string(), search).await.unwrap()[0]
+            cache.get_or_search(question.to_string(), search).await.unwrap()[0]
         };
         assert_eq!((ask(0, 1).await, ask(0, 2).await), (1, 1));
         for question in 1..=MAX_KEPT {
@@ -79,10 +79,10 @@ mod tests {
         }
         assert_eq!(ask(0, 3).await, 3);
         let failed = std::future::ready(Err(ApiError::new(Code::Internal, "no thread")));
-        assert!(cache.get("x".to_owned(), failed).await.is_err());
+        assert!(cache.get_or_search("x".to_owned(), failed).await.is_err());
         assert_eq!(
             *cache
-                .get("x".to_owned(), std::future::ready(Ok(vec![4])))
+                .get_or_search("x".to_owned(), std::future::ready(Ok(vec![4])))
                 .await
                 .unwrap(),
             [4]

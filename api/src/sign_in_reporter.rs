@@ -27,28 +27,28 @@ impl SignInReporter {
         let app = &self.app;
         {
             let views = app.ports.reads.views();
-            app.auth.close(|id| views.sessions.has_ended(id));
+            app.auth.close_sessions(|id| views.sessions.has_ended(id));
         }
         for _ in 0..MAX_REPORTS_PER_RUN {
-            let Some(Report { number, by, body }) = self.next(host) else {
+            let Some(Report { number, by, body }) = self.next_report(host) else {
                 break;
             };
             let submitted = app
                 .ports
                 .submit
-                .submit(app.keys.own_command(number), by, body.clone())
+                .submit(app.keys.own_command_id(number), by, body.clone())
                 .await;
             match submitted {
-                Ok(_) => app.sign_ins().done(number),
+                Ok(_) => app.sign_ins().remove_report(number),
                 // The log cannot accept the note yet. Requeue it where it delays no sign-in.
                 Err(SubmitError::Rejected(refusal))
                     if refusal.code == "disk_low" && matches!(body, CommandBody::Account(_)) =>
                 {
-                    app.sign_ins().done(number);
+                    app.sign_ins().remove_report(number);
                     if let CommandBody::Account(event) = body
                         && let AccountEvent::RequestNoted(note) = *event
                     {
-                        app.audit_queue().put_back(note);
+                        app.audit_queue().requeue(note);
                     }
                     return Err(SubmitError::Rejected(refusal));
                 }
@@ -59,7 +59,7 @@ impl SignInReporter {
                         reason = refusal.detail,
                         "the cluster refused a report of sign-ins"
                     );
-                    app.sign_ins().done(number);
+                    app.sign_ins().remove_report(number);
                     return Err(SubmitError::Rejected(refusal));
                 }
                 Err(error) => return Err(error),
@@ -70,7 +70,7 @@ impl SignInReporter {
 
     /// The next report, by priority: a queued one, the end of this host's expired sessions, the use
     /// of sessions, an audit note.
-    fn next(&self, host: HostId) -> Option<Report> {
+    fn next_report(&self, host: HostId) -> Option<Report> {
         let app = &self.app;
         let now = self.app.clock();
         let mut sessions: Vec<_> = app
@@ -78,7 +78,7 @@ impl SignInReporter {
             .reads
             .views()
             .sessions
-            .open()
+            .open_sessions()
             .filter(|open| open.host == host)
             .map(|open| open.session)
             .collect();
@@ -91,7 +91,7 @@ impl SignInReporter {
         drop_live(&mut sessions);
         let at = app.ports.reads.now();
         let mut sign_ins = app.sign_ins();
-        if sign_ins.next(now).is_none() && !sessions.is_empty() {
+        if sign_ins.peek_report(now).is_none() && !sessions.is_empty() {
             let ended = SessionsEnded {
                 sessions,
                 cause: SessionEnd::Expired,
@@ -99,7 +99,7 @@ impl SignInReporter {
             };
             sign_ins.push(Caller::SYSTEM, CommandBody::EndSessions(ended));
         }
-        if sign_ins.next(now).is_none() {
+        if sign_ins.peek_report(now).is_none() {
             let sessions = app.auth.sessions().take_used();
             if !sessions.is_empty() {
                 sign_ins.push(
@@ -108,11 +108,11 @@ impl SignInReporter {
                 );
             }
         }
-        if sign_ins.next(now).is_none()
-            && let Some(note) = app.audit_queue().take(now)
+        if sign_ins.peek_report(now).is_none()
+            && let Some(note) = app.audit_queue().take_due_command(now)
         {
             sign_ins.push(Caller::SYSTEM, note);
         }
-        sign_ins.next(now)
+        sign_ins.peek_report(now)
     }
 }

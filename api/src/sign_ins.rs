@@ -34,7 +34,7 @@ pub(crate) struct Report {
 #[derive(Debug, Default)]
 pub(crate) struct SignInQueue {
     waiting: VecDeque<Report>,
-    numbered: u64,
+    last_number: u64,
     failures: Option<SignInsFailed>,
     /// When the allowance of [`PROMPT_FAILURES`] is full again.
     refilled_at: Option<Instant>,
@@ -47,20 +47,20 @@ impl SignInQueue {
         if self.waiting.len() >= MAX_QUEUED_REPORTS {
             self.waiting.pop_front();
         }
-        self.numbered += 1;
+        self.last_number += 1;
         self.waiting.push_back(Report {
-            number: self.numbered,
+            number: self.last_number,
             by,
             body,
         });
     }
 
-    pub(crate) fn accept(&mut self, sign_in: SignedIn) {
+    pub(crate) fn record_success(&mut self, sign_in: SignedIn) {
         self.accepted += 1;
         self.push(Caller::SYSTEM, CommandBody::RecordSignIn(sign_in));
     }
 
-    pub(crate) fn fail(&mut self, host: HostId, address: IpAddr, since: Timestamp) {
+    pub(crate) fn record_failure(&mut self, host: HostId, address: IpAddr, since: Timestamp) {
         self.refused += 1;
         let failed = self.failures.get_or_insert(SignInsFailed {
             host,
@@ -77,7 +77,7 @@ impl SignInQueue {
     }
 
     /// The next report. Failures come only when no other waits, so they displace none.
-    pub(crate) fn next(&mut self, now: Instant) -> Option<Report> {
+    pub(crate) fn peek_report(&mut self, now: Instant) -> Option<Report> {
         let refilled_at = self.refilled_at.map_or(now, |at| at.max(now)) + FAILURE_REPORT_INTERVAL;
         let is_due = self.waiting.is_empty()
             && refilled_at <= now + FAILURE_REPORT_INTERVAL * PROMPT_FAILURES;
@@ -89,7 +89,7 @@ impl SignInQueue {
     }
 
     /// Removes a report on which the cluster has decided.
-    pub(crate) fn done(&mut self, number: u64) {
+    pub(crate) fn remove_report(&mut self, number: u64) {
         self.waiting.retain(|report| report.number != number);
     }
 }
@@ -104,14 +104,14 @@ mod tests {
         let start = Instant::now();
         let mut reported = Vec::new();
         for second in 0..=86_400_u32 {
-            sign_ins.fail(HostId::new(1), second.to_be_bytes().into(), Timestamp::ZERO);
+            sign_ins.record_failure(HostId::new(1), second.to_be_bytes().into(), Timestamp::ZERO);
             if let Some(Report {
                 number,
                 body: CommandBody::RecordFailedSignIns(failed),
                 ..
-            }) = sign_ins.next(start + Duration::from_secs(second.into()))
+            }) = sign_ins.peek_report(start + Duration::from_secs(second.into()))
             {
-                sign_ins.done(number);
+                sign_ins.remove_report(number);
                 reported.push(failed);
             }
         }

@@ -40,7 +40,7 @@ pub(crate) struct SpareSlots(VecDeque<Weak<SpareSlot>>);
 
 impl SpareSlots {
     /// Takes one of `limit` slots; `None` if connections with a token have them all.
-    pub(crate) fn take(&mut self, limit: usize) -> Option<Arc<SpareSlot>> {
+    pub(crate) fn acquire_or_evict(&mut self, limit: usize) -> Option<Arc<SpareSlot>> {
         self.0.retain(|spare_slot| spare_slot.strong_count() > 0);
         if limit <= self.0.len() {
             let oldest = self.0.iter().position(|spare_slot| {
@@ -69,10 +69,10 @@ mod tests {
     #[test]
     fn a_connection_with_a_token_keeps_its_place() {
         let mut spare_slots = SpareSlots::default();
-        let kept = spare_slots.take(1).unwrap();
+        let kept = spare_slots.acquire_or_evict(1).unwrap();
         kept.keep();
-        assert!(spare_slots.take(1).is_none());
+        assert!(spare_slots.acquire_or_evict(1).is_none());
         drop(kept);
-        assert!(spare_slots.take(1).is_some());
+        assert!(spare_slots.acquire_or_evict(1).is_some());
     }
 }

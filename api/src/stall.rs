@@ -15,7 +15,7 @@ use tokio::time::{Instant, Sleep, sleep_until};
 /// Fails a write that has waited for too long.
 pub(crate) struct StallGuard<S> {
     inner: S,
-    longest: Duration,
+    timeout: Duration,
     /// Runs only while a write waits.
     timer: Pin<Box<Sleep>>,
     is_waiting: bool,
@@ -37,7 +37,7 @@ impl<S> StallGuard<S> {
     pub(crate) fn new(inner: S, timeout: Duration) -> Self {
         Self {
             inner,
-            longest: timeout,
+            timeout,
             timer: Box::pin(sleep_until(Instant::now())),
             is_waiting: false,
             exemption: StallExemption::default(),
@@ -45,11 +45,11 @@ impl<S> StallGuard<S> {
     }
 
     /// Lets this exemption lift the guard's time limit.
-    pub(crate) fn unless(self, exemption: StallExemption) -> Self {
+    pub(crate) fn with_exemption(self, exemption: StallExemption) -> Self {
         Self { exemption, ..self }
     }
 
-    fn guard<T>(
+    fn apply_timeout<T>(
         &mut self,
         poll_result: Poll<io::Result<T>>,
         cx: &mut Context<'_>,
@@ -60,13 +60,13 @@ impl<S> StallGuard<S> {
         }
         if !self.is_waiting {
             self.is_waiting = true;
-            self.timer.as_mut().reset(Instant::now() + self.longest);
+            self.timer.as_mut().reset(Instant::now() + self.timeout);
         }
         ready!(self.timer.as_mut().poll(cx));
         if self.exemption.0.load(Ordering::Relaxed) {
             // Restart the timer, so that the timeout applies once the exemption has ended.
             self.is_waiting = false;
-            return self.guard(Poll::Pending, cx);
+            return self.apply_timeout(Poll::Pending, cx);
         }
         Poll::Ready(Err(io::Error::new(
             io::ErrorKind::TimedOut,
@@ -92,7 +92,7 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for StallGuard<S> {
         bytes: &[u8],
     ) -> Poll<io::Result<usize>> {
         let written = Pin::new(&mut self.inner).poll_write(cx, bytes);
-        self.guard(written, cx)
+        self.apply_timeout(written, cx)
     }
 
     fn poll_write_vectored(
@@ -101,7 +101,7 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for StallGuard<S> {
         bytes: &[io::IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
         let written = Pin::new(&mut self.inner).poll_write_vectored(cx, bytes);
-        self.guard(written, cx)
+        self.apply_timeout(written, cx)
     }
 
     fn is_write_vectored(&self) -> bool {
@@ -110,12 +110,12 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for StallGuard<S> {
 
     fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         let flushed = Pin::new(&mut self.inner).poll_flush(cx);
-        self.guard(flushed, cx)
+        self.apply_timeout(flushed, cx)
     }
 
     fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         let shut = Pin::new(&mut self.inner).poll_shutdown(cx);
-        self.guard(shut, cx)
+        self.apply_timeout(shut, cx)
     }
 }
 

@@ -76,7 +76,7 @@ impl Streams {
                 customers,
             ),
         };
-        let _of_owner = Some(self.by_owner.take(id, limit)?);
+        let _of_owner = Some(self.by_owner.try_acquire(id, limit)?);
         if customers.is_empty() {
             let _of_host = Some(acquire(&self.of_provider)?);
             return Some(StreamSlot {
@@ -87,7 +87,7 @@ impl Streams {
         }
         let share =
             self.by_customer
-                .take_share(&customers, streams_per_customer, customer_streams)?;
+                .try_acquire_fair_share(&customers, streams_per_customer, customer_streams)?;
         Some(StreamSlot {
             _of_host: None,
             _of_customer: Some(share),

@@ -63,7 +63,7 @@ impl Viewer<'_> {
     }
 
     pub(crate) fn sees_message(self, message: &Message) -> bool {
-        if self.rights.reaches_all() {
+        if self.rights.has_access_to_all() {
             return true;
         }
         match message.topic {
@@ -72,7 +72,7 @@ impl Viewer<'_> {
             | Topic::TokenCreated { .. }
             | Topic::TokenEnds { .. } => {
                 let user = message.user.and_then(|id| self.views.accounts.user(id));
-                user.map_or(!message.is_for_customer, |user| self.rights.sees(user))
+                user.map_or(!message.is_for_customer, |user| self.rights.may_see_user(user))
             }
             // These name a server, which may be in any customer.
             Topic::ReplicationFailed { .. }
@@ -93,7 +93,7 @@ impl Viewer<'_> {
     }
 
     /// An entry as the caller sees it; `None` if nothing of it is left that fits the filter.
-    pub(crate) fn entry(
+    pub(crate) fn visible_entry(
         self,
         index: LogIndex,
         mut envelope: Envelope,
@@ -102,15 +102,15 @@ impl Viewer<'_> {
     ) -> Option<Entry> {
         let was_empty = envelope.events.is_empty();
         self.hide_events(&mut envelope);
-        (filter.fits(&envelope)
-            && ((was_empty && self.rights.reaches(SYSTEM)) || !envelope.events.is_empty()))
+        (filter.matches(&envelope)
+            && ((was_empty && self.rights.has_access_to(SYSTEM)) || !envelope.events.is_empty()))
         .then_some(())?;
         self.rights.audience().hide(&mut envelope);
         let mut entry = crate::entry(index, &envelope, self.views);
         let mut fits = envelope
             .events
             .iter()
-            .map(|recorded| !only_matching || filter.fits_event(&recorded.event));
+            .map(|recorded| !only_matching || filter.matches_event(&recorded.event));
         for (event, recorded) in entry.events.iter_mut().zip(&envelope.events) {
             event
                 .subjects
@@ -123,8 +123,8 @@ impl Viewer<'_> {
     /// Whether the caller may see one subject of an event. A visible event, such as a job's run,
     /// may also be about other customers' servers.
     fn sees_subject(self, subject: &EntrySubject, event: &Event) -> bool {
-        let is_own = |customer: &str| self.rights.reaches(customer);
-        if self.rights.reaches_all() {
+        let is_own = |customer: &str| self.rights.has_access_to(customer);
+        if self.rights.has_access_to_all() {
             true
         } else if subject.kind == EntrySubjectKind::Server {
             let present = ServerId::parse(&subject.id).and_then(|id| self.views.compute.server(id));
@@ -182,12 +182,12 @@ impl Viewer<'_> {
     /// Removes the events of an entry that the caller may not see.
     pub(crate) fn hide_events(self, entry: &mut Envelope) {
         let at = entry.accepted_at;
-        if !self.rights.reaches(SYSTEM) {
+        if !self.rights.has_access_to(SYSTEM) {
             return entry
                 .events
                 .retain_mut(|recorded| self.redact_for_customer(&mut recorded.event, at));
         }
-        let is_foreign = |event: &Event| !self.rights.reaches_all() && self.is_foreign(event, at);
+        let is_foreign = |event: &Event| !self.rights.has_access_to_all() && self.is_foreign(event, at);
         // The settings of such an entry name the server's addresses.
         if entry
             .events
@@ -199,7 +199,7 @@ impl Viewer<'_> {
             });
         }
         // Events about people concern every customer.
-        if !(self.rights.reaches_all() && self.rights.has(Privilege::AuditRead)) {
+        if !(self.rights.has_access_to_all() && self.rights.has(Privilege::AuditRead)) {
             entry
                 .events
                 .retain(|recorded| !self.is_about_people(&recorded.event));
@@ -226,13 +226,13 @@ impl Viewer<'_> {
     /// than the customer belongs to a removed one of the same name, which may have come back under
     /// another.
     pub(crate) fn sees_customer(self, name: &str, at: Timestamp) -> bool {
-        self.rights.reaches_all()
-            || (self.rights.reaches(name) && self.views.accounts.customer_since(name) <= at)
+        self.rights.has_access_to_all()
+            || (self.rights.has_access_to(name) && self.views.accounts.customer_since(name) <= at)
             || self
                 .views
                 .compute
                 .returned_as(name, at)
-                .is_some_and(|present| self.rights.reaches(present))
+                .is_some_and(|present| self.rights.has_access_to(present))
     }
 
     fn is_about_people(self, event: &Event) -> bool {
@@ -254,7 +254,7 @@ impl Viewer<'_> {
                     )
             }),
             // The mail server's answer may quote the address.
-            MailEvent::Failed(_) | MailEvent::Deferred(_) => !self.rights.reaches_all(),
+            MailEvent::Failed(_) | MailEvent::Deferred(_) => !self.rights.has_access_to_all(),
             MailEvent::ServerSet(_)
             | MailEvent::NotificationsSet(_)
             | MailEvent::Claimed(_)

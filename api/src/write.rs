@@ -39,7 +39,7 @@ impl IdempotencyKeys {
     }
 
     /// The id of a command that the server submits by itself.
-    pub(crate) fn own_command(&self, number: u64) -> CommandId {
+    pub(crate) fn own_command_id(&self, number: u64) -> CommandId {
         command_id(&[self.run.as_bytes(), &number.to_be_bytes()])
     }
 
@@ -58,13 +58,13 @@ struct UsedKeys {
 
 /// A client's idempotency key, and the request that uses it.
 #[derive(Debug, Clone)]
-struct Claim {
+struct KeyClaim {
     key: [u8; 32],
     request: [u8; 32],
     used: Arc<Mutex<UsedKeys>>,
 }
 
-impl Claim {
+impl KeyClaim {
     /// Whether the key is unused; an error if another request has used it.
     fn is_free(&self, used: &UsedKeys) -> Result<bool, ApiError> {
         match used
@@ -81,7 +81,7 @@ impl Claim {
     }
 
     /// Marks the key as used; returns whether it was free.
-    fn take(&self) -> Result<bool, ApiError> {
+    fn mark_used(&self) -> Result<bool, ApiError> {
         let mut used = lock(&self.used);
         let is_free = self.is_free(&used)?;
         if used.newer.len() >= REMEMBERED_KEYS {
@@ -102,7 +102,7 @@ pub(crate) struct IdempotentWrite {
     /// The client, with its credential.
     by: Caller,
     /// `None` if the client has sent no key.
-    claim: Option<Claim>,
+    claim: Option<KeyClaim>,
 }
 
 impl IdempotentWrite {
@@ -117,7 +117,7 @@ impl IdempotentWrite {
         let client_key = headers.get(IDEMPOTENCY_KEY).map(read_key).transpose()?;
         let [caller, method, path, ..] = request;
         let request = digest(&request);
-        let claim = client_key.as_ref().map(|key| Claim {
+        let claim = client_key.as_ref().map(|key| KeyClaim {
             key: digest(&[caller, method, path, key.as_bytes()]),
             request,
             used: Arc::clone(&keys.used),
@@ -132,7 +132,7 @@ impl IdempotentWrite {
     }
 
     /// Refuses a key that another request has used, before anything is done.
-    pub(crate) fn checked(self) -> Result<Self, ApiError> {
+    pub(crate) fn ensure_key_not_reused(self) -> Result<Self, ApiError> {
         self.claim
             .as_ref()
             .map(|claim| claim.is_free(&lock(&claim.used)))
@@ -142,7 +142,7 @@ impl IdempotentWrite {
 
     /// Skips the check of the key and leaves it unused, for a request that cannot be compared with
     /// an earlier one.
-    pub(crate) fn unchecked(self) -> Self {
+    pub(crate) fn without_key_check(self) -> Self {
         Self {
             claim: None,
             ..self
@@ -169,7 +169,7 @@ impl IdempotentWrite {
         ports: &Ports,
         command: CommandBody,
     ) -> Result<LogIndex, ApiError> {
-        let was_free = self.claim.as_ref().map(Claim::take).transpose()? == Some(true);
+        let was_free = self.claim.as_ref().map(KeyClaim::mark_used).transpose()? == Some(true);
         let submitted = ports.submit.submit(self.id, self.by.clone(), command).await;
         // A request without effect may be corrected under the same key.
         let had_no_effect = submitted
@@ -183,10 +183,10 @@ impl IdempotentWrite {
         }
         submitted
             .map(|accepted| accepted.index)
-            .map_err(|error| self.problem(error, ports))
+            .map_err(|error| self.to_api_error(error, ports))
     }
 
-    fn problem(&self, error: SubmitError, ports: &Ports) -> ApiError {
+    fn to_api_error(&self, error: SubmitError, ports: &Ports) -> ApiError {
         match error {
             SubmitError::Rejected(refusal) => ApiError::rejected(&refusal),
             SubmitError::NoLeader { .. } if ports.reads.cluster().is_removed => {
@@ -237,11 +237,11 @@ fn read_key(value: &HeaderValue) -> Result<String, ApiError> {
     };
     let reason = || format!("send 1 to {MAX_KEY_LENGTH} visible ASCII characters");
     Some(key)
-        .filter(|key| is_key(key))
+        .filter(|key| is_valid_key(key))
         .ok_or_else(|| ApiError::invalid_parameter(IDEMPOTENCY_KEY, reason()))
 }
 
-fn is_key(key: &str) -> bool {
+fn is_valid_key(key: &str) -> bool {
     (1..=MAX_KEY_LENGTH).contains(&key.len()) && key.bytes().all(|byte| byte.is_ascii_graphic())
 }
 
@@ -259,12 +259,12 @@ mod tests {
     #[test]
     fn old_keys_are_forgotten() {
         let used = Arc::<Mutex<UsedKeys>>::default();
-        let claim = |number: usize| Claim {
+        let claim = |number: usize| KeyClaim {
             key: digest(&[&number.to_be_bytes()]),
             request: [0; 32],
             used: used.clone(),
         };
-        assert!((0..=2 * REMEMBERED_KEYS).all(|number| claim(number).take().unwrap()));
+        assert!((0..=2 * REMEMBERED_KEYS).all(|number| claim(number).mark_used().unwrap()));
         assert_eq!(
             [0, REMEMBERED_KEYS].map(|number| claim(number).is_free(&lock(&used)).unwrap()),
             [true, false]
@@ -282,7 +282,7 @@ mod tests {
         let one = IdempotencyKeys::new(&random(1)).unwrap();
         let other = IdempotencyKeys::new(&random(2)).unwrap();
         let keys = [one.next(), one.next(), other.next()];
-        assert!(keys.iter().all(|key| is_key(key)));
+        assert!(keys.iter().all(|key| is_valid_key(key)));
         assert!(keys[0] != keys[1] && keys[0] != keys[2]);
     }
 }

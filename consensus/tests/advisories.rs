@@ -21,9 +21,9 @@ fn deeply_nested_unknown_groups_are_an_error() {
             .cycle()
             .take(tag.len() * DEPTH)
             .collect();
-        assert!(fails::<eraftpb::Message>(&bytes));
-        assert!(fails::<eraftpb::ConfChangeV2>(&bytes));
-        assert!(fails::<Struct>(&bytes));
+        assert!(fails_to_parse::<eraftpb::Message>(&bytes));
+        assert!(fails_to_parse::<eraftpb::ConfChangeV2>(&bytes));
+        assert!(fails_to_parse::<Struct>(&bytes));
     }
 }
 
@@ -33,7 +33,7 @@ fn deeply_nested_known_messages_are_an_error() {
     // Builds a value that holds a list with one value, and so on. These are the only recursive
     // messages in the library.
     for _ in 0..2_000 {
-        bytes = field(0x32, &field(0x0a, &bytes));
+        bytes = length_delimited_field(0x32, &length_delimited_field(0x0a, &bytes));
     }
     assert!(fails_on_stack::<Value>(&bytes, 2 << 20));
 }
@@ -45,14 +45,14 @@ fn flat_messages_are_still_read() {
         ..eraftpb::Message::default()
     };
     let bytes = message.write_to_bytes().unwrap_or_default();
-    assert!(!fails::<eraftpb::Message>(&bytes));
+    assert!(!fails_to_parse::<eraftpb::Message>(&bytes));
     assert!(!fails_on_stack::<Value>(
-        &field(0x32, &field(0x0a, &[])),
+        &length_delimited_field(0x32, &length_delimited_field(0x0a, &[])),
         SMALL_STACK
     ));
 }
 
-fn fails<M: Message>(bytes: &[u8]) -> bool {
+fn fails_to_parse<M: Message>(bytes: &[u8]) -> bool {
     fails_on_stack::<M>(bytes, SMALL_STACK)
 }
 
@@ -66,7 +66,7 @@ fn fails_on_stack<M: Message>(bytes: &[u8], stack_size: usize) -> bool {
         .is_ok_and(|thread| thread.join().is_ok_and(|failed| failed))
 }
 
-fn field(tag: u8, contents: &[u8]) -> Vec<u8> {
+fn length_delimited_field(tag: u8, contents: &[u8]) -> Vec<u8> {
     let mut bytes = vec![tag];
     let mut length = contents.len();
     while length >= 128 {

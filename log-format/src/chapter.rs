@@ -34,11 +34,11 @@ use std::path::{Path, PathBuf};
 
 pub use build::{ChapterPlan, build};
 pub use damage::{
-    ChapterDamage, damage, is_erased_in_sidecar, is_noted_erased, rebuild_sidecar, unseal,
+    ChapterDamage, find_damage, is_erased_in_sidecar, is_noted_erased, rebuild_sidecar, unseal,
 };
 pub use erase::erase;
 pub use error::ChapterError;
-pub use install::{await_files, begin_staging, install, is_awaited, unstage};
+pub use install::{store_seal_only, begin_staging, install, has_only_seal, unstage};
 pub use part::Part;
 pub use prune::prune;
 pub use reader::ChapterReader;
@@ -77,13 +77,13 @@ pub fn file_names() -> impl Iterator<Item = &'static str> {
 }
 
 /// The seal of a chapter; `None` if the chapter is not on this host.
-pub fn seal<D: Disk>(
+pub fn read_seal<D: Disk>(
     disk: &D,
     data: &Path,
     chapter: ChapterNumber,
 ) -> Result<Option<Seal>, ChapterError> {
     let path = directory_of(data, chapter).join(SEAL);
-    let bytes = match small_file(disk, &path, MAX_SEAL) {
+    let bytes = match read_small_file(disk, &path, MAX_SEAL) {
         Ok(Some(bytes)) => bytes,
         Ok(None) => {
             return Err(ChapterError::Damaged {
@@ -119,7 +119,7 @@ pub fn seal<D: Disk>(
 }
 
 /// The seals of all chapters, from the first on. Each is checked to follow the one before.
-pub fn seals<D: Disk>(disk: &D, data: &Path) -> Result<Vec<Seal>, ChapterError> {
+pub fn read_seals<D: Disk>(disk: &D, data: &Path) -> Result<Vec<Seal>, ChapterError> {
     let mut seals: Vec<Seal> = Vec::new();
     while let Some(seal) = next_seal(disk, data, seals.last())? {
         seals.push(seal);
@@ -138,7 +138,7 @@ pub fn next_seal<D: Disk>(
             .map_or(0, |seal| seal.chapter.get())
             .saturating_add(1),
     );
-    match seal(disk, data, chapter)? {
+    match read_seal(disk, data, chapter)? {
         Some(seal) if seal.follows(previous) => Ok(Some(seal)),
         Some(_) => Err(ChapterError::Chain { chapter }),
         None => Ok(None),
@@ -146,7 +146,7 @@ pub fn next_seal<D: Disk>(
 }
 
 /// Reads a whole file of at most `limit` bytes; `None` if it is larger.
-fn small_file<D: Disk>(disk: &D, path: &Path, limit: usize) -> Result<Option<Vec<u8>>, DiskError> {
+fn read_small_file<D: Disk>(disk: &D, path: &Path, limit: usize) -> Result<Option<Vec<u8>>, DiskError> {
     let file = disk.open(path, Access::Read)?;
     let length = usize::try_from(file.length()?).unwrap_or(usize::MAX);
     if limit < length {
@@ -158,8 +158,8 @@ fn small_file<D: Disk>(disk: &D, path: &Path, limit: usize) -> Result<Option<Vec
 }
 
 /// Replaces a small file atomically.
-fn replace<D: Disk>(disk: &D, directory: &Path, name: &str, bytes: &[u8]) -> Result<(), DiskError> {
-    let new = new_name(directory, name);
+fn replace_atomically<D: Disk>(disk: &D, directory: &Path, name: &str, bytes: &[u8]) -> Result<(), DiskError> {
+    let new = temporary_path(directory, name);
     disk::remove_if_there(disk, &new)?;
     let file = disk.create(&new)?;
     file.write_at(0, bytes)?;
@@ -168,11 +168,11 @@ fn replace<D: Disk>(disk: &D, directory: &Path, name: &str, bytes: &[u8]) -> Res
     disk.sync_dir(directory)
 }
 
-fn new_name(directory: &Path, name: &str) -> PathBuf {
+fn temporary_path(directory: &Path, name: &str) -> PathBuf {
     directory.join(format!("{name}.{NEW}"))
 }
 
-fn is_there<D: Disk>(disk: &D, path: &Path) -> Result<bool, DiskError> {
+fn file_exists<D: Disk>(disk: &D, path: &Path) -> Result<bool, DiskError> {
     match disk.open(path, Access::Read) {
         Ok(_) => Ok(true),
         Err(error) if error.is_missing() => Ok(false),

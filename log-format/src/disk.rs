@@ -14,7 +14,7 @@ use std::path::{Path, PathBuf};
 use thiserror::Error;
 
 pub use memory::{Defect, Fault, MemoryDisk, MemoryFile, MemoryLock};
-pub use standard::{NO_LINK, StdDisk, StdFile, StdLock, leave_to_owner};
+pub use standard::{NO_LINK, StdDisk, StdFile, StdLock, chown_to_directory_owner};
 
 /// Bytes that a disk writes completely or not at all.
 pub const SECTOR: usize = 512;

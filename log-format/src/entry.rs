@@ -99,6 +99,6 @@ impl ConfState {
             voters: voters?,
             learners: learners?,
         };
-        (fields.left() == 0 && conf_state.is_canonical()).then_some(conf_state)
+        (fields.remaining() == 0 && conf_state.is_canonical()).then_some(conf_state)
     }
 }

@@ -33,7 +33,7 @@ pub struct Envelope {
 
 /// How far a sensor's clock may be ahead of the leader's before an event is marked as skewed: more
 /// than clocks of one site usually differ.
-const SKEW: Duration = Duration::from_secs(2);
+const MAX_CLOCK_SKEW: Duration = Duration::from_secs(2);
 
 /// An event with its metadata.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -48,13 +48,13 @@ pub struct Recorded {
 impl Recorded {
     /// The events of an entry as a log of this level stores them. `salt` is called for each
     /// erasable one.
-    pub fn all(
+    pub fn from_events(
         mut events: Vec<Event>,
         level: Level,
         observed_at: Timestamp,
         salt: &mut dyn FnMut() -> Salt,
     ) -> Vec<Self> {
-        let has_expiry = Feature::Expiry.is_in(level);
+        let has_expiry = Feature::Expiry.is_enabled_at(level);
         if has_expiry {
             // The copies go to the end, since events refer to each other by position.
             events.extend(Vec::from_iter(
@@ -84,7 +84,7 @@ impl Recorded {
 
     /// Whether the sensor's clock was wrong: it saw this after the leader had accepted it.
     pub fn is_skewed(&self, accepted_at: Timestamp) -> bool {
-        self.observed_at.since(accepted_at) > SKEW
+        self.observed_at.since(accepted_at) > MAX_CLOCK_SKEW
     }
 }
 

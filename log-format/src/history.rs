@@ -41,7 +41,7 @@ impl<D: Disk> History<D> {
     }
 
     /// The disk, and the data directory on it.
-    pub fn place(&self) -> (&D, &Path) {
+    pub fn disk_and_data_dir(&self) -> (&D, &Path) {
         (&self.disk, &self.data)
     }
 
@@ -83,7 +83,7 @@ impl<D: Disk> History<D> {
             drop(chapters);
             return self.wal.entries(from, until, max_bytes);
         };
-        if self.is_in_log(from, &seal) {
+        if self.wal_covers_chapter_from(from, &seal) {
             drop(chapters);
             #[cfg(bug = "log_believed_too_far")]
             if crate::planted::is_on("log_believed_too_far") {
@@ -106,7 +106,7 @@ impl<D: Disk> History<D> {
                 .unwrap_or(entries)),
             // The write-ahead log may get the entries of a chapter whose files have yet to be
             // fetched.
-            Err(_) if self.wal.term(from).is_some() && self.is_awaited(from, &seal) => self
+            Err(_) if self.wal.term(from).is_some() && self.is_chapter_awaited(from, &seal) => self
                 .wal
                 .entries(from, until.min(self.wal.last().index.next()), max_bytes),
             Err(error) => Err(chapter_error(error)),
@@ -132,13 +132,13 @@ impl<D: Disk> History<D> {
 
     /// Whether the chapter's files have yet to be fetched, and the write-ahead log reaches back to
     /// `from`.
-    fn is_awaited(&self, from: LogIndex, seal: &Seal) -> bool {
+    fn is_chapter_awaited(&self, from: LogIndex, seal: &Seal) -> bool {
         self.wal.base().index < from
-            && chapter::is_awaited(&*self.disk, &self.data, seal.chapter).unwrap_or_default()
+            && chapter::has_only_seal(&*self.disk, &self.data, seal.chapter).unwrap_or_default()
     }
 
     /// Whether the write-ahead log holds everything from `from` to the chapter's sealed end.
-    fn is_in_log(&self, from: LogIndex, seal: &Seal) -> bool {
+    fn wal_covers_chapter_from(&self, from: LogIndex, seal: &Seal) -> bool {
         self.wal.base().index < from && self.wal.term(seal.last.index) == Some(seal.last.term)
     }
 

@@ -11,7 +11,7 @@ const LEAF: u8 = 0x00;
 const NODE: u8 = 0x01;
 
 /// The hash of a leaf, whose bytes may come in pieces.
-pub fn leaf<'a>(pieces: impl IntoIterator<Item = &'a [u8]>) -> Hash {
+pub fn leaf_hash<'a>(pieces: impl IntoIterator<Item = &'a [u8]>) -> Hash {
     let mut hash = Sha256::new_with_prefix([LEAF]);
     for piece in pieces {
         hash.update(piece);
@@ -19,7 +19,7 @@ pub fn leaf<'a>(pieces: impl IntoIterator<Item = &'a [u8]>) -> Hash {
     hash.finalize().into()
 }
 
-fn node(left: Hash, right: Hash) -> Hash {
+fn node_hash(left: Hash, right: Hash) -> Hash {
     Sha256::new_with_prefix([NODE])
         .chain_update(left)
         .chain_update(right)
@@ -44,7 +44,7 @@ impl Subtree {
     pub(crate) fn join(self, right: Self) -> Self {
         Self {
             height: self.height.saturating_add(1),
-            root: node(self.root, right.root),
+            root: node_hash(self.root, right.root),
         }
     }
 }
@@ -74,7 +74,7 @@ impl Tree {
         let mut height = u32::from(subtree.height);
         let mut hash = subtree.root;
         while let Some((_, left)) = self.whole.pop_if(|(top, _)| *top == height) {
-            hash = node(left, hash);
+            hash = node_hash(left, hash);
             height += 1;
         }
         self.whole.push((height, hash));
@@ -88,7 +88,7 @@ impl Tree {
     pub fn root(&self) -> Hash {
         let hashes = self.whole.iter().rev().map(|(_, hash)| *hash);
         hashes
-            .reduce(|right, left| node(left, right))
+            .reduce(|right, left| node_hash(left, right))
             .unwrap_or_else(|| Sha256::digest([]).into())
     }
 }
@@ -104,7 +104,7 @@ mod tests {
             [only] => *only,
             more => {
                 let split = more.len().next_power_of_two() / 2;
-                node(by_definition(&more[..split]), by_definition(&more[split..]))
+                node_hash(by_definition(&more[..split]), by_definition(&more[split..]))
             }
         }
     }
@@ -115,7 +115,7 @@ mod tests {
         let mut leaves = Vec::new();
         for number in 0..70_u8 {
             assert_eq!(tree.root(), by_definition(&leaves), "{number} leaves");
-            let hash = leaf([[number].as_slice()]);
+            let hash = leaf_hash([[number].as_slice()]);
             tree.push(hash);
             leaves.push(hash);
         }
@@ -128,7 +128,7 @@ mod tests {
         let vectors: [&[u8]; 3] = [b"", b"\x00", b"\x10"];
         let mut tree = Tree::default();
         for bytes in vectors.iter() {
-            tree.push(leaf([*bytes]));
+            tree.push(leaf_hash([*bytes]));
         }
         let hex: String = tree
             .root()

@@ -50,7 +50,7 @@ impl Audience {
     }
 
     /// A copy of an entry without the texts that this audience may not read.
-    pub fn copy_of(self, entry: &Envelope) -> Envelope {
+    pub fn redacted_copy(self, entry: &Envelope) -> Envelope {
         let mut copy = entry.clone();
         self.hide(&mut copy);
         copy
@@ -58,11 +58,11 @@ impl Audience {
 
     /// Removes the texts that this audience may not read from the events of one entry.
     pub fn hide_in<'a>(self, events: impl Iterator<Item = &'a mut Event>) {
-        rewrite_entry(events, &|location, text| self.shown(location, text));
+        rewrite_entry(events, &|location, text| self.replacement_for(location, text));
     }
 
     /// What this audience gets in place of a text; `None`: the text itself.
-    fn shown(self, location: TextLocation, text: &[u8]) -> Option<String> {
+    fn replacement_for(self, location: TextLocation, text: &[u8]) -> Option<String> {
         match location.mark() {
             _ if text.is_empty() => None,
             Some(Mark::For(min_audience)) if min_audience <= self => None,
@@ -111,12 +111,12 @@ pub fn rewrite_entry<'a>(events: impl Iterator<Item = &'a mut Event>, rewrite: R
         }
     }
     if !parts.is_empty() {
-        rewrite_carried(parts, rewrite);
+        rewrite_carried_entry(parts, rewrite);
     }
 }
 
 /// Rewrites the texts in an entry of a lost cluster, which these parts hold as bytes.
-fn rewrite_carried(parts: Vec<&mut RecordCarried>, rewrite: Rewrite<'_>) {
+fn rewrite_carried_entry(parts: Vec<&mut RecordCarried>, rewrite: Rewrite<'_>) {
     let stored = Vec::from_iter(parts.iter().flat_map(|part| part.bytes.iter().copied()));
     let bytes = match Envelope::decode(&stored) {
         Ok(original) => {
@@ -269,21 +269,21 @@ mod tests {
     #[test]
     fn a_text_without_a_mark_is_hidden_from_every_reader() {
         let new = TextLocation {
-            owner: "PartitionSuspended",
+            owner: "CustomerSuspended",
             variant: "",
             field: "new",
         };
         assert_eq!(
-            Audience::Administrator.shown(new, b"text").as_deref(),
+            Audience::Administrator.replacement_for(new, b"text").as_deref(),
             Some(HIDDEN)
         );
         let marked = TextLocation {
             field: "reason",
             ..new
         };
-        assert_eq!(Audience::Viewer.shown(marked, b"text"), None);
+        assert_eq!(Audience::Viewer.replacement_for(marked, b"text"), None);
         assert_eq!(
-            Audience::Customer.shown(marked, b"text").as_deref(),
+            Audience::Customer.replacement_for(marked, b"text").as_deref(),
             Some(HIDDEN)
         );
     }

@@ -244,7 +244,7 @@ impl<F: DiskFile> FileScan<F> {
     /// Reads a file's header block. A shorter file has no header.
     pub(crate) fn header_block(file: &Arc<F>) -> Result<Vec<u8>, DiskError> {
         let mut window = Window::new(Arc::clone(file))?;
-        window.at(0, BLOCK).map(<[u8]>::to_vec)
+        window.bytes_at(0, BLOCK).map(<[u8]>::to_vec)
     }
 
     /// Starts after the header.
@@ -262,7 +262,7 @@ impl<F: DiskFile> FileScan<F> {
         if self.window.length() <= self.offset {
             return Ok(Scanned::End(FileEnd::Clean));
         }
-        let examined = self.examine();
+        let examined = self.read_expected_batch();
         #[cfg(bug = "read_error_is_end")]
         if examined.is_err() && crate::planted::is_on("read_error_is_end") {
             return Ok(Scanned::End(FileEnd::Clean));
@@ -281,13 +281,13 @@ impl<F: DiskFile> FileScan<F> {
             }
             Err(bad) => bad,
         };
-        self.judge(bad).map(Scanned::End)
+        self.classify_file_end(bad).map(Scanned::End)
     }
 
     /// The records of the batch that was just read.
     pub(crate) fn body(&mut self, offset: u64, header: &BatchHeader) -> Result<&[u8], DiskError> {
         let start = offset.saturating_add(BATCH_HEADER as u64);
-        self.window.at(start, header.body_bytes())
+        self.window.bytes_at(start, header.body_bytes())
     }
 
     /// Start and length of the last batch's padding, if it is not all zero.
@@ -301,14 +301,14 @@ impl<F: DiskFile> FileScan<F> {
         let length = header.padded_bytes().saturating_sub(used);
         let padding = self
             .window
-            .at(start, usize::try_from(length).unwrap_or(BLOCK))?;
+            .bytes_at(start, usize::try_from(length).unwrap_or(BLOCK))?;
         Ok((!all_zero(padding)).then_some((start, length)))
     }
 
     /// Reads the expected batch. The outer error is a failure of the disk; the inner one is a batch
     /// that is missing or damaged.
-    fn examine(&mut self) -> Result<Result<BatchHeader, BadBatch>, DiskError> {
-        let sector = self.window.at(self.offset, SECTOR)?;
+    fn read_expected_batch(&mut self) -> Result<Result<BatchHeader, BadBatch>, DiskError> {
+        let sector = self.window.bytes_at(self.offset, SECTOR)?;
         if all_zero(sector) {
             return Ok(Err(BadBatch::Nothing));
         }
@@ -332,7 +332,7 @@ impl<F: DiskFile> FileScan<F> {
     }
 
     /// Applies the recovery rule to the first bad batch.
-    fn judge(&mut self, bad: BadBatch) -> Result<FileEnd, DiskError> {
+    fn classify_file_end(&mut self, bad: BadBatch) -> Result<FileEnd, DiskError> {
         let rest = self.scan_rest()?;
         let has_no_header = self.is_header_almost_zero()?;
         let header = match &bad {
@@ -361,7 +361,7 @@ impl<F: DiskFile> FileScan<F> {
                 },
                 None,
             ),
-            BadBatch::Body(header) if self.lacks_sectors(&header)? => {
+            BadBatch::Body(header) if self.has_unwritten_sectors(&header)? => {
                 FileEnd::Torn(Evidence::BatchBody)
             }
             BadBatch::Body(header) => FileEnd::Suspect(Evidence::BatchBody, Some(header)),
@@ -372,7 +372,7 @@ impl<F: DiskFile> FileScan<F> {
     /// slightly damaged: its magic alone has four. So this place was never written, and one byte of
     /// it rotted.
     fn is_header_almost_zero(&mut self) -> Result<bool, DiskError> {
-        let sector = self.window.at(self.offset, SECTOR)?;
+        let sector = self.window.bytes_at(self.offset, SECTOR)?;
         Ok(sector.iter().filter(|byte| **byte != 0).count() <= 1)
     }
 
@@ -381,10 +381,10 @@ impl<F: DiskFile> FileScan<F> {
     ///
     /// A sector whose only set bit flipped is zero too. If one flipped bit explains the damage, the
     /// batch may have been acknowledged.
-    fn lacks_sectors(&mut self, header: &BatchHeader) -> Result<bool, DiskError> {
+    fn has_unwritten_sectors(&mut self, header: &BatchHeader) -> Result<bool, DiskError> {
         let size = usize::try_from(header.padded_bytes()).unwrap_or(usize::MAX);
-        let bytes = self.window.at(self.offset, size)?;
-        if batch::zero_sectors(bytes) <= u64::from(header.zero_sectors) {
+        let bytes = self.window.bytes_at(self.offset, size)?;
+        if batch::count_zero_sectors(bytes) <= u64::from(header.zero_sectors) {
             return Ok(false);
         }
         let body = bytes
@@ -406,7 +406,7 @@ impl<F: DiskFile> FileScan<F> {
         };
         let mut offset = self.offset;
         while offset < self.window.length() {
-            let block = self.window.at(offset, BLOCK)?;
+            let block = self.window.bytes_at(offset, BLOCK)?;
             if !all_zero(block) {
                 rest.is_zero = false;
                 let batch_header =

@@ -127,17 +127,17 @@ enum Fix {
 
 /// Examines a log: `None` if it opens, the next repair if it is damaged, an error if it can be
 /// neither opened nor repaired. Changes nothing and takes no lock.
-pub fn find<D: Disk>(
+pub fn next_repair<D: Disk>(
     disk: &D,
     data: &Path,
     identity: &WalIdentity,
 ) -> Result<Option<RepairRequest>, RecoverError> {
-    plan(disk, data, identity).map(|plan| plan.map(|plan| plan.order))
+    plan_repair(disk, data, identity).map(|plan| plan.map(|plan| plan.order))
 }
 
 /// Makes one repair, durably. `entries` are those that the request needs, from any host. `members`
 /// are lists of members that may be among the records; those in the log itself can be omitted. Call
-/// [`find`] afterwards for further damage.
+/// [`next_repair`] afterwards for further damage.
 pub fn apply<D: Disk>(
     disk: &D,
     data: &Path,
@@ -148,14 +148,14 @@ pub fn apply<D: Disk>(
 ) -> Result<(), RepairError> {
     let _lock = wal::lock(disk, data)?;
     let batch = request.damage.batch;
-    let plan = plan(disk, data, identity)?.filter(|plan| plan.order == *request);
+    let plan = plan_repair(disk, data, identity)?.filter(|plan| plan.order == *request);
     let plan = plan.ok_or(RepairError::Stale { batch })?;
     let bytes = match plan.fix {
         Fix::Bytes(bytes) => bytes,
         Fix::Records(header) => {
             check_entries(request, entries)?;
             let member_lists = plan.members.iter().chain(members);
-            reproduce(&header, entries, member_lists).ok_or(RepairError::NotReproduced { batch })?
+            reencode_batch(&header, entries, member_lists).ok_or(RepairError::NotReproduced { batch })?
         }
     };
     let file = disk.open(&request.damage.file, Access::ReadWrite)?;
@@ -184,7 +184,7 @@ fn check_entries(request: &RepairRequest, entries: &[LogEntry]) -> Result<(), Re
 
 /// Encodes a batch again, without members or with one of these lists; `None` if none of them
 /// matches the checksums of its header.
-fn reproduce<'a>(
+fn reencode_batch<'a>(
     header: &BatchHeader,
     entries: &[LogEntry],
     members: impl Iterator<Item = &'a ConfState>,
@@ -199,7 +199,7 @@ fn reproduce<'a>(
             durability: Durability::Sync,
         };
         let mut new_header = batch::encode(&mut bytes, &batch);
-        batch::seal(&mut bytes, &mut new_header, header.nonce, header.number);
+        batch::write_header(&mut bytes, &mut new_header, header.nonce, header.number);
         if new_header == *header {
             return Some(bytes);
         }
@@ -207,7 +207,7 @@ fn reproduce<'a>(
     None
 }
 
-fn plan<D: Disk>(
+fn plan_repair<D: Disk>(
     disk: &D,
     data: &Path,
     identity: &WalIdentity,
@@ -216,7 +216,7 @@ fn plan<D: Disk>(
     let walk = match wal::walk(disk, &directory, Access::Read) {
         Ok(walk) => walk,
         Err(RecoverError::Corrupt(damage)) => {
-            let fix = headers::file_header(disk, &damage, identity, None)?;
+            let fix = headers::restore_file_header(disk, &damage, identity, None)?;
             let fix = fix.ok_or_else(|| RecoverError::Corrupt(damage.clone()))?;
             let request = RepairRequest {
                 damage: *damage,
@@ -269,14 +269,14 @@ fn fix<D: Disk>(
 ) -> Result<Option<Fix>, DiskError> {
     match &damage.evidence {
         Evidence::FileHeader => {
-            let bytes = headers::file_header(disk, damage, identity, Some(walk))?;
+            let bytes = headers::restore_file_header(disk, damage, identity, Some(walk))?;
             Ok(bytes.map(Fix::Bytes))
         }
         Evidence::BatchHeader
         | Evidence::BatchBody
         | Evidence::LaterBatch { .. }
         | Evidence::LaterHeader { .. }
-        | Evidence::LaterFile { .. } => fix_batch(walk),
+        | Evidence::LaterFile { .. } => find_batch_fix(walk),
         Evidence::FileNumber { .. }
         | Evidence::MissingFile { .. }
         | Evidence::Chain { .. }
@@ -288,7 +288,7 @@ fn fix<D: Disk>(
 }
 
 /// Finds a repair for the damaged batch, which is the one expected where the walk ended.
-fn fix_batch<F: DiskFile>(walk: &Walk<F>) -> Result<Option<Fix>, DiskError> {
+fn find_batch_fix<F: DiskFile>(walk: &Walk<F>) -> Result<Option<Fix>, DiskError> {
     let nonce = walk.tail.header.nonce;
     let expected_number = walk.tail.next;
     let mut sector = vec![0; SECTOR];
@@ -300,12 +300,12 @@ fn fix_batch<F: DiskFile>(walk: &Walk<F>) -> Result<Option<Fix>, DiskError> {
             Ok((is_inside && header.flags == 0).then(|| Fix::Records(Box::new(header))))
         }
         Some(_) => Ok(None),
-        None => Ok(headers::batch_header(&walk.tail, &sector)?.map(Fix::Bytes)),
+        None => Ok(headers::restore_batch_header(&walk.tail, &sector)?.map(Fix::Bytes)),
     }
 }
 
 fn need(header: &BatchHeader) -> NeededRecords {
-    let entries = header.entries();
+    let entries = header.entry_count();
     let members = match u64::from(header.count).saturating_sub(entries) {
         0 => Members::Absent,
         1 => Members::Possible, // Or a filler.

@@ -8,7 +8,7 @@
 //!    └──────────────────── keep: the file could be made again above the mark <──────────────────┘
 //! ```
 //!
-//! A host that accepts commands checks regularly whether [`SpaceLimits::are_crossed`]. If so, it
+//! A host that accepts commands checks regularly whether [`SpaceLimits::is_low`]. If so, it
 //! refuses ordinary writes. Commands that free space or lift a block are still accepted, and the
 //! reserve pays for them. The log deletes the reserve itself when it needs a file on a full disk.
 //! The reserve grows with the log's files, so that it pays for a whole one.
@@ -53,7 +53,7 @@ impl SpaceLimits {
     };
 
     /// Whether this much free space is low.
-    pub fn are_crossed(&self, space: Space) -> bool {
+    pub fn is_low(&self, space: Space) -> bool {
         let share = space.total / 100 * self.low_percent;
         space.free < self.low_bytes.max(share)
     }
@@ -98,11 +98,11 @@ impl<D: Disk> Reserve<D> {
 
     /// Checks the free space; changes nothing.
     pub(crate) fn state(&self) -> Result<SpaceState, DiskError> {
-        if !self.holds(self.limits.reserve_bytes)? {
+        if !self.has_at_least(self.limits.reserve_bytes)? {
             return Ok(SpaceState::ReserveSpent);
         }
         let space = self.disk.space(&self.data)?;
-        Ok(if self.limits.are_crossed(space) {
+        Ok(if self.limits.is_low(space) {
             SpaceState::Low
         } else {
             SpaceState::Ample
@@ -116,17 +116,17 @@ impl<D: Disk> Reserve<D> {
         let temporary_path = self.data.join(TEMPORARY_NAME);
         disk::remove_if_there(&*self.disk, &temporary_path)?;
         let bytes = self.wanted_bytes()?;
-        if self.holds(bytes)? {
+        if self.has_at_least(bytes)? {
             return self.state();
         }
         let Space { free, total } = self.disk.space(&self.data)?;
-        if self.limits.are_crossed(Space {
+        if self.limits.is_low(Space {
             free: free.saturating_sub(bytes),
             total,
         }) {
             return self.state();
         }
-        match self.make(&temporary_path, bytes) {
+        match self.write_file(&temporary_path, bytes) {
             Ok(()) => self.state(),
             Err(error) => {
                 disk::remove_if_there(&*self.disk, &temporary_path)?;
@@ -155,7 +155,7 @@ impl<D: Disk> Reserve<D> {
         Ok(self.limits.reserve_bytes.max(file_bytes))
     }
 
-    fn holds(&self, bytes: u64) -> Result<bool, DiskError> {
+    fn has_at_least(&self, bytes: u64) -> Result<bool, DiskError> {
         match self.disk.open(&self.data.join(NAME), Access::Read) {
             Ok(file) => Ok(bytes <= file.length()?),
             Err(error) if error.is_missing() => Ok(false),
@@ -165,7 +165,7 @@ impl<D: Disk> Reserve<D> {
 
     /// Writes the reserve. Its bytes are not zeros and do not repeat, so that a compressing file
     /// system must allocate all of them.
-    fn make(&self, path: &Path, bytes: u64) -> Result<(), DiskError> {
+    fn write_file(&self, path: &Path, bytes: u64) -> Result<(), DiskError> {
         let file = self.disk.create(path)?;
         let mut offset = 0;
         let mut noise_state = 0x9e37_79b9_7f4a_7c15;
@@ -186,14 +186,14 @@ impl<D: Disk> Reserve<D> {
 fn noise(state: &mut u64, length: usize) -> Vec<u8> {
     let mut bytes = vec![0; length.next_multiple_of(8)];
     for word in bytes.as_chunks_mut().0 {
-        *word = next(state).to_le_bytes();
+        *word = xorshift(state).to_le_bytes();
     }
     bytes.truncate(length);
     bytes
 }
 
 /// Marsaglia's xorshift: its bytes do not compress.
-fn next(state: &mut u64) -> u64 {
+fn xorshift(state: &mut u64) -> u64 {
     *state ^= *state << 13;
     *state ^= *state >> 7;
     *state ^= *state << 17;
@@ -225,15 +225,15 @@ mod tests {
 
     #[test]
     fn a_disk_is_low_by_bytes_or_by_its_share() {
-        let low = |free, total| LIMITS.are_crossed(Space { free, total });
+        let low = |free, total| LIMITS.is_low(Space { free, total });
         assert!(low(29_999, 100_000) && !low(30_000, 100_000));
         assert!(low(49_999, 1_000_000) && !low(50_000, 1_000_000));
         let limits = SpaceLimits::default();
-        assert!(!limits.are_crossed(Space {
+        assert!(!limits.is_low(Space {
             free: 1 << 30,
             total: 10 << 30
         }));
-        assert!(limits.are_crossed(Space {
+        assert!(limits.is_low(Space {
             free: 1 << 30,
             total: 100 << 30
         }));

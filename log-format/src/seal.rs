@@ -65,7 +65,7 @@ pub enum SealError {
 impl Seal {
     /// The hash that covers this chapter and all chapters before it.
     pub fn hash(&self) -> Hash {
-        Sha256::digest(self.hashed()).into()
+        Sha256::digest(self.hashed_bytes()).into()
     }
 
     /// Whether this chapter continues `previous`, which is `None` for the first chapter. It may
@@ -83,13 +83,13 @@ impl Seal {
 
     /// Encodes the seal. The bytes are the same on every host.
     pub fn encode(&self) -> Vec<u8> {
-        let mut bytes = self.hashed();
+        let mut bytes = self.hashed_bytes();
         bytes.extend(self.hash());
         bytes.extend(crc32c::crc32c(&bytes).to_le_bytes());
         bytes
     }
 
-    fn hashed(&self) -> Vec<u8> {
+    fn hashed_bytes(&self) -> Vec<u8> {
         let mut members = Vec::new();
         self.members.append_to(&mut members);
         let length_bytes = |length_bytes: usize| {
@@ -143,14 +143,14 @@ impl Seal {
             None => return Err(damaged("it is too short")),
         }
         let length = fields.u16().map(usize::from);
-        let seal = Self::read(&mut fields).ok_or(damaged("its fields make no sense"))?;
+        let seal = Self::read_fields(&mut fields).ok_or(damaged("its fields make no sense"))?;
         if length != Some(bytes.len()) || seal.hash() != *hash {
             return Err(damaged("its hash or its length is wrong"));
         }
         Ok(seal)
     }
 
-    fn read(fields: &mut Fields<'_>) -> Option<Self> {
+    fn read_fields(fields: &mut Fields<'_>) -> Option<Self> {
         let cluster = ClusterId::new(fields.array()?);
         let chapter = ChapterNumber::new(fields.u64()?);
         let mut position = || {
@@ -174,7 +174,7 @@ impl Seal {
         let previous = fields.array()?;
         let members = usize::from(fields.u16()?);
         let members = ConfState::read(fields.slice(members)?)?;
-        (fields.left() == 0).then_some(Self {
+        (fields.remaining() == 0).then_some(Self {
             cluster,
             chapter,
             first,

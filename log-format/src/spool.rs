@@ -265,11 +265,11 @@ impl<D: Disk> Spool<D> {
             return Err(SpoolError::Poisoned);
         }
         let limit = self.batch_limit();
-        self.check(records, limit)?;
+        self.check_records(records, limit)?;
         let mut dropped = Vec::new();
         let mut rest = records;
         while !rest.is_empty() {
-            let (batch, remaining) = split(rest, limit, record::record_bytes);
+            let (batch, remaining) = split_first_batch(rest, limit, record::record_bytes);
             self.append_batch(batch, &mut dropped)?;
             rest = remaining;
         }
@@ -340,9 +340,9 @@ impl<D: Disk> Spool<D> {
         if self
             .setup
             .limits
-            .are_crossed(self.disk.space(&self.directory)?)
+            .is_low(self.disk.space(&self.directory)?)
         {
-            return self.spares.shrink();
+            return self.spares.delete_unfinished();
         }
         self.spares.step()
     }
@@ -355,7 +355,7 @@ impl<D: Disk> Spool<D> {
             .min(MAX_BATCH)
     }
 
-    fn check(&self, records: &[SpoolRecord], limit: usize) -> Result<(), SpoolError> {
+    fn check_records(&self, records: &[SpoolRecord], limit: usize) -> Result<(), SpoolError> {
         let limit = limit.saturating_sub(record::BATCH_OVERHEAD);
         let mut last = self.last.sequence;
         for record in records {
@@ -405,11 +405,11 @@ impl<D: Disk> Spool<D> {
                 BLOCK_BYTES
             }
         };
-        let written = self.write(offset, &mut bytes, header, &numbered);
+        let written = self.write_batch(offset, &mut bytes, header, &numbered);
         written.map_err(|source| self.poison(source))
     }
 
-    fn write(
+    fn write_batch(
         &mut self,
         offset: u64,
         bytes: &mut [u8],
@@ -419,11 +419,11 @@ impl<D: Disk> Spool<D> {
         let Some(segment) = self.segments.back_mut() else {
             return Ok(());
         };
-        batch::seal(bytes, &mut header, segment.header.nonce, self.next_batch);
+        batch::write_header(bytes, &mut header, segment.header.nonce, self.next_batch);
         segment.file.write_at(offset, bytes)?;
         sync(&*segment.file)?;
         for numbered in records.iter() {
-            segment.count(numbered);
+            segment.count_record(numbered);
         }
         self.last = segment.last;
         self.next_batch = BatchNumber::new(self.next_batch.get().saturating_add(1));
@@ -438,7 +438,7 @@ impl<D: Disk> Spool<D> {
             .disk
             .space(&self.directory)
             .map_err(|source| SpoolError::NoFile { source })?;
-        if self.setup.limits.are_crossed(space) {
+        if self.setup.limits.is_low(space) {
             return Err(SpoolError::Low { free: space.free });
         }
         Ok(())
@@ -454,7 +454,7 @@ impl<D: Disk> Spool<D> {
             .file
             .write_at(0, &header.encode_as(SPOOL_MAGIC))
             .and_then(|()| blank.file.sync_data())
-            .and_then(|()| wal::name_file(&*self.disk, &self.directory, blank, header.sequence));
+            .and_then(|()| wal::rename_into_place(&*self.disk, &self.directory, blank, header.sequence));
         let file = rename_result.map_err(|source| self.poison(source))?;
         self.push_file(file, header);
         Ok(())
@@ -518,13 +518,13 @@ fn sync<F: DiskFile>(file: &F) -> Result<(), DiskError> {
 fn is_acknowledged<F>(segment: &Segment<F>, upto: OriginSequence) -> bool {
     #[cfg(bug = "spool_forgets_unsent")]
     if crate::planted::is_on("spool_forgets_unsent") {
-        return segment::before(&segment.header).sequence < upto;
+        return segment::mark_before_file(&segment.header).sequence < upto;
     }
     segment.last.sequence <= upto
 }
 
 /// As many of the first records as fit into a batch of this size, but at least one.
-fn split<T>(records: &[T], limit: usize, size: impl Fn(&T) -> usize) -> (&[T], &[T]) {
+fn split_first_batch<T>(records: &[T], limit: usize, size: impl Fn(&T) -> usize) -> (&[T], &[T]) {
     let mut bytes = record::BATCH_OVERHEAD;
     let first_too_many = records.iter().position(|record| {
         bytes = bytes.saturating_add(size(record));

@@ -130,14 +130,14 @@ pub fn list<D: Disk>(disk: &D, data: &Path) -> Result<Vec<Name>, DiskError> {
 }
 
 /// Creates the empty file into which a state is written or fetched.
-pub fn stage<D: Disk>(disk: &D, data: &Path) -> Result<D::File, DiskError> {
+pub fn create_staged<D: Disk>(disk: &D, data: &Path) -> Result<D::File, DiskError> {
     disk.create_dir(&directory(data))?;
-    unstage(disk, data)?;
+    remove_staged(disk, data)?;
     disk.create(&directory(data).join(STAGED))
 }
 
 /// Removes the staged file.
-pub fn unstage<D: Disk>(disk: &D, data: &Path) -> Result<(), DiskError> {
+pub fn remove_staged<D: Disk>(disk: &D, data: &Path) -> Result<(), DiskError> {
     disk::remove_if_there(disk, &directory(data).join(STAGED)).map(drop)
 }
 
@@ -148,7 +148,7 @@ pub fn write<D: Disk>(
     header: &Header,
     frames: impl Iterator<Item = Result<Vec<u8>, StateError>>,
 ) -> Result<(), SavedError> {
-    let file = stage(disk, data)?;
+    let file = create_staged(disk, data)?;
     let to_disk_error = |error| disk_error(error, &directory(data));
     file.write_at(0, &header.encode())?;
     let mut encoder = Sink::compress(file, HEADER_LENGTH as u64).map_err(to_disk_error)?;
@@ -239,10 +239,10 @@ impl Header {
 
     /// Reads the header of a saved state.
     pub fn read<D: Disk>(disk: &D, data: &Path, name: Name) -> Result<Self, SavedError> {
-        Self::of(&disk.open(&name.path(data), Access::Read)?, name)
+        Self::read_from(&disk.open(&name.path(data), Access::Read)?, name)
     }
 
-    fn of(file: &impl DiskFile, name: Name) -> Result<Self, SavedError> {
+    fn read_from(file: &impl DiskFile, name: Name) -> Result<Self, SavedError> {
         let mut bytes = [0; HEADER_LENGTH];
         if file.length()? >= HEADER_LENGTH as u64 {
             file.read_at(0, &mut bytes)?;
@@ -274,7 +274,7 @@ impl<F: DiskFile> Reader<F> {
     }
 
     /// Opens the staged file as this state.
-    pub fn staged<D: Disk<File = F>>(
+    pub fn open_staged<D: Disk<File = F>>(
         disk: &D,
         data: &Path,
         name: Name,
@@ -286,15 +286,15 @@ impl<F: DiskFile> Reader<F> {
     }
 
     fn from_file(file: F, name: Name) -> Result<Self, SavedError> {
-        let header = Header::of(&file, name)?;
+        let header = Header::read_from(&file, name)?;
         let decoder =
-            Source::unpack(file, HEADER_LENGTH as u64).map_err(|error| damage(name, error))?;
+            Source::unpack(file, HEADER_LENGTH as u64).map_err(|error| read_error(name, error))?;
         Ok(Self { header, decoder })
     }
 
     /// The first frames, which are compared with the header's hash.
-    pub fn hashed(&mut self) -> Result<[Vec<u8>; HASHED_FRAMES], SavedError> {
-        let frames = [self.frame()?, self.frame()?];
+    pub fn read_hashed_frames(&mut self) -> Result<[Vec<u8>; HASHED_FRAMES], SavedError> {
+        let frames = [self.read_frame()?, self.read_frame()?];
         if hash(&frames) != self.header.hash {
             return Err(SavedError::Damaged(
                 self.header.name,
@@ -305,18 +305,18 @@ impl<F: DiskFile> Reader<F> {
     }
 
     /// The next frame.
-    pub fn frame(&mut self) -> Result<Vec<u8>, SavedError> {
+    pub fn read_frame(&mut self) -> Result<Vec<u8>, SavedError> {
         let name = self.header.name;
         let mut length = [0; 4];
         let mut frame = Vec::new();
         self.decoder
             .read_exact(&mut length)
-            .map_err(|error| damage(name, error))?;
+            .map_err(|error| read_error(name, error))?;
         let length = u64::from(u32::from_le_bytes(length));
         let mut bounded = (&mut self.decoder).take(length.min(MAX_STATE as u64));
         bounded
             .read_to_end(&mut frame)
-            .map_err(|error| damage(name, error))?;
+            .map_err(|error| read_error(name, error))?;
         if frame.len() as u64 != length {
             return Err(SavedError::Damaged(
                 name,
@@ -329,18 +329,18 @@ impl<F: DiskFile> Reader<F> {
     /// Reads the rest, so that the checksum of the whole file is compared.
     pub fn finish(mut self) -> Result<Header, SavedError> {
         io::copy(&mut self.decoder, &mut io::sink())
-            .map_err(|error| damage(self.header.name, error))?;
+            .map_err(|error| read_error(self.header.name, error))?;
         Ok(self.header)
     }
 
     /// Compares hash and checksum, without decoding anything.
     pub fn check(mut self) -> Result<Header, SavedError> {
-        self.hashed()?;
+        self.read_hashed_frames()?;
         self.finish()
     }
 }
 
-fn damage(name: Name, error: io::Error) -> SavedError {
+fn read_error(name: Name, error: io::Error) -> SavedError {
     match error.downcast::<DiskError>() {
         Ok(error) => error.into(),
         Err(error) => SavedError::Damaged(name, format!("it does not unpack: {error}")),

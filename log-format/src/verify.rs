@@ -164,7 +164,7 @@ impl Report {
         self.problems.is_empty()
     }
 
-    fn note(&mut self, problem: Problem) {
+    fn add_problem(&mut self, problem: Problem) {
         if self.problems.len() < MAX_PROBLEMS {
             self.problems.push(problem);
         } else {
@@ -172,7 +172,7 @@ impl Report {
         }
     }
 
-    fn count(&mut self, entry: &LogEntry) -> Option<Envelope> {
+    fn count_entry(&mut self, entry: &LogEntry) -> Option<Envelope> {
         self.entries += 1;
         match decode(entry) {
             Ok(envelope) => {
@@ -184,7 +184,7 @@ impl Report {
                 envelope
             }
             Err(source) => {
-                self.note(Problem::Undecodable {
+                self.add_problem(Problem::Undecodable {
                     index: entry.index,
                     source,
                 });
@@ -228,7 +228,7 @@ impl ExpectedChapters<'_> {
                     .get(&chapter)
                     .is_some_and(|local_hash| *local_hash != sealed.seal)
                 {
-                    report.note(Problem::Differs { chapter });
+                    report.add_problem(Problem::Differs { chapter });
                 }
             }
             Event::Chapter(ChapterEvent::Witnessed(witnessed)) => {
@@ -241,7 +241,7 @@ impl ExpectedChapters<'_> {
                 if key.is_some_and(|key| (self.check)(key, seal, &witnessed.signature)) {
                     report.witnessed += 1;
                 } else {
-                    report.note(Problem::Witness { chapter, host });
+                    report.add_problem(Problem::Witness { chapter, host });
                 }
             }
             Event::Chapter(ChapterEvent::Erased(cut)) => self.erased = self.erased.max(cut.chapter),
@@ -297,7 +297,7 @@ impl<D: Disk + Clone> LogView<D> {
         // The order to erase is in the log before anything is erased, so the sidecars are read
         // first.
         let erased = erased_chapters(disk, data);
-        let walk = Self::walk(disk, &directory)?;
+        let walk = Self::walk_with_retries(disk, &directory)?;
         let disk = Arc::new(disk.clone());
         let reader = WalReader::new(Arc::new(RwLock::new(walk.index)));
         Ok(Self {
@@ -316,7 +316,7 @@ impl<D: Disk + Clone> LogView<D> {
         })
     }
 
-    fn walk(disk: &D, directory: &Path) -> Result<wal::Walk<D::File>, RecoverError> {
+    fn walk_with_retries(disk: &D, directory: &Path) -> Result<wal::Walk<D::File>, RecoverError> {
         for _ in 1..ATTEMPTS {
             match wal::walk(disk, directory, Access::Read) {
                 Ok(walk) if walk.ending == Ending::Clean => return Ok(walk),
@@ -367,13 +367,13 @@ impl<D: Disk + Clone> LogView<D> {
         let mut report = self.empty_report();
         match &self.ending {
             Ending::Clean | Ending::Torn(_) => {}
-            Ending::Corrupt(damage) => report.note(Problem::Corrupt(damage.clone())),
-            Ending::Suspect(damage) => report.note(Problem::Suspect(damage.clone())),
+            Ending::Corrupt(damage) => report.add_problem(Problem::Corrupt(damage.clone())),
+            Ending::Suspect(damage) => report.add_problem(Problem::Suspect(damage.clone())),
         }
         for stray in self.strays.iter() {
-            report.note(Problem::Stray(stray.clone()));
+            report.add_problem(Problem::Stray(stray.clone()));
         }
-        let (seals, pruned) = self.sound_chapters(&mut report);
+        let (seals, pruned) = self.verify_chapters(&mut report);
         let mut next_index = LogIndex::new(1);
         if seals
             .last()
@@ -383,7 +383,7 @@ impl<D: Disk + Clone> LogView<D> {
         {
             let from = report.sealed.next();
             next_index = report.first;
-            report.note(Problem::Gap { from, first: next_index });
+            report.add_problem(Problem::Gap { from, first: next_index });
         }
         let forced_cluster_starts = self.forced_cluster_starts(&seals);
         let seals = seals
@@ -403,7 +403,7 @@ impl<D: Disk + Clone> LogView<D> {
             match entry {
                 Ok(entry) => {
                     next_index = entry.index.next();
-                    let envelope = report.count(&entry);
+                    let envelope = report.count_entry(&entry);
                     let events = envelope.iter().flat_map(|envelope| &envelope.events);
                     for recorded in events {
                         expected.compare(&recorded.event, &mut report);
@@ -412,7 +412,7 @@ impl<D: Disk + Clone> LogView<D> {
                         expected.due = expected.erased;
                     }
                 }
-                Err(source) => report.note(Problem::Unreadable {
+                Err(source) => report.add_problem(Problem::Unreadable {
                     index: next_index,
                     source,
                 }),
@@ -423,13 +423,13 @@ impl<D: Disk + Clone> LogView<D> {
             .into_iter()
             .filter(|number| !expected.erases_old || expected.erased < *number)
         {
-            report.note(Problem::ErasedUnordered { chapter });
+            report.add_problem(Problem::ErasedUnordered { chapter });
         }
         for (chapter, cluster) in forced_cluster_starts
             .into_iter()
             .filter(|(_, previous_cluster)| !expected.forced.contains(previous_cluster))
         {
-            report.note(Problem::Foreign { chapter, cluster });
+            report.add_problem(Problem::Foreign { chapter, cluster });
         }
         report
     }
@@ -443,7 +443,7 @@ impl<D: Disk + Clone> LogView<D> {
             .copied()
             .filter(|chapter| expected.erased < *chapter)
         {
-            report.note(Problem::ErasedUnordered { chapter });
+            report.add_problem(Problem::ErasedUnordered { chapter });
         }
         let chapters_to_erase = expected
             .seals
@@ -452,7 +452,7 @@ impl<D: Disk + Clone> LogView<D> {
             .take_while(|chapter| *chapter <= expected.due);
         for chapter in chapters_to_erase {
             if !chapter::is_noted_erased(&*self.disk, &self.data, chapter) {
-                report.note(Problem::NotErased { chapter });
+                report.add_problem(Problem::NotErased { chapter });
             }
         }
     }
@@ -500,7 +500,7 @@ impl<D: Disk + Clone> LogView<D> {
     }
 
     /// The seals of all chapters up to the first unusable one, and those that lack old events.
-    fn sound_chapters(&self, report: &mut Report) -> (Vec<Seal>, Vec<ChapterNumber>) {
+    fn verify_chapters(&self, report: &mut Report) -> (Vec<Seal>, Vec<ChapterNumber>) {
         let mut seals = Vec::<Seal>::new();
         let mut pruned = Vec::new();
         loop {
@@ -509,7 +509,7 @@ impl<D: Disk + Clone> LogView<D> {
                     match chapter::verify(&*self.disk, &self.data, &seal) {
                         Ok(checked) if checked.is_pruned => pruned.push(seal.chapter),
                         Ok(_) => {}
-                        Err(error) => report.note(Problem::Chapter(Box::new(error))),
+                        Err(error) => report.add_problem(Problem::Chapter(Box::new(error))),
                     }
                     report.chapters += 1;
                     report.sealed = seal.last.index;
@@ -518,7 +518,7 @@ impl<D: Disk + Clone> LogView<D> {
                 }
                 Ok(None) => return (seals, pruned),
                 Err(error) => {
-                    report.note(Problem::Chapter(Box::new(error)));
+                    report.add_problem(Problem::Chapter(Box::new(error)));
                     return (seals, pruned);
                 }
             }
@@ -530,7 +530,7 @@ impl<D: Disk + Clone> LogView<D> {
 fn erased_chapters<D: Disk>(disk: &D, data: &Path) -> BTreeSet<ChapterNumber> {
     let chapters = (1..).map(ChapterNumber::new);
     let sealed =
-        chapters.take_while(|chapter| matches!(chapter::seal(disk, data, *chapter), Ok(Some(_))));
+        chapters.take_while(|chapter| matches!(chapter::read_seal(disk, data, *chapter), Ok(Some(_))));
     sealed
         .filter(|chapter| chapter::is_noted_erased(disk, data, *chapter))
         .collect()

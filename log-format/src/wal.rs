@@ -192,11 +192,11 @@ impl<D: Disk> Wal<D> {
             });
         }
         let ended = recover_tail(&walk)?;
-        let scrubbed = scrub(&walk.strays)?;
+        let scrubbed = zero_strays(&walk.strays)?;
         // The data just read may be only in memory: written by a process that was killed before its
         // sync, or whose sync failed.
-        write_again(&*walk.tail.file, walk.tail.last, walk.tail.offset)?;
-        zero_again(&walk.tail)?;
+        rewrite_last_batch(&*walk.tail.file, walk.tail.last, walk.tail.offset)?;
+        rezero_after_tail(&walk.tail)?;
         walk.tail.file.sync_data()?;
         disk.sync_dir(&directory)?;
         let mut spares = Spares::open(
@@ -237,7 +237,7 @@ impl<D: Disk> Wal<D> {
             left_behind: LogIndex::default(),
             _lock: lock,
         };
-        wal.drop_replaced()?;
+        wal.retire_replaced_files()?;
         Ok((wal, recovered))
     }
 
@@ -247,11 +247,11 @@ impl<D: Disk> Wal<D> {
     /// retry, since a failed sync may have dropped the data.
     pub fn append(&mut self, batch: &Batch<'_>) -> Result<Appended, AppendError> {
         self.refuse_poisoned()?;
-        self.check(batch)?;
+        self.check_batch(batch)?;
         if self.can_be_delayed(batch) {
             return Ok(Appended::Waiting);
         }
-        match self.write(batch) {
+        match self.write_batch(batch) {
             Ok(number) => Ok(Appended::Durable(number)),
             Err(source) => {
                 self.health = Health::Poisoned;
@@ -305,7 +305,7 @@ impl<D: Disk> Wal<D> {
     }
 
     /// Refuses an invalid batch, which only a bug of the caller can cause; nothing was written.
-    fn check(&self, batch: &Batch<'_>) -> Result<(), AppendError> {
+    fn check_batch(&self, batch: &Batch<'_>) -> Result<(), AppendError> {
         let size = batch::batch_bytes(batch);
         let limit = self.max_batch();
         if limit < size {
@@ -358,15 +358,15 @@ impl<D: Disk> Wal<D> {
             && batch.hard_state.vote == self.hard_state.vote
     }
 
-    fn write(&mut self, batch: &Batch<'_>) -> Result<BatchNumber, DiskError> {
+    fn write_batch(&mut self, batch: &Batch<'_>) -> Result<BatchNumber, DiskError> {
         let mut header = batch::encode(&mut self.buffer, batch);
         let size = header.padded_bytes();
         if self.current.file_bytes < self.current.offset.saturating_add(size) {
-            self.roll(self.current.file_bytes.saturating_mul(2))?;
+            self.roll_to_new_file(self.current.file_bytes.saturating_mul(2))?;
         }
         let offset = self.current.offset;
         let number = self.current.next;
-        batch::seal(&mut self.buffer, &mut header, self.current.nonce, number);
+        batch::write_header(&mut self.buffer, &mut header, self.current.nonce, number);
         self.current.file.write_at(offset, &self.buffer)?;
         self.sync()?;
         self.current.offset = offset.saturating_add(size);
@@ -398,7 +398,7 @@ impl<D: Disk> Wal<D> {
     }
 
     /// Continues in a new file. Spares that are begun afterwards have at least `spare_bytes`.
-    fn roll(&mut self, spare_bytes: u64) -> Result<(), DiskError> {
+    fn roll_to_new_file(&mut self, spare_bytes: u64) -> Result<(), DiskError> {
         let base = self.index_mut().last();
         // Hold the lock to the end: zeroing the next spare must not delay the syncs that commands
         // wait for.
@@ -493,7 +493,7 @@ pub(crate) fn check_options(options: &WalOptions) -> Result<(), RecoverError> {
 
 /// The members at the beginning of the oldest log file, and the position after which it continues;
 /// `None` without a sound header.
-pub fn beginning<D: Disk>(
+pub fn oldest_base_and_members<D: Disk>(
     disk: &D,
     data: &Path,
 ) -> Result<Option<(LogPosition, ConfState)>, DiskError> {
@@ -504,7 +504,7 @@ pub fn beginning<D: Disk>(
     let mut block = vec![0; BLOCK];
     disk.open(&names::log_file(&directory, oldest), Access::Read)?
         .read_at(0, &mut block)?;
-    Ok(FileHeader::read_front(&block)
+    Ok(FileHeader::read_ignoring_padding(&block)
         .ok()
         .map(|header| (header.base, header.conf_state)))
 }
@@ -527,11 +527,11 @@ fn begin_file<D: Disk>(
 ) -> Result<Arc<D::File>, DiskError> {
     blank.file.write_at(0, &header.encode())?;
     blank.file.sync_data()?;
-    name_file(disk, directory, blank, header.sequence)
+    rename_into_place(disk, directory, blank, header.sequence)
 }
 
 /// Renames a file that has its header, durably.
-pub(crate) fn name_file<D: Disk>(
+pub(crate) fn rename_into_place<D: Disk>(
     disk: &D,
     directory: &Path,
     blank: Blank<D::File>,
@@ -549,7 +549,7 @@ pub(crate) fn name_file<D: Disk>(
 /// Writes the last batch of a file again, the same bytes at the same place. After a failed sync the
 /// kernel shows the data and considers it clean, so a sync alone would make nothing durable.
 /// Earlier batches were synced.
-pub(crate) fn write_again<F: DiskFile>(file: &F, from: u64, until: u64) -> Result<(), DiskError> {
+pub(crate) fn rewrite_last_batch<F: DiskFile>(file: &F, from: u64, until: u64) -> Result<(), DiskError> {
     #[cfg(bug = "tail_not_written_again")]
     if crate::planted::is_on("tail_not_written_again") {
         return Ok(());
@@ -565,7 +565,7 @@ pub(crate) fn write_again<F: DiskFile>(file: &F, from: u64, until: u64) -> Resul
 /// Zeroes the place of a torn batch again. The sync of an earlier start may have failed: then the
 /// kernel shows zeros while the disk has the batch, and its remains would follow a shorter batch at
 /// this place.
-fn zero_again<F: DiskFile>(tail: &walk::Tail<F>) -> Result<(), DiskError> {
+fn rezero_after_tail<F: DiskFile>(tail: &walk::Tail<F>) -> Result<(), DiskError> {
     #[cfg(bug)]
     if ["tail_not_written_again", "tail_not_zeroed"]
         .into_iter()
@@ -614,7 +614,7 @@ fn recover_tail<F: DiskFile>(walk: &Walk<F>) -> Result<TailEnd, RecoverError> {
 }
 
 /// Zeroes the places that must be zero. After a crash each sector is either unchanged or zero.
-fn scrub<F: DiskFile>(strays: &[(Arc<F>, Stray)]) -> Result<Vec<Stray>, DiskError> {
+fn zero_strays<F: DiskFile>(strays: &[(Arc<F>, Stray)]) -> Result<Vec<Stray>, DiskError> {
     for (file, Stray { offset, length, .. }) in strays {
         let end = offset.saturating_add(*length);
         let mut at = *offset;

@@ -111,7 +111,7 @@ impl ServerSource {
     }
 
     /// The source for a server of this name.
-    pub fn named(self, name: &str) -> String {
+    pub fn to_source_text(self, name: &str) -> String {
         format!("{}{name}/{}", Self::PREFIX, self.0)
     }
 }

@@ -20,7 +20,7 @@ pub fn read_ceph_files(
     pool: &str,
     user: Option<&str>,
 ) -> Result<(CephPool, Password), CephConfigError> {
-    let mut keys = values("ceph_keyring", keyring, "key")?;
+    let mut keys = option_values("ceph_keyring", keyring, "key")?;
     let wanted_section =
         user.map(|name| format!("client.{}", name.strip_prefix("client.").unwrap_or(name)));
     keys.retain(|(name, _)| {
@@ -50,7 +50,7 @@ pub fn read_ceph_files(
             ));
         }
     };
-    let monitor_entries = values("ceph_config", config, "mon_host")?;
+    let monitor_entries = option_values("ceph_config", config, "mon_host")?;
     let monitor_entry = [client, "client", "global", ""]
         .into_iter()
         .find_map(|name| monitor_entries.iter().rfind(|entry| entry.0 == name));
@@ -124,7 +124,7 @@ pub fn check_ceph_pool(
 }
 
 /// Returns the values of an option as pairs of section and value.
-fn values(
+fn option_values(
     field: &'static str,
     text: &str,
     option: &str,

@@ -53,7 +53,7 @@ pub use self::inbound::{
 };
 pub use self::isolation::{FORGED_MARK, FilterReport, Isolation, Reach};
 pub use self::lease::LeaseGrant;
-pub use self::listing::{Listed, Listing, MACHINE_ID_FILE, Pass};
+pub use self::listing::{ListedFile, Listing, MACHINE_ID_FILE, ImportPass};
 pub use self::liveness::{
     Connection, DamagedFile, ExitCause, Gauges, HealthCheck, HealthCheckResult, HealthProbe,
     LimitUsage, Liveness, MISSING_DISK, MemoryKills, POOL_LABEL, PauseReason, PoolFault, PoolFlaw,
@@ -154,7 +154,7 @@ pub struct NicConfig {
 
 impl NicConfig {
     /// Whether the gateway needs a route of its own, since it lies outside the address's prefix.
-    pub fn has_distant_gateway(&self) -> bool {
+    pub fn has_gateway_outside_prefix(&self) -> bool {
         !self.address.contains(&self.gateway)
             && !matches!(self.gateway, IpAddr::V6(address) if address.is_unicast_link_local())
     }

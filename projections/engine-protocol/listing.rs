@@ -12,7 +12,7 @@ pub const MACHINE_ID_FILE: &str = "etc/machine-id";
 
 /// The state of a file, a folder, a link or a pipe.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Listed {
+pub struct ListedFile {
     /// The file type, as the letter that `find -type` uses.
     pub kind: char,
     /// The permission bits.
@@ -24,7 +24,7 @@ pub struct Listed {
     /// The mtime: when the contents last changed, since 1970.
     pub modified: Duration,
     /// The ctime: when the contents or metadata last changed. No program can set this time back.
-    pub touched: Duration,
+    pub changed: Duration,
 }
 
 /// All files of a machine or a server.
@@ -33,12 +33,12 @@ pub struct Listing {
     /// When the listing began, by the listed machine's clock.
     began_at: Duration,
     /// The files by their paths, which have no leading slash.
-    pub files: BTreeMap<Vec<u8>, Listed>,
+    pub files: BTreeMap<Vec<u8>, ListedFile>,
 }
 
 /// One pass of a move: the changes that make a server's files equal to those of its old machine.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub struct Pass {
+pub struct ImportPass {
     /// The paths to send, each after its parent folders.
     pub sent: BTreeSet<Vec<u8>>,
     /// The paths to remove recursively.
@@ -49,19 +49,19 @@ pub struct Pass {
     pub bytes: u64,
 }
 
-impl Listed {
+impl ListedFile {
     /// The format of a record, for `find -printf`.
     pub const FORMAT: &str = r"%y %m %U %G %s %T@ %C@ %p\0";
 
     /// The record of a file with this path.
-    pub fn record(&self, path: &[u8]) -> Vec<u8> {
+    pub fn to_record(&self, path: &[u8]) -> Vec<u8> {
         let Self {
             kind,
             mode,
             owner: (user, group),
             size,
             modified,
-            touched,
+            changed: touched,
         } = self;
         let [modified, touched] = [*modified, *touched].map(time_as_text);
         [
@@ -81,7 +81,7 @@ impl Listed {
             owner: (next_field()?.parse().ok()?, next_field()?.parse().ok()?),
             size: next_field()?.parse().ok()?,
             modified: parse_time(next_field()?)?,
-            touched: parse_time(next_field()?)?,
+            changed: parse_time(next_field()?)?,
         };
         let path = match parts.next()? {
             b"." => &[],
@@ -93,7 +93,7 @@ impl Listed {
     }
 
     /// Compares two entries. A folder's length is ignored, since it depends on the file system.
-    fn looks_like(&self, other: &Self) -> bool {
+    fn has_same_metadata(&self, other: &Self) -> bool {
         (self.kind, self.mode, self.owner, self.modified)
             == (other.kind, other.mode, other.owner, other.modified)
             && (self.kind != 'f' || self.size == other.size)
@@ -129,7 +129,7 @@ impl Listing {
             files: BTreeMap::new(),
         };
         for record in records {
-            let (path, listed) = Listed::parse(record).ok_or_else(|| excerpt(record))?;
+            let (path, listed) = ListedFile::parse(record).ok_or_else(|| excerpt(record))?;
             // Keep plain files, directories, links and pipes.
             if !path.is_empty() && "fdlp".contains(listed.kind) {
                 listing.files.insert(path, listed);
@@ -141,13 +141,13 @@ impl Listing {
     /// Computes the pass from this old machine to its copy. Ages are compared instead of times,
     /// since the two clocks may differ. So the copy's list must not have been begun before this
     /// one.
-    pub fn pass_to(&self, copy: &Self) -> Pass {
-        let mut pass = Pass::default();
+    pub fn pass_to(&self, copy: &Self) -> ImportPass {
+        let mut pass = ImportPass::default();
         for (path, listed) in &self.files {
             let is_current = copy.files.get(path).is_some_and(|copied| {
-                listed.looks_like(copied)
-                    && copy.began_at.saturating_sub(copied.touched)
-                        <= self.began_at.saturating_sub(listed.touched)
+                listed.has_same_metadata(copied)
+                    && copy.began_at.saturating_sub(copied.changed)
+                        <= self.began_at.saturating_sub(listed.changed)
             });
             if !is_current && listed.kind == 'f' {
                 pass.files += 1;
@@ -155,12 +155,12 @@ impl Listing {
             }
             if !is_current || path == MACHINE_ID_FILE.as_bytes() {
                 let with_folders =
-                    std::iter::successors(Some(path.as_slice()), |path| folder_of(path));
+                    std::iter::successors(Some(path.as_slice()), |path| parent_folder(path));
                 pass.sent.extend(with_folders.map(<[u8]>::to_vec));
             }
         }
         let is_in_kept_folder = |path: &[u8]| {
-            folder_of(path).is_none_or(|folder| {
+            parent_folder(path).is_none_or(|folder| {
                 self.files
                     .get(folder)
                     .is_some_and(|listed| listed.kind == 'd')
@@ -175,7 +175,7 @@ impl Listing {
     }
 }
 
-fn folder_of(path: &[u8]) -> Option<&[u8]> {
+fn parent_folder(path: &[u8]) -> Option<&[u8]> {
     path.get(..path.iter().rposition(|byte| *byte == b'/')?)
 }
 
@@ -227,7 +227,7 @@ mod tests {
         let whole = listing("7|f 4755 1 2 3 4.5 6 ./a b|");
         let (path, listed) = whole.files.first_key_value().unwrap();
         assert_eq!(
-            Listing::parse(&[Listing::first_record(whole.began_at), listed.record(path)].concat()),
+            Listing::parse(&[Listing::first_record(whole.began_at), listed.to_record(path)].concat()),
             Ok(whole)
         );
         for invalid in [

@@ -106,7 +106,7 @@ pub struct LimitUsage {
 
 impl LimitUsage {
     /// Whether at least `percent` of the limit is used.
-    pub fn reaches(self, percent: u8) -> bool {
+    pub fn is_at_least_percent(self, percent: u8) -> bool {
         u128::from(self.limit) * u128::from(percent) <= u128::from(self.used) * 100
     }
 }
@@ -260,7 +260,7 @@ pub enum HealthProbe {
 
 impl HealthProbe {
     /// The probe for a health check setting; `None` if the setting names none.
-    pub fn of(check: HealthCheckSetting, nic: Option<NicConfig>) -> Option<Self> {
+    pub fn from_setting(check: HealthCheckSetting, nic: Option<NicConfig>) -> Option<Self> {
         match check {
             HealthCheckSetting::Sip(port) => Some(Self::Sip { nic, port }),
             HealthCheckSetting::Command(line) => Some(Self::Command(line)),
@@ -288,7 +288,7 @@ pub enum HealthCheckResult {
 
 impl crate::EngineResponse {
     /// The result of a test boot, or of a snapshot, whose server has given this reply.
-    pub const fn of_health_check(reply: HealthCheckResult) -> Self {
+    pub const fn from_health_check(reply: HealthCheckResult) -> Self {
         match reply {
             HealthCheckResult::Answered => Self::Reached,
             HealthCheckResult::Nearby | HealthCheckResult::WithoutGateway => {

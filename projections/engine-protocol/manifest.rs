@@ -106,7 +106,7 @@ impl Manifest {
     pub const MAX_BYTES: usize = 64 << 10;
 
     /// The server's settings, not yet validated.
-    pub fn spec(&self) -> ServerSpec {
+    pub fn to_server_spec(&self) -> ServerSpec {
         let address = |manifest_address: &ManifestAddress| NicAddress {
             network: manifest_address.network.clone(),
             address: manifest_address.address.addr(),

@@ -39,12 +39,12 @@ macro_rules! sentences {
 
             /// The text with these values in its braces, in their order.
             pub fn with(self, values: &[&dyn Display]) -> String {
-                fill(self.text(), values)
+                fill_template(self.text(), values)
             }
 
             /// Finds one of these sentences in a text.
             pub fn recognise(text: &str) -> Option<Recognised<'_>> {
-                Self::ALL.iter().find_map(|(code, template)| find(code, template, text))
+                Self::ALL.iter().find_map(|(code, template)| match_template(code, template, text))
             }
         }
     };
@@ -103,7 +103,7 @@ sentences! {
 
 /// Splits a template into the text before its first placeholder, and each placeholder's name with
 /// the text after it.
-fn parts(template: &str) -> (&str, impl Iterator<Item = (&str, &str)>) {
+fn split_template(template: &str) -> (&str, impl Iterator<Item = (&str, &str)>) {
     let mut parts = template.split('{');
     (
         parts.next().unwrap_or_default(),
@@ -111,8 +111,8 @@ fn parts(template: &str) -> (&str, impl Iterator<Item = (&str, &str)>) {
     )
 }
 
-fn fill(template: &str, values: &[&dyn Display]) -> String {
-    let (start, rest) = parts(template);
+fn fill_template(template: &str, values: &[&dyn Display]) -> String {
+    let (start, rest) = split_template(template);
     debug_assert_eq!(template.matches('{').count(), values.len(), "{template}");
     rest.zip(values)
         .fold(start.to_owned(), |text, ((_, literal), value)| {
@@ -120,8 +120,8 @@ fn fill(template: &str, values: &[&dyn Display]) -> String {
         })
 }
 
-fn find<'a>(code: &'static str, template: &str, text: &'a str) -> Option<Recognised<'a>> {
-    let (start, rest) = parts(template);
+fn match_template<'a>(code: &'static str, template: &str, text: &'a str) -> Option<Recognised<'a>> {
+    let (start, rest) = split_template(template);
     let mut recognised = Recognised {
         code,
         name: None,
@@ -154,11 +154,11 @@ mod tests {
                      recognise: fn(&str) -> Option<Recognised<'_>>| {
             for (code, template) in sentences {
                 let placeholders = Vec::from_iter(
-                    parts(template)
+                    split_template(template)
                         .1
                         .map(|(placeholder, _)| format!("<{placeholder}>")),
                 );
-                let text = fill(
+                let text = fill_template(
                     template,
                     &Vec::from_iter(
                         placeholders

@@ -49,7 +49,7 @@ impl TollOrders {
     pub const MAX: usize = 256;
 
     /// Adds later orders, up to [`Self::MAX`] in each list.
-    pub fn add(&mut self, later: Self) {
+    pub fn merge(&mut self, later: Self) {
         fn join<T: PartialEq>(list: &mut Vec<T>, mut additions: Vec<T>) {
             additions.retain(|new| !list.contains(new));
             list.extend(additions);

@@ -21,7 +21,7 @@ pub struct Target {
 
 /// How a kind of event is audited.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Audited {
+pub(crate) struct AuditSpec {
     /// The action's name, as `resource.verb`. Exports contain these names, so they never change.
     action: &'static str,
     /// Pairs of the name of an event's field and the kind of the target that this field names.
@@ -42,7 +42,7 @@ const ADDRESS: &[(&str, &str)] = &[("source", "address"), ("network", "address")
 const TOKENS: &[(&str, &str)] = &[("token", "token"), ("tokens", "token"), ("email", "user")];
 
 /// Returns `None` for observations and bookkeeping, which are not audited.
-pub(crate) const fn audited(kind: Kind) -> Option<Audited> {
+pub(crate) const fn audit_spec(kind: Kind) -> Option<AuditSpec> {
     let (action, targets): (_, &[_]) = match kind {
         Kind::AddressBlocked => ("address.block", ADDRESS),
         Kind::AddressReleased => ("address.unblock", ADDRESS),
@@ -255,7 +255,7 @@ pub(crate) const fn audited(kind: Kind) -> Option<Audited> {
         | Kind::HostVersionsReported
         | Kind::CallerIdentified => return None,
     };
-    Some(Audited { action, targets })
+    Some(AuditSpec { action, targets })
 }
 
 /// The events of an entry, without those of which the entry also has a permanent copy.
@@ -275,7 +275,7 @@ pub(crate) fn events(envelope: &Envelope) -> impl Iterator<Item = &Event> {
 pub(crate) fn is_audited(event: &Event) -> bool {
     let is_task_side_effect = matches!(event, Event::Compute(event)
         if matches!(&**event, ComputeEvent::LeftoversNoted(noted) if noted.task.is_some()));
-    !is_task_side_effect && !matches!(event, Event::Erased(_)) && audited(event.kind()).is_some()
+    !is_task_side_effect && !matches!(event, Event::Erased(_)) && audit_spec(event.kind()).is_some()
 }
 
 /// The event that gives an entry's audit record its action; `None` if the entry has no record. An
@@ -302,7 +302,7 @@ pub(crate) fn main_event(envelope: &Envelope) -> Option<&Event> {
     })
 }
 
-pub(crate) fn account(event: &Event) -> Option<&AccountEvent> {
+pub(crate) fn as_account_event(event: &Event) -> Option<&AccountEvent> {
     if let Event::Account(event) = event {
         Some(event)
     } else {
@@ -310,7 +310,7 @@ pub(crate) fn account(event: &Event) -> Option<&AccountEvent> {
     }
 }
 
-pub(crate) fn mail(event: &Event) -> Option<&MailEvent> {
+pub(crate) fn as_mail_event(event: &Event) -> Option<&MailEvent> {
     if let Event::Mail(event) = event {
         Some(event)
     } else {
@@ -399,9 +399,9 @@ fn compute_action(event: &ComputeEvent) -> Option<&'static str> {
 }
 
 /// The name of an audited event's action.
-pub(crate) fn action(event: &Event) -> &'static str {
-    let default_action = audited(event.kind()).map_or("", |audited| audited.action);
-    match (event, account(event)) {
+pub(crate) fn action_name(event: &Event) -> &'static str {
+    let default_action = audit_spec(event.kind()).map_or("", |audited| audited.action);
+    match (event, as_account_event(event)) {
         (Event::Compute(event), _) => compute_action(event).unwrap_or(default_action),
         (Event::Access(AccessEvent::SessionsEnded(ended)), _)
             if ended.cause == SessionEnd::SignedOut =>
@@ -441,7 +441,7 @@ pub(crate) fn action(event: &Event) -> &'static str {
 }
 
 /// The address or network that an event blocks or lists.
-pub(crate) fn network(event: &Event) -> Option<IpNet> {
+pub(crate) fn affected_network(event: &Event) -> Option<IpNet> {
     let Event::Denylist(event) = event else {
         return None;
     };
@@ -456,7 +456,7 @@ pub(crate) fn network(event: &Event) -> Option<IpNet> {
 
 /// What an event is about, the main target first.
 pub(crate) fn targets(event: &Event) -> Vec<Target> {
-    if let Some(network) = network(event) {
+    if let Some(network) = affected_network(event) {
         return vec![Target {
             kind: "address",
             name: format_network(&network),
@@ -478,14 +478,14 @@ pub(crate) fn targets(event: &Event) -> Vec<Target> {
     }
     let fields = event.fields();
     let mut targets = Vec::new();
-    for (name, kind) in audited(event.kind())
+    for (name, kind) in audit_spec(event.kind())
         .into_iter()
         .flat_map(|audited| audited.targets)
     {
         let values = fields.iter().filter(|field| field.name == *name);
         targets.extend(
             values
-                .flat_map(|field| texts(&field.value))
+                .flat_map(|field| display_texts(&field.value))
                 .map(|name| Target { kind, name }),
         );
     }
@@ -503,10 +503,10 @@ pub(crate) fn main_target(event: &Event) -> Option<Target> {
 }
 
 /// A value as texts that are safe to show: one text for a single value, or one per item of a list.
-pub(crate) fn texts(value: &Value) -> Vec<String> {
+pub(crate) fn display_texts(value: &Value) -> Vec<String> {
     match value {
         Value::Word(word) => vec![word.clone()],
         Value::Text(text) => vec![text.visible()],
-        Value::List(items) => items.iter().flat_map(texts).collect(),
+        Value::List(items) => items.iter().flat_map(display_texts).collect(),
     }
 }

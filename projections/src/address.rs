@@ -13,7 +13,7 @@ const MAPPED_PREFIX: u8 = 96;
 /// Addresses with a special meaning on every network. A forged packet can carry any of them.
 /// Blocking them would be meaningless, or cut the host off from itself (loopback) or from its
 /// neighbours and gateway (link-local, multicast and broadcast carry ARP and neighbour discovery).
-const SPECIAL: [(IpNet, NeverBlocked); 9] = [
+const SPECIAL_NETWORKS: [(IpNet, NeverBlocked); 9] = [
     (v4([0, 0, 0, 0], 8), NeverBlocked::Unspecified),
     (v4([127, 0, 0, 0], 8), NeverBlocked::Loopback),
     (v4([169, 254, 0, 0], 16), NeverBlocked::LinkLocal),
@@ -92,15 +92,15 @@ pub(crate) fn format_network(network: &IpNet) -> String {
 
 /// The special meaning of an address, if it has one.
 pub(crate) fn special_meaning(address: IpAddr) -> Option<NeverBlocked> {
-    SPECIAL
+    SPECIAL_NETWORKS
         .iter()
         .find(|(network, _)| network.contains(&address))
         .map(|(_, why)| *why)
 }
 
 /// The special meaning of some address of a network, if there is one.
-pub(crate) fn special_within(network: &IpNet) -> Option<NeverBlocked> {
-    SPECIAL
+pub(crate) fn special_meaning_within(network: &IpNet) -> Option<NeverBlocked> {
+    SPECIAL_NETWORKS
         .iter()
         .find(|(special, _)| special.contains(network) || network.contains(special))
         .map(|(_, why)| *why)
@@ -168,7 +168,7 @@ mod tests {
 
     #[test]
     fn a_network_that_holds_a_special_address_is_found() {
-        let within = |text: &str| special_within(&text.parse().unwrap());
+        let within = |text: &str| special_meaning_within(&text.parse().unwrap());
         assert_eq!(within("127.0.0.1/32"), Some(NeverBlocked::Loopback));
         assert_eq!(within("168.0.0.0/7"), Some(NeverBlocked::LinkLocal));
         assert_eq!(within("192.0.2.0/24"), None);

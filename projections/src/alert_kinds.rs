@@ -13,9 +13,9 @@ const ID_BYTES: usize = 5;
 /// The maximum size of the alerts in one event, well below the limit of a payload.
 const MAX_EVENT_BYTES: usize = 48_000;
 /// How long the alert about toll fraud stays open after the calls, unless a user dismisses it.
-pub(crate) const FRAUD_LASTS: Duration = Duration::from_secs(86_400);
+pub(crate) const FRAUD_ALERT_DURATION: Duration = Duration::from_secs(86_400);
 /// The remedy of alerts about self-tests. It distinguishes them from alerts that a sensor causes.
-pub(crate) const TEST_AGAIN: &str = "`palisade selftest` tests again";
+pub(crate) const SELF_TEST_REMEDY: &str = "`palisade selftest` tests again";
 /// Marks a configuration problem: the delay before its alert is a setting of the host.
 const SET_UP: Option<u64> = None;
 
@@ -305,7 +305,7 @@ kinds! {
     FilterObserved = "filter-observed", Notice, SET_UP, "Anti-Spoofing Filter Only Observes";
 }
 
-const PARTS: [(AlertKind, Part); 10] = [
+const SERVICE_PARTS: [(AlertKind, Part); 10] = [
     (AlertKind::SystemSilent, Part::Responses),
     (AlertKind::RegistrationsFailing, Part::Registrations),
     (AlertKind::CallsFailing, Part::Calls),
@@ -331,15 +331,15 @@ impl AlertKind {
 
     /// The part of a telephone system's service that an alert of this kind is about. A host
     /// remembers such failures until the part works again, so a user may dismiss them.
-    pub fn part(self) -> Option<Part> {
-        PARTS
+    pub fn service_part(self) -> Option<Part> {
+        SERVICE_PARTS
             .iter()
             .find_map(|(kind, part)| (*kind == self).then_some(*part))
     }
 
     /// Whether a user can dismiss the alert. Only alerts based on remembered failures allow that.
     pub fn is_dismissible(self) -> bool {
-        self.part().is_some()
+        self.service_part().is_some()
             || matches!(
                 self,
                 Self::TollFraud | Self::CephOrphans | Self::TestCallFailed
@@ -360,7 +360,7 @@ impl AlertKind {
     }
 
     /// The sort key of an alert: its severity, and then its position in the table of kinds.
-    pub fn rank(alert: &Alert) -> (Severity, usize) {
+    pub fn sort_key(alert: &Alert) -> (Severity, usize) {
         (
             alert.severity,
             Self::of(alert).map_or(usize::MAX, |kind| kind as usize),

@@ -40,18 +40,18 @@ use log_format::event::{Alert, AlertSubject, HostFault, Subject, SubjectKind};
 use log_format::ids::HostId;
 use log_format::time::Timestamp;
 
-pub use self::affected::{Affected, FailoverOutcome, affected, headline};
+pub use self::affected::{Affected, FailoverOutcome, affected_servers, headline};
 pub use self::direct::{DirectAlerts, DirectFindings, DirectMessage, DirectOutbox};
-pub use self::fraud::{is_fraud_source, origin_of_fraud};
-pub use self::list::{findings, is_orphan, open, open_about, recorded};
+pub use self::fraud::{is_fraud_source, fraud_origin_text};
+pub use self::list::{shared_findings, is_orphan, open_alerts, open_alerts_about, recorded_alerts};
 pub use self::own::{
     FailingBackgroundTask, OffNetwork, OwnFacts, ServerCondition, ServerFacts, SystemFacts,
-    off_network, own_findings,
+    off_network_cause, own_findings,
 };
-pub use self::phones::{PhoneFacts, Side};
+pub use self::phones::{PhoneFacts, FaultySide};
 pub use self::reachability::{forwards_lost_text, names_lost_text};
 pub use self::routes::{exposure_text, move_warning_text, unreachable_text};
-pub use self::tracker::{Changes, Findings, Tracker};
+pub use self::tracker::{AlertChanges, Findings, Tracker};
 pub use crate::alert_kinds::{AlertKind, count_fitting_in_event};
 use crate::decide::SYSTEM;
 use crate::decide::Server;
@@ -171,14 +171,14 @@ pub fn with_error(alert: Alert, error: &str) -> Alert {
 }
 
 /// Whether the log has an open alert of one of these kinds about a subject.
-fn is_open(views: &ReadModels, target: &AlertTarget, kinds: &[AlertKind]) -> bool {
+fn has_open_alert(views: &ReadModels, target: &AlertTarget, kinds: &[AlertKind]) -> bool {
     kinds
         .iter()
         .any(|kind| views.mail.alerts.get(&target.id(*kind)).is_some())
 }
 
 /// Whether a host and its engine service answer, as far as the log knows.
-fn is_working(hosting: Hosting<'_>, host: HostId) -> bool {
+fn is_host_working(hosting: Hosting<'_>, host: HostId) -> bool {
     hosting.is_active(host)
         && hosting
             .compute
@@ -214,7 +214,7 @@ fn truncate_text(text: &str) -> String {
 
 /// An alert's text with its error and its servers. `may_see_customer` says which customers the
 /// reader may see.
-pub fn sentence(alert: &Alert, may_see_customer: impl Fn(&str) -> bool) -> String {
+pub fn alert_sentence(alert: &Alert, may_see_customer: impl Fn(&str) -> bool) -> String {
     let mut sentence = alert.text.clone();
     let visible_servers =
         Vec::from_iter(alert.servers.iter().filter(|server| may_see_customer(&server.customer)));
@@ -306,10 +306,10 @@ mod tests {
         );
         let whole =
             "h1 is down: no route; this affects 3 servers of 2 customers: a, b (acme), c (bank)";
-        assert_eq!(sentence(&alert, |_| true), whole);
+        assert_eq!(alert_sentence(&alert, |_| true), whole);
         let for_bank = "h1 is down; this affects 1 server of 1 customer: c (bank)";
-        assert_eq!(sentence(&alert, |customer| customer == "bank"), for_bank);
-        assert_eq!(sentence(&alert, |_| false), "h1 is down");
+        assert_eq!(alert_sentence(&alert, |customer| customer == "bank"), for_bank);
+        assert_eq!(alert_sentence(&alert, |_| false), "h1 is down");
     }
 
     #[test]
@@ -323,7 +323,7 @@ mod tests {
             ..dead_host(servers)
         };
         assert!(
-            sentence(
+            alert_sentence(
                 &Alert {
                     error: String::new(),
                     ..alert.clone()

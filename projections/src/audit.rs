@@ -19,10 +19,10 @@ mod values;
 mod who;
 
 pub use crate::action::Target;
-pub(crate) use carried::Carried;
+pub(crate) use carried::CarriedEntry;
 pub use change::Change;
 pub use filter::{Filter, Reader, SearchTerm, kept_since};
 pub use record::{Outcome, Record, Request};
 pub use search::{Entry, Found, Index, Log, Query, Span};
-pub use values::Values;
+pub use values::SettingHistory;
 pub use who::{Who, WhoKind};

@@ -84,9 +84,9 @@ pub struct Difference {
     pub source: IpNet,
     pub change: Change,
     /// The source's actual penalty.
-    pub was: Option<Penalty>,
+    pub actual: Option<Penalty>,
     /// The source's penalty with the other settings.
-    pub would: Option<Penalty>,
+    pub simulated: Option<Penalty>,
 }
 
 impl Change {
@@ -117,7 +117,7 @@ impl Backtest {
     }
 
     /// Applies other settings from now on.
-    pub fn set(&mut self, settings: Settings) {
+    pub fn set_settings(&mut self, settings: Settings) {
         self.model.settings = settings;
     }
 
@@ -137,7 +137,7 @@ impl Backtest {
             })
         };
         for recorded in events {
-            match self.replay_of(&recorded.event) {
+            match self.replay_action(&recorded.event) {
                 Replay::Keep => add(recorded, recorded.event.clone()),
                 Replay::Decide(event) => {
                     self.observations = self.observations.saturating_add(1);
@@ -170,12 +170,12 @@ impl Backtest {
             accepted_at: *at,
             events: folded,
         };
-        self.penalties.note(&folded);
+        self.penalties.record_blocks(&folded);
         self.model.evolve(index, &folded);
     }
 
     /// Classifies an event of the log.
-    fn replay_of(&mut self, event: &Event) -> Replay {
+    fn replay_action(&mut self, event: &Event) -> Replay {
         match event {
             Event::Attack(AttackEvent::Observed(observed)) => {
                 Replay::Decide(AttackEvent::Observed(self.apply_limits(observed.clone())))
@@ -337,7 +337,7 @@ enum Replay {
 
 /// A model with the hosts and lists of [`hosts_and_lists`], and without blocks for attacks. It
 /// replaces the past state when two sets of settings are compared.
-pub fn model_of(hosts_and_lists: Vec<Event>) -> Model {
+pub fn model_from_events(hosts_and_lists: Vec<Event>) -> Model {
     let (host, incarnation, sequence) = Default::default();
     let command = CommandId::default();
     let origin = Origin {
@@ -413,7 +413,7 @@ pub fn hosts_and_lists(views: &ReadModels, now: Timestamp) -> Vec<Event> {
 
 impl Penalties {
     /// Records the blocks for attacks in this entry.
-    pub fn note(&mut self, envelope: &Envelope) {
+    pub fn record_blocks(&mut self, envelope: &Envelope) {
         for recorded in &envelope.events {
             let (source, sanction, reason) = match &recorded.event {
                 Event::Denylist(DenylistEvent::AddressBlocked(event)) => (
@@ -513,8 +513,8 @@ impl Penalties {
             Some(Difference {
                 source: *source,
                 change,
-                was,
-                would,
+                actual: was,
+                simulated: would,
             })
         });
         let mut differences: Vec<Difference> = differences.collect();

@@ -32,7 +32,7 @@ pub(crate) const SITE_PREFIX: u8 = 64;
 const PREFIXES: [u8; 3] = [SITE_PREFIX, 56, 48];
 
 /// The network to block for an observation: the widest allowed one within the requested length.
-pub(crate) fn blockable(address: IpAddr, length: u8) -> Option<(IpAddr, u8)> {
+pub(crate) fn blockable_network(address: IpAddr, length: u8) -> Option<(IpAddr, u8)> {
     let length = PREFIXES.into_iter().rfind(|prefix| length <= *prefix)?;
     Some((base_of(address, length)?, length))
 }
@@ -212,7 +212,7 @@ impl<T> BlockTable<T> {
     }
 
     /// The blocks of each address after this one, in order.
-    pub(crate) fn after(
+    pub(crate) fn iter_after(
         &self,
         address: Option<IpAddr>,
     ) -> impl Iterator<Item = (IpAddr, &[Block<T>])> {
@@ -235,7 +235,7 @@ impl<T> BlockTable<T> {
     }
 
     /// The strongest live block of exactly this address; of equal ones, the one that ends last.
-    pub(crate) fn strongest(&self, address: IpAddr, now: Timestamp) -> Option<&Block<T>> {
+    pub(crate) fn strongest_of_address(&self, address: IpAddr, now: Timestamp) -> Option<&Block<T>> {
         self.blocks(address)
             .iter()
             .filter(|block| block.scope == Scope::Address && block.is_live(now))
@@ -245,10 +245,10 @@ impl<T> BlockTable<T> {
     /// The strongest live block of the whole address or of a network around it.
     pub(crate) fn held(&self, address: IpAddr, now: Timestamp) -> Option<LiveBlock> {
         let direct = self
-            .strongest(address, now)
+            .strongest_of_address(address, now)
             .map(|block| block.held(address));
         let around = self
-            .around(address)
+            .enclosing_network_blocks(address)
             .filter(|(_, block)| block.scope.is_whole() && block.is_live(now));
         let around = around.map(|(base, block)| block.held(base));
         direct
@@ -274,8 +274,8 @@ impl<T> BlockTable<T> {
             .filter(|(port, _)| Some(*port) == wanted_port)
             .map(|(_, block)| block.held(address));
         BlockedPorts {
-            asked: blocks_of_port.max_by_key(|live_block| (live_block.sanction, live_block.until)),
-            others: blocks()
+            of_wanted_port: blocks_of_port.max_by_key(|live_block| (live_block.sanction, live_block.until)),
+            other_ports: blocks()
                 .map(|(port, _)| port)
                 .filter(|port| Some(*port) != wanted_port)
                 .collect::<BTreeSet<_>>()
@@ -302,7 +302,7 @@ impl<T> BlockTable<T> {
     }
 
     /// Live blocks that drop some ports of an address at one system.
-    pub(crate) fn at_systems(
+    pub(crate) fn blocks_at_systems(
         &self,
         address: IpAddr,
         now: Timestamp,
@@ -318,7 +318,7 @@ impl<T> BlockTable<T> {
 
     /// The blocks of networks that contain the address, each with the network's first address.
     /// Ended blocks are included.
-    pub(crate) fn around(&self, address: IpAddr) -> impl Iterator<Item = (IpAddr, &Block<T>)> {
+    pub(crate) fn enclosing_network_blocks(&self, address: IpAddr) -> impl Iterator<Item = (IpAddr, &Block<T>)> {
         let bases = PREFIXES
             .into_iter()
             .filter_map(move |length| Some((length, base_of(address, length)?)));
@@ -360,7 +360,7 @@ impl<T> BlockTable<T> {
 
     /// The addresses whose blocks have all ended. Those with only soft blocks come first, and each
     /// group is sorted by end time.
-    pub(crate) fn ended(&self, now: Timestamp) -> impl Iterator<Item = IpAddr> {
+    pub(crate) fn expired_addresses(&self, now: Timestamp) -> impl Iterator<Item = IpAddr> {
         let ended = move |ends: &BTreeSet<(Timestamp, IpAddr)>| {
             ends.first().is_some_and(|(until, _)| *until <= now)
         };
@@ -397,7 +397,7 @@ impl<T> BlockTable<T> {
         }
         let (old_end, new_end) = match self.by_address.entry(address) {
             Entry::Vacant(entry) => {
-                let new_end = End::of(std::slice::from_ref(&block));
+                let new_end = LastEnd::of(std::slice::from_ref(&block));
                 entry.insert(vec![block]);
                 (None, new_end)
             }
@@ -409,7 +409,7 @@ impl<T> BlockTable<T> {
                 {
                     return;
                 }
-                let old_end = End::of(blocks);
+                let old_end = LastEnd::of(blocks);
                 blocks.retain(|other| other.is_live(at) && !block.covers(other));
                 let is_alike = |other: &Block<T>| other.system.is_some() == block.system.is_some();
                 let max_blocks = if block.system.is_some() {
@@ -425,7 +425,7 @@ impl<T> BlockTable<T> {
                     self.evicted = self.evicted.saturating_add(1);
                 }
                 blocks.push(block);
-                (Some(old_end), End::of(blocks))
+                (Some(old_end), LastEnd::of(blocks))
             }
         };
         if old_end == Some(new_end) {
@@ -460,7 +460,7 @@ impl<T> BlockTable<T> {
         let Some(blocks) = self.by_address.remove(&address) else {
             return;
         };
-        let end = End::of(&blocks);
+        let end = LastEnd::of(&blocks);
         self.ends_mut(end).remove(&(end.until, address));
     }
 
@@ -478,19 +478,19 @@ impl<T> BlockTable<T> {
         let Some(mut blocks) = self.by_address.remove(&base) else {
             return;
         };
-        let old_end = End::of(&blocks);
+        let old_end = LastEnd::of(&blocks);
         self.ends_mut(old_end).remove(&(old_end.until, base));
         blocks
             .retain(|block| !(block.is_of_network(base) && block.network(base) == network.trunc()));
         if !blocks.is_empty() {
-            let new_end = End::of(&blocks);
+            let new_end = LastEnd::of(&blocks);
             self.ends_mut(new_end).insert((new_end.until, base));
             self.by_address.insert(base, blocks);
         }
     }
 
     /// The set of end times, soft or firm, to which `end` belongs.
-    fn ends_mut(&mut self, end: End) -> &mut BTreeSet<(Timestamp, IpAddr)> {
+    fn ends_mut(&mut self, end: LastEnd) -> &mut BTreeSet<(Timestamp, IpAddr)> {
         if end.is_firm {
             &mut self.firm_ends
         } else {
@@ -501,12 +501,12 @@ impl<T> BlockTable<T> {
 
 /// When the last block of an address ends, and whether it has a firm block.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-struct End {
+struct LastEnd {
     until: Timestamp,
     is_firm: bool,
 }
 
-impl End {
+impl LastEnd {
     fn of<T>(blocks: &[Block<T>]) -> Self {
         let until = blocks
             .iter()
@@ -557,9 +557,9 @@ impl<T: Canonical> Canonical for BlockTable<T> {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct BlockedPorts {
     /// The strongest live block of the port that the caller asked about.
-    pub asked: Option<LiveBlock>,
+    pub of_wanted_port: Option<LiveBlock>,
     /// Number of other ports with live blocks.
-    pub others: usize,
+    pub other_ports: usize,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -600,7 +600,7 @@ mod tests {
         table.insert(address(1), block(3, Sanction::Block, 99), at(2));
         assert_eq!(table.blocks(address(1)).len(), 1);
         assert_eq!(
-            table.strongest(address(1), at(3)).map(|block| block.id),
+            table.strongest_of_address(address(1), at(3)).map(|block| block.id),
             Some(BlockId::new([1; 16]))
         );
     }
@@ -613,21 +613,21 @@ mod tests {
         assert_eq!(table.blocks(address(1)).len(), 2);
         assert_eq!(
             table
-                .strongest(address(1), at(10))
+                .strongest_of_address(address(1), at(10))
                 .map(|block| block.sanction),
             Some(Sanction::Block)
         );
         assert_eq!(
             table
-                .strongest(address(1), at(60))
+                .strongest_of_address(address(1), at(60))
                 .map(|block| block.sanction),
             Some(Sanction::SoftBlock)
         );
-        assert_eq!(table.ended(at(60)).count(), 0, "the soft block still lives");
+        assert_eq!(table.expired_addresses(at(60)).count(), 0, "the soft block still lives");
         assert_eq!(table.next_end(), Some(at(100)));
         table.insert(address(1), block(3, Sanction::Block, 200), at(3));
         assert_eq!(table.blocks(address(1)).len(), 1);
-        assert_eq!(table.ended(at(200)).collect::<Vec<_>>(), [address(1)]);
+        assert_eq!(table.expired_addresses(at(200)).collect::<Vec<_>>(), [address(1)]);
     }
 
     #[test]
@@ -684,10 +684,10 @@ mod tests {
             );
         }
         assert_eq!(
-            table.at_systems(address(1), at(2)).count(),
+            table.blocks_at_systems(address(1), at(2)).count(),
             MAX_BLOCKS_AT_SYSTEMS
         );
-        assert!(table.strongest(address(1), at(2)).is_some());
+        assert!(table.strongest_of_address(address(1), at(2)).is_some());
     }
 
     #[test]

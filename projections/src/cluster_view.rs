@@ -20,7 +20,7 @@ pub struct ClusterView {
     pub is_from_log: bool,
     pub cluster: ClusterId,
     /// The host whose view this is.
-    pub this: HostId,
+    pub this_host: HostId,
     pub leader: Option<HostId>,
     /// The current Raft term.
     pub term: Term,
@@ -77,7 +77,7 @@ impl ClusterView {
         Self {
             is_from_log: true,
             cluster: ClusterId::new([0; 16]),
-            this: HostId::new(0),
+            this_host: HostId::new(0),
             leader: None,
             is_removed: false,
             term: Term::new(0),
@@ -150,7 +150,7 @@ pub struct HostView {
 
 impl HostView {
     /// The mode of the host's firewall, once the host has reported it.
-    pub fn firewall(&self) -> Option<FirewallMode> {
+    pub fn firewall_mode(&self) -> Option<FirewallMode> {
         self.status.as_ref().map(|status| status.firewall.mode)
     }
 }

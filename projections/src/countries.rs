@@ -7,7 +7,7 @@ use log_format::event::Country;
 const COUNTRIES: &str = include_str!("countries.txt");
 
 /// Parses the code of an existing country, given in capital letters.
-pub fn read_country(code: &str) -> Option<Country> {
+pub fn parse_country(code: &str) -> Option<Country> {
     name_of(code)?;
     Country::read(code)
 }
@@ -25,7 +25,7 @@ fn name_of(code: &str) -> Option<&'static str> {
 }
 
 /// The error message for an invalid code.
-pub fn not_a_country(code: &str) -> String {
+pub fn invalid_country_message(code: &str) -> String {
     format!("'{code}' is not a country code; use two letters, such as CN")
 }
 
@@ -39,14 +39,14 @@ mod tests {
         assert!(COUNTRIES.lines().is_sorted());
         for code in ["CN", "KP", "XK", "GB", "SS"] {
             assert_eq!(
-                read_country(code)
+                parse_country(code)
                     .map(|country| country.to_string())
                     .as_deref(),
                 Some(code)
             );
         }
         for code in ["XX", "UK", "ZZ", "EU", "cn", "CHN", "", "A1"] {
-            assert_eq!(read_country(code), None, "{code}");
+            assert_eq!(parse_country(code), None, "{code}");
         }
     }
 }

@@ -124,7 +124,7 @@ pub fn incident(event: &Event, name_of: &dyn Fn(HostId) -> String) -> Option<Inc
             };
             host_incident(IncidentKind::HostOpened, *host, &text)
         }
-        Event::Host(HostEvent::ProtectionTested(tested)) => unprotected(tested, name_of),
+        Event::Host(HostEvent::ProtectionTested(tested)) => unprotected_incident(tested, name_of),
         Event::Host(
             HostEvent::Enrolled(_)
             | HostEvent::Removed(_)
@@ -134,7 +134,7 @@ pub fn incident(event: &Event, name_of: &dyn Fn(HostId) -> String) -> Option<Inc
             | HostEvent::Switched(_)
             | HostEvent::ModeSet(_),
         ) => None,
-        Event::Attack(AttackEvent::Noted(noted)) => of_note(noted),
+        Event::Attack(AttackEvent::Noted(noted)) => incident_of_note(noted),
         Event::Denylist(DenylistEvent::AddressDenied(AddressDenied {
             network,
             reason: DenyReason::Threshold { blocks, last: _ },
@@ -218,7 +218,7 @@ pub(crate) fn fraud_origin(
 }
 
 /// The incident for a sensor's note that an administrator must act on. Most notes need no action.
-fn of_note(noted: &NoteObserved) -> Option<Incident> {
+fn incident_of_note(noted: &NoteObserved) -> Option<Incident> {
     let NoteObserved {
         kind,
         source,
@@ -260,7 +260,7 @@ fn of_note(noted: &NoteObserved) -> Option<Incident> {
 }
 
 /// The incident for a telephone system that answered a request that its host should have dropped.
-fn unprotected(tested: &ProtectionTested, name_of: &dyn Fn(HostId) -> String) -> Option<Incident> {
+fn unprotected_incident(tested: &ProtectionTested, name_of: &dyn Fn(HostId) -> String) -> Option<Incident> {
     let ProtectionTested {
         host,
         tester: _,

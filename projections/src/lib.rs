@@ -56,5 +56,5 @@ pub mod undo;
 pub mod url;
 
 pub use address::{NeverBlocked, canonical, canonical_network};
-pub use countries::{not_a_country, read_country};
+pub use countries::{invalid_country_message, parse_country};
 pub use read::state_hash;

@@ -148,7 +148,7 @@ impl LicenseFile {
         let authority = self.signer().ok_or(LicenseRefused::BadSignature)?;
         let claims = serde_json::from_str(&self.claims).map_err(|error| quoted(&error.to_string()));
         claims
-            .and_then(|claims| terms(claims, authority))
+            .and_then(|claims| terms_from_claims(claims, authority))
             .map_err(LicenseRefused::BadTerms)
     }
 
@@ -206,7 +206,7 @@ pub fn fingerprint(authority: &[u8; 32]) -> String {
     hex(authority.first_chunk::<8>().map_or(&[], |first| first))
 }
 
-fn terms(claims: Claims, authority: [u8; 32]) -> Result<LicenseTerms, String> {
+fn terms_from_claims(claims: Claims, authority: [u8; 32]) -> Result<LicenseTerms, String> {
     let Claims {
         customer,
         expires_at,

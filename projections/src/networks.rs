@@ -17,7 +17,7 @@ pub(crate) trait Listed {
     fn until(&self) -> Option<Timestamp>;
 
     /// Whether the entry is in force.
-    fn lasts(&self, now: Timestamp) -> bool {
+    fn is_in_force(&self, now: Timestamp) -> bool {
         self.until().is_none_or(|until| now < until)
     }
 }
@@ -50,7 +50,7 @@ impl<T: Listed> NetworkList<T> {
     }
 
     pub(crate) fn get(&self, network: &IpNet, now: Timestamp) -> Option<&T> {
-        self.entries.get(network).filter(|value| value.lasts(now))
+        self.entries.get(network).filter(|value| value.is_in_force(now))
     }
 
     /// Whether the network has an entry, even an ended one.
@@ -59,11 +59,11 @@ impl<T: Listed> NetworkList<T> {
     }
 
     pub(crate) fn iter(&self, now: Timestamp) -> impl Iterator<Item = (IpNet, &T)> {
-        self.after(None, now)
+        self.entries_after(None, now)
     }
 
     /// Networks after this one, in order.
-    pub(crate) fn after(
+    pub(crate) fn entries_after(
         &self,
         network: Option<IpNet>,
         now: Timestamp,
@@ -71,7 +71,7 @@ impl<T: Listed> NetworkList<T> {
         let first = network.map_or(Bound::Unbounded, Bound::Excluded);
         let following = self.entries.range((first, Bound::Unbounded));
         following
-            .filter(move |(_, value)| value.lasts(now))
+            .filter(move |(_, value)| value.is_in_force(now))
             .map(|(network, value)| (*network, value))
     }
 
@@ -145,7 +145,7 @@ impl<T: Listed> NetworkList<T> {
         self.entries
             .range(outer..)
             .take_while(move |(inner, _)| inner.network() <= outer.broadcast())
-            .filter(move |(inner, value)| outer.contains(*inner) && value.lasts(now))
+            .filter(move |(inner, value)| outer.contains(*inner) && value.is_in_force(now))
             .map(|(inner, value)| (*inner, value))
     }
 

@@ -164,18 +164,18 @@ pub enum BackupState {
 
 /// A server's backups.
 #[derive(Debug, Clone, Copy)]
-pub struct BackedUp<'a> {
+pub struct BackupSummary<'a> {
     pub server: &'a Server,
     pub state: BackupState,
     /// Whether a site or a repository on another machine has a copy, and gets the next ones.
-    pub is_outside: bool,
+    pub has_offsite_copy: bool,
     /// What is wrong with the restore tests of the backups.
     pub restore_test_gap: Option<GapKind>,
 }
 
 /// Where alerts go.
 #[derive(Debug, Clone, Default)]
-pub struct AlertReach {
+pub struct AlertDelivery {
     /// The provider's addresses that get alerts.
     pub addresses: Vec<String>,
     pub has_mail_server: bool,
@@ -188,7 +188,7 @@ pub struct AlertReach {
     pub waiting: usize,
 }
 
-impl AlertReach {
+impl AlertDelivery {
     pub fn of(hosting: Hosting<'_>) -> Self {
         let views = hosting.views;
         let mail = &hosting.views.mail;
@@ -200,7 +200,7 @@ impl AlertReach {
             webhook_accepted_at: mail.webhook_proven_at(),
             waiting: Channel::ALL
                 .iter()
-                .map(|channel| mail.outbox.queue(*channel).held_up())
+                .map(|channel| mail.outbox.queue(*channel).held_up_count())
                 .sum(),
         }
     }
@@ -238,8 +238,8 @@ pub struct Readiness<'a> {
     /// Each host that may run servers.
     pub hosts: Vec<HostForecast<'a>>,
     /// Each server that is not permanently excluded from backups.
-    pub backups: Vec<BackedUp<'a>>,
-    pub alerts: AlertReach,
+    pub backups: Vec<BackupSummary<'a>>,
+    pub alerts: AlertDelivery,
     /// What is missing, in the order of [`GapKind`].
     pub gaps: Vec<Gap<'a>>,
 }
@@ -252,11 +252,11 @@ impl<'a> Readiness<'a> {
         cluster: &ClusterView,
         is_visible: impl Fn(&Server) -> bool,
     ) -> Self {
-        Self::measured(hosting, cluster, &MemoryInUse::new(), is_visible)
+        Self::with_memory_in_use(hosting, cluster, &MemoryInUse::new(), is_visible)
     }
 
     /// The readiness as from [`Self::of`], but each failover is also judged by the memory in use.
-    pub fn measured(
+    pub fn with_memory_in_use(
         hosting: Hosting<'a>,
         cluster: &ClusterView,
         memory: &MemoryInUse,
@@ -280,9 +280,9 @@ impl<'a> Readiness<'a> {
                 .compute
                 .servers()
                 .filter(is_backed_up)
-                .map(|server| backed_up(hosting, server)),
+                .map(|server| backup_summary(hosting, server)),
         );
-        let alerts = AlertReach::of(hosting);
+        let alerts = AlertDelivery::of(hosting);
 
         let outcomes = hosts.iter().flat_map(|host| {
             host.outcomes
@@ -296,7 +296,7 @@ impl<'a> Readiness<'a> {
             .chain(
                 hosting
                     .compute
-                    .misplaced()
+                    .misplaced_servers()
                     .into_iter()
                     .filter(|server| is_visible(server))
                     .map(|server| (GapKind::Misplaced, server)),
@@ -365,7 +365,7 @@ pub fn gap_of_outcome(
         compute.plans_of(server).any(|plan| {
             plan.schedule.destination.is_host()
                 && plan.schedule.is_enabled
-                && compute.copies(plan, server)
+                && compute.schedule_copies(plan, server)
         })
     };
     Some(match outcome {
@@ -441,7 +441,7 @@ fn unfit_standby(compute: &Compute, server: &Server) -> Option<HostId> {
 /// The running servers that leave the network when their host loses the majority and its standbys,
 /// by reason. That is not a gap: they fail over as well as any others, and many networks allow
 /// nothing else.
-pub fn left_to_majority<'a>(
+pub fn servers_fenced_by_majority<'a>(
     hosting: Hosting<'a>,
     is_visible: impl Fn(&Server) -> bool,
 ) -> BTreeMap<MajorityReason, Vec<&'a Server>> {
@@ -451,7 +451,7 @@ pub fn left_to_majority<'a>(
         .servers()
         .filter(|server| server.is_on && is_visible(server));
     for (reason, server) in
-        running.filter_map(|server| Some((hosting.majority_reason(server)?, server)))
+        running.filter_map(|server| Some((hosting.why_fenced_by_majority(server)?, server)))
     {
         by_reason.entry(reason).or_default().push(server);
     }
@@ -469,7 +469,7 @@ fn gap_of_address(Hosting { compute, .. }: Hosting<'_>, server: &Server) -> Opti
     let stays = compute
         .move_warnings(server)
         .iter()
-        .any(|(_, network)| compute.follows(network) == AddressFailover::No);
+        .any(|(_, network)| compute.address_failover_of(network) == AddressFailover::No);
     stays.then_some(GapKind::AddressStays)
 }
 
@@ -557,7 +557,7 @@ pub fn backup_state(hosting: Hosting<'_>, server: &Server) -> BackupState {
         .plans_of(server)
         .filter(|plan| !plan.is_replication() && plan.schedule.is_enabled);
     let is_fresh = schedules
-        .any(|plan| !hosting.compute.copies(plan, server) || age <= plan.goal(server, hosting.now));
+        .any(|plan| !hosting.compute.schedule_copies(plan, server) || age <= plan.max_fresh_age(server, hosting.now));
     if is_fresh {
         BackupState::Fresh
     } else {
@@ -565,7 +565,7 @@ pub fn backup_state(hosting: Hosting<'_>, server: &Server) -> BackupState {
     }
 }
 
-fn backed_up<'a>(hosting: Hosting<'a>, server: &'a Server) -> BackedUp<'a> {
+fn backup_summary<'a>(hosting: Hosting<'a>, server: &'a Server) -> BackupSummary<'a> {
     let state = backup_state(hosting, server);
     let is_outside = |point: &&RecoveryPoint| {
         let repository = hosting
@@ -582,14 +582,14 @@ fn backed_up<'a>(hosting: Hosting<'a>, server: &'a Server) -> BackedUp<'a> {
             .filter(|plan| plan.schedule.is_enabled);
         plans.any(|plan| {
             plan.purpose() == point.purpose
-                && !hosting.is_late(point, plan.goal(server, hosting.now))
+                && !hosting.is_late(point, plan.max_fresh_age(server, hosting.now))
         })
     };
-    BackedUp {
+    BackupSummary {
         server,
         state,
         restore_test_gap: gap_of_restore_tests(hosting, server),
-        is_outside: hosting
+        has_offsite_copy: hosting
             .compute
             .points_of(server.id)
             .iter()
@@ -599,9 +599,9 @@ fn backed_up<'a>(hosting: Hosting<'a>, server: &'a Server) -> BackedUp<'a> {
     }
 }
 
-fn gap_of_backups(hosting: Hosting<'_>, backed_up: &BackedUp<'_>) -> Option<GapKind> {
+fn gap_of_backups(hosting: Hosting<'_>, backed_up: &BackupSummary<'_>) -> Option<GapKind> {
     match backed_up.state {
-        BackupState::Fresh => (!backed_up.is_outside).then_some(GapKind::BackupInside),
+        BackupState::Fresh => (!backed_up.has_offsite_copy).then_some(GapKind::BackupInside),
         BackupState::None | BackupState::Late if has_backup_schedule(hosting, backed_up.server) => {
             Some(GapKind::NoFreshBackup)
         }

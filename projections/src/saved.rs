@@ -17,7 +17,7 @@ pub const FORM: u32 = 2;
 
 impl ReadModels {
     /// The erased data that older states must forget.
-    pub fn forgotten(&self) -> Forgotten {
+    pub fn erased_data(&self) -> Forgotten {
         let since = |name: &String| (name.clone(), self.accounts.customer_since(name));
         Forgotten {
             erasure: self.history.erased(),

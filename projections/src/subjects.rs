@@ -51,7 +51,7 @@ pub enum WantedSubject {
 
 impl WantedSubject {
     /// Whether an event is about this subject.
-    pub fn is_in(&self, event: &Event) -> bool {
+    pub fn is_subject_of(&self, event: &Event) -> bool {
         subjects(event)
             .into_iter()
             .any(|subject| match (self, subject) {
@@ -72,7 +72,7 @@ impl WantedSubject {
 
 /// The subjects of an event, the main one first. A subject may appear several times.
 pub fn subjects(event: &Event) -> Vec<EventSubject<'_>> {
-    let mut collector = Subjects(Vec::new());
+    let mut collector = SubjectCollector(Vec::new());
     match event {
         Event::Attack(event) => collector.of_attack(event),
         Event::Denylist(event) => collector.of_denylist(event),
@@ -116,44 +116,44 @@ pub fn named_customers(event: &Event) -> impl Iterator<Item = &str> {
     subjects(event).into_iter().filter_map(name)
 }
 
-struct Subjects<'a>(Vec<EventSubject<'a>>);
+struct SubjectCollector<'a>(Vec<EventSubject<'a>>);
 
-impl<'a> Subjects<'a> {
-    fn and(&mut self, more: impl IntoIterator<Item = EventSubject<'a>>) -> &mut Self {
+impl<'a> SubjectCollector<'a> {
+    fn extend(&mut self, more: impl IntoIterator<Item = EventSubject<'a>>) -> &mut Self {
         self.0.extend(more);
         self
     }
 
     fn address(&mut self, address: impl Into<IpNet>) -> &mut Self {
-        self.and([EventSubject::Address(address.into())])
+        self.extend([EventSubject::Address(address.into())])
     }
 
     fn addresses(&mut self, addresses: impl Iterator<Item = IpAddr>) -> &mut Self {
-        self.and(addresses.map(|address| EventSubject::Address(address.into())))
+        self.extend(addresses.map(|address| EventSubject::Address(address.into())))
     }
 
     fn host(&mut self, host: HostId) -> &mut Self {
-        self.and([EventSubject::Host(host)])
+        self.extend([EventSubject::Host(host)])
     }
 
     fn task(&mut self, task: TaskId) -> &mut Self {
-        self.and([EventSubject::Task(task)])
+        self.extend([EventSubject::Task(task)])
     }
 
     fn customer(&mut self, name: &'a str) -> &mut Self {
-        self.and([EventSubject::Customer(name)])
+        self.extend([EventSubject::Customer(name)])
     }
 
     fn named_customers(&mut self, names: impl IntoIterator<Item = &'a String>) -> &mut Self {
-        self.and(names.into_iter().map(|name| EventSubject::Customer(name)))
+        self.extend(names.into_iter().map(|name| EventSubject::Customer(name)))
     }
 
-    fn ids(&mut self, ids: impl IntoIterator<Item = &'a ServerId>) -> &mut Self {
-        self.and(ids.into_iter().map(|id| EventSubject::Server(*id, None)))
+    fn server_ids(&mut self, ids: impl IntoIterator<Item = &'a ServerId>) -> &mut Self {
+        self.extend(ids.into_iter().map(|id| EventSubject::Server(*id, None)))
     }
 
     fn server(&mut self, server: &'a Subject) -> &mut Self {
-        self.and([EventSubject::Server(server.id, Some(&server.name))])
+        self.extend([EventSubject::Server(server.id, Some(&server.name))])
             .customer(&server.customer)
     }
 
@@ -163,25 +163,25 @@ impl<'a> Subjects<'a> {
             .fold(self, |all, server| all.server(server))
     }
 
-    fn spec(&mut self, id: ServerId, spec: &'a ServerSpec) -> &mut Self {
-        self.and([EventSubject::Server(id, Some(&spec.name))])
+    fn server_spec(&mut self, id: ServerId, spec: &'a ServerSpec) -> &mut Self {
+        self.extend([EventSubject::Server(id, Some(&spec.name))])
             .customer(&spec.customer)
     }
 
     fn person(&mut self, user: &'a Person) -> &mut Self {
-        self.and([EventSubject::User(user.id, &user.email)])
+        self.extend([EventSubject::User(user.id, &user.email)])
             .named_customers(&user.customers)
     }
 
     fn profile(&mut self, id: UserId, profile: &'a Profile) -> &mut Self {
-        self.and([EventSubject::User(id, &profile.email)])
+        self.extend([EventSubject::User(id, &profile.email)])
             .named_customers(&profile.customers)
     }
 
     /// Adds the caller. A user's action need not concern all customers to which the user has
     /// access.
     fn caller(&mut self, caller: &'a CallerIdentified) -> &mut Self {
-        self.and(
+        self.extend(
             caller
                 .user
                 .iter()
@@ -192,7 +192,7 @@ impl<'a> Subjects<'a> {
     fn alerts(&mut self, alerts: &'a [Alert]) -> &mut Self {
         alerts.iter().fold(self, |all, alert| {
             all.servers(&alert.servers)
-                .and(alert.host.map(EventSubject::Host))
+                .extend(alert.host.map(EventSubject::Host))
         })
     }
 
@@ -227,7 +227,7 @@ impl<'a> Subjects<'a> {
         match event {
             E::CustomerCreated(event) => self.customer(&event.customer),
             E::CustomerRemoved(event) => self.customer(&event.customer),
-            E::CustomerSuspended(event) => self.customer(&event.customer).ids(&event.running),
+            E::CustomerSuspended(event) => self.customer(&event.customer).server_ids(&event.running),
             E::CustomerResumed(event) => self.customer(&event.customer),
             E::RoleDefined(event) => self.customer(&event.role.customer),
             E::RoleRemoved(event) => self.customer(&event.role.customer),
@@ -277,13 +277,13 @@ impl<'a> Subjects<'a> {
         use ComputeEvent as E;
         match event {
             E::ServerAdded(event) => self
-                .spec(event.server, &event.profile)
+                .server_spec(event.server, &event.profile)
                 .host(event.place.host),
             E::ServerChanged(event) => self
-                .spec(event.server, &event.after)
-                .spec(event.server, &event.before),
-            E::ServerRemembered(event) => self.spec(event.server, &event.profile),
-            E::RecoveryPointKept(event) => self.spec(event.point.server, &event.point.profile),
+                .server_spec(event.server, &event.after)
+                .server_spec(event.server, &event.before),
+            E::ServerRemembered(event) => self.server_spec(event.server, &event.profile),
+            E::RecoveryPointKept(event) => self.server_spec(event.point.server, &event.point.profile),
             E::ServerMoved(event) => self.server(&event.subject).host(event.to.host),
             E::ServerRanAlone(event) => self.server(&event.subject).host(event.host),
             E::RecoveryPointLost(event) => self.server(&event.subject).host(event.place.host),
@@ -292,7 +292,7 @@ impl<'a> Subjects<'a> {
                 let outage = &event.outage;
                 self.server(&outage.subject)
                     .host(outage.host)
-                    .and(outage.task.map(EventSubject::Task))
+                    .extend(outage.task.map(EventSubject::Task))
             }
             E::ServerPowerSet(event) => self.server(&event.subject),
             E::ServerObserved(event) => self.server(&event.subject),
@@ -320,7 +320,7 @@ impl<'a> Subjects<'a> {
             E::TestCallSet(event) => self.server(&event.subject),
             E::TestCallMade(event) => self
                 .server(&event.subject)
-                .and(event.task.map(EventSubject::Task)),
+                .extend(event.task.map(EventSubject::Task)),
             E::DiallingLearned(event) => self.server(&event.subject),
             E::TollCallsAllowed(event) => self.server(&event.subject),
             E::HomeCountrySet(event) => self.named_customers(&event.customer),
@@ -340,7 +340,7 @@ impl<'a> Subjects<'a> {
                 self.servers(&event.subject)
                     .task(event.task)
                     .host(event.at.host)
-                    .and(to)
+                    .extend(to)
             }
             E::TaskEnded(event) => self.servers(&event.subject).task(event.task),
             E::TaskHandedOver(event) => self.task(event.task).host(event.to.host),
@@ -351,33 +351,33 @@ impl<'a> Subjects<'a> {
             E::TaskCharged(event) => self.task(event.task),
             E::GuestSetupSealed(event) => self.task(event.task),
             E::LeftoversNoted(event) => self
-                .and(event.task.map(EventSubject::Task))
-                .ids(event.leftovers.iter().map(|left| &left.server)),
+                .extend(event.task.map(EventSubject::Task))
+                .server_ids(event.leftovers.iter().map(|left| &left.server)),
             E::LeftoverRemoved(event) => self
-                .ids([&event.leftover.server])
+                .server_ids([&event.leftover.server])
                 .host(event.leftover.place.host),
-            E::RunClaimed(event) => self.ids(&event.servers),
-            E::RoundClaimed(event) => self.ids(&event.servers),
-            E::RoutinesBegun(event) => self.ids(&event.servers),
-            E::LeasesWaived(event) => self.ids(&event.servers),
-            E::FenceStageSet(event) => self.ids(&event.servers),
-            E::ChoicesFound(event) => self.ids(&event.servers),
-            E::BatchOrdered(event) => self.ids(&event.servers),
-            E::SitePointExpected(event) => self.ids([&event.server]),
-            E::SitePointReceived(event) => self.ids([&event.server]),
-            E::SourceServerSet(event) => self.ids([&event.server]),
-            E::BatchAdvanced(event) => self.ids(event.items.iter().map(|item| &item.server)),
+            E::RunClaimed(event) => self.server_ids(&event.servers),
+            E::RoundClaimed(event) => self.server_ids(&event.servers),
+            E::RoutinesBegun(event) => self.server_ids(&event.servers),
+            E::LeasesWaived(event) => self.server_ids(&event.servers),
+            E::FenceStageSet(event) => self.server_ids(&event.servers),
+            E::ChoicesFound(event) => self.server_ids(&event.servers),
+            E::BatchOrdered(event) => self.server_ids(&event.servers),
+            E::SitePointExpected(event) => self.server_ids([&event.server]),
+            E::SitePointReceived(event) => self.server_ids([&event.server]),
+            E::SourceServerSet(event) => self.server_ids([&event.server]),
+            E::BatchAdvanced(event) => self.server_ids(event.items.iter().map(|item| &item.server)),
             E::RoutinesAdvanced(event) => self
-                .ids(&event.unchanged)
-                .ids(&event.changed)
-                .ids(&event.copied)
-                .ids(&event.dropped),
-            E::ServersAsked(event) => self.ids(&event.servers).host(event.host),
-            E::SpentPointsRemoved(event) => self.ids(&event.servers).host(event.host),
+                .server_ids(&event.unchanged)
+                .server_ids(&event.changed)
+                .server_ids(&event.copied)
+                .server_ids(&event.dropped),
+            E::ServersAsked(event) => self.server_ids(&event.servers).host(event.host),
+            E::SpentPointsRemoved(event) => self.server_ids(&event.servers).host(event.host),
             E::ScheduleDefined(event) => match &event.schedule.selection {
                 Selection::All => self,
                 Selection::Customer(name) => self.customer(name),
-                Selection::Listed(ids) => self.ids(ids),
+                Selection::Listed(ids) => self.server_ids(ids),
             },
             E::QuotasSet(event) => self.customer(&event.customer),
             E::CustomerCountriesSet(event) => self.customer(&event.customer),
@@ -387,7 +387,7 @@ impl<'a> Subjects<'a> {
             E::CertificateNamesGiven(event) => self.customer(&event.customer),
             E::CallsRead(event) => self.customer(&event.customer),
             E::CustomerPurged(event) => self.customer(&event.former),
-            E::LimitsImposed(event) => self.ids(&event.server).customer(&event.customer),
+            E::LimitsImposed(event) => self.server_ids(&event.server).customer(&event.customer),
             E::CallRecordsSet(event) => self.named_customers(&event.customer),
             E::NetworkOffered(event) => self.named_customers(&event.customer),
             E::NetworkDefined(event) => self.customer(&event.network.customer),

@@ -20,7 +20,7 @@ use thiserror::Error;
 
 /// The length of a day in UTC.
 pub const DAY: Duration = Duration::from_secs(86_400);
-const DATES: [&str; 3] = ["%Y-%m-%d", "%A, %d %B %Y", "%d %B %Y"];
+const DATE_FORMATS: [&str; 3] = ["%Y-%m-%d", "%A, %d %B %Y", "%d %B %Y"];
 /// The maximum number of bytes that are examined: twice the longest form.
 const MAX_TIME_LENGTH: usize = 100;
 
@@ -56,11 +56,11 @@ pub enum NotATime {
 }
 
 /// Parses a time in any of the supported forms.
-pub fn read(text: &str) -> Result<Span, NotATime> {
+pub fn parse(text: &str) -> Result<Span, NotATime> {
     let text = Some(text.trim())
         .filter(|text| text.len() <= MAX_TIME_LENGTH)
         .ok_or(NotATime::Form)?;
-    let dated = DATES
+    let dated = DATE_FORMATS
         .iter()
         .find_map(|form| NaiveDate::parse_and_remainder(text, form).ok());
     let (date, rest) = dated.ok_or(NotATime::Form)?;
@@ -69,9 +69,9 @@ pub fn read(text: &str) -> Result<Span, NotATime> {
         .find(|c: char| !c.is_ascii_digit() && c != ':' && c != '.')
         .unwrap_or(rest.len());
     let (clock, zone) = rest.split_at(clock_length);
-    let (time, length) = time_of_day(clock).ok_or(NotATime::Form)?;
+    let (time, length) = parse_time_of_day(clock).ok_or(NotATime::Form)?;
     let local = date.and_time(time);
-    let utc = local.checked_sub_signed(TimeDelta::seconds(offset(zone.trim(), local)?.into()));
+    let utc = local.checked_sub_signed(TimeDelta::seconds(zone_offset_seconds(zone.trim(), local)?.into()));
     let nanos = utc.and_then(|utc| u64::try_from(utc.and_utc().timestamp_nanos_opt()?).ok());
     // Programs write whole seconds in RFC 3339, and mean the instant.
     let is_exact = length == Duration::from_secs(1) && Timestamp::parse(text).is_some();
@@ -83,7 +83,7 @@ pub fn read(text: &str) -> Result<Span, NotATime> {
 }
 
 /// Parses a time of day. Also returns its precision, the duration of one unit of its last digit.
-fn time_of_day(clock: &str) -> Option<(NaiveTime, Duration)> {
+fn parse_time_of_day(clock: &str) -> Option<(NaiveTime, Duration)> {
     if clock.is_empty() {
         return Some((NaiveTime::MIN, DAY));
     }
@@ -104,12 +104,12 @@ fn time_of_day(clock: &str) -> Option<(NaiveTime, Duration)> {
 }
 
 /// Seconds by which a zone is ahead of UTC at a local time.
-fn offset(zone: &str, local: NaiveDateTime) -> Result<i32, NotATime> {
+fn zone_offset_seconds(zone: &str, local: NaiveDateTime) -> Result<i32, NotATime> {
     let name = zone.to_ascii_uppercase();
     match name.as_bytes() {
         b"" | b"Z" | b"UTC" | b"GMT" => Ok(0),
-        [b'+', digits @ ..] => seconds_of(digits),
-        [b'-', digits @ ..] => seconds_of(digits).map(|seconds| -seconds),
+        [b'+', digits @ ..] => parse_offset(digits),
+        [b'-', digits @ ..] => parse_offset(digits).map(|seconds| -seconds),
         letters if letters.iter().all(u8::is_ascii_alphabetic) => {
             // When clocks go back an hour occurs twice, under two names.
             let readings = TZ_VARIANTS
@@ -131,7 +131,7 @@ fn offset(zone: &str, local: NaiveDateTime) -> Result<i32, NotATime> {
 }
 
 /// Parses an offset of the form `02`, `0200` or `02:00`.
-fn seconds_of(digits: &[u8]) -> Result<i32, NotATime> {
+fn parse_offset(digits: &[u8]) -> Result<i32, NotATime> {
     // 48 is the ASCII code of `0`.
     let two_digits = |tens: u8, ones: u8, max: i32| {
         let number = (i32::from(tens) - 48) * 10 + i32::from(ones) - 48;
@@ -169,7 +169,7 @@ mod tests {
             }
             for text in printed {
                 let Span { first, last } =
-                    read(&text).unwrap_or_else(|error| panic!("{text}: {error}"));
+                    parse(&text).unwrap_or_else(|error| panic!("{text}: {error}"));
                 assert!(
                     first <= at && at <= last && last.since(first).as_secs() == 0,
                     "{text}"
@@ -192,7 +192,7 @@ mod tests {
                 Timestamp::parse(first).unwrap(),
                 Duration::from_secs(seconds),
             );
-            assert_eq!(read(text), Ok(expected), "{text}");
+            assert_eq!(parse(text), Ok(expected), "{text}");
         }
     }
 
@@ -208,11 +208,11 @@ mod tests {
             "2026-01-02 3",
             "9999-01-01",
         ] {
-            assert_eq!(read(text), Err(NotATime::Form), "{text}");
+            assert_eq!(parse(text), Err(NotATime::Form), "{text}");
         }
         for zone in ["IST", "pm"] {
             assert_eq!(
-                read(&format!("2026-07-02 03:04 {zone}")),
+                parse(&format!("2026-07-02 03:04 {zone}")),
                 Err(NotATime::Zone(zone.to_owned()))
             );
         }

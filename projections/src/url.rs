@@ -7,7 +7,7 @@ use log_format::readers::{self, LEFT_OUT};
 use thiserror::Error;
 
 /// The minimum length of a word in a URL that is treated as a secret key.
-const SHORTEST_KEY: usize = 8;
+const MIN_KEY_LENGTH: usize = 8;
 
 /// An `https` or `http` URL with a host and without a password.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -68,7 +68,7 @@ pub fn is_shortened(url: &Text) -> bool {
 
 /// Removes the words of a URL's path and query from a text, since a server may quote them in its
 /// response.
-pub fn without_keys_of(url: &str, text: &str) -> String {
+pub fn redact_url_keys(url: &str, text: &str) -> String {
     let rest = url.split_once("://").map_or(url, |(_, rest)| rest);
     let path = rest
         .find(['/', '?', '#'])
@@ -78,7 +78,7 @@ pub fn without_keys_of(url: &str, text: &str) -> String {
     let keys = [path]
         .into_iter()
         .chain(words)
-        .filter(|word| word.len() >= SHORTEST_KEY);
+        .filter(|word| word.len() >= MIN_KEY_LENGTH);
     keys.fold(text.to_owned(), |text, key| text.replace(key, "***"))
 }
 
@@ -98,7 +98,7 @@ mod tests {
         let url = "https://lists.example.net/api/0123-4567-89ab/banned?key=T0KENT0KEN";
         let response = "lists.example.net: 0123-4567-89ab and T0KENT0KEN are banned";
         assert_eq!(
-            without_keys_of(url, response),
+            redact_url_keys(url, response),
             "lists.example.net: *** and *** are banned"
         );
     }

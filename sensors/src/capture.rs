@@ -19,7 +19,7 @@ use self::long::LongFrames;
 pub use self::marks::is_marked;
 use self::pace::Pace;
 use crate::frame::{Frame, LinkType};
-use crate::pcap_file::frame;
+use crate::pcap_file::frame_of_packet;
 use crate::policy::TFTP;
 
 /// The snapshot length of the main buffer, in bytes. With libpcap's header, a slot is half a page.
@@ -71,14 +71,14 @@ pub enum OpenCapture {
 
 /// An open capture on a device.
 pub struct LiveCapture {
-    short: Capture<Active>,
-    long: Capture<Active>,
+    short_capture: Capture<Active>,
+    long_capture: Capture<Active>,
     /// Frames that were read from the buffer for long ones before their start appeared in the main
     /// buffer.
-    ahead: LongFrames,
+    long_frames: LongFrames,
     device: String,
     link: LinkType,
-    count: u64,
+    frame_count: u64,
     buffer_mib: i32,
     /// Whether the last read returned nothing. Only then does the next one wait.
     was_last_read_empty: bool,
@@ -95,17 +95,17 @@ impl LiveCapture {
         let (long, long_mib) = activate(device, LONG_SNAPLEN, &LONG_MIB)?;
         let mut opened = Self {
             link: LinkType::from_number(short.get_datalink().0),
-            short,
-            long,
-            ahead: LongFrames::default(),
+            short_capture: short,
+            long_capture: long,
+            long_frames: LongFrames::default(),
             device: device.to_owned(),
-            count: 0,
+            frame_count: 0,
             buffer_mib: short_mib + long_mib,
             was_last_read_empty: true,
             is_filtered: false,
             pace: Pace::default(),
         };
-        match opened.watch(ports, false) {
+        match opened.set_ports(ports, false) {
             Ok(()) | Err(OpenCapture::Unfiltered { .. }) => Ok(opened),
             Err(error) => Err(error),
         }
@@ -116,14 +116,14 @@ impl LiveCapture {
     ///
     /// With `has_marks`, [`is_marked`] recognises the frames that port filters have marked. Only
     /// Ethernet devices can do that: for others, libpcap rewrites its program.
-    pub fn watch(&mut self, ports: &[PortRange], has_marks: bool) -> Result<(), OpenCapture> {
+    pub fn set_ports(&mut self, ports: &[PortRange], has_marks: bool) -> Result<(), OpenCapture> {
         let failed = |last_refusal| OpenCapture::Filter {
             device: self.device.clone(),
             source: last_refusal,
         };
         let is_ethernet = self.link == LinkType::Ethernet;
         let mut programs = Vec::from(
-            MAX_RANGES.map(|max_ranges| filter(self.link, &merge_port_ranges(ports, max_ranges))),
+            MAX_RANGES.map(|max_ranges| filter_expression(self.link, &merge_port_ranges(ports, max_ranges))),
         );
         programs.dedup();
         self.is_filtered = false;
@@ -132,22 +132,22 @@ impl LiveCapture {
             // Ethernet's filter is attached directly, since libpcap would hide the kernel's
             // refusal. Other links have no VLANs, so their filter is a third as long.
             if is_ethernet {
-                let compiled = self.short.compile(&program, true).map_err(failed)?;
-                if let Err(refusal) = marks::attach(&self.short, &compiled) {
+                let compiled = self.short_capture.compile(&program, true).map_err(failed)?;
+                if let Err(refusal) = marks::attach(&self.short_capture, &compiled) {
                     last_refusal = refusal;
                     continue;
                 }
             }
-            self.long
+            self.long_capture
                 .filter(&format!("greater {LONG_FROM} and ({program})"), true)
                 .map_err(failed)?;
             if !(is_ethernet && has_marks) {
-                self.short.filter(&program, true).map_err(failed)?;
+                self.short_capture.filter(&program, true).map_err(failed)?;
             }
             self.is_filtered = true;
             return Ok(());
         }
-        self.long
+        self.long_capture
             .filter(&format!("greater {LONG_FROM}"), true)
             .map_err(failed)?;
         Err(OpenCapture::Unfiltered {
@@ -170,18 +170,18 @@ impl LiveCapture {
         if self.was_last_read_empty {
             self.wait()?;
         }
-        match self.short.next_packet() {
+        match self.short_capture.next_packet() {
             Ok(packet) => {
                 self.was_last_read_empty = false;
-                self.count += 1;
-                let mut start = frame(&packet, self.link, self.count);
-                self.pace.note(start.at);
+                self.frame_count += 1;
+                let mut start = frame_of_packet(&packet, self.link, self.frame_count);
+                self.pace.count_frame(start.at);
                 if start.original_length >= LONG_FROM && !is_marked(&start) {
                     let read = || {
-                        let packet = self.long.next_packet().ok()?;
-                        Some(frame(&packet, self.link, 0).into())
+                        let packet = self.long_capture.next_packet().ok()?;
+                        Some(frame_of_packet(&packet, self.link, 0).into())
                     };
-                    start.bytes = self.ahead.complete(&start, read).unwrap_or(start.bytes);
+                    start.bytes = self.long_frames.find_complete_bytes(&start, read).unwrap_or(start.bytes);
                 }
                 Ok(Some(start))
             }
@@ -197,13 +197,13 @@ impl LiveCapture {
     }
 
     /// Keeps the next pauses short. Call it when a source has reached a limit or is near one.
-    pub fn hurry(&mut self) {
+    pub fn shorten_pauses(&mut self) {
         self.pace.hurry();
     }
 
     /// Waits for a packet, but only for a moment.
     fn wait(&mut self) -> Result<(), OpenCapture> {
-        let waited = match self.pace.pause() {
+        let waited = match self.pace.next_pause() {
             Some(pause) => poll(
                 &mut [],
                 Some(&Timespec {
@@ -211,7 +211,7 @@ impl LiveCapture {
                     tv_nsec: pause.subsec_nanos().into(),
                 }),
             ),
-            None => poll(&mut [PollFd::new(&self.short, PollFlags::IN)], Some(&WAIT)),
+            None => poll(&mut [PollFd::new(&self.short_capture, PollFlags::IN)], Some(&WAIT)),
         };
         match waited {
             Ok(_) | Err(Errno::INTR) => Ok(()),
@@ -223,11 +223,11 @@ impl LiveCapture {
     }
 
     /// Packets so far that were lost or cut, because a buffer was full.
-    pub fn lost(&mut self) -> Result<u64, OpenCapture> {
+    pub fn lost_packets(&mut self) -> Result<u64, OpenCapture> {
         let lost = self
-            .short
+            .short_capture
             .stats()
-            .and_then(|short| Ok([short, self.long.stats()?]));
+            .and_then(|short| Ok([short, self.long_capture.stats()?]));
         let lost = lost.map_err(|source| OpenCapture::Read {
             device: self.device.clone(),
             source,
@@ -317,7 +317,7 @@ const OWN_CHECKS: &str = "net 192.0.0.128/25 or net 2001:2::80/121";
 /// Builds the kernel's filter: these ports over UDP and TCP, fragments (which have no ports), and
 /// whole tunnels and PPPoE sessions; on Ethernet also inside one or two VLAN tags. `vlan` moves
 /// every later offset of the expression, so the plain case comes first.
-pub fn filter(link: LinkType, ports: &[PortRange]) -> String {
+pub fn filter_expression(link: LinkType, ports: &[PortRange]) -> String {
     let has_tftp = ports
         .iter()
         .any(|range| (range.first..=range.last).contains(&TFTP));
@@ -396,7 +396,7 @@ mod tests {
 
     #[test]
     fn the_filter_accepts_the_ports_in_any_tag_and_fragments() {
-        let program = compile(Linktype::ETHERNET, &filter(LinkType::Ethernet, &PORTS));
+        let program = compile(Linktype::ETHERNET, &filter_expression(LinkType::Ethernet, &PORTS));
         for tags in [&[][..], &[0x81, 0, 0, 1], &[0x81, 0, 0, 1, 0x81, 0, 0, 2]] {
             for (port, is_wanted) in [
                 (5060, true),
@@ -441,7 +441,7 @@ mod tests {
         };
         let with_tftp = compile(
             Linktype::ETHERNET,
-            &filter(
+            &filter_expression(
                 LinkType::Ethernet,
                 &[PortRange {
                     first: 69,
@@ -449,7 +449,7 @@ mod tests {
                 }],
             ),
         );
-        let without_tftp = compile(Linktype::ETHERNET, &filter(LinkType::Ethernet, &PORTS));
+        let without_tftp = compile(Linktype::ETHERNET, &filter_expression(LinkType::Ethernet, &PORTS));
         for (operation, payload, is_wanted) in
             [(4, 4, true), (5, 8, true), (3, 8, false), (4, 8, false)]
         {
@@ -498,8 +498,8 @@ mod tests {
             (12, LinkType::RawIp),
             (0, LinkType::Loopback),
         ] {
-            compile(Linktype(number), &filter(link, &PORTS));
-            compile(Linktype(number), &filter(link, &[]));
+            compile(Linktype(number), &filter_expression(link, &PORTS));
+            compile(Linktype(number), &filter_expression(link, &[]));
         }
     }
 }

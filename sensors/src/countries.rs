@@ -46,7 +46,7 @@ pub struct Countries {
     v6: Borders,
     /// IPv6 networks whose next 32 bits are an IPv4 address, such as those of 6to4: the first
     /// address of each, and the number of its host bits.
-    aliases: Vec<(u128, u32)>,
+    ipv4_aliases: Vec<(u128, u32)>,
     built_at: Timestamp,
 }
 
@@ -93,17 +93,17 @@ impl Countries {
         if known <= WELL_KNOWN.len() / 2 {
             return Err(CountriesError::NoCountries { known });
         }
-        Self::gather(&reader, bytes).map_err(|Endless| CountriesError::Endless)
+        Self::from_search_tree(&reader, bytes).map_err(|Endless| CountriesError::Endless)
     }
 
     /// Walks the file's tree, and keeps only the addresses at which the country changes.
-    fn gather(reader: &Reader<&[u8]>, bytes: &[u8]) -> Result<Self, Endless> {
+    fn from_search_tree(reader: &Reader<&[u8]>, bytes: &[u8]) -> Result<Self, Endless> {
         let metadata = reader.metadata();
         let nodes = metadata.node_count;
         let record_bits = metadata.record_size;
         let tree = Tree {
             bytes,
-            nodes,
+            node_count: nodes,
             record_bits,
             has_v6: metadata.ip_version == 6,
         };
@@ -116,14 +116,14 @@ impl Countries {
         };
         let [mut v4, mut v6] = [bytes.len() / 4; 2].map(Borders::with_capacity);
         let mut aliases = Vec::new();
-        tree.each_v4(|Subtree { record, first, .. }| {
+        tree.walk_v4(|Subtree { record, first, .. }| {
             v4.push(first, country(record, ipv4(first).into()))
         })?;
-        tree.each_v6(
+        tree.walk_v6(
             |Subtree {
                  record,
                  first,
-                 open: host_bits,
+                 host_bits,
              }| {
                 let is_alias = record < nodes;
                 if is_alias && host_bits >= u32::BITS && aliases.len() < MAX_ALIASES {
@@ -142,7 +142,7 @@ impl Countries {
         Ok(Self {
             v4,
             v6,
-            aliases,
+            ipv4_aliases: aliases,
             built_at: Timestamp::from_seconds(metadata.build_epoch),
         })
     }
@@ -157,7 +157,7 @@ impl Countries {
         let embedded_v4 = |(first, host_bits): &(u128, u32)| {
             u32::try_from((bits ^ first) >> (host_bits - u32::BITS)).ok()
         };
-        match self.aliases.iter().find_map(embedded_v4) {
+        match self.ipv4_aliases.iter().find_map(embedded_v4) {
             Some(embedded_v4) => self.v4.country_of(embedded_v4.into()),
             None => self.v6.country_of(bits),
         }

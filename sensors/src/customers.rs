@@ -48,17 +48,17 @@ impl CustomerPasses {
 
     /// Whether the kernel lets the source through to this system although it is blocked.
     pub(crate) fn lets_through(&self, source: IpAddr, system: IpAddr) -> bool {
-        self.find(source, system).is_some()
+        self.exemption_of(source, system).is_some()
     }
 
     /// Whether the source is on the allowlist of the system's customer.
-    pub(crate) fn allows(&self, source: IpAddr, system: IpAddr) -> bool {
-        self.find(source, system) == Some(true)
+    pub(crate) fn is_allowlisted(&self, source: IpAddr, system: IpAddr) -> bool {
+        self.exemption_of(source, system) == Some(true)
     }
 
     /// `Some(true)` if the source is allowlisted at the system, `Some(false)` if it is only
     /// unblocked.
-    fn find(&self, source: IpAddr, system: IpAddr) -> Option<bool> {
+    fn exemption_of(&self, source: IpAddr, system: IpAddr) -> Option<bool> {
         value_of(self.sources.get(value_of(&self.systems, system)?)?, source)
     }
 }

@@ -9,8 +9,8 @@ const MAX_NAME: usize = 255;
 /// The number of additional records that are searched for a query's OPT record. In legitimate
 /// queries it is the only one, or is followed by a signature.
 const MAX_ADDITIONAL: u16 = 4;
-const HEADER: usize = 12;
-const OPT: u16 = 41;
+const HEADER_BYTES: usize = 12;
+const OPT_RECORD_TYPE: u16 = 41;
 
 /// A DNS message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -108,7 +108,7 @@ pub enum ParseError {
 /// Reads a UDP payload: at most the header, one question of 259 bytes and four short records.
 pub fn parse(payload: &[u8]) -> Result<Packet<'_>, ParseError> {
     let too_short = ParseError::Short(payload.len());
-    let (header, rest) = payload.split_first_chunk::<HEADER>().ok_or(too_short)?;
+    let (header, rest) = payload.split_first_chunk::<HEADER_BYTES>().ok_or(too_short)?;
     let [i0, i1, flags, more_flags, q0, q1, a0, a1, n0, n1, d0, d1] = *header;
     let be_u16 = |high, low| u16::from_be_bytes([high, low]);
     let (question, rest) = if be_u16(q0, q1) == 0 {
@@ -152,7 +152,7 @@ fn read_question(bytes: &[u8], total: usize) -> Result<(Question<'_>, &[u8]), Pa
         let label = usize::from(*bytes.get(length).ok_or(too_short)?);
         // Two high bits mark a pointer or an obsolete label type (RFC 6891, 5).
         if label > 63 || length + 1 + label > MAX_NAME {
-            return Err(ParseError::Name(HEADER + length));
+            return Err(ParseError::Name(HEADER_BYTES + length));
         }
         length += 1 + label;
         if label == 0 {
@@ -178,7 +178,7 @@ fn find_udp_size(mut bytes: &[u8], records: u16) -> Option<u16> {
         let (is_root, rest) = skip_name(bytes)?;
         let (kind, rest) = take_u16(rest)?;
         let (class, rest) = take_u16(rest)?;
-        if kind == OPT && is_root {
+        if kind == OPT_RECORD_TYPE && is_root {
             return Some(class);
         }
         let (length, rest) = take_u16(rest.get(4..)?)?;

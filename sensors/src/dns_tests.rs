@@ -2,7 +2,7 @@ use proptest::prelude::*;
 
 use super::*;
 
-fn wire(name: &str) -> Vec<u8> {
+fn encode_name(name: &str) -> Vec<u8> {
     let mut bytes = Vec::new();
     for label in name.split('.').filter(|label| !label.is_empty()) {
         bytes.push(u8::try_from(label.len()).unwrap());
@@ -20,7 +20,7 @@ fn message(flags: [u8; 2], counts: [u16; 4], rest: &[&[u8]]) -> Vec<u8> {
     [&[0xab, 0xcd][..], &flags, &counts, &rest.concat()].concat()
 }
 
-fn text(name: Name<'_>) -> String {
+fn dotted_name(name: Name<'_>) -> String {
     name.labels()
         .map(|label| String::from_utf8_lossy(label).into_owned())
         .collect::<Vec<_>>()
@@ -29,7 +29,7 @@ fn text(name: Name<'_>) -> String {
 
 #[test]
 fn a_query_says_what_it_wants_and_how_much_it_takes() {
-    let name = wire("Example.COM");
+    let name = encode_name("Example.COM");
     let opt = [0, 0, 41, 0x10, 0, 0, 0, 0x80, 0, 0, 0];
     let any = [0, 255, 0, 1];
     let bytes = message([1, 0x20], [1, 0, 0, 1], &[&name, &any, &opt]);
@@ -44,7 +44,7 @@ fn a_query_says_what_it_wants_and_how_much_it_takes() {
     );
     let question = packet.question.unwrap();
     assert_eq!(
-        (text(question.name).as_str(), question.kind, question.class),
+        (dotted_name(question.name).as_str(), question.kind, question.class),
         ("Example.COM", 255, 1)
     );
     assert!(question.is_any());
@@ -57,7 +57,7 @@ fn a_query_says_what_it_wants_and_how_much_it_takes() {
         }
     );
     // The OPT record follows another record, whose name is written out or is a pointer.
-    for before in [&wire("key")[..], &[0xc0, 12]] {
+    for before in [&encode_name("key")[..], &[0xc0, 12]] {
         let signature = [before, &[0, 250, 0, 255, 0, 0, 0, 0, 0, 2, 7, 7]].concat();
         let bytes = message([1, 0], [1, 0, 0, 2], &[&name, &any, &signature, &opt]);
         assert_eq!(
@@ -72,7 +72,7 @@ fn a_query_says_what_it_wants_and_how_much_it_takes() {
 
 #[test]
 fn a_response_says_how_it_went() {
-    let name = wire("a.example");
+    let name = encode_name("a.example");
     let bytes = message(
         [0x87, 0x83],
         [1, 2, 0, 0],
@@ -124,10 +124,10 @@ fn invalid_names_are_refused() {
 
 #[test]
 fn random_subdomains_have_their_end_in_common() {
-    let one = wire("x7f3.example.com");
-    let other = wire("k2.q.example.com");
+    let one = encode_name("x7f3.example.com");
+    let other = encode_name("k2.q.example.com");
     assert_eq!(Name(&one).suffix(2), Name(&other).suffix(2));
-    assert_eq!(text(Name(&one).suffix(2)), "example.com");
+    assert_eq!(dotted_name(Name(&one).suffix(2)), "example.com");
     assert_eq!(Name(&one).suffix(9), Name(&one));
     assert_eq!(Name(&one).suffix(0).wire(), [0]);
 }

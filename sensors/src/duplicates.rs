@@ -11,7 +11,7 @@ use log_format::time::Timestamp;
 
 use crate::detect::Strength;
 use crate::detect::deltas::Rejection;
-use crate::keyed::{Hashed, Key};
+use crate::keyed::{AlreadyHashed, Key};
 use crate::observation::Finding;
 use crate::table::Table;
 
@@ -25,7 +25,7 @@ const CAPACITY: usize = 32_768;
 pub struct Duplicates {
     key: Key,
     /// For each report's hash, the first sensor that reported it, and when.
-    reported: Table<u64, (usize, Timestamp), Hashed>,
+    reported: Table<u64, (usize, Timestamp), AlreadyHashed>,
 }
 
 impl Duplicates {
@@ -33,12 +33,12 @@ impl Duplicates {
     pub fn new(secret: [u8; 16]) -> Self {
         Self {
             key: Key::new(secret),
-            reported: Table::new(CAPACITY, Hashed),
+            reported: Table::new(CAPACITY, AlreadyHashed),
         }
     }
 
     /// Whether no other sensor has just reported this finding.
-    pub fn is_new(&mut self, sensor: usize, finding: &Finding, now: Timestamp) -> bool {
+    pub fn record_finding(&mut self, sensor: usize, finding: &Finding, now: Timestamp) -> bool {
         let hash = match finding {
             Finding::Attack(verdict) => {
                 let observed = &verdict.observed;
@@ -71,7 +71,7 @@ impl Duplicates {
 
     /// Sums the rejections that no other sensor has reported, ordered by source. If there are more
     /// sources than one event holds, the proven ones come first. Two weak failures count as one.
-    pub fn sum(
+    pub fn sum_new_rejections(
         &mut self,
         sensor: usize,
         rejections: &[Rejection],
@@ -147,7 +147,7 @@ mod tests {
                 .iter()
                 .map(|(message, kind)| rejection(1, *message, *kind))
                 .collect();
-            let sums = duplicates.sum(sensor, &seen, Timestamp::from_seconds(second));
+            let sums = duplicates.sum_new_rejections(sensor, &seen, Timestamp::from_seconds(second));
             sums.first().map(|delta| (delta.proven, delta.unproven))
         };
         assert_eq!(
@@ -188,7 +188,7 @@ mod tests {
         let seen: Vec<Rejection> = (0..2_000)
             .map(|number| rejection(number, 1, strength(number)))
             .collect();
-        let sums = Duplicates::new([1; 16]).sum(0, &seen, Timestamp::from_seconds(10));
+        let sums = Duplicates::new([1; 16]).sum_new_rejections(0, &seen, Timestamp::from_seconds(10));
         assert_eq!(sums.len(), AuthFailuresCounted::MAX_DELTAS);
         assert_eq!(sums.iter().filter(|delta| delta.proven == 1).count(), 400);
         assert!(sums.is_sorted());

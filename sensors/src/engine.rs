@@ -77,7 +77,7 @@ use crate::statistics::Statistics;
 use crate::streams::{Segment, StreamItem, Streams};
 use crate::timeline::Timeline;
 use crate::transaction::{Path, Transactions};
-use blocked::{BlockedSources, FirstCheck};
+use blocked::{BlockedSources, BlockCheck};
 use delayed_checks::DelayedCheck;
 use effects::Effects;
 use guest_reports::TlsClients;
@@ -91,7 +91,7 @@ use waiting::Waiting;
 /// zeros, keep a NAT binding open.
 const MIN_SIP_PAYLOAD: usize = 32;
 /// Maximum number of sources that the statistics count exactly.
-const SOURCES_COUNTED: usize = 65_536;
+const MAX_COUNTED_SOURCES: usize = 65_536;
 
 /// Detects attacks in a stream of frames. Takes at most about 175 MiB when every table is full, and
 /// a few MiB when idle.
@@ -139,14 +139,14 @@ pub struct Engine {
     checks: VecDeque<DelayedCheck>,
     waiting: Waiting,
     silence: Silence,
-    counted: HashSet<Subject, Key>,
+    counted_sources: HashSet<Subject, Key>,
     statistics: Statistics,
-    has_suspect: bool,
+    has_source_near_limit: bool,
     coverage_hints: coverage::CoverageHints,
     service: Reader,
     recorder: Recorder,
     /// The MAC address that sent the current frame, as a number; 0 if it is not known.
-    sender: u64,
+    sender_mac: u64,
 }
 
 /// A message with its path and transport.
@@ -173,7 +173,7 @@ struct PacketContext {
     /// so it neither proves nor exempts anything.
     is_tunnelled: bool,
     /// The capture holds only the beginning of the frame.
-    is_cut: bool,
+    is_truncated: bool,
     /// A guest of the watched bridge sends the packet to another machine.
     leaves_guest: bool,
     /// The server's NIC whose MAC address the frame has as its source.
@@ -182,13 +182,13 @@ struct PacketContext {
 
 impl PacketContext {
     /// The context of work that has no frame of its own, such as a delayed check or a HEP report.
-    const fn later(now: Timestamp, at: Timestamp, packet: u64) -> Self {
+    const fn without_frame(now: Timestamp, at: Timestamp, packet: u64) -> Self {
         Self {
             now,
             at,
             packet,
             is_tunnelled: false,
-            is_cut: false,
+            is_truncated: false,
             leaves_guest: false,
             nic: None,
         }
@@ -198,7 +198,7 @@ impl PacketContext {
 impl CapturedMessage<'_, '_> {
     /// Whether the capture may have cut off some headers.
     fn may_lack_headers(&self) -> bool {
-        self.seen.is_cut && self.message.defects.has(Defect::Unfinished)
+        self.seen.is_truncated && self.message.defects.has(Defect::Unfinished)
     }
 }
 
@@ -212,7 +212,7 @@ impl Engine {
     /// Creates an engine whose proof filter has this size.
     pub fn with_filter(policy: Policy, secret: [u8; 16], size: FilterSize) -> Self {
         let mut engine = Self::with_key(policy, Key::new(secret), size);
-        engine.follow_servers();
+        engine.update_engine_for_servers();
         engine
     }
 
@@ -254,13 +254,13 @@ impl Engine {
             checks: VecDeque::new(),
             waiting: Waiting::default(),
             silence: Silence::default(),
-            counted: HashSet::with_hasher(key),
+            counted_sources: HashSet::with_hasher(key),
             statistics: Statistics::default(),
-            has_suspect: false,
+            has_source_near_limit: false,
             coverage_hints: coverage::CoverageHints::default(),
             service: Reader::new(&policy.followed, key),
             recorder: Recorder::new(key),
-            sender: 0,
+            sender_mac: 0,
             prepared: PreparedPolicy::new(policy),
         }
     }
@@ -273,19 +273,19 @@ impl Engine {
         self.streams
             .set_websocket_ports(policy.websocket_ports.clone());
         self.servers = ServerLookup::new(&policy.servers, self.key);
-        self.service.follow(&policy.followed);
+        self.service.set_followed(&policy.followed);
         self.prepared = PreparedPolicy::new(policy);
-        self.follow_servers();
+        self.update_engine_for_servers();
     }
 
     /// Analyses a frame and appends its findings.
-    pub fn frame(&mut self, frame: &Frame<'_>, findings: &mut Vec<Finding>) {
-        let seen = self.begin(frame, findings);
-        if let Some(datagram) = &packet::decode_usual(frame)
+    pub fn process_frame(&mut self, frame: &Frame<'_>, findings: &mut Vec<Finding>) {
+        let seen = self.begin_frame(frame, findings);
+        if let Some(datagram) = &packet::decode_plain_udp(frame)
             && !self.is_forged((datagram.source, datagram.destination), seen)
         {
-            if !self.is_blocked((datagram.source, datagram.destination), seen, findings) {
-                self.datagram(datagram, seen, findings);
+            if !self.skip_if_blocked((datagram.source, datagram.destination), seen, findings) {
+                self.handle_datagram(datagram, seen, findings);
             }
             return;
         }
@@ -302,23 +302,23 @@ impl Engine {
 
     /// Counts a frame, and runs the checks that are due at its time.
     #[inline(always)]
-    fn begin(&mut self, frame: &Frame<'_>, findings: &mut Vec<Finding>) -> PacketContext {
+    fn begin_frame(&mut self, frame: &Frame<'_>, findings: &mut Vec<Finding>) -> PacketContext {
         let now = self.timeline.advance(frame.at);
         self.statistics.packets += 1;
         self.run_due_checks(now, findings);
         let is_cut = frame.bytes.len() < frame.original_length as usize;
         let leaves_guest =
-            !self.prepared.guests.is_empty() && guests::leaves(frame, &self.prepared.guests);
+            !self.prepared.guests.is_empty() && guests::is_outbound_from_guest(frame, &self.prepared.guests);
         let nic = self.servers.nic_of(frame);
         if self.service.is_on() {
-            self.sender = crate::servers::sender_of(frame).unwrap_or(0);
+            self.sender_mac = crate::servers::source_mac_of(frame).unwrap_or(0);
         }
         PacketContext {
             now,
             at: frame.at,
             packet: frame.number,
             is_tunnelled: false,
-            is_cut,
+            is_truncated: is_cut,
             leaves_guest,
             nic,
         }
@@ -341,7 +341,7 @@ impl Engine {
     /// Records that the kernel drops all packets of the source until `until`, by a clock that shows
     /// `at` now.
     pub fn mark_blocked(&mut self, source: IpAddr, at: Timestamp, until: Timestamp) {
-        let now = self.timeline.at(at);
+        let now = self.timeline.engine_time_at(at);
         self.blocked
             .block(source.to_canonical(), now, now.after(until.since(at)));
     }
@@ -353,7 +353,7 @@ impl Engine {
         let source = source.to_canonical();
         let now = self.timeline.now();
         self.blocked.unblock(source);
-        self.reports.release(Subject::of(source), now);
+        self.reports.forget_unblocked(Subject::of(source), now);
         self.bad_registrations.forget(source);
         self.sources.forget(source);
         self.tftp.forget(source);
@@ -382,12 +382,12 @@ impl Engine {
 
     /// Appends the findings that are due without a new frame. `at` is the time by the frames'
     /// clock.
-    pub fn idle(&mut self, at: Timestamp, findings: &mut Vec<Finding>) {
-        let now = self.timeline.at(at);
+    pub fn on_idle(&mut self, at: Timestamp, findings: &mut Vec<Finding>) {
+        let now = self.timeline.engine_time_at(at);
         self.run_due_checks(now, findings);
         self.check_suspicions(now, findings);
-        self.confirm_effects(now);
-        self.run_neighbours(now, findings, |engine, findings| {
+        self.confirm_failed_blocks(now);
+        self.run_engine_for_servers(now, findings, |engine, findings| {
             engine.run_due_checks(now, findings)
         });
     }
@@ -395,24 +395,24 @@ impl Engine {
     /// Appends the findings that are still open when a recording ends. A challenge without time for
     /// an answer counts for nothing. A source that asked several protected addresses is judged as
     /// if it sent nothing more.
-    pub fn end(&mut self, findings: &mut Vec<Finding>) {
+    pub fn finish_recording(&mut self, findings: &mut Vec<Finding>) {
         let now = self.timeline.now();
         while let Some(check) = self.checks.pop_front() {
             self.run_last_check(check, now, findings);
         }
-        self.run_waiting(
+        self.judge_deferred_detections(
             now.after(Duration::from_secs(MONITORING_RETURN_SECONDS.into())),
             now,
             findings,
         );
         self.check_suspicions(now.after(GRACE), findings);
-        self.run_neighbours(now, findings, Self::end);
+        self.run_engine_for_servers(now, findings, Self::finish_recording);
     }
 
     /// Returns whether the kernel drops the packets of this source. If so, the packet is only
     /// counted, and a source that goes on sending is reported again.
     #[inline(always)]
-    fn is_blocked(
+    fn skip_if_blocked(
         &mut self,
         ends: AddressPair,
         seen: PacketContext,
@@ -420,21 +420,21 @@ impl Engine {
     ) -> bool {
         let (source, to) = ends;
         let arrives_despite_block = || {
-            self.prepared.policy.customers.lets_through(source, to) || self.effects.is_reached(to)
+            self.prepared.policy.customers.lets_through(source, to) || self.effects.answers_blocked_sources(to)
         };
         match self.blocked.check(source, seen.now, arrives_despite_block) {
-            FirstCheck::NotBlocked => false,
-            FirstCheck::Expired => {
+            BlockCheck::NotBlocked => false,
+            BlockCheck::Expired => {
                 self.mark_unblocked(source);
                 false
             }
-            FirstCheck::Blocked => {
+            BlockCheck::Blocked => {
                 // The sensor skips a source from its verdict on, a moment before the kernel drops
                 // it.
                 self.effects.count_request(source);
                 true
             }
-            FirstCheck::StillSending(verdict) => {
+            BlockCheck::StillSending(verdict) => {
                 self.statistics.attacks += 1;
                 findings.push(Finding::Attack(Verdict {
                     packet: seen.packet,
@@ -448,27 +448,27 @@ impl Engine {
 
     /// Handles a packet of a frame, or one reassembled from fragments.
     fn packet(&mut self, packet: Packet<'_>, seen: PacketContext, findings: &mut Vec<Finding>) {
-        if packet.ends().is_some_and(|ends| self.is_forged(ends, seen)) {
-            return self.forged_packet(&packet, seen);
+        if packet.addresses().is_some_and(|ends| self.is_forged(ends, seen)) {
+            return self.handle_forged_packet(&packet, seen);
         }
         if !seen.is_tunnelled
             && packet
-                .ends()
-                .is_some_and(|ends| self.is_blocked(ends, seen, findings))
+                .addresses()
+                .is_some_and(|ends| self.skip_if_blocked(ends, seen, findings))
         {
             return;
         }
         match packet {
-            Packet::Udp(datagram) => self.datagram(&datagram, seen, findings),
-            Packet::Tcp(segment) => self.segment(&segment, seen, findings),
+            Packet::Udp(datagram) => self.handle_datagram(&datagram, seen, findings),
+            Packet::Tcp(segment) => self.handle_segment(&segment, seen, findings),
             Packet::Fragment(fragment) => {
                 self.statistics.fragments += 1;
                 if fragment.offset == 0 && self.statistics.reassembled == 0 && !seen.is_tunnelled {
-                    self.first_fragment(&fragment);
+                    self.handle_first_fragment(&fragment);
                 }
                 if let Some(whole) = self.fragments.add(&fragment, seen.now) {
                     self.statistics.reassembled += 1;
-                    let (packet, tunnel) = packet::decode_whole(&whole);
+                    let (packet, tunnel) = packet::decode_reassembled(&whole);
                     let is_tunnelled = seen.is_tunnelled || tunnel.is_some();
                     self.packet(
                         packet,
@@ -480,14 +480,14 @@ impl Engine {
                     );
                 }
             }
-            Packet::Unreachable(path) => self.unreachable(path, seen),
+            Packet::Unreachable(path) => self.handle_unreachable(path, seen),
             Packet::Unreadable => self.statistics.unreadable += 1,
             Packet::OtherIp | Packet::NotIp => {}
         }
     }
 
     #[inline(always)]
-    fn datagram(
+    fn handle_datagram(
         &mut self,
         datagram: &Datagram<'_>,
         seen: PacketContext,
@@ -502,8 +502,8 @@ impl Engine {
         if self.prepared.is_forwarded(Protocol::Udp, ends) {
             return;
         }
-        let ports = &self.prepared.sip;
-        let is_sip = ports.has(datagram.destination_port) || ports.has(datagram.source_port);
+        let ports = &self.prepared.sip_udp_ports;
+        let is_sip = ports.contains(datagram.destination_port) || ports.contains(datagram.source_port);
         // Abused name servers answer to any port that the forged query names, 5060 included.
         if is_sip && (datagram.source_port != DNS || reads_as_sip(datagram.payload)) {
             self.statistics.datagrams += 1;
@@ -518,12 +518,12 @@ impl Engine {
         }
         self.check_datagram_coverage(datagram, seen);
         match (datagram.source_port, datagram.destination_port) {
-            (DNS, _) | (_, DNS) => self.dns(datagram, seen, findings),
-            _ => self.tftp(datagram, seen, findings),
+            (DNS, _) | (_, DNS) => self.handle_dns(datagram, seen, findings),
+            _ => self.handle_tftp(datagram, seen, findings),
         }
     }
 
-    fn segment(&mut self, segment: &Segment<'_>, seen: PacketContext, findings: &mut Vec<Finding>) {
+    fn handle_segment(&mut self, segment: &Segment<'_>, seen: PacketContext, findings: &mut Vec<Finding>) {
         let Segment {
             source,
             source_port,
@@ -536,18 +536,18 @@ impl Engine {
         }) {
             return;
         }
-        let ports = &self.prepared.watched_tcp;
-        if !ports.has(destination_port) && !ports.has(source_port) {
+        let ports = &self.prepared.watched_tcp_ports;
+        if !ports.contains(destination_port) && !ports.contains(source_port) {
             return self.check_segment_coverage(segment, seen);
         }
         self.statistics.tcp_segments += 1;
-        if segment.is_closing() && ports.has(destination_port) && !seen.is_tunnelled {
+        if segment.is_closing() && ports.contains(destination_port) && !seen.is_tunnelled {
             self.protected
                 .hang_up(segment.path(), source_port, seen.now);
         }
         // The stream reader returns whole messages only.
         let seen = PacketContext {
-            is_cut: false,
+            is_truncated: false,
             ..seen
         };
         self.streams.add(segment);
@@ -571,13 +571,13 @@ impl Engine {
                 }
                 StreamItem::NotSip { line, is_proven } => {
                     let client = (segment.path(), source_port);
-                    self.not_sip(client, &line, is_proven, seen, findings);
+                    self.handle_not_sip(client, &line, is_proven, seen, findings);
                 }
                 StreamItem::TlsClientHello { is_proven }
-                    if !self.prepared.tls.has(destination_port) =>
+                    if !self.prepared.tls_ports.contains(destination_port) =>
                 {
                     let client = (segment.path(), source_port);
-                    self.not_sip(client, b"(TLS)", is_proven, seen, findings);
+                    self.handle_not_sip(client, b"(TLS)", is_proven, seen, findings);
                 }
                 StreamItem::TlsClientHello { is_proven } => has_hello = is_proven,
                 StreamItem::UpgradeRefused {
@@ -585,16 +585,16 @@ impl Engine {
                     is_proven,
                 } => {
                     let client = (segment.path_back(), destination_port);
-                    self.not_sip(client, b"(refused as WebSocket)", is_proven, seen, findings);
+                    self.handle_not_sip(client, b"(refused as WebSocket)", is_proven, seen, findings);
                 }
-                StreamItem::TlsEnded(ended) => self.tls_ended(&ended, seen, findings),
+                StreamItem::TlsEnded(ended) => self.handle_tls_ended(&ended, seen, findings),
             }
         }
         if self.service.is_on() {
-            self.follow_segment(segment, seen);
+            self.pass_segment_to_service(segment, seen);
         }
-        if self.prepared.tls.has(destination_port) {
-            self.note_tls_client(segment, has_hello, seen);
+        if self.prepared.tls_ports.contains(destination_port) {
+            self.record_tls_client(segment, has_hello, seen);
         }
         self.check_segment_coverage(segment, seen);
     }
@@ -602,7 +602,7 @@ impl Engine {
     /// Handles a message that a telephone system reports over HEP, received at `at` by this host's
     /// clock. This is the only view into TLS. A reporter can accuse any address, so listeners
     /// accept their own systems only.
-    pub fn hep(&mut self, report: &Report<'_>, at: Timestamp, findings: &mut Vec<Finding>) {
+    pub fn process_hep_report(&mut self, report: &Report<'_>, at: Timestamp, findings: &mut Vec<Finding>) {
         let now = self.timeline.advance(at);
         self.statistics.packets += 1;
         self.run_due_checks(now, findings);
@@ -617,8 +617,8 @@ impl Engine {
         let is_proven = report.transport.is_connection();
         // Reporters split long messages and drop what does not fit.
         let seen = PacketContext {
-            is_cut: true,
-            ..PacketContext::later(now, at, self.statistics.packets)
+            is_truncated: true,
+            ..PacketContext::without_frame(now, at, self.statistics.packets)
         };
         self.message(&datagram, Origin::Report { is_proven }, seen, findings);
     }
@@ -639,7 +639,7 @@ impl Engine {
             Shape::Other => &mut self.statistics.not_sip,
             Shape::Text if is_provisional(datagram.payload) => {
                 if self.service.is_on() {
-                    self.follow_provisional(datagram, origin, seen);
+                    self.pass_provisional_to_service(datagram, origin, seen);
                 }
                 self.note_provisional(datagram, seen);
                 return self.statistics.sip_messages += 1;
@@ -649,15 +649,15 @@ impl Engine {
                 Ok(message) => {
                     self.statistics.sip_messages += 1;
                     let mut method = message.method().unwrap_or_default();
-                    if is_fatal(message) {
-                        self.malformed(datagram, origin, seen, findings);
+                    if is_clearly_malformed(message) {
+                        self.handle_malformed(datagram, origin, seen, findings);
                         // A guess is recognised by its response, and that carries the method of
                         // CSeq.
                         method = message.cseq().map_or(method, |cseq| cseq.method);
                     } else if self.service.is_on() {
-                        self.follow_service(message, datagram, origin, seen);
+                        self.pass_message_to_service(message, datagram, origin, seen);
                     }
-                    return self.sip_message(message, method, datagram, origin, seen, findings);
+                    return self.dispatch_sip_message(message, method, datagram, origin, seen, findings);
                 }
                 Err(error) => match error.kind {
                     ErrorKind::Empty => return self.statistics.keepalives += 1,
@@ -668,12 +668,12 @@ impl Engine {
             },
         };
         *counter += 1;
-        self.malformed(datagram, origin, seen, findings);
+        self.handle_malformed(datagram, origin, seen, findings);
     }
 
     /// Handles a message if the SIP port is on the right side: requests go to it, responses come
     /// from it.
-    fn sip_message(
+    fn dispatch_sip_message(
         &mut self,
         message: &Message<'_>,
         method: &[u8],
@@ -683,8 +683,8 @@ impl Engine {
         findings: &mut Vec<Finding>,
     ) {
         let ports = self.prepared.ports(origin);
-        let is_to_sip = ports.has(datagram.destination_port);
-        let is_from_sip = ports.has(datagram.source_port);
+        let is_to_sip = ports.contains(datagram.destination_port);
+        let is_from_sip = ports.contains(datagram.source_port);
         let is_proven = origin.is_proven();
         let captured = |path, source_port| CapturedMessage {
             message,
@@ -701,7 +701,7 @@ impl Engine {
                 }
                 if is_to_sip {
                     self.effects.count_request(datagram.source);
-                    self.request(&captured, kind_of(method), findings);
+                    self.handle_request(&captured, attack_kind_of_method(method), findings);
                 }
             }
             StartLine::Response { status, .. } => {
@@ -714,9 +714,9 @@ impl Engine {
                 if is_from_sip && status >= 200 {
                     let captured = captured(datagram.path_back(), datagram.destination_port);
                     if self.effects.may_be_blocked(datagram.destination) {
-                        self.check_effect(&captured, status, origin);
+                        self.check_block_effect(&captured, status, origin);
                     }
-                    self.answer(&captured, status, findings);
+                    self.handle_response(&captured, status, findings);
                 } else if !is_from_sip && origin == Origin::Datagram {
                     self.check_datagram_coverage(datagram, seen);
                 }
@@ -732,14 +732,14 @@ impl Engine {
             ..
         } = *captured;
         if let Some(branch) = message.branch() {
-            self.leaks.sent(path.source, path.victim, branch, seen.now);
+            self.leaks.record_bye(path.source, path.victim, branch, seen.now);
         }
     }
 
     /// Whether the source is never blamed: our own addresses, guests that send requests to the
     /// outside, and addresses that no packet from outside can have.
     #[inline(always)]
-    fn is_exempt(&self, path: Path) -> bool {
+    fn is_never_blamed(&self, path: Path) -> bool {
         let source = path.source;
         let is_local = source == path.victim || source.is_loopback() || source.is_unspecified();
         let is_group = match source {
@@ -749,7 +749,7 @@ impl Engine {
         is_local
             || is_group
             || self.prepared.is_never_blamed(source)
-            || self.outbound.has(source, path.victim, self.timeline.now())
+            || self.outbound.has_recent_request(source, path.victim, self.timeline.now())
     }
 
     /// Counts the source for the statistics. Returns whether it is new.
@@ -759,8 +759,8 @@ impl Engine {
         let was_counted = known.is_some_and(|known| std::mem::replace(&mut known.is_counted, true));
         if was_counted {
             false
-        } else if self.counted.len() < SOURCES_COUNTED {
-            self.counted.insert(Subject::of(source))
+        } else if self.counted_sources.len() < MAX_COUNTED_SOURCES {
+            self.counted_sources.insert(Subject::of(source))
         } else {
             !is_known
         }
@@ -776,7 +776,7 @@ fn streams(policy: &Policy, key: Key) -> Streams {
 /// Whether no legitimate stack writes such a message (RFC 3261, 8.1.1). The valid messages of RFC
 /// 4475 and truncated messages are not fatal. A message with more header bytes than any server
 /// reads is fatal.
-fn is_fatal(message: &Message<'_>) -> bool {
+fn is_clearly_malformed(message: &Message<'_>) -> bool {
     let StartLine::Request { method, .. } = message.start else {
         return false;
     };
@@ -807,7 +807,7 @@ fn is_provisional(payload: &[u8]) -> bool {
 
 /// Methods are case-sensitive (RFC 3261, 7.1).
 #[inline]
-fn kind_of(method: &[u8]) -> AttackKind {
+fn attack_kind_of_method(method: &[u8]) -> AttackKind {
     match method {
         b"REGISTER" => AttackKind::Register,
         b"OPTIONS" => AttackKind::Options,

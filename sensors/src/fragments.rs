@@ -33,7 +33,7 @@ const MAX_BYTES: usize = 4 << 20;
 /// The longest payload of an IP packet.
 const MAX_LENGTH: usize = 65_535;
 /// The length of all fragments but the last is a multiple of this (RFC 791; RFC 8200, 4.5).
-const UNIT: usize = 8;
+const FRAGMENT_UNIT: usize = 8;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Fragment<'a> {
@@ -68,7 +68,7 @@ type PacketKey = (IpAddr, IpAddr, u8, u32, Option<Tunnel>);
 
 /// The incomplete packets.
 pub(crate) struct Fragments {
-    incomplete: Table<PacketKey, Partial>,
+    incomplete: Table<PacketKey, PartialPacket>,
     /// The senders that have an incomplete packet, by source and destination.
     senders: HashMap<(IpAddr, IpAddr), Sender, Key>,
     bytes: usize,
@@ -84,7 +84,7 @@ struct Sender {
 }
 
 #[derive(Default)]
-struct Partial {
+struct PartialPacket {
     began: Timestamp,
     bytes: Vec<u8>,
     /// Begin and end of the received parts, in order and without overlap, so one for each eight
@@ -93,12 +93,12 @@ struct Partial {
     /// The highest end of a fragment.
     length: usize,
     /// The total size of all parts in bytes.
-    held: usize,
+    received_bytes: usize,
     has_last: bool,
 }
 
 /// What a fragment does to its packet.
-enum Added {
+enum AddOutcome {
     Incomplete,
     Complete,
     Contradictory,
@@ -147,16 +147,16 @@ impl Fragments {
             ..
         } = *fragment;
         let packet_key = (source, destination, protocol, identification, tunnel);
-        self.count(packet_key);
+        self.count_for_sender(packet_key);
         if self.incomplete.get(&packet_key).is_none() {
-            self.begin(packet_key, now);
+            self.begin_packet(packet_key, now);
         }
         let partial = self.incomplete.get_mut(&packet_key)?;
         let before = partial.bytes.len();
         let added = partial.add(fragment);
         self.bytes = (self.bytes + partial.bytes.len()).saturating_sub(before);
         match added {
-            Added::Complete => {
+            AddOutcome::Complete => {
                 let bytes = self.remove(&packet_key)?.bytes;
                 return Some(ReassembledPacket {
                     source,
@@ -166,17 +166,17 @@ impl Fragments {
                     tunnel,
                 });
             }
-            Added::Contradictory => self.drop_packet(&packet_key),
-            Added::Incomplete if self.bytes + bytes.len() > MAX_BYTES => {
+            AddOutcome::Contradictory => self.drop_packet(&packet_key),
+            AddOutcome::Incomplete if self.bytes + bytes.len() > MAX_BYTES => {
                 self.drop_oldest(|_, buffered_bytes| buffered_bytes > MAX_BYTES);
             }
-            Added::Incomplete => {}
+            AddOutcome::Incomplete => {}
         }
         None
     }
 
     /// Counts a fragment for its sender, and drops the packet that has waited too long for one.
-    fn count(&mut self, packet_key: PacketKey) {
+    fn count_for_sender(&mut self, packet_key: PacketKey) {
         let sender = self
             .senders
             .entry((packet_key.0, packet_key.1))
@@ -191,7 +191,7 @@ impl Fragments {
         }
     }
 
-    fn begin(&mut self, packet_key: PacketKey, now: Timestamp) {
+    fn begin_packet(&mut self, packet_key: PacketKey, now: Timestamp) {
         if self.incomplete.len() >= MAX_INCOMPLETE
             && let Some(oldest) = self.incomplete.oldest().map(|(packet_key, _)| *packet_key)
         {
@@ -199,9 +199,9 @@ impl Fragments {
         }
         self.incomplete.insert(
             packet_key,
-            Partial {
+            PartialPacket {
                 began: now,
-                ..Partial::default()
+                ..PartialPacket::default()
             },
         );
     }
@@ -212,7 +212,7 @@ impl Fragments {
 
     /// Drops the oldest packets while `is_due` returns true for the oldest one and the total
     /// buffered bytes.
-    fn drop_oldest(&mut self, is_due: impl Fn(&Partial, usize) -> bool) {
+    fn drop_oldest(&mut self, is_due: impl Fn(&PartialPacket, usize) -> bool) {
         while let Some((packet_key, partial)) = self.incomplete.oldest()
             && is_due(partial, self.bytes)
         {
@@ -221,7 +221,7 @@ impl Fragments {
         }
     }
 
-    fn remove(&mut self, packet_key: &PacketKey) -> Option<Partial> {
+    fn remove(&mut self, packet_key: &PacketKey) -> Option<PartialPacket> {
         let partial = self.incomplete.remove(packet_key)?;
         self.bytes = self.bytes.saturating_sub(partial.bytes.len());
         if let Some(sender) = self.senders.get_mut(&(packet_key.0, packet_key.1)) {
@@ -234,16 +234,16 @@ impl Fragments {
     }
 }
 
-impl Partial {
-    fn add(&mut self, fragment: &Fragment<'_>) -> Added {
+impl PartialPacket {
+    fn add(&mut self, fragment: &Fragment<'_>) -> AddOutcome {
         let excess_bytes = if fragment.is_last {
             0
         } else {
-            fragment.bytes.len() % UNIT
+            fragment.bytes.len() % FRAGMENT_UNIT
         };
         // IPv4 cuts such a fragment to whole units, and IPv6 refuses it.
         if excess_bytes != 0 && fragment.source.is_ipv6() {
-            return Added::Incomplete;
+            return AddOutcome::Incomplete;
         }
         let bytes = fragment
             .bytes
@@ -254,7 +254,7 @@ impl Partial {
         let contradicts =
             (fragment.is_last && end < self.length) || (self.has_last && self.length < end);
         if contradicts || begin == end || end > MAX_LENGTH {
-            return Added::Contradictory;
+            return AddOutcome::Contradictory;
         }
         self.length = self.length.max(end);
         self.has_last = self.has_last || fragment.is_last;
@@ -262,8 +262,8 @@ impl Partial {
             .parts
             .partition_point(|(_, part_end)| *part_end <= begin);
         match self.parts.get(index) {
-            Some((from, to)) if *from <= begin && end <= *to => return Added::Incomplete,
-            Some((from, _)) if *from < end => return Added::Contradictory,
+            Some((from, to)) if *from <= begin && end <= *to => return AddOutcome::Incomplete,
+            Some((from, _)) if *from < end => return AddOutcome::Contradictory,
             Some(_) => self.parts.insert(index, (begin, end)),
             None => match self.parts.last_mut() {
                 Some((_, to)) if *to == begin => *to = end,
@@ -276,11 +276,11 @@ impl Partial {
         if let Some(target) = self.bytes.get_mut(begin..end) {
             target.copy_from_slice(bytes);
         }
-        self.held += bytes.len();
-        if self.has_last && self.held == self.length {
-            Added::Complete
+        self.received_bytes += bytes.len();
+        if self.has_last && self.received_bytes == self.length {
+            AddOutcome::Complete
         } else {
-            Added::Incomplete
+            AddOutcome::Incomplete
         }
     }
 }

@@ -24,7 +24,7 @@ fn piece(identification: u32, offset: usize, is_last: bool, bytes: &[u8]) -> Fra
 }
 
 /// The incomplete packets, as their senders count them.
-fn waiting(fragments: &Fragments) -> usize {
+fn incomplete_count(fragments: &Fragments) -> usize {
     fragments
         .senders
         .values()
@@ -33,7 +33,7 @@ fn waiting(fragments: &Fragments) -> usize {
 }
 
 /// Cuts bytes into fragments of this size.
-fn cut(bytes: &[u8], size: usize) -> Vec<Fragment<'_>> {
+fn split_into_fragments(bytes: &[u8], size: usize) -> Vec<Fragment<'_>> {
     let count = bytes.len().div_ceil(size);
     let chunks = bytes.chunks(size).enumerate();
     chunks
@@ -45,7 +45,7 @@ fn cut(bytes: &[u8], size: usize) -> Vec<Fragment<'_>> {
 fn a_packet_may_come_in_the_smallest_pieces() {
     let bytes = vec![7; 9_000];
     let mut fragments = fragments();
-    let whole = cut(&bytes, 8)
+    let whole = split_into_fragments(&bytes, 8)
         .iter()
         .find_map(|piece| fragments.add(piece, NOW));
     assert_eq!(whole.map(|whole| whole.bytes).as_ref(), Some(&bytes));
@@ -54,7 +54,7 @@ fn a_packet_may_come_in_the_smallest_pieces() {
 #[test]
 fn pieces_make_the_packet_in_any_order_and_however_often_they_come() {
     let bytes: Vec<u8> = (0..=255).cycle().take(5_000).collect();
-    let pieces = cut(&bytes, 1_480);
+    let pieces = split_into_fragments(&bytes, 1_480);
     for order in [[0, 1, 2, 3], [3, 2, 1, 0], [2, 0, 3, 1]] {
         let mut fragments = fragments();
         let twice = order.iter().flat_map(|index| [index, index]);
@@ -96,7 +96,7 @@ fn packets_of_the_same_moment_do_not_mix() {
             .bytes,
         two
     );
-    assert_eq!(waiting(&fragments), 1);
+    assert_eq!(incomplete_count(&fragments), 1);
 }
 
 #[test]
@@ -104,7 +104,7 @@ fn a_forged_piece_in_a_tunnel_spoils_nothing_outside_it() {
     let one = [1_u8; 16];
     let two = [2_u8; 16];
     let ends = (IpAddr::from([203, 0, 113, 7]), IpAddr::from([192, 0, 2, 2]));
-    let tunnel = Tunnel::within(None, ends);
+    let tunnel = Tunnel::nested_in(None, ends);
     let mut fragments = fragments();
     assert_eq!(fragments.add(&piece(1, 0, false, &one[..8]), NOW), None);
     assert_eq!(
@@ -264,8 +264,8 @@ proptest! {
         for (identification, offset_units, length, is_last, wait) in pieces {
             now = now.after(Duration::from_secs(wait / 30));
             let bytes = vec![u8::try_from(offset_units).unwrap_or(0); length];
-            if let Some(whole) = fragments.add(&piece(identification, offset_units * UNIT, is_last, &bytes), now) {
-                prop_assert!(whole.bytes.len() <= 9 * UNIT + 26);
+            if let Some(whole) = fragments.add(&piece(identification, offset_units * FRAGMENT_UNIT, is_last, &bytes), now) {
+                prop_assert!(whole.bytes.len() <= 9 * FRAGMENT_UNIT + 26);
             }
             let mut buffered_bytes = 0;
             for _ in 0..fragments.incomplete.len() {
@@ -274,7 +274,7 @@ proptest! {
                 fragments.incomplete.insert(name, partial);
             }
             prop_assert_eq!(fragments.bytes, buffered_bytes);
-            prop_assert_eq!(waiting(&fragments), fragments.incomplete.len());
+            prop_assert_eq!(incomplete_count(&fragments), fragments.incomplete.len());
         }
     }
 }

@@ -96,7 +96,7 @@ pub fn packet(bytes: &[u8]) {
         number: 1,
     };
     let (decoded, _) = packet::decode(&frame);
-    if let Some(usual) = packet::decode_usual(&frame) {
+    if let Some(usual) = packet::decode_plain_udp(&frame) {
         check(
             decoded == Packet::Udp(usual),
             "the short way decodes like the general one",
@@ -180,7 +180,7 @@ pub fn websocket(bytes: &[u8]) {
         read([bytes, &[]]) == read([one, two]),
         "a cut changes nothing",
     );
-    std::hint::black_box((websocket::request(bytes), websocket::response(bytes)));
+    std::hint::black_box((websocket::parse_request(bytes), websocket::parse_response(bytes)));
 }
 
 /// The client's side of a connection, on a SIP port and on a web port. The first two bytes select
@@ -190,7 +190,7 @@ pub fn stream(bytes: &[u8]) {
         return;
     };
     for port in [5_060, 8_088] {
-        let whole = items(port, [(0, bytes)]);
+        let whole = read_stream_items(port, [(0, bytes)]);
         let mut begin = 0;
         let mut pieces: Vec<(usize, &[u8])> = Vec::new();
         for piece in bytes.chunks(usize::from(*size) + 1) {
@@ -205,7 +205,7 @@ pub fn stream(bytes: &[u8]) {
             pair.reverse();
         }
         check(
-            whole == items(port, pieces),
+            whole == read_stream_items(port, pieces),
             "a stream's cuts change nothing",
         );
     }
@@ -213,7 +213,7 @@ pub fn stream(bytes: &[u8]) {
 
 /// Returns what is read from a connection whose client sends these chunks, each with its offset.
 /// The content of a line that is not SIP is left out.
-fn items<'a>(port: u16, pieces: impl IntoIterator<Item = (usize, &'a [u8])>) -> Vec<StreamItem> {
+fn read_stream_items<'a>(port: u16, pieces: impl IntoIterator<Item = (usize, &'a [u8])>) -> Vec<StreamItem> {
     let mut streams = Streams::new(KEY);
     streams.set_websocket_ports(vec![PortRange {
         first: 8_088,
@@ -296,7 +296,7 @@ fn reassemble(fragments: &mut Fragments, packet: Packet<'_>) {
     while let Some(reassembled) = whole {
         depth += 1;
         check(depth < 10, "tunnels in tunnels end");
-        whole = match packet::decode_whole(&reassembled).0 {
+        whole = match packet::decode_reassembled(&reassembled).0 {
             Packet::Fragment(fragment) => fragments.add(&fragment, NOW),
             Packet::Udp(_) | Packet::Tcp(_) | Packet::Unreachable(_) => None,
             Packet::OtherIp | Packet::NotIp | Packet::Unreadable => None,

@@ -15,8 +15,8 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use log_format::time::Timestamp;
 
 const MAGIC: [u8; 4] = *b"HEP3";
-const HEADER: usize = 6;
-const CHUNK_HEADER: usize = 6;
+const HEADER_BYTES: usize = 6;
+const CHUNK_HEADER_BYTES: usize = 6;
 
 /// A reported SIP message, and how it was sent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -133,7 +133,7 @@ mod kind {
 }
 
 /// The number of SIP among the reported protocols.
-const SIP: u8 = 1;
+const PROTOCOL_SIP: u8 = 1;
 
 #[derive(Default)]
 struct Chunks<'a> {
@@ -160,20 +160,20 @@ pub fn parse(datagram: &[u8]) -> Result<Report<'_>, ParseError> {
         return Err(ParseError::Version);
     }
     let length = datagram
-        .get(4..HEADER)
+        .get(4..HEADER_BYTES)
         .and_then(|bytes| bytes.try_into().ok())
         .ok_or(too_short)?;
     let length = usize::from(u16::from_be_bytes(length));
-    let mut rest = datagram.get(HEADER..length).ok_or(too_short)?;
+    let mut rest = datagram.get(HEADER_BYTES..length).ok_or(too_short)?;
     let mut chunks = Chunks::default();
-    while let Some(([v0, v1, k0, k1, l0, l1], after)) = rest.split_first_chunk::<CHUNK_HEADER>() {
+    while let Some(([v0, v1, k0, k1, l0, l1], after)) = rest.split_first_chunk::<CHUNK_HEADER_BYTES>() {
         let kind = u16::from_be_bytes([*k0, *k1]);
         let bad_chunk = ParseError::Chunk {
             kind,
             at: length - rest.len(),
         };
         let value = usize::from(u16::from_be_bytes([*l0, *l1]))
-            .checked_sub(CHUNK_HEADER)
+            .checked_sub(CHUNK_HEADER_BYTES)
             .ok_or(bad_chunk)?;
         let (value, after) = after.split_at_checked(value).ok_or(bad_chunk)?;
         if (*v0, *v1) == (0, 0) {
@@ -184,7 +184,7 @@ pub fn parse(datagram: &[u8]) -> Result<Report<'_>, ParseError> {
     if !rest.is_empty() {
         return Err(too_short);
     }
-    chunks.report()
+    chunks.into_report()
 }
 
 impl<'a> Chunks<'a> {
@@ -192,10 +192,10 @@ impl<'a> Chunks<'a> {
     fn read(&mut self, kind: u16, value: &'a [u8]) -> Option<()> {
         match kind {
             kind::TRANSPORT => self.transport = Some(number(value)?),
-            kind::SOURCE_V4 => self.source = Some(v4(value)?),
-            kind::DESTINATION_V4 => self.destination = Some(v4(value)?),
-            kind::SOURCE_V6 => self.source = Some(v6(value)?),
-            kind::DESTINATION_V6 => self.destination = Some(v6(value)?),
+            kind::SOURCE_V4 => self.source = Some(read_ipv4(value)?),
+            kind::DESTINATION_V4 => self.destination = Some(read_ipv4(value)?),
+            kind::SOURCE_V6 => self.source = Some(read_ipv6(value)?),
+            kind::DESTINATION_V6 => self.destination = Some(read_ipv6(value)?),
             kind::SOURCE_PORT => {
                 self.source_port = Some(u16::from_be_bytes(value.try_into().ok()?))
             }
@@ -216,11 +216,11 @@ impl<'a> Chunks<'a> {
         Some(())
     }
 
-    fn report(self) -> Result<Report<'a>, ParseError> {
+    fn into_report(self) -> Result<Report<'a>, ParseError> {
         let missing = ParseError::Missing;
         match self.protocol {
             None => return Err(missing(kind::PROTOCOL)),
-            Some(SIP) => {}
+            Some(PROTOCOL_SIP) => {}
             Some(other) => return Err(ParseError::NotSip(other)),
         }
         if self.is_compressed {
@@ -259,12 +259,12 @@ fn number(value: &[u8]) -> Option<u8> {
     }
 }
 
-fn v4(value: &[u8]) -> Option<IpAddr> {
+fn read_ipv4(value: &[u8]) -> Option<IpAddr> {
     Some(Ipv4Addr::from(<[u8; 4]>::try_from(value).ok()?).into())
 }
 
 /// An IPv4-mapped IPv6 address is returned as IPv4.
-fn v6(value: &[u8]) -> Option<IpAddr> {
+fn read_ipv6(value: &[u8]) -> Option<IpAddr> {
     Some(IpAddr::V6(Ipv6Addr::from(<[u8; 16]>::try_from(value).ok()?)).to_canonical())
 }
 
@@ -289,7 +289,7 @@ pub fn encode(report: &Report<'_>) -> Option<Vec<u8>> {
     } = *report;
     let mut bytes = [&MAGIC[..], &[0, 0]].concat();
     let mut push_chunk = |kind: u16, value: &[u8]| {
-        let length = u16::try_from(value.len() + CHUNK_HEADER).ok()?;
+        let length = u16::try_from(value.len() + CHUNK_HEADER_BYTES).ok()?;
         bytes.extend_from_slice(&[0, 0]);
         bytes.extend_from_slice(&kind.to_be_bytes());
         bytes.extend_from_slice(&length.to_be_bytes());
@@ -321,7 +321,7 @@ pub fn encode(report: &Report<'_>) -> Option<Vec<u8>> {
             &u32::try_from(nanos / 1_000).ok()?.to_be_bytes(),
         )?;
     }
-    push_chunk(kind::PROTOCOL, &[SIP])?;
+    push_chunk(kind::PROTOCOL, &[PROTOCOL_SIP])?;
     push_chunk(kind::AGENT, &agent.to_be_bytes())?;
     for (kind, value) in [(kind::KEY, key), (kind::CORRELATION, correlation)] {
         if !value.is_empty() {
@@ -330,7 +330,7 @@ pub fn encode(report: &Report<'_>) -> Option<Vec<u8>> {
     }
     push_chunk(kind::PAYLOAD, payload)?;
     let length = u16::try_from(bytes.len()).ok()?.to_be_bytes();
-    bytes.get_mut(4..HEADER)?.copy_from_slice(&length);
+    bytes.get_mut(4..HEADER_BYTES)?.copy_from_slice(&length);
     Some(bytes)
 }
 

@@ -37,7 +37,7 @@ fn datagram(chunks: &[Vec<u8>]) -> Vec<u8> {
 }
 
 /// The chunks of Asterisk's `res_hep`: addresses after the numbers, then key, identity and message.
-fn like_asterisk() -> Vec<Vec<u8>> {
+fn asterisk_chunks() -> Vec<Vec<u8>> {
     vec![
         chunk(0, 1, &[2]),
         chunk(0, 2, &[6]),
@@ -57,7 +57,7 @@ fn like_asterisk() -> Vec<Vec<u8>> {
 
 #[test]
 fn a_report_of_each_sender_is_read() {
-    let bytes = datagram(&like_asterisk());
+    let bytes = datagram(&asterisk_chunks());
     let asterisk = parse(&bytes).unwrap();
     assert_eq!(
         (asterisk.transport, asterisk.agent, asterisk.key),
@@ -100,7 +100,7 @@ fn a_report_of_each_sender_is_read() {
         report().source
     );
     // Chunks of other vendors, unknown chunks, and bytes after the total length.
-    let mut chunks = like_asterisk();
+    let mut chunks = asterisk_chunks();
     chunks.extend([chunk(7, 3, b"any"), chunk(0, 0x99, b"any")]);
     let bytes = [datagram(&chunks), b"behind".to_vec()].concat();
     assert_eq!(parse(&bytes).unwrap().payload, REGISTER);
@@ -109,18 +109,18 @@ fn a_report_of_each_sender_is_read() {
 #[test]
 fn errors_say_what_is_wrong() {
     let without = |kind: u8| {
-        let chunks: Vec<_> = like_asterisk()
+        let chunks: Vec<_> = asterisk_chunks()
             .into_iter()
             .filter(|chunk| chunk[3] != kind)
             .collect();
         datagram(&chunks)
     };
     let with_chunk = |index: usize, other: Vec<u8>| {
-        let mut chunks = like_asterisk();
+        let mut chunks = asterisk_chunks();
         chunks[index] = other;
         datagram(&chunks)
     };
-    let good = datagram(&like_asterisk());
+    let good = datagram(&asterisk_chunks());
     let nowhere = [chunk(0, 5, &[0; 16]), chunk(0, 6, &[0; 16])].concat();
     for (bytes, error) in [
         (b"HEP2 and more".to_vec(), ParseError::Version),
@@ -222,7 +222,7 @@ proptest! {
         cut in any::<proptest::sample::Index>(),
         junk in proptest::collection::vec(any::<u8>(), 0..200),
     ) {
-        let mut bytes = datagram(&like_asterisk());
+        let mut bytes = datagram(&asterisk_chunks());
         let length = bytes.len();
         bytes[position.index(length)] = byte;
         let _ = parse(&bytes);

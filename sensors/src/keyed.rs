@@ -42,8 +42,8 @@ impl Key {
 
     /// Starts a SipHash, for proof that a source received a packet.
     #[inline]
-    pub(crate) fn seal(&self, purpose: Purpose) -> Hash<SipHash> {
-        Hash(SipHash::new(*self)).long(purpose as u64)
+    pub(crate) fn sip_hash(&self, purpose: Purpose) -> Hash<SipHash> {
+        Hash(SipHash::new(*self)).add_u64(purpose as u64)
     }
 }
 
@@ -61,9 +61,9 @@ impl BuildHasher for Key {
 
 /// A hasher for tables whose keys are keyed hashes already.
 #[derive(Clone, Copy)]
-pub(crate) struct Hashed;
+pub(crate) struct AlreadyHashed;
 
-impl BuildHasher for Hashed {
+impl BuildHasher for AlreadyHashed {
     type Hasher = IdentityHasher;
 
     #[inline]
@@ -115,10 +115,10 @@ pub(crate) enum Purpose {
 
 /// The state of a hash function over words of eight bytes.
 pub(crate) trait State: Copy {
-    fn word(self, word: u64) -> Self;
+    fn add_word(self, word: u64) -> Self;
 
     /// Adds bytes. The caller must have added their length first.
-    fn text(self, bytes: &[u8]) -> Self;
+    fn add_bytes(self, bytes: &[u8]) -> Self;
 
     fn end(self) -> u64;
 }
@@ -142,7 +142,7 @@ pub(crate) struct Folded {
 
 impl State for Folded {
     #[inline]
-    fn word(mut self, word: u64) -> Self {
+    fn add_word(mut self, word: u64) -> Self {
         self.state = fold(self.state ^ word, self.factor);
         self
     }
@@ -150,24 +150,24 @@ impl State for Folded {
     /// Adds bytes. The last word may overlap the one before, which is safe because the length is
     /// hashed too.
     #[inline]
-    fn text(mut self, bytes: &[u8]) -> Self {
+    fn add_bytes(mut self, bytes: &[u8]) -> Self {
         if let Some(last) = bytes.last_chunk::<8>() {
             let (words, rest) = bytes.as_chunks::<8>();
             for word in words {
-                self = self.word(u64::from_le_bytes(*word));
+                self = self.add_word(u64::from_le_bytes(*word));
             }
             return if rest.is_empty() {
                 self
             } else {
-                self.word(u64::from_le_bytes(*last))
+                self.add_word(u64::from_le_bytes(*last))
             };
         }
         if let (Some(first), Some(last)) = (bytes.first_chunk::<4>(), bytes.last_chunk::<4>()) {
-            return self.word(
+            return self.add_word(
                 u64::from(u32::from_le_bytes(*first)) << 32 | u64::from(u32::from_le_bytes(*last)),
             );
         }
-        self.word(
+        self.add_word(
             bytes
                 .iter()
                 .fold(0, |word, byte| word << 8 | u64::from(*byte)),
@@ -182,27 +182,27 @@ impl State for Folded {
 
 impl Hasher for Folded {
     fn write(&mut self, bytes: &[u8]) {
-        *self = self.text(bytes);
+        *self = self.add_bytes(bytes);
     }
 
     #[inline]
     fn write_u8(&mut self, number: u8) {
-        *self = self.word(u64::from(number));
+        *self = self.add_word(u64::from(number));
     }
 
     #[inline]
     fn write_u16(&mut self, number: u16) {
-        *self = self.word(u64::from(number));
+        *self = self.add_word(u64::from(number));
     }
 
     #[inline]
     fn write_u32(&mut self, number: u32) {
-        *self = self.word(u64::from(number));
+        *self = self.add_word(u64::from(number));
     }
 
     #[inline]
     fn write_u64(&mut self, number: u64) {
-        *self = self.word(number);
+        *self = self.add_word(number);
     }
 
     #[inline]
@@ -250,7 +250,7 @@ impl SipHash {
 
 impl State for SipHash {
     #[inline]
-    fn word(mut self, word: u64) -> Self {
+    fn add_word(mut self, word: u64) -> Self {
         self.length = self.length.wrapping_add(8);
         self.v3 ^= word;
         self = self.round();
@@ -260,10 +260,10 @@ impl State for SipHash {
 
     /// Adds whole words, and the rest filled up with zeros.
     #[inline]
-    fn text(mut self, bytes: &[u8]) -> Self {
+    fn add_bytes(mut self, bytes: &[u8]) -> Self {
         let (words, rest) = bytes.as_chunks::<8>();
         for word in words {
-            self = self.word(u64::from_le_bytes(*word));
+            self = self.add_word(u64::from_le_bytes(*word));
         }
         if rest.is_empty() {
             return self;
@@ -272,12 +272,12 @@ impl State for SipHash {
             .iter()
             .rev()
             .fold(0, |word, byte| word << 8 | u64::from(*byte));
-        self.word(last)
+        self.add_word(last)
     }
 
     #[inline]
     fn end(self) -> u64 {
-        let mut state = self.word(self.length << 56);
+        let mut state = self.add_word(self.length << 56);
         state.v2 ^= 0xff;
         state = state.round().round().round();
         state.v0 ^ state.v1 ^ state.v2 ^ state.v3
@@ -292,15 +292,15 @@ impl<S: State> Hash<S> {
     /// Adds bytes with their length, so that the border between two parts matters.
     #[inline]
     pub(crate) fn bytes(self, bytes: &[u8]) -> Self {
-        Self(self.0.word(bytes.len() as u64).text(bytes))
+        Self(self.0.add_word(bytes.len() as u64).add_bytes(bytes))
     }
 
     /// Adds text in lower case.
     pub(crate) fn lower_case(self, bytes: &[u8]) -> Self {
-        let mut state = self.0.word(bytes.len() as u64);
+        let mut state = self.0.add_word(bytes.len() as u64);
         let (words, rest) = bytes.as_chunks::<8>();
         for word in words {
-            state = state.word(lower(u64::from_le_bytes(*word)));
+            state = state.add_word(ascii_lowercase_word(u64::from_le_bytes(*word)));
         }
         if !rest.is_empty() {
             let last = match bytes.last_chunk() {
@@ -310,7 +310,7 @@ impl<S: State> Hash<S> {
                     .rev()
                     .fold(0, |word, byte| word << 8 | u64::from(*byte)),
             };
-            state = state.word(lower(last));
+            state = state.add_word(ascii_lowercase_word(last));
         }
         Self(state)
     }
@@ -319,22 +319,22 @@ impl<S: State> Hash<S> {
     #[inline]
     pub(crate) fn address(self, address: IpAddr) -> Self {
         match address {
-            IpAddr::V4(v4) => self.long(u64::from(v4.to_bits()) | 4 << 32),
+            IpAddr::V4(v4) => self.add_u64(u64::from(v4.to_bits()) | 4 << 32),
             IpAddr::V6(v6) => {
                 let bits = v6.to_bits();
-                self.long((bits >> 64) as u64).long(bits as u64)
+                self.add_u64((bits >> 64) as u64).add_u64(bits as u64)
             }
         }
     }
 
     #[inline]
-    pub(crate) fn number(self, number: u32) -> Self {
-        self.long(number as u64)
+    pub(crate) fn add_u32(self, number: u32) -> Self {
+        self.add_u64(number as u64)
     }
 
     #[inline]
-    pub(crate) fn long(self, number: u64) -> Self {
-        Self(self.0.word(number))
+    pub(crate) fn add_u64(self, number: u64) -> Self {
+        Self(self.0.add_word(number))
     }
 
     #[inline]
@@ -345,13 +345,13 @@ impl<S: State> Hash<S> {
 
 /// Converts eight ASCII bytes to lower case at once.
 #[inline]
-const fn lower(word: u64) -> u64 {
-    const EACH: u64 = u64::MAX / 0xff;
+const fn ascii_lowercase_word(word: u64) -> u64 {
+    const ONE_IN_EACH_BYTE: u64 = u64::MAX / 0xff;
     // Each sum carries into the high bit of the bytes from that character on.
-    let ascii = word & (0x7f * EACH);
-    let from_a = ascii + (0x80 - b'A' as u64) * EACH;
-    let after_z = ascii + (0x7f - b'Z' as u64) * EACH;
-    word | (from_a & !after_z & !word & (0x80 * EACH)) >> 2
+    let ascii = word & (0x7f * ONE_IN_EACH_BYTE);
+    let from_a = ascii + (0x80 - b'A' as u64) * ONE_IN_EACH_BYTE;
+    let after_z = ascii + (0x7f - b'Z' as u64) * ONE_IN_EACH_BYTE;
+    word | (from_a & !after_z & !word & (0x80 * ONE_IN_EACH_BYTE)) >> 2
 }
 
 #[cfg(test)]
@@ -375,7 +375,7 @@ mod tests {
                 let key = Key::new(
                     (u128::from(scattered(sample)) << 64 | u128::from(sample)).to_le_bytes(),
                 );
-                let hash_of = |word| key.hash(Purpose::Source).long(word).finish();
+                let hash_of = |word| key.hash(Purpose::Source).add_u64(word).finish();
                 let difference = hash_of(sample) ^ hash_of(sample ^ 1 << flipped);
                 for (bit, count) in changed.iter_mut().enumerate() {
                     *count += difference >> bit & 1;
@@ -427,7 +427,7 @@ mod tests {
             let mut ours = SipHash::new(Key::new(secret));
             for word in &words {
                 reference.write(&word.to_le_bytes());
-                ours = ours.word(*word);
+                ours = ours.add_word(*word);
             }
             prop_assert_eq!(ours.end(), reference.finish());
         }
@@ -448,8 +448,8 @@ mod tests {
         #[test]
         fn only_capital_letters_are_lowered(bytes: Vec<u8>) {
             let key = Key::new([1; 16]);
-            let plain = key.seal(Purpose::Name).bytes(&bytes.to_ascii_lowercase());
-            prop_assert_eq!(key.seal(Purpose::Name).lower_case(&bytes).finish(), plain.finish());
+            let plain = key.sip_hash(Purpose::Name).bytes(&bytes.to_ascii_lowercase());
+            prop_assert_eq!(key.sip_hash(Purpose::Name).lower_case(&bytes).finish(), plain.finish());
         }
 
         #[test]

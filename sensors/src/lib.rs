@@ -48,7 +48,7 @@ mod transaction;
 mod tunnel;
 mod websocket;
 
-pub use capture::{LiveCapture, OpenCapture, filter, is_marked};
+pub use capture::{LiveCapture, OpenCapture, filter_expression, is_marked};
 pub use countries::sample::database as sample_countries;
 pub use countries::{Countries, CountriesError, MAX_COUNTRIES_BYTES, Networks, Unsuitable};
 pub use detect::deltas::Rejection;

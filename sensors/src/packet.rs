@@ -43,7 +43,7 @@ pub(crate) enum Packet<'a> {
 impl Packet<'_> {
     /// The sender and the receiver of a packet that the engine analyses.
     #[inline]
-    pub(crate) const fn ends(&self) -> Option<(IpAddr, IpAddr)> {
+    pub(crate) const fn addresses(&self) -> Option<(IpAddr, IpAddr)> {
         match self {
             Self::Udp(datagram) => Some((datagram.source, datagram.destination)),
             Self::Tcp(segment) => Some((segment.source, segment.destination)),
@@ -98,7 +98,7 @@ pub(crate) enum Carried<'a> {
 /// Fast path for nearly all frames: a whole UDP datagram over IPv4 without tags or options.
 /// [`decode`] gives the same result for these, and reads all others.
 #[inline(always)]
-pub(crate) fn decode_usual<'a>(frame: &Frame<'a>) -> Option<Datagram<'a>> {
+pub(crate) fn decode_plain_udp<'a>(frame: &Frame<'a>) -> Option<Datagram<'a>> {
     let (ether_type_offset, ip_offset) = match frame.link {
         LinkType::Ethernet => (12, 14),
         LinkType::LinuxCooked => (14, 16),
@@ -159,17 +159,17 @@ pub(crate) fn decode<'a>(frame: &Frame<'a>) -> (Packet<'a>, Option<Tunnel>) {
     match read_link(frame.link, frame.bytes) {
         // Nearly all packets: there is no tunnel.
         Some(Carried::Packet(packet @ Packet::Udp(_))) => (packet, None),
-        carried => open(carried, None),
+        carried => unwrap_tunnels(carried, None),
     }
 }
 
 /// Decodes a reassembled packet, which may be inside a tunnel or carry one. It cannot be a fragment
 /// of the same kind again.
-pub(crate) fn decode_whole(whole: &ReassembledPacket) -> (Packet<'_>, Option<Tunnel>) {
-    open(read_whole(whole), whole.tunnel)
+pub(crate) fn decode_reassembled(whole: &ReassembledPacket) -> (Packet<'_>, Option<Tunnel>) {
+    unwrap_tunnels(read_reassembled(whole), whole.tunnel)
 }
 
-fn finish(carried: Option<Carried<'_>>) -> Packet<'_> {
+fn into_packet(carried: Option<Carried<'_>>) -> Packet<'_> {
     match carried {
         Some(Carried::Packet(packet)) => packet,
         Some(Carried::Tunnelled { .. }) => Packet::OtherIp,
@@ -178,7 +178,7 @@ fn finish(carried: Option<Carried<'_>>) -> Packet<'_> {
 }
 
 /// Decodes nested tunnels up to the maximum depth.
-fn open<'a>(
+fn unwrap_tunnels<'a>(
     mut carried: Option<Carried<'a>>,
     mut tunnel: Option<Tunnel>,
 ) -> (Packet<'a>, Option<Tunnel>) {
@@ -187,12 +187,12 @@ fn open<'a>(
         addresses,
         bytes,
     }) = carried
-        && let Some(inner_tunnel) = Tunnel::within(tunnel, addresses)
+        && let Some(inner_tunnel) = Tunnel::nested_in(tunnel, addresses)
     {
         tunnel = Some(inner_tunnel);
         carried = tunnel::read(protocol, bytes);
     }
-    let packet = match finish(carried) {
+    let packet = match into_packet(carried) {
         Packet::Fragment(fragment) => Packet::Fragment(Fragment { tunnel, ..fragment }),
         Packet::Tcp(segment) => Packet::Tcp(Segment {
             is_tunnelled: tunnel.is_some(),
@@ -204,7 +204,7 @@ fn open<'a>(
     (packet, tunnel)
 }
 
-fn read_whole(whole: &ReassembledPacket) -> Option<Carried<'_>> {
+fn read_reassembled(whole: &ReassembledPacket) -> Option<Carried<'_>> {
     let ReassembledPacket {
         source,
         destination,
@@ -224,8 +224,8 @@ fn read_whole(whole: &ReassembledPacket) -> Option<Carried<'_>> {
 #[inline]
 fn read_link(link: LinkType, bytes: &[u8]) -> Option<Carried<'_>> {
     match link {
-        LinkType::Ethernet => after_ether_type(bytes.get(12..)?),
-        LinkType::LinuxCooked => after_ether_type(bytes.get(14..)?),
+        LinkType::Ethernet => read_from_ether_type(bytes.get(12..)?),
+        LinkType::LinuxCooked => read_from_ether_type(bytes.get(14..)?),
         LinkType::LinuxCooked2 => {
             let (protocol, rest) = take_u16(bytes)?;
             read_ether_type(protocol, rest.get(18..)?)
@@ -240,7 +240,7 @@ fn read_link(link: LinkType, bytes: &[u8]) -> Option<Carried<'_>> {
 
 /// Reads an Ethernet frame after its addresses.
 #[inline]
-pub(crate) fn after_ether_type(bytes: &[u8]) -> Option<Carried<'_>> {
+pub(crate) fn read_from_ether_type(bytes: &[u8]) -> Option<Carried<'_>> {
     let (ether_type, rest) = take_u16(bytes)?;
     read_ether_type(ether_type, rest)
 }
@@ -356,7 +356,7 @@ pub(crate) fn read_ipv6(bytes: &[u8]) -> Option<Carried<'_>> {
     let (header, rest) = bytes.split_first_chunk::<40>()?;
     let [_, _, _, _, length_high, length_low, next, _, addresses @ ..] = header;
     let (source, destination) = addresses.split_first_chunk::<16>()?;
-    let addresses = (ipv6(source), ipv6(destination.first_chunk()?));
+    let addresses = (canonical_ipv6(source), canonical_ipv6(destination.first_chunk()?));
     let payload = match usize::from(u16::from_be_bytes([*length_high, *length_low])) {
         0 => rest,
         length => rest.get(..length).unwrap_or(rest),
@@ -366,7 +366,7 @@ pub(crate) fn read_ipv6(bytes: &[u8]) -> Option<Carried<'_>> {
 
 /// Reads an IPv6 address. An IPv4-mapped one is returned as IPv4, so that each source has only one
 /// form.
-fn ipv6(octets: &[u8; 16]) -> IpAddr {
+fn canonical_ipv6(octets: &[u8; 16]) -> IpAddr {
     IpAddr::V6(Ipv6Addr::from(*octets)).to_canonical()
 }
 

@@ -32,7 +32,7 @@ fn ipv6_packet(next: u8, source: Ipv6Addr, payload: &[u8]) -> Vec<u8> {
     bytes
 }
 
-fn tagged(tags: &[u8], ip: &[u8]) -> Vec<u8> {
+fn ethernet_frame(tags: &[u8], ip: &[u8]) -> Vec<u8> {
     [&MACS[..], tags, ip].concat()
 }
 
@@ -48,7 +48,7 @@ fn decode_bytes(link: LinkType, bytes: &[u8]) -> Packet<'_> {
     .0
 }
 
-fn expected(source: &str, payload: &'static [u8]) -> Packet<'static> {
+fn expected_datagram(source: &str, payload: &'static [u8]) -> Packet<'static> {
     let source: IpAddr = source.parse().unwrap();
     let destination = if source.is_ipv4() { "192.0.2.2" } else { "::1" };
     Packet::Udp(Datagram {
@@ -91,7 +91,7 @@ fn every_link_type_leads_to_the_datagram() {
         let bytes = [&header[..], &ip].concat();
         assert_eq!(
             decode_bytes(link, &bytes),
-            expected("192.0.2.1", b"hello"),
+            expected_datagram("192.0.2.1", b"hello"),
             "{link:?} {header:?}"
         );
     }
@@ -115,15 +115,15 @@ fn every_link_type_leads_to_the_datagram() {
 #[test]
 fn padding_is_cut_and_truncation_tolerated() {
     let ip = ipv4(17, [0, 0], &udp(b"hello"));
-    let padded = tagged(&[8, 0], &[&ip[..], &[0; 20]].concat());
+    let padded = ethernet_frame(&[8, 0], &[&ip[..], &[0; 20]].concat());
     assert_eq!(
         decode_bytes(LinkType::Ethernet, &padded),
-        expected("192.0.2.1", b"hello")
+        expected_datagram("192.0.2.1", b"hello")
     );
-    let snapped = tagged(&[8, 0], &ip[..ip.len() - 3]);
+    let snapped = ethernet_frame(&[8, 0], &ip[..ip.len() - 3]);
     assert_eq!(
         decode_bytes(LinkType::Ethernet, &snapped),
-        expected("192.0.2.1", b"he")
+        expected_datagram("192.0.2.1", b"he")
     );
 }
 
@@ -145,7 +145,7 @@ fn ipv6_extension_headers_are_skipped() {
         let bytes = ipv6_packet(next, source, payload);
         assert_eq!(
             decode_bytes(LinkType::RawIp, &bytes),
-            expected("2001:db8::1", b"hi"),
+            expected_datagram("2001:db8::1", b"hi"),
             "{next}"
         );
     }
@@ -186,11 +186,11 @@ fn other_traffic_is_recognised() {
         assert_eq!(decode_bytes(LinkType::RawIp, &bytes), packet, "{bytes:?}");
     }
     assert_eq!(
-        decode_bytes(LinkType::Ethernet, &tagged(&[8, 6], &[0; 28])),
+        decode_bytes(LinkType::Ethernet, &ethernet_frame(&[8, 6], &[0; 28])),
         Packet::NotIp
     );
     assert_eq!(decode_bytes(LinkType::Other(105), &[1; 60]), Packet::NotIp);
-    let endless = tagged(&[0x81, 0, 0, 1].repeat(20), &[]);
+    let endless = ethernet_frame(&[0x81, 0, 0, 1].repeat(20), &[]);
     assert_eq!(
         decode_bytes(LinkType::Ethernet, &endless),
         Packet::Unreadable
@@ -284,8 +284,8 @@ fn reassembled_packets_are_read_like_others() {
         tunnel: None,
     };
     assert_eq!(
-        super::decode_whole(&whole).0,
-        expected("192.0.2.1", b"hello")
+        super::decode_reassembled(&whole).0,
+        expected_datagram("192.0.2.1", b"hello")
     );
     let options = [&[17_u8, 0, 0, 0, 0, 0, 0, 0][..], &udp(b"hello")].concat();
     let source = "2001:db8::1".parse().unwrap();
@@ -298,15 +298,15 @@ fn reassembled_packets_are_read_like_others() {
         tunnel: None,
     };
     assert_eq!(
-        super::decode_whole(&whole).0,
-        expected("2001:db8::1", b"hello")
+        super::decode_reassembled(&whole).0,
+        expected_datagram("2001:db8::1", b"hello")
     );
     let nested = ReassembledPacket {
         protocol: 44,
         bytes: vec![17, 0, 0, 1, 0, 0, 0, 7, 1, 2],
         ..whole
     };
-    assert_eq!(super::decode_whole(&nested).0, Packet::Unreadable);
+    assert_eq!(super::decode_reassembled(&nested).0, Packet::Unreadable);
 }
 
 fn decode_with_tunnel(bytes: &[u8]) -> (Packet<'_>, Option<Tunnel>) {
@@ -325,7 +325,7 @@ fn packets_in_tunnels_are_read() {
     let v6: Ipv6Addr = "2001:db8::1".parse().unwrap();
     let four = ipv4(17, [0, 0], &udp(b"hello"));
     let six = ipv6_packet(17, v6, &udp(b"hello"));
-    let ethernet = tagged(&[0x81, 0, 0, 7, 8, 0], &four);
+    let ethernet = ethernet_frame(&[0x81, 0, 0, 7, 8, 0], &four);
     let gre = |flags: u8, kind: [u8; 2], options: &[u8], inner: &[u8]| {
         ipv4(
             47,
@@ -346,7 +346,7 @@ fn packets_in_tunnels_are_read() {
             false,
         ),
     ] {
-        let inner = expected(if is_v6 { "2001:db8::1" } else { "192.0.2.1" }, b"hello");
+        let inner = expected_datagram(if is_v6 { "2001:db8::1" } else { "192.0.2.1" }, b"hello");
         let (packet, tunnel) = decode_with_tunnel(&bytes);
         assert_eq!(packet, inner, "{bytes:?}");
         let outer = if bytes[0] >> 4 == 4 {
@@ -358,7 +358,7 @@ fn packets_in_tunnels_are_read() {
     }
     assert_eq!(
         decode_with_tunnel(&four),
-        (expected("192.0.2.1", b"hello"), None)
+        (expected_datagram("192.0.2.1", b"hello"), None)
     );
 }
 
@@ -417,7 +417,7 @@ fn a_segment_of_a_tunnel_says_so_and_fragments_keep_theirs() {
         bytes: piece,
         tunnel: None,
     };
-    let (Packet::Fragment(fragment), _) = decode_whole(&whole) else {
+    let (Packet::Fragment(fragment), _) = decode_reassembled(&whole) else {
         panic!("no fragment")
     };
     assert_eq!(fragment.tunnel, tunnel);
@@ -432,7 +432,7 @@ fn a_segment_of_a_tunnel_says_so_and_fragments_keep_theirs() {
             bytes,
             tunnel,
         };
-        let (packet, within) = decode_whole(&whole);
+        let (packet, within) = decode_reassembled(&whole);
         assert_eq!(matches!(packet, Packet::Fragment(_)), is_open);
         tunnel = within;
     }
@@ -443,7 +443,7 @@ fn a_pppoe_session_is_a_link_like_another() {
     let ip = ipv4(17, [0, 0], &udp(b"hello"));
     let session = |code: u8, protocol: [u8; 2]| {
         let length = u16::try_from(ip.len() + 2).unwrap().to_be_bytes();
-        tagged(
+        ethernet_frame(
             &[
                 0x88,
                 0x64,
@@ -462,7 +462,7 @@ fn a_pppoe_session_is_a_link_like_another() {
     let padded = [session(0, [0, 0x21]), vec![0; 9]].concat();
     assert_eq!(
         decode_bytes(LinkType::Ethernet, &padded),
-        expected("192.0.2.1", b"hello")
+        expected_datagram("192.0.2.1", b"hello")
     );
     assert_eq!(
         decode_bytes(LinkType::Ethernet, &session(0, [0xc0, 0x21])),
@@ -510,7 +510,7 @@ proptest::proptest! {
         }
         let bytes = &bytes[..bytes.len() - 2 * cut];
         let frame = Frame { at: log_format::time::Timestamp::ZERO, link, bytes, original_length: 0, number: 1 };
-        match decode_usual(&frame) {
+        match decode_plain_udp(&frame) {
             Some(datagram) => proptest::prop_assert_eq!(decode(&frame), (Packet::Udp(datagram), None)),
             None => proptest::prop_assert!(!edits.is_empty() || cut > 6),
         }

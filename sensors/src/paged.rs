@@ -47,7 +47,7 @@ impl<T: Copy + Default, const N: usize> Paged<T, N> {
     }
 
     #[cfg(test)]
-    pub(crate) fn pages_taken(&self) -> usize {
+    pub(crate) fn allocated_pages(&self) -> usize {
         self.pages.iter().flatten().count()
     }
 }
@@ -59,7 +59,7 @@ mod tests {
     #[test]
     fn memory_is_allocated_only_for_written_pages() {
         let mut paged: Paged<u64, 512> = Paged::new(1_000_000);
-        assert_eq!((paged.get(999_999), paged.pages_taken()), (0, 0));
+        assert_eq!((paged.get(999_999), paged.allocated_pages()), (0, 0));
         for at in [0, 511, 999_999] {
             *paged.get_mut(at).unwrap() = 7;
         }
@@ -67,6 +67,6 @@ mod tests {
             [0, 1, 511, 512, 999_999].map(|at| paged.get(at)),
             [7, 0, 7, 0, 7]
         );
-        assert_eq!(paged.pages_taken(), 2);
+        assert_eq!(paged.allocated_pages(), 2);
     }
 }

@@ -35,7 +35,7 @@ pub struct PcapFile {
     read_by_libpcap: u64,
     path: PathBuf,
     link: LinkType,
-    count: u64,
+    frame_count: u64,
 }
 
 impl PcapFile {
@@ -61,7 +61,7 @@ impl PcapFile {
             read_by_libpcap: 0,
             path: name.to_owned(),
             link,
-            count: 0,
+            frame_count: 0,
         })
     }
 
@@ -71,10 +71,10 @@ impl PcapFile {
         reason = "the frame borrows from the file, as no Iterator's item can"
     )]
     pub fn next(&mut self) -> Option<Result<Frame<'_>, ReadCapture>> {
-        let number = self.count + 1;
+        let number = self.frame_count + 1;
         match self.records.as_mut().map(Records::next) {
             Some(Next::Record(record)) => {
-                self.count = number;
+                self.frame_count = number;
                 let bytes = self.records.as_ref()?.bytes(&record);
                 let link = self.link;
                 return Some(Ok(Frame {
@@ -90,14 +90,14 @@ impl PcapFile {
             None => {}
         }
         // libpcap cannot seek, so it has to read all records before the unusual one.
-        let skipped = (self.read_by_libpcap..self.count)
+        let skipped = (self.read_by_libpcap..self.frame_count)
             .try_for_each(|_| self.capture.next_packet().map(drop));
-        self.read_by_libpcap = self.count;
+        self.read_by_libpcap = self.frame_count;
         match skipped.and_then(|()| self.capture.next_packet()) {
             Ok(packet) => {
-                self.count = number;
+                self.frame_count = number;
                 self.read_by_libpcap = number;
-                Some(Ok(frame(&packet, self.link, number)))
+                Some(Ok(frame_of_packet(&packet, self.link, number)))
             }
             Err(pcap::Error::NoMorePackets) => None,
             Err(source) => Some(Err(ReadCapture::Read {
@@ -124,7 +124,7 @@ fn records(path: &Path, link: LinkType) -> Option<Records<File>> {
 
 /// Converts a libpcap packet to a frame. With nanosecond precision, libpcap stores nanoseconds in
 /// the microseconds field. A time before 1970 becomes 1970.
-pub(crate) fn frame<'a>(packet: &pcap::Packet<'a>, link: LinkType, number: u64) -> Frame<'a> {
+pub(crate) fn frame_of_packet<'a>(packet: &pcap::Packet<'a>, link: LinkType, number: u64) -> Frame<'a> {
     let seconds = u64::try_from(packet.header.ts.tv_sec).unwrap_or(0);
     let nanos = u64::try_from(packet.header.ts.tv_usec).unwrap_or(0);
     Frame {

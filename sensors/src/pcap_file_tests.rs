@@ -7,17 +7,17 @@ use proptest::prelude::*;
 
 use super::*;
 
-const MICROS: u32 = 0xa1b2_c3d4;
-const NANOS: u32 = 0xa1b2_3c4d;
+const MICROSECOND_MAGIC: u32 = 0xa1b2_c3d4;
+const NANOSECOND_MAGIC: u32 = 0xa1b2_3c4d;
 
 #[test]
 fn ordinary_records_are_read_without_libpcap() {
-    for magic in [MICROS, NANOS] {
+    for magic in [MICROSECOND_MAGIC, NANOSECOND_MAGIC] {
         // Several blocks, whose borders cut records.
         let records: Vec<[u32; 3]> = (0..700)
             .map(|number| [number, number * 1_000, number * 3])
             .collect();
-        assert_eq!(check("ordinary", &file(magic, 65_535, &records)), (700, 0));
+        assert_eq!(compare_with_libpcap("ordinary", &capture_bytes(magic, 65_535, &records)), (700, 0));
     }
 }
 
@@ -25,9 +25,9 @@ fn ordinary_records_are_read_without_libpcap() {
 fn libpcap_goes_on_at_an_odd_record() {
     for odd in [[1 << 31, 0, 60], [1, 1_000_000, 60], [1, 0, 200_000]] {
         assert_eq!(
-            check(
+            compare_with_libpcap(
                 "odd",
-                &file(MICROS, 262_144, &[[1, 0, 60], odd, [2, 0, 60]])
+                &capture_bytes(MICROSECOND_MAGIC, 262_144, &[[1, 0, 60], odd, [2, 0, 60]])
             ),
             (3, 3)
         );
@@ -37,18 +37,18 @@ fn libpcap_goes_on_at_an_odd_record() {
 proptest! {
     #[test]
     fn any_file_gives_the_frames_and_the_error_of_libpcap(
-        magic in proptest::sample::select(vec![MICROS, NANOS]),
+        magic in proptest::sample::select(vec![MICROSECOND_MAGIC, NANOSECOND_MAGIC]),
         snap_length in proptest::sample::select(vec![0, 90, 65_535, u32::MAX]),
         records in proptest::collection::vec([0..9_u32, 0..1_100_000_u32, 0..100_u32], 0..8),
         cut in 0..40_usize,
     ) {
-        let bytes = file(magic, snap_length, &records);
-        check("any", &bytes[..bytes.len().saturating_sub(cut).max(24)]);
+        let bytes = capture_bytes(magic, snap_length, &records);
+        compare_with_libpcap("any", &bytes[..bytes.len().saturating_sub(cut).max(24)]);
     }
 }
 
 /// Compares with libpcap alone. Returns the number of frames, and how many libpcap had to read.
-fn check(name: &str, bytes: &[u8]) -> (u64, u64) {
+fn compare_with_libpcap(name: &str, bytes: &[u8]) -> (u64, u64) {
     let path = std::env::temp_dir().join(format!("palisade-records-{name}-{}", std::process::id()));
     std::fs::write(&path, bytes).unwrap();
     let with_fast_reader = PcapFile::open(&path);
@@ -64,14 +64,14 @@ fn check(name: &str, bytes: &[u8]) -> (u64, u64) {
             (Some(Ok(frame)), Some(Ok(expected))) => assert_eq!(frame, expected),
             (end, expected) => {
                 assert_eq!(format!("{end:?}"), format!("{expected:?}"));
-                return (with_fast_reader.count, with_fast_reader.read_by_libpcap);
+                return (with_fast_reader.frame_count, with_fast_reader.read_by_libpcap);
             }
         }
     }
 }
 
 /// An Ethernet capture. Each record is its seconds, its fraction of a second and its length.
-fn file(magic: u32, snap_length: u32, records: &[[u32; 3]]) -> Vec<u8> {
+fn capture_bytes(magic: u32, snap_length: u32, records: &[[u32; 3]]) -> Vec<u8> {
     let mut bytes = magic.to_ne_bytes().to_vec();
     bytes.extend([2_u16, 4].into_iter().flat_map(u16::to_ne_bytes));
     bytes.extend(

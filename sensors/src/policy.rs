@@ -389,7 +389,7 @@ impl Ports {
     }
 
     #[inline]
-    pub(crate) fn has(&self, port: u16) -> bool {
+    pub(crate) fn contains(&self, port: u16) -> bool {
         self.0
             .get(usize::from(port / 64))
             .is_some_and(|word| word >> (port % 64) & 1 == 1)
@@ -413,7 +413,7 @@ mod tests {
             },
             PortRange { first: 9, last: 3 },
         ]);
-        let contained: Vec<u16> = (0..=u16::MAX).filter(|port| ports.has(*port)).collect();
+        let contained: Vec<u16> = (0..=u16::MAX).filter(|port| ports.contains(*port)).collect();
         assert_eq!(contained, [5060, 5061, 5062, 65_535]);
     }
 

@@ -4,7 +4,7 @@
 //! prefetch changes no result.
 
 /// Bytes that the processor loads at once.
-const LINE: usize = 64;
+const CACHE_LINE_BYTES: usize = 64;
 
 /// Starts to load the first bytes of a value. Does nothing on other processors than x86-64.
 #[inline(always)]
@@ -16,8 +16,8 @@ pub(crate) fn value<T>(_value: &T) {
 /// Starts to load a packet, up to the size of a long message.
 #[inline]
 pub(crate) fn packet(bytes: &[u8]) {
-    const LINES: usize = 24;
-    for line in bytes.as_chunks::<LINE>().0.iter().take(LINES) {
+    const MAX_CACHE_LINES: usize = 24;
+    for line in bytes.as_chunks::<CACHE_LINE_BYTES>().0.iter().take(MAX_CACHE_LINES) {
         value(line);
     }
     if let Some(last) = bytes.last() {

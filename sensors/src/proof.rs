@@ -34,7 +34,7 @@ use crate::table::Fill;
 /// How long a generation collects nonces. Kamailio's are valid for that long, Asterisk's for 32
 /// seconds.
 const GENERATION: Duration = Duration::from_secs(300);
-const SLOTS: usize = 4;
+const SLOTS_PER_BUCKET: usize = 4;
 /// Maximum number of fingerprints that one insertion may relocate. Buckets of four fill to 95 %
 /// with fewer.
 const MAX_KICKS: usize = 128;
@@ -58,7 +58,7 @@ const SHARED_WORDS: usize = 512;
 /// the bits.
 const SENT_WORDS: usize = 4_096;
 
-type Bucket = [u32; SLOTS];
+type Bucket = [u32; SLOTS_PER_BUCKET];
 
 /// What a nonce in credentials proves.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -99,11 +99,11 @@ impl LatestNonces {
     /// before this packet or, for a retransmission, after it. Only our own systems are compared
     /// with each other: an attacker could repeat its nonce in a challenge of its own, to make the
     /// nonce useless as proof.
-    fn is_shared(&mut self, sent_nonce: SentNonce, is_ours: bool) -> bool {
+    fn record_and_check_shared(&mut self, sent_nonce: SentNonce, is_ours: bool) -> bool {
         let SentNonce { nonce, by, to } = sent_nonce;
         let same_nonce_before = self
             .by_nonce
-            .get_mut(index(nonce))
+            .get_mut(slot_of_nonce(nonce))
             .and_then(|slot| slot.replace(sent_nonce));
         let same_nonce_before = if is_ours { same_nonce_before } else { None };
         let same_nonce_before =
@@ -129,7 +129,7 @@ impl LatestNonces {
     }
 }
 
-fn index(hash: u64) -> usize {
+fn slot_of_nonce(hash: u64) -> usize {
     hash as usize % LATEST_SLOTS
 }
 
@@ -149,15 +149,15 @@ impl FilterSize {
     /// Memory is allocated as nonces arrive, so an idle host needs none.
     pub fn for_nonces(nonces: usize) -> Self {
         // Full filters lose nonces, so a tenth stays free.
-        let slots = nonces.clamp(SLOTS, 16_000_000) / 9 * 10 + SLOTS;
+        let slots = nonces.clamp(SLOTS_PER_BUCKET, 16_000_000) / 9 * 10 + SLOTS_PER_BUCKET;
         Self {
-            buckets: (slots / SLOTS).next_power_of_two(),
+            buckets: (slots / SLOTS_PER_BUCKET).next_power_of_two(),
         }
     }
 
     /// Number of nonces that fills a generation: nine slots of ten.
     const fn nonces(self) -> usize {
-        self.buckets * SLOTS / 10 * 9
+        self.buckets * SLOTS_PER_BUCKET / 10 * 9
     }
 }
 
@@ -189,7 +189,7 @@ impl TagOrigin {
 
 /// The hashes of a nonce in credentials, and of the nonce with its source and victim.
 #[derive(Clone, Copy)]
-pub(crate) struct Repeated {
+pub(crate) struct EchoHashes {
     nonce: u64,
     pair: u64,
 }
@@ -240,42 +240,42 @@ impl NonceEcho {
     ) {
         self.rotate(now);
         let nonce = self.nonce_hash(nonce);
-        self.note(self.pair_hash(to, by, nonce));
+        self.queue_insert(self.pair_hash(to, by, nonce));
         self.current.sent.set(nonce);
         let sent_nonce = SentNonce {
             nonce,
             by: Subject::of(by),
             to: Subject::of(to),
         };
-        if self.latest.is_shared(sent_nonce, is_ours) {
-            self.note_shared(nonce, now);
+        if self.latest.record_and_check_shared(sent_nonce, is_ours) {
+            self.record_shared_hash(nonce, now);
         }
     }
 
     /// Records that a nonce may be known to others besides its receiver.
     #[cold]
-    pub(crate) fn share(&mut self, nonce: &[u8], now: Timestamp) {
+    pub(crate) fn mark_shared(&mut self, nonce: &[u8], now: Timestamp) {
         self.rotate(now);
-        self.note_shared(self.nonce_hash(nonce), now);
+        self.record_shared_hash(self.nonce_hash(nonce), now);
     }
 
-    fn note_shared(&mut self, nonce: u64, now: Timestamp) {
+    fn record_shared_hash(&mut self, nonce: u64, now: Timestamp) {
         self.shared = Some(now);
         self.current.shared.set(nonce);
-        self.note(self.shared_hash(nonce));
+        self.queue_insert(self.shared_hash(nonce));
     }
 
     /// Hashes the nonce of a source's credentials, and starts to load its bucket.
-    pub(crate) fn repeated(&self, from: IpAddr, to: IpAddr, nonce: &[u8]) -> Repeated {
+    pub(crate) fn hash_echo(&self, from: IpAddr, to: IpAddr, nonce: &[u8]) -> EchoHashes {
         let nonce = self.nonce_hash(nonce);
         let pair = self.pair_hash(from, to, nonce);
         self.current.prefetch(pair);
         self.previous.prefetch(pair);
-        Repeated { nonce, pair }
+        EchoHashes { nonce, pair }
     }
 
     /// What credentials with this nonce prove about their source.
-    pub(crate) fn proves(&mut self, Repeated { nonce, pair }: Repeated, now: Timestamp) -> Echo {
+    pub(crate) fn check_echo(&mut self, EchoHashes { nonce, pair }: EchoHashes, now: Timestamp) -> Echo {
         self.rotate(now);
         if !self.has(pair) {
             return Echo::Nothing;
@@ -294,13 +294,13 @@ impl NonceEcho {
 
     /// Whether this nonce may have been sent lately, to any source. If not, it has expired or is
     /// invented.
-    pub(crate) fn may_be_valid(&self, repeated: Repeated) -> bool {
+    pub(crate) fn may_be_valid(&self, repeated: EchoHashes) -> bool {
         self.current.sent.may_have(repeated.nonce) || self.previous.sent.may_have(repeated.nonce)
     }
 
     /// Notes the victim's tag in a response to an INVITE. A source that knows it has received the
     /// response (RFC 3261, 12.1.1), unless the tag is predictable.
-    pub(crate) fn sent_tag(
+    pub(crate) fn record_sent_tag(
         &mut self,
         to: IpAddr,
         by: IpAddr,
@@ -310,9 +310,9 @@ impl NonceEcho {
     ) {
         self.rotate(now);
         let hash = self.tag_hash(to, by, tag);
-        let is_predictable = is_checksum(tag)
+        let is_predictable = is_checksum_tag(tag)
             || (origin == TagOrigin::Refused && self.record_refusal_tag(hash, by, tag));
-        self.note(
+        self.queue_insert(
             if is_predictable {
                 TagOrigin::Predictable
             } else {
@@ -326,12 +326,12 @@ impl NonceEcho {
     fn record_refusal_tag(&mut self, hash: u64, by: IpAddr, tag: &[u8]) -> bool {
         let tag_key = self
             .key
-            .seal(Purpose::SharedNonce)
+            .sip_hash(Purpose::SharedNonce)
             .address(by)
             .bytes(tag)
             .finish();
         let was_sent_to_others = self.has(tag_key) && !self.has(TagOrigin::Refused.mark(hash));
-        self.note(tag_key);
+        self.queue_insert(tag_key);
         was_sent_to_others
     }
 
@@ -359,7 +359,7 @@ impl NonceEcho {
     /// Remembers a keyed hash of some other fact, for as long as a nonce.
     pub(crate) fn mark(&mut self, fact: u64, now: Timestamp) {
         self.rotate(now);
-        self.note(fact);
+        self.queue_insert(fact);
     }
 
     /// Whether this fact was marked lately.
@@ -382,20 +382,20 @@ impl NonceEcho {
     }
 
     fn nonce_hash(&self, nonce: &[u8]) -> u64 {
-        self.key.seal(Purpose::Nonce).bytes(nonce).finish()
+        self.key.sip_hash(Purpose::Nonce).bytes(nonce).finish()
     }
 
     fn pair_hash(&self, source: IpAddr, victim: IpAddr, nonce: u64) -> u64 {
         self.key
-            .seal(Purpose::Echo)
+            .sip_hash(Purpose::Echo)
             .address(source)
             .address(victim)
-            .long(nonce)
+            .add_u64(nonce)
             .finish()
     }
 
     fn shared_hash(&self, nonce: u64) -> u64 {
-        self.key.seal(Purpose::SharedNonce).long(nonce).finish()
+        self.key.sip_hash(Purpose::SharedNonce).add_u64(nonce).finish()
     }
 
     fn has(&self, hash: u64) -> bool {
@@ -404,22 +404,22 @@ impl NonceEcho {
 
     fn tag_hash(&self, source: IpAddr, victim: IpAddr, tag: &[u8]) -> u64 {
         self.key
-            .seal(Purpose::Tag)
+            .sip_hash(Purpose::Tag)
             .address(source)
             .address(victim)
             .bytes(tag)
             .finish()
     }
 
-    fn note(&mut self, hash: u64) {
+    fn queue_insert(&mut self, hash: u64) {
         self.current.prefetch(hash);
-        self.settle();
+        self.flush_pending();
         self.pending = Some(hash);
     }
 
     /// Adds the pending hash to the filter.
     #[inline]
-    fn settle(&mut self) {
+    fn flush_pending(&mut self) {
         let Some(hash) = self.pending.take() else {
             return;
         };
@@ -433,7 +433,7 @@ impl NonceEcho {
     /// Starts a new generation when the current one is old or full. Under a flood of challenges,
     /// the latest nonces matter most.
     fn rotate(&mut self, now: Timestamp) {
-        self.settle();
+        self.flush_pending();
         let age = now.since(self.started);
         if age < GENERATION && self.held < self.size.nonces() {
             return;
@@ -488,7 +488,7 @@ fn contains(whole: &[u8], part: &[u8]) -> bool {
 
 /// Whether the tag is an MD5 of the server's name and address, a separator, and a checksum of the
 /// request's Via and Call-ID. Kamailio 5.6 sends the same one to every source.
-fn is_checksum(tag: &[u8]) -> bool {
+fn is_checksum_tag(tag: &[u8]) -> bool {
     let Some((constant, [separator, checksum @ ..])) = tag.split_at_checked(CONSTANT_DIGITS) else {
         return false;
     };
@@ -516,14 +516,14 @@ struct Filter {
     /// The buckets, allocated in pages of 4 KiB.
     buckets: Paged<Bucket, 256>,
     /// This bitmap and the next let most nonces skip a second lookup in the buckets.
-    shared: Marks<SHARED_WORDS>,
-    sent: Marks<SENT_WORDS>,
+    shared: NonceBitmap<SHARED_WORDS>,
+    sent: NonceBitmap<SENT_WORDS>,
 }
 
 /// A bit for each nonce, by its hash.
-struct Marks<const WORDS: usize>(Paged<u64, 512>);
+struct NonceBitmap<const WORDS: usize>(Paged<u64, 512>);
 
-impl<const WORDS: usize> Marks<WORDS> {
+impl<const WORDS: usize> NonceBitmap<WORDS> {
     fn new() -> Self {
         Self(Paged::new(WORDS))
     }
@@ -543,45 +543,45 @@ impl Filter {
     fn new(size: FilterSize) -> Self {
         Self {
             buckets: Paged::new(size.buckets),
-            shared: Marks::new(),
-            sent: Marks::new(),
+            shared: NonceBitmap::new(),
+            sent: NonceBitmap::new(),
         }
     }
 
     fn prefetch(&self, hash: u64) {
-        self.buckets.prefetch(self.split(hash).1);
+        self.buckets.prefetch(self.fingerprint_and_bucket(hash).1);
     }
 
     fn has(&self, hash: u64) -> bool {
-        let (fingerprint, index) = self.split(hash);
+        let (fingerprint, index) = self.fingerprint_and_bucket(hash);
         let first = self.bucket(index);
         first.contains(&fingerprint)
             || (!first.contains(&0)
                 && self
-                    .bucket(self.other(index, fingerprint))
+                    .bucket(self.alternate_bucket(index, fingerprint))
                     .contains(&fingerprint))
     }
 
     /// Adds a fingerprint.
     fn insert(&mut self, hash: u64) -> Inserted {
-        let (mut fingerprint, first) = self.split(hash);
+        let (mut fingerprint, first) = self.fingerprint_and_bucket(hash);
         if self.bucket(first).contains(&fingerprint) {
             return Inserted::Known;
         }
-        if self.put(first, fingerprint) {
+        if self.put_in_free_slot(first, fingerprint) {
             return Inserted::New;
         }
-        let mut index = self.other(first, fingerprint);
+        let mut index = self.alternate_bucket(first, fingerprint);
         if self.bucket(index).contains(&fingerprint) {
             return Inserted::Known;
         }
-        if self.put(index, fingerprint) {
+        if self.put_in_free_slot(index, fingerprint) {
             return Inserted::New;
         }
         for kick in 0..MAX_KICKS {
-            fingerprint = self.swap(index, kick % SLOTS, fingerprint);
-            index = self.other(index, fingerprint);
-            if self.put(index, fingerprint) {
+            fingerprint = self.swap(index, kick % SLOTS_PER_BUCKET, fingerprint);
+            index = self.alternate_bucket(index, fingerprint);
+            if self.put_in_free_slot(index, fingerprint) {
                 return Inserted::New;
             }
         }
@@ -589,7 +589,7 @@ impl Filter {
     }
 
     /// The fingerprint and its first bucket, from different bits of the hash.
-    fn split(&self, hash: u64) -> (u32, usize) {
+    fn fingerprint_and_bucket(&self, hash: u64) -> (u32, usize) {
         let [a, b, c, d, e, f, g, h] = hash.to_le_bytes();
         (
             u32::from_le_bytes([a, b, c, d]).max(1),
@@ -597,7 +597,7 @@ impl Filter {
         )
     }
 
-    fn other(&self, index: usize, fingerprint: u32) -> usize {
+    fn alternate_bucket(&self, index: usize, fingerprint: u32) -> usize {
         (index ^ fingerprint.wrapping_mul(0x5bd1_e995) as usize) & self.mask()
     }
 
@@ -610,7 +610,7 @@ impl Filter {
         self.buckets.get(index)
     }
 
-    fn put(&mut self, index: usize, fingerprint: u32) -> bool {
+    fn put_in_free_slot(&mut self, index: usize, fingerprint: u32) -> bool {
         let free = self
             .buckets
             .get_mut(index)
@@ -636,7 +636,7 @@ mod tests {
 
     impl NonceEcho {
         fn echo(&mut self, from: IpAddr, to: IpAddr, nonce: &[u8], now: Timestamp) -> Echo {
-            self.proves(self.repeated(from, to, nonce), now)
+            self.check_echo(self.hash_echo(from, to, nonce), now)
         }
     }
 
@@ -668,7 +668,7 @@ mod tests {
             ("028c63d1fdf1b1daa5c0338e3910468e.", true),
             ("as3f2b91c0", true),
         ] {
-            echo.sent_tag(SOURCE, VICTIM, tag.as_bytes(), TagOrigin::Refused, at(0));
+            echo.record_sent_tag(SOURCE, VICTIM, tag.as_bytes(), TagOrigin::Refused, at(0));
             let origin = if proves {
                 TagOrigin::Refused
             } else {
@@ -687,7 +687,7 @@ mod tests {
         let mut echo = echo(100);
         let other = address("203.0.113.9");
         for source in [other, other, SOURCE, SOURCE] {
-            echo.sent_tag(source, VICTIM, b"constant", TagOrigin::Refused, at(0));
+            echo.record_sent_tag(source, VICTIM, b"constant", TagOrigin::Refused, at(0));
         }
         let origins =
             [other, SOURCE].map(|source| echo.tag_echo(source, VICTIM, b"constant", at(1)));
@@ -831,7 +831,7 @@ mod tests {
     #[test]
     fn tags_are_no_nonces() {
         let mut echo = echo(100);
-        echo.sent_tag(SOURCE, VICTIM, b"n", TagOrigin::Answered, at(0));
+        echo.record_sent_tag(SOURCE, VICTIM, b"n", TagOrigin::Answered, at(0));
         assert_eq!(
             echo.tag_echo(SOURCE, VICTIM, b"n", at(1)),
             Some(TagOrigin::Answered)

@@ -70,7 +70,7 @@ impl ServerLookup {
         by_mac.extend(
             nics.iter()
                 .zip(0..=u16::MAX)
-                .map(|((nic, _), id)| (number(nic.mac), NicId(id))),
+                .map(|((nic, _), id)| (mac_as_u64(nic.mac), NicId(id))),
         );
         Self {
             all: servers.to_vec(),
@@ -81,7 +81,7 @@ impl ServerLookup {
     }
 
     /// Whether a server has this address.
-    pub(crate) fn has(&self, address: IpAddr) -> bool {
+    pub(crate) fn has_address(&self, address: IpAddr) -> bool {
         self.by_address.contains_key(&address)
     }
 
@@ -102,7 +102,7 @@ impl ServerLookup {
         if self.nics.is_empty() {
             return None;
         }
-        self.by_mac.get(&sender_of(frame)?).copied()
+        self.by_mac.get(&source_mac_of(frame)?).copied()
     }
 
     /// Whether the NIC has sent a packet with a source address that its server may not use.
@@ -137,17 +137,17 @@ impl ServerLookup {
 
 /// The MAC address that is the frame's source, as a number.
 #[inline(always)]
-pub(crate) fn sender_of(frame: &Frame<'_>) -> Option<u64> {
+pub(crate) fn source_mac_of(frame: &Frame<'_>) -> Option<u64> {
     let start = match frame.link {
         LinkType::Ethernet | LinkType::LinuxCooked => 6,
         LinkType::LinuxCooked2 => 12,
         LinkType::RawIp | LinkType::Loopback | LinkType::Other(_) => return None,
     };
-    Some(number(*frame.bytes.get(start..)?.first_chunk()?))
+    Some(mac_as_u64(*frame.bytes.get(start..)?.first_chunk()?))
 }
 
 /// A MAC address as a number, which keeps its order and is faster to compare and to hash.
 #[inline]
-pub(crate) const fn number([a, b, c, d, e, f]: [u8; 6]) -> u64 {
+pub(crate) const fn mac_as_u64([a, b, c, d, e, f]: [u8; 6]) -> u64 {
     u64::from_be_bytes([0, 0, a, b, c, d, e, f])
 }

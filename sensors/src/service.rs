@@ -146,7 +146,7 @@ pub struct Summary {
 }
 
 /// Combines the evidence into an outcome. A failure outweighs evidence that something works.
-fn outcome<Failure>(failure: Option<Failure>, works: bool) -> Outcome<Failure> {
+fn outcome_from<Failure>(failure: Option<Failure>, works: bool) -> Outcome<Failure> {
     failure.map_or(
         if works {
             Outcome::Works
@@ -157,6 +157,6 @@ fn outcome<Failure>(failure: Option<Failure>, works: bool) -> Outcome<Failure> {
     )
 }
 
-fn count(number: usize) -> u32 {
+fn saturating_u32(number: usize) -> u32 {
     u32::try_from(number).unwrap_or(u32::MAX)
 }

@@ -119,22 +119,22 @@ impl Signal {
             hop,
             is_unknown_source: false,
             call_id: Text::new(message.call_id()?).visible(),
-            method: name(cseq.method),
+            method: printable_name(cseq.method),
             cseq: cseq.number,
             status: message.status(),
             label: match message.start {
-                StartLine::Request { method, .. } => name(method),
-                StartLine::Response { status, reason, .. } => format!("{status} {}", name(reason)),
+                StartLine::Request { method, .. } => printable_name(method),
+                StartLine::Response { status, reason, .. } => format!("{status} {}", printable_name(reason)),
             },
-            from: user(from.user()),
-            from_tag: name(from.tag().unwrap_or_default()),
-            to: user(to.user()),
+            from: bare_user(from.user()),
+            from_tag: printable_name(from.tag().unwrap_or_default()),
+            to: bare_user(to.user()),
             target: match message.start {
                 StartLine::Request { uri, .. } => number_in(uri),
                 StartLine::Response { .. } => String::new(),
             },
             diverted_to: if hop.is_sent {
-                diversions(message)
+                diversion_targets(message)
             } else {
                 Vec::new()
             },
@@ -144,13 +144,13 @@ impl Signal {
                 None
             },
             has_to_tag: to.tag().is_some(),
-            peer_host: name(Uri::read(if is_peers_request { from.uri } else { to.uri }).host),
+            peer_host: printable_name(Uri::read(if is_peers_request { from.uri } else { to.uri }).host),
             user_name: message
                 .credentials()
                 .and_then(|credentials| credentials.username)
-                .map(name),
+                .map(printable_name),
             is_stale: message.challenge().is_some_and(|challenge| challenge.stale),
-            user_agent: name(
+            user_agent: printable_name(
                 message
                     .user_agents
                     .first()
@@ -174,14 +174,14 @@ impl Signal {
 }
 
 /// The users in the Contacts of a redirect, or in the Refer-To of a transfer.
-fn diversions(message: &Message<'_>) -> Vec<String> {
+fn diversion_targets(message: &Message<'_>) -> Vec<String> {
     let is_invite = message.cseq().is_some_and(|cseq| cseq.method == b"INVITE");
     let names: &[&str] = match (message.method(), message.status()) {
         (Some(b"REFER"), _) => &["refer-to", "r"],
         (_, Some(300..400)) if is_invite => &["contact", "m"],
         _ => return Vec::new(),
     };
-    let joined_values = Vec::from_iter(dialog::values(message, names)).join(",");
+    let joined_values = Vec::from_iter(dialog::header_values(message, names)).join(",");
     let uris = joined_values
         .split(',')
         .map(|entry| entry.split(['<', '>']).nth(1).unwrap_or(entry).trim());
@@ -200,9 +200,9 @@ fn number_in(uri: &[u8]) -> String {
         Some((scheme, number))
             if scheme.eq_ignore_ascii_case(b"tel:") && !number.contains(&b'@') =>
         {
-            user(number)
+            bare_user(number)
         }
-        _ => user(Uri::user_of(uri)),
+        _ => bare_user(Uri::user_of(uri)),
     }
 }
 
@@ -221,8 +221,8 @@ fn reason(message: &Message<'_>) -> Option<u16> {
 }
 
 /// A user part without its parameters, and without the digits that are dialled after a pause.
-fn user(bytes: &[u8]) -> String {
-    name(
+fn bare_user(bytes: &[u8]) -> String {
+    printable_name(
         bytes
             .split(|byte| b";,".contains(byte))
             .next()
@@ -230,7 +230,7 @@ fn user(bytes: &[u8]) -> String {
     )
 }
 
-fn name(bytes: &[u8]) -> String {
+fn printable_name(bytes: &[u8]) -> String {
     let kept = bytes.get(..MAX_NAME).unwrap_or(bytes);
     match std::str::from_utf8(kept) {
         Ok(plain) if kept.iter().all(|byte| (b' '..=b'~').contains(byte)) => plain.to_owned(),

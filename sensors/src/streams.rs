@@ -26,7 +26,7 @@ use log_format::event::PortRange;
 use crate::keyed::Key;
 use crate::table::{Fill, Table};
 use crate::transaction::Path;
-use connection::{Connection, Ends, Half, HalfOpen, Side, end, ends_of};
+use connection::{Connection, Ends, Half, HalfOpen, Side, end_at, ends_of};
 use framer::{Framer, Service};
 use order::{MAX_DISTANCE, Order, Placed, length_of};
 
@@ -101,21 +101,21 @@ impl Segment<'_> {
 
     /// Whether the sender closes or resets the connection.
     pub(crate) const fn is_closing(&self) -> bool {
-        self.has(FIN | RST)
+        self.has_flag(FIN | RST)
     }
 
     /// Whether the segment is part of the handshake.
     pub(crate) const fn is_opening(&self) -> bool {
-        self.has(SYN)
+        self.has_flag(SYN)
     }
 
-    const fn has(&self, flag: u8) -> bool {
+    const fn has_flag(&self, flag: u8) -> bool {
         self.flags & flag != 0
     }
 
     /// Sequence number of the first payload byte.
     const fn begin(&self) -> u32 {
-        if self.has(SYN) {
+        if self.has_flag(SYN) {
             self.sequence.wrapping_add(1)
         } else {
             self.sequence
@@ -240,16 +240,16 @@ impl Streams {
     /// Adds a segment. Call [`Streams::next_item`] afterwards.
     pub(crate) fn add(&mut self, segment: &Segment<'_>) {
         let (ends, side) = ends_of(&segment.direction());
-        if segment.has(RST) {
-            return self.reset(&ends, side, segment.sequence);
+        if segment.has_flag(RST) {
+            return self.handle_reset(&ends, side, segment.sequence);
         }
-        if segment.has(SYN) {
-            self.open(&ends, side, segment);
-        } else if segment.has(ACK) && !segment.is_tunnelled {
+        if segment.has_flag(SYN) {
+            self.handle_syn(&ends, side, segment);
+        } else if segment.has_flag(ACK) && !segment.is_tunnelled {
             self.note_acknowledged(&ends, side, segment);
         }
-        if !segment.payload.is_empty() || segment.has(FIN) {
-            self.place(&ends, side, segment);
+        if !segment.payload.is_empty() || segment.has_flag(FIN) {
+            self.add_payload(&ends, side, segment);
         }
     }
 
@@ -260,11 +260,11 @@ impl Streams {
         }
         let (ends, side) = ends_of(direction);
         let connection = self.connection_mut(&ends)?;
-        let bytes_before = connection.held();
-        let item = connection.take(side);
-        self.count_bytes(&ends, bytes_before);
+        let bytes_before = connection.buffered_bytes();
+        let item = connection.next_item(side);
+        self.update_byte_totals(&ends, bytes_before);
         if item.is_none() {
-            return self.conclude(&ends, side).map(StreamItem::TlsEnded);
+            return self.close_if_finished(&ends, side).map(StreamItem::TlsEnded);
         }
         item
     }
@@ -312,17 +312,17 @@ impl Streams {
 
     /// A SYN may be forged, so it does not affect an existing connection on the same ports. Only
     /// its answer does.
-    fn open(&mut self, ends: &Ends, side: Side, segment: &Segment<'_>) {
+    fn handle_syn(&mut self, ends: &Ends, side: Side, segment: &Segment<'_>) {
         let Segment {
             sequence,
             acknowledged,
             ..
         } = *segment;
-        if segment.has(ACK) {
+        if segment.has_flag(ACK) {
             let opened = acknowledged.wrapping_sub(1);
             match self.half_open.get_mut(ends) {
                 Some(known) if known.client != side && known.opened == opened => {
-                    known.answered = Some(sequence);
+                    known.syn_ack_sequence = Some(sequence);
                 }
                 // While the client's own SYN is stored, any other answer is forged.
                 Some(_) => {}
@@ -333,7 +333,7 @@ impl Streams {
                         HalfOpen {
                             client,
                             opened,
-                            answered: Some(sequence),
+                            syn_ack_sequence: Some(sequence),
                         },
                     );
                 }
@@ -350,7 +350,7 @@ impl Streams {
                 HalfOpen {
                     client: side,
                     opened: sequence,
-                    answered: None,
+                    syn_ack_sequence: None,
                 },
             );
         }
@@ -367,26 +367,26 @@ impl Streams {
         if let Some(half_open) = self.half_open.get(ends).copied()
             && half_open.client == side
             && half_open
-                .answered
+                .syn_ack_sequence
                 .is_some_and(|answered| answered.wrapping_add(1) == acknowledged)
             && sequence.wrapping_sub(half_open.opened) <= MAX_DISTANCE
         {
             self.half_open.remove(ends);
             self.remove(ends);
-            let mut connection = self.opened(ends, half_open);
+            let mut connection = self.connection_from_handshake(ends, half_open);
             connection.half_mut(side).is_proven = true;
-            self.unsettled_insert(ends, connection);
-            self.settle(ends);
+            self.insert_unsettled(ends, connection);
+            self.promote_to_settled(ends);
             return;
         }
         let Some(connection) = self.connection_mut(ends) else {
             return;
         };
         let (sender, other) = connection.halves_mut(side);
-        let acknowledges_data = other.order.has_sent_before(acknowledged);
+        let acknowledges_data = other.order.acknowledges_captured_data(acknowledged);
         let acknowledges_syn = other
             .opened
-            .is_some_and(|opened| other.order.has_sent_since(opened, acknowledged));
+            .is_some_and(|opened| other.order.acknowledges_syn_or_later(opened, acknowledged));
         let is_newly_proven = acknowledges_data && !other.is_proven || acknowledges_syn && !sender.is_proven;
         other.is_proven |= acknowledges_data;
         sender.is_proven |= acknowledges_syn;
@@ -396,38 +396,38 @@ impl Streams {
             && sender.order.is_near(sequence)
             && other.order.is_behind(acknowledged);
         if is_behind {
-            let bytes_before = connection.held();
+            let bytes_before = connection.buffered_bytes();
             let (_, other) = connection.halves_mut(side);
             other.order.forget();
             other.framer.skip_gap();
-            self.count_bytes(ends, bytes_before);
+            self.update_byte_totals(ends, bytes_before);
             self.lost += 1;
         }
         if is_newly_proven {
-            self.settle(ends);
+            self.promote_to_settled(ends);
         }
     }
 
     /// Adds the payload of a segment to its stream.
-    fn place(&mut self, ends: &Ends, side: Side, segment: &Segment<'_>) {
+    fn add_payload(&mut self, ends: &Ends, side: Side, segment: &Segment<'_>) {
         let begin = segment.begin();
         self.begin(ends, side, segment);
         let Some(connection) = self.connection_mut(ends) else {
             return;
         };
-        let bytes_before = connection.held();
+        let bytes_before = connection.buffered_bytes();
         let half = connection.half_mut(side);
         if half.is_proven && !half.order.is_near(begin) {
             // The segment may be forged.
             return;
         }
         let placed = half.order.place(begin, segment.payload, &mut half.framer);
-        if segment.has(FIN) {
+        if segment.has_flag(FIN) {
             half.order
-                .ends(begin.wrapping_add(length_of(segment.payload)));
+                .set_end(begin.wrapping_add(length_of(segment.payload)));
         }
         self.lost += u64::from(placed == Placed::AfterGap);
-        self.count_bytes(ends, bytes_before);
+        self.update_byte_totals(ends, bytes_before);
         self.refresh(ends);
         self.make_room(ends);
     }
@@ -439,7 +439,7 @@ impl Streams {
             let number = if half_open.client == side {
                 Some(half_open.opened)
             } else {
-                half_open.answered
+                half_open.syn_ack_sequence
             };
             number.is_some_and(|number| {
                 segment.begin().wrapping_sub(number).wrapping_sub(1) <= MAX_DISTANCE
@@ -455,11 +455,11 @@ impl Streams {
                     .is_near(segment.begin())
                 {
                     self.remove(ends);
-                    self.unsettled_insert(ends, self.opened(ends, half_open));
+                    self.insert_unsettled(ends, self.connection_from_handshake(ends, half_open));
                 }
             }
             (Some(_), _) => {}
-            (None, Some(half_open)) => self.unsettled_insert(ends, self.opened(ends, half_open)),
+            (None, Some(half_open)) => self.insert_unsettled(ends, self.connection_from_handshake(ends, half_open)),
             (None, None) if segment.payload.is_empty() => {}
             (None, None) => {
                 // The start was not captured. Servers usually have the lower port.
@@ -468,12 +468,12 @@ impl Streams {
                 } else {
                     side
                 };
-                self.unsettled_insert(ends, self.new_connection(ends, client));
+                self.insert_unsettled(ends, self.new_connection(ends, client));
             }
         }
     }
 
-    fn opened(&self, ends: &Ends, half_open: HalfOpen) -> Connection {
+    fn connection_from_handshake(&self, ends: &Ends, half_open: HalfOpen) -> Connection {
         let mut connection = self.new_connection(ends, half_open.client);
         // The client chooses its own port, so only the server's identifies the service.
         let server = if half_open.client == Side::Low {
@@ -484,11 +484,11 @@ impl Streams {
         let service = self.service(&(server, server));
         let numbers = [
             (half_open.client, Some(half_open.opened)),
-            (half_open.client.other(), half_open.answered),
+            (half_open.client.other(), half_open.syn_ack_sequence),
         ];
         for (side, number) in numbers {
             let Some(number) = number else { continue };
-            let order = Order::opened(number);
+            let order = Order::after_syn(number);
             let framer = Framer::new(service, true);
             *connection.half_mut(side) = Half {
                 order,
@@ -528,25 +528,25 @@ impl Streams {
     }
 
     /// Only the exact sequence number resets a connection (RFC 5961), since others may be forged.
-    fn reset(&mut self, ends: &Ends, side: Side, sequence: u32) {
+    fn handle_reset(&mut self, ends: &Ends, side: Side, sequence: u32) {
         let Some(connection) = self.connection_mut(ends) else {
             return;
         };
         if connection.half_mut(side).order.is_next(sequence) {
-            self.ended = connection.tls_ended(ends);
+            self.ended = connection.take_tls_end(ends);
             self.remove(ends);
         }
     }
 
     /// Ends this direction, or the whole connection, once all of it was read.
-    fn conclude(&mut self, ends: &Ends, side: Side) -> Option<TlsEnded> {
+    fn close_if_finished(&mut self, ends: &Ends, side: Side) -> Option<TlsEnded> {
         let connection = self.connection_mut(ends)?;
         let (sender, other) = connection.halves_mut(side);
         if !sender.order.is_over() {
             return None;
         }
         let is_over = other.order.is_over() || other.order.is_unseen();
-        let ended = connection.tls_ended(ends);
+        let ended = connection.take_tls_end(ends);
         if is_over {
             self.remove(ends);
         }
@@ -566,21 +566,21 @@ impl Streams {
         self.unsettled.refresh(ends);
     }
 
-    fn unsettled_insert(&mut self, ends: &Ends, connection: Connection) {
+    fn insert_unsettled(&mut self, ends: &Ends, connection: Connection) {
         self.half_open.remove(ends);
         if self.unsettled.len() >= MAX_UNSETTLED {
             self.lost += u64::from(self.remove_oldest_unsettled());
         }
-        self.unsettled_bytes += connection.held();
+        self.unsettled_bytes += connection.buffered_bytes();
         self.unsettled.insert(*ends, connection);
     }
 
     /// Moves a proven connection to the settled ones, unless its source has used up its share.
-    fn settle(&mut self, ends: &Ends) {
+    fn promote_to_settled(&mut self, ends: &Ends) {
         let Some(connection) = self.unsettled.get(ends) else {
             return;
         };
-        let source = source_of(end(ends, connection.client).0);
+        let source = share_key(end_at(ends, connection.client).0);
         let share = self
             .shares
             .get(&source)
@@ -595,7 +595,7 @@ impl Streams {
             let oldest = self.settled.oldest().map(|(oldest, _)| *oldest);
             self.lost += u64::from(oldest.is_some_and(|oldest| self.remove(&oldest)));
         }
-        let buffered_bytes = connection.held();
+        let buffered_bytes = connection.buffered_bytes();
         self.unsettled_bytes = self.unsettled_bytes.saturating_sub(buffered_bytes);
         self.settled_bytes += buffered_bytes;
         let share = self.shares.entry(source).or_default();
@@ -608,15 +608,15 @@ impl Streams {
     /// Removes a connection. Returns whether it existed.
     fn remove(&mut self, ends: &Ends) -> bool {
         if let Some(connection) = self.unsettled.remove(ends) {
-            self.unsettled_bytes = self.unsettled_bytes.saturating_sub(connection.held());
+            self.unsettled_bytes = self.unsettled_bytes.saturating_sub(connection.buffered_bytes());
             return true;
         }
         let Some(connection) = self.settled.remove(ends) else {
             return false;
         };
-        let buffered_bytes = connection.held();
+        let buffered_bytes = connection.buffered_bytes();
         self.settled_bytes = self.settled_bytes.saturating_sub(buffered_bytes);
-        let source = source_of(end(ends, connection.client).0);
+        let source = share_key(end_at(ends, connection.client).0);
         if let Some(share) = self.shares.get_mut(&source) {
             share.connections = share.connections.saturating_sub(1);
             share.bytes = share.bytes.saturating_sub(buffered_bytes);
@@ -633,13 +633,13 @@ impl Streams {
     }
 
     /// Updates the total for a connection that held `before` bytes.
-    fn count_bytes(&mut self, ends: &Ends, before: usize) {
+    fn update_byte_totals(&mut self, ends: &Ends, before: usize) {
         let Some(connection) = self.connection_mut(ends) else {
             return;
         };
-        let buffered_bytes = connection.held();
+        let buffered_bytes = connection.buffered_bytes();
         let is_settled = connection.is_settled;
-        let source = source_of(end(ends, connection.client).0);
+        let source = share_key(end_at(ends, connection.client).0);
         if !is_settled {
             self.unsettled_bytes = (self.unsettled_bytes + buffered_bytes).saturating_sub(before);
         } else if buffered_bytes != before {
@@ -656,15 +656,15 @@ impl Streams {
         let Some(connection) = self.connection_mut(ends) else {
             return;
         };
-        let bytes_before = connection.held();
-        let source = source_of(end(ends, connection.client).0);
+        let bytes_before = connection.buffered_bytes();
+        let source = share_key(end_at(ends, connection.client).0);
         let is_settled = connection.is_settled;
         let share = self.shares.get(&source).map_or(0, |share| share.bytes);
         if is_settled && share > MAX_BYTES_OF_A_SOURCE {
             if let Some(connection) = self.settled.get_mut(ends) {
                 connection.clear_buffers();
             }
-            self.count_bytes(ends, bytes_before);
+            self.update_byte_totals(ends, bytes_before);
             self.lost += 1;
         }
         while self.settled_bytes > MAX_SETTLED_BYTES
@@ -685,7 +685,7 @@ impl Streams {
 }
 
 /// The source whose share a connection counts towards: an IPv4 address, or an IPv6 /64.
-fn source_of(address: IpAddr) -> IpAddr {
+fn share_key(address: IpAddr) -> IpAddr {
     match address {
         IpAddr::V4(_) => address,
         IpAddr::V6(v6) => Ipv6Addr::from(u128::from(v6) & !u128::from(u64::MAX)).into(),

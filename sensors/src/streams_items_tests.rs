@@ -13,11 +13,11 @@ const UPGRADE_RESPONSE: &[u8] =
     Sec-WebSocket-Accept: s3pPLMBiTxaQ9kYGzzhZRbK+xOo=\r\nSec-WebSocket-Protocol: sip\r\n\r\n";
 
 /// A proven connection to this port.
-struct Talk {
+struct TestConnection {
     streams: Streams,
     client_port: u16,
     port: u16,
-    numbers: [u32; 2],
+    next_sequences: [u32; 2],
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -27,7 +27,7 @@ enum Speaker {
 }
 use Speaker::{Client, Server};
 
-impl Talk {
+impl TestConnection {
     fn new(port: u16) -> Self {
         Self::between(PHONE.1, port)
     }
@@ -42,12 +42,12 @@ impl Talk {
             streams,
             client_port,
             port,
-            numbers: [101, 5_001],
+            next_sequences: [101, 5_001],
         };
         for (from, back, flags) in [(Client, 0, SYN), (Server, 0, SYN | ACK), (Client, 1, ACK)] {
-            talk.numbers[from as usize] -= 1 - back;
+            talk.next_sequences[from as usize] -= 1 - back;
             let segment = talk.segment(from, flags, b"");
-            talk.numbers[from as usize] += 1 - back;
+            talk.next_sequences[from as usize] += 1 - back;
             talk.streams.add(&segment);
         }
         assert_eq!(talk.streams.settled.len(), 1);
@@ -67,23 +67,23 @@ impl Talk {
             source_port: one.1,
             destination: other.0,
             destination_port: other.1,
-            sequence: self.numbers[from as usize],
-            acknowledged: self.numbers[1 - from as usize],
+            sequence: self.next_sequences[from as usize],
+            acknowledged: self.next_sequences[1 - from as usize],
             flags,
             payload,
             is_tunnelled: false,
         }
     }
 
-    fn flagged(&mut self, from: Speaker, flags: u8, payload: &[u8]) -> Vec<StreamItem> {
+    fn send_with_flags(&mut self, from: Speaker, flags: u8, payload: &[u8]) -> Vec<StreamItem> {
         let segment = self.segment(from, flags, payload);
-        self.numbers[from as usize] += length_of(payload) + u32::from(flags & FIN);
+        self.next_sequences[from as usize] += length_of(payload) + u32::from(flags & FIN);
         self.streams.add(&segment);
         std::iter::from_fn(|| self.streams.next_item(&segment.direction())).collect()
     }
 
-    fn say(&mut self, from: Speaker, payload: &[u8]) -> Vec<StreamItem> {
-        self.flagged(from, ACK, payload)
+    fn send(&mut self, from: Speaker, payload: &[u8]) -> Vec<StreamItem> {
+        self.send_with_flags(from, ACK, payload)
     }
 }
 
@@ -102,7 +102,7 @@ fn frame(payload: &[u8]) -> Vec<u8> {
         .collect()
 }
 
-fn over(transport: Transport, bytes: &[u8]) -> StreamItem {
+fn message_over(transport: Transport, bytes: &[u8]) -> StreamItem {
     StreamItem::Message {
         bytes: bytes.to_vec(),
         is_proven: true,
@@ -123,10 +123,10 @@ const CHALLENGE: &[u8] = b"SIP/2.0 401 Unauthorized\r\nContent-Length: 0\r\n\r\n
 #[test]
 fn sip_over_websocket_is_read_in_both_directions_on_any_port() {
     for port in [5_060, 8_088] {
-        let mut talk = Talk::new(port);
-        assert_eq!(talk.say(Client, UPGRADE_REQUEST), []);
+        let mut talk = TestConnection::new(port);
+        assert_eq!(talk.send(Client, UPGRADE_REQUEST), []);
         assert_eq!(
-            talk.say(Server, &[UPGRADE_RESPONSE, &[0x89, 0]].concat()),
+            talk.send(Server, &[UPGRADE_RESPONSE, &[0x89, 0]].concat()),
             []
         );
         let twice = [
@@ -136,39 +136,39 @@ fn sip_over_websocket_is_read_in_both_directions_on_any_port() {
         ]
         .concat();
         let (one, two) = twice.split_at(30);
-        assert_eq!(talk.say(Client, one), []);
-        let register = over(Transport::WebSocket, REGISTER);
-        assert_eq!(talk.say(Client, two), [register.clone(), register]);
+        assert_eq!(talk.send(Client, one), []);
+        let register = message_over(Transport::WebSocket, REGISTER);
+        assert_eq!(talk.send(Client, two), [register.clone(), register]);
         let length = u8::try_from(CHALLENGE.len()).unwrap();
         let answer = [&[0x82, length][..], CHALLENGE].concat();
         assert_eq!(
-            talk.say(Server, &answer),
-            [over(Transport::WebSocket, CHALLENGE)]
+            talk.send(Server, &answer),
+            [message_over(Transport::WebSocket, CHALLENGE)]
         );
         assert_eq!(talk.streams.settled_bytes, 0);
         // Invalid frames end the reading without an accusation.
-        assert_eq!(talk.say(Client, REGISTER), []);
-        assert_eq!(talk.say(Client, &frame(REGISTER)), []);
+        assert_eq!(talk.send(Client, REGISTER), []);
+        assert_eq!(talk.send(Client, &frame(REGISTER)), []);
     }
 }
 
 #[test]
 fn a_client_cannot_hide_its_messages_by_calling_from_a_port_of_the_web() {
-    let mut talk = Talk::between(8_080, 5_060);
-    assert_eq!(talk.say(Client, b"EHLO a\r\n"), [not_sip(b"EHLO a")]);
+    let mut talk = TestConnection::between(8_080, 5_060);
+    assert_eq!(talk.send(Client, b"EHLO a\r\n"), [not_sip(b"EHLO a")]);
     assert_eq!(
-        talk.say(Client, &[b"\r\n", REGISTER].concat()),
-        [over(Transport::Tcp, REGISTER)]
+        talk.send(Client, &[b"\r\n", REGISTER].concat()),
+        [message_over(Transport::Tcp, REGISTER)]
     );
 }
 
 #[test]
 fn messages_whose_lines_end_without_a_carriage_return_are_read() {
     let bare = b"REGISTER sip:pbx SIP/2.0\nContent-Length: 0\n\n";
-    let items = Talk::new(5_060).say(Client, &[&bare[..], REGISTER].concat());
+    let items = TestConnection::new(5_060).send(Client, &[&bare[..], REGISTER].concat());
     assert_eq!(
         items,
-        [over(Transport::Tcp, bare), over(Transport::Tcp, REGISTER)]
+        [message_over(Transport::Tcp, bare), message_over(Transport::Tcp, REGISTER)]
     );
 }
 
@@ -180,24 +180,24 @@ fn a_refused_upgrade_is_reported_and_may_be_repeated() {
     ] {
         let status = refusal[9..12].parse().unwrap();
         let refusal = format!("{refusal}Content-Length: 4\r\n\r\nnope");
-        let mut talk = Talk::new(5_060);
-        assert_eq!(talk.say(Client, UPGRADE_REQUEST), []);
+        let mut talk = TestConnection::new(5_060);
+        assert_eq!(talk.send(Client, UPGRADE_REQUEST), []);
         let refused = StreamItem::UpgradeRefused {
             status,
             is_proven: true,
         };
-        assert_eq!(talk.say(Server, refusal.as_bytes()), [refused]);
-        assert_eq!(talk.say(Client, UPGRADE_REQUEST), []);
+        assert_eq!(talk.send(Server, refusal.as_bytes()), [refused]);
+        assert_eq!(talk.send(Client, UPGRADE_REQUEST), []);
         assert_eq!(
-            talk.say(
+            talk.send(
                 Server,
                 &[b"HTTP/1.1 100 Continue\r\n\r\n", UPGRADE_RESPONSE].concat()
             ),
             []
         );
         assert_eq!(
-            talk.say(Client, &frame(REGISTER)),
-            [over(Transport::WebSocket, REGISTER)]
+            talk.send(Client, &frame(REGISTER)),
+            [message_over(Transport::WebSocket, REGISTER)]
         );
     }
 }
@@ -219,28 +219,28 @@ fn other_protocols_are_reported_once_and_only_for_clients_on_sip_ports() {
         (b"\x03\0\0\x13\x0e\xe0\0\0", b"\x03\0\0\x13\x0e\xe0\0\0"),
         (&long, &long[..128]),
     ] {
-        let mut talk = Talk::new(5_060);
+        let mut talk = TestConnection::new(5_060);
         assert_eq!(
-            talk.say(Client, bytes),
+            talk.send(Client, bytes),
             [not_sip(line)],
             "{}",
             bytes.escape_ascii()
         );
-        assert_eq!(talk.say(Client, bytes), []);
-        assert_eq!(talk.say(Server, b"HTTP/1.1 400 Bad Request\r\n\r\n"), []);
+        assert_eq!(talk.send(Client, bytes), []);
+        assert_eq!(talk.send(Server, b"HTTP/1.1 400 Bad Request\r\n\r\n"), []);
         let next = [b"\r\n", REGISTER].concat();
         assert_eq!(
-            talk.say(Client, &next),
-            [over(Transport::Tcp, REGISTER)],
+            talk.send(Client, &next),
+            [message_over(Transport::Tcp, REGISTER)],
             "and goes on"
         );
-        assert_eq!(Talk::new(8_080).say(Client, bytes), []);
-        assert_eq!(Talk::new(5_060).say(Server, bytes), []);
+        assert_eq!(TestConnection::new(8_080).send(Client, bytes), []);
+        assert_eq!(TestConnection::new(5_060).send(Server, bytes), []);
     }
     // A FIN in the middle of a line.
-    let mut talk = Talk::new(5_060);
-    assert_eq!(talk.say(Client, b"HELP"), []);
-    assert_eq!(talk.flagged(Client, FIN | ACK, b""), [not_sip(b"HELP")]);
+    let mut talk = TestConnection::new(5_060);
+    assert_eq!(talk.send(Client, b"HELP"), []);
+    assert_eq!(talk.send_with_flags(Client, FIN | ACK, b""), [not_sip(b"HELP")]);
     // Keepalives and malformed messages are not reported.
     for bytes in [
         &b"\r\n\r\n"[..],
@@ -248,29 +248,29 @@ fn other_protocols_are_reported_once_and_only_for_clients_on_sip_ports() {
         b"invite sip:a sip/2.0\r\n",
         b"REGISTER sip:a",
     ] {
-        assert_eq!(Talk::new(5_060).say(Client, bytes), []);
+        assert_eq!(TestConnection::new(5_060).send(Client, bytes), []);
     }
-    assert_eq!(Talk::new(5_060).flagged(Client, FIN | ACK, b"\r\n"), []);
+    assert_eq!(TestConnection::new(5_060).send_with_flags(Client, FIN | ACK, b"\r\n"), []);
 }
 
 #[test]
 fn a_stream_captured_from_the_middle_accuses_no_source() {
-    let mut talk = Talk::new(5_060);
+    let mut talk = TestConnection::new(5_060);
     talk.port = 5_062;
     for bytes in [
         &b"n the middle\r\nVia: a\r\n\r\n"[..],
         b"\x17\x03\x03",
         b"PUT / HTTP/1.1\r\n\r\n",
     ] {
-        assert_eq!(talk.say(Client, bytes), []);
+        assert_eq!(talk.send(Client, bytes), []);
     }
-    let items = talk.say(Client, REGISTER);
+    let items = talk.send(Client, REGISTER);
     assert!(
         matches!(&items[..], [StreamItem::Message { bytes, is_proven: false, .. }] if bytes == REGISTER)
     );
     // Segments that begin with a frame.
     talk.port = 8_081;
-    let items = talk.say(Client, &frame(REGISTER));
+    let items = talk.send(Client, &frame(REGISTER));
     let is_frame = |item: &StreamItem| {
         matches!(
             item,
@@ -308,38 +308,38 @@ fn a_tls_session_is_reported_when_it_begins_and_ends() {
         })
     };
     let opened = || {
-        let mut talk = Talk::new(5_061);
+        let mut talk = TestConnection::new(5_061);
         let (one, two) = hello.split_at(4);
-        assert_eq!(talk.say(Client, one), []);
-        assert_eq!(talk.say(Client, two), std::slice::from_ref(&begins));
+        assert_eq!(talk.send(Client, one), []);
+        assert_eq!(talk.send(Client, two), std::slice::from_ref(&begins));
         talk
     };
     // Used, and closed by both ends.
     let mut talk = opened();
     assert_eq!(
-        talk.say(Server, &[record(22, 2, 90), record(23, 7, 2_000)].concat()),
+        talk.send(Server, &[record(22, 2, 90), record(23, 7, 2_000)].concat()),
         []
     );
     assert_eq!(
-        talk.say(
+        talk.send(
             Client,
             &[record(20, 1, 1), record(23, 9, 53), record(23, 8, 600)].concat()
         ),
         []
     );
     assert_eq!(talk.streams.settled_bytes, 0);
-    assert_eq!(talk.flagged(Client, FIN | ACK, b""), [ended(true, false)]);
-    assert_eq!(talk.flagged(Server, FIN | ACK, b""), []);
+    assert_eq!(talk.send_with_flags(Client, FIN | ACK, b""), [ended(true, false)]);
+    assert_eq!(talk.send_with_flags(Server, FIN | ACK, b""), []);
     assert_eq!(talk.streams.settled.len(), 0);
     // Opened only, and reset by the client.
-    assert_eq!(opened().flagged(Client, RST, b""), [ended(false, false)]);
+    assert_eq!(opened().send_with_flags(Client, RST, b""), [ended(false, false)]);
     // Aborted by the server.
     let mut talk = opened();
     assert_eq!(
-        talk.flagged(Server, FIN | ACK, &record(21, 2, 2)),
+        talk.send_with_flags(Server, FIN | ACK, &record(21, 2, 2)),
         [ended(false, true)]
     );
-    assert_eq!(talk.flagged(Client, RST, b""), []);
+    assert_eq!(talk.send_with_flags(Client, RST, b""), []);
 }
 
 fn piece() -> impl Strategy<Value = Vec<u8>> {
@@ -372,15 +372,15 @@ proptest! {
         ends.extend([0, bytes.len()]);
         ends.sort_unstable();
         let from = if is_server { Server } else { Client };
-        let talk = || Talk::new(if is_web { 8_080 } else { 5_060 });
+        let talk = || TestConnection::new(if is_web { 8_080 } else { 5_060 });
         let mut whole = talk();
         let mut split = talk();
-        let expected = [whole.say(from, &bytes), whole.flagged(from, FIN | ACK, b"")].concat();
+        let expected = [whole.send(from, &bytes), whole.send_with_flags(from, FIN | ACK, b"")].concat();
         let mut items = Vec::new();
         for pair in ends.windows(2) {
-            items.extend(split.say(from, &bytes[pair[0]..pair[1]]));
+            items.extend(split.send(from, &bytes[pair[0]..pair[1]]));
         }
-        items.extend(split.flagged(from, FIN | ACK, b""));
+        items.extend(split.send_with_flags(from, FIN | ACK, b""));
         let reported = |mut items: Vec<StreamItem>| {
             for item in &mut items {
                 if let StreamItem::NotSip { line, .. } = item {

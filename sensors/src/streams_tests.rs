@@ -24,7 +24,7 @@ fn segment(sequence: u32, flags: u8, payload: &[u8]) -> Segment<'_> {
 }
 
 /// A segment from the server.
-fn answer(sequence: u32, acknowledged: u32, flags: u8) -> Segment<'static> {
+fn server_segment(sequence: u32, acknowledged: u32, flags: u8) -> Segment<'static> {
     Segment {
         source: PBX.0,
         source_port: PBX.1,
@@ -42,10 +42,10 @@ fn opening() -> [Segment<'static>; 3] {
         acknowledged: 5_001,
         ..segment(101, ACK, b"")
     };
-    [segment(100, SYN, b""), answer(5_000, 101, SYN | ACK), last]
+    [segment(100, SYN, b""), server_segment(5_000, 101, SYN | ACK), last]
 }
 
-fn held(streams: &Streams) -> usize {
+fn total_buffered_bytes(streams: &Streams) -> usize {
     streams.settled_bytes + streams.unsettled_bytes
 }
 
@@ -54,7 +54,7 @@ fn connections(streams: &Streams) -> usize {
 }
 
 /// Recounts what the totals should be.
-fn counted(streams: &mut Streams) -> (usize, usize) {
+fn recount_buffered_bytes(streams: &mut Streams) -> (usize, usize) {
     let mut count = |is_settled: bool| {
         let table = if is_settled {
             &mut streams.settled
@@ -65,7 +65,7 @@ fn counted(streams: &mut Streams) -> (usize, usize) {
         for _ in 0..table.len() {
             let (ends, connection) = table.pop_oldest().unwrap();
             assert_eq!(connection.is_settled, is_settled);
-            buffered_bytes += connection.held();
+            buffered_bytes += connection.buffered_bytes();
             table.insert(ends, connection);
         }
         buffered_bytes
@@ -80,7 +80,7 @@ fn message(number: usize, body: &str) -> Vec<u8> {
 }
 
 /// The messages after these segments, in this order.
-fn read(streams: &mut Streams, segments: &[Segment<'_>]) -> Vec<Vec<u8>> {
+fn read_messages(streams: &mut Streams, segments: &[Segment<'_>]) -> Vec<Vec<u8>> {
     let mut messages = Vec::new();
     for segment in segments {
         streams.add(segment);
@@ -91,12 +91,12 @@ fn read(streams: &mut Streams, segments: &[Segment<'_>]) -> Vec<Vec<u8>> {
     messages
 }
 
-fn count(sequence: u32, bytes: &[u8]) -> u32 {
+fn sequence_after(sequence: u32, bytes: &[u8]) -> u32 {
     sequence.wrapping_add(u32::try_from(bytes.len()).unwrap())
 }
 
 /// Cuts a stream at these offsets.
-fn cut<'a>(first: u32, bytes: &'a [u8], offsets: &[usize]) -> Vec<Segment<'a>> {
+fn split_into_segments<'a>(first: u32, bytes: &'a [u8], offsets: &[usize]) -> Vec<Segment<'a>> {
     let mut ends: Vec<usize> = offsets
         .iter()
         .map(|offset| offset % (bytes.len() + 1))
@@ -107,7 +107,7 @@ fn cut<'a>(first: u32, bytes: &'a [u8], offsets: &[usize]) -> Vec<Segment<'a>> {
     pieces
         .map(|pair| {
             segment(
-                count(first, &bytes[..pair[0]]),
+                sequence_after(first, &bytes[..pair[0]]),
                 ACK,
                 &bytes[pair[0]..pair[1]],
             )
@@ -122,11 +122,11 @@ fn several_messages_share_a_segment_and_one_takes_many() {
     let three = message(3, "");
     let all = [&one[..], b"\r\n\r\n", &two, b"\r\n", &three].concat();
     let expected = vec![one, two, three];
-    assert_eq!(read(&mut streams(), &cut(1, &all, &[])), expected);
+    assert_eq!(read_messages(&mut streams(), &split_into_segments(1, &all, &[])), expected);
     let every_byte: Vec<usize> = (0..all.len()).collect();
     // The sequence numbers wrap around.
     assert_eq!(
-        read(&mut streams(), &cut(u32::MAX - 20, &all, &every_byte)),
+        read_messages(&mut streams(), &split_into_segments(u32::MAX - 20, &all, &every_byte)),
         expected
     );
 }
@@ -135,13 +135,13 @@ fn several_messages_share_a_segment_and_one_takes_many() {
 fn segments_in_any_order_and_twice_give_the_same() {
     let all = [message(1, "one"), message(2, ""), message(3, "three")].concat();
     let opening = segment(99, SYN, b"");
-    let mut segments = cut(100, &all, &[30, 70, 90, 140]);
+    let mut segments = split_into_segments(100, &all, &[30, 70, 90, 140]);
     segments.swap(1, 3);
     segments.push(segments[2]);
     segments.insert(1, segments[4]);
     let mut streams = streams();
     streams.add(&opening);
-    assert_eq!(read(&mut streams, &segments).concat(), all);
+    assert_eq!(read_messages(&mut streams, &segments).concat(), all);
     assert_eq!(streams.lost(), 0);
 }
 
@@ -154,9 +154,9 @@ fn the_first_version_of_a_byte_counts() {
     let segments = [
         segment(100, ACK, &honest[..half]),
         segment(100, ACK, &other[..half]),
-        segment(count(100, &honest[..10]), ACK, &honest[10..]),
+        segment(sequence_after(100, &honest[..10]), ACK, &honest[10..]),
     ];
-    assert_eq!(read(&mut streams, &segments), [honest]);
+    assert_eq!(read_messages(&mut streams, &segments), [honest]);
 }
 
 #[test]
@@ -168,7 +168,7 @@ fn a_stream_is_picked_up_where_a_message_begins() {
         let bytes = [&rest[..], b"\r\n", &whole].concat();
         for offset in 0..bytes.len() {
             assert_eq!(
-                read(&mut streams(), &cut(5, &bytes, &[offset])),
+                read_messages(&mut streams(), &split_into_segments(5, &bytes, &[offset])),
                 [&whole[..]],
                 "{offset}"
             );
@@ -186,9 +186,9 @@ fn after_a_gap_the_next_message_is_read() {
     // From the middle of the first message on, byte by byte: more pieces than may wait for a
     // missing one.
     let offsets: Vec<usize> = (0..bytes.len()).collect();
-    let after_gap: Vec<Segment<'_>> = cut(100, &bytes, &offsets).split_off(30);
-    assert_eq!(read(&mut streams, &[begins]), Vec::<Vec<u8>>::new());
-    assert_eq!(read(&mut streams, &after_gap), [next]);
+    let after_gap: Vec<Segment<'_>> = split_into_segments(100, &bytes, &offsets).split_off(30);
+    assert_eq!(read_messages(&mut streams, &[begins]), Vec::<Vec<u8>>::new());
+    assert_eq!(read_messages(&mut streams, &after_gap), [next]);
     assert_eq!(streams.lost(), 1);
 }
 
@@ -200,16 +200,16 @@ fn the_header_of_a_message_that_is_too_long_is_read_and_what_follows_it() {
     let bytes = [&long[..], &next].concat();
     let offsets: Vec<usize> = (0..bytes.len()).step_by(1_400).collect();
     let mut streams = streams();
-    let messages = read(&mut streams, &cut(1, &bytes, &offsets));
+    let messages = read_messages(&mut streams, &split_into_segments(1, &bytes, &offsets));
     assert_eq!(messages, [long[..long.len() - body.len()].to_vec(), next]);
     let endless = vec![b'a'; 200_000];
     let offsets: Vec<usize> = (0..endless.len()).step_by(1_400).collect();
-    let begin = count(1, &bytes);
+    let begin = sequence_after(1, &bytes);
     assert_eq!(
-        read(&mut streams, &cut(begin, &endless, &offsets)),
+        read_messages(&mut streams, &split_into_segments(begin, &endless, &offsets)),
         Vec::<Vec<u8>>::new()
     );
-    assert!(held(&streams) <= 70_000, "{}", held(&streams));
+    assert!(total_buffered_bytes(&streams) <= 70_000, "{}", total_buffered_bytes(&streams));
 }
 
 #[test]
@@ -231,7 +231,7 @@ fn acknowledging_a_syn_or_being_acknowledged_proves_the_sender() {
         acknowledged: 5_001,
         ..segment(101, ACK, &register)
     };
-    let opening = [segment(100, SYN, b""), answer(5_000, 101, SYN | ACK)];
+    let opening = [segment(100, SYN, b""), server_segment(5_000, 101, SYN | ACK)];
     assert!(is_proven(&[opening[0], opening[1], data]));
     // In a tunnel, both sides can be forged.
     assert!(!is_proven(&[opening[0], opening[1], data].map(|segment| {
@@ -251,16 +251,16 @@ fn acknowledging_a_syn_or_being_acknowledged_proves_the_sender() {
     ]));
     assert!(!is_proven(&[data]));
     // From the middle of a connection, the first message is unproven and the second is proven.
-    let second = segment(count(101, &register), ACK, &register);
+    let second = segment(sequence_after(101, &register), ACK, &register);
     assert!(is_proven(&[
         data,
-        answer(9, count(101, &register), ACK),
+        server_segment(9, sequence_after(101, &register), ACK),
         second
     ]));
     // A reset also acknowledges forged data.
     assert!(!is_proven(&[
         data,
-        answer(0, count(101, &register), RST | ACK),
+        server_segment(0, sequence_after(101, &register), RST | ACK),
         second
     ]));
 }
@@ -270,17 +270,17 @@ fn a_connection_ends_and_another_begins_on_its_ports() {
     let register = message(1, "");
     let mut streams = streams();
     let first = [segment(1, SYN, b""), segment(2, ACK | FIN, &register)];
-    assert_eq!(read(&mut streams, &first), [&register[..]]);
-    assert_eq!((connections(&streams), held(&streams)), (0, 0));
+    assert_eq!(read_messages(&mut streams, &first), [&register[..]]);
+    assert_eq!((connections(&streams), total_buffered_bytes(&streams)), (0, 0));
     let second = [
         segment(70_000, SYN, b""),
         segment(70_001, ACK, &register[..10]),
     ];
-    assert_eq!(read(&mut streams, &second), Vec::<Vec<u8>>::new());
+    assert_eq!(read_messages(&mut streams, &second), Vec::<Vec<u8>>::new());
     streams.add(&segment(70_000, RST, b""));
     assert_eq!(connections(&streams), 1, "not its number");
     streams.add(&segment(70_011, RST, b""));
-    assert_eq!((connections(&streams), held(&streams)), (0, 0));
+    assert_eq!((connections(&streams), total_buffered_bytes(&streams)), (0, 0));
 }
 
 #[test]
@@ -320,7 +320,7 @@ fn a_flood_from_false_addresses_pushes_no_honest_connection_out() {
         ..segment(sequence, ACK, payload)
     };
     assert_eq!(
-        read(&mut streams, &[data(101, &first[..20])]),
+        read_messages(&mut streams, &[data(101, &first[..20])]),
         Vec::<Vec<u8>>::new()
     );
     for number in 0..100_000_u32 {
@@ -335,10 +335,10 @@ fn a_flood_from_false_addresses_pushes_no_honest_connection_out() {
         });
     }
     let rest = [
-        data(count(101, &first[..20]), &first[20..]),
-        data(count(101, &first), &second),
+        data(sequence_after(101, &first[..20]), &first[20..]),
+        data(sequence_after(101, &first), &second),
     ];
-    assert_eq!(read(&mut streams, &rest), [first, second]);
+    assert_eq!(read_messages(&mut streams, &rest), [first, second]);
     // A new connection succeeds during the flood, since the answer arrives within some thousand
     // SYNs.
     let other = |segment| Segment {
@@ -421,7 +421,7 @@ fn the_bytes_of_a_source_are_bounded() {
             acknowledged: 5_001,
             ..segment(101, ACK, half)
         };
-        assert_eq!(read(&mut streams, &[data]), Vec::<Vec<u8>>::new());
+        assert_eq!(read_messages(&mut streams, &[data]), Vec::<Vec<u8>>::new());
         assert!(streams.settled_bytes <= MAX_BYTES_OF_A_SOURCE);
     }
     assert_eq!(streams.lost(), 90);
@@ -431,7 +431,7 @@ fn the_bytes_of_a_source_are_bounded() {
     open(&mut early, PHONE.0, 1);
     for number in 0..40 {
         let data = segment(102 + number * 50_010, ACK, half);
-        read(
+        read_messages(
             &mut early,
             &[Segment {
                 source_port: 1,
@@ -439,7 +439,7 @@ fn the_bytes_of_a_source_are_bounded() {
                 ..data
             }],
         );
-        assert!(held(&early) <= 3 * 65_535, "{}", held(&early));
+        assert!(total_buffered_bytes(&early) <= 3 * 65_535, "{}", total_buffered_bytes(&early));
     }
 }
 
@@ -471,18 +471,18 @@ fn segments_with_wrong_numbers_are_ignored_in_a_proven_connection() {
             flags: FIN | ACK,
             ..data(0x9000_0000, b"")
         },
-        data(count(101, &honest[..cut]), &honest[cut..]),
+        data(sequence_after(101, &honest[..cut]), &honest[cut..]),
     ];
-    assert_eq!(read(&mut streams, &segments), [&honest[..]]);
+    assert_eq!(read_messages(&mut streams, &segments), [&honest[..]]);
     // The server acknowledges far more than was captured: the capture lost it and continues.
     let far = 101 + (1 << 21);
     let next = message(3, "");
     let late = [
-        answer(5_001, 150, ACK),
-        answer(5_001, far, ACK),
+        server_segment(5_001, 150, ACK),
+        server_segment(5_001, far, ACK),
         data(far, &next),
     ];
-    assert_eq!(read(&mut streams, &late), [next]);
+    assert_eq!(read_messages(&mut streams, &late), [next]);
 }
 
 #[test]
@@ -493,12 +493,12 @@ fn a_new_connection_on_the_same_ports_takes_the_old_ones_place_once_it_is_answer
         streams.add(&segment);
     }
     let syn = segment(0x9000_0000, SYN, b"");
-    let answered = answer(77, 0x9000_0001, SYN | ACK);
+    let answered = server_segment(77, 0x9000_0001, SYN | ACK);
     let data = Segment {
         acknowledged: 78,
         ..segment(0x9000_0001, ACK, &register)
     };
-    assert_eq!(read(&mut streams, &[syn, answered, data]), [register]);
+    assert_eq!(read_messages(&mut streams, &[syn, answered, data]), [register]);
     assert_eq!(connections(&streams), 1);
     assert_eq!(streams.shares[&PHONE.0].connections, 1);
 }
@@ -515,11 +515,11 @@ fn an_early_fin_waits_for_the_missing_bytes() {
         acknowledged: 5_001,
         ..segment(sequence, flags, payload)
     };
-    let segments = [data(count(101, one), ACK | FIN, two), data(101, ACK, one)];
-    assert_eq!(read(&mut streams, &segments), [&register[..]]);
+    let segments = [data(sequence_after(101, one), ACK | FIN, two), data(101, ACK, one)];
+    assert_eq!(read_messages(&mut streams, &segments), [&register[..]]);
     assert_eq!(connections(&streams), 1, "the other end may still speak");
     assert_eq!(
-        read(&mut streams, &[answer(5_001, 200, FIN | ACK)]),
+        read_messages(&mut streams, &[server_segment(5_001, 200, FIN | ACK)]),
         Vec::<Vec<u8>>::new()
     );
     assert_eq!((connections(&streams), streams.shares.len()), (0, 0));
@@ -536,7 +536,7 @@ proptest! {
     ) {
         let messages: Vec<Vec<u8>> = bodies.iter().enumerate().map(|(number, body)| message(number, body)).collect();
         let all = messages.concat();
-        let mut segments = cut(first, &all, &offsets);
+        let mut segments = split_into_segments(first, &all, &offsets);
         for swap in swaps {
             let index = swap.index(segments.len());
             segments.push(segments[index]);
@@ -546,8 +546,8 @@ proptest! {
         }
         let mut streams = streams();
         streams.add(&segment(first.wrapping_sub(1), SYN, b""));
-        prop_assert_eq!(read(&mut streams, &segments), messages);
-        let counted = counted(&mut streams);
+        prop_assert_eq!(read_messages(&mut streams, &segments), messages);
+        let counted = recount_buffered_bytes(&mut streams);
         prop_assert_eq!((streams.settled_bytes, streams.unsettled_bytes), counted);
     }
 
@@ -565,10 +565,10 @@ proptest! {
             let at = sequence as usize;
             let payload = text.get(at..at + length).unwrap_or_default();
             let to_server = segment(sequence, flags, payload);
-            let segment = if is_back { Segment { payload, ..answer(sequence, sequence, flags) } } else { to_server };
+            let segment = if is_back { Segment { payload, ..server_segment(sequence, sequence, flags) } } else { to_server };
             streams.add(&segment);
             while streams.next_message(&segment.direction()).is_some() {}
-            let counted = counted(&mut streams);
+            let counted = recount_buffered_bytes(&mut streams);
             prop_assert_eq!((streams.settled_bytes, streams.unsettled_bytes), counted);
             let shares = streams.shares.values().map(|share| share.bytes).sum::<usize>();
             prop_assert_eq!(shares, streams.settled_bytes);

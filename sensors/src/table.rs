@@ -9,7 +9,7 @@ use crate::keyed::Key;
 use crate::prefetch;
 
 /// The index that means "no slot".
-const NONE: u32 = u32::MAX;
+const NO_SLOT: u32 = u32::MAX;
 
 /// Fill level of a table.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -31,7 +31,7 @@ pub(crate) struct Table<K, V, S = Key> {
     newest: u32,
     oldest: u32,
     /// The last slot used, since one message looks up the same key several times.
-    last: u32,
+    last_used: u32,
     capacity: usize,
     evicted: u64,
 }
@@ -57,10 +57,10 @@ impl<K: Copy + Eq + Hash, V, S: BuildHasher> Table<K, V, S> {
             hasher,
             slots: Vec::new(),
             free: Vec::new(),
-            newest: NONE,
-            oldest: NONE,
-            last: NONE,
-            capacity: capacity.clamp(1, NONE as usize - 1),
+            newest: NO_SLOT,
+            oldest: NO_SLOT,
+            last_used: NO_SLOT,
+            capacity: capacity.clamp(1, NO_SLOT as usize - 1),
             evicted: 0,
         }
     }
@@ -89,13 +89,13 @@ impl<K: Copy + Eq + Hash, V, S: BuildHasher> Table<K, V, S> {
 
     #[inline]
     pub(crate) fn get(&self, key: &K) -> Option<&V> {
-        self.slot(self.index(key)?)?.value.as_ref()
+        self.slot(self.index_of(key)?)?.value.as_ref()
     }
 
     #[inline]
     pub(crate) fn get_mut(&mut self, key: &K) -> Option<&mut V> {
-        let index = self.index(key)?;
-        self.last = index;
+        let index = self.index_of(key)?;
+        self.last_used = index;
         self.slot_mut(index)?.value.as_mut()
     }
 
@@ -106,7 +106,7 @@ impl<K: Copy + Eq + Hash, V, S: BuildHasher> Table<K, V, S> {
         let Some(index) = self.indexes.find(self.hasher.hash_one(key), |_| true) else {
             return;
         };
-        self.last = *index;
+        self.last_used = *index;
         if let Some(slot) = self.slot(*index) {
             prefetch::value(&slot.key);
             prefetch::value(&slot.value);
@@ -114,9 +114,9 @@ impl<K: Copy + Eq + Hash, V, S: BuildHasher> Table<K, V, S> {
     }
 
     #[inline]
-    fn index(&self, key: &K) -> Option<u32> {
-        if self.holds(self.last, key) {
-            return Some(self.last);
+    fn index_of(&self, key: &K) -> Option<u32> {
+        if self.slot_has_key(self.last_used, key) {
+            return Some(self.last_used);
         }
         self.search(key)
     }
@@ -127,12 +127,12 @@ impl<K: Copy + Eq + Hash, V, S: BuildHasher> Table<K, V, S> {
             return None;
         }
         self.indexes
-            .find(self.hasher.hash_one(key), |index| self.holds(*index, key))
+            .find(self.hasher.hash_one(key), |index| self.slot_has_key(*index, key))
             .copied()
     }
 
     #[inline]
-    fn holds(&self, index: u32, key: &K) -> bool {
+    fn slot_has_key(&self, index: u32, key: &K) -> bool {
         self.slot(index)
             .is_some_and(|slot| slot.key == *key && slot.value.is_some())
     }
@@ -156,8 +156,8 @@ impl<K: Copy + Eq + Hash, V, S: BuildHasher> Table<K, V, S> {
         let slot = Slot {
             key,
             value: Some(value),
-            older: NONE,
-            newer: NONE,
+            older: NO_SLOT,
+            newer: NO_SLOT,
             is_used: false,
         };
         let index = match self.free.pop() {
@@ -169,7 +169,7 @@ impl<K: Copy + Eq + Hash, V, S: BuildHasher> Table<K, V, S> {
             }
             None => {
                 self.slots.push(slot);
-                u32::try_from(self.slots.len() - 1).unwrap_or(NONE)
+                u32::try_from(self.slots.len() - 1).unwrap_or(NO_SLOT)
             }
         };
         self.link_newest(index);
@@ -185,7 +185,7 @@ impl<K: Copy + Eq + Hash, V, S: BuildHasher> Table<K, V, S> {
 
     /// Makes an entry the newest.
     pub(crate) fn refresh(&mut self, key: &K) {
-        if let Some(index) = self.index(key)
+        if let Some(index) = self.index_of(key)
             && index != self.newest
         {
             self.unlink(index);
@@ -199,11 +199,11 @@ impl<K: Copy + Eq + Hash, V, S: BuildHasher> Table<K, V, S> {
     where
         V: Default,
     {
-        let index = self.index(&key).unwrap_or_else(|| {
+        let index = self.index_of(&key).unwrap_or_else(|| {
             self.insert_new(key, V::default());
             self.newest
         });
-        self.last = index;
+        self.last_used = index;
         let slot = self.slot_mut(index)?;
         slot.is_used = true;
         slot.value.as_mut()
@@ -262,7 +262,7 @@ impl<K: Copy + Eq + Hash, V, S: BuildHasher> Table<K, V, S> {
         let previous_newest = self.newest;
         if let Some(slot) = self.slot_mut(index) {
             slot.older = previous_newest;
-            slot.newer = NONE;
+            slot.newer = NO_SLOT;
         }
         match self.slot_mut(previous_newest) {
             Some(slot) => slot.newer = index,

@@ -156,11 +156,11 @@ pub fn mac_of(name: &[u8]) -> Option<[u8; 6]> {
             .take_while(|byte| byte.is_ascii_alphanumeric())
             .count();
         let token = rest.get(..length)?;
-        let found = match digits_of(token) {
+        let found = match mac_digits_of(token) {
             Some(digits) if !is_end_of_uuid(name, begin) => mac_from(digits),
             _ => None,
         };
-        let found = found.or_else(|| mac_in_pairs(name, begin));
+        let found = found.or_else(|| separated_mac_at(name, begin));
         if found.is_some_and(|mac| mac != [0; 6]) {
             return found;
         }
@@ -170,7 +170,7 @@ pub fn mac_of(name: &[u8]) -> Option<[u8; 6]> {
 }
 
 /// The digits of a MAC, with or without a vendor's prefix.
-fn digits_of(token: &[u8]) -> Option<&[u8]> {
+fn mac_digits_of(token: &[u8]) -> Option<&[u8]> {
     let before = token.get(..token.len().checked_sub(MAC_DIGITS)?)?;
     let has_valid_prefix = before.is_empty()
         || PREFIXES
@@ -213,10 +213,10 @@ fn octet_from(pair: &[u8]) -> Option<u8> {
 }
 
 /// Six pairs that begin here and stand alone. A network boot puts the hardware type 01 before them.
-fn mac_in_pairs(name: &[u8], begin: usize) -> Option<[u8; 6]> {
-    const PAIRS: usize = 17;
+fn separated_mac_at(name: &[u8], begin: usize) -> Option<[u8; 6]> {
+    const SEPARATED_MAC_LENGTH: usize = 17;
     let pairs = |begin: usize| {
-        let bytes = name.get(begin..begin + PAIRS)?;
+        let bytes = name.get(begin..begin + SEPARATED_MAC_LENGTH)?;
         let separator = *bytes.get(2).filter(|byte| matches!(byte, b':' | b'-'))?;
         let is_after_pair = begin.checked_sub(1).and_then(|at| name.get(at)) == Some(&separator)
             && begin
@@ -224,7 +224,7 @@ fn mac_in_pairs(name: &[u8], begin: usize) -> Option<[u8; 6]> {
                 .and_then(|at| name.get(at..))
                 .and_then(octet_from)
                 .is_some();
-        let after = name.get(begin + PAIRS);
+        let after = name.get(begin + SEPARATED_MAC_LENGTH);
         if after.is_some_and(|byte| byte.is_ascii_alphanumeric() || *byte == separator) {
             return None;
         }

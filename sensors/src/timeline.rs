@@ -57,7 +57,7 @@ impl Timeline {
     }
 
     /// The engine's time between frames, when the frames' clock shows `at`.
-    pub(crate) fn at(&self, at: Timestamp) -> Timestamp {
+    pub(crate) fn engine_time_at(&self, at: Timestamp) -> Timestamp {
         self.last_frame_time.map_or(at, |last_frame_time| {
             self.now.after(at.since(last_frame_time))
         })

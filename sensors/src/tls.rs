@@ -9,7 +9,7 @@ const MAX_RECORD: usize = 16_384 + 2_048;
 /// An encrypted TLS 1.3 record up to this length may be an alert: two bytes, the type and the tag.
 const MAX_ENCRYPTED_ALERT: usize = 24;
 /// The usual length of an encrypted alert with its header. A SIP keep-alive is two bytes longer.
-const WHOLE_ALERT: usize = 24;
+const WHOLE_ALERT_BYTES: usize = 24;
 /// A ClientHello is never shorter, and a Finished never longer.
 const MIN_CLIENT_HELLO: usize = 72;
 
@@ -33,7 +33,7 @@ pub(crate) enum Beginning {
 }
 
 /// Recognises a stream by its first six bytes.
-pub(crate) fn beginning(bytes: &[u8]) -> Beginning {
+pub(crate) fn classify_beginning(bytes: &[u8]) -> Beginning {
     match *bytes {
         [] | [HANDSHAKE | ALERT] | [HANDSHAKE, 3] | [HANDSHAKE, 3, _] | [HANDSHAKE, 3, _, _] => {
             Beginning::Unknown
@@ -47,7 +47,7 @@ pub(crate) fn beginning(bytes: &[u8]) -> Beginning {
 
 /// Whether a segment may hold just an alert, such as the one that ends a session.
 pub(crate) fn may_be_alert(bytes: &[u8]) -> bool {
-    matches!(bytes, [ALERT, 3, ..]) || bytes.len() <= WHOLE_ALERT
+    matches!(bytes, [ALERT, 3, ..]) || bytes.len() <= WHOLE_ALERT_BYTES
 }
 
 /// Reads the records of one direction.
@@ -55,9 +55,9 @@ pub(crate) fn may_be_alert(bytes: &[u8]) -> bool {
 pub(crate) struct Records {
     /// The header of a record, and the first byte after it.
     header: [u8; 6],
-    held: u8,
+    header_bytes: u8,
     /// Remaining bytes of the record, which are skipped.
-    left: usize,
+    remaining_bytes: usize,
     has_other_handshakes: bool,
     has_encrypted: bool,
     has_data: bool,
@@ -69,14 +69,14 @@ impl Records {
     /// Takes the next bytes.
     pub(crate) fn feed(&mut self, mut bytes: &[u8]) {
         while !bytes.is_empty() && !self.is_broken {
-            let skipped = self.left.min(bytes.len());
-            self.left -= skipped;
+            let skipped = self.remaining_bytes.min(bytes.len());
+            self.remaining_bytes -= skipped;
             bytes = bytes.get(skipped..).unwrap_or_default();
             if let Some((byte, rest)) = bytes.split_first() {
-                if let Some(slot) = self.header.get_mut(usize::from(self.held)) {
+                if let Some(slot) = self.header.get_mut(usize::from(self.header_bytes)) {
                     *slot = *byte;
                 }
-                self.held += 1;
+                self.header_bytes += 1;
                 bytes = rest;
                 self.read_header();
             }
@@ -100,12 +100,12 @@ impl Records {
     fn read_header(&mut self) {
         let [kind, major, _, high, low, first] = self.header;
         let length = usize::from(u16::from_be_bytes([high, low]));
-        let wanted = if self.held < 5 || length > 0 { 6 } else { 5 };
-        if self.held < wanted {
+        let wanted = if self.header_bytes < 5 || length > 0 { 6 } else { 5 };
+        if self.header_bytes < wanted {
             return;
         }
-        self.held = 0;
-        self.left = length.saturating_sub(1);
+        self.header_bytes = 0;
+        self.remaining_bytes = length.saturating_sub(1);
         self.is_broken = major != 3 || length > MAX_RECORD;
         match kind {
             // Handshake type 1 is the ClientHello.

@@ -13,7 +13,7 @@ fn record(kind: u8, first: u8, length: usize) -> Vec<u8> {
     bytes
 }
 
-fn read(records: &[Vec<u8>]) -> (bool, bool) {
+fn data_and_alert_flags(records: &[Vec<u8>]) -> (bool, bool) {
     let mut shape = Records::default();
     shape.feed(&records.concat());
     (shape.has_data(), shape.has_fatal_alert())
@@ -32,7 +32,7 @@ fn six_bytes_show_how_a_stream_begins() {
         (b"REGISTER", Beginning::Other),
         (b"\x80\x2e\x01", Beginning::Other),
     ] {
-        assert_eq!(beginning(bytes), expected, "{bytes:?}");
+        assert_eq!(classify_beginning(bytes), expected, "{bytes:?}");
     }
 }
 
@@ -85,10 +85,10 @@ fn used_sessions_differ_from_those_that_are_only_opened() {
         ),
         ("hello only", session(&[&hello]), false),
     ] {
-        assert_eq!(read(&records), (has_data, false), "{why}");
+        assert_eq!(data_and_alert_flags(&records), (has_data, false), "{why}");
     }
-    assert_eq!(read(&[record(ALERT, 2, 2)]), (false, true));
-    assert_eq!(read(&[record(ALERT, 1, 2)]), (false, false));
+    assert_eq!(data_and_alert_flags(&[record(ALERT, 2, 2)]), (false, true));
+    assert_eq!(data_and_alert_flags(&[record(ALERT, 1, 2)]), (false, false));
 }
 
 #[test]
@@ -99,10 +99,10 @@ fn an_invalid_record_ends_the_reading() {
         vec![22, 2, 0, 0, 1, 0],
         vec![22, 3, 3, 0xff, 0xff, 0],
     ] {
-        assert_eq!(read(&[broken, data.concat()]), (false, false));
+        assert_eq!(data_and_alert_flags(&[broken, data.concat()]), (false, false));
     }
     assert_eq!(
-        read(&[record(APPLICATION_DATA, 0, 0), data.concat()]),
+        data_and_alert_flags(&[record(APPLICATION_DATA, 0, 0), data.concat()]),
         (true, false)
     );
 }
@@ -120,7 +120,7 @@ proptest! {
         let mut split = Records::default();
         split.feed(one);
         split.feed(two);
-        let whole = read(std::slice::from_ref(&bytes));
+        let whole = data_and_alert_flags(std::slice::from_ref(&bytes));
         prop_assert_eq!((split.has_data(), split.has_fatal_alert()), whole);
         let mut every_byte = Records::default();
         for byte in bytes.iter() { every_byte.feed(&[*byte]); }

@@ -15,7 +15,7 @@ use log_format::time::Timestamp;
 use sip::Message;
 
 use crate::detect::{Attempt, AttemptOutcome, Masking};
-use crate::keyed::{Hashed, Key, Purpose};
+use crate::keyed::{AlreadyHashed, Key, Purpose};
 use crate::table::{Fill, Table};
 
 /// How long a request waits for its response: Timer F, 64 x T1 (RFC 3261, 17.1.2.2).
@@ -76,12 +76,12 @@ pub(crate) struct Transactions {
 
 /// Requests with the same time to live.
 struct Waiting {
-    table: Table<u64, Option<Transaction>, Hashed>,
+    table: Table<u64, Option<Transaction>, AlreadyHashed>,
     time_to_live: Duration,
     expired: u64,
     /// A bit for each kind of request that was added since the table was last empty. Few OPTIONS
     /// have credentials, so their responses seldom need a lookup.
-    kinds: u8,
+    kinds_mask: u8,
 }
 
 struct Transaction {
@@ -106,7 +106,7 @@ impl Transaction {
             started: since,
             ..
         } = *self;
-        let is_open = attempt.is_watched && attempt.masking != Masking::Counted && !self.is_counted;
+        let is_open = attempt.is_presumed_rejected && attempt.masking != Masking::Counted && !self.is_counted;
         (is_open && !self.has_response).then_some(Unanswered {
             path,
             attempt,
@@ -127,20 +127,20 @@ impl Transactions {
     }
 
     /// Adds a request and returns its key; `None` for a retransmission, which changes nothing.
-    pub(crate) fn asked(
+    pub(crate) fn record_request(
         &mut self,
         path: Path,
         request: Request<'_, '_>,
         mut attempt: Attempt,
         now: Timestamp,
     ) -> Option<u64> {
-        let key = self.transaction(path, attempt.kind, request);
+        let key = self.transaction_key(path, attempt.kind, request);
         let secret = self.key;
-        let waiting = self.expire(attempt.kind, now);
+        let waiting = self.expire_and_get_waiting(attempt.kind, now);
         if waiting.table.len() == 0 {
-            waiting.kinds = 0;
+            waiting.kinds_mask = 0;
         }
-        waiting.kinds |= bit_of(attempt.kind);
+        waiting.kinds_mask |= kind_bit(attempt.kind);
         let slot = waiting.table.entry(key)?;
         let mut pending = 1;
         let mut started = now;
@@ -150,8 +150,8 @@ impl Transactions {
             let is_waiting = earlier.pending > 0;
             started = earlier.started.max(now);
             is_registered = earlier.is_registered;
-            let is_same_account = (earlier_attempt.account, earlier_attempt.users)
-                == (attempt.account, attempt.users);
+            let is_same_account = (earlier_attempt.account, earlier_attempt.users_hash)
+                == (attempt.account, attempt.users_hash);
             let is_repeated = earlier_attempt.fingerprint == attempt.fingerprint
                 && is_same_account
                 && earlier_attempt.masking == attempt.masking;
@@ -194,7 +194,7 @@ impl Transactions {
 
     /// Notes that the attempt with this key counts as rejected. `is_replaced`: a later one has
     /// taken over its transaction.
-    pub(crate) fn count(&mut self, key: u64, is_replaced: bool) {
+    pub(crate) fn mark_counted_as_rejected(&mut self, key: u64, is_replaced: bool) {
         let Some(transaction) = self.get(key) else {
             return;
         };
@@ -204,9 +204,9 @@ impl Transactions {
 
     /// Records a provisional response to a call. Servers send it only after authentication.
     pub(crate) fn record_provisional(&mut self, path: Path, response: Request<'_, '_>) {
-        let key = self.transaction(path, AttackKind::Invite, response);
+        let key = self.transaction_key(path, AttackKind::Invite, response);
         if let Some(transaction) = self.get(key) {
-            transaction.attempt.is_watched = false;
+            transaction.attempt.is_presumed_rejected = false;
         }
     }
 
@@ -217,12 +217,12 @@ impl Transactions {
 
     /// Whether a request of this kind may be waiting.
     #[inline]
-    pub(crate) const fn awaits(&mut self, kind: AttackKind) -> bool {
-        self.waiting(kind).kinds & bit_of(kind) != 0
+    pub(crate) const fn may_have_pending(&mut self, kind: AttackKind) -> bool {
+        self.waiting_for_kind(kind).kinds_mask & kind_bit(kind) != 0
     }
 
     /// Finds the request of a final response.
-    pub(crate) fn answered(
+    pub(crate) fn match_response(
         &mut self,
         path: Path,
         kind: AttackKind,
@@ -230,11 +230,11 @@ impl Transactions {
         status: u16,
         now: Timestamp,
     ) -> Answered {
-        if self.expire(kind, now).kinds & bit_of(kind) == 0 {
+        if self.expire_and_get_waiting(kind, now).kinds_mask & kind_bit(kind) == 0 {
             return Answered::Unknown;
         }
-        let key = self.transaction(path, kind, request);
-        let Some(Some(transaction)) = self.waiting(kind).table.get_mut(&key) else {
+        let key = self.transaction_key(path, kind, request);
+        let Some(Some(transaction)) = self.waiting_for_kind(kind).table.get_mut(&key) else {
             return Answered::Unknown;
         };
         let was_registered = transaction.is_registered;
@@ -263,8 +263,8 @@ impl Transactions {
     /// Notes what a response meant. An attempt waits until it is accepted or rejected: any other
     /// response may be that to another request with the same branch. An accepted one succeeds again
     /// if it is sent again.
-    pub(crate) fn settle(&mut self, kind: AttackKind, key: u64, attempt_outcome: AttemptOutcome) {
-        let table = &mut self.waiting(kind).table;
+    pub(crate) fn record_outcome(&mut self, kind: AttackKind, key: u64, attempt_outcome: AttemptOutcome) {
+        let table = &mut self.waiting_for_kind(kind).table;
         let Some(Some(transaction)) = table.get_mut(&key) else {
             return;
         };
@@ -305,7 +305,7 @@ impl Transactions {
 
     /// The requests of a kind, after removing at most two that have expired. That is enough, since
     /// one is added at a time.
-    fn expire(&mut self, kind: AttackKind, now: Timestamp) -> &mut Waiting {
+    fn expire_and_get_waiting(&mut self, kind: AttackKind, now: Timestamp) -> &mut Waiting {
         let waiting = if matches!(kind, AttackKind::Invite) {
             &mut self.calls
         } else {
@@ -331,7 +331,7 @@ impl Transactions {
         waiting
     }
 
-    const fn waiting(&mut self, kind: AttackKind) -> &mut Waiting {
+    const fn waiting_for_kind(&mut self, kind: AttackKind) -> &mut Waiting {
         if matches!(kind, AttackKind::Invite) {
             &mut self.calls
         } else {
@@ -339,20 +339,20 @@ impl Transactions {
         }
     }
 
-    fn transaction(&self, path: Path, kind: AttackKind, request: Request<'_, '_>) -> u64 {
+    fn transaction_key(&self, path: Path, kind: AttackKind, request: Request<'_, '_>) -> u64 {
         let (message, branch) = request;
         let hash = self
             .key
             .hash(Purpose::Transaction)
             .address(path.source)
             .address(path.victim)
-            .number(u32::from(path.victim_port) | (kind as u32) << 16);
+            .add_u32(u32::from(path.victim_port) | (kind as u32) << 16);
         match branch {
             Some(branch) => hash.bytes(branch).finish(),
             None => {
                 let cseq = message.cseq();
                 hash.bytes(message.call_id().unwrap_or_default())
-                    .number(cseq.map_or(0, |cseq| cseq.number))
+                    .add_u32(cseq.map_or(0, |cseq| cseq.number))
                     .bytes(cseq.map_or(&[], |cseq| cseq.method))
                     .finish()
             }
@@ -363,14 +363,14 @@ impl Transactions {
 impl Waiting {
     fn new(capacity: usize, time_to_live: Duration) -> Self {
         Self {
-            table: Table::new(capacity, Hashed),
+            table: Table::new(capacity, AlreadyHashed),
             time_to_live,
             expired: 0,
-            kinds: 0,
+            kinds_mask: 0,
         }
     }
 }
 
-const fn bit_of(kind: AttackKind) -> u8 {
+const fn kind_bit(kind: AttackKind) -> u8 {
     1 << (kind as u8 % 8)
 }

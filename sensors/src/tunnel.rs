@@ -6,7 +6,7 @@
 use std::net::IpAddr;
 
 use crate::packet::{
-    AddressPair, Carried, Packet, after_ether_type, read_ether_type, read_ipv4, read_ipv6, take_u16,
+    AddressPair, Carried, Packet, read_from_ether_type, read_ether_type, read_ipv4, read_ipv6, take_u16,
 };
 
 /// IPv4 in IP.
@@ -30,7 +30,7 @@ pub(crate) struct Tunnel {
 
 impl Tunnel {
     /// The tunnel for one more level inside `outer`; `None` at the maximum depth.
-    pub(crate) fn within(outer: Option<Self>, ends: AddressPair) -> Option<Self> {
+    pub(crate) fn nested_in(outer: Option<Self>, ends: AddressPair) -> Option<Self> {
         let (source, destination) = ends;
         match outer {
             None => Some(Self {
@@ -94,7 +94,7 @@ fn read_gre(bytes: &[u8]) -> Option<Carried<'_>> {
         * 4;
     let rest = rest.get(optional_bytes..)?;
     match ether_type {
-        TRANSPARENT_ETHERNET => after_ether_type(rest.get(12..)?),
+        TRANSPARENT_ETHERNET => read_from_ether_type(rest.get(12..)?),
         _ => read_ether_type(ether_type, rest),
     }
 }

@@ -37,13 +37,13 @@ pub(crate) struct Response {
 impl Response {
     /// Whether the connection carries SIP from here on. A server that names no protocol accepts the
     /// requested one.
-    pub(crate) fn opens(self, was_asked: bool) -> bool {
+    pub(crate) fn starts_sip(self, was_asked: bool) -> bool {
         self.status == 101 && self.is_sip.unwrap_or(was_asked)
     }
 }
 
 /// Reads the header of a request up to its empty line.
-pub(crate) fn request(head: &[u8]) -> Request {
+pub(crate) fn parse_request(head: &[u8]) -> Request {
     let is_upgrade = has_token(head, b"upgrade", b"websocket");
     let is_sip = has_token(head, b"sec-websocket-protocol", b"sip");
     if is_upgrade && is_sip {
@@ -54,7 +54,7 @@ pub(crate) fn request(head: &[u8]) -> Request {
 }
 
 /// Reads the header of a response up to its empty line; `None` if it is not an HTTP response.
-pub(crate) fn response(head: &[u8]) -> Option<Response> {
+pub(crate) fn parse_response(head: &[u8]) -> Option<Response> {
     let (version, rest) = head.split_at_checked(b"HTTP/1.1 ".len())?;
     let (digits, _) = rest.split_first_chunk::<3>()?;
     if !version.starts_with(b"HTTP/1.") || !digits.iter().all(u8::is_ascii_digit) {
@@ -121,7 +121,7 @@ struct Frame {
     is_final: bool,
     mask: Option<[u8; 4]>,
     /// Received bytes of the payload.
-    done: u64,
+    received_bytes: u64,
     length: u64,
 }
 
@@ -133,7 +133,7 @@ impl Frame {
 
 impl Deframer {
     /// Buffered bytes of the message.
-    pub(crate) fn held(&self) -> usize {
+    pub(crate) fn buffered_bytes(&self) -> usize {
         self.message.len()
     }
 
@@ -151,12 +151,12 @@ impl Deframer {
                 },
             };
             let frame = self.read_payload(frame, bytes);
-            if frame.done < frame.length {
+            if frame.received_bytes < frame.length {
                 self.frame = Some(frame);
                 return None;
             }
             self.frame = None;
-            if let Some(step) = self.finish(frame) {
+            if let Some(step) = self.finish_frame(frame) {
                 return Some(step);
             }
         }
@@ -180,7 +180,7 @@ impl Deframer {
             };
             if self.held >= 2 && wanted <= self.held {
                 self.held = 0;
-                return Some(self.check(wanted));
+                return Some(self.parse_frame_header(wanted));
             }
             let (byte, rest) = bytes.split_first()?;
             *self.header.get_mut(self.held)? = *byte;
@@ -190,7 +190,7 @@ impl Deframer {
     }
 
     /// Rejects frames that RFC 6455, 5.2 and 5.5 forbid.
-    fn check(&mut self, length_of_header: usize) -> Option<Frame> {
+    fn parse_frame_header(&mut self, length_of_header: usize) -> Option<Frame> {
         let [first, second, rest @ ..] = &self.header;
         let length = match second & 0x7f {
             126 => u64::from(u16::from_be_bytes(*rest.first_chunk()?)),
@@ -209,7 +209,7 @@ impl Deframer {
             opcode: first & 0x0f,
             is_final: first & 0x80 != 0,
             mask,
-            done: 0,
+            received_bytes: 0,
             length,
         };
         let is_compressed = first & 0x40 != 0;
@@ -231,7 +231,7 @@ impl Deframer {
     }
 
     fn read_payload(&mut self, frame: Frame, bytes: &mut &[u8]) -> Frame {
-        let remaining = usize::try_from(frame.length - frame.done).unwrap_or(usize::MAX);
+        let remaining = usize::try_from(frame.length - frame.received_bytes).unwrap_or(usize::MAX);
         let (available, rest) = bytes.split_at_checked(remaining).unwrap_or((bytes, &[]));
         *bytes = rest;
         if !frame.is_control() && !self.is_compressed {
@@ -243,7 +243,7 @@ impl Deframer {
                 None => self.message.extend_from_slice(kept),
                 Some(mask) => {
                     // The mask continues where the last part of this frame ended.
-                    let phase = usize::try_from(frame.done % 4).unwrap_or_default();
+                    let phase = usize::try_from(frame.received_bytes % 4).unwrap_or_default();
                     let mask = mask.iter().cycle().skip(phase);
                     self.message
                         .extend(kept.iter().zip(mask).map(|(byte, mask)| byte ^ mask));
@@ -251,12 +251,12 @@ impl Deframer {
             }
         }
         Frame {
-            done: frame.done + available.len() as u64,
+            received_bytes: frame.received_bytes + available.len() as u64,
             ..frame
         }
     }
 
-    fn finish(&mut self, frame: Frame) -> Option<Step> {
+    fn finish_frame(&mut self, frame: Frame) -> Option<Step> {
         if frame.opcode == 8 {
             self.is_over = true;
             self.message = Vec::new();

@@ -33,7 +33,7 @@ fn frame(first: u8, mask: Option<[u8; 4]>, payload: &[u8]) -> Vec<u8> {
 }
 
 /// All results of these pieces.
-fn steps<'a>(pieces: impl IntoIterator<Item = &'a [u8]>) -> Vec<Step> {
+fn deframe_all<'a>(pieces: impl IntoIterator<Item = &'a [u8]>) -> Vec<Step> {
     let mut deframer = Deframer::default();
     let mut steps = Vec::new();
     for mut piece in pieces {
@@ -41,7 +41,7 @@ fn steps<'a>(pieces: impl IntoIterator<Item = &'a [u8]>) -> Vec<Step> {
             steps.push(step);
         }
         assert!(piece.is_empty());
-        assert!(deframer.held() <= MAX_MESSAGE);
+        assert!(deframer.buffered_bytes() <= MAX_MESSAGE);
     }
     steps
 }
@@ -70,7 +70,7 @@ fn the_opening_is_read_on_both_sides() {
         ("Sec-WebSocket-Protocol: sip\r\n", Request::Other),
         ("", Request::Other),
     ] {
-        assert_eq!(request(asks(fields).as_bytes()), expected, "{fields}");
+        assert_eq!(parse_request(asks(fields).as_bytes()), expected, "{fields}");
     }
     for (head, expected) in [
         (
@@ -86,10 +86,10 @@ fn the_opening_is_read_on_both_sides() {
         ("HTTP/1.1 abc\r\n\r\n", None),
         ("SIP/2.0  200 OK\r\n\r\n", None),
     ] {
-        let read = response(head.as_bytes()).map(|Response { status, is_sip }| (status, is_sip));
+        let read = parse_response(head.as_bytes()).map(|Response { status, is_sip }| (status, is_sip));
         assert_eq!(read, expected, "{head}");
     }
-    let opens = |status, is_sip, was_asked| Response { status, is_sip }.opens(was_asked);
+    let opens = |status, is_sip, was_asked| Response { status, is_sip }.starts_sip(was_asked);
     assert!(opens(101, Some(true), false) && opens(101, None, true));
     assert!(
         !opens(101, None, false) && !opens(101, Some(false), true) && !opens(200, Some(true), true)
@@ -103,7 +103,7 @@ fn messages_come_out_masked_or_not_and_of_any_length() {
         for mask in [None, Some([1, 2, 3, 4])] {
             let bytes = frame(TEXT, mask, &long[..length]);
             assert_eq!(
-                steps([&bytes[..]]),
+                deframe_all([&bytes[..]]),
                 [message(&long[..length])],
                 "{length} {mask:?}"
             );
@@ -111,7 +111,7 @@ fn messages_come_out_masked_or_not_and_of_any_length() {
     }
     let bytes = [frame(0x82, Some([9; 4]), &long), frame(TEXT, None, b"next")].concat();
     assert_eq!(
-        steps([&bytes[..]]),
+        deframe_all([&bytes[..]]),
         [message(&long[..MAX_MESSAGE]), message(b"next")]
     );
 }
@@ -136,7 +136,7 @@ fn a_message_in_pieces_is_one_and_control_frames_come_between() {
         message(b"second"),
         Step::Closed,
     ];
-    assert_eq!(steps([&bytes[..]]), expected);
+    assert_eq!(deframe_all([&bytes[..]]), expected);
 }
 
 #[test]
@@ -159,7 +159,7 @@ fn an_invalid_frame_ends_the_reading() {
         ),
     ] {
         assert_eq!(
-            steps([&bytes[..], &frame(TEXT, None, b"after")]),
+            deframe_all([&bytes[..], &frame(TEXT, None, b"after")]),
             [Step::Malformed],
             "{why}"
         );
@@ -174,7 +174,7 @@ fn compressed_messages_are_skipped() {
         frame(TEXT, None, b"plain"),
     ]
     .concat();
-    assert_eq!(steps([&bytes[..]]), [message(b"plain")]);
+    assert_eq!(deframe_all([&bytes[..]]), [message(b"plain")]);
 }
 
 proptest! {
@@ -195,7 +195,7 @@ proptest! {
         ends.extend([0, bytes.len()]);
         ends.sort_unstable();
         let expected: Vec<Step> = messages.iter().map(|(payload, _)| message(payload)).collect();
-        prop_assert_eq!(steps(ends.windows(2).map(|pair| &bytes[pair[0]..pair[1]])), expected);
+        prop_assert_eq!(deframe_all(ends.windows(2).map(|pair| &bytes[pair[0]..pair[1]])), expected);
     }
 
     #[test]
@@ -203,10 +203,10 @@ proptest! {
         bytes in proptest::collection::vec(any::<u8>(), 0..600),
         offset in 0_usize..600,
     ) {
-        let whole = steps([&bytes[..]]);
+        let whole = deframe_all([&bytes[..]]);
         let (one, two) = bytes.split_at(offset.min(bytes.len()));
-        prop_assert_eq!(steps([one, two]), whole);
-        request(&bytes);
-        response(&bytes);
+        prop_assert_eq!(deframe_all([one, two]), whole);
+        parse_request(&bytes);
+        parse_response(&bytes);
     }
 }

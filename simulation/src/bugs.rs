@@ -11,7 +11,7 @@ pub struct Bug {
     pub name: &'static str,
     /// The seed that last found the defect.
     pub seed: Option<u64>,
-    pub what: &'static str,
+    pub description: &'static str,
 }
 
 impl Bug {
@@ -25,20 +25,20 @@ impl Bug {
                 Some(Self {
                     name,
                     seed: seed.parse().ok(),
-                    what: what.trim(),
+                    description: what.trim(),
                 })
             })
     }
 
     /// Whether a scenario must find the defect, instead of a seed.
-    pub fn is_of_tasks(self) -> bool {
-        self.what.starts_with("jobs:")
+    pub fn is_found_by_scenario(self) -> bool {
+        self.description.starts_with("jobs:")
     }
 
     /// The rule of the sequence judge that must find the defect; 0: none.
     pub fn rule(self) -> u8 {
         let number = self
-            .what
+            .description
             .strip_prefix("sequences: rule ")
             .and_then(|rest| rest.get(..1));
         number.and_then(|number| number.parse().ok()).unwrap_or(0)
@@ -54,9 +54,9 @@ pub const ARE_PLANTED: bool = cfg!(bug);
 
 /// Switches one defect on and all others off, on this thread. Has no effect in a build without
 /// defects.
-pub fn switch(bug: Option<Bug>) {
+pub fn enable_only(bug: Option<Bug>) {
     #[cfg(bug)]
-    log_format::planted::switch(bug.map(|bug| bug.name));
+    log_format::planted::enable_only(bug.map(|bug| bug.name));
     #[cfg(not(bug))]
     let _ = bug;
 }

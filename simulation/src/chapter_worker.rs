@@ -14,7 +14,7 @@ use node::seal::fetch::{self, FetchOrder, Fetcher, RepairSource};
 use node::state::{Housekeeping, HousekeepingContext};
 use node::{CountOrder, EraseOrder, Input, SealOrder};
 
-use crate::repair_sources::Others;
+use crate::repair_sources::OtherHosts;
 
 /// Size of a response from another host, small enough to split files.
 const PART_BYTES: usize = 4 << 10;
@@ -50,7 +50,7 @@ impl RepairSource for PeerDisk {
         name: &str,
         offset: u64,
     ) -> Result<FilePart, BulkError> {
-        let part = fetch::file_part(&self.disk, &self.data, chapter, name, offset, PART_BYTES);
+        let part = fetch::read_file_part(&self.disk, &self.data, chapter, name, offset, PART_BYTES);
         part.map_err(|reason| BulkError::Refused {
             host: self.host,
             reason,
@@ -86,9 +86,9 @@ pub(crate) struct ChapterWorker {
     /// The data that a fetch has received so far.
     fetcher: Fetcher,
     /// The host that provides chapters.
-    other: Option<PeerDisk>,
+    provider: Option<PeerDisk>,
     /// Hosts that could not provide the chapters, so that the next host is asked.
-    refused: BTreeSet<HostId>,
+    failed_providers: BTreeSet<HostId>,
 }
 
 impl ChapterWorker {
@@ -113,7 +113,7 @@ impl ChapterWorker {
         self.context.as_ref().map(|context| &context.history)
     }
 
-    pub(crate) fn order(&mut self, order: ChapterOrder) {
+    pub(crate) fn enqueue(&mut self, order: ChapterOrder) {
         self.queue.push_back(order);
     }
 
@@ -146,32 +146,32 @@ impl ChapterWorker {
 
     /// Whether this host has already failed to provide the chapters.
     pub(crate) fn was_refused_by(&self, host: HostId) -> bool {
-        self.refused.contains(&host)
+        self.failed_providers.contains(&host)
     }
 
     /// Sets the host that provides chapters; `None` if it cannot be reached.
     pub(crate) fn set_provider(&mut self, other: Option<PeerDisk>) {
-        self.other = other;
+        self.provider = other;
     }
 
     /// Starts the next order if there is no current one. Returns whether there is current work now.
-    pub(crate) fn take(&mut self) -> bool {
+    pub(crate) fn start_next_order(&mut self) -> bool {
         let is_free = self.in_flight.is_none();
         if is_free {
             self.in_flight = self.queue.pop_front();
             self.fetcher = Fetcher::default();
-            self.refused.clear();
+            self.failed_providers.clear();
         }
         is_free && self.in_flight.is_some()
     }
 
     /// Completes the current step. A step that fails is repeated later.
-    pub(crate) fn finish(&mut self, repair_sources: &mut Others) -> Result<Progress, ChapterError> {
+    pub(crate) fn finish_step(&mut self, repair_sources: &mut OtherHosts) -> Result<Progress, ChapterError> {
         let (Some(context), Some(order)) = (&self.context, &self.in_flight) else {
             return Ok(Progress::Done(None));
         };
         let progress = match order {
-            ChapterOrder::Fetch(order) => match &mut self.other {
+            ChapterOrder::Fetch(order) => match &mut self.provider {
                 None => Progress::Done(Some(Input::FetchFailed {
                     index: order.at.index,
                 })),
@@ -180,7 +180,7 @@ impl ChapterWorker {
                         fetched.map_or(Progress::Working, |fetched| Progress::Done(Some(fetched)))
                     }
                     Err(_) => {
-                        self.refused.insert(other.host);
+                        self.failed_providers.insert(other.host);
                         Progress::Working
                     }
                 },
@@ -192,11 +192,11 @@ impl ChapterWorker {
                     held: &[],
                     pause: &mut || (),
                 };
-                Progress::Done(housekeeping.work(&mut tools).answer)
+                Progress::Done(housekeeping.run(&mut tools).answer)
             }
             ChapterOrder::Seal(order) => Progress::Done(Some(context.seal(order)?)),
             ChapterOrder::Count(order) => {
-                let counts = node::seal::count(&context.history, *order, &mut || ()).ok();
+                let counts = node::seal::count_attacks(&context.history, *order, &mut || ()).ok();
                 Progress::Done(Some(Input::Counted {
                     chapter: order.chapter,
                     counts,
@@ -215,11 +215,11 @@ impl ChapterWorker {
 
     /// Handles the end of the process: completes the current work as far as the disk allows,
     /// without a report.
-    pub(crate) fn end(&mut self) {
-        let _ = self.finish(&mut Others::default());
+    pub(crate) fn on_process_end(&mut self) {
+        let _ = self.finish_step(&mut OtherHosts::default());
         self.context = None;
         self.in_flight = None;
-        self.other = None;
+        self.provider = None;
         self.queue.clear();
     }
 }

@@ -59,10 +59,10 @@ impl HostClock {
         let wall = EPOCH
             .before(Skew::NO_OFFSET)
             .after(self.skew.offset)
-            .after(self.drifted(at));
+            .after(self.apply_drift(at));
         Now {
             wall,
-            monotonic: self.drifted(at.saturating_sub(self.started)),
+            monotonic: self.apply_drift(at.saturating_sub(self.started)),
         }
     }
 
@@ -71,7 +71,7 @@ impl HostClock {
         scale(counted, MILLION, MILLION + self.skew.drift - Skew::NO_DRIFT)
     }
 
-    fn drifted(&self, elapsed: Duration) -> Duration {
+    fn apply_drift(&self, elapsed: Duration) -> Duration {
         scale(elapsed, MILLION + self.skew.drift - Skew::NO_DRIFT, MILLION)
     }
 }

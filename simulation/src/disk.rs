@@ -30,9 +30,9 @@ use crate::prng::Prng;
 
 /// Number of disk changes in a write, including those that start a new file. A crash can occur
 /// between any two of them.
-pub(crate) const CHANGES_OF_A_WRITE: u64 = 8;
+pub(crate) const DISK_CHANGES_PER_WRITE: u64 = 8;
 /// Number of disk changes in fetching a chapter.
-pub(crate) const CHANGES_OF_A_FETCH: u64 = 32;
+pub(crate) const DISK_CHANGES_PER_FETCH: u64 = 32;
 /// Maximum number of repairs of one log in a row. Only one place is damaged.
 const MAX_REPAIRS: usize = 8;
 /// Size of a file header, and alignment of batches.
@@ -163,10 +163,10 @@ impl Rot {
             .unwrap_or_default();
         let mut prng = Prng::new(self.place);
         match self.kind {
-            RotKind::FlipLast => flip(disk, &path, &bytes, *last, &mut prng),
+            RotKind::FlipLast => flip_random_bit(disk, &path, &bytes, *last, &mut prng),
             RotKind::FlipAny => {
                 let block = prng.pick(&written).copied().unwrap_or(*last);
-                flip(disk, &path, &bytes, block, &mut prng)
+                flip_random_bit(disk, &path, &bytes, block, &mut prng)
             }
             RotKind::LoseSector => prng.pick(before).is_some_and(|block| {
                 disk.overwrite(&path, *block as u64, &[0; log_format::disk::SECTOR])
@@ -190,7 +190,7 @@ fn retire(
     erased: LogIndex,
     retired_below: LogIndex,
 ) -> Result<LogIndex, WriterError> {
-    wal.leave_behind(erased)
+    wal.start_new_file_after(erased)
         .map_err(|source| WriterError::Retire {
             below: erased,
             source,
@@ -203,7 +203,7 @@ fn retire(
 }
 
 /// Changes a bit in a written sector.
-fn flip(disk: &MemoryDisk, path: &Path, bytes: &[u8], block: usize, prng: &mut Prng) -> bool {
+fn flip_random_bit(disk: &MemoryDisk, path: &Path, bytes: &[u8], block: usize, prng: &mut Prng) -> bool {
     let sectors = bytes
         .get(block..)
         .unwrap_or_default()
@@ -375,11 +375,11 @@ impl Drive {
     }
 
     /// Starts writing all queued requests.
-    pub(crate) fn take(&mut self) -> Released {
+    pub(crate) fn start_write(&mut self) -> Released {
         let mut gathered = Gathered::default();
         let mut early = Vec::new();
         while !gathered.is_full()
-            && let Some(mut request) = self.queue.pop_front_if(|request| gathered.takes(request))
+            && let Some(mut request) = self.queue.pop_front_if(|request| gathered.can_add(request))
         {
             if self.ack_mode == AckMode::AcksBeforeSync {
                 early.extend(
@@ -401,7 +401,7 @@ impl Drive {
     }
 
     /// Completes the current write.
-    pub(crate) fn finish(&mut self) -> Result<Released, WriterError> {
+    pub(crate) fn finish_write(&mut self) -> Result<Released, WriterError> {
         let (Some(wal), Some(gathered)) = (&mut self.wal, self.in_flight.take()) else {
             return Ok(Released::default());
         };
@@ -452,7 +452,7 @@ impl Drive {
     }
 
     /// Damages a closed log. Returns whether there was data to damage.
-    pub(crate) fn rot(&self, rot: Rot) -> bool {
+    pub(crate) fn inject_rot(&self, rot: Rot) -> bool {
         rot.inject(&self.disk, &self.data.join("wal"))
     }
 
@@ -460,7 +460,7 @@ impl Drive {
     /// Returns whether the log can be opened now.
     pub(crate) fn repair(&self, fetch: impl Fn(LogIndex, LogIndex) -> Vec<Vec<LogEntry>>) -> bool {
         for _ in 0..MAX_REPAIRS {
-            let order = match repair::find(&self.disk, &self.data, &self.identity) {
+            let order = match repair::next_repair(&self.disk, &self.data, &self.identity) {
                 Ok(Some(order)) => order,
                 Ok(None) => return true,
                 Err(_) => return false,
@@ -481,7 +481,7 @@ impl Drive {
     }
 
     /// Does the housekeeping of an idle writer.
-    pub(crate) fn idle(&mut self) -> Result<(), WriterError> {
+    pub(crate) fn do_idle_housekeeping(&mut self) -> Result<(), WriterError> {
         let Some(wal) = &mut self.wal else {
             return Ok(());
         };
@@ -508,7 +508,7 @@ impl Drive {
     }
 
     /// The index below which the host has allowed the removal of entries.
-    pub(crate) fn may_go_below(&self) -> LogIndex {
+    pub(crate) fn retirable_below(&self) -> LogIndex {
         self.retire.0
     }
 
@@ -537,7 +537,7 @@ impl Drive {
     }
 
     /// The disk and the data directory on it.
-    pub(crate) fn place(&self) -> (&MemoryDisk, &Path) {
+    pub(crate) fn disk_and_directory(&self) -> (&MemoryDisk, &Path) {
         (&self.disk, &self.data)
     }
 
@@ -548,7 +548,7 @@ impl Drive {
 
     /// Begins the end of the process: fewer than `max_changes` changes of the current work still
     /// reach the disk.
-    pub(crate) fn begin_end(&mut self, max_changes: u64, prng: &mut Prng) {
+    pub(crate) fn limit_remaining_changes(&mut self, max_changes: u64, prng: &mut Prng) {
         let changes = prng.below(max_changes);
         let is_cut = self.is_write_fault_under_way
             && matches!(self.write_fault, Some(WriteFault::Cut { .. }));
@@ -558,7 +558,7 @@ impl Drive {
     }
 
     /// Completes the current write as far as the disk allows, without a report.
-    pub(crate) fn abandon(&mut self) {
+    pub(crate) fn abandon_write(&mut self) {
         if let (Some(mut wal), Some(gathered)) = (self.wal.take(), self.in_flight.take()) {
             let hard_state = gathered.hard_state().unwrap_or(self.hard_state);
             let _ = gathered.write(&mut wal, hard_state);

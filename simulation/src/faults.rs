@@ -246,7 +246,7 @@ impl Faults {
             },
         };
         let skews = std::array::from_fn(|_| {
-            let drawn = skew(&mut prng);
+            let drawn = draw_skew(&mut prng);
             if is_on(Class::Skew) {
                 drawn
             } else {
@@ -284,7 +284,7 @@ impl Faults {
     }
 
     /// The active classes.
-    pub(crate) fn on(&self) -> Vec<Class> {
+    pub(crate) fn active_classes(&self) -> Vec<Class> {
         self.drawn
             .iter()
             .copied()
@@ -302,14 +302,14 @@ impl Faults {
     }
 
     /// Number of machines that join regardless of faults.
-    pub(crate) fn joiners(&mut self) -> u64 {
+    pub(crate) fn draw_joiner_count(&mut self) -> u64 {
         let drawn = self.prng.below(4);
         if self.is_on(Class::Members) { drawn } else { 0 }
     }
 
     /// The clocks of a machine that joins later.
-    pub(crate) fn later_skew(&mut self) -> Skew {
-        let drawn = skew(&mut self.prng);
+    pub(crate) fn draw_joiner_skew(&mut self) -> Skew {
+        let drawn = draw_skew(&mut self.prng);
         if self.is_on(Class::Skew) && !self.has_ended {
             drawn
         } else {
@@ -347,7 +347,7 @@ impl Faults {
     }
 
     /// The time that the next sync takes.
-    pub(crate) fn sync_time(&mut self) -> Duration {
+    pub(crate) fn draw_sync_time(&mut self) -> Duration {
         let slow = self.prng.chance_per_mille(100);
         let stalls = self.prng.chance_per_mille(10);
         let max_time = match (slow, stalls && self.is_on(Class::Stall)) {
@@ -356,7 +356,7 @@ impl Faults {
             (true, false) => self.sync,
             (false, false) => QUICK_SYNC,
         };
-        Duration::from_micros(100) + self.prng.up_to(max_time)
+        Duration::from_micros(100) + self.prng.log_uniform_up_to(max_time)
     }
 
     /// Whether all faults have ended.
@@ -382,13 +382,13 @@ impl Faults {
         let host = *self.prng.pick(hosts)?;
         let other = *self.prng.pick(hosts)?;
         let mut prng = self.prng.fork();
-        let fault = fault(class, host, other, hosts, &mut prng);
+        let fault = draw_fault(class, host, other, hosts, &mut prng);
         (!self.has_ended && self.is_on(class)).then_some(fault)
     }
 }
 
-fn fault(class: Class, host: HostId, other: HostId, hosts: &[HostId], prng: &mut Prng) -> Fault {
-    let down = Duration::from_millis(20) + prng.up_to(MAX_DOWNTIME);
+fn draw_fault(class: Class, host: HostId, other: HostId, hosts: &[HostId], prng: &mut Prng) -> Fault {
+    let down = Duration::from_millis(20) + prng.log_uniform_up_to(MAX_DOWNTIME);
     let end = if prng.chance_per_mille(500) {
         End::PowerCut
     } else {
@@ -415,7 +415,7 @@ fn fault(class: Class, host: HostId, other: HostId, hosts: &[HostId], prng: &mut
         Class::DiskError => Fault::Doom {
             host,
             doom: WriteFault::Error {
-                fault: disk_fault(prng),
+                fault: draw_disk_fault(prng),
                 end,
             },
             down,
@@ -427,21 +427,21 @@ fn fault(class: Class, host: HostId, other: HostId, hosts: &[HostId], prng: &mut
         },
         Class::Split if prng.chance_per_mille(400) => Fault::Heal,
         Class::Split => Fault::Split {
-            cut: split(prng, host, other, hosts),
+            cut: draw_partition(prng, host, other, hosts),
         },
         Class::Clog => Fault::Clog {
             from: host,
             to: other,
-            time: prng.up_to(MAX_DOWNTIME),
+            time: prng.log_uniform_up_to(MAX_DOWNTIME),
         },
         Class::Reset => Fault::Reset { one: host, other },
         Class::Pause => Fault::Pause {
             host,
-            time: prng.up_to(MAX_PAUSE),
+            time: prng.log_uniform_up_to(MAX_PAUSE),
         },
         Class::SetClock => Fault::SetClock {
             host,
-            offset: skew(prng).offset,
+            offset: draw_skew(prng).offset,
         },
         Class::Transfer => Fault::Transfer {
             at: other,
@@ -452,19 +452,19 @@ fn fault(class: Class, host: HostId, other: HostId, hosts: &[HostId], prng: &mut
         Class::Wipe => Fault::Wipe { host },
         Class::LiveRot => Fault::Spoil {
             host,
-            spoil: Spoil::rot(prng),
+            spoil: Spoil::draw_corruption(prng),
             down: None,
         },
         Class::RotWhileDown => Fault::Spoil {
             host,
-            spoil: Spoil::rot(prng),
+            spoil: Spoil::draw_corruption(prng),
             down: Some(down),
         },
         Class::Unreadable => {
             let down = prng.chance_per_mille(500).then_some(down);
             Fault::Spoil {
                 host,
-                spoil: Spoil::unreadable(prng),
+                spoil: Spoil::draw_unreadable(prng),
                 down,
             }
         }
@@ -492,7 +492,7 @@ fn fault(class: Class, host: HostId, other: HostId, hosts: &[HostId], prng: &mut
 }
 
 /// A failing device or a full disk, at any call of a write.
-fn disk_fault(prng: &mut Prng) -> DiskFault {
+fn draw_disk_fault(prng: &mut Prng) -> DiskFault {
     use std::io::ErrorKind;
     let failing = [
         (Operation::SyncData, ErrorKind::Other),
@@ -515,7 +515,7 @@ fn disk_fault(prng: &mut Prng) -> DiskFault {
     }
 }
 
-fn skew(prng: &mut Prng) -> Skew {
+fn draw_skew(prng: &mut Prng) -> Skew {
     let min_offset = Skew::NO_OFFSET - MAX_SKEW;
     let max_offset = Skew::NO_OFFSET + MAX_SKEW;
     Skew {
@@ -526,7 +526,7 @@ fn skew(prng: &mut Prng) -> Skew {
 
 /// Isolates one host, one direction, or the incoming messages of one host, or cuts any set of
 /// directions.
-fn split(prng: &mut Prng, host: HostId, other: HostId, hosts: &[HostId]) -> Vec<(HostId, HostId)> {
+fn draw_partition(prng: &mut Prng, host: HostId, other: HostId, hosts: &[HostId]) -> Vec<(HostId, HostId)> {
     let kind = prng.below(4);
     let directions = hosts
         .iter()

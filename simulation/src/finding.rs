@@ -28,7 +28,7 @@ pub(crate) fn find_bugs(only: Option<Bug>, seeds: &Range<u64>, threads: usize) -
     };
     let worker = || {
         while let Some(bug) = next() {
-            let result = search(bug, seeds);
+            let result = find_failing_seed(bug, seeds);
             found.fetch_add(usize::from(result.is_some()), Ordering::Relaxed);
             let (seed, checker) = result
                 .map_or((None, "NOT FOUND".to_owned()), |(seed, checker)| {
@@ -42,7 +42,7 @@ pub(crate) fn find_bugs(only: Option<Bug>, seeds: &Range<u64>, threads: usize) -
             let seed = seed.map_or("-".to_owned(), |seed| seed.to_string());
             println!(
                 "{:<29} {seed:>6}  {checker:<13} {}{advice}",
-                bug.name, bug.what
+                bug.name, bug.description
             );
         }
     };
@@ -61,8 +61,8 @@ pub(crate) fn find_bugs(only: Option<Bug>, seeds: &Range<u64>, threads: usize) -
 }
 
 /// The seed that finds a defect, and the check. Scenarios have no seed.
-fn search(bug: Bug, seeds: &Range<u64>) -> Option<(Option<u64>, Checker)> {
-    if bug.is_of_tasks() {
+fn find_failing_seed(bug: Bug, seeds: &Range<u64>) -> Option<(Option<u64>, Checker)> {
+    if bug.is_found_by_scenario() {
         return Some((
             None,
             fails_only_with(bug, || Some(scenarios().err()?.checker))?,
@@ -75,9 +75,9 @@ fn search(bug: Bug, seeds: &Range<u64>) -> Option<(Option<u64>, Checker)> {
 /// The check that fails with the defect, unless the run also fails without it, which would prove
 /// nothing.
 fn fails_only_with(bug: Bug, failure: impl Fn() -> Option<Checker>) -> Option<Checker> {
-    bugs::switch(Some(bug));
+    bugs::enable_only(Some(bug));
     let checker = failure();
-    bugs::switch(None);
+    bugs::enable_only(None);
     if checker.is_some() && failure().is_none() {
         checker
     } else {
@@ -86,7 +86,7 @@ fn fails_only_with(bug: Bug, failure: impl Fn() -> Option<Checker>) -> Option<Ch
 }
 
 fn try_seed(bug: Bug, seed: u64) -> Option<Checker> {
-    if bug.what.starts_with("sequences:") {
+    if bug.description.starts_with("sequences:") {
         sequences::judge(&sequences::draw(seed))
             .breaks_rule(bug.rule())
             .then_some(Checker::Sequences)

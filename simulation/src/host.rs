@@ -24,10 +24,10 @@ use thiserror::Error;
 
 use crate::chapter_worker::ChapterWorker;
 use crate::clock::{HostClock, Skew};
-use crate::disk::{AckMode, CHANGES_OF_A_FETCH, CHANGES_OF_A_WRITE, Drive, End, Held};
+use crate::disk::{AckMode, DISK_CHANGES_PER_FETCH, DISK_CHANGES_PER_WRITE, Drive, End, Held};
 use crate::planted::Planted;
 use crate::prng::Prng;
-use crate::repair_sources::Others;
+use crate::repair_sources::OtherHosts;
 use crate::spool::SpoolThread;
 
 const CLUSTER: ClusterId = ClusterId::new(*b"simulated hosts!");
@@ -106,7 +106,7 @@ pub(crate) struct Host {
     pub(crate) id: HostId,
     setup: Setup,
     /// The hosts in this host's start-up configuration.
-    known: Vec<HostId>,
+    configured_hosts: Vec<HostId>,
     pub(crate) clock: HostClock,
     pub(crate) drive: Drive,
     process_id: ProcessId,
@@ -149,22 +149,22 @@ struct Process {
     unreachable: BTreeSet<HostId>,
     reported_durable: u64,
     iteration: IterationState,
-    ending: Option<Ending>,
+    ending: Option<PlannedCrash>,
     /// The kernel's blocks from the log, updated by single changes.
     kernel: FirewallPlan,
     /// Addresses that this host's sensor has blocked provisionally.
     provisional: BTreeSet<IpAddr>,
     /// Provisional blocks that the log may never decide.
-    unheard: BTreeSet<IpAddr>,
+    maybe_undecided: BTreeSet<IpAddr>,
     /// The hosts that the transport accepts.
     peers: BTreeSet<HostId>,
 }
 
 /// A planned crash: how many outputs the process still produces in its next iteration, and its
 /// downtime.
-pub(crate) type Ending = (usize, Duration);
+pub(crate) type PlannedCrash = (usize, Duration);
 /// The outputs of an iteration, and the planned crash, if any.
-pub(crate) type IterationOutput = (Vec<Output>, Option<Ending>);
+pub(crate) type IterationOutput = (Vec<Output>, Option<PlannedCrash>);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum IterationState {
@@ -178,7 +178,7 @@ impl Host {
         Self {
             id,
             setup,
-            known,
+            configured_hosts: known,
             clock: HostClock::new(skew),
             drive: drive(id, setup),
             process_id: ProcessId(0),
@@ -226,14 +226,14 @@ impl Host {
     pub(crate) fn boot(
         &mut self,
         at: Duration,
-        others: &mut Others,
+        others: &mut OtherHosts,
         prng: &mut Prng,
     ) -> Result<Vec<Output>, BootError> {
         let booted = self.try_boot(at, others, prng);
         if booted.is_err() {
             self.spool.end();
-            self.chapter_worker.end();
-            self.drive.abandon();
+            self.chapter_worker.on_process_end();
+            self.drive.abandon_write();
         }
         booted
     }
@@ -241,16 +241,16 @@ impl Host {
     fn try_boot(
         &mut self,
         at: Duration,
-        others: &mut Others,
+        others: &mut OtherHosts,
         prng: &mut Prng,
     ) -> Result<Vec<Output>, BootError> {
         let (mut restored, reader) = self.drive.boot(prng.fork())?;
         let commit = restored.hard_state.commit;
-        let first = first_checked(self.drive.place(), restored.hard_state.commit);
-        let repaired = repair(self.drive.place(), &reader, first, others);
+        let first = first_checked(self.drive.disk_and_directory(), restored.hard_state.commit);
+        let repaired = repair(self.drive.disk_and_directory(), &reader, first, others);
         repaired.map_err(|error| BootError::Repair(format!("{error:#}")))?;
         let identity = self.drive.identity();
-        let (disk, data) = self.drive.place();
+        let (disk, data) = self.drive.disk_and_directory();
         let start = self.process_id.0 + 1;
         let spooled = self.spool.open(
             disk,
@@ -269,7 +269,7 @@ impl Host {
             max_tail_bytes: self.setup.max_tail,
             ..CoreConfig::new(self.id)
         };
-        let (disk, data) = self.drive.place();
+        let (disk, data) = self.drive.disk_and_directory();
         let history = || History::new(Arc::new(disk.clone()), data, reader.clone());
         self.chapter_worker
             .open(disk.clone(), data.to_owned(), CLUSTER, history());
@@ -291,7 +291,7 @@ impl Host {
         node.start(&mut outputs);
         // The first convergence uses the whole plan, which contains all earlier changes.
         outputs.retain(|output| !matches!(output, Output::Firewall { .. }));
-        let kernel = firewall::desired(node.model(), self.id, node.model().last_accepted_at());
+        let kernel = firewall::desired_plan(node.model(), self.id, node.model().last_accepted_at());
         let peers = node.members().into_keys().collect();
         self.process = Some(Process {
             node,
@@ -303,7 +303,7 @@ impl Host {
             ending: None,
             kernel,
             provisional: BTreeSet::new(),
-            unheard: BTreeSet::new(),
+            maybe_undecided: BTreeSet::new(),
             peers,
         });
         Ok(outputs)
@@ -314,7 +314,7 @@ impl Host {
             Planted::ReuseObservationNumbers => 1,
             Planted::Nothing | Planted::AckBeforeSync | Planted::NewIdOnRetry => self.process_id.0,
         };
-        let hosts = self.known.iter().map(|host| KnownHost {
+        let hosts = self.configured_hosts.iter().map(|host| KnownHost {
             host: *host,
             name: format!("host-{host}"),
             addresses: vec![address_of(*host)],
@@ -335,11 +335,11 @@ impl Host {
         self.resumes_at = Duration::ZERO;
         self.stalls_until = Duration::ZERO;
         let is_fetching = self.chapter_worker.fetches_from().is_some();
-        self.drive.begin_end(
+        self.drive.limit_remaining_changes(
             if is_fetching {
-                CHANGES_OF_A_FETCH
+                DISK_CHANGES_PER_FETCH
             } else {
-                CHANGES_OF_A_WRITE
+                DISK_CHANGES_PER_WRITE
             },
             prng,
         );
@@ -348,15 +348,15 @@ impl Host {
         for iteration in 0..3 {
             match (first + iteration) % 3 {
                 0 => self.spool.end(),
-                1 => self.drive.abandon(),
-                _ => self.chapter_worker.end(),
+                1 => self.drive.abandon_write(),
+                _ => self.chapter_worker.on_process_end(),
             }
         }
         self.drive.end(end, prng);
     }
 
     /// Makes the process end in the next iteration, after this many outputs.
-    pub(crate) fn end_after(&mut self, outputs: usize, down: Duration) {
+    pub(crate) fn crash_after_outputs(&mut self, outputs: usize, down: Duration) {
         if let Some(process) = &mut self.process {
             process.ending = Some((outputs, down));
         }
@@ -441,14 +441,14 @@ impl Host {
     }
 
     /// Lifts a provisional block that the log has decided against.
-    pub(crate) fn lift(&mut self, source: IpAddr) {
+    pub(crate) fn lift_provisional_block(&mut self, source: IpAddr) {
         if let Some(process) = &mut self.process {
             process.provisional.remove(&source);
         }
     }
 
     /// Applies a decision of the log, after which the block is no longer provisional.
-    pub(crate) fn enforce(&mut self, change: &FirewallChange) {
+    pub(crate) fn apply_firewall_change(&mut self, change: &FirewallChange) {
         if let Some(process) = &mut self.process {
             process.kernel.apply(change);
             process
@@ -465,18 +465,18 @@ impl Host {
     }
 
     /// Makes the transport accept these hosts from now on.
-    pub(crate) fn follow(&mut self, members: &Members) {
+    pub(crate) fn set_peers(&mut self, members: &Members) {
         if let Some(process) = &mut self.process {
             process.peers = members.keys().copied().collect();
         }
     }
 
     /// Whether the transport accepts a host: a known one, or one that may have joined recently.
-    pub(crate) fn speaks_with(&self, peer: HostId) -> bool {
+    pub(crate) fn accepts_peer(&self, peer: HostId) -> bool {
         let highest_known_host = |process: &Process| {
             let views = process.node.views();
             let views = views.read().unwrap_or_else(PoisonError::into_inner);
-            self.known
+            self.configured_hosts
                 .iter()
                 .copied()
                 .chain(views.hosts.rows().map(|row| row.host))
@@ -508,10 +508,10 @@ impl Host {
     }
 
     /// An address that is still blocked provisionally although the log has decided otherwise.
-    pub(crate) fn stray(&self) -> Option<IpAddr> {
+    pub(crate) fn stray_provisional_block(&self) -> Option<IpAddr> {
         let Process {
             provisional,
-            unheard,
+            maybe_undecided: unheard,
             node,
             ..
         } = self.process.as_ref()?;
@@ -523,9 +523,9 @@ impl Host {
 
     /// Records that the spool has lost records, so the log may never decide some provisional
     /// blocks. The kernel drops those within a minute.
-    pub(crate) fn note_loss(&mut self) {
+    pub(crate) fn record_spool_loss(&mut self) {
         if let Some(process) = &mut self.process {
-            process.unheard.clone_from(&process.provisional);
+            process.maybe_undecided.clone_from(&process.provisional);
         }
     }
 

@@ -11,7 +11,7 @@ use std::{fs, thread};
 use simulation::bugs;
 use simulation::sequences::{Check, Exemption, Stored, draw, judge, shrink};
 
-use crate::{Arguments, commit};
+use crate::{Arguments, git_commit};
 
 /// How many failed seeds of one check are shortened and printed.
 const MAX_SHOWN: u64 = 8;
@@ -34,7 +34,7 @@ pub(crate) fn run(arguments: &Arguments) -> ExitCode {
     let tally = Mutex::new(Tally::default());
     let next = AtomicU64::new(seeds.start);
     let work = || {
-        bugs::switch(arguments.bug); // A switch of this thread.
+        bugs::enable_only(arguments.bug); // A switch of this thread.
         for seed in std::iter::repeat_with(|| next.fetch_add(1, Ordering::Relaxed)) {
             if seeds.end <= seed || !(run_seed(seed, arguments, &tally) || arguments.keep_going) {
                 return next.store(seeds.end, Ordering::Relaxed);
@@ -63,7 +63,7 @@ pub(crate) fn run(arguments: &Arguments) -> ExitCode {
     }
     println!(
         "{done} seeds with {steps} steps, {failed} failed; commit {}",
-        commit()
+        git_commit()
     );
     if failed == 0 {
         ExitCode::SUCCESS
@@ -124,7 +124,7 @@ fn run_seed(seed: u64, arguments: &Arguments, tally: &Mutex<Tally>) -> bool {
                 steps,
                 actions: shrunk_verdict.actions,
             };
-            store(
+            write_steps_file(
                 &stored,
                 format!("{seed}-{check:?}.steps").as_ref(),
                 arguments,
@@ -142,7 +142,7 @@ fn run_seed(seed: u64, arguments: &Arguments, tally: &Mutex<Tally>) -> bool {
             steps: steps.clone(),
             actions: verdict.actions,
         };
-        store(&stored, format!("{seed}.steps").as_ref(), arguments);
+        write_steps_file(&stored, format!("{seed}.steps").as_ref(), arguments);
     }
     let mut tally = lock();
     tally.done += 1;
@@ -159,7 +159,7 @@ fn run_seed(seed: u64, arguments: &Arguments, tally: &Mutex<Tally>) -> bool {
 }
 
 pub(crate) fn replay(arguments: &Arguments) -> ExitCode {
-    bugs::switch(arguments.bug);
+    bugs::enable_only(arguments.bug);
     let mut failed = 0;
     for path in &arguments.replay {
         if let Err(error) = replay_file(path, arguments) {
@@ -170,7 +170,7 @@ pub(crate) fn replay(arguments: &Arguments) -> ExitCode {
     println!(
         "{} stored sequences, {failed} failed; commit {}",
         arguments.replay.len(),
-        commit()
+        git_commit()
     );
     if failed == 0 {
         ExitCode::SUCCESS
@@ -195,7 +195,7 @@ fn replay_file(path: &Path, arguments: &Arguments) -> Result<(), String> {
     let Some(deviation) = stored.deviation(&verdict) else {
         return Ok(());
     };
-    store(
+    write_steps_file(
         &Stored {
             actions: verdict.actions,
             ..stored
@@ -206,7 +206,7 @@ fn replay_file(path: &Path, arguments: &Arguments) -> Result<(), String> {
     Err(deviation)
 }
 
-fn store(stored: &Stored, name: &OsStr, arguments: &Arguments) {
+fn write_steps_file(stored: &Stored, name: &OsStr, arguments: &Arguments) {
     let path = arguments.store.join(name);
     match fs::create_dir_all(&arguments.store).and_then(|()| fs::write(&path, stored.to_string())) {
         Ok(()) => println!("the steps are in {}", path.display()),

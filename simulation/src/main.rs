@@ -133,8 +133,8 @@ fn main() -> ExitCode {
         return judging::run(&arguments);
     }
     if let (true, Some(seeds)) = (arguments.servers, &arguments.seeds) {
-        bugs::switch(arguments.bug);
-        return try_servers(seeds, &arguments);
+        bugs::enable_only(arguments.bug);
+        return run_server_seeds(seeds, &arguments);
     }
     let default_hook = std::panic::take_hook();
     std::panic::set_hook(Box::new(move |panic| {
@@ -169,7 +169,7 @@ fn run_seeds(seeds: impl Iterator<Item = u64> + Send, arguments: &Arguments) -> 
     let is_over = AtomicBool::new(false);
     let tally = Mutex::new(Tally::default());
     let work = || {
-        bugs::switch(arguments.bug); // A switch of this thread.
+        bugs::enable_only(arguments.bug); // A switch of this thread.
         while !is_over.load(Ordering::Relaxed) {
             let Some(seed) = seeds.lock().unwrap_or_else(PoisonError::into_inner).next() else {
                 return;
@@ -227,7 +227,7 @@ fn run_seed(seed: u64, arguments: &Arguments, tally: &Mutex<Tally>) -> bool {
     }
 }
 
-fn try_servers(seeds: &Range<u64>, arguments: &Arguments) -> ExitCode {
+fn run_server_seeds(seeds: &Range<u64>, arguments: &Arguments) -> ExitCode {
     let mut failed = 0;
     let mut sum = Work::default();
     match scenarios().and_then(|_| Ok(shared_matrix(1)?.into_iter().chain(matrix(1)?))) {
@@ -254,7 +254,7 @@ fn try_servers(seeds: &Range<u64>, arguments: &Arguments) -> ExitCode {
             failed += 1;
             println!(
                 "a scenario or the matrix fails; commit {}; {violation}",
-                commit()
+                git_commit()
             );
         }
     }
@@ -268,7 +268,7 @@ fn try_servers(seeds: &Range<u64>, arguments: &Arguments) -> ExitCode {
             Ok(work) => sum.add(&work),
             Err(violation) => {
                 failed += 1;
-                println!("seed {seed} fails; commit {}; {violation}", commit());
+                println!("seed {seed} fails; commit {}; {violation}", git_commit());
             }
         }
     }
@@ -305,7 +305,7 @@ fn print_failure(failure: &Failure, arguments: &Arguments) {
     }
     println!(
         "seed {seed} fails; commit {}; trace {trace_hash:016x}; {violation}",
-        commit()
+        git_commit()
     );
     if !arguments.nodes {
         println!(
@@ -316,7 +316,7 @@ fn print_failure(failure: &Failure, arguments: &Arguments) {
 }
 
 /// The commit of the working tree.
-fn commit() -> String {
+fn git_commit() -> String {
     let output = Command::new("git")
         .args(["describe", "--always", "--dirty"])
         .output();

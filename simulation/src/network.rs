@@ -53,7 +53,7 @@ impl LinkQuality {
 /// Usual maximum delay.
 const LATENCY: Duration = Duration::from_millis(2);
 /// Minimum delay, so that no message arrives at the moment it is sent.
-const SHORTEST: Duration = Duration::from_micros(50);
+const MIN_DELAY: Duration = Duration::from_micros(50);
 
 /// What happens to a message.
 #[derive(Debug, PartialEq, Eq)]
@@ -121,7 +121,7 @@ impl Network {
 
     /// Whether a connection between two hosts works: both directions are open and hold nothing
     /// back.
-    pub(crate) fn connects(&mut self, now: Duration, one: HostId, other: HostId) -> bool {
+    pub(crate) fn can_connect(&mut self, now: Duration, one: HostId, other: HostId) -> bool {
         let is_open = |direction| {
             !self.cut.contains(&direction)
                 && self
@@ -152,10 +152,10 @@ impl Network {
         } else {
             1
         };
-        SendOutcome::Arrives((0..copies).map(|_| self.delay(now, (from, to))).collect())
+        SendOutcome::Arrives((0..copies).map(|_| self.draw_delay(now, (from, to))).collect())
     }
 
-    fn delay(&mut self, now: Duration, direction: Direction) -> Duration {
+    fn draw_delay(&mut self, now: Duration, direction: Direction) -> Duration {
         let max_delay = if self.prng.chance_per_mille(self.link_quality.slow) {
             self.link_quality.longest
         } else {
@@ -165,7 +165,7 @@ impl Network {
             .clogged
             .get(&direction)
             .map_or(Duration::ZERO, |until| until.saturating_sub(now));
-        let delay = clog_delay + SHORTEST + self.prng.up_to(max_delay);
+        let delay = clog_delay + MIN_DELAY + self.prng.log_uniform_up_to(max_delay);
         match self.link_quality.order {
             Order::Free => delay,
             Order::Kept => {

@@ -41,7 +41,7 @@ impl Prng {
     }
 
     /// A time up to `max`, usually much shorter, evenly distributed over its orders of magnitude.
-    pub(crate) fn up_to(&mut self, max: Duration) -> Duration {
+    pub(crate) fn log_uniform_up_to(&mut self, max: Duration) -> Duration {
         let shift = self.below(10);
         self.between(Duration::ZERO, max / (1 << shift))
     }

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use consensus::rt::bulk::{BulkError, FilePart};
 use log_format::disk::MemoryDisk;
 use log_format::ids::{ChapterNumber, HostId};
-use node::seal::fetch::{RepairSource, file_part};
+use node::seal::fetch::{RepairSource, read_file_part};
 use node::seal::repair::RepairSources;
 
 /// Maximum size of a response: more than most files of a run, and less than some.
@@ -13,7 +13,7 @@ const MAX_RESPONSE_BYTES: usize = 8 << 10;
 
 /// A running host and its disk.
 #[derive(Debug, Clone)]
-pub(crate) struct Running {
+pub(crate) struct RunningHost {
     pub(crate) host: HostId,
     pub(crate) disk: MemoryDisk,
     pub(crate) data: PathBuf,
@@ -21,9 +21,9 @@ pub(crate) struct Running {
 
 /// All other running hosts.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Others(pub(crate) Vec<Running>);
+pub(crate) struct OtherHosts(pub(crate) Vec<RunningHost>);
 
-impl RepairSources for Others {
+impl RepairSources for OtherHosts {
     fn each(&mut self) -> Box<dyn Iterator<Item = Box<dyn RepairSource>> + '_> {
         Box::new(
             self.0
@@ -33,7 +33,7 @@ impl RepairSources for Others {
     }
 }
 
-impl RepairSource for Running {
+impl RepairSource for RunningHost {
     fn host(&self) -> HostId {
         self.host
     }
@@ -49,7 +49,7 @@ impl RepairSource for Running {
             host: *host,
             reason,
         };
-        file_part(
+        read_file_part(
             &*disk,
             data.as_path(),
             chapter,

@@ -171,25 +171,25 @@ pub(crate) struct Site {
     /// The lease in the configuration of each host that does not have [`LEASE_SECONDS`].
     lease_seconds: BTreeMap<HostId, u32>,
     /// The servers that have a call.
-    calls: BTreeSet<ServerId>,
+    servers_with_calls: BTreeSet<ServerId>,
     /// Second copies of reports about leases, each with the time at which it is submitted.
     late_reports: Vec<(Duration, HostId, Report)>,
     /// What the hosts ask of repositories and of other clusters.
-    outside: Outside,
+    external_requests: ExternalRequests,
     /// The size in bytes of each server that has grown.
     sizes: BTreeMap<ServerId, u64>,
     /// The updates whose command has begun, each with its host.
-    commands: BTreeMap<TaskId, HostId>,
+    started_updates: BTreeMap<TaskId, HostId>,
 }
 
 /// Requests that leave the cluster, and their answers. The cluster's owner answers them.
 #[derive(Clone, Default)]
-struct Outside {
+struct ExternalRequests {
     /// The waiting task steps, each with its result once it has one.
     steps: BTreeMap<(HostId, TaskId), Option<Result<Output, Problem>>>,
     /// The queries of booting hosts to sites. Once a site has answered, the value lists the servers
     /// that it runs.
-    questions: BTreeMap<(HostId, String), Option<Vec<ServerId>>>,
+    site_queries: BTreeMap<(HostId, String), Option<Vec<ServerId>>>,
     /// The hosts that have learnt of their removal.
     removed: BTreeSet<HostId>,
 }
@@ -210,27 +210,27 @@ impl Site {
             is_unattended: false,
             requests: Vec::new(),
             lease_seconds: BTreeMap::new(),
-            calls: BTreeSet::new(),
+            servers_with_calls: BTreeSet::new(),
             late_reports: Vec::new(),
-            outside: Outside::default(),
+            external_requests: ExternalRequests::default(),
             sizes: BTreeMap::new(),
-            commands: BTreeMap::new(),
+            started_updates: BTreeMap::new(),
         }
     }
 
-    /// Enables simulated users and random faults, until [`Self::calm`].
+    /// Enables simulated users and random faults, until [`Self::disable_faults`].
     pub(crate) fn enable_faults(&mut self) {
         self.has_faults = true;
-        self.checks.spares_unwatched = true;
+        self.checks.exempts_unwatched = true;
         self.is_unattended = self.prng.chance_per_mille(400);
         for engine in self.engines.values_mut() {
             engine.lacks_classifier = self.prng.chance_per_mille(100) && !self.phones.has_agents;
         }
     }
 
-    pub(crate) fn calm(&mut self) {
+    pub(crate) fn disable_faults(&mut self) {
         self.has_faults = false;
-        self.calls.clear();
+        self.servers_with_calls.clear();
     }
 
     /// The state after all log entries so far.
@@ -243,8 +243,8 @@ impl Site {
     }
 
     /// Checks a committed entry, before any host has acted on it.
-    pub(crate) fn fold(&mut self, index: LogIndex, envelope: &Envelope) -> Result<(), Violation> {
-        self.checks.fold(
+    pub(crate) fn check_entry(&mut self, index: LogIndex, envelope: &Envelope) -> Result<(), Violation> {
+        self.checks.apply_and_check(
             index,
             envelope,
             Machines {
@@ -261,7 +261,7 @@ impl Site {
     ) -> Result<Vec<(HostId, Request)>, Violation> {
         let requests = self.work_for_a_step(context);
         self.checks
-            .check(
+            .check_single_instance(
                 Machines {
                     engines: &self.engines,
                     ceph: &self.ceph,
@@ -278,18 +278,18 @@ impl Site {
         for host in self.engines.keys().copied().collect::<Vec<_>>() {
             self.engines
                 .entry(host)
-                .and_modify(|engine| engine.pass(&mut self.ceph, context.now));
-            self.advance_late(host, context);
+                .and_modify(|engine| engine.advance_time(&mut self.ceph, context.now));
+            self.advance_abandoned(host, context);
             if let Some(state) = context.states.get(&host) {
-                self.serve(host, state, context);
+                self.step_process(host, state, context);
             }
         }
-        self.pass_frames(context.now);
+        self.exchange_frames(context.now);
         for (_, host, report) in Vec::from_iter(
             self.late_reports
                 .extract_if(.., |(due, ..)| *due <= context.now),
         ) {
-            self.report(host, report);
+            self.submit_report(host, report);
         }
         std::mem::take(&mut self.requests)
     }
@@ -300,7 +300,7 @@ impl Site {
                 .servers()
                 .any(|server| server.is_on && state.replicas(server).next().is_some());
             if self.is_unattended && !is_protected && self.prng.chance_per_mille(200) {
-                let command = users::protect(&mut self.prng, state, *host);
+                let command = users::next_protection_command(&mut self.prng, state, *host);
                 self.requests
                     .extend(command.map(|command| (*host, Request::Submit(Box::new(command)))));
             }
@@ -316,12 +316,12 @@ impl Site {
                 // numbers.
                 let rescue = users::rescue(&mut self.prng, state, is_away);
                 let rescue = if self.is_unattended { None } else { rescue };
-                let command = rescue.or_else(|| users::command(&mut self.prng, state, &hosts));
+                let command = rescue.or_else(|| users::random_command(&mut self.prng, state, &hosts));
                 self.requests
                     .extend(command.map(|command| (*host, Request::Submit(Box::new(command)))));
             }
             if self.prng.chance_per_mille(5) {
-                let downtime = self.prng.up_to(Duration::from_secs(60));
+                let downtime = self.prng.log_uniform_up_to(Duration::from_secs(60));
                 self.kill_service(*host, context.now + downtime);
             }
             if self.prng.chance_per_mille(4) {
@@ -331,13 +331,13 @@ impl Site {
                 } else {
                     long_absence
                 };
-                self.stop_in_order(*host, absence, context.now);
+                self.stop_gracefully(*host, absence, context.now);
             }
             for server in state.servers() {
                 if self.prng.chance_per_mille(20) {
                     // The chosen server ends its call, or begins one.
-                    if !self.calls.remove(&server.id) {
-                        self.calls.insert(server.id);
+                    if !self.servers_with_calls.remove(&server.id) {
+                        self.servers_with_calls.insert(server.id);
                     }
                     break;
                 }

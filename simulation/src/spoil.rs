@@ -46,21 +46,21 @@ type Found = (PathBuf, Vec<u8>);
 
 impl Spoil {
     /// Draws damage that changes bytes.
-    pub(crate) fn rot(prng: &mut Prng) -> Self {
+    pub(crate) fn draw_corruption(prng: &mut Prng) -> Self {
         let kind = if prng.chance_per_mille(600) {
             Kind::Flip
         } else {
             Kind::Lose
         };
-        Self::of(kind, prng)
+        Self::draw_with_kind(kind, prng)
     }
 
     /// Draws damage that makes bytes unreadable for some time.
-    pub(crate) fn unreadable(prng: &mut Prng) -> Self {
-        Self::of(Kind::Unreadable, prng)
+    pub(crate) fn draw_unreadable(prng: &mut Prng) -> Self {
+        Self::draw_with_kind(Kind::Unreadable, prng)
     }
 
-    fn of(kind: Kind, prng: &mut Prng) -> Self {
+    fn draw_with_kind(kind: Kind, prng: &mut Prng) -> Self {
         let folders = [Folder::Log, Folder::Chapters, Folder::States, Folder::Spool];
         let folder = prng.pick(&folders).copied().unwrap_or(Folder::Log);
         Self {
@@ -82,7 +82,7 @@ impl Spoil {
     /// Damages a sector below a data directory. Returns whether there was one.
     pub(crate) fn inject(self, disk: &MemoryDisk, data: &Path) -> bool {
         let mut prng = Prng::new(self.place);
-        let files = files(disk, &self.directory(data));
+        let files = completed_files(disk, &self.directory(data));
         // Recently written data is most likely to be read again.
         let recent = if prng.chance_per_mille(500) {
             files.last()
@@ -95,7 +95,7 @@ impl Spoil {
         let is_newest = files.last().is_some_and(|(newest, _)| newest == path);
         let end = match (self.kind, self.folder) {
             // Without one of its sectors, the last batch would equal an interrupted write.
-            (Kind::Lose, Folder::Log | Folder::Spool) if is_newest => last_batch(bytes),
+            (Kind::Lose, Folder::Log | Folder::Spool) if is_newest => last_batch_offset(bytes),
             (Kind::Flip | Kind::Lose | Kind::Unreadable, _) => bytes.len(),
         };
         // The first block of a log file can be restored after a changed bit, but not after the loss
@@ -143,7 +143,7 @@ impl Spoil {
 }
 
 /// All completed files below a directory, without spare files and the current one.
-fn files(disk: &MemoryDisk, directory: &Path) -> Vec<Found> {
+fn completed_files(disk: &MemoryDisk, directory: &Path) -> Vec<Found> {
     let mut found: Vec<Found> = Vec::new();
     disk.for_each_image(|path, bytes| {
         let extension = path
@@ -160,7 +160,7 @@ fn files(disk: &MemoryDisk, directory: &Path) -> Vec<Found> {
 }
 
 /// The start of the last batch in a file.
-fn last_batch(bytes: &[u8]) -> usize {
+fn last_batch_offset(bytes: &[u8]) -> usize {
     let mut blocks = bytes.chunks(BLOCK).enumerate();
     blocks
         .rfind(|(_, block)| block.starts_with(b"WBAT"))

@@ -19,7 +19,7 @@ use crate::prng::Prng;
 /// Small files, so that a run uses several. The largest report fits into one.
 const FILE_BYTES: u64 = 64 << 10;
 /// Maximum size of a group, as in the thread.
-const GROUP: usize = 4_096;
+const MAX_GROUP_ORDERS: usize = 4_096;
 
 /// Steps until two spare files are ready and surplus ones are removed.
 const SPARE_STEPS: u32 = 3;
@@ -27,7 +27,7 @@ const SPARE_STEPS: u32 = 3;
 /// Result of a group of orders.
 pub(crate) struct Finished {
     /// Reports to the node.
-    pub(crate) told: Vec<Spooled>,
+    pub(crate) reports: Vec<Spooled>,
     /// Records that are on the disk now.
     pub(crate) durable: Vec<SpoolRecord>,
     /// Records for which the spool had no space.
@@ -77,7 +77,7 @@ impl SpoolThread {
         Ok(found.last)
     }
 
-    pub(crate) fn order(&mut self, order: SpoolOrder) {
+    pub(crate) fn enqueue(&mut self, order: SpoolOrder) {
         self.queue.push_back(order);
     }
 
@@ -87,7 +87,7 @@ impl SpoolThread {
     }
 
     /// Starts with the queued orders. Records after a read are written on their own.
-    pub(crate) fn take(&mut self) {
+    pub(crate) fn start_group(&mut self) {
         let mut has_seen_read = false;
         let belongs_to_group = |order: &&SpoolOrder| {
             has_seen_read |= matches!(order, SpoolOrder::LeaveBehind | SpoolOrder::Read { .. });
@@ -96,7 +96,7 @@ impl SpoolThread {
         let group_len = self
             .queue
             .iter()
-            .take(GROUP)
+            .take(MAX_GROUP_ORDERS)
             .take_while(belongs_to_group)
             .count();
         self.in_flight = Some(self.queue.drain(..group_len).collect());
@@ -109,7 +109,7 @@ impl SpoolThread {
         let mut refused = Vec::new();
         let (Some(worker), Some(orders)) = (&mut self.worker, self.in_flight.take()) else {
             return Finished {
-                told: reports,
+                reports,
                 durable,
                 refused,
                 result: Ok(()),
@@ -129,7 +129,7 @@ impl SpoolThread {
                 .partition(|record| record.sequence <= worker.last());
         }
         Finished {
-            told: reports,
+            reports,
             durable,
             refused,
             result,

@@ -73,7 +73,7 @@ fn the_same_seed_gives_the_same_trace() {
 }
 
 /// The check that finds a planted defect.
-fn found(planted: Planted) -> Checker {
+fn checker_that_finds(planted: Planted) -> Checker {
     let failure = (1..=MAX_SEEDS_TO_FIND).find_map(|seed| run(seed, planted, None).err());
     failure
         .unwrap_or_else(|| panic!("{planted:?} was not found in {MAX_SEEDS_TO_FIND} seeds"))
@@ -85,7 +85,7 @@ fn found(planted: Planted) -> Checker {
 fn a_writer_that_reports_before_it_has_written_is_found() {
     // Either the check sees that a host has forgotten something, or the host notices it and halts.
     assert!(matches!(
-        found(Planted::AckBeforeSync),
+        checker_that_finds(Planted::AckBeforeSync),
         Checker::Durability | Checker::Log | Checker::Running
     ));
 }
@@ -95,7 +95,7 @@ fn a_retry_under_a_new_command_id_is_found() {
     // The request takes effect twice, or a repeated change of the settings makes the answers
     // inexplicable.
     assert!(matches!(
-        found(Planted::NewIdOnRetry),
+        checker_that_finds(Planted::NewIdOnRetry),
         Checker::Once | Checker::Linear
     ));
 }
@@ -103,7 +103,7 @@ fn a_retry_under_a_new_command_id_is_found() {
 #[test]
 fn reused_observation_numbers_are_found() {
     // The spool refuses numbers that do not rise. If nothing was spooled, the log already has them.
-    let found = found(Planted::ReuseObservationNumbers);
+    let found = checker_that_finds(Planted::ReuseObservationNumbers);
     assert!(matches!(
         found,
         Checker::Running | Checker::Observations | Checker::Liveness

@@ -28,11 +28,11 @@ use crate::prng::Prng;
 const ATTACKERS: u8 = 12;
 /// The share of reports, per mille, that have the maximum size, in runs with large ones. This is
 /// enough to reach the leader's limit, and leaves most of the run for other events.
-const LARGE_REPORTS: u64 = 250;
+const LARGE_REPORTS_PER_MILLE: u64 = 250;
 /// Maximum number of deltas in other reports.
 const SMALL_REPORT: u64 = 4;
 /// Number of start addresses for requests that block several addresses.
-const RANGE: u64 = 64;
+const RANGE_START_ADDRESSES: u64 = 64;
 /// Maximum duration of a user's block, so that blocks end within a run.
 const MAX_BLOCK_SECONDS: u64 = 60;
 /// Maximum number of settings changes in a run, since all of them must fit into the history of the
@@ -42,7 +42,7 @@ pub(crate) const MAX_SETTINGS_CHANGES: usize = 48;
 /// erased.
 pub(crate) const CANARY: &str = "canary-";
 /// Maximum time before a request is repeated.
-const ASK_AGAIN: Duration = Duration::from_millis(600);
+const MAX_RETRY_DELAY: Duration = Duration::from_millis(600);
 
 /// The number of a request, independent of its command id.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -94,16 +94,16 @@ pub(crate) struct Workload {
     /// Maximum time between two observations of a host.
     sense_gap: Duration,
     /// Maximum number of deltas in a report of failed authentications.
-    deltas: u64,
+    max_deltas: u64,
     submissions: u64,
     /// The number of requests to change settings.
     changes: usize,
     observations: u64,
     tickets: u64,
     /// Requests that wait for an answer.
-    asked: BTreeMap<Ticket, (HostId, ProcessId, Submission)>,
+    pending_requests: BTreeMap<Ticket, (HostId, ProcessId, Submission)>,
     /// The number of requests that will be repeated.
-    to_ask_again: u64,
+    pending_retries: u64,
 }
 
 impl Workload {
@@ -121,13 +121,13 @@ impl Workload {
             hosts: hosts.to_vec(),
             submission_gap,
             sense_gap,
-            deltas,
+            max_deltas: deltas,
             submissions: 0,
             changes: 0,
             observations: 0,
             tickets: 0,
-            asked: BTreeMap::new(),
-            to_ask_again: 0,
+            pending_requests: BTreeMap::new(),
+            pending_retries: 0,
         }
     }
 
@@ -135,13 +135,13 @@ impl Workload {
         self.prng.between(Duration::ZERO, self.submission_gap)
     }
 
-    pub(crate) fn sense_gap(&mut self) -> Duration {
+    pub(crate) fn observation_gap(&mut self) -> Duration {
         self.prng.between(Duration::ZERO, self.sense_gap)
     }
 
     /// The time before a request is repeated.
-    pub(crate) fn ask_again_gap(&mut self) -> Duration {
-        self.prng.up_to(ASK_AGAIN)
+    pub(crate) fn retry_gap(&mut self) -> Duration {
+        self.prng.log_uniform_up_to(MAX_RETRY_DELAY)
     }
 
     /// The host for the next request.
@@ -150,19 +150,19 @@ impl Workload {
     }
 
     /// Sends requests to these hosts from now on.
-    pub(crate) fn turn_to(&mut self, hosts: &[HostId]) {
+    pub(crate) fn set_hosts(&mut self, hosts: &[HostId]) {
         self.hosts = hosts.to_vec();
     }
 
     /// The number of requests with an unknown outcome.
     pub(crate) fn open_submissions(&self) -> u64 {
-        self.asked.len() as u64 + self.to_ask_again
+        self.pending_requests.len() as u64 + self.pending_retries
     }
 
     /// A new request of a user who has just read this version of the settings.
     pub(crate) fn submission(&mut self, made_at: Duration, expected_version: u64) -> Submission {
-        let (number, by) = self.number();
-        let source = self.source();
+        let (number, by) = self.next_number_and_actor();
+        let source = self.draw_source_address();
         let seconds = 1 + self.prng.below(MAX_BLOCK_SECONDS);
         let body = match self.prng.below(13) {
             10..=11 if self.changes < MAX_SETTINGS_CHANGES => {
@@ -175,7 +175,7 @@ impl Workload {
                 }
             }
             12 => CommandBody::BlockAddresses {
-                items: self.batch(),
+                items: self.draw_block_items(),
             },
             0..=4 => CommandBody::BlockAddress {
                 source,
@@ -234,8 +234,8 @@ impl Workload {
     }
 
     /// A request of the administrator.
-    pub(crate) fn administer(&mut self, made_at: Duration, body: CommandBody) -> Submission {
-        let (number, by) = self.number();
+    pub(crate) fn admin_submission(&mut self, made_at: Duration, body: CommandBody) -> Submission {
+        let (number, by) = self.next_number_and_actor();
         Submission {
             number,
             id: CommandId::new(self.prng.bytes()),
@@ -245,7 +245,7 @@ impl Workload {
         }
     }
 
-    fn number(&mut self) -> (WishNumber, Actor) {
+    fn next_number_and_actor(&mut self) -> (WishNumber, Actor) {
         self.submissions += 1;
         let name = format!("wish-{}", self.submissions);
         (
@@ -255,14 +255,14 @@ impl Workload {
     }
 
     /// Several different addresses, usually few. Sometimes one of them cannot be blocked.
-    fn batch(&mut self) -> Vec<BlockItem> {
+    fn draw_block_items(&mut self) -> Vec<BlockItem> {
         let max_count = if self.prng.chance_per_mille(100) {
             MAX_BATCH as u64
         } else {
             6
         };
         let count = 1 + self.prng.below(max_count);
-        let first = self.prng.below(RANGE);
+        let first = self.prng.below(RANGE_START_ADDRESSES);
         let in_range =
             |offset: u64| IpAddr::from([203, 0, 113, u8::try_from(offset).unwrap_or(u8::MAX)]);
         let mut sources: Vec<IpAddr> = (first..first + count).map(in_range).collect();
@@ -270,7 +270,7 @@ impl Workload {
         if self.prng.chance_per_mille(500)
             && let Some(replaced) = sources.get_mut(offset)
         {
-            *replaced = self.source();
+            *replaced = self.draw_source_address();
         }
         let items = sources.into_iter().map(|source| {
             let seconds = Some(1 + self.prng.below(MAX_BLOCK_SECONDS));
@@ -284,14 +284,14 @@ impl Workload {
     }
 
     /// Sends a request to a host. The answer has the returned ticket.
-    pub(crate) fn ask(
+    pub(crate) fn register_request(
         &mut self,
         host: HostId,
         process_id: ProcessId,
         submission: Submission,
     ) -> Ticket {
         let ticket = self.fresh_ticket();
-        self.asked.insert(ticket, (host, process_id, submission));
+        self.pending_requests.insert(ticket, (host, process_id, submission));
         ticket
     }
 
@@ -301,15 +301,15 @@ impl Workload {
     }
 
     /// The request for an answer.
-    pub(crate) fn answered(&mut self, ticket: Ticket) -> Option<Submission> {
-        self.asked
+    pub(crate) fn take_request(&mut self, ticket: Ticket) -> Option<Submission> {
+        self.pending_requests
             .remove(&ticket)
             .map(|(_, _, submission)| submission)
     }
 
     /// Notes that the request will be repeated.
     pub(crate) fn postpone(&mut self, submission: Submission) -> Submission {
-        self.to_ask_again += 1;
+        self.pending_retries += 1;
         match self.planted {
             Planted::NewIdOnRetry => Submission {
                 id: CommandId::new(self.prng.bytes()),
@@ -323,7 +323,7 @@ impl Workload {
 
     /// Notes that a postponed request is being repeated.
     pub(crate) fn note_retry_started(&mut self) {
-        self.to_ask_again = self.to_ask_again.saturating_sub(1);
+        self.pending_retries = self.pending_retries.saturating_sub(1);
     }
 
     /// Drops the connections of a process that has ended, and returns their requests.
@@ -333,7 +333,7 @@ impl Workload {
         process_id: ProcessId,
     ) -> Vec<Submission> {
         let lost: Vec<Ticket> = self
-            .asked
+            .pending_requests
             .iter()
             .filter(|(_, (asked_host, asked_process, _))| {
                 (*asked_host, *asked_process) == (host, process_id)
@@ -341,7 +341,7 @@ impl Workload {
             .map(|(ticket, _)| *ticket)
             .collect();
         lost.into_iter()
-            .filter_map(|ticket| self.answered(ticket))
+            .filter_map(|ticket| self.take_request(ticket))
             .collect()
     }
 
@@ -371,7 +371,7 @@ impl Workload {
         let sanctions = [Sanction::Observe, Sanction::SoftBlock, Sanction::Block];
         let evidence = [Evidence::Unproven, Evidence::Proven, Evidence::Corroborated];
         AttackEvent::Observed(AttackObserved {
-            source: self.source(),
+            source: self.draw_source_address(),
             source_port: 5_060,
             victim: address_of(host),
             victim_port: 5_060,
@@ -402,19 +402,19 @@ impl Workload {
     /// authentications.
     fn auth_failures(&mut self, number: ObservationNumber) -> AttackEvent {
         let marker = AuthFailureDelta {
-            source: self.source(),
+            source: self.draw_source_address(),
             rule: Rule::BlockedUserAgent,
             proven: 0,
             unproven: u32::try_from(number.0).unwrap_or(u32::MAX),
         };
         let counted: [AuthFailureDelta; 3] = std::array::from_fn(|_| AuthFailureDelta {
-            source: self.source(),
+            source: self.draw_source_address(),
             rule: Rule::BadRegistrations,
             proven: u32::try_from(self.prng.below(8)).unwrap_or(0),
             unproven: u32::try_from(self.prng.below(4)).unwrap_or(0),
         });
-        let max_deltas = if self.prng.chance_per_mille(LARGE_REPORTS) {
-            self.deltas
+        let max_deltas = if self.prng.chance_per_mille(LARGE_REPORTS_PER_MILLE) {
+            self.max_deltas
         } else {
             SMALL_REPORT
         };
@@ -424,7 +424,7 @@ impl Workload {
     }
 
     /// Usually an attacker, sometimes an address that is never blocked.
-    fn source(&mut self) -> IpAddr {
+    fn draw_source_address(&mut self) -> IpAddr {
         match self.prng.below(20) {
             0 => self
                 .prng

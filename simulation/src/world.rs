@@ -258,7 +258,7 @@ impl World {
         let has_servers = load == Load::Servers;
         let mut without = without.clone();
         if has_servers {
-            without.extend(servers::WITHOUT);
+            without.extend(servers::EXCLUDED_FAULTS);
         }
         let faults = Faults::draw(prng.fork(), without);
         let network = Network::new(prng.fork(), faults.link_quality);
@@ -320,39 +320,39 @@ impl World {
         self.now = self.now.max(at);
         self.counters.events += 1;
         match event {
-            Event::Iteration(host, process_id) if self.runs(host, process_id, Event::Iteration) => {
+            Event::Iteration(host, process_id) if self.runs_or_hold_event(host, process_id, Event::Iteration) => {
                 return self.iteration(host);
             }
-            Event::Tick(host, process_id) if self.runs(host, process_id, Event::Tick) => {
+            Event::Tick(host, process_id) if self.runs_or_hold_event(host, process_id, Event::Tick) => {
                 self.tick(host)
             }
             Event::WriterTakes(host, process_id)
-                if self.runs(host, process_id, Event::WriterTakes) =>
+                if self.runs_or_hold_event(host, process_id, Event::WriterTakes) =>
             {
                 return self.writer_takes(host);
             }
             Event::WriterFinishes(host, process_id)
-                if self.runs(host, process_id, Event::WriterFinishes) =>
+                if self.runs_or_hold_event(host, process_id, Event::WriterFinishes) =>
             {
                 return self.writer_finishes(host);
             }
             Event::WriterIdles(host, process_id)
-                if self.runs(host, process_id, Event::WriterIdles) =>
+                if self.runs_or_hold_event(host, process_id, Event::WriterIdles) =>
             {
                 return self.writer_idles(host);
             }
             Event::SpoolTakes(host, process_id)
-                if self.runs(host, process_id, Event::SpoolTakes) =>
+                if self.runs_or_hold_event(host, process_id, Event::SpoolTakes) =>
             {
                 self.spool_takes(host)
             }
             Event::SpoolFinishes(host, process_id)
-                if self.runs(host, process_id, Event::SpoolFinishes) =>
+                if self.runs_or_hold_event(host, process_id, Event::SpoolFinishes) =>
             {
                 return self.spool_finishes(host);
             }
             Event::ChapterWorkerFinishes(host, process_id)
-                if self.runs(host, process_id, Event::ChapterWorkerFinishes) =>
+                if self.runs_or_hold_event(host, process_id, Event::ChapterWorkerFinishes) =>
             {
                 self.chapter_worker_finishes(host)?
             }
@@ -364,25 +364,25 @@ impl World {
             | Event::WriterTakes(..)
             | Event::WriterFinishes(..)
             | Event::WriterIdles(..) => {}
-            Event::Arrives { from, to, message } => self.arrives(from, to, message),
-            Event::Fault => return self.fault(),
+            Event::Arrives { from, to, message } => self.deliver_message(from, to, message),
+            Event::Fault => return self.inject_next_fault(),
             Event::Restart(host) => return self.restart(host),
             Event::GoesOn(host) => self.go_on(host),
             Event::Submission => self.submit_random_command(),
             Event::Read => self.start_random_read(),
             Event::AskAgain(submission) => {
                 self.workload.note_retry_started();
-                self.ask(submission);
+                self.send_submission(submission);
             }
-            Event::Sense(host) => self.sense(host),
-            Event::AdminAction(admin_action) => self.run(admin_action),
+            Event::Sense(host) => self.report_observation(host),
+            Event::AdminAction(admin_action) => self.run_admin_action(admin_action),
             Event::Servers => return self.step_servers(),
         }
         Ok(())
     }
 
     /// Whether the process still runs. Events for a paused one are held back until it continues.
-    fn runs(
+    fn runs_or_hold_event(
         &mut self,
         id: HostId,
         process_id: ProcessId,
@@ -429,7 +429,7 @@ impl World {
     }
 
     /// Adds an input to a host's inbox.
-    fn offer(&mut self, id: HostId, input: Input) {
+    fn push_input(&mut self, id: HostId, input: Input) {
         let Some(host) = self.hosts.get_mut(&id).filter(|host| host.is_up()) else {
             return;
         };
@@ -443,7 +443,7 @@ impl World {
         };
         if host.plan_iteration() {
             let process_id = host.process_id();
-            let after = self.prng.up_to(ITERATION_WITHIN);
+            let after = self.prng.log_uniform_up_to(ITERATION_WITHIN);
             self.schedule(after, Event::Iteration(id, process_id));
         }
     }
@@ -456,7 +456,7 @@ impl World {
             .and_then(Host::node);
         let version = seen.map_or(0, |node| node.model().settings().version);
         let submission = self.workload.submission(self.now, version);
-        self.ask(submission);
+        self.send_submission(submission);
         let gap = self.workload.submission_gap();
         self.schedule(gap, Event::Submission);
     }
@@ -470,11 +470,11 @@ impl World {
         if self.hosts.get(&id).is_some_and(Host::is_up) {
             let ticket = self.workload.fresh_ticket();
             self.reads.insert(ticket, (id, self.now));
-            self.offer(id, Input::Read { ticket });
+            self.push_input(id, Input::Read { ticket });
         }
     }
 
-    fn ask(&mut self, submission: Submission) {
+    fn send_submission(&mut self, submission: Submission) {
         let chosen_host = self.host_for(&submission);
         let running_process = chosen_host.and_then(|id| {
             Some((
@@ -486,7 +486,7 @@ impl World {
             ))
         });
         let Some((id, process_id)) = running_process else {
-            return self.ask_again(submission);
+            return self.schedule_retry(submission);
         };
         self.checks.asked(&submission);
         let number = submission.number;
@@ -497,8 +497,8 @@ impl World {
             self.now,
             format_args!("host {id}: asked {number:?} {command}"),
         );
-        let ticket = self.workload.ask(id, process_id, submission);
-        self.offer(
+        let ticket = self.workload.register_request(id, process_id, submission);
+        self.push_input(
             id,
             Input::Submit {
                 ticket,
@@ -509,18 +509,18 @@ impl World {
         );
     }
 
-    fn ask_again(&mut self, submission: Submission) {
+    fn schedule_retry(&mut self, submission: Submission) {
         self.counters.asked_again += 1;
         let submission = self.workload.postpone(submission);
-        let gap = self.workload.ask_again_gap();
+        let gap = self.workload.retry_gap();
         self.schedule(gap, Event::AskAgain(submission));
     }
 
-    fn sense(&mut self, id: HostId) {
+    fn report_observation(&mut self, id: HostId) {
         if self.is_calm {
             return;
         }
-        let gap = self.workload.sense_gap();
+        let gap = self.workload.observation_gap();
         self.schedule(gap, Event::Sense(id));
         let is_member = self.members.contains(&id);
         let Some(host) = self.hosts.get(&id).filter(|host| is_member && host.is_up()) else {
@@ -531,16 +531,16 @@ impl World {
         let (number, observation) = self.workload.observe(id, wall);
         self.trace
             .line(self.now, format_args!("host {id}: saw {number:?}"));
-        self.checks.observed(id, process_id, number);
-        if let (Some(source), Some(host)) = (provisional(&observation), self.hosts.get_mut(&id)) {
+        self.checks.record_observation(id, process_id, number);
+        if let (Some(source), Some(host)) = (provisionally_blocked_source(&observation), self.hosts.get_mut(&id)) {
             host.block_provisionally(source);
             self.trace
                 .line(self.now, format_args!("host {id}: drops {source} for now"));
         }
-        self.offer(id, Input::Observe(observation));
+        self.push_input(id, Input::Observe(observation));
     }
 
-    fn fault(&mut self) -> Result<(), Violation> {
+    fn inject_next_fault(&mut self) -> Result<(), Violation> {
         let gap = self.faults.gap();
         self.schedule(gap, Event::Fault);
         let Some(fault) = self.faults.next(&self.members) else {
@@ -551,7 +551,7 @@ impl World {
             Fault::Crash { host, end, down } => self.crash(host, end, down),
             Fault::CrashInTurn { host, after, down } => {
                 if let Some(host) = self.hosts.get_mut(&host) {
-                    host.end_after(after, down);
+                    host.crash_after_outputs(after, down);
                 }
             }
             Fault::Doom {
@@ -564,9 +564,9 @@ impl World {
                     host.drive.fail_next_write(write_fault);
                 }
             }
-            Fault::Rot { host, rot, down } => self.rot(host, rot, down),
+            Fault::Rot { host, rot, down } => self.corrupt_log(host, rot, down),
             Fault::Clog { from, to, time } => self.network.clog(from, to, self.now + time),
-            Fault::Reset { one, other } => self.reset(one, other),
+            Fault::Reset { one, other } => self.reset_connection(one, other),
             Fault::Split { cut } => {
                 self.network.heal();
                 for (from, to) in cut {
@@ -585,7 +585,7 @@ impl World {
                     host.clock.set_offset(offset);
                 }
             }
-            Fault::Transfer { at, to } => self.offer(at, Input::Transfer { to }),
+            Fault::Transfer { at, to } => self.push_input(at, Input::Transfer { to }),
             Fault::Join => self.let_join(),
             Fault::Remove { host } => self.remove(host),
             Fault::Wipe { host } => self.wipe(host),
@@ -615,28 +615,28 @@ impl World {
         self.trace
             .line(self.now, format_args!("host {id}: ends, {end:?}"));
         for submission in self.workload.drop_connections(id, process_id) {
-            self.ask_again(submission);
+            self.schedule_retry(submission);
         }
         self.schedule(downtime, Event::Restart(id));
     }
 
     /// Drops all messages in transit between two hosts.
-    fn reset(&mut self, one: HostId, other: HostId) {
+    fn reset_connection(&mut self, one: HostId, other: HostId) {
         let is_between = |event: &Event| matches!(event, Event::Arrives { from, to, .. } if [(one, other), (other, one)].contains(&(*from, *to)));
         self.queue.retain(|_, event| !is_between(event));
     }
 
     fn restart(&mut self, id: HostId) -> Result<(), Violation> {
         let is_down = |host: &&mut Host| !host.is_up() && host.health != Health::Lost;
-        let mut others = self.others(id);
+        let mut others = self.running_other_hosts(id);
         let Some(host) = self.hosts.get_mut(&id).filter(is_down) else {
             return Ok(());
         };
         let outputs = match host.boot(self.now, &mut others, &mut self.prng) {
             Ok(outputs) => outputs,
-            Err(error) => return self.refuse(id, &error),
+            Err(error) => return self.handle_failed_start(id, &error),
         };
-        host.note_booted()?;
+        host.check_after_boot()?;
         let process_id = host.process_id();
         let applied = host.applied();
         self.trace.line(
@@ -656,7 +656,7 @@ impl World {
             .line(self.now, format_args!("everything works from now on"));
         self.faults.end();
         if let Some(site) = self.site() {
-            site.calm();
+            site.disable_faults();
         }
         self.is_calm = true;
         self.network.heal();
@@ -704,7 +704,7 @@ fn chapter_settings(faults: &Faults) -> ChapterSettings {
 }
 
 /// The address that a sensor blocks at once (`palisade::runtime::sensing::sensor`).
-fn provisional(observation: &Observation) -> Option<IpAddr> {
+fn provisionally_blocked_source(observation: &Observation) -> Option<IpAddr> {
     match &observation.fact {
         AttackEvent::Observed(attack) if Sanction::Observe < attack.sanction => Some(attack.source),
         AttackEvent::Observed(_)

@@ -10,7 +10,7 @@ use std::collections::BTreeSet;
 use std::fs;
 
 use simulation::sequences::{
-    COMMANDS, Check, Exemption, Stored, Verdict, draw, every_step, in_order, judge,
+    COMMANDS, Check, Exemption, Stored, Verdict, draw, sequences_for_every_kind, sequence_of, judge,
     judge_without_agents, judge_without_fence, shrink,
 };
 
@@ -52,7 +52,7 @@ fn the_sequences_that_once_failed_hold_and_do_what_they_did() {
 
 #[test]
 fn a_stored_sequence_is_read_back_and_a_changed_meaning_is_found() {
-    let steps = in_order(&["create", "stop"], 1);
+    let steps = sequence_of(&["create", "stop"], 1);
     let verdict = judge(&steps);
     let stored = Stored {
         comment: "Two\nlines".to_owned(),
@@ -85,11 +85,11 @@ fn a_stored_sequence_is_read_back_and_a_changed_meaning_is_found() {
 #[test]
 fn an_exemption_is_counted_only_where_a_check_needs_it() {
     assert_eq!(
-        judge(&in_order(&["create", "stall_ceph"], 1)).exemptions,
+        judge(&sequence_of(&["create", "stall_ceph"], 1)).exemptions,
         [].into()
     );
     let mut exemptions_by_seed =
-        (1..20).map(|seed| judge(&in_order(&["create", "power_off"], seed)).exemptions);
+        (1..20).map(|seed| judge(&sequence_of(&["create", "power_off"], seed)).exemptions);
     assert!(exemptions_by_seed.any(|exemptions| {
         exemptions
             .get(&Exemption::HostAway)
@@ -108,7 +108,7 @@ fn without_the_fence_of_ceph_a_former_host_writes_into_its_server() {
         "take_over",
         "heal",
     ];
-    let mut sequences = (1..20).map(|seed| in_order(&kinds, seed));
+    let mut sequences = (1..20).map(|seed| sequence_of(&kinds, seed));
     let steps = sequences.find(|steps| {
         judge_without_fence(steps)
             .findings
@@ -130,7 +130,7 @@ fn without_fence_agents_a_fault_of_management_is_worse_than_plain_lxc() {
         "copy_now",
         "cut_management",
     ];
-    let mut sequences = (1..20).map(|seed| in_order(&kinds, seed));
+    let mut sequences = (1..20).map(|seed| sequence_of(&kinds, seed));
     let steps = sequences.find(|steps| {
         judge_without_agents(steps)
             .findings
@@ -155,7 +155,7 @@ fn hung_servers_fail_over_and_those_that_serve_stay() {
     let has = |verdict: &Verdict, text: &str| verdict.lines.iter().any(|line| line.contains(text));
     let is_protected =
         |verdict: Verdict| has(&verdict, "Some(Automatic)") && has(&verdict, "replicate of");
-    let mut all = (1..60).map(|seed| in_order(&set_up, seed));
+    let mut all = (1..60).map(|seed| sequence_of(&set_up, seed));
     let set_up = all
         .find(|steps| is_protected(judge(steps)))
         .expect("no server could fail over");
@@ -166,7 +166,7 @@ fn hung_servers_fail_over_and_those_that_serve_stay() {
         ("drop_probes", "drops the probes", false),
     ] {
         let mut all =
-            (1..20).map(|seed| judge(&[set_up.clone(), in_order(&[kind], seed)].concat()));
+            (1..20).map(|seed| judge(&[set_up.clone(), sequence_of(&[kind], seed)].concat()));
         let verdict = all.find(|verdict| has(verdict, fault)).expect(fault);
         let lines = verdict.lines.join("\n");
         assert_eq!(verdict.findings, [].into(), "{lines}");
@@ -182,7 +182,7 @@ fn hung_servers_fail_over_and_those_that_serve_stay() {
 fn a_target_that_returns_gets_only_the_changes() {
     let kinds = ["create", "set_defaults", "copy_now", "replace_target"];
     let gave_way = |seed| {
-        let verdict = judge(&in_order(&kinds, seed));
+        let verdict = judge(&sequence_of(&kinds, seed));
         assert_eq!(verdict.findings, [].into(), "{}", verdict.lines.join("\n"));
         verdict.lines.iter().any(|line| line.contains("cancelled"))
     };
@@ -198,7 +198,7 @@ fn newer_data_outlasts_a_takeover_from_a_healthy_host_and_an_old_disk() {
         ("take_over_healthy", "takeover of"),
         ("old_disk", "gets an earlier disk"),
     ] {
-        let verdict = judge(&in_order(
+        let verdict = judge(&sequence_of(
             &["create", "set_defaults", "copy_now", kind, "run_schedules"],
             2,
         ));
@@ -214,7 +214,7 @@ fn newer_data_outlasts_a_takeover_from_a_healthy_host_and_an_old_disk() {
 fn every_command_is_drawn_or_excused() {
     let mut accepted = BTreeSet::new();
     let mut forecasts = 0;
-    for steps in every_step() {
+    for steps in sequences_for_every_kind() {
         let verdict = judge(&steps);
         assert!(
             verdict.findings.is_empty(),

@@ -45,7 +45,7 @@ use tokio_rustls::TlsConnector;
 pub use self::address::is_own;
 pub use self::oauth::AccessToken;
 pub use self::smtp::{OutgoingMail, Undelivered};
-use self::trust::NamedOrSigned;
+use self::trust::PinnedOrSigned;
 
 /// The CA bundles of Debian and Alpine, Red Hat, and SUSE.
 const SYSTEM_AUTHORITIES: [&str; 3] = [
@@ -55,22 +55,22 @@ const SYSTEM_AUTHORITIES: [&str; 3] = [
 ];
 const MAX_REDIRECTS: u32 = 3;
 /// The time allowed for connecting, including the TLS handshake.
-const CONNECT_TIME: Duration = Duration::from_secs(10);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 /// The maximum layers of gzip. Files are compressed once, and some servers compress the response
 /// again.
 const MAX_GZIP_LAYERS: u32 = 2;
 /// The statuses whose `Retry-After` and body are passed on to the caller.
-const DECLINED: [StatusCode; 3] = [
+const DECLINED_STATUSES: [StatusCode; 3] = [
     StatusCode::BAD_REQUEST,
     StatusCode::TOO_MANY_REQUESTS,
     StatusCode::SERVICE_UNAVAILABLE,
 ];
-/// The maximum number of bytes that are kept of the body of a [`DECLINED`] response.
+/// The maximum number of bytes that are kept of the body of a [`DECLINED_STATUSES`] response.
 const MAX_DECLINED_BYTES: usize = 4_096;
 /// This provider of a feed explains its errors only to clients that ask for JSON.
-const ABUSEIPDB: &str = "api.abuseipdb.com";
+const ABUSEIPDB_HOST: &str = "api.abuseipdb.com";
 /// The magic number of gzip.
-const GZIP: [u8; 2] = [0x1f, 0x8b];
+const GZIP_MAGIC: [u8; 2] = [0x1f, 0x8b];
 
 /// The settings for outgoing requests, from the start-up configuration.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -101,7 +101,7 @@ pub struct FetchRequest<'a> {
     /// The timeout of the whole download.
     pub within: Duration,
     /// The version that the caller already has, for a conditional request.
-    pub known: Option<&'a Version>,
+    pub known_version: Option<&'a Version>,
 }
 
 /// The validators of a conditional request.
@@ -230,7 +230,7 @@ impl Fetcher {
     }
 
     /// Why a URL will be refused, as far as that is known without resolving a name.
-    pub fn objection(&self, url: &str) -> Option<Reason> {
+    pub fn refusal_reason(&self, url: &str) -> Option<Reason> {
         let Some(Target { host, .. }) = Target::parse(url) else {
             return Some(Reason::NoUrl);
         };
@@ -258,7 +258,7 @@ impl Fetcher {
     }
 
     pub async fn fetch(&self, request: FetchRequest<'_>) -> Result<Fetched, FetchError> {
-        let result = timeout(request.within, self.follow(request)).await;
+        let result = timeout(request.within, self.fetch_following_redirects(request)).await;
         let reason = match result {
             Ok(Ok(fetched)) => return Ok(fetched),
             Ok(Err(reason)) => reason,
@@ -283,7 +283,7 @@ impl Fetcher {
             let response = self.send(&target, &addresses, message).await?;
             match (
                 response.status(),
-                text(response.headers(), &header::RETRY_AFTER),
+                header_text(response.headers(), &header::RETRY_AFTER),
             ) {
                 (status, _) if status.is_success() => Ok(()),
                 (status, None) => Err(Reason::Status(status)),
@@ -303,11 +303,11 @@ impl Fetcher {
         })
     }
 
-    async fn follow(&self, request: FetchRequest<'_>) -> Result<Fetched, Reason> {
+    async fn fetch_following_redirects(&self, request: FetchRequest<'_>) -> Result<Fetched, Reason> {
         let mut target = Target::parse(request.url).ok_or(Reason::NoUrl)?;
         let addresses = self.resolve(&target).await?;
         for _ in 0..=MAX_REDIRECTS {
-            let response = self.ask(&target, &addresses, request.known).await?;
+            let response = self.send_get(&target, &addresses, request.known_version).await?;
             let status = response.status();
             let location = if status.is_redirection() {
                 response.headers().get(header::LOCATION)
@@ -316,7 +316,7 @@ impl Fetcher {
             };
             if status == StatusCode::NOT_MODIFIED
                 && request
-                    .known
+                    .known_version
                     .is_some_and(|known| *known != Version::default())
             {
                 return Ok(Fetched::Unchanged);
@@ -327,16 +327,16 @@ impl Fetcher {
                     .ok_or_else(|| Reason::Redirect(redacted_url(&location)))?;
             } else if status == StatusCode::OK {
                 let [etag, modified] = [header::ETAG, header::LAST_MODIFIED]
-                    .map(|name| text(response.headers(), &name));
-                let packed = read(response, request.max_bytes).await?;
+                    .map(|name| header_text(response.headers(), &name));
+                let packed = read_body(response, request.max_bytes).await?;
                 let bytes = unpack_on_blocking_thread(packed, request.max_bytes).await?;
                 return Ok(Fetched::File {
                     bytes,
                     version: Version { etag, modified },
                 });
-            } else if DECLINED.contains(&status) {
-                let retry_after = text(response.headers(), &header::RETRY_AFTER);
-                let body = read(response, MAX_DECLINED_BYTES)
+            } else if DECLINED_STATUSES.contains(&status) {
+                let retry_after = header_text(response.headers(), &header::RETRY_AFTER);
+                let body = read_body(response, MAX_DECLINED_BYTES)
                     .await
                     .and_then(|body| unpack(body, MAX_DECLINED_BYTES));
                 return Err(Reason::Declined {
@@ -393,19 +393,19 @@ impl Fetcher {
                 .contains(&address)
                 .then_some("a host of this cluster")
         };
-        address::special(address)
+        address::special_purpose(address)
             .or_else(cluster_host)
             .or_else(|| address::is_own(address).then_some("this machine"))
     }
 
-    async fn ask(
+    async fn send_get(
         &self,
         target: &Target,
         addresses: &[IpAddr],
         known: Option<&Version>,
     ) -> Result<Response<Incoming>, Reason> {
         let mut request = Request::builder().header(header::ACCEPT_ENCODING, "gzip");
-        if target.host == ABUSEIPDB {
+        if target.host == ABUSEIPDB_HOST {
             request = request.header(header::ACCEPT, "application/json");
         }
         if let Some(etag) = known.and_then(|known| known.etag.as_ref()) {
@@ -455,7 +455,7 @@ impl Fetcher {
         addresses: &[IpAddr],
     ) -> Result<Box<dyn Stream>, Reason> {
         let tls = match target.is_secure() {
-            true => Some(TlsConnector::from(Arc::new(self.tls()?))),
+            true => Some(TlsConnector::from(Arc::new(self.tls_config()?))),
             false if addresses.iter().all(|address| self.is_allowed(*address)) => None,
             false => return Err(Reason::InClear),
         };
@@ -471,7 +471,7 @@ impl Fetcher {
                     ServerName::try_from(target.host.clone()).map_err(std::io::Error::other)?;
                 Ok(Box::new(tls.connect(name, tcp).await?) as Box<dyn Stream>)
             };
-            match timeout(CONNECT_TIME, connecting)
+            match timeout(CONNECT_TIMEOUT, connecting)
                 .await
                 .unwrap_or_else(|elapsed| Err(elapsed.into()))
             {
@@ -484,7 +484,7 @@ impl Fetcher {
 
     /// A TLS configuration with the CA certificates that this machine trusts. They are read each
     /// time, since the system updates them.
-    fn tls(&self) -> Result<ClientConfig, Reason> {
+    fn tls_config(&self) -> Result<ClientConfig, Reason> {
         let path = self
             .outside
             .ca
@@ -514,8 +514,8 @@ impl Fetcher {
         let authorities = authorities
             .build()
             .map_err(|error| refuse(error.to_string()))?;
-        let verifier = Arc::new(NamedOrSigned {
-            named: pinned,
+        let verifier = Arc::new(PinnedOrSigned {
+            pinned,
             authorities,
         });
         let versions =
@@ -603,14 +603,14 @@ fn redacted_url(url: &str) -> String {
     log_format::event::Text::new(url.as_bytes()).visible()
 }
 
-fn text(headers: &HeaderMap, name: &HeaderName) -> Option<String> {
+fn header_text(headers: &HeaderMap, name: &HeaderName) -> Option<String> {
     headers
         .get(name)
         .and_then(|value| value.to_str().ok())
         .map(str::to_owned)
 }
 
-async fn read(response: Response<Incoming>, max_bytes: usize) -> Result<Vec<u8>, Reason> {
+async fn read_body(response: Response<Incoming>, max_bytes: usize) -> Result<Vec<u8>, Reason> {
     let mut body = response.into_body();
     let mut bytes = Vec::new();
     while let Some(frame) = body.frame().await {
@@ -637,7 +637,7 @@ pub fn unpack(mut bytes: Vec<u8>, max_bytes: usize) -> Result<Vec<u8>, Reason> {
         .unwrap_or(u64::MAX)
         .saturating_add(1);
     for _ in 0..MAX_GZIP_LAYERS {
-        if !bytes.starts_with(&GZIP) {
+        if !bytes.starts_with(&GZIP_MAGIC) {
             break;
         }
         let mut unpacked = Vec::new();

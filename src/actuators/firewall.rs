@@ -43,7 +43,7 @@ use log_format::time::Timestamp;
 
 pub use contents::{Change, CountryNetworks, Desired};
 pub use coverage::Covered;
-pub use customer_script::sets_of as sets_of_countries;
+pub use customer_script::needed_country_sets as sets_of_countries;
 pub use flows::Flows;
 pub use layout::{
     DeviceName, Layout, LayoutError, MAX_DEVICES, RateLimited, TableName, Traffic, UseFastPath,
@@ -64,11 +64,11 @@ use serde::{Deserialize, Deserializer, Serialize};
 
 /// The maximum duration of a provisional block. By then the cluster has decided, or the sensor
 /// decides again.
-pub const PROVISIONAL_LONGEST: Duration = Duration::from_secs(600);
+pub const MAX_PROVISIONAL_DURATION: Duration = Duration::from_secs(600);
 
 /// The maximum duration of a self-test's probe. It is short, so that nothing is left when a test is
 /// killed halfway.
-pub const PROBE_LONGEST: Duration = Duration::from_secs(30);
+pub const MAX_PROBE_DURATION: Duration = Duration::from_secs(30);
 
 /// The name of a set in the kernel.
 pub type SetName = &'static str;
@@ -343,7 +343,7 @@ impl Firewall {
     /// are no error: the firewall then only watches, and [`Firewall::mode`] reports it. Follow with
     /// [`Firewall::converge`].
     pub fn open(layout: Layout) -> Result<Self, FirewallError> {
-        if !privilege::may_administer().map_err(FirewallError::Capabilities)? {
+        if !privilege::has_net_admin().map_err(FirewallError::Capabilities)? {
             return Ok(Self::watching(WatchReason::NoCapability));
         }
         match Kernel::open(layout) {
@@ -372,7 +372,7 @@ impl Firewall {
 
     /// Hooks into devices that have appeared since the last call, such as the port of a guest that
     /// was started. Returns whether there were any; the call is cheap if there are none.
-    pub fn follow_devices(&mut self) -> Result<bool, FirewallError> {
+    pub fn hook_new_devices(&mut self) -> Result<bool, FirewallError> {
         match &mut self.state {
             State::Watching(_) => Ok(false),
             State::Acting(kernel) => kernel.follow_devices(),
@@ -454,7 +454,7 @@ impl Firewall {
     }
 
     /// Sets the address ranges that are blocked by country. They must neither overlap nor touch,
-    /// and are loaded by [`Firewall::step_countries`]. Allowlisted and registered addresses pass.
+    /// and are loaded by [`Firewall::load_more_countries`]. Allowlisted and registered addresses pass.
     pub fn set_countries(&mut self, ranges: impl Iterator<Item = (IpAddr, IpAddr)>) {
         match &mut self.state {
             State::Watching(_) => {}
@@ -463,7 +463,7 @@ impl Firewall {
     }
 
     /// Sets the networks of the countries that customers' rules name. They are loaded by
-    /// [`Firewall::step_countries`]; a customer's countries apply once all of them are loaded.
+    /// [`Firewall::load_more_countries`]; a customer's countries apply once all of them are loaded.
     pub fn set_customer_countries(
         &mut self,
         networks: CountryNetworks,
@@ -476,7 +476,7 @@ impl Firewall {
 
     /// Loads a few more ranges of countries into the kernel, a few milliseconds' worth; returns how
     /// many are left.
-    pub fn step_countries(&mut self) -> Result<usize, FirewallError> {
+    pub fn load_more_countries(&mut self) -> Result<usize, FirewallError> {
         match &mut self.state {
             State::Watching(_) => Ok(0),
             State::Acting(kernel) => kernel.step_countries(),
@@ -484,7 +484,7 @@ impl Firewall {
     }
 
     /// The counters of the drop rules, in rule order; empty in watch-only mode.
-    pub fn drops(&mut self) -> Result<Vec<DropCount>, FirewallError> {
+    pub fn drop_counts(&mut self) -> Result<Vec<DropCount>, FirewallError> {
         match &mut self.state {
             State::Watching(_) => Ok(Vec::new()),
             State::Acting(kernel) => kernel.drops(),
@@ -494,12 +494,12 @@ impl Firewall {
     /// Removes this layout's table from the kernel, whichever process made it, without building it
     /// first.
     pub fn remove_table(layout: &Layout) -> Result<(), FirewallError> {
-        Kernel::take_out(layout)
+        Kernel::remove_table(layout)
     }
 
     /// The fill levels of the sets of single addresses, as far as this process knows; empty in
     /// watch-only mode.
-    pub fn fills(&mut self, now: Timestamp) -> Vec<SetFill> {
+    pub fn fill_levels(&mut self, now: Timestamp) -> Vec<SetFill> {
         match &mut self.state {
             State::Watching(_) => Vec::new(),
             State::Acting(kernel) => kernel.fills(now),
@@ -535,7 +535,7 @@ pub fn preview(layout: &Layout) -> Result<Preview, FirewallError> {
             .iter()
             .any(|link| link.name == name.get() && link.has_ethernet)
     };
-    let (fast_path, without_ethernet) = coverage.fast.iter().cloned().partition(has_ethernet);
+    let (fast_path, without_ethernet) = coverage.fast_path_devices.iter().cloned().partition(has_ethernet);
     Ok(Preview {
         mode: Enforcement::of(&coverage),
         fast_path,
@@ -549,7 +549,7 @@ pub fn preview(layout: &Layout) -> Result<Preview, FirewallError> {
 pub fn adapt_layout(layout: Layout, watched: &[String]) -> Result<Layout, FirewallError> {
     let links = links().map_err(FirewallError::Devices)?;
     Ok(if coverage::has_guests(&links, watched) {
-        layout.everywhere()
+        layout.on_all_devices()
     } else {
         layout
     })
@@ -568,8 +568,8 @@ pub enum Capability {
 }
 
 /// Checks what this process could do, and changes nothing.
-pub fn doctor() -> Result<Capability, FirewallError> {
-    if !privilege::may_administer().map_err(FirewallError::Capabilities)? {
+pub fn check_capability() -> Result<Capability, FirewallError> {
+    if !privilege::has_net_admin().map_err(FirewallError::Capabilities)? {
         return Ok(Capability::Watches(WatchReason::NoCapability));
     }
     Ok(Capability::Enforces {

@@ -18,7 +18,7 @@ use sensors::{Countries, MAX_COUNTRIES_BYTES};
 use tokio::sync::watch;
 
 /// The path of the installed database, relative to the program's folder.
-const INSTALLED: &str = "../share/palisade/countries.mmdb";
+const INSTALLED_PATH: &str = "../share/palisade/countries.mmdb";
 /// Where a free database is published, once a month.
 pub const DEFAULT_URL: &str = "https://download.db-ip.com/free/dbip-country-lite-{month}.mmdb.gz";
 
@@ -70,7 +70,7 @@ impl Geo {
     }
 
     /// The current database and problem.
-    pub fn now(&self) -> InUse {
+    pub fn current(&self) -> InUse {
         self.0.borrow().clone()
     }
 
@@ -125,7 +125,7 @@ impl Database {
 }
 
 /// The database of the installation that this program belongs to.
-pub fn installed() -> Option<PathBuf> {
+pub fn installed_path() -> Option<PathBuf> {
     let program = std::env::current_exe().ok()?;
-    Some(program.parent()?.join(INSTALLED))
+    Some(program.parent()?.join(INSTALLED_PATH))
 }

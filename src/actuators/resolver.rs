@@ -42,7 +42,7 @@ pub async fn resolve(name: &str) -> io::Result<Vec<IpAddr>> {
         return Ok(vec![address.to_canonical()]);
     }
     let name = name.to_ascii_lowercase();
-    let cached = cache().get(&name, Instant::now());
+    let cached = lock_cache().get(&name, Instant::now());
     match cached {
         Cached::Fresh(addresses) => Ok(addresses),
         // The task goes on after the timeout, so that a slow answer reaches the cache.
@@ -58,7 +58,7 @@ pub async fn resolve(name: &str) -> io::Result<Vec<IpAddr>> {
 
 /// Marks all cached names as stale, so that each is resolved again at its next use.
 pub fn expire() {
-    cache().expire();
+    lock_cache().expire();
 }
 
 async fn lookup_and_cache(name: String) -> io::Result<Vec<IpAddr>> {
@@ -70,11 +70,11 @@ async fn lookup_and_cache(name: String) -> io::Result<Vec<IpAddr>> {
     if addresses.is_empty() {
         return Err(ErrorKind::NotFound.into());
     }
-    cache().put(name, addresses.clone(), Instant::now());
+    lock_cache().put(name, addresses.clone(), Instant::now());
     Ok(addresses)
 }
 
-fn cache() -> MutexGuard<'static, Cache> {
+fn lock_cache() -> MutexGuard<'static, Cache> {
     CACHE.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
@@ -83,7 +83,7 @@ struct Cache(BTreeMap<String, Answer>);
 
 struct Answer {
     addresses: Vec<IpAddr>,
-    at: Instant,
+    resolved_at: Instant,
     fresh_for: Duration,
 }
 
@@ -99,7 +99,7 @@ impl Cache {
         match self
             .0
             .get(name)
-            .map(|answer| (answer, now.duration_since(answer.at)))
+            .map(|answer| (answer, now.duration_since(answer.resolved_at)))
         {
             Some((answer, age)) if age < answer.fresh_for => {
                 Cached::Fresh(answer.addresses.clone())
@@ -115,14 +115,14 @@ impl Cache {
             name,
             Answer {
                 addresses,
-                at: now,
+                resolved_at: now,
                 fresh_for: FRESH_FOR,
             },
         );
         let oldest = self
             .0
             .iter()
-            .min_by_key(|(_, answer)| answer.at)
+            .min_by_key(|(_, answer)| answer.resolved_at)
             .map(|(name, _)| name.clone());
         if self.0.len() > MAX_NAMES
             && let Some(oldest) = oldest

@@ -249,7 +249,7 @@ impl FastPath {
 
     /// Packets of one family that were dropped since the program was loaded: for a reason, or
     /// (`None`) by denied networks.
-    pub fn dropped(&self, family_address: IpAddr, reason: Option<Reason>) -> Dropped {
+    pub fn drop_counts(&self, family_address: IpAddr, reason: Option<Reason>) -> Dropped {
         match &self.state {
             State::Off | State::Unavailable(_) => Dropped::default(),
             State::Loaded(program) => program.dropped(family_address, reason).unwrap_or_default(),
@@ -258,7 +258,7 @@ impl FastPath {
 
     /// Runs the program on a frame this many times, without a device; returns the verdict and how
     /// long one run takes. `None`: there is no program.
-    pub fn try_frame(&mut self, frame: &[u8], times: u32) -> Option<(Verdict, Duration)> {
+    pub fn test_run(&mut self, frame: &[u8], times: u32) -> Option<(Verdict, Duration)> {
         match &mut self.state {
             State::Off | State::Unavailable(_) => None,
             State::Loaded(program) => program.try_frame(frame, times).ok(),

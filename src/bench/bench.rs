@@ -205,7 +205,7 @@ pub struct Log {
     )]
     dir: PathBuf,
     /// Seconds per measurement
-    #[arg(long, value_name = "SECONDS", default_value_t = 2.0, value_parser = seconds)]
+    #[arg(long, value_name = "SECONDS", default_value_t = 2.0, value_parser = parse_seconds)]
     seconds: f64,
     /// Instead, write to the running host with this configuration. This fills the cluster's log
     /// with blocks of addresses in 20.0.0.0/8, so use a test cluster
@@ -215,7 +215,7 @@ pub struct Log {
     #[arg(long, value_name = "N", default_value_t = 64, requires = "running", value_parser = clap::value_parser!(u16).range(1..=1000))]
     clients: u16,
     /// With --config or --server: blocks per request
-    #[arg(long, value_name = "N", default_value_t = 1, requires = "running", value_parser = events)]
+    #[arg(long, value_name = "N", default_value_t = 1, requires = "running", value_parser = parse_event_count)]
     events: u16,
     #[command(flatten)]
     remote: Remote,
@@ -223,23 +223,23 @@ pub struct Log {
 
 pub fn run(command: &Command) -> Result<(), Failure> {
     match command {
-        Command::Log(arguments) => log(arguments),
-        Command::Query(arguments) => Ok(query(arguments)?),
+        Command::Log(arguments) => run_log(arguments),
+        Command::Query(arguments) => Ok(run_query(arguments)?),
         Command::Replay(arguments) => {
             let events = usize::try_from(arguments.events).unwrap_or(usize::MAX);
             Ok(replay::run(events, ROUNDS)?)
         }
-        Command::Sensors(arguments) => Ok(sensors(arguments)?),
-        Command::Traffic(arguments) => Ok(traffic(arguments)?),
+        Command::Sensors(arguments) => Ok(run_sensors(arguments)?),
+        Command::Traffic(arguments) => Ok(write_traffic(arguments)?),
         Command::Day(arguments) => Ok(day::run(arguments)?),
         Command::Age(arguments) => Ok(day::run_days(arguments)?),
     }
 }
 
-fn log(arguments: &Log) -> Result<(), Failure> {
+fn run_log(arguments: &Log) -> Result<(), Failure> {
     let span = Duration::from_secs_f64(arguments.seconds);
     // PALISADE_SERVER alone must not fill a cluster with blocks.
-    match Host::named(arguments.config.clone(), arguments.remote.clone()) {
+    match Host::from_options(arguments.config.clone(), arguments.remote.clone()) {
         None => Ok(writer::run(&arguments.dir, span, ROUNDS)?),
         Some(host) => load::run(
             host.client()?,
@@ -258,7 +258,7 @@ struct RowsWritten<'a> {
     file: &'a str,
 }
 
-fn query(arguments: &Query) -> anyhow::Result<()> {
+fn run_query(arguments: &Query) -> anyhow::Result<()> {
     let Query {
         rows,
         seed_only: _,
@@ -269,7 +269,7 @@ fn query(arguments: &Query) -> anyhow::Result<()> {
         (Some(data), _) => seed::run(*rows, data),
         (None, Some(path)) => {
             query::write_rows(*rows, path)?;
-            output::merge(&RowsWritten {
+            output::merge_into_result(&RowsWritten {
                 rows: *rows,
                 file: &path.to_string_lossy(),
             });
@@ -279,7 +279,7 @@ fn query(arguments: &Query) -> anyhow::Result<()> {
     }
 }
 
-fn sensors(arguments: &Sensors) -> anyhow::Result<()> {
+fn run_sensors(arguments: &Sensors) -> anyhow::Result<()> {
     if arguments.linearity {
         return linearity::run();
     }
@@ -296,7 +296,7 @@ fn sensors(arguments: &Sensors) -> anyhow::Result<()> {
     sensors::run(&capture, usize::from(arguments.rounds))
 }
 
-fn traffic(arguments: &Traffic) -> anyhow::Result<()> {
+fn write_traffic(arguments: &Traffic) -> anyhow::Result<()> {
     let create =
         |path: &Path| File::create(path).with_context(|| format!("make {}", path.display()));
     let mut out = BufWriter::with_capacity(1 << 20, create(&arguments.out)?);
@@ -309,12 +309,12 @@ fn traffic(arguments: &Traffic) -> anyhow::Result<()> {
     out.flush().context("write the capture")?;
     generator.write_truth(&mut truth)?;
     truth.flush().context("write the truth")?;
-    output::set("capture", &arguments.out.to_string_lossy());
-    output::set("truth", &arguments.truth.to_string_lossy());
+    output::set_result_member("capture", &arguments.out.to_string_lossy());
+    output::set_result_member("truth", &arguments.truth.to_string_lossy());
     Ok(())
 }
 
-fn events(text: &str) -> Result<u16, String> {
+fn parse_event_count(text: &str) -> Result<u16, String> {
     let error_text = || format!("not a number from 1 to {MAX_BATCH}");
     text.parse()
         .ok()
@@ -322,7 +322,7 @@ fn events(text: &str) -> Result<u16, String> {
         .ok_or_else(error_text)
 }
 
-fn seconds(text: &str) -> Result<f64, String> {
+fn parse_seconds(text: &str) -> Result<f64, String> {
     let error_text = || "not a number from 0.1 to 3600".to_owned();
     text.parse()
         .ok()

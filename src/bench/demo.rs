@@ -81,15 +81,15 @@ pub fn run(arguments: &Arguments) -> Result<(), Failure> {
         return Err(Failure::Usage(reason));
     }
     let stop = Stop::new();
-    stop.follow_signals().context("watch for signals")?;
-    let folder = Folder::make()?;
-    let result = play(arguments, &folder.0, &stop);
+    stop.watch_signals().context("watch for signals")?;
+    let folder = DemoFolder::make()?;
+    let result = run_demo(arguments, &folder.0, &stop);
     stop.end();
     result.map_err(Failure::Failed)
 }
 
-fn play(arguments: &Arguments, folder: &Path, stop: &Stop) -> anyhow::Result<()> {
-    let topology = Topology::set(folder, arguments.console, arguments.unprivileged)?;
+fn run_demo(arguments: &Arguments, folder: &Path, stop: &Stop) -> anyhow::Result<()> {
+    let topology = Topology::create(folder, arguments.console, arguments.unprivileged)?;
     println!("{}", topology.description());
     countries::install_database(topology.hosts(), folder)?;
     // Declared before the hosts, so that it is dropped after them. Otherwise a host would start its
@@ -122,7 +122,7 @@ fn play(arguments: &Arguments, folder: &Path, stop: &Stop) -> anyhow::Result<()>
     );
     let ready_servers = servers
         .as_ref()
-        .map(|servers| servers.make(&hosts).map(|()| servers));
+        .map(|servers| servers.create_customers(&hosts).map(|()| servers));
     let ready_servers = match ready_servers {
         Some(Err(error)) if arguments.template == STAND_IN => {
             println!(
@@ -141,14 +141,14 @@ fn play(arguments: &Arguments, folder: &Path, stop: &Stop) -> anyhow::Result<()>
         },
         stop,
     )?;
-    watch(
+    print_progress(
         arguments,
         &mut hosts,
         ready_servers.zip(Some(&traffic)),
         stop,
     )?;
     stop.end();
-    traffic.end();
+    traffic.join_threads();
     hosts.show_kernel(&topology);
     let stop_result = hosts.stop();
     drop(relay);
@@ -156,7 +156,7 @@ fn play(arguments: &Arguments, folder: &Path, stop: &Stop) -> anyhow::Result<()>
 }
 
 /// Prints the progress until a signal or the time limit ends the demo.
-fn watch(
+fn print_progress(
     arguments: &Arguments,
     hosts: &mut Hosts,
     customers: Option<(&EngineServices<'_>, &Traffic)>,
@@ -172,10 +172,10 @@ fn watch(
     let mut bad_call = None;
     while !stop.wait(REPORT_EVERY) && limit.is_none_or(|limit| started.elapsed() < limit) {
         hosts.report_ended()?;
-        let mut lines = vec![hosts.progress()];
+        let mut lines = vec![hosts.progress_line()];
         if let Some((servers, traffic)) = customers {
-            bad_call = bad_call.or_else(|| servers::bad_call(hosts));
-            lines.extend(servers::progress(hosts, traffic));
+            bad_call = bad_call.or_else(|| servers::bad_call_line(hosts));
+            lines.extend(servers::progress_lines(hosts, traffic));
             lines.extend(bad_call.clone());
             lines.extend(outage.advance(hosts, servers, traffic)?);
         }
@@ -188,9 +188,9 @@ fn watch(
 }
 
 /// The demo's folder; removed when dropped.
-struct Folder(PathBuf);
+struct DemoFolder(PathBuf);
 
-impl Folder {
+impl DemoFolder {
     fn make() -> anyhow::Result<Self> {
         let path = std::env::temp_dir().join(format!("palisade-demo-{}", std::process::id()));
         std::fs::create_dir(&path)
@@ -199,7 +199,7 @@ impl Folder {
     }
 }
 
-impl Drop for Folder {
+impl Drop for DemoFolder {
     fn drop(&mut self) {
         if let Err(error) = std::fs::remove_dir_all(&self.0) {
             eprintln!("palisade: remove {}: {error}", self.0.display());

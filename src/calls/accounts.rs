@@ -36,13 +36,13 @@ struct Attempts {
     is_unknown_source: bool,
     /// Call-ID and CSeq of the last request, and of the last one that was refused.
     last_request: (String, u32),
-    refused: (String, u32),
+    last_refused_request: (String, u32),
     has_credentials: bool,
     unanswered: u32,
     challenges: u32,
     refusals: u32,
     /// The last refusal, and whether its request had credentials.
-    refusal: (u16, bool),
+    last_refusal: (u16, bool),
 }
 
 /// The accounts of one telephone system.
@@ -63,7 +63,7 @@ impl Accounts {
 
     /// The account of the phone at `peer` that calls itself `user`; `None` if the peer is not a
     /// phone.
-    pub(crate) fn of(&self, peer: SocketAddr, user: &str) -> Option<&str> {
+    pub(crate) fn account_of(&self, peer: SocketAddr, user: &str) -> Option<&str> {
         let phones_from_port = |port| {
             self.phones
                 .range((SocketAddr::new(peer.ip(), port), String::new())..)
@@ -81,10 +81,10 @@ impl Accounts {
     }
 
     /// Follows a phone's REGISTER, or the response to it.
-    pub(crate) fn follow(&mut self, signal: &Signal) {
+    pub(crate) fn track_registration(&mut self, signal: &Signal) {
         let key = (signal.hop.peer.ip(), signal.to.clone());
         match signal.status {
-            None => self.ask(key, signal),
+            None => self.record_request(key, signal),
             Some(..200) => {}
             Some(200..300) => {
                 self.attempts.remove(&key);
@@ -99,9 +99,9 @@ impl Accounts {
                 attempts.unanswered = 0;
                 if matches!(status, 401 | 407) && (!attempts.has_credentials || signal.is_stale) {
                     attempts.challenges = attempts.challenges.saturating_add(1);
-                } else if attempts.refused != attempts.last_request {
-                    attempts.refused = attempts.last_request.clone();
-                    attempts.refusal = (status, attempts.has_credentials);
+                } else if attempts.last_refused_request != attempts.last_request {
+                    attempts.last_refused_request = attempts.last_request.clone();
+                    attempts.last_refusal = (status, attempts.has_credentials);
                     attempts.challenges = 0;
                     attempts.refusals = attempts.refusals.saturating_add(1);
                 }
@@ -109,7 +109,7 @@ impl Accounts {
         }
     }
 
-    fn ask(&mut self, key: AttemptKey, signal: &Signal) {
+    fn record_request(&mut self, key: AttemptKey, signal: &Signal) {
         if !self.attempts.contains_key(&key) && !self.has_room(signal) {
             return;
         }
@@ -119,12 +119,12 @@ impl Accounts {
             user_agent: String::new(),
             is_unknown_source: false,
             last_request: Default::default(),
-            refused: Default::default(),
+            last_refused_request: Default::default(),
             has_credentials: false,
             unanswered: 0,
             challenges: 0,
             refusals: 0,
-            refusal: (0, false),
+            last_refusal: (0, false),
         });
         attempts.hop = signal.hop;
         attempts.is_unknown_source = signal.is_unknown_source;
@@ -141,7 +141,7 @@ impl Accounts {
                 .filter(|attempts| attempts.is_unknown_source)
                 .count()
         };
-        let attempts_of_address = self.at(signal.hop.peer.ip());
+        let attempts_of_address = self.attempt_count_at(signal.hop.peer.ip());
         self.attempts.len() < MAX_ATTEMPTS
             && attempts_of_address < MAX_ATTEMPTS / 4
             && (!signal.is_unknown_source
@@ -149,7 +149,7 @@ impl Accounts {
                     && unknown_sources() < MAX_OF_UNKNOWN_SOURCES))
     }
 
-    fn at(&self, address: IpAddr) -> usize {
+    fn attempt_count_at(&self, address: IpAddr) -> usize {
         self.attempts
             .range((address, String::new())..)
             .take_while(|(key, _)| key.0 == address)
@@ -184,7 +184,7 @@ impl Accounts {
             |((address, account), attempts)| {
                 let (status, count, cause) = attempts.failure(registered_accounts.contains(account))?;
                 let unknown_source = attempts.is_unknown_source && !phone_addresses.contains(address);
-                (!unknown_source || self.at(*address) <= MAX_PER_UNKNOWN_SOURCE).then(|| {
+                (!unknown_source || self.attempt_count_at(*address) <= MAX_PER_UNKNOWN_SOURCE).then(|| {
                     FailingAccount {
                         account: account.clone(),
                         address: address.to_string(),
@@ -221,7 +221,7 @@ impl Attempts {
         if self.challenges >= MAX_WITHOUT_FOLLOW_UP {
             return Some((Some(401), self.challenges, AccountFailure::NoPassword));
         }
-        let cause = match self.refusal {
+        let cause = match self.last_refusal {
             (401 | 403 | 407, true) if has_worked => AccountFailure::WrongPassword,
             (401 | 403 | 407, true) => AccountFailure::PasswordOrAccount,
             (403, false) => AccountFailure::Forbidden,
@@ -230,6 +230,6 @@ impl Attempts {
             (500..600, _) => AccountFailure::ServerError,
             _ => AccountFailure::Refused,
         };
-        (self.refusals > 0).then_some((Some(self.refusal.0), self.refusals, cause))
+        (self.refusals > 0).then_some((Some(self.last_refusal.0), self.refusals, cause))
     }
 }

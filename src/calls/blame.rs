@@ -7,9 +7,9 @@ use api_types::compute::{
 
 use crate::call::Call;
 use crate::leg::Leg;
-use crate::rating::{Degradation, cost_of_delay};
+use crate::rating::{Degradation, delay_impairment};
 use crate::timeline::{MIN_PACKETS, Span, Timeline, Worst};
-use crate::{rounded, second};
+use crate::{rounded, seconds_between};
 
 /// The network towards a peer is blamed if the peer reports twice the degradation that left the
 /// system, plus this many percent.
@@ -39,11 +39,11 @@ struct Trace<'a> {
 }
 
 /// The cause of a call's bad audio; `None` if the audio was good, or nothing is known.
-pub(crate) fn find(call: &Call) -> Option<Verdict> {
-    silence(call).or_else(|| impairment(call))
+pub(crate) fn find_cause(call: &Call) -> Option<Verdict> {
+    blame_silence(call).or_else(|| blame_impairment(call))
 }
 
-fn side(call: &Call, leg: &Leg) -> Blame {
+fn side_to_blame(call: &Call, leg: &Leg) -> Blame {
     match call.is_side_known(leg) {
         true if leg.is_phone => Blame::Phone,
         true => Blame::Carrier,
@@ -53,8 +53,8 @@ fn side(call: &Call, leg: &Leg) -> Blame {
 
 fn finding(call: &Call, code: Code, leg: usize, span: Span) -> CallFinding {
     let (from, until) = span;
-    let from_second = second(call.began, from);
-    let until_second = second(call.began, until);
+    let from_second = seconds_between(call.began, from);
+    let until_second = seconds_between(call.began, until);
     CallFinding {
         code,
         leg,
@@ -66,10 +66,10 @@ fn finding(call: &Call, code: Code, leg: usize, span: Span) -> CallFinding {
 
 /// Finds why a listener heard nothing in one direction. Causes are checked in order, since each
 /// explains those that follow it.
-fn silence(call: &Call) -> Option<Verdict> {
+fn blame_silence(call: &Call) -> Option<Verdict> {
     let first_fault = |state, direction: fn(&Leg) -> &Timeline| {
-        call.answered()
-            .find_map(|(index, leg)| Some((index, leg, direction(leg).fault(&state)?.span)))
+        call.answered_legs()
+            .find_map(|(index, leg)| Some((index, leg, direction(leg).longest_fault(&state)?.span)))
     };
     let overlaps = |one: Span, other: Span| one.0 < other.1 && other.0 < one.1;
     let other_legs = |index, span| {
@@ -82,7 +82,7 @@ fn silence(call: &Call) -> Option<Verdict> {
                 ),
             )
         };
-        call.answered()
+        call.answered_legs()
             .filter(move |(other, leg)| *other != index && is_active_during_span(leg))
     };
     if let Some((index, leg, span)) = first_fault(State::Misdirected, |leg| &leg.leg_audio.leaving)
@@ -90,7 +90,7 @@ fn silence(call: &Call) -> Option<Verdict> {
         let [sent_to, comes_from] =
             [0, 1].map(|end| Some(leg.leg_audio.misdirected?.get(end)?.to_string()));
         return Some((
-            side(call, leg),
+            side_to_blame(call, leg),
             CallFinding {
                 sent_to,
                 comes_from,
@@ -103,7 +103,7 @@ fn silence(call: &Call) -> Option<Verdict> {
             other
                 .leg_audio
                 .arriving
-                .fault(&State::Missing)
+                .longest_fault(&State::Missing)
                 .is_some_and(|stretch| overlaps(stretch.span, span))
         };
         let is_silent_everywhere = other_legs(index, span).any(|(_, other)| is_silent(other))
@@ -112,12 +112,12 @@ fn silence(call: &Call) -> Option<Verdict> {
         let (blame, code) = if is_silent_everywhere {
             (Blame::Unknown, Code::NoAudio)
         } else {
-            (side(call, leg), Code::PeerSilent)
+            (side_to_blame(call, leg), Code::PeerSilent)
         };
         return Some((blame, finding(call, code, index, span)));
     }
     if let Some((index, leg, span)) = first_fault(State::Unheard, |leg| &leg.leg_audio.leaving) {
-        return Some((side(call, leg), finding(call, Code::Unheard, index, span)));
+        return Some((side_to_blame(call, leg), finding(call, Code::Unheard, index, span)));
     }
     let (index, _, span) = first_fault(State::Missing, |leg| &leg.leg_audio.leaving)?;
     let has_source = other_legs(index, span).next().is_some();
@@ -130,9 +130,9 @@ fn silence(call: &Call) -> Option<Verdict> {
 }
 
 /// Finds the cause of loss, jitter or delay.
-fn impairment(call: &Call) -> Option<Verdict> {
+fn blame_impairment(call: &Call) -> Option<Verdict> {
     let round_trip_ms = call.round_trip_ms();
-    let directions = call.answered().flat_map(|(index, leg)| {
+    let directions = call.answered_legs().flat_map(|(index, leg)| {
         leg.leg_audio
             .directions()
             .map(|direction| (index, leg, direction))
@@ -144,21 +144,21 @@ fn impairment(call: &Call) -> Option<Verdict> {
                 .is_bad(timeline.worst_degradation(), round_trip_ms)
     }));
     let degraded = bad.iter().filter(|(.., (timeline, _))| {
-        cost_of_delay(round_trip_ms) < timeline.grade.cost(timeline.worst_degradation())
+        delay_impairment(round_trip_ms) < timeline.grade.impairment(timeline.worst_degradation())
     });
     let traces = Vec::from_iter(
-        degraded.map(|(index, leg, (_, is_inbound))| trace(call, *index, leg, *is_inbound)),
+        degraded.map(|(index, leg, (_, is_inbound))| trace_origin(call, *index, leg, *is_inbound)),
     );
     let worst = |origin| {
         let of_origin = traces.iter().filter(|trace| trace.origin == origin);
         of_origin.max_by(|one, other| {
             one.worst
                 .degradation
-                .percent()
-                .total_cmp(&other.worst.degradation.percent())
+                .effective_loss_percent()
+                .total_cmp(&other.worst.degradation.effective_loss_percent())
         })
     };
-    let system_verdict = worst(Origin::InTheSystem).map(|trace| in_the_system(call, trace));
+    let system_verdict = worst(Origin::InTheSystem).map(|trace| blame_system(call, trace));
     // Resource pressure is common on a busy host, but these two findings are evidence by
     // themselves.
     let is_proven = |(_, found): &Verdict| {
@@ -169,18 +169,18 @@ fn impairment(call: &Call) -> Option<Verdict> {
     };
     let on_the_way = |trace: &Trace<'_>| {
         (
-            side(call, trace.leg),
+            side_to_blame(call, trace.leg),
             finding_with_stats(call, Code::LostOnTheWay, trace),
         )
     };
     (system_verdict.clone().filter(is_proven))
-        .or_else(|| worst(Origin::BeforeArrival).map(|trace| before_arrival(call, trace, &traces)))
+        .or_else(|| worst(Origin::BeforeArrival).map(|trace| blame_before_arrival(call, trace, &traces)))
         .or(system_verdict)
         .or_else(|| worst(Origin::OnTheWayOut).map(on_the_way))
-        .or_else(|| if bad.is_empty() { None } else { delayed(call) })
+        .or_else(|| if bad.is_empty() { None } else { blame_delay(call) })
 }
 
-fn trace<'a>(call: &'a Call, index: usize, leg: &'a Leg, is_inbound: bool) -> Trace<'a> {
+fn trace_origin<'a>(call: &'a Call, index: usize, leg: &'a Leg, is_inbound: bool) -> Trace<'a> {
     let leaving = leg.leg_audio.leaving.worst;
     let reported = leg.leg_audio.leaving.worst_reported;
     let source = leaving
@@ -193,8 +193,8 @@ fn trace<'a>(call: &'a Call, index: usize, leg: &'a Leg, is_inbound: bool) -> Tr
                 (index, leg),
                 leg.leg_audio.arriving.worst,
             ),
-            _ if 2.0 * leaving.degradation.percent() + NETWORK_MARGIN_PERCENT
-                <= reported.degradation.percent() =>
+            _ if 2.0 * leaving.degradation.effective_loss_percent() + NETWORK_MARGIN_PERCENT
+                <= reported.degradation.effective_loss_percent() =>
             {
                 (Origin::OnTheWayOut, (index, leg), reported)
             }
@@ -231,38 +231,38 @@ fn finding_with_stats(
     CallFinding {
         loss_percent: rounded(worst.degradation.missed_percent(), 1),
         jitter_ms: rounded(worst.degradation.jitter_ms, 1),
-        ..finding(call, code, *index, timeline.around(worst.span))
+        ..finding(call, code, *index, timeline.bad_span_around(worst.span))
     }
 }
 
-fn before_arrival(call: &Call, worst: &Trace<'_>, traces: &[Trace<'_>]) -> Verdict {
+fn blame_before_arrival(call: &Call, worst: &Trace<'_>, traces: &[Trace<'_>]) -> Verdict {
     let is_other_peer_bad_too = traces
         .iter()
         .filter(|other| other.origin == Origin::BeforeArrival)
         .any(|other| {
             other.leg.hop.peer.ip() != worst.leg.hop.peer.ip()
-                && worst.worst.degradation.percent() < 3.0 * other.worst.degradation.percent()
+                && worst.worst.degradation.effective_loss_percent() < 3.0 * other.worst.degradation.effective_loss_percent()
         });
     let (blame, code) =
-        if worst.leg.leg_audio.troubled < 2 * worst.leg.leg_audio.troubled_with_others {
+        if worst.leg.leg_audio.troubled_readings < 2 * worst.leg.leg_audio.jointly_troubled_readings {
             (Blame::Uplink, Code::ManyArriveBad)
         } else if is_other_peer_bad_too {
             (Blame::Unknown, Code::BothArriveBad)
         } else {
-            (side(call, worst.leg), Code::ArrivesBad)
+            (side_to_blame(call, worst.leg), Code::ArrivesBad)
         };
     (blame, finding_with_stats(call, code, worst))
 }
 
-fn in_the_system(call: &Call, trace: &Trace<'_>) -> Verdict {
+fn blame_system(call: &Call, trace: &Trace<'_>) -> Verdict {
     let has_no_source_leg = trace
         .worst
         .source
         .is_none_or(|(index, _)| index == trace.index);
-    let (cause, amount) = cause(call).unzip();
+    let (cause, amount) = server_strain(call).unzip();
     // The audio's source may be a leg that was not joined, as in a conference, or lie outside a
     // capture.
-    let may_have_other_source = (has_no_source_leg || call.is_guess()) && call.has_troubled_neighbours;
+    let may_have_other_source = (has_no_source_leg || call.is_joined_by_guess()) && call.has_troubled_neighbours;
     let is_proven = matches!(
         cause,
         Some(ServerStrain::Throttling | ServerStrain::FullBuffers)
@@ -284,10 +284,10 @@ fn in_the_system(call: &Call, trace: &Trace<'_>) -> Verdict {
 }
 
 /// Blames the side that accounts for two thirds of the round trip.
-fn delayed(call: &Call) -> Option<Verdict> {
+fn blame_delay(call: &Call) -> Option<Verdict> {
     let round_trip_ms = call.round_trip_ms();
     let leg_round_trip_ms = |leg: &Leg| leg.leg_audio.reports.lasting_trip_ms();
-    let (index, leg) = call.answered().max_by(|(_, one), (_, other)| {
+    let (index, leg) = call.answered_legs().max_by(|(_, one), (_, other)| {
         leg_round_trip_ms(one).total_cmp(&leg_round_trip_ms(other))
     })?;
     let found = CallFinding {
@@ -298,7 +298,7 @@ fn delayed(call: &Call) -> Option<Verdict> {
     };
     Some((
         if 2.0 * round_trip_ms <= 3.0 * leg_round_trip_ms(leg) {
-            side(call, leg)
+            side_to_blame(call, leg)
         } else {
             Blame::Unknown
         },
@@ -314,9 +314,9 @@ fn explains(arrived: Degradation, leaving: Degradation) -> bool {
 }
 
 /// The first strain on the server that is significant for this call, with its amount.
-fn cause(call: &Call) -> Option<(ServerStrain, u64)> {
+fn server_strain(call: &Call) -> Option<(ServerStrain, u64)> {
     let pressure = call.pressure?;
-    let millis = call.active.since(call.began).as_millis() as u64;
+    let millis = call.last_active_at.since(call.began).as_millis() as u64;
     let significant_millis = |micros: u64, percent| {
         Some(micros / 1_000).filter(|strained_millis| millis * percent < strained_millis * 100)
     };

@@ -12,7 +12,7 @@ use sensors::signalling::{Signal, Transport};
 
 use crate::leg::Leg;
 use crate::timeline::MIN_PACKETS;
-use crate::{blame, explanations, failure, index, second};
+use crate::{blame, explanations, failure, index, seconds_between};
 
 /// The maximum number of legs of a call. Further phones of a group get calls of their own.
 pub(crate) const MAX_LEGS: usize = 64;
@@ -39,13 +39,13 @@ pub(crate) struct Call {
     to: String,
     pub(crate) legs: Vec<Leg>,
     /// The time of the call's last message or audio.
-    pub(crate) active: Timestamp,
+    pub(crate) last_active_at: Timestamp,
     /// The resource pressure on the server while the call had audio; `None` if that is not known.
     pub(crate) pressure: Option<ResourcePressure>,
     /// Whether other calls of the system received bad audio during this call.
     pub(crate) has_troubled_neighbours: bool,
     /// Whether the store has a preliminary record of the call.
-    pub(crate) is_announced: bool,
+    pub(crate) has_preliminary_record: bool,
     /// Whether the last reading found that the audio bypasses the system.
     pub(crate) is_bypassed: bool,
     /// For how long the audio has bypassed the system, or could not be counted.
@@ -62,10 +62,10 @@ impl Call {
             from: first.from.clone(),
             to: first.to.clone(),
             legs: Vec::new(),
-            active: first.hop.at,
+            last_active_at: first.hop.at,
             pressure: None,
             has_troubled_neighbours: false,
-            is_announced: false,
+            has_preliminary_record: false,
             is_bypassed: false,
             unmeasured: Duration::ZERO,
             is_system_assumed: false,
@@ -74,7 +74,7 @@ impl Call {
 
     /// Scores how likely it is that the system's INVITE to `account` continues this call; `None` if
     /// it does not.
-    pub(crate) fn likeness(&self, invite: &Signal, account: &str) -> Option<impl Ord + use<>> {
+    pub(crate) fn continuation_score(&self, invite: &Signal, account: &str) -> Option<impl Ord + use<>> {
         let first = self
             .legs
             .first()
@@ -93,7 +93,7 @@ impl Call {
             .all(|leg| leg.ended.is_some() || leg.caller() == invite.from);
         let is_fresh = first.answered.is_none()
             && has_same_caller_id
-            && invite.hop.at.since(self.active) < PASSED_ON_WITHIN;
+            && invite.hop.at.since(self.last_active_at) < PASSED_ON_WITHIN;
         let has_caller = is_same_number(&self.from, &invite.from);
         let has_callee = is_same_number(&self.to, &invite.to) || self.to == account;
         let fits = !is_bridged && (has_caller || is_fresh || (has_callee && !is_passed_on));
@@ -106,7 +106,7 @@ impl Call {
 
     /// Whether the system has begun this call to pass on a peer's INVITE that arrives only now. A
     /// sensor holds back an unknown source's INVITE until the system has accepted it.
-    pub(crate) fn has_overtaken(&self, invite: &Signal) -> bool {
+    pub(crate) fn is_continuation_of_late_invite(&self, invite: &Signal) -> bool {
         let is_related = || {
             // A HEP report can arrive before the captured packet, also for a forwarded call.
             self.legs.iter().any(|leg| {
@@ -117,19 +117,19 @@ impl Call {
         invite.is_peers_request()
             && invite.hop.at < self.began
             && self.began.since(invite.hop.at) < PASSED_ON_WITHIN
-            && !self.is_announced
+            && !self.has_preliminary_record
             && self.legs.iter().all(|leg| !leg.is_inbound)
             && is_related()
     }
 
     /// Adds the leg that this message opens. The caller's leg is always first, even if it arrives
     /// late.
-    pub(crate) fn add(&mut self, leg: Leg, first: &Signal) {
-        if self.has_overtaken(first) {
+    pub(crate) fn add_leg(&mut self, leg: Leg, first: &Signal) {
+        if self.is_continuation_of_late_invite(first) {
             let legs = Vec::from_iter([leg].into_iter().chain(self.legs.drain(..)));
             *self = Self {
                 legs,
-                active: self.active,
+                last_active_at: self.last_active_at,
                 is_system_assumed: self.is_system_assumed,
                 ..Self::new(first)
             };
@@ -154,16 +154,16 @@ impl Call {
                 }) <= now.since(at)
             }
             None if leg.answered.is_some() && self.is_bypassed => {
-                now.since(self.active) >= BYPASSED_TIMEOUT
+                now.since(self.last_active_at) >= BYPASSED_TIMEOUT
             }
-            None if leg.answered.is_some() => ANSWERED_TIMEOUT <= now.since(self.active),
-            None if leg.has_response && !has_caller_gone => RINGING_TIMEOUT <= now.since(self.active),
-            None => RESPONSE_TIMEOUT <= now.since(self.active),
+            None if leg.answered.is_some() => ANSWERED_TIMEOUT <= now.since(self.last_active_at),
+            None if leg.has_response && !has_caller_gone => RINGING_TIMEOUT <= now.since(self.last_active_at),
+            None => RESPONSE_TIMEOUT <= now.since(self.last_active_at),
         })
     }
 
     /// Whether nothing proves that the legs belong together: neither a Call-ID nor an SSRC.
-    pub(crate) fn is_guess(&self) -> bool {
+    pub(crate) fn is_joined_by_guess(&self) -> bool {
         let [first, others @ ..] = &self.legs[..] else {
             return false;
         };
@@ -187,7 +187,7 @@ impl Call {
     }
 
     /// The legs on which people have talked, with their positions.
-    pub(crate) fn answered(&self) -> impl Iterator<Item = (usize, &Leg)> {
+    pub(crate) fn answered_legs(&self) -> impl Iterator<Item = (usize, &Leg)> {
         self.legs
             .iter()
             .enumerate()
@@ -197,7 +197,7 @@ impl Call {
     /// The round trip between the call's ends, as far as RTCP shows it.
     pub(crate) fn round_trip_ms(&self) -> f64 {
         let trips = self
-            .answered()
+            .answered_legs()
             .map(|(_, leg)| leg.leg_audio.reports.lasting_trip_ms());
         let (longest, second_longest) =
             trips.fold((0.0, 0.0), |(longest, second_longest): (f64, f64), trip| {
@@ -209,7 +209,7 @@ impl Call {
     /// The MOS of the worst stretch of any direction.
     fn mos(&self) -> Option<f64> {
         let directions = self
-            .answered()
+            .answered_legs()
             .flat_map(|(_, leg)| leg.leg_audio.directions());
         let heard = directions.filter(|(timeline, _)| timeline.packets >= MIN_PACKETS);
         heard
@@ -230,7 +230,7 @@ impl Call {
             .min()
             .unwrap_or(until);
         let ended = self
-            .answered()
+            .answered_legs()
             .map(|(_, leg)| leg.ended.map_or(until, |(at, _)| at))
             .max();
         2 * self.unmeasured <= ended.unwrap_or(until).since(answered)
@@ -276,17 +276,17 @@ impl Call {
 
     /// Builds the call's record. `now` is the current time for an ongoing call, and `None` for the
     /// final record.
-    pub(crate) fn record(&self, now: Option<Timestamp>) -> CallRecord {
+    pub(crate) fn to_record(&self, now: Option<Timestamp>) -> CallRecord {
         let Some(first) = self.legs.first() else {
             return CallRecord::default();
         };
-        let until = now.unwrap_or(self.active);
+        let until = now.unwrap_or(self.last_active_at);
         let ended_by = self.ended_by(first);
         let legs = Vec::from_iter(self.legs.iter().map(|leg| CallLeg {
             side_is_guess: !self.is_side_known(leg),
-            ..leg.shown((self.began, until), self.round_trip_ms(), now.is_none())
+            ..leg.to_call_leg((self.began, until), self.round_trip_ms(), now.is_none())
         }));
-        let failure = failure::find(self, ended_by.as_ref(), now);
+        let failure = failure::find_failure(self, ended_by.as_ref(), now);
         let state = self.state(first, failure.as_ref(), now.is_none());
         let stream_values = |value: fn(&AudioStream) -> Option<f64>| {
             let streams = || legs.iter().flat_map(|leg| &leg.streams);
@@ -301,7 +301,7 @@ impl Call {
                 .filter(move |stream| min_packets <= stream.packets)
                 .filter_map(value)
         };
-        let (blame, finding) = blame::find(self).unzip();
+        let (blame, finding) = blame::find_cause(self).unzip();
         let one_way = finding
             .as_ref()
             .is_some_and(|call_finding| is_one_way(&call_finding.code));
@@ -329,12 +329,12 @@ impl Call {
             to: self.to.clone(),
             status: if is_ringing { None } else { first.status },
             seconds: first.answered.map_or(0, |at| {
-                second(at, first.ended.map_or(until, |(end, _)| end))
+                seconds_between(at, first.ended.map_or(until, |(end, _)| end))
             }),
             ended_by: if is_ringing { None } else { ended_by },
             state,
-            trunk: carrier.map(trunk),
-            joined_by_guess: self.is_guess(),
+            trunk: carrier.map(trunk_name),
+            joined_by_guess: self.is_joined_by_guess(),
             mos,
             loss_percent: stream_values(|stream| Some(stream.loss_percent)).reduce(f64::max),
             jitter_ms: stream_values(|stream| stream.jitter_ms).reduce(f64::max),
@@ -365,7 +365,7 @@ const fn is_one_way(code: &CallFindingCode) -> bool {
 
 /// The name of a leg's trunk. A caller's host is whatever the caller has typed, and so is a
 /// callee's if a proxy has passed it on.
-fn trunk(leg: &Leg) -> String {
+fn trunk_name(leg: &Leg) -> String {
     let is_name = leg
         .peer_host
         .ends_with(|last: char| last.is_ascii_alphabetic());

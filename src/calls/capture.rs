@@ -19,7 +19,7 @@ use crate::{micros, rtcp};
 const MAX_SYSTEMS: usize = 1_024;
 const MAX_STREAMS: usize = 262_144;
 /// The interval, in capture time, at which the streams' counters are read.
-const READ_EVERY: Duration = Duration::from_secs(1);
+const READING_INTERVAL: Duration = Duration::from_secs(1);
 /// A stream is forgotten after this long without a packet, as in the kernel.
 const IDLE_MICROS: u64 = 20_000_000;
 
@@ -40,17 +40,17 @@ pub struct CapturedCalls {
 
 impl CapturedCalls {
     /// Processes a datagram or a message. Returns the calls that ended before it.
-    pub fn take(&mut self, tapped: Tapped<'_>) -> Vec<CallRecord> {
+    pub fn process(&mut self, tapped: Tapped<'_>) -> Vec<CallRecord> {
         let (hop, bytes) = tapped;
-        let is_due = hop.at.since(self.read_at).max(self.read_at.since(hop.at)) >= READ_EVERY;
+        let is_due = hop.at.since(self.read_at).max(self.read_at.since(hop.at)) >= READING_INTERVAL;
         let mut ended = if is_due {
-            self.read(hop.at)
+            self.take_reading(hop.at)
         } else {
             Vec::new()
         };
         // A pause in the capture gets a reading of its own.
-        if hop.at.since(std::mem::replace(&mut self.now, hop.at)) >= READ_EVERY {
-            ended.extend(self.read(hop.at));
+        if hop.at.since(std::mem::replace(&mut self.now, hop.at)) >= READING_INTERVAL {
+            ended.extend(self.take_reading(hop.at));
         }
         let id = |ssrc| StreamId {
             source: hop.peer,
@@ -65,17 +65,17 @@ impl CapturedCalls {
             } else {
                 self.skipped += 1;
             }
-        } else if let Some((ssrc, head)) = rtcp::head(bytes, micros(hop.at)) {
+        } else if let Some((ssrc, head)) = rtcp::read_report_head(bytes, micros(hop.at)) {
             if self.reports.len() < MAX_STREAMS {
                 self.reports.push((id(ssrc), head));
             }
         } else {
-            self.take_message(hop, bytes);
+            self.process_message(hop, bytes);
         }
         ended
     }
 
-    fn take_message(&mut self, hop: Hop, bytes: &[u8]) {
+    fn process_message(&mut self, hop: Hop, bytes: &[u8]) {
         // Between two systems, both directions must go to the same one.
         let rank = |end: std::net::SocketAddr| {
             self.systems
@@ -109,7 +109,7 @@ impl CapturedCalls {
             if self.systems.len() < MAX_SYSTEMS {
                 self.systems
                     .entry(hop.system.ip())
-                    .or_insert_with(|| (hop.system.port(), Ledger::assumed()));
+                    .or_insert_with(|| (hop.system.port(), Ledger::for_assumed_system()));
             }
             self.skipped += u64::from(!self.systems.contains_key(&hop.system.ip()));
         }
@@ -118,7 +118,7 @@ impl CapturedCalls {
         }
     }
 
-    fn read(&mut self, next_packet_at: Timestamp) -> Vec<CallRecord> {
+    fn take_reading(&mut self, next_packet_at: Timestamp) -> Vec<CallRecord> {
         let streams = self
             .counters
             .iter()
@@ -152,10 +152,10 @@ impl CapturedCalls {
     }
 
     /// The remaining calls, in their state at the end of the file.
-    pub fn end(&mut self) -> Vec<CallRecord> {
-        let mut ended = self.read(self.now);
+    pub fn finish(&mut self) -> Vec<CallRecord> {
+        let mut ended = self.take_reading(self.now);
         for (_, ledger) in self.systems.values_mut() {
-            ledger.interrupt(Timestamp::MAX);
+            ledger.close_calls_begun_by(Timestamp::MAX);
             ended.extend(ledger.pending_records(self.now).ended);
         }
         ended

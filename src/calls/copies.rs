@@ -16,7 +16,7 @@ use log_format::ids::HostId;
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use crate::store::{Files, Folder, Kind, Store, create};
+use crate::store::{Files, Folder, Kind, Store, open_or_create};
 use crate::{PendingRecords, Search, failure, from_micros};
 
 /// The maximum number of gaps in a folder. The oldest is forgotten.
@@ -75,7 +75,7 @@ impl Store {
     }
 
     /// The summaries that this store has, and from when it wants the rest.
-    pub fn held(&self, folder: &Folder, retention: CallRetention, now: Timestamp) -> Held {
+    pub fn held_summaries(&self, folder: &Folder, retention: CallRetention, now: Timestamp) -> Held {
         let files = self.folders.get(folder);
         Held {
             after: Kind::Summaries
@@ -87,7 +87,7 @@ impl Store {
 
     /// The parts that another store lacks, newest first, up to `bytes_left` bytes. An index is sent
     /// after its blocks, so that it never refers to missing data.
-    pub fn parts(
+    pub fn missing_parts(
         &self,
         folder: &Folder,
         held: &Held,
@@ -99,7 +99,7 @@ impl Store {
         let their_lengths = BTreeMap::from_iter(held.segments.iter().copied());
         let mut parts = Vec::new();
         for (start, _) in files
-            .spans(Kind::Summaries)
+            .segment_spans(Kind::Summaries)
             .take_while(|(_, end)| held.after < *end)
         {
             let lengths = files
@@ -137,7 +137,7 @@ impl Store {
     }
 
     /// Appends another store's parts. A part that does not continue its file is skipped.
-    pub fn take_parts(&mut self, folder: &Folder, parts: &[Part]) -> io::Result<()> {
+    pub fn append_parts(&mut self, folder: &Folder, parts: &[Part]) -> io::Result<()> {
         for Part {
             place: (start, is_index, offset),
             bytes,
@@ -153,7 +153,7 @@ impl Store {
                 (blocks, blocks_length)
             };
             if length == offset && !segment.is_open {
-                create(&path, OpenOptions::new().write(true))?.write_all_at(bytes, *offset)?;
+                open_or_create(&path, OpenOptions::new().write(true))?.write_all_at(bytes, *offset)?;
                 *length += bytes.len() as u64;
             }
         }
@@ -161,7 +161,7 @@ impl Store {
     }
 
     /// Ends the segments of a system that has left, since another host's will follow them.
-    pub fn seal(&mut self, folder: &Folder) {
+    pub fn close_segments(&mut self, folder: &Folder) {
         let segments = self
             .folders
             .get_mut(folder)
@@ -209,12 +209,12 @@ impl Store {
             return Ok(());
         };
         let open = Search::new(self, folder, retention, now)
-            .unended(gap.open_since)
+            .calls_without_final_record(gap.open_since)
             .into_iter();
         let began_there =
-            open.filter(|call| crate::index::time_of(&call.id).is_some_and(|at| at <= gap.since));
+            open.filter(|call| crate::index::start_time_of(&call.id).is_some_and(|at| at <= gap.since));
         let ended = began_there
-            .map(|call| failure::cut(call, Some(from_micros(gap.since))))
+            .map(|call| failure::mark_cut_off(call, Some(from_micros(gap.since))))
             .collect();
         self.add(
             folder,

@@ -50,7 +50,7 @@ pub(crate) struct Counter {
     pub(crate) counts: StreamCounts,
     sequence: u16,
     /// A bit for each of the last 64 sequence numbers that has arrived.
-    seen: u64,
+    seen_sequences: u64,
     /// The last timestamp of audio, and its arrival.
     stamp: Option<(u32, u64)>,
     /// Jitter and delay for each clock rate.
@@ -122,18 +122,18 @@ impl Counter {
         } else if behind < MAX_MISORDER {
             counts.duplicates = counts
                 .duplicates
-                .saturating_add((self.seen >> behind & 1) as u32);
-            return self.seen |= 1 << behind;
+                .saturating_add((self.seen_sequences >> behind & 1) as u32);
+            return self.seen_sequences |= 1 << behind;
         }
         let is_too_soon = now.saturating_sub(counts.last) < u64::from(ahead) * MIN_PACKET_MICROS;
         if is_first || ahead >= MAX_DROPOUT || (ahead > MAX_MISORDER && is_too_soon) {
             ahead = 1;
-            self.seen = 0;
+            self.seen_sequences = 0;
         }
         counts.expected = counts.expected.saturating_add(ahead);
         counts.bursts = counts.bursts.saturating_add((ahead > 1).into());
         self.sequence = sequence;
-        self.seen = self.seen.unbounded_shl(ahead) | 1;
+        self.seen_sequences = self.seen_sequences.unbounded_shl(ahead) | 1;
     }
 }
 

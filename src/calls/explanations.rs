@@ -64,7 +64,7 @@ fn of_failure(
     call: &CallRecord,
 ) -> String {
     let who = if *by_peer {
-        peer(leg)
+        describe_peer(leg)
     } else {
         SYSTEM.to_owned()
     };
@@ -87,7 +87,7 @@ fn of_failure(
         CallFailureCode::NoResponse => format!("No response came from {who}{instead}."),
         CallFailureCode::Refused => format!(
             "Refused by {who} with {status}{}{instead}.",
-            meaning(status)
+            status_text(status)
         ),
         CallFailureCode::NoAcknowledgement if *by_peer => {
             format!("{dropped}: no ACK came from {who}; look at NAT and SIP ALG.")
@@ -95,7 +95,7 @@ fn of_failure(
         CallFailureCode::NoAcknowledgement => {
             format!(
                 "{dropped}: no ACK reached {}; look at NAT and SIP ALG.",
-                peer(leg)
+                describe_peer(leg)
             )
         }
         CallFailureCode::NoRefresh => {
@@ -106,7 +106,7 @@ fn of_failure(
         CallFailureCode::EndedByFault => {
             format!(
                 "{dropped}: {who} ended it with cause {status}{}.",
-                fault(status)
+                cause_text(status)
             )
         }
         CallFailureCode::Cut => "Cut by a failover or a move of its server.".to_owned(),
@@ -114,7 +114,7 @@ fn of_failure(
     }
 }
 
-const fn fault(cause: u16) -> &'static str {
+const fn cause_text(cause: u16) -> &'static str {
     match cause {
         27 => ", the destination is out of order",
         34 | 42 | 47 => ", the network is congested",
@@ -127,7 +127,7 @@ const fn fault(cause: u16) -> &'static str {
     }
 }
 
-const fn meaning(status: u16) -> &'static str {
+const fn status_text(status: u16) -> &'static str {
     match status {
         300..=399 => ": the call is forwarded elsewhere",
         401 | 407 => ": the password is wrong or missing",
@@ -146,7 +146,7 @@ const fn meaning(status: u16) -> &'static str {
     }
 }
 
-fn peer(leg: &CallLeg) -> String {
+fn describe_peer(leg: &CallLeg) -> String {
     if leg.side == PeerSide::Phone {
         format!("the phone {} at {}", leg.account, leg.address)
     } else if leg.side_is_guess {
@@ -165,7 +165,7 @@ fn of_audio(finding: &CallFinding, leg: &CallLeg) -> String {
         amount,
         ..
     } = finding;
-    let peer = peer(leg);
+    let peer = describe_peer(leg);
     let numbers = format!("{loss_percent} % lost or late and {jitter_ms} ms of jitter");
     let [from, until] = [finding.from_second, finding.until_second]
         .map(|seconds| format!("{}:{:02}", seconds / 60, seconds % 60));

@@ -9,13 +9,13 @@ use log_format::time::Timestamp;
 
 use crate::call::Call;
 use crate::leg::Leg;
-use crate::{explanations, second};
+use crate::{explanations, seconds_between};
 
 /// A reachable peer responds within this time.
 const RESPONDS_WITHIN: Duration = Duration::from_secs(2);
 
 /// Finds why a call has failed. `now` is `None` if nothing more will be seen of the call.
-pub(crate) fn find(
+pub(crate) fn find_failure(
     call: &Call,
     ender: Option<&CallEnder>,
     now: Option<Timestamp>,
@@ -97,13 +97,13 @@ pub(crate) fn is_failed(call: &CallRecord) -> bool {
 
 /// Marks a call as cut off because its server moved to another host. `until` is the last time at
 /// which the call was known to be in progress, if that is later than its record.
-pub(crate) fn cut(mut call: CallRecord, until: Option<Timestamp>) -> CallRecord {
+pub(crate) fn mark_cut_off(mut call: CallRecord, until: Option<Timestamp>) -> CallRecord {
     if call.state != CallState::Unknown {
         return call;
     }
     let lasted = Timestamp::parse(&call.at.0)
         .zip(until)
-        .map_or(0, |(began, until)| second(began, until));
+        .map_or(0, |(began, until)| seconds_between(began, until));
     let last_seen_second = call
         .legs
         .iter()

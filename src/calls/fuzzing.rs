@@ -25,9 +25,9 @@ pub fn packets(bytes: &[u8]) -> Vec<CallRecord> {
             is_sent: false,
             transport: Transport::Udp,
         };
-        calls.extend(capture.take((hop, packet)));
+        calls.extend(capture.process((hop, packet)));
     }
-    calls.extend(capture.end());
+    calls.extend(capture.finish());
     for call in &calls {
         assert!(
             call.mos.is_none_or(|mos| (1.0..=4.5).contains(&mos)),

@@ -22,7 +22,7 @@ const FULL_NUMBER_DIGITS: usize = 7;
 
 /// A call's contribution to the statistics of one of its peers, or of its system if the side is
 /// `None`.
-pub(crate) type Share<'a> = (Option<PeerSide>, &'a str, QualityPoint);
+pub(crate) type QualityShare<'a> = (Option<PeerSide>, &'a str, QualityPoint);
 
 pub(crate) fn call_id(began: Timestamp, sip_call_id: &str) -> String {
     format!(
@@ -33,7 +33,7 @@ pub(crate) fn call_id(began: Timestamp, sip_call_id: &str) -> String {
 }
 
 /// When the call with this id has begun, in microseconds.
-pub(crate) fn time_of(id: &str) -> Option<u64> {
+pub(crate) fn start_time_of(id: &str) -> Option<u64> {
     if id.len() != ID_DIGITS {
         return None;
     }
@@ -44,7 +44,7 @@ pub(crate) fn dialog_key(sip_call_id: &str) -> String {
     format!("c{:x}", crc32fast::hash(sip_call_id.as_bytes()))
 }
 
-pub(crate) fn shares(call: &CallRecord) -> Vec<Share<'_>> {
+pub(crate) fn quality_shares(call: &CallRecord) -> Vec<QualityShare<'_>> {
     let point = |is_bad: bool, mos: Option<f64>| QualityPoint {
         calls: 1,
         failed: matches!(call.state, CallState::Failed | CallState::Dropped).into(),
@@ -126,7 +126,7 @@ pub(crate) fn keys_of_call(call: &CallRecord, is_final: bool) -> String {
                 .map(|failed| format!("x{failed}")),
         );
         keys.extend(call.blame.as_ref().map(|_| "b".to_owned()));
-        keys.extend(shares(call).into_iter().map(|(side, address, point)| {
+        keys.extend(quality_shares(call).into_iter().map(|(side, address, point)| {
             let side = side.map_or('s', |side| if side == PeerSide::Phone { 'p' } else { 't' });
             format!(
                 "q{side}{}{}{:03.0}{address}",
@@ -136,17 +136,17 @@ pub(crate) fn keys_of_call(call: &CallRecord, is_final: bool) -> String {
             )
         }));
     }
-    joined(&call.id, keys)
+    index_line(&call.id, keys)
 }
 
 /// Whether these are the keys of a call's final record.
-pub(crate) fn is_last(keys: &str) -> bool {
+pub(crate) fn is_final_record(keys: &str) -> bool {
     keys.contains("\tqs")
 }
 
 /// Parses a key for statistics: `q`, the side, the flags for failed and bad, three digits of the
 /// MOS, and the address.
-pub(crate) fn read_share(key: &str) -> Option<Share<'_>> {
+pub(crate) fn read_share(key: &str) -> Option<QualityShare<'_>> {
     let (&[b'q', side, failed, bad], _) = key.as_bytes().split_first_chunk()? else {
         return None;
     };
@@ -186,7 +186,7 @@ pub(crate) fn keys_of_messages(messages: &[TracedMessage]) -> String {
             dialog_key(&message.call_id),
         ]
     });
-    joined(
+    index_line(
         &messages
             .iter()
             .map(|message| message.micros)
@@ -197,7 +197,7 @@ pub(crate) fn keys_of_messages(messages: &[TracedMessage]) -> String {
     )
 }
 
-fn joined(first: &str, keys: BTreeSet<String>) -> String {
+fn index_line(first: &str, keys: BTreeSet<String>) -> String {
     keys.into_iter().fold(format!("{first}\t"), |line, key| {
         line + &key.replace(['\t', '\n'], " ") + "\t"
     })
@@ -215,11 +215,11 @@ impl<'a> KeyFilter<'a> {
         let dialog = filter
             .call
             .as_deref()
-            .filter(|call| time_of(call).is_none())
+            .filter(|call| start_time_of(call).is_none())
             .map(dialog_key);
         Self {
             filter,
-            number: filter.number.as_deref().map(digits),
+            number: filter.number.as_deref().map(normalize_number),
             dialog,
         }
     }
@@ -248,7 +248,7 @@ impl<'a> KeyFilter<'a> {
     }
 
     /// The id of the call with these keys, if it is wanted.
-    pub(crate) fn id<'k>(&self, keys: &'k str) -> Option<&'k str> {
+    pub(crate) fn id_if_matching<'k>(&self, keys: &'k str) -> Option<&'k str> {
         let CallFilter {
             call,
             account,
@@ -272,7 +272,7 @@ impl<'a> KeyFilter<'a> {
                     .is_some_and(|number| candidate.contains(number))
         };
         let fits = before.as_deref().is_none_or(|before| id < before)
-            && *since_micros <= time_of(id)?
+            && *since_micros <= start_time_of(id)?
             && call.as_deref().is_none_or(|call| call == id || keys.split('\t').any(|key| Some(key) == self.dialog.as_deref()))
             && (!failed || values('f').next().is_some() || values('x').any(is_searched_for))
             && (!bad || values('b').next().is_some())
@@ -284,7 +284,7 @@ impl<'a> KeyFilter<'a> {
 }
 
 /// Strips the punctuation and leading zeros from a typed telephone number.
-fn digits(input: &str) -> String {
+fn normalize_number(input: &str) -> String {
     let digits = input
         .replace("(0)", "")
         .replace(['+', ' ', '\u{a0}', '-', '/', '(', ')', '.'], "");

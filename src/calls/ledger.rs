@@ -32,7 +32,7 @@ const MAX_CANDIDATES: usize = 2_048;
 const ANNOUNCED_AFTER: Duration = Duration::from_secs(10);
 /// Equal messages within this time are one message that two sensors saw. A retransmission comes
 /// later.
-const SAME_WITHIN: Duration = Duration::from_millis(150);
+const DUPLICATE_WITHIN: Duration = Duration::from_millis(150);
 /// The maximum number of messages that are remembered to recognise such duplicates.
 const MAX_RECENT: usize = 4_096;
 const RECENT_FOR: Duration = Duration::from_secs(3);
@@ -69,7 +69,7 @@ pub struct Ledger {
 
 impl Ledger {
     /// The ledger of an address that a capture file seems to show as a telephone system.
-    pub(crate) fn assumed() -> Self {
+    pub(crate) fn for_assumed_system() -> Self {
         Self {
             is_assumed: true,
             ..Self::default()
@@ -83,18 +83,18 @@ impl Ledger {
         }
         let is_registration = signal.method == "REGISTER";
         if is_registration && signal.is_peers_request() {
-            self.accounts.follow(&signal);
+            self.accounts.track_registration(&signal);
             self.is_assumed = false;
         }
         // A phone that is redirected calls through the system again.
-        if !signal.diverted_to.is_empty() && self.accounts.of(signal.hop.peer, "").is_none() {
-            self.diversions.take(&signal);
+        if !signal.diverted_to.is_empty() && self.accounts.account_of(signal.hop.peer, "").is_none() {
+            self.diversions.record(&signal);
         }
         if self.open_legs >= MAX_OPEN_LEGS {
             self.make_room();
         }
-        if let Some(account) = self.follow(&signal) {
-            return self.pending_records.of_calls.push(traced(signal, account));
+        if let Some(account) = self.add_to_leg(&signal) {
+            return self.pending_records.of_calls.push(to_traced_message(signal, account));
         }
         let user = if signal.is_peers_request() && !is_registration {
             &signal.from
@@ -104,12 +104,12 @@ impl Ledger {
         let account = if is_registration {
             None
         } else {
-            self.accounts.of(signal.hop.peer, user)
+            self.accounts.account_of(signal.hop.peer, user)
         };
         let account = account.unwrap_or(user).to_owned();
         self.pending_records
             .of_accounts
-            .push(traced(signal, account));
+            .push(to_traced_message(signal, account));
     }
 
     fn record_and_check_duplicate(&mut self, Signal { hop, text, .. }: &Signal) -> bool {
@@ -126,11 +126,11 @@ impl Ledger {
         order.push_back((checksum, hop.at));
         times
             .insert(checksum, hop.at)
-            .is_some_and(|at| at.since(hop.at).max(hop.at.since(at)) < SAME_WITHIN)
+            .is_some_and(|at| at.since(hop.at).max(hop.at.since(at)) < DUPLICATE_WITHIN)
     }
 
     /// Adds a message to its leg. Returns the leg's account, if it has one.
-    fn follow(&mut self, signal: &Signal) -> Option<String> {
+    fn add_to_leg(&mut self, signal: &Signal) -> Option<String> {
         let is_invite = signal.method == "INVITE";
         let opens_leg = is_invite && signal.status.is_none() && !signal.has_to_tag;
         let number = match self.by_call_id.get(&signal.call_id) {
@@ -139,19 +139,19 @@ impl Ledger {
             None if opens_leg
                 || (is_invite && signal.hop.is_sent && matches!(signal.status, Some(180..190))) =>
             {
-                self.open(signal)
+                self.find_or_create_call(signal)
             }
             None => return None,
         };
         let call = self.calls.get_mut(&number)?;
         let peer = signal.hop.peer;
         let belongs_to =
-            |leg: &Leg| leg.may_have(signal) && (!opens_leg || leg.is_inbound || leg.hop.peer == peer);
+            |leg: &Leg| leg.could_own(signal) && (!opens_leg || leg.is_inbound || leg.hop.peer == peer);
         if (opens_leg || call.legs.is_empty())
             && !call.legs.iter().any(belongs_to)
             && call.legs.len() < MAX_LEGS
         {
-            call.add(Leg::new(signal, &self.accounts), signal);
+            call.add_leg(Leg::new(signal, &self.accounts), signal);
             self.open_legs += 1;
         }
         let nearness = |leg: &&mut Leg| {
@@ -166,28 +166,28 @@ impl Ledger {
             .iter_mut()
             .filter(|leg| belongs_to(leg))
             .max_by_key(nearness)?;
-        leg.follow(signal);
-        call.active = call.active.max(signal.hop.at);
+        leg.apply_message(signal);
+        call.last_active_at = call.last_active_at.max(signal.hop.at);
         Some(leg.account.clone())
     }
 
     /// Finds the call for a new Call-ID: the call that this leg passes on, the call that already
     /// passes this leg on, or else a new one.
-    fn open(&mut self, first_message: &Signal) -> u64 {
+    fn find_or_create_call(&mut self, first_message: &Signal) -> u64 {
         let account = self
             .accounts
-            .of(first_message.hop.peer, &first_message.to)
+            .account_of(first_message.hop.peer, &first_message.to)
             .unwrap_or(&first_message.to);
         let candidates = self.calls.iter().rev().take(MAX_CANDIDATES);
         let existing_call = if first_message.is_peers_request() {
-            let later = candidates.take_while(|(_, call)| first_message.hop.at < call.active);
+            let later = candidates.take_while(|(_, call)| first_message.hop.at < call.last_active_at);
             later
-                .filter(|(_, call)| call.has_overtaken(first_message))
+                .filter(|(_, call)| call.is_continuation_of_late_invite(first_message))
                 .map(|(number, _)| *number)
                 .min()
         } else {
             let likely = candidates.filter_map(|(number, call)| {
-                Some((call.likeness(first_message, account)?, Reverse(*number)))
+                Some((call.continuation_score(first_message, account)?, Reverse(*number)))
             });
             likely.max().map(|(_, number)| number.0)
         };
@@ -207,48 +207,48 @@ impl Ledger {
         let rank = |call: &Call| {
             (
                 !call.has_ended(),
-                call.answered().next().is_some(),
-                call.active,
+                call.answered_legs().next().is_some(),
+                call.last_active_at,
             )
         };
         let mut ranks = Vec::from_iter(self.calls.values().map(rank));
         if !ranks.is_empty() {
             let cutoff_rank = *ranks.select_nth_unstable(self.calls.len() / 8).1;
-            self.close(|call| rank(call) <= cutoff_rank);
+            self.close_calls(|call| rank(call) <= cutoff_rank);
         }
     }
 
-    fn close(&mut self, is_over: impl Fn(&Call) -> bool) {
+    fn close_calls(&mut self, is_over: impl Fn(&Call) -> bool) {
         for (_, call) in self.calls.extract_if(.., |_, call| is_over(call)) {
             for leg in &call.legs {
                 self.by_call_id.remove(&leg.call_id);
             }
             self.open_legs -= call.legs.len();
-            self.pending_records.ended.push(call.record(None));
+            self.pending_records.ended.push(call.to_record(None));
         }
     }
 
     /// Records the calls that have begun by this time in their present state, since their system
     /// has stopped.
-    pub fn interrupt(&mut self, at: Timestamp) {
-        self.close(|call| call.began <= at);
+    pub fn close_calls_begun_by(&mut self, at: Timestamp) {
+        self.close_calls(|call| call.began <= at);
     }
 
     /// Records all calls as cut, since their server has gone to another host.
-    pub fn cut(&mut self) {
+    pub fn cut_off_all_calls(&mut self) {
         let ended_before = self.pending_records.ended.len();
-        self.interrupt(Timestamp::MAX);
+        self.close_calls_begun_by(Timestamp::MAX);
         let open = self.pending_records.ended.split_off(ended_before);
         self.pending_records
             .ended
-            .extend(open.into_iter().map(|call| failure::cut(call, None)));
+            .extend(open.into_iter().map(|call| failure::mark_cut_off(call, None)));
     }
 
     /// The start of the oldest call that has a preliminary record but no final one yet.
     pub fn oldest_announced(&self) -> Option<Timestamp> {
         self.calls
             .values()
-            .filter(|call| call.is_announced)
+            .filter(|call| call.has_preliminary_record)
             .map(|call| call.began)
             .min()
     }
@@ -256,11 +256,11 @@ impl Ledger {
     /// Takes the records that are new since this method was last called.
     pub fn pending_records(&mut self, now: Timestamp) -> PendingRecords {
         self.accounts.forget_old(now);
-        self.close(|call| call.is_over(now));
+        self.close_calls(|call| call.is_over(now));
         for call in self.calls.values_mut() {
-            if !call.is_announced && now.since(call.began) >= ANNOUNCED_AFTER && !call.has_ended() {
-                call.is_announced = true;
-                self.pending_records.announced.push(call.record(None));
+            if !call.has_preliminary_record && now.since(call.began) >= ANNOUNCED_AFTER && !call.has_ended() {
+                call.has_preliminary_record = true;
+                self.pending_records.announced.push(call.to_record(None));
             }
         }
         std::mem::take(&mut self.pending_records)
@@ -276,7 +276,7 @@ impl Ledger {
 
     /// The calls that the store does not have in their last form yet.
     pub fn open_calls(&self, now: Timestamp) -> impl ExactSizeIterator<Item = CallRecord> {
-        self.calls.values().map(move |call| call.record(Some(now)))
+        self.calls.values().map(move |call| call.to_record(Some(now)))
     }
 }
 
@@ -290,7 +290,7 @@ pub fn enforce_host_leg_limit<'a>(ledgers: impl Iterator<Item = &'a mut Ledger>)
     }
 }
 
-fn traced(
+fn to_traced_message(
     Signal {
         hop,
         call_id,

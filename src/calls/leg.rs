@@ -11,15 +11,15 @@ use sensors::signalling::{Dialog, Hop, Media, Signal};
 use crate::accounts::Accounts;
 use crate::leg_audio::LegAudio;
 use crate::timeline::Span;
-use crate::toll_fraud::Mark;
-use crate::{rounded, second};
+use crate::toll_fraud::TollMark;
+use crate::{rounded, seconds_between};
 
 /// The maximum number of audio addresses that are kept for each end.
 const MAX_ADDRESSES: usize = 4;
 /// An answer that was sent this often, over eleven seconds, has got no ACK (RFC 3261, 13.3.1.4).
 const MAX_ANSWERS_WITHOUT_ACK: u8 = 6;
 /// A request within a call has failed if its sender hangs up after this long without a response.
-const NO_RESPONSE: Duration = Duration::from_secs(5);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
 /// The causes of Q.850 that name a fault of the network or a timeout.
 const FAULT_CAUSES: [u16; 8] = [27, 34, 38, 41, 42, 44, 47, 102];
 /// A telephone number has at least this many digits. An extension has fewer.
@@ -56,29 +56,29 @@ pub(crate) struct Leg {
     /// When the leg was ended or refused, and whether by the peer.
     pub(crate) ended: Option<(Timestamp, bool)>,
     pub(crate) is_cancelled: bool,
-    pub(crate) own: Offers,
-    pub(crate) far: Offers,
+    pub(crate) system_sdp: Offers,
+    pub(crate) peer_sdp: Offers,
     /// Whether the audio may have changed its route since the last reading.
-    pub(crate) has_changed: bool,
+    pub(crate) has_route_changed: bool,
     /// The last answer to an INVITE: its CSeq, whether it is the peer's, and how often it was sent.
-    answer: (u32, bool, u8),
+    last_answer: (u32, bool, u8),
     /// A request within the call without a response: its CSeq, whether it is the peer's, and its
     /// time.
-    pending: Option<(u32, bool, Timestamp)>,
+    pending_request: Option<(u32, bool, Timestamp)>,
     pub(crate) fault: Option<Fault>,
     pub(crate) leg_audio: Box<LegAudio>,
     /// The dialog data of the INVITE, and later of the answer.
     pub(crate) dialog: Dialog,
     /// Whether the peer has ended or refused the leg, or has confirmed its end.
     pub(crate) is_released: bool,
-    pub(crate) toll: Mark,
+    pub(crate) toll: TollMark,
 }
 
 impl Leg {
     pub(crate) fn new(first: &Signal, accounts: &Accounts) -> Self {
         let is_inbound = first.is_peers_request();
         let user = if is_inbound { &first.from } else { &first.to };
-        let account = accounts.of(first.hop.peer, user);
+        let account = accounts.account_of(first.hop.peer, user);
         Self {
             hop: first.hop,
             call_id: first.call_id.clone(),
@@ -95,16 +95,16 @@ impl Leg {
             answered: None,
             ended: None,
             is_cancelled: false,
-            own: Offers::default(),
-            far: Offers::default(),
-            has_changed: false,
-            answer: (0, false, 0),
-            pending: None,
+            system_sdp: Offers::default(),
+            peer_sdp: Offers::default(),
+            has_route_changed: false,
+            last_answer: (0, false, 0),
+            pending_request: None,
             fault: None,
             leg_audio: Box::default(),
             dialog: Dialog::default(),
             is_released: false,
-            toll: Mark::default(),
+            toll: TollMark::default(),
         }
     }
 
@@ -119,12 +119,12 @@ impl Leg {
     }
 
     /// Whether a message can be this leg's. At a proxy, the legs of a call share their Call-ID.
-    pub(crate) fn may_have(&self, signal: &Signal) -> bool {
+    pub(crate) fn could_own(&self, signal: &Signal) -> bool {
         self.call_id == signal.call_id
             && self.is_inbound == ((self.from_tag == signal.from_tag) == signal.is_peers_request())
     }
 
-    pub(crate) fn follow(&mut self, signal: &Signal) {
+    pub(crate) fn apply_message(&mut self, signal: &Signal) {
         let at = signal.hop.at;
         let is_from_peer = !signal.hop.is_sent;
         if is_from_peer && !signal.user_agent.is_empty() {
@@ -132,22 +132,22 @@ impl Leg {
         }
         if let Some(media) = &signal.media {
             let offers = if is_from_peer {
-                &mut self.far
+                &mut self.peer_sdp
             } else {
-                &mut self.own
+                &mut self.system_sdp
             };
             if !offers.addresses.contains(&media.address) {
                 offers.addresses.truncate(MAX_ADDRESSES - 1);
                 offers.addresses.insert(0, media.address);
             }
             let route = |media: &Media| (media.address, media.is_two_way);
-            self.has_changed |=
+            self.has_route_changed |=
                 offers.last.replace(media.clone()).as_ref().map(route) != Some(route(media));
         }
-        self.follow_dialog(signal);
+        self.update_dialog(signal);
         let before = (self.answered, self.ended);
         if self.answered.is_some() && self.ended.is_none() {
-            self.watch(signal);
+            self.detect_faults(signal);
         }
         let is_opening = self.answered.is_none() && signal.cseq == self.cseq;
         match (signal.method.as_str(), signal.status) {
@@ -172,7 +172,7 @@ impl Leg {
                     self.status = Some(status);
                     self.answered = Some(at);
                     self.ended = None;
-                    self.answer = (signal.cseq, is_from_peer, 1);
+                    self.last_answer = (signal.cseq, is_from_peer, 1);
                 } else if status >= 300 {
                     self.status = Some(status);
                     self.ended = self.ended.or(Some((at, is_from_peer)));
@@ -187,10 +187,10 @@ impl Leg {
             }
             _ => {}
         }
-        self.has_changed |= before != (self.answered, self.ended);
+        self.has_route_changed |= before != (self.answered, self.ended);
     }
 
-    fn follow_dialog(&mut self, signal: &Signal) {
+    fn update_dialog(&mut self, signal: &Signal) {
         let is_from_peer = !signal.hop.is_sent;
         let is_open = self.answered.is_none();
         if is_open && let Some(dialog) = signal.dialog.as_deref() {
@@ -212,32 +212,32 @@ impl Leg {
     }
 
     /// Detects faults in an answered leg.
-    fn watch(&mut self, signal: &Signal) {
+    fn detect_faults(&mut self, signal: &Signal) {
         let at = signal.hop.at;
         let is_from_peer = !signal.hop.is_sent;
         let cseq = signal.cseq;
         match (signal.method.as_str(), signal.status) {
             ("INVITE" | "UPDATE", None) => {
-                self.pending = self.pending.or(Some((cseq, is_from_peer, at)))
+                self.pending_request = self.pending_request.or(Some((cseq, is_from_peer, at)))
             }
             ("INVITE" | "UPDATE", Some(status)) => {
-                self.pending.take_if(|(pending, is_request_from_peer, _)| {
+                self.pending_request.take_if(|(pending, is_request_from_peer, _)| {
                     *pending <= cseq && *is_request_from_peer != is_from_peer
                 });
                 if status == 481 {
                     self.fault = Some((CallFailureCode::EndedByFault, is_from_peer, Some(status)));
                 } else if status == 408 {
                     // A proxy sends this status on behalf of a silent peer.
-                    self.pending = Some((cseq, !is_from_peer, at.before(NO_RESPONSE)));
+                    self.pending_request = Some((cseq, !is_from_peer, at.before(RESPONSE_TIMEOUT)));
                 } else if signal.method == "INVITE" && (200..300).contains(&status) {
-                    let (last_cseq, was_from_peer, times) = self.answer;
+                    let (last_cseq, was_from_peer, times) = self.last_answer;
                     let is_repeated = last_cseq == cseq && was_from_peer == is_from_peer;
                     let times = if is_repeated {
                         times.saturating_add(1)
                     } else {
                         1
                     };
-                    self.answer = (cseq, is_from_peer, times);
+                    self.last_answer = (cseq, is_from_peer, times);
                     if times >= MAX_ANSWERS_WITHOUT_ACK {
                         self.fault =
                             Some((CallFailureCode::NoAcknowledgement, !is_from_peer, None));
@@ -246,12 +246,12 @@ impl Leg {
             }
             ("BYE", None) => {
                 let gave_up = |(_, is_request_from_peer, since): (u32, bool, Timestamp)| {
-                    is_request_from_peer == is_from_peer && at.since(since) >= NO_RESPONSE
+                    is_request_from_peer == is_from_peer && at.since(since) >= RESPONSE_TIMEOUT
                 };
                 let cause = signal.reason.filter(|cause| {
                     FAULT_CAUSES.contains(cause) || matches!(cause, 408 | 500..600)
                 });
-                let fault = if self.pending.is_some_and(gave_up) {
+                let fault = if self.pending_request.is_some_and(gave_up) {
                     Some((CallFailureCode::NoRefresh, !is_from_peer, None))
                 } else {
                     cause.map(|cause| (CallFailureCode::EndedByFault, is_from_peer, Some(cause)))
@@ -294,14 +294,14 @@ impl Leg {
     }
 
     pub(crate) fn is_encrypted(&self) -> bool {
-        [&self.own, &self.far]
+        [&self.system_sdp, &self.peer_sdp]
             .iter()
             .all(|offers| offers.last.as_ref().is_some_and(|media| media.is_encrypted))
     }
 
     /// Whether SDP sends the peer's audio to the system with these addresses, and not past it.
     pub(crate) fn is_anchored(&self, addresses: &[IpAddr]) -> bool {
-        self.own.last.as_ref().is_some_and(|media| {
+        self.system_sdp.last.as_ref().is_some_and(|media| {
             // Behind NAT, a system names an address that it does not have.
             let mut ends = self.leg_audio.streams.iter().map(|stream| {
                 if stream.is_inbound {
@@ -317,7 +317,7 @@ impl Leg {
 
     /// The part of a time span in which the leg expects audio, and the state that missing packets
     /// indicate there.
-    pub(crate) fn expects(
+    pub(crate) fn expected_audio(
         &self,
         span: Span,
         addresses: &[IpAddr],
@@ -327,7 +327,7 @@ impl Leg {
         let is_two_way =
             |offers: &Offers| offers.last.as_ref().is_some_and(|media| media.is_two_way);
         let silence = self.answered.map(|_| {
-            match is_two_way(&self.own) && is_two_way(&self.far) && self.is_anchored(addresses) {
+            match is_two_way(&self.system_sdp) && is_two_way(&self.peer_sdp) && self.is_anchored(addresses) {
                 true if is_complete_reading => AudioState::Missing,
                 true => AudioState::Unknown,
                 false => AudioState::Paused,
@@ -349,7 +349,7 @@ impl Leg {
     }
 
     /// Whether audio from this address is the peer's.
-    pub(crate) fn is_peer(&self, address: SocketAddr) -> bool {
+    pub(crate) fn is_peer_address(&self, address: SocketAddr) -> bool {
         let sent_to = self.leg_audio.streams.iter().map(|stream| {
             if stream.is_inbound {
                 stream.id.source
@@ -357,7 +357,7 @@ impl Leg {
                 stream.id.destination
             }
         });
-        self.far
+        self.peer_sdp
             .addresses
             .iter()
             .copied()
@@ -367,7 +367,7 @@ impl Leg {
     }
 
     /// Adds what a reading has counted of a stream.
-    pub(crate) fn count(
+    pub(crate) fn count_stream(
         &mut self,
         id: StreamId,
         is_inbound: bool,
@@ -376,9 +376,9 @@ impl Leg {
     ) {
         // The receiver chooses the numbers of the payload types.
         let offers = if is_inbound {
-            [&self.own, &self.far]
+            [&self.system_sdp, &self.peer_sdp]
         } else {
-            [&self.far, &self.own]
+            [&self.peer_sdp, &self.system_sdp]
         };
         let mut codecs = offers
             .into_iter()
@@ -408,11 +408,11 @@ impl Leg {
 
     /// Builds the leg's part of a call record. The span is that of the call so far, and
     /// `round_trip_ms` is between the call's ends.
-    pub(crate) fn shown(&self, span: Span, round_trip_ms: f64, is_final: bool) -> CallLeg {
+    pub(crate) fn to_call_leg(&self, span: Span, round_trip_ms: f64, is_final: bool) -> CallLeg {
         let (began, until) = span;
         let [from, to, dialled] = self.numbers.clone();
         let reports = &self.leg_audio.reports;
-        let (streams, timeline) = self.leg_audio.shown(began, round_trip_ms);
+        let (streams, timeline) = self.leg_audio.to_record_parts(began, round_trip_ms);
         CallLeg {
             call_id: self.call_id.clone(),
             inbound: self.is_inbound,
@@ -430,7 +430,7 @@ impl Leg {
             ended: self.ended.is_some(),
             seconds: self
                 .answered
-                .map_or(0, |at| second(at, self.ended.map_or(until, |(end, _)| end))),
+                .map_or(0, |at| seconds_between(at, self.ended.map_or(until, |(end, _)| end))),
             address: self.hop.peer.ip().to_string(),
             port: self.hop.peer.port(),
             account: self.account.clone(),

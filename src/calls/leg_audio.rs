@@ -7,9 +7,9 @@ use engine_protocol::audio::{ReportHead, StreamCounts, StreamId};
 use log_format::time::Timestamp;
 use sensors::signalling::Codec;
 
-use crate::rating::{Degradation, Grade};
+use crate::rating::{Degradation, CodecGrade};
 use crate::rtcp::Reports;
-use crate::second;
+use crate::seconds_between;
 use crate::stream::Stream;
 use crate::timeline::{MIN_PACKETS, ReadingContext, Span, Timeline};
 
@@ -27,19 +27,19 @@ pub(crate) struct LegAudio {
     pub(crate) arriving: Timeline,
     pub(crate) leaving: Timeline,
     /// The SSRC and the clock rate of the audio that the system sent last.
-    sent: Option<(u32, u32)>,
+    last_sent_stream: Option<(u32, u32)>,
     /// The number of packets that the peer's last report claims to have sent, and the number that
     /// had arrived.
     claimed: Option<(u32, u64)>,
     /// The last address at which the peer both sent and received (symmetric RTP).
-    symmetric: Option<SocketAddr>,
+    symmetric_peer: Option<SocketAddr>,
     /// The last misdirected audio: the address to which it was sent, and the one from which the
     /// peer's audio came.
     pub(crate) misdirected: Option<[SocketAddr; 2]>,
     /// The number of readings at which the audio arrived troubled, and of those at which most audio
     /// of the host did.
-    pub(crate) troubled: u32,
-    pub(crate) troubled_with_others: u32,
+    pub(crate) troubled_readings: u32,
+    pub(crate) jointly_troubled_readings: u32,
 }
 
 impl LegAudio {
@@ -69,7 +69,7 @@ impl LegAudio {
         let Some(stream) = of_direction.max_by_key(|stream| is_same_stream(stream)) else {
             return;
         };
-        let delta = stream.grow(id, reading, [before, now], codec);
+        let delta = stream.add_reading(id, reading, [before, now], codec);
         if !Stream::is_audio(now.payload_type, codec) {
             return stream.total = stream.total.plus(delta.tally);
         }
@@ -80,21 +80,21 @@ impl LegAudio {
         };
         let stream_mark = id.ssrc ^ u32::from(peer.port());
         stream.total = stream.total.plus(timeline.count(stream_mark, peer, delta));
-        timeline.grade = Grade::of(&stream.codec);
+        timeline.grade = CodecGrade::of(&stream.codec);
         timeline.is_in_silence = now.is_in_silence;
-        self.sent = if is_inbound {
-            self.sent
+        self.last_sent_stream = if is_inbound {
+            self.last_sent_stream
         } else {
             Some((id.ssrc, stream.clock_rate))
         };
     }
 
     /// Processes the peer's RTCP report. A peer that sends reports but no audio is muted.
-    pub(crate) fn take_report(&mut self, head: &ReportHead, is_encrypted: bool) {
-        let Some(report) = self.reports.received(head, self.sent) else {
+    pub(crate) fn process_report(&mut self, head: &ReportHead, is_encrypted: bool) {
+        let Some(report) = self.reports.process_received(head, self.last_sent_stream) else {
             return;
         };
-        self.leaving.report(report);
+        self.leaving.set_report(report);
         let packets = if is_encrypted { None } else { report.packets };
         let claimed = packets.map(|packets| (packets, self.arriving.packets));
         let are_packets_lost = std::mem::replace(&mut self.claimed, claimed)
@@ -118,7 +118,7 @@ impl LegAudio {
             },
             true,
         );
-        self.troubled += u32::from(self.arrives_troubled());
+        self.troubled_readings += u32::from(self.arrives_troubled());
     }
 
     /// Ends a reading for the leaving audio, once all legs know what has arrived.
@@ -134,16 +134,16 @@ impl LegAudio {
         } else {
             None
         };
-        self.symmetric = ends
+        self.symmetric_peer = ends
             .filter(|(to, from)| to == from)
             .map(|(to, _)| to)
-            .or(self.symmetric);
+            .or(self.symmetric_peer);
         // A carrier may receive at another address than it sends from.
         let misdirected = ends.filter(|(to, from)| {
             let is_behind_nat = is_private(to.ip()) && !is_private(from.ip());
             to != from
                 && !self.leaving.is_heard
-                && (is_phone || is_behind_nat || self.symmetric == Some(*to))
+                && (is_phone || is_behind_nat || self.symmetric_peer == Some(*to))
         });
         // Without packets from the peer, nothing says where it is now.
         let is_still_misdirected = self
@@ -180,7 +180,7 @@ impl LegAudio {
     }
 
     /// Builds the audio part of a call record. `round_trip_ms` is that of the whole call.
-    pub(crate) fn shown(
+    pub(crate) fn to_record_parts(
         &self,
         began: Timestamp,
         round_trip_ms: f64,
@@ -191,7 +191,7 @@ impl LegAudio {
             } else {
                 &self.leaving
             };
-            stream.shown(
+            stream.to_audio_stream(
                 timeline
                     .grade
                     .mos(timeline.worst_degradation(), round_trip_ms),
@@ -204,8 +204,8 @@ impl LegAudio {
             .flat_map(|(timeline, inbound)| {
                 timeline.stretches.iter().map(move |stretch| AudioStretch {
                     inbound,
-                    from_second: second(began, stretch.span.0),
-                    until_second: second(began, stretch.span.1),
+                    from_second: seconds_between(began, stretch.span.0),
+                    until_second: seconds_between(began, stretch.span.1),
                     state: stretch.state.clone(),
                     peer: stretch.peer.map(|peer| peer.to_string()),
                 })

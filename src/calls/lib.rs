@@ -51,7 +51,7 @@ fn rounded(number: f64, decimals: i32) -> f64 {
 }
 
 /// The whole seconds between two times.
-fn second(from: log_format::time::Timestamp, until: log_format::time::Timestamp) -> u32 {
+fn seconds_between(from: log_format::time::Timestamp, until: log_format::time::Timestamp) -> u32 {
     until.since(from).as_secs_f64().round() as u32
 }
 

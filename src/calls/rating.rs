@@ -17,10 +17,10 @@ const BUFFER_MS: f64 = 80.0;
 /// The rating of a line without any impairment.
 const BEST_RATING: f64 = 93.2;
 /// `Ie` and `Bpl` of ITU-T G.113, appendix I. It has no `Bpl` for GSM, which gets that of G.729.
-const GRADES: [(&str, Grade); 3] = [
-    ("G729", Grade(11.0, 19.0)),
-    ("G723", Grade(15.0, 16.1)),
-    ("GSM", Grade(20.0, 19.0)),
+const GRADES: [(&str, CodecGrade); 3] = [
+    ("G729", CodecGrade(11.0, 19.0)),
+    ("G723", CodecGrade(15.0, 16.1)),
+    ("GSM", CodecGrade(20.0, 19.0)),
 ];
 
 /// The packet counts over a period, of one stream or of several.
@@ -59,7 +59,7 @@ impl Tally {
             lost_percent: percent(self.lost()),
             late_percent: percent(self.late),
             jitter_ms: self.variation as f64 / self.packets.max(1) as f64 / 1_000.0,
-            burst: self.lost() as f64 / self.bursts.max(1) as f64,
+            mean_burst_length: self.lost() as f64 / self.bursts.max(1) as f64,
             weight: 1.0,
         }
     }
@@ -83,7 +83,7 @@ pub(crate) struct Degradation {
     pub(crate) late_percent: f64,
     pub(crate) jitter_ms: f64,
     /// The mean length of a run of lost packets.
-    pub(crate) burst: f64,
+    pub(crate) mean_burst_length: f64,
     /// The share of a stretch that is affected. The rest counts as clean.
     pub(crate) weight: f64,
 }
@@ -95,7 +95,7 @@ impl Degradation {
     }
 
     /// The percentage of a stretch's packets that a listener misses.
-    pub(crate) fn percent(self) -> f64 {
+    pub(crate) fn effective_loss_percent(self) -> f64 {
         let by_jitter = 100.0 * (-BUFFER_MS / self.jitter_ms.max(0.1)).exp();
         (self.lost_percent + self.late_percent.max(by_jitter)).min(100.0) * self.weight
     }
@@ -104,16 +104,16 @@ impl Degradation {
 /// A codec's E-model parameters: its impairment without loss (`Ie`), and its robustness against
 /// loss (`Bpl`).
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Grade(f64, f64);
+pub(crate) struct CodecGrade(f64, f64);
 
-impl Default for Grade {
+impl Default for CodecGrade {
     /// G.711 with concealment.
     fn default() -> Self {
         Self(0.0, 25.1)
     }
 }
 
-impl Grade {
+impl CodecGrade {
     pub(crate) fn of(codec: &str) -> Self {
         GRADES
             .iter()
@@ -123,16 +123,16 @@ impl Grade {
     }
 
     /// How much a degradation lowers the rating.
-    pub(crate) fn cost(self, degradation: Degradation) -> f64 {
+    pub(crate) fn impairment(self, degradation: Degradation) -> f64 {
         let Self(codec_impairment, robustness) = self;
-        let percent = degradation.percent();
-        let burst_ratio = (degradation.burst * (1.0 - percent / 100.0)).clamp(1.0, 8.0);
+        let percent = degradation.effective_loss_percent();
+        let burst_ratio = (degradation.mean_burst_length * (1.0 - percent / 100.0)).clamp(1.0, 8.0);
         (95.0 - codec_impairment) * percent / (percent / burst_ratio + robustness)
     }
 
     pub(crate) fn mos(self, degradation: Degradation, round_trip_ms: f64) -> f64 {
         let rating =
-            (BEST_RATING - self.0 - self.cost(degradation) - cost_of_delay(round_trip_ms)).max(0.0);
+            (BEST_RATING - self.0 - self.impairment(degradation) - delay_impairment(round_trip_ms)).max(0.0);
         rounded(
             (1.0 + 0.035 * rating + 0.000_007 * rating * (rating - 60.0) * (100.0 - rating))
                 .max(1.0),
@@ -148,7 +148,7 @@ impl Grade {
 }
 
 /// The delay impairment `Id`, by the piecewise linear approximation of Cole and Rosenbluth.
-pub(crate) fn cost_of_delay(round_trip_ms: f64) -> f64 {
+pub(crate) fn delay_impairment(round_trip_ms: f64) -> f64 {
     let delay_ms = round_trip_ms / 2.0;
     0.024 * delay_ms + 0.11 * (delay_ms - 177.3).max(0.0)
 }

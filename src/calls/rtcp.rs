@@ -12,7 +12,7 @@ const MAX_AWAITED: usize = 4;
 const MAX_ROUND_TRIP_MICROS: u64 = 5_000_000;
 
 /// Reads the head of a captured RTCP report, with its sender's SSRC; `None` for any other packet.
-pub(crate) fn head(packet: &[u8], at: u64) -> Option<(u32, ReportHead)> {
+pub(crate) fn read_report_head(packet: &[u8], at: u64) -> Option<(u32, ReportHead)> {
     let mut words = packet
         .as_chunks()
         .0
@@ -23,11 +23,11 @@ pub(crate) fn head(packet: &[u8], at: u64) -> Option<(u32, ReportHead)> {
         words: std::array::from_fn(|_| words.next().unwrap_or(0)),
     };
     let [first, ssrc, ..] = head.words;
-    (first >> 30 == 2 && matches!(kind(&head), SENDER_REPORT | RECEIVER_REPORT))
+    (first >> 30 == 2 && matches!(packet_type(&head), SENDER_REPORT | RECEIVER_REPORT))
         .then_some((ssrc, head))
 }
 
-const fn kind(head: &ReportHead) -> u32 {
+const fn packet_type(head: &ReportHead) -> u32 {
     head.words[0] >> 16 & 0xff
 }
 
@@ -49,7 +49,7 @@ pub(crate) struct Report {
 pub(crate) struct Reports {
     /// The middle 32 bits of the NTP timestamp in each of the system's last reports, and when it
     /// was sent.
-    awaited: VecDeque<(u32, u64)>,
+    awaited_echoes: VecDeque<(u32, u64)>,
     last_received: u64,
     /// The source that the last report was about, and the highest sequence number in it.
     highest: Option<(u32, u32)>,
@@ -61,19 +61,19 @@ pub(crate) struct Reports {
 }
 
 impl Reports {
-    pub(crate) fn sent(&mut self, head: &ReportHead) {
+    pub(crate) fn record_sent(&mut self, head: &ReportHead) {
         let [_, _, seconds, fraction, ..] = head.words;
-        if kind(head) == SENDER_REPORT && self.awaited.back().is_none_or(|(_, at)| *at < head.at) {
-            self.awaited
+        if packet_type(head) == SENDER_REPORT && self.awaited_echoes.back().is_none_or(|(_, at)| *at < head.at) {
+            self.awaited_echoes
                 .push_back((seconds << 16 | fraction >> 16, head.at));
-            self.awaited
-                .drain(..self.awaited.len().saturating_sub(MAX_AWAITED));
+            self.awaited_echoes
+                .drain(..self.awaited_echoes.len().saturating_sub(MAX_AWAITED));
         }
     }
 
     /// Processes a peer's report; `None` unless it is new. `sent` has the SSRC and the clock rate
     /// of the system's current stream. An encrypted report block appears to name another SSRC.
-    pub(crate) fn received(
+    pub(crate) fn process_received(
         &mut self,
         head: &ReportHead,
         sent: Option<(u32, u32)>,
@@ -82,7 +82,7 @@ impl Reports {
             return None;
         }
         self.last_received = head.at;
-        let is_sender = kind(head) == SENDER_REPORT;
+        let is_sender = packet_type(head) == SENDER_REPORT;
         let has_block = head.words[0] >> 24 & 0x1f != 0;
         let mut report = Report {
             receives_audio: has_block.then_some(true),
@@ -106,7 +106,7 @@ impl Reports {
                 self.loss = (self.loss.0 + u64::from(loss >> 24), self.loss.1 + 1);
             }
             let echoed_report = self
-                .awaited
+                .awaited_echoes
                 .iter()
                 .find(|(time, _)| *time == echo && echo != 0);
             let trip = echoed_report.map(|(_, at)| {

@@ -56,7 +56,7 @@ impl Search {
     pub fn losses(&self, since: u64) -> Losses {
         let losses = &self.files.losses;
         let if_relevant = |at, kind: Kind| {
-            if at < self.horizon(kind).max(since) {
+            if at < self.retention_start(kind).max(since) {
                 0
             } else {
                 at
@@ -77,20 +77,20 @@ impl Search {
         }
     }
 
-    fn horizon(&self, kind: Kind) -> u64 {
+    fn retention_start(&self, kind: Kind) -> u64 {
         kind.horizon(self.retention, self.now)
     }
 
     /// The segments that may have records since this time, the newest first.
     fn spans(&self, kind: Kind, since: u64) -> impl Iterator<Item = (u64, u64)> {
         self.files
-            .spans(kind)
+            .segment_spans(kind)
             .map(|(start, end)| (start, end.saturating_add(SLACK_MICROS)))
             .take_while(move |(_, end)| since <= *end)
     }
 
     /// The result of a read, or the default if it fails. A segment may have been dropped meanwhile.
-    fn unless_damaged<T: Default>(&self, read: io::Result<T>) -> T {
+    fn or_record_damage<T: Default>(&self, read: io::Result<T>) -> T {
         let is_damaged = read
             .as_ref()
             .is_err_and(|error| error.kind() != io::ErrorKind::NotFound);
@@ -100,9 +100,9 @@ impl Search {
     }
 
     /// Calls `on_line` for each complete line of an index that contains `needle`, oldest first.
-    fn scan(&self, kind: Kind, start: u64, needle: &str, mut on_line: impl FnMut(Block, &str)) {
+    fn scan_index(&self, kind: Kind, start: u64, needle: &str, mut on_line: impl FnMut(Block, &str)) {
         let [path, _] = self.files.paths(kind, start);
-        let index = self.unless_damaged(fs::read(path));
+        let index = self.or_record_damage(fs::read(path));
         let finder = memmem::Finder::new(needle);
         let mut rest = &index[..];
         while let Some((before, after)) = finder.find(rest).map(|found| rest.split_at(found))
@@ -110,7 +110,7 @@ impl Search {
         {
             match rest
                 .get(memrchr(b'\n', before).map_or(0, |last| last + 1)..end)
-                .and_then(read_line)
+                .and_then(parse_index_line)
             {
                 Some((offset, length, keys)) => on_line((start, offset, length), keys),
                 None => self.has_met_damage.set(true),
@@ -119,10 +119,10 @@ impl Search {
         }
     }
 
-    fn unpack<T: DeserializeOwned>(&self, kind: Kind, block: Block) -> Vec<T> {
+    fn read_block<T: DeserializeOwned>(&self, kind: Kind, block: Block) -> Vec<T> {
         let (start, offset, length) = block;
         let [_, path] = self.files.paths(kind, start);
-        self.unless_damaged(File::open(path).and_then(|mut file| {
+        self.or_record_damage(File::open(path).and_then(|mut file| {
             let mut json = Vec::new();
             file.seek(SeekFrom::Start(offset))?;
             zstd::Decoder::new(file.take(length))?
@@ -134,10 +134,10 @@ impl Search {
 
     /// The newest calls that match a filter, among the stored ones and the `open` ones.
     pub fn calls(&self, filter: &CallFilter, open: Vec<CallRecord>) -> Vec<CallRecord> {
-        let began = filter.call.as_deref().and_then(index::time_of).unwrap_or(0);
+        let began = filter.call.as_deref().and_then(index::start_time_of).unwrap_or(0);
         let since_micros = filter
             .since_micros
-            .max(self.horizon(Kind::Summaries))
+            .max(self.retention_start(Kind::Summaries))
             .max(began);
         let filter = CallFilter {
             since_micros,
@@ -146,13 +146,13 @@ impl Search {
         let wanted = KeyFilter::new(&filter);
         let mut found = BTreeMap::<String, Block>::new();
         for (start, end) in self.spans(Kind::Summaries, since_micros) {
-            let oldest = found.keys().next().and_then(|id| index::time_of(id));
+            let oldest = found.keys().next().and_then(|id| index::start_time_of(id));
             if filter.limit <= found.len() && oldest.is_none_or(|oldest| end < oldest) {
                 break;
             }
-            self.scan(Kind::Summaries, start, &wanted.needle(), |block, keys| {
+            self.scan_index(Kind::Summaries, start, &wanted.needle(), |block, keys| {
                 // A call's final record replaces its preliminary one.
-                if let Some(id) = wanted.id(keys) {
+                if let Some(id) = wanted.id_if_matching(keys) {
                     found
                         .entry(id.to_owned())
                         .and_modify(|entry| *entry = block.max(*entry))
@@ -165,7 +165,7 @@ impl Search {
         }
         let open = open
             .into_iter()
-            .filter(|call| wanted.id(&index::keys_of_call(call, true)).is_some());
+            .filter(|call| wanted.id_if_matching(&index::keys_of_call(call, true)).is_some());
         let calls_by_id = BTreeMap::from_iter(
             self.records(&found)
                 .chain(open)
@@ -175,16 +175,16 @@ impl Search {
     }
 
     /// The calls since this time that have a preliminary record but no final one.
-    pub(crate) fn unended(&self, since: u64) -> Vec<CallRecord> {
+    pub(crate) fn calls_without_final_record(&self, since: u64) -> Vec<CallRecord> {
         let mut found = BTreeMap::<String, Block>::new();
         for (start, _) in Vec::from_iter(self.spans(Kind::Summaries, since))
             .into_iter()
             .rev()
         {
-            self.scan(Kind::Summaries, start, "", |block, keys| {
+            self.scan_index(Kind::Summaries, start, "", |block, keys| {
                 match keys.split_once('\t') {
-                    Some((id, _)) if index::is_last(keys) => _ = found.remove(id),
-                    Some((id, _)) if Some(since - since % 1_000) <= index::time_of(id) => {
+                    Some((id, _)) if index::is_final_record(keys) => _ = found.remove(id),
+                    Some((id, _)) if Some(since - since % 1_000) <= index::start_time_of(id) => {
                         _ = found.insert(id.to_owned(), block)
                     }
                     _ => {}
@@ -199,14 +199,14 @@ impl Search {
         BTreeSet::from_iter(found.values())
             .into_iter()
             .flat_map(move |block| {
-                let calls = self.unpack(Kind::Summaries, *block).into_iter();
+                let calls = self.read_block(Kind::Summaries, *block).into_iter();
                 calls.filter(move |call: &CallRecord| found.get(&call.id) == Some(block))
             })
     }
 
     /// The messages of a call after this time, and whether earlier ones were left out.
     pub fn messages_of_call(&self, call: &CallRecord, after: u64) -> (Vec<TracedMessage>, bool) {
-        let began = index::time_of(&call.id).unwrap_or(0);
+        let began = index::start_time_of(&call.id).unwrap_or(0);
         let ids = BTreeSet::from_iter(call.legs.iter().map(|leg| &leg.call_id));
         let keys = Vec::from_iter(ids.iter().map(|id| index::dialog_key(id)));
         let after = after.max(began.saturating_sub(1));
@@ -236,7 +236,7 @@ impl Search {
         until: u64,
         is_wanted: impl Fn(&TracedMessage) -> bool,
     ) -> (Vec<TracedMessage>, bool) {
-        let after = after.max(self.horizon(Kind::OfCalls));
+        let after = after.max(self.retention_start(Kind::OfCalls));
         let mut collected = Vec::new();
         for &kind in kinds {
             let blocks = self
@@ -245,7 +245,7 @@ impl Search {
                 .flat_map(|(start, _)| {
                     let mut blocks = BTreeSet::new();
                     for key in keys {
-                        self.scan(kind, start, &format!("\t{key}\t"), |block, keys| {
+                        self.scan_index(kind, start, &format!("\t{key}\t"), |block, keys| {
                             let newest = keys
                                 .split('\t')
                                 .next()
@@ -258,7 +258,7 @@ impl Search {
                     blocks.into_iter().rev()
                 });
             let messages = blocks
-                .flat_map(|block| self.unpack::<TracedMessage>(kind, block).into_iter().rev());
+                .flat_map(|block| self.read_block::<TracedMessage>(kind, block).into_iter().rev());
             collected.extend(
                 messages
                     .filter(|message| after < message.micros && is_wanted(message))
@@ -280,14 +280,14 @@ impl Search {
 
     /// The quality since a time, in steps of this many microseconds.
     pub fn quality(&self, since: u64, step: u64) -> Vec<QualitySeries> {
-        let since = since.max(self.horizon(Kind::Summaries));
+        let since = since.max(self.retention_start(Kind::Summaries));
         let mut peers = BTreeMap::<_, BTreeMap<u64, QualityPoint>>::new();
         for (start, _) in self.spans(Kind::Summaries, since) {
-            self.scan(Kind::Summaries, start, "", |_, keys| {
+            self.scan_index(Kind::Summaries, start, "", |_, keys| {
                 let mut keys = keys.split('\t');
                 let Some(began) = keys
                     .next()
-                    .and_then(index::time_of)
+                    .and_then(index::start_time_of)
                     .filter(|began| since <= *began)
                 else {
                     return;
@@ -322,7 +322,7 @@ impl Search {
     }
 }
 
-fn read_line(line: &[u8]) -> Option<(u64, u64, &str)> {
+fn parse_index_line(line: &[u8]) -> Option<(u64, u64, &str)> {
     let (offset, rest) = std::str::from_utf8(line).ok()?.split_once(' ')?;
     let (length, keys) = rest.split_once(' ')?;
     Some((offset.parse().ok()?, length.parse().ok()?, keys))

@@ -9,7 +9,7 @@ use std::io::{self, ErrorKind, Write};
 use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
-use log_format::disk::{NO_LINK, leave_to_owner};
+use log_format::disk::{NO_LINK, chown_to_directory_owner};
 use log_format::event::CallRetention;
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
@@ -30,7 +30,7 @@ const SEGMENTS_OF_A_STORE: u64 = 32;
 const BLOCK_RECORDS: usize = 128;
 /// The maximum number of entries of a folder that are read.
 const MAX_FILES: usize = 1 << 20;
-const LOSSES: &str = "losses.json";
+const LOSSES_FILE: &str = "losses.json";
 
 /// What a segment holds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -127,7 +127,7 @@ pub(crate) struct Files {
 
 impl Files {
     fn read(path: PathBuf) -> Self {
-        let losses = fs::read(path.join(LOSSES))
+        let losses = fs::read(path.join(LOSSES_FILE))
             .ok()
             .and_then(|json| serde_json::from_slice(&json).ok());
         let mut segments = BTreeMap::<_, Segment>::new();
@@ -164,7 +164,7 @@ impl Files {
     }
 
     /// The times between which the segments of a kind were written, the newest first.
-    pub(crate) fn spans(&self, kind: Kind) -> impl Iterator<Item = (u64, u64)> {
+    pub(crate) fn segment_spans(&self, kind: Kind) -> impl Iterator<Item = (u64, u64)> {
         self.segments
             .range((kind, 0)..=(kind, u64::MAX))
             .rev()
@@ -204,7 +204,7 @@ impl Files {
         let [index, blocks] = self.paths(kind, start);
         let segment = self.segments.entry((kind, start)).or_default();
         segment.is_open = false;
-        let mut blocks = create(&blocks, OpenOptions::new().append(true))?;
+        let mut blocks = open_or_create(&blocks, OpenOptions::new().append(true))?;
         let offset = blocks.metadata()?.len();
         let lines = String::from_iter(
             keys.iter()
@@ -215,7 +215,7 @@ impl Files {
             offset + block.len() as u64,
         ];
         blocks.write_all(&block)?;
-        create(&index, OpenOptions::new().append(true))?.write_all(lines.as_bytes())?;
+        open_or_create(&index, OpenOptions::new().append(true))?.write_all(lines.as_bytes())?;
         segment.is_open = true;
         Ok(())
     }
@@ -223,7 +223,7 @@ impl Files {
     fn remove(&mut self, kind: Kind, start: u64) -> io::Result<u64> {
         self.paths(kind, start)
             .iter()
-            .try_for_each(|path| unless_missing(fs::remove_file(path)))?;
+            .try_for_each(|path| ignore_not_found(fs::remove_file(path)))?;
         Ok(self
             .segments
             .remove(&(kind, start))
@@ -232,9 +232,9 @@ impl Files {
 
     pub(crate) fn save_losses(&self) -> io::Result<()> {
         let draft = self.path.join("losses.new");
-        create(&draft, OpenOptions::new().write(true).truncate(true))?
+        open_or_create(&draft, OpenOptions::new().write(true).truncate(true))?
             .write_all(&serde_json::to_vec(&self.losses)?)?;
-        fs::rename(draft, self.path.join(LOSSES))
+        fs::rename(draft, self.path.join(LOSSES_FILE))
     }
 }
 
@@ -243,7 +243,7 @@ pub struct Store {
     root: PathBuf,
     pub(crate) folders: BTreeMap<Folder, Files>,
     /// The maximum total size of all files in bytes.
-    pub limit: u64,
+    pub max_bytes: u64,
 }
 
 impl Store {
@@ -262,7 +262,7 @@ impl Store {
         Self {
             folders: folders.collect(),
             root,
-            limit: CallRetention::DEFAULT_STORE_BYTES,
+            max_bytes: CallRetention::DEFAULT_STORE_BYTES,
         }
     }
 
@@ -298,7 +298,7 @@ impl Store {
         now: Timestamp,
     ) -> io::Result<()> {
         let now_micros = micros(now);
-        let max_bytes = SEGMENT_BYTES.min(self.limit / SEGMENTS_OF_A_STORE);
+        let max_bytes = SEGMENT_BYTES.min(self.max_bytes / SEGMENTS_OF_A_STORE);
         for (calls, is_final) in [
             (&pending_records.announced, false),
             (&pending_records.ended, true),
@@ -328,7 +328,7 @@ impl Store {
     }
 
     /// Notes messages that were never stored. The count begins again after a day without any.
-    pub fn note_skipped(&mut self, folder: &Folder, count: u64, now: Timestamp) -> io::Result<()> {
+    pub fn record_skipped(&mut self, folder: &Folder, count: u64, now: Timestamp) -> io::Result<()> {
         let files = self.files(folder);
         let skipped_so_far = if micros(now) < files.losses.skipped_at.saturating_add(DAY_MICROS) {
             files.losses.skipped
@@ -351,13 +351,13 @@ impl Store {
             return Ok(());
         };
         if retention.summary_days == 0 {
-            return unless_missing(fs::remove_dir_all(&files.path))
+            return ignore_not_found(fs::remove_dir_all(&files.path))
                 .map(|()| drop(self.folders.remove(folder)));
         }
         for kind in Kind::ALL {
             for (start, _) in Vec::from_iter(
                 files
-                    .spans(kind)
+                    .segment_spans(kind)
                     .filter(|(_, end)| *end < kind.horizon(retention, now)),
             ) {
                 files.remove(kind, start)?;
@@ -368,14 +368,14 @@ impl Store {
 
     /// Drops the oldest segments of the customer that uses the most space, until the store is
     /// within its limit. So a customer with less than an equal share loses nothing.
-    pub fn shrink(&mut self, now: Timestamp) -> io::Result<()> {
+    pub fn shrink_to_limit(&mut self, now: Timestamp) -> io::Result<()> {
         let mut bytes = self.bytes();
-        while self.limit < bytes {
-            let Some((folder, kind)) = self.largest() else {
+        while self.max_bytes < bytes {
+            let Some((folder, kind)) = self.largest_consumer() else {
                 break;
             };
             let files = self.files(&folder);
-            let Some((start, end)) = files.spans(kind).last() else {
+            let Some((start, end)) = files.segment_spans(kind).last() else {
                 break;
             };
             bytes -= files.remove(kind, start)?;
@@ -389,7 +389,7 @@ impl Store {
         Ok(())
     }
 
-    fn largest(&self) -> Option<(Folder, Kind)> {
+    fn largest_consumer(&self) -> Option<(Folder, Kind)> {
         let mut customers = BTreeMap::<&str, u64>::new();
         let mut parts = Vec::new();
         for (folder, files) in &self.folders {
@@ -422,7 +422,7 @@ fn entries(folder: &Path) -> impl Iterator<Item = (String, fs::DirEntry)> + use<
 }
 
 /// Opens a file, and creates it and its two parent folders if they are missing.
-pub(crate) fn create(path: &Path, options: &mut OpenOptions) -> io::Result<File> {
+pub(crate) fn open_or_create(path: &Path, options: &mut OpenOptions) -> io::Result<File> {
     match options.mode(0o600).custom_flags(NO_LINK).open(path) {
         Err(error) if error.kind() == ErrorKind::NotFound => {}
         opened => return opened,
@@ -432,7 +432,7 @@ pub(crate) fn create(path: &Path, options: &mut OpenOptions) -> io::Result<File>
             .recursive(true)
             .mode(0o700)
             .create(folder)?;
-        leave_to_owner(
+        chown_to_directory_owner(
             &OpenOptions::new()
                 .read(true)
                 .custom_flags(NO_LINK)
@@ -441,10 +441,10 @@ pub(crate) fn create(path: &Path, options: &mut OpenOptions) -> io::Result<File>
         )?;
     }
     let file = options.create(true).open(path)?;
-    leave_to_owner(&file, path).map(|()| file)
+    chown_to_directory_owner(&file, path).map(|()| file)
 }
 
-fn unless_missing(outcome: io::Result<()>) -> io::Result<()> {
+fn ignore_not_found(outcome: io::Result<()>) -> io::Result<()> {
     outcome.or_else(|error| {
         if error.kind() == ErrorKind::NotFound {
             Ok(())

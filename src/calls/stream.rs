@@ -4,7 +4,7 @@ use api_types::compute::AudioStream;
 use engine_protocol::audio::{CLOCK_RATES, StreamCounts, StreamId};
 use sensors::signalling::Codec;
 
-use crate::rating::{Grade, Tally};
+use crate::rating::{CodecGrade, Tally};
 use crate::rounded;
 
 /// The time and the sequence number of a packet, and the number of the reading that counted it.
@@ -68,7 +68,7 @@ impl Stream {
 
     /// Adds what the reading with this number has counted of the stream `id`. If the leg has too
     /// many streams, `id` may differ from this stream's.
-    pub(crate) fn grow(
+    pub(crate) fn add_reading(
         &mut self,
         id: StreamId,
         reading: u64,
@@ -97,7 +97,7 @@ impl Stream {
             None
         };
         let skipped = if before.packets == 0 {
-            last.and_then(|last| skipped(last, now)).unwrap_or(0)
+            last.and_then(|last| packets_lost_in_gap(last, now)).unwrap_or(0)
         } else {
             0
         };
@@ -124,10 +124,10 @@ impl Stream {
     }
 
     /// Builds the stream's part of a call record. `worst_mos` is that of its direction.
-    pub(crate) fn shown(&self, worst_mos: f64, round_trip_ms: f64) -> AudioStream {
+    pub(crate) fn to_audio_stream(&self, worst_mos: f64, round_trip_ms: f64) -> AudioStream {
         let total = self.total;
         let count = |count: u64| u32::try_from(count).unwrap_or(u32::MAX);
-        let mos = Grade::of(&self.codec).mos(total.degradation(), round_trip_ms);
+        let mos = CodecGrade::of(&self.codec).mos(total.degradation(), round_trip_ms);
         AudioStream {
             inbound: self.is_inbound,
             source: self.id.source.to_string(),
@@ -153,7 +153,7 @@ impl Stream {
 }
 
 /// The packets that were lost in a gap so long that the stream is counted from 0 again.
-fn skipped(last: LastPacket, now: &StreamCounts) -> Option<u64> {
+fn packets_lost_in_gap(last: LastPacket, now: &StreamCounts) -> Option<u64> {
     let (at, sequence, _) = last;
     let skipped = u64::from(
         now.sequence?

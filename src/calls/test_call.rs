@@ -2,7 +2,7 @@
 
 use log_format::event::TestCall;
 
-use crate::rating::{Grade, Tally};
+use crate::rating::{CodecGrade, Tally};
 
 /// Computes the MOS of a test call that received an echo. The call stays within its host, so delay
 /// is ignored.
@@ -16,7 +16,7 @@ pub fn rate_test_call(call: TestCall) -> TestCall {
         variation: packets * u64::from(call.jitter_micros),
         ..Tally::default()
     };
-    let score = Grade::default().mos(tally.degradation(), 0.0);
+    let score = CodecGrade::default().mos(tally.degradation(), 0.0);
     TestCall {
         mos: (packets > 0).then(|| (score * 100.0).round() as u16),
         ..call

@@ -15,7 +15,7 @@ use crate::{CapturedCalls, Ledger, Streak, from_micros, index};
 const SYSTEM: u8 = 1;
 const PHONE: u8 = 2;
 const CARRIER: u8 = 3;
-const PROOF: &str = "Authorization: Digest username=\"101\"\r\n";
+const AUTHORIZATION_HEADER: &str = "Authorization: Digest username=\"101\"\r\n";
 
 fn at(millis: u64) -> Timestamp {
     from_micros(1_800_000_000_000_000 + millis * 1_000)
@@ -56,7 +56,7 @@ impl Wire {
         };
         let sdp = |host| {
             format!(
-                "{PROOF}\r\nv=0\r\nc=IN IP4 10.0.0.{host}\r\nm=audio {port} RTP/AVP 0\r\na={sdp_direction}"
+                "{AUTHORIZATION_HEADER}\r\nv=0\r\nc=IN IP4 10.0.0.{host}\r\nm=audio {port} RTP/AVP 0\r\na={sdp_direction}"
             )
         };
         self.0.push((
@@ -112,7 +112,7 @@ impl Wire {
         let mut calls = Vec::new();
         self.0.sort_by_key(|packet| packet.0);
         for (millis, peer, system, bytes) in self.0.drain(..) {
-            calls.extend(capture.take((
+            calls.extend(capture.process((
                 Hop {
                     at: at(millis),
                     system,
@@ -123,11 +123,11 @@ impl Wire {
                 &bytes,
             )));
         }
-        [calls, capture.end()].concat()
+        [calls, capture.finish()].concat()
     }
 }
 
-fn bridged(
+fn bridged_call(
     sdp_direction: &str,
     of_phone: [PacketDelivery; 2],
     of_carrier: [PacketDelivery; 2],
@@ -143,7 +143,7 @@ fn bridged(
 
 #[test]
 fn a_clean_call_has_two_legs_and_no_blame() {
-    let call = bridged("sendrecv", [CLEAN; 2], [CLEAN; 2]);
+    let call = bridged_call("sendrecv", [CLEAN; 2], [CLEAN; 2]);
     assert_eq!(
         (call.state, call.seconds, call.ended_by),
         (CallState::Completed, 20, Some(CallEnder::Caller))
@@ -212,7 +212,7 @@ fn the_side_at_which_audio_gets_bad_is_blamed() {
             "one-way",
         ),
     ] {
-        let call = bridged("sendrecv", of_phone, of_carrier);
+        let call = bridged_call("sendrecv", of_phone, of_carrier);
         assert!(
             call.blame == Some(blame) && call.detail.contains(expected_text),
             "{expected_text}: {}",
@@ -224,7 +224,7 @@ fn the_side_at_which_audio_gets_bad_is_blamed() {
 #[test]
 fn a_call_is_as_bad_as_its_worst_ten_seconds_and_says_when() {
     let gap: PacketDelivery = |number| (!(400..550).contains(&number)).then_some((0, 0));
-    let call = bridged("sendrecv", [gap, CLEAN], [CLEAN, gap]);
+    let call = bridged_call("sendrecv", [gap, CLEAN], [CLEAN, gap]);
     assert!(
         call.mos < Some(2.0) && call.detail.contains("from 0:09 to 0:12"),
         "{call:?}"
@@ -306,7 +306,7 @@ fn a_leg_without_a_response_is_found_behind_an_answer() {
     };
     assert!(
         index::KeyFilter::new(&filter)
-            .id(&index::keys_of_call(&call, true))
+            .id_if_matching(&index::keys_of_call(&call, true))
             .is_some()
     );
 }
@@ -358,7 +358,7 @@ fn hold_mute_and_dtmf_are_no_faults() {
         |number| (number <= 100).then_some((0, if number == 100 { 13 } else { 0 }));
     for (sdp_direction, delivery) in [("sendonly", SILENT), ("sendrecv", dtmf), ("sendrecv", mute)]
     {
-        let call = bridged(sdp_direction, [delivery, CLEAN], [CLEAN, delivery]);
+        let call = bridged_call(sdp_direction, [delivery, CLEAN], [CLEAN, delivery]);
         assert_eq!(
             (call.blame, call.jitter_ms),
             (None, Some(0.0)),
@@ -429,7 +429,7 @@ fn rtcp_tells_of_loss_on_the_way_out_and_of_the_round_trip() {
 
 /// A clean leg whose peer reports four times. Each report may have a block, with the lost
 /// 256ths and the highest sequence number.
-fn reported(blocks: [Option<(u32, u32)>; 4]) -> CallRecord {
+fn call_with_rtcp_reports(blocks: [Option<(u32, u32)>; 4]) -> CallRecord {
     let mut wire = Wire::default();
     for (number, block) in (1..).zip(blocks) {
         let words = match block {
@@ -448,15 +448,15 @@ fn reported(blocks: [Option<(u32, u32)>; 4]) -> CallRecord {
 #[test]
 fn a_missing_report_block_is_no_measurement_while_one_that_stands_still_is() {
     for blocks in [[None; 4], [Some((0, 200)), None, None, Some((0, 900))]] {
-        let call = reported(blocks);
+        let call = call_with_rtcp_reports(blocks);
         assert_eq!(
             (call.one_way, call.mos, call.blame),
             (false, Some(4.41), None),
             "{blocks:?}"
         );
     }
-    assert_eq!(reported([None; 4]).legs[0].reported_loss_percent, None);
-    let deaf = reported([
+    assert_eq!(call_with_rtcp_reports([None; 4]).legs[0].reported_loss_percent, None);
+    let deaf = call_with_rtcp_reports([
         Some((0, 200)),
         Some((255, 200)),
         Some((255, 200)),
@@ -493,13 +493,13 @@ fn streams_that_stop_early_give_a_call_no_quality() {
         let call = wire.leg(PHONE, "sendrecv", [delivery; 2]).calls().remove(0);
         assert_eq!((call.mos, &call.blame), (mos, &None), "{call:?}");
         assert!(
-            index::shares(&call)
+            index::quality_shares(&call)
                 .iter()
                 .all(|(.., point)| point.mos == mos)
         );
     }
-    let call = bridged("sendrecv", [four_seconds; 2], [four_seconds; 2]);
-    let of_peers = index::shares(&call)
+    let call = bridged_call("sendrecv", [four_seconds; 2], [four_seconds; 2]);
+    let of_peers = index::quality_shares(&call)
         .into_iter()
         .filter(|(side, ..)| side.is_some());
     assert_eq!(
@@ -564,7 +564,7 @@ fn ledger_after(method: &str, statuses: &[&str]) -> Ledger {
                 start,
                 &format!("{cseq} {method}"),
                 1,
-                if cseq % 2 == 1 { PROOF } else { "" },
+                if cseq % 2 == 1 { AUTHORIZATION_HEADER } else { "" },
             );
             ledger.take(Signal::read(&bytes, hop).unwrap());
         }

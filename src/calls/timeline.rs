@@ -8,7 +8,7 @@ use std::time::Duration;
 use api_types::compute::AudioState as State;
 use log_format::time::Timestamp;
 
-use crate::rating::{Degradation, Grade, STRETCH, Tally};
+use crate::rating::{Degradation, CodecGrade, STRETCH, Tally};
 use crate::rtcp::Report;
 use crate::stream::StreamDelta;
 
@@ -25,14 +25,14 @@ const SETTLING_READINGS: u8 = 2;
 /// A reading or a report adds to a bad stretch from this percentage on.
 const IMPAIRED_PERCENT: f64 = 1.0;
 /// The audio in a usual packet. It is used to estimate when a run of lost packets began.
-const PACKET: Duration = Duration::from_millis(20);
+const PACKET_DURATION: Duration = Duration::from_millis(20);
 /// The minimum number of packets for a report, or a MOS, to be meaningful.
 pub(crate) const MIN_PACKETS: u64 = 50;
 /// A reading of speech has at least this many packets. Opus sends fewer during a silence.
 const SPEECH_PACKETS: u64 = 5;
 /// Missing audio is a fault after this long if the direction has never worked, and otherwise after
 /// a whole stretch.
-const NEVER_HEARD: Duration = Duration::from_millis(4_500);
+const MIN_FAULT_IF_NEVER_HEARD: Duration = Duration::from_millis(4_500);
 
 /// The start and the end of a period.
 pub(crate) type Span = (Timestamp, Timestamp);
@@ -92,7 +92,7 @@ pub(crate) struct ReadingContext {
 pub(crate) struct Timeline {
     pub(crate) stretches: Vec<Stretch>,
     pub(crate) packets: u64,
-    pub(crate) grade: Grade,
+    pub(crate) grade: CodecGrade,
     /// The peer's end of the last packets.
     pub(crate) peer: Option<SocketAddr>,
     /// The worst stretch by what was counted, and by what the peer reports.
@@ -114,15 +114,15 @@ pub(crate) struct Timeline {
     /// Whether the next report may count a jump of the sequence as loss.
     has_jumped: bool,
     /// The streams of the last reading with packets, and its end.
-    flowed: (u32, Timestamp),
-    unsettled: u8,
+    last_flow: (u32, Timestamp),
+    unrated_readings_left: u8,
 }
 
 impl Timeline {
     /// Notes that the audio may change its source.
-    pub(crate) const fn unsettle(&mut self) {
+    pub(crate) const fn pause_rating(&mut self) {
         if self.packets != 0 {
-            self.unsettled = SETTLING_READINGS;
+            self.unrated_readings_left = SETTLING_READINGS;
             self.has_jumped = true;
         }
     }
@@ -138,7 +138,7 @@ impl Timeline {
             has_returned,
         }: StreamDelta,
     ) -> Tally {
-        let is_excused = has_returned && (self.unsettled != 0 || self.flowed.0 != mark);
+        let is_excused = has_returned && (self.unrated_readings_left != 0 || self.last_flow.0 != mark);
         if self.current.tally.packets < tally.packets {
             self.peer = Some(peer);
         }
@@ -157,16 +157,16 @@ impl Timeline {
         self.current.tally.packets != 0
     }
 
-    pub(crate) const fn report(&mut self, report: Report) {
+    pub(crate) const fn set_report(&mut self, report: Report) {
         self.current.report = Some(report);
     }
 
     /// Records that the current silence is intentional.
     pub(crate) fn excuse_silence(&mut self) {
-        self.restate(&State::Missing, State::Quiet);
+        self.change_last_state(&State::Missing, State::Quiet);
     }
 
-    fn restate(&mut self, old_state: &State, state: State) {
+    fn change_last_state(&mut self, old_state: &State, state: State) {
         if let Some(last) = self.stretches.pop_if(|last| last.state == *old_state) {
             self.push(Stretch { state, ..last });
         }
@@ -183,7 +183,7 @@ impl Timeline {
             return;
         }
         if self.has_flowed {
-            self.flow(&current, &context, is_inbound);
+            self.record_flow(&current, &context, is_inbound);
         } else if let Some(state) = context.silence {
             let state = if self.is_in_silence && state == State::Missing {
                 State::Quiet
@@ -197,20 +197,20 @@ impl Timeline {
             });
         }
         if let Some(report) = current.report {
-            self.take_report(report, span.1);
+            self.apply_report(report, span.1);
         }
     }
 
-    fn flow(&mut self, current: &CurrentReading, context: &ReadingContext, is_inbound: bool) {
+    fn record_flow(&mut self, current: &CurrentReading, context: &ReadingContext, is_inbound: bool) {
         let tally = current.tally;
         let (from, until) = context.span;
-        let (streams, last_flow) = std::mem::replace(&mut self.flowed, (current.streams, until));
+        let (streams, last_flow) = std::mem::replace(&mut self.last_flow, (current.streams, until));
         if streams != current.streams {
-            self.unsettle();
+            self.pause_rating();
         }
-        let is_rated = self.unsettled == 0;
+        let is_rated = self.unrated_readings_left == 0;
         self.packets += tally.packets;
-        self.unsettled = self.unsettled.saturating_sub(1);
+        self.unrated_readings_left = self.unrated_readings_left.saturating_sub(1);
         // The sequence numbers tell whether the gap was a pause or a loss.
         if current.has_returned && is_inbound && (is_rated || tally.lost() == 0) {
             self.excuse_silence();
@@ -228,18 +228,18 @@ impl Timeline {
         if !is_rated {
             return;
         }
-        let gap = PACKET * u32::try_from(tally.lost()).unwrap_or(u32::MAX);
+        let gap = PACKET_DURATION * u32::try_from(tally.lost()).unwrap_or(u32::MAX);
         let from = if current.has_returned {
             from.before(gap).max(last_flow.min(from))
         } else {
             from
         };
-        remember(&mut self.recent, ((from, until), tally));
+        push_recent(&mut self.recent, ((from, until), tally));
         let degradation = self.degradation();
-        let is_impaired = |tally: &Tally| tally.degradation().percent() >= IMPAIRED_PERCENT;
+        let is_impaired = |tally: &Tally| tally.degradation().effective_loss_percent() >= IMPAIRED_PERCENT;
         let first = self.recent.iter().find(|(_, tally)| is_impaired(tally));
         let span = (first.map_or(from, |(span, _)| span.0), until);
-        if self.grade.cost(self.worst.degradation) < self.grade.cost(degradation) {
+        if self.grade.impairment(self.worst.degradation) < self.grade.impairment(degradation) {
             self.worst = Worst {
                 degradation,
                 span,
@@ -247,7 +247,7 @@ impl Timeline {
             };
         }
         if is_impaired(&tally) && self.grade.is_bad(degradation, 0.0) {
-            self.mark(span, State::Bad);
+            self.mark_span(span, State::Bad);
         }
     }
 
@@ -264,7 +264,7 @@ impl Timeline {
             .degradation_in(time)
     }
 
-    fn take_report(
+    fn apply_report(
         &mut self,
         Report {
             receives_audio,
@@ -277,23 +277,23 @@ impl Timeline {
             return;
         };
         let last = self.reported.replace((now, self.packets));
-        let has_jumped = std::mem::replace(&mut self.has_jumped, self.unsettled != 0);
+        let has_jumped = std::mem::replace(&mut self.has_jumped, self.unrated_readings_left != 0);
         let (from, packets) =
             last.unwrap_or((self.stretches.first().map_or(now, |first| first.span.0), 0));
         self.is_heard = receives_audio;
         if receives_audio {
-            self.restate(&State::Misdirected, State::Good);
+            self.change_last_state(&State::Misdirected, State::Good);
         }
         if has_jumped || self.packets < packets + MIN_PACKETS {
             return;
         }
         if !receives_audio && last.is_some() {
-            self.mark((from, now), State::Unheard);
+            self.mark_span((from, now), State::Unheard);
         }
         let Some(loss_and_jitter) = loss_and_jitter else {
             return;
         };
-        remember(&mut self.reports, ((from, now), loss_and_jitter));
+        push_recent(&mut self.reports, ((from, now), loss_and_jitter));
         let time: Duration = self
             .reports
             .iter()
@@ -317,13 +317,13 @@ impl Timeline {
             time.div_duration_f64(STRETCH).min(1.0),
         );
         let is_impaired =
-            |loss_and_jitter| degradation_of(loss_and_jitter, 1.0).percent() >= IMPAIRED_PERCENT;
+            |loss_and_jitter| degradation_of(loss_and_jitter, 1.0).effective_loss_percent() >= IMPAIRED_PERCENT;
         let first = self
             .reports
             .iter()
             .find(|(_, loss_and_jitter)| is_impaired(*loss_and_jitter));
         let span = (first.map_or(from, |(span, _)| span.0), now);
-        if self.worst_reported.degradation.percent() < degradation.percent() {
+        if self.worst_reported.degradation.effective_loss_percent() < degradation.effective_loss_percent() {
             self.worst_reported = Worst {
                 degradation,
                 span,
@@ -331,13 +331,13 @@ impl Timeline {
             };
         }
         if is_impaired(loss_and_jitter) && self.grade.is_bad(degradation, 0.0) {
-            self.mark(span, State::Bad);
+            self.mark_span(span, State::Bad);
         }
     }
 
     /// Gives `state` to the end of the timeline within `marked`. It goes back only over good and
     /// quiet stretches.
-    fn mark(&mut self, marked: Span, state: State) {
+    fn mark_span(&mut self, marked: Span, state: State) {
         let (from, until) = marked;
         let mut begins = until;
         let may_overwrite = |stretch: &Stretch| matches!(stretch.state, State::Good | State::Quiet);
@@ -380,7 +380,7 @@ impl Timeline {
     /// over its time. The last two are kept, since they may still change.
     fn drop_least_important(&mut self) {
         let is_fault = |stretch: &Stretch| {
-            stretch.state == State::Bad || (!stretch.is_usable() && stretch.length() >= NEVER_HEARD)
+            stretch.state == State::Bad || (!stretch.is_usable() && stretch.length() >= MIN_FAULT_IF_NEVER_HEARD)
         };
         let settled = self.stretches.iter().take(MAX_STRETCHES - 1).enumerate();
         let Some((index, _)) =
@@ -407,7 +407,7 @@ impl Timeline {
     }
 
     /// The longest stretch in this state, if it is long enough to be a fault.
-    pub(crate) fn fault(&self, state: &State) -> Option<&Stretch> {
+    pub(crate) fn longest_fault(&self, state: &State) -> Option<&Stretch> {
         let longest = self
             .stretches
             .iter()
@@ -416,13 +416,13 @@ impl Timeline {
         let min_length = if *state == State::Missing && self.packets != 0 {
             STRETCH
         } else {
-            NEVER_HEARD
+            MIN_FAULT_IF_NEVER_HEARD
         };
         (min_length <= longest.length()).then_some(longest)
     }
 
     /// The whole bad time around the worst ten seconds.
-    pub(crate) fn around(&self, span: Span) -> Span {
+    pub(crate) fn bad_span_around(&self, span: Span) -> Span {
         let (from, until) = span;
         let is_around = |stretch: &&Stretch| {
             stretch.state == State::Bad && stretch.span.0 < until && from < stretch.span.1
@@ -436,7 +436,7 @@ impl Timeline {
     /// The worse of the measured and the reported degradation.
     pub(crate) fn worst_degradation(&self) -> Degradation {
         let [counted, reported] = [self.worst.degradation, self.worst_reported.degradation];
-        if self.grade.cost(counted) < self.grade.cost(reported) {
+        if self.grade.impairment(counted) < self.grade.impairment(reported) {
             reported
         } else {
             counted
@@ -445,7 +445,7 @@ impl Timeline {
 }
 
 /// Appends an entry, and drops the entries that are older than a stretch.
-fn remember<T>(recent: &mut VecDeque<(Span, T)>, new: Spanned<T>) {
+fn push_recent<T>(recent: &mut VecDeque<(Span, T)>, new: Spanned<T>) {
     let expired_count = recent
         .iter()
         .take_while(|((_, until), _)| new.0.1.since(*until) >= STRETCH)

@@ -23,11 +23,11 @@ use std::time::Duration;
 use engine_protocol::{HookedCall, TollOrders};
 use log_format::event::{CallBaseline, Country, Dialling, NoteObserved, TollStop};
 use log_format::time::Timestamp;
-use numbering::{Closed, Costly, MIN_DIGITS, Reading};
+use numbering::{ClosedDestinations, Costly, MIN_DIGITS, Classification};
 use sensors::signalling::Hop;
 
 use self::baseline::{BaselineLearner, Charge, DAY, Excess, HOUR, MINUTE};
-use self::dialling::Reader;
+use self::dialling::NumberReader;
 pub(crate) use self::diversions::Diversions;
 use self::ending::Ending;
 use self::notes::ReportedFraud;
@@ -37,7 +37,7 @@ use crate::leg::Leg;
 /// The maximum number of calls that are remembered. Beyond that, the oldest ended call is dropped.
 const MAX_CALLS: usize = 4_096;
 /// The maximum number of numbers that are read in one step. The others wait for the next.
-const MAX_READINGS: usize = 200;
+const MAX_NUMBERS_PER_STEP: usize = 200;
 /// A call whose end neither side has confirmed is taken to last this long.
 const LONGEST_CALL: Duration = Duration::from_secs(4 * 3_600);
 /// How often the engine service's filter is sent the other calls in progress.
@@ -59,7 +59,7 @@ pub struct TollPolicy {
     /// The home country if none is configured or learned.
     pub cluster_home: Option<Country>,
     /// Further countries that count as the system's home.
-    pub always: Vec<Country>,
+    pub extra_home_countries: Vec<Country>,
     /// The prefixes that were set for the system's trunks.
     pub prefixes: Vec<String>,
     /// How the system writes numbers.
@@ -71,8 +71,8 @@ pub struct TollPolicy {
 }
 
 impl TollPolicy {
-    const fn closed(&self) -> Closed<'_> {
-        Closed {
+    const fn closed_destinations(&self) -> ClosedDestinations<'_> {
+        ClosedDestinations {
             is_home_only: self.is_restricted,
             stop: self.stop.as_ref(),
         }
@@ -99,7 +99,7 @@ pub struct TollActions {
 
 /// The detector's state for one leg's dialled number.
 #[derive(Debug, Clone, Copy, Default)]
-pub(crate) struct Mark {
+pub(crate) struct TollMark {
     /// The version of the dial plan with which the number was read.
     version: u32,
     /// The number of the leg's entry in `calls`, if the call is costly.
@@ -138,7 +138,7 @@ struct TollCall {
 /// The foreign and premium calls of one telephone system.
 #[derive(Default)]
 pub struct TollFraudDetector {
-    reader: Reader,
+    reader: NumberReader,
     /// The version of the dial plan with which `calls` were read.
     version: u32,
     baseline: BaselineLearner,
@@ -174,26 +174,26 @@ impl TollFraudDetector {
         if self.baseline.known.at < policy.baseline.at {
             self.baseline.known.clone_from(&policy.baseline);
         }
-        self.reader.follow(policy, now);
-        actions.orders.is_lifted = self.forget_seen(policy, now);
+        self.reader.apply_policy(policy, now);
+        actions.orders.is_lifted = self.forget_reviewed_calls(policy, now);
         let diversions = ledger.diversions.drain();
-        if policy.is_judged || policy.closed().has_any() {
-            self.follow_legs(ledger, policy, &mut actions.orders, now);
+        if policy.is_judged || policy.closed_destinations().has_any() {
+            self.track_legs(ledger, policy, &mut actions.orders, now);
             for (hop, number) in diversions {
                 self.add_diversion(hop, number, now);
             }
-            self.read_again();
+            self.reclassify_calls();
         }
-        if policy.closed().has_any() {
+        if policy.closed_destinations().has_any() {
             self.end_closed_calls(policy, &mut actions.orders, now);
-            self.spare(ledger, &mut actions.orders, now);
+            self.exempt_other_calls(ledger, &mut actions.orders, now);
         }
         // The load can only fall while no call is open, which saves most systems most of the work.
         if std::mem::take(&mut self.has_changed) || !self.open.is_empty() || self.excess.is_some() {
-            self.weigh(policy, &mut actions, now);
+            self.check_limits(policy, &mut actions, now);
         }
         if self.reported.is_some() || self.excess.is_some() || !self.open.is_empty() {
-            actions.note = self.report(policy, now);
+            actions.note = self.note_if_due(policy, now);
         }
         if self.reported.is_some() {
             self.baseline.forget_suspect_calls(now);
@@ -209,7 +209,7 @@ impl TollFraudDetector {
 
     /// Forgets the calls that an administrator has seen when lifting a stop or dismissing the
     /// alert. Returns whether any destination is open again.
-    fn forget_seen(&mut self, policy: &TollPolicy, now: Timestamp) -> bool {
+    fn forget_reviewed_calls(&mut self, policy: &TollPolicy, now: Timestamp) -> bool {
         let is_wide =
             |stop: &Option<TollStop>| stop.as_ref().is_some_and(|stop| stop.spared.is_some());
         let is_lifted = (self.was_restricted && !policy.is_restricted)
@@ -226,7 +226,7 @@ impl TollFraudDetector {
                 .take_if(|reported| reported.at <= seen_until || now.since(reported.at) >= DAY);
             self.calls
                 .retain(|_, TollCall { charge, .. }| match charge.ended {
-                    None => seen_until < charge.began || policy.closed().has(charge.toll),
+                    None => seen_until < charge.began || policy.closed_destinations().is_closed(charge.toll),
                     Some(ended) => seen_until < charge.began && now.since(ended) < DAY,
                 });
             self.open.retain(|number| self.calls.contains_key(number));
@@ -236,7 +236,7 @@ impl TollFraudDetector {
         is_lifted || is_narrowed
     }
 
-    fn follow_legs(
+    fn track_legs(
         &mut self,
         ledger: &mut Ledger,
         policy: &TollPolicy,
@@ -251,7 +251,7 @@ impl TollFraudDetector {
             };
             let is_forwarded = first.is_inbound && !first.is_phone;
             let is_of_interest =
-                |leg: &Leg| is_to_carrier(leg) && (leg.toll.call.is_some() || self.is_unread(leg));
+                |leg: &Leg| is_to_carrier(leg) && (leg.toll.call.is_some() || self.needs_classifying(leg));
             if !others.iter().chain([&*first]).any(is_of_interest) {
                 continue;
             }
@@ -261,10 +261,10 @@ impl TollFraudDetector {
                 .chain([first])
                 .filter(|leg| is_to_carrier(leg))
             {
-                if self.is_unread(leg) && readings < MAX_READINGS {
+                if self.needs_classifying(leg) && readings < MAX_NUMBERS_PER_STEP {
                     readings += 1;
                     self.learn_from(leg, is_forwarded, policy, now);
-                    self.read(leg, &origin);
+                    self.classify_leg(leg, &origin);
                 }
                 let Some(number) = leg.toll.call.filter(|number| self.open.contains(number)) else {
                     continue;
@@ -275,7 +275,7 @@ impl TollFraudDetector {
                         call.origin.clone_from(&origin);
                         call.charge.caller = origin.checksum();
                     }
-                    call.follow(leg, orders);
+                    call.update_from_leg(leg, orders);
                     calls_with_leg.insert(number);
                 }
             }
@@ -283,7 +283,7 @@ impl TollFraudDetector {
         self.close_ended(&calls_with_leg, now);
     }
 
-    const fn is_unread(&self, leg: &Leg) -> bool {
+    const fn needs_classifying(&self, leg: &Leg) -> bool {
         leg.toll.version != self.reader.version || (leg.answered.is_some() && !leg.toll.is_learned)
     }
 
@@ -311,15 +311,15 @@ impl TollFraudDetector {
             && self
                 .reader
                 .read(leg.dialled(), own_number(leg), leg.hop.peer.ip())
-                == Reading::Unreadable
+                == Classification::Unreadable
         {
             self.reader.add_unreadable(leg.dialled(), now);
         }
     }
 
-    fn read(&mut self, leg: &mut Leg, origin: &Origin) {
+    fn classify_leg(&mut self, leg: &mut Leg, origin: &Origin) {
         leg.toll.version = self.reader.version;
-        let Reading::Costly(costly) =
+        let Classification::Costly(costly) =
             self.reader
                 .read(leg.dialled(), own_number(leg), leg.hop.peer.ip())
         else {
@@ -352,9 +352,9 @@ impl TollFraudDetector {
     /// Adds a diverted call. It counts as a call without minutes, since its end is never seen.
     fn add_diversion(&mut self, hop: Hop, number: String, now: Timestamp) {
         match self.reader.read(&number, "", hop.peer.ip()) {
-            Reading::AtHome => {}
-            Reading::Unreadable => self.reader.add_unreadable(&number, now),
-            Reading::Costly(costly) => {
+            Classification::AtHome => {}
+            Classification::Unreadable => self.reader.add_unreadable(&number, now),
+            Classification::Costly(costly) => {
                 let origin = Origin {
                     address: hop.peer,
                     account: String::new(),
@@ -420,12 +420,12 @@ impl TollFraudDetector {
 
     /// Reads the numbers of all calls again, since a new home or prefix may show that they were
     /// domestic.
-    fn read_again(&mut self) {
+    fn reclassify_calls(&mut self) {
         if std::mem::replace(&mut self.version, self.reader.version) == self.version {
             return;
         }
         self.calls.retain(|_, call| {
-            let Reading::Costly(costly) = self.reader.read(&call.dialled, "", call.hop.peer.ip())
+            let Classification::Costly(costly) = self.reader.read(&call.dialled, "", call.hop.peer.ip())
             else {
                 return false;
             };
@@ -441,7 +441,7 @@ impl TollFraudDetector {
     fn should_end(&self, call: &TollCall, policy: &TollPolicy) -> bool {
         let is_no_emergency =
             !call.costly.may_be_emergency || self.reader.has_confirmed(call.hop.peer.ip());
-        call.charge.ended.is_none() && policy.closed().has(call.charge.toll) && is_no_emergency
+        call.charge.ended.is_none() && policy.closed_destinations().is_closed(call.charge.toll) && is_no_emergency
     }
 
     fn end_closed_calls(&mut self, policy: &TollPolicy, orders: &mut TollOrders, now: Timestamp) {
@@ -463,7 +463,7 @@ impl TollFraudDetector {
 
     /// Exempts the calls in progress from the filter, except those that are being ended. An INVITE
     /// within a call goes to the peer's Contact, which may look like a foreign number.
-    fn spare(&mut self, ledger: &mut Ledger, orders: &mut TollOrders, now: Timestamp) {
+    fn exempt_other_calls(&mut self, ledger: &mut Ledger, orders: &mut TollOrders, now: Timestamp) {
         let is_being_ended = |leg: &Leg| {
             let call = leg.toll.call.and_then(|number| self.calls.get(&number));
             call.and_then(|call| call.ending.as_ref())
@@ -487,9 +487,9 @@ impl TollFraudDetector {
         }
     }
 
-    fn weigh(&mut self, policy: &TollPolicy, actions: &mut TollActions, now: Timestamp) {
+    fn check_limits(&mut self, policy: &TollPolicy, actions: &mut TollActions, now: Timestamp) {
         let charges = Vec::from_iter(self.calls.values().map(|call| call.charge));
-        let excess = self.baseline.weigh(&charges, now);
+        let excess = self.baseline.check_and_record(&charges, now);
         self.excess = if policy.is_judged { excess } else { None };
         if self.excess.is_none() && policy.stop.is_none() {
             return;
@@ -575,7 +575,7 @@ impl TollCall {
         }
     }
 
-    fn follow(&mut self, leg: &Leg, orders: &mut TollOrders) {
+    fn update_from_leg(&mut self, leg: &Leg, orders: &mut TollOrders) {
         let Some(ending) = &mut self.ending else {
             return;
         };
@@ -588,7 +588,7 @@ impl TollCall {
         let is_end_certain = !leg.is_challenged() && (ending.tries == 0 || leg.is_released);
         let ended = if is_end_certain { leg.ended } else { None };
         if ended.is_some() {
-            ending.finish(orders);
+            ending.end_at_server(orders);
         }
         self.charge.answered = leg.answered;
         self.charge.ended = ended.map(|(at, _)| at);

@@ -11,20 +11,20 @@ use crate::{Search, index, micros};
 
 /// This many bad calls among the last six begin a fault, and as many good ones in a row end it.
 const STREAK_CALLS: u32 = 3;
-const LAST_SIX: u8 = 0b11_1111;
+const LAST_SIX_CALLS_MASK: u8 = 0b11_1111;
 /// A peer without a call for this long is forgotten.
 const PEER_FORGOTTEN_AFTER: Duration = Duration::from_secs(3 * 24 * 3_600);
 /// The maximum number of offices and trunks.
 const MAX_PEERS: usize = 1_024;
 /// The last hour is kept in parts of five minutes.
 const HOUR: Duration = Duration::from_secs(3_600);
-const PART: Duration = Duration::from_secs(300);
+const PART_LENGTH: Duration = Duration::from_secs(300);
 
 /// Tracks whether one side repeatedly causes bad audio.
 #[derive(Debug, Clone, Default)]
 pub struct Streak {
     /// A bit for each of the last calls that was bad.
-    bad: u8,
+    bad_call_bits: u8,
     good_in_a_row: u32,
     last_bad: Timestamp,
     /// `Fails` keeps its first count, so that an alert's text stays the same.
@@ -34,23 +34,23 @@ pub struct Streak {
 impl Streak {
     /// Counts a call whose audio was measured.
     pub fn add(&mut self, is_bad: bool, now: Timestamp) {
-        self.bad = (self.bad << 1 | u8::from(is_bad)) & LAST_SIX;
+        self.bad_call_bits = (self.bad_call_bits << 1 | u8::from(is_bad)) & LAST_SIX_CALLS_MASK;
         (self.good_in_a_row, self.last_bad) = if is_bad {
             (0, now)
         } else {
             (self.good_in_a_row.saturating_add(1), self.last_bad)
         };
         if self.good_in_a_row >= STREAK_CALLS {
-            self.bad = 0;
+            self.bad_call_bits = 0;
             self.outcome = Outcome::Works;
-        } else if self.bad.count_ones() >= STREAK_CALLS {
+        } else if self.bad_call_bits.count_ones() >= STREAK_CALLS {
             self.outcome = Outcome::Fails(STREAK_CALLS);
         }
     }
 
     /// Forgets the bad calls that a person has dismissed at this time.
     pub fn dismiss(&mut self, at: Timestamp) {
-        if self.bad != 0 && self.last_bad <= at {
+        if self.bad_call_bits != 0 && self.last_bad <= at {
             *self = Self::default();
         }
     }
@@ -69,7 +69,7 @@ pub struct Trend(BTreeMap<(Option<PeerSide>, String), Recent>);
 impl Trend {
     /// Counts a call that has ended.
     pub fn add(&mut self, call: &CallRecord, now: Timestamp) {
-        for (side, address, point) in index::shares(call) {
+        for (side, address, point) in index::quality_shares(call) {
             let is_to_blame = if side.is_some() {
                 point.bad > 0
             } else {
@@ -87,7 +87,7 @@ impl Trend {
             match recent
                 .parts
                 .back_mut()
-                .filter(|(at, _)| now.since(*at) < PART)
+                .filter(|(at, _)| now.since(*at) < PART_LENGTH)
             {
                 Some((_, sum)) => sum.add(&point),
                 None => recent.parts.push_back((now, point)),
@@ -96,8 +96,8 @@ impl Trend {
     }
 
     /// Reads the last hour of a system's stored calls, for [`Trend::catch_up`].
-    pub fn stored(search: &Search, now: Timestamp) -> Vec<QualitySeries> {
-        search.quality(micros(now.before(HOUR)), PART.as_secs() * 1_000_000)
+    pub fn read_stored(search: &Search, now: Timestamp) -> Vec<QualitySeries> {
+        search.quality(micros(now.before(HOUR)), PART_LENGTH.as_secs() * 1_000_000)
     }
 
     /// Takes over the stored statistics that have more calls than were counted here: those of a

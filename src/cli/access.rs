@@ -5,8 +5,8 @@ use clap::Subcommand;
 use clap::builder::PossibleValuesParser;
 use log_format::event::Privilege;
 
-use super::client::escaped;
-use super::print::plain;
+use super::client::percent_encoded;
+use super::print::escape_for_terminal;
 use super::requests::Received;
 use super::{Failure, Format, Host, output, requests, token};
 
@@ -45,15 +45,15 @@ pub fn run(command: &Command) -> Result<(), Failure> {
     } = command;
     let mut path = format!(
         "/access/explain?user={}&action={action}&target={}",
-        escaped(user),
-        escaped(target)
+        percent_encoded(user),
+        percent_encoded(target)
     );
     if let Some(id) = token_id {
-        path.push_str(&format!("&token={}", token::id_of(id)?));
+        path.push_str(&format!("&token={}", token::parse_token_id(id)?));
     }
     let explained: Received<AccessExplained> = requests::get(host, &path)?;
     if *format == Format::Json {
-        output::document(&explained);
+        output::print_document(&explained);
         return Ok(());
     }
     let verdict = if explained.allowed {
@@ -64,7 +64,7 @@ pub fn run(command: &Command) -> Result<(), Failure> {
     println!("{verdict}: {action} in {target} for {user}");
     for step in &explained.steps {
         let passed = if step.passed { "yes" } else { "no" };
-        println!("  {:<9}  {passed:<3}  {}", step.step, plain(&step.sentence));
+        println!("  {:<9}  {passed:<3}  {}", step.step, escape_for_terminal(&step.sentence));
     }
     Ok(())
 }

@@ -12,14 +12,14 @@ use projections::decide::{MAX_BATCH, MAX_BLOCK_SECONDS, MAX_UNBLOCKED};
 use serde::Serialize;
 
 use super::compute::customer_protection::CustomerScope;
-use super::print::{blocked_part, or_never};
+use super::print::{format_block_scope, format_time_or_never};
 use super::table::Table;
 use super::{Failure, Format, Host, output, requests};
 
 #[derive(Args)]
 pub struct Block {
     /// Addresses to block, up to 64. If one is refused, none is blocked
-    #[arg(required = true, value_name = "ADDRESS", value_parser = single_address)]
+    #[arg(required = true, value_name = "ADDRESS", value_parser = parse_address_to_block)]
     addresses: Vec<IpAddr>,
     /// How long: 90s, 15m, 1h, 7d; up to a year [default: the cluster's first block time]
     #[arg(long = "for", value_name = "TIME", value_parser = seconds)]
@@ -37,7 +37,7 @@ pub struct Block {
 #[derive(Args)]
 pub struct Unblock {
     /// Addresses to unblock, up to 200
-    #[arg(required = true, value_name = "ADDRESS", value_parser = address_to_unblock)]
+    #[arg(required = true, value_name = "ADDRESS", value_parser = parse_address_to_unblock)]
     addresses: Vec<IpAddr>,
     /// Also exempt it from blocks for this time: 90s, 15m, 1h, 7d; up to a year. Replaces an
     /// earlier exemption; use 1s to end it
@@ -70,8 +70,8 @@ const TABLE: Table<protection::Block, 6> = Table {
 };
 
 pub fn list(arguments: &List) -> Result<(), Failure> {
-    if let Some(customer) = arguments.within.at(&arguments.host) {
-        return customer.blocks(arguments.limit, arguments.format);
+    if let Some(customer) = arguments.within.client(&arguments.host) {
+        return customer.print_blocks(arguments.limit, arguments.format);
     }
     TABLE
         .print_pages(
@@ -103,14 +103,14 @@ fn row(block: &protection::Block) -> [String; 6] {
             .join(", "),
     };
     [
-        blocked_part(&block.address, block.port, block.system.as_deref()),
+        format_block_scope(&block.address, block.port, block.system.as_deref()),
         block.country.clone().flatten().unwrap_or_default(),
         block.sanction.to_string(),
         block.attack.clone().unwrap_or_default(),
         block
             .until
             .as_ref()
-            .map_or("removed".to_owned(), |until| or_never(Some(until))),
+            .map_or("removed".to_owned(), |until| format_time_or_never(Some(until))),
         reason,
     ]
 }
@@ -145,7 +145,7 @@ pub fn block(arguments: &Block) -> Result<(), Failure> {
     for address in addresses {
         // The explanation also says how long the block lasts, and whether this host drops packets
         // at all. The block is in effect even if the explanation cannot be read.
-        let sentence = explain(*address, host).map(|explained| explained.sentence);
+        let sentence = fetch_explanation(*address, host).map(|explained| explained.sentence);
         let sentence = sentence.unwrap_or_else(|| format!("{address} is blocked."));
         println!("{sentence}");
     }
@@ -159,7 +159,7 @@ pub fn unblock(arguments: &Unblock) -> Result<(), Failure> {
         within,
         host,
     } = arguments;
-    if let Some(customer) = within.at(host) {
+    if let Some(customer) = within.client(host) {
         return customer.unblock(addresses, *allow_for);
     }
     let count = addresses.len();
@@ -176,7 +176,7 @@ pub fn unblock(arguments: &Unblock) -> Result<(), Failure> {
         .unwrap_or_default();
     for address in addresses {
         requests::send_empty::<Written>(host, "DELETE", &format!("/blocks/{address}{allow}"))?;
-        print_released(*address, host);
+        print_unblocked(*address, host);
     }
     Ok(())
 }
@@ -189,7 +189,7 @@ fn unblock_all(addresses: &[IpAddr], host: &Host) -> Result<(), Failure> {
     let Unblocked { log_index, missing } = requests::send(host, "POST", "/blocks/remove", &body)?;
     for address in addresses {
         if log_index.is_some() && !missing.contains(&address.to_string()) {
-            print_released(*address, host);
+            print_unblocked(*address, host);
         } else {
             println!("{address} was not blocked");
         }
@@ -197,10 +197,10 @@ fn unblock_all(addresses: &[IpAddr], host: &Host) -> Result<(), Failure> {
     Ok(())
 }
 
-fn print_released(address: IpAddr, host: &Host) {
+fn print_unblocked(address: IpAddr, host: &Host) {
     // The address may still be blocked by its country or by a feed.
-    let explained = explain(address, host);
-    println!("{}", released(address, explained.as_ref()));
+    let explained = fetch_explanation(address, host);
+    println!("{}", unblocked_message(address, explained.as_ref()));
 }
 
 /// An address in the command's result.
@@ -213,7 +213,7 @@ struct AddressResult<'a> {
 
 /// Fetches the current explanation of an address, and adds it to the command's result; `None` if it
 /// cannot be read.
-fn explain(address: IpAddr, host: &Host) -> Option<Explanation> {
+fn fetch_explanation(address: IpAddr, host: &Host) -> Option<Explanation> {
     let explained: Option<Explanation> = requests::get(host, &format!("/ip/{address}")).ok();
     let (decision, sentence) = explained
         .as_ref()
@@ -230,7 +230,7 @@ fn explain(address: IpAddr, host: &Host) -> Option<Explanation> {
     explained
 }
 
-fn released(address: IpAddr, explained: Option<&Explanation>) -> String {
+fn unblocked_message(address: IpAddr, explained: Option<&Explanation>) -> String {
     match explained.map(|explained| (&explained.decision, &explained.sentence)) {
         Some((Decision::Denied | Decision::Blocked | Decision::SoftBlocked, sentence)) => {
             format!("its blocks are removed, but {sentence}")
@@ -239,7 +239,7 @@ fn released(address: IpAddr, explained: Option<&Explanation>) -> String {
     }
 }
 
-fn address_to_unblock(text: &str) -> Result<IpAddr, String> {
+fn parse_address_to_unblock(text: &str) -> Result<IpAddr, String> {
     match text.contains('/') {
         true => Err(format!("for a network use `palisade deny remove {text}`")),
         false => address(text),
@@ -247,7 +247,7 @@ fn address_to_unblock(text: &str) -> Result<IpAddr, String> {
 }
 
 /// Parses an address to block.
-fn single_address(text: &str) -> Result<IpAddr, String> {
+fn parse_address_to_block(text: &str) -> Result<IpAddr, String> {
     match text.contains('/') {
         true => Err(format!(
             "for a network use `palisade deny {text} --for TIME`"
@@ -371,7 +371,7 @@ mod tests {
         };
         let free = explained(Decision::Free, "203.0.113.7 is not blocked.");
         assert_eq!(
-            released(address, Some(&free)),
+            unblocked_message(address, Some(&free)),
             "203.0.113.7 is not blocked on any host"
         );
         let foreign = explained(
@@ -379,11 +379,11 @@ mod tests {
             "203.0.113.7 is blocked because of its country.",
         );
         assert_eq!(
-            released(address, Some(&foreign)),
+            unblocked_message(address, Some(&foreign)),
             "its blocks are removed, but 203.0.113.7 is blocked because of its country."
         );
         assert_eq!(
-            released(address, None),
+            unblocked_message(address, None),
             "203.0.113.7 is not blocked on any host"
         );
     }
@@ -392,12 +392,12 @@ mod tests {
     fn a_network_is_refused_as_one() {
         assert!(address("192.0.2.7").is_ok() && address("2001:db8::7").is_ok());
         assert!(
-            single_address("1.2.3.0/24")
+            parse_address_to_block("1.2.3.0/24")
                 .unwrap_err()
                 .contains("`palisade deny 1.2.3.0/24")
         );
         assert!(
-            address_to_unblock("1.2.3.0/24")
+            parse_address_to_unblock("1.2.3.0/24")
                 .unwrap_err()
                 .contains("`palisade deny remove 1.2.3.0/24")
         );

@@ -6,8 +6,8 @@ use clap::{Args, Subcommand};
 use serde::de::IgnoredAny;
 
 use super::address::seconds;
-use super::client::{escaped, named};
-use super::print::{or_never, plain};
+use super::client::{percent_encoded, parse_non_empty};
+use super::print::{format_time_or_never, escape_for_terminal};
 use super::table::all_pages;
 use super::{Failure, Format, Host, Received, output, requests};
 
@@ -31,7 +31,7 @@ enum Command {
     /// Suspend an alert's mails and webhook messages for a time
     Silence {
         /// The alert's id, or its first four characters
-        #[arg(value_parser = named)]
+        #[arg(value_parser = parse_non_empty)]
         id: String,
         /// For how long, such as 2h; up to 30d
         #[arg(long = "for", value_name = "TIME", value_parser = seconds)]
@@ -42,7 +42,7 @@ enum Command {
     /// End an alert whose subject will not come back, such as a removed trunk or a closed office
     Dismiss {
         /// The alert's id, or its first four characters
-        #[arg(value_parser = named)]
+        #[arg(value_parser = parse_non_empty)]
         id: String,
         #[command(flatten)]
         host: Host,
@@ -50,7 +50,7 @@ enum Command {
     /// End an alert's silence
     Unsilence {
         /// The alert's id, or its first four characters
-        #[arg(value_parser = named)]
+        #[arg(value_parser = parse_non_empty)]
         id: String,
         #[command(flatten)]
         host: Host,
@@ -65,7 +65,7 @@ pub fn run(
         host,
     }: &Arguments,
 ) -> Result<(), Failure> {
-    let path = |id: &str| format!("/alerts/{}/silence", escaped(id));
+    let path = |id: &str| format!("/alerts/{}/silence", percent_encoded(id));
     match command {
         None => return list(host, *all, *format),
         Some(Command::Silence { id, length, host }) => {
@@ -79,7 +79,7 @@ pub fn run(
             requests::send_empty::<IgnoredAny>(
                 host,
                 "POST",
-                &format!("/alerts/{}/dismissal", escaped(id)),
+                &format!("/alerts/{}/dismissal", percent_encoded(id)),
             )?;
             println!("dismissed the alert {id}; it comes back if the failure is seen again");
         }
@@ -95,18 +95,18 @@ fn list(host: &Host, all: bool, format: Format) -> Result<(), Failure> {
     let rows: Vec<Received<ClusterAlert>> =
         all_pages(host, "/alerts", if all { "&all=true" } else { "" })?;
     match format {
-        Format::Json => output::list(&rows),
+        Format::Json => output::print_list(&rows),
         Format::Text if rows.is_empty() => println!("no alerts"),
         Format::Text => println!(
             "{}",
-            Vec::from_iter(rows.iter().map(|row| paragraph(row))).join("\n\n")
+            Vec::from_iter(rows.iter().map(|row| format_alert(row))).join("\n\n")
         ),
     }
     Ok(())
 }
 
 /// Formats an alert as several lines, since its sentences are too long for a table.
-fn paragraph(alert: &ClusterAlert) -> String {
+fn format_alert(alert: &ClusterAlert) -> String {
     let times = [
         ("since", &alert.since),
         ("ended", &alert.ended_at),
@@ -114,14 +114,14 @@ fn paragraph(alert: &ClusterAlert) -> String {
     ];
     let times = times
         .into_iter()
-        .filter_map(|(word, at)| Some(format!("  {word} {}", or_never(Some(at.as_ref()?)))));
-    let head = plain(&format!("{}  {}  {}", alert.id, alert.severity, alert.kind));
+        .filter_map(|(word, at)| Some(format!("  {word} {}", format_time_or_never(Some(at.as_ref()?)))));
+    let head = escape_for_terminal(&format!("{}  {}  {}", alert.id, alert.severity, alert.kind));
     let remedy = alert
         .ended_at
         .is_none()
-        .then(|| format!("\n  {}", plain(&alert.remedy)));
-    let rows = String::from_iter(alert.affected.iter().filter_map(row));
-    let description = plain(if rows.is_empty() {
+        .then(|| format!("\n  {}", escape_for_terminal(&alert.remedy)));
+    let rows = String::from_iter(alert.affected.iter().filter_map(affected_server_line));
+    let description = escape_for_terminal(if rows.is_empty() {
         &alert.text
     } else {
         &alert.headline
@@ -134,7 +134,7 @@ fn paragraph(alert: &ClusterAlert) -> String {
 }
 
 /// Describes what happens to a server whose host has stopped serving it.
-fn row(row: &AffectedServer) -> Option<String> {
+fn affected_server_line(row: &AffectedServer) -> Option<String> {
     let spaced = |word: &str| word.replace('_', " ");
     let to = row
         .to
@@ -154,7 +154,7 @@ fn row(row: &AffectedServer) -> Option<String> {
     let outcome = spaced(row.fate.as_ref()?.as_str());
     Some(format!(
         "\n    {}",
-        plain(&format!("{name:<32} {outcome}{to}{hold}{age}"))
+        escape_for_terminal(&format!("{name:<32} {outcome}{to}{hold}{age}"))
     ))
 }
 
@@ -165,7 +165,7 @@ pub(crate) fn lines(alerts: &[ClusterAlert]) -> Vec<String> {
         let silenced = alert
             .silenced_until
             .as_ref()
-            .map(|until| format!("; silenced until {}", or_never(Some(until))));
+            .map(|until| format!("; silenced until {}", format_time_or_never(Some(until))));
         let line = format!(
             "{} ({}){}",
             alert.text,

@@ -5,11 +5,11 @@ use std::time::Duration;
 use api_types::protection::Attack;
 use clap::Args;
 
-use super::client::escaped;
+use super::client::percent_encoded;
 use super::compute::customer_protection::CustomerScope;
-use super::print::{counted, or_dash, or_never, plain};
+use super::print::{counted, or_dash, format_time_or_never, escape_for_terminal};
 use super::requests::Received;
-use super::table::{Table, each_item};
+use super::table::{Table, for_each_item};
 use super::when::{Period, format_with_nanoseconds};
 use super::{Failure, Format, Host, output};
 
@@ -39,10 +39,10 @@ pub struct Arguments {
 pub(crate) struct Search {
     /// An address, a network, a word, or a field with a value, such as country:PL. Fields: from,
     /// to, agent, account, type, rule, country, host, endpoint, customer. A minus in front excludes
-    #[arg(allow_hyphen_values = true, value_parser = term)]
+    #[arg(allow_hyphen_values = true, value_parser = parse_search_term)]
     query: Option<String>,
     /// Further search terms; all must match. Put -- before one with a minus
-    #[arg(value_parser = term)]
+    #[arg(value_parser = parse_search_term)]
     more: Vec<String>,
     #[command(flatten)]
     period: Period,
@@ -54,7 +54,7 @@ impl Search {
     /// The search as query parameters of the API, each followed by `&`.
     pub(crate) fn parameters(&self) -> Result<String, Failure> {
         self.period.check()?;
-        let mut parameters = format!("{}q={}&", self.within.parameter(), escaped(&self.terms()));
+        let mut parameters = format!("{}q={}&", self.within.query_prefix(), percent_encoded(&self.terms()));
         parameters.extend(
             self.period
                 .since
@@ -72,14 +72,14 @@ impl Search {
     }
 
     /// Describes the search, in words that can follow "12 attacks".
-    pub(crate) fn words(&self) -> String {
+    pub(crate) fn describe(&self) -> String {
         let period = self
             .period
             .describe()
             .unwrap_or_else(|| "in the attack log".to_owned());
         match self.terms().trim() {
             "" => period,
-            terms => format!("with {} {period}", plain(terms)),
+            terms => format!("with {} {period}", escape_for_terminal(terms)),
         }
     }
 
@@ -118,21 +118,21 @@ pub fn run(
 ) -> Result<(), Failure> {
     let path = format!("/attacks?{}", search.parameters()?);
     if *format == Format::Json {
-        return each_item::<Received<Attack>>(host, &path, *limit, output::item).map(drop);
+        return for_each_item::<Received<Attack>>(host, &path, *limit, output::print_item).map(drop);
     }
     let mut attacks = Vec::new();
-    let total = each_item(
+    let total = for_each_item(
         host,
         &path,
         limit.or(Some(DEFAULT_LIMIT)),
         |attack: &Received<Attack>| attacks.push(attack.clone()),
     )?;
     if attacks.is_empty() {
-        println!("no attack {}", search.words());
+        println!("no attack {}", search.describe());
         return Ok(());
     }
     TABLE.print(&attacks, Format::Text);
-    let summary = format!("{} {}", counted(total, "attack", "attacks"), search.words());
+    let summary = format!("{} {}", counted(total, "attack", "attacks"), search.describe());
     match attacks.len() {
         shown_count if (shown_count as u64) < total => {
             eprintln!("the newest {shown_count} of {summary}; --limit shows more")
@@ -162,7 +162,7 @@ fn row(attack: &Attack) -> [String; 8] {
     let kind = attack.attack.clone();
     let rule = attack.rule.clone();
     [
-        or_never(Some(&attack.at)),
+        format_time_or_never(Some(&attack.at)),
         source,
         country,
         kind,
@@ -175,7 +175,7 @@ fn row(attack: &Attack) -> [String; 8] {
 
 /// Parses one search term. The shell strips the quotes from `customer:"City Bank"`, so they are put
 /// back.
-fn term(argument: &str) -> Result<String, &'static str> {
+fn parse_search_term(argument: &str) -> Result<String, &'static str> {
     if argument.starts_with("--") {
         return Err("there is no such option");
     }
@@ -200,7 +200,7 @@ mod tests {
     #[test]
     fn a_value_with_blanks_stays_one_value() {
         assert_eq!(
-            term("-customer:City Bank").unwrap(),
+            parse_search_term("-customer:City Bank").unwrap(),
             "-customer:\"City Bank\""
         );
         for whole in [
@@ -209,9 +209,9 @@ mod tests {
             "country:PL scanner",
             "agent:\"a b\" c",
         ] {
-            assert_eq!(term(whole).unwrap(), whole);
+            assert_eq!(parse_search_term(whole).unwrap(), whole);
         }
-        term("--sinse").unwrap_err();
+        parse_search_term("--sinse").unwrap_err();
     }
 
     #[test]

@@ -16,14 +16,14 @@ use actuators::system::has_address;
 use anyhow::{Context, ensure};
 use clap::Args;
 use config::{Config, ConsoleSecurity, SensorConfig, URL_IS_EMPTY};
-use consensus::rt::tls::authority_of;
+use consensus::rt::tls::signing_authority_hash;
 use rustix::fs::{Access, access};
 use rustix::thread::{self, Gid, Uid};
 use rustls::sign::CertifiedKey;
 use rustls_pki_types::pem::PemObject;
 use rustls_pki_types::{CertificateDer, PrivateKeyDer, UnixTime};
 
-use super::finding::{Finding, Health, report};
+use super::finding::{Finding, Health, print_findings};
 use super::host::DEFAULT_CONFIG_PATH;
 use super::{Failure, Format};
 
@@ -38,7 +38,7 @@ pub struct Arguments {
 }
 
 pub fn run(arguments: &Arguments) -> Result<(), Failure> {
-    report(
+    print_findings(
         &findings(&config::load(&arguments.config)?),
         arguments.format,
     )
@@ -47,21 +47,21 @@ pub fn run(arguments: &Arguments) -> Result<(), Failure> {
 /// Runs all checks. Files are opened as the host's user, since root could read what the service
 /// cannot.
 pub fn findings(config: &Config) -> Vec<Finding> {
-    let as_user = || become_owner(config).map(|()| files(config));
+    let as_user = || become_owner(config).map(|()| check_files(config));
     let files = std::thread::scope(|threads| threads.spawn(as_user).join());
     let files =
         files.unwrap_or_else(|_| Err(anyhow::anyhow!("the check of the files ended early")));
-    let mut findings = files.unwrap_or_else(|error| vec![outcome("files", Err(error))]);
+    let mut findings = files.unwrap_or_else(|error| vec![finding_from("files", Err(error))]);
     findings.extend([
-        outcome("addresses", addresses(config)),
-        devices(config),
-        reports(config),
+        finding_from("addresses", check_addresses(config)),
+        check_devices(config),
+        check_hep_listener(config),
     ]);
     if config.geo.url.is_empty() {
-        findings.push(off("geo-update", URL_IS_EMPTY));
+        findings.push(off_finding("geo-update", URL_IS_EMPTY));
     }
     if config.license_url.is_none() {
-        findings.push(off(
+        findings.push(off_finding(
             "licence",
             "a licence is optional, and comes only from a file: license.url is not set",
         ));
@@ -104,45 +104,45 @@ fn become_owner(config: &Config) -> anyhow::Result<()> {
     result.with_context(|| format!("act as user {owner}, the owner of cluster.key"))
 }
 
-fn files(config: &Config) -> Vec<Finding> {
+fn check_files(config: &Config) -> Vec<Finding> {
     let mut findings = vec![
-        outcome("identity", identity(config)),
-        outcome("data", data(config)),
-        countries(config),
+        finding_from("identity", check_identity(config)),
+        finding_from("data", check_data_directory(config)),
+        check_country_database(config),
     ];
     if let ConsoleSecurity::Files { certificate, key } = &config.console.security {
-        let checked = pair(certificate, key).context("console.certificate and console.key");
-        findings.push(outcome(
+        let checked = check_key_pair(certificate, key).context("console.certificate and console.key");
+        findings.push(finding_from(
             "https",
             checked.map(|()| "the console's certificate fits its key".to_owned()),
         ));
     }
     if let Some(ca) = &config.outside.ca {
-        let checked = certificates(ca).context("outside.ca");
-        findings.push(outcome(
+        let checked = read_certificates(ca).context("outside.ca");
+        findings.push(finding_from(
             "outside",
             checked.map(|_| format!("trusts {}", ca.display())),
         ));
     }
     findings.push(config.syslog.as_ref().map_or_else(
         || {
-            off(
+            off_finding(
                 "syslog",
                 "the audit log is not sent: syslog.server is not set",
             )
         },
-        |syslog| outcome("syslog", syslog_files(syslog)),
+        |syslog| finding_from("syslog", check_syslog_files(syslog)),
     ));
     findings
 }
 
-fn identity(config: &Config) -> anyhow::Result<String> {
+fn check_identity(config: &Config) -> anyhow::Result<String> {
     let cluster = &config.cluster;
     if config.file.is_file() {
         read(&config.file)?;
     }
-    pair(&cluster.certificate, &cluster.key).context("cluster.certificate and cluster.key")?;
-    let signer = authority_of(
+    check_key_pair(&cluster.certificate, &cluster.key).context("cluster.certificate and cluster.key")?;
+    let signer = signing_authority_hash(
         &read(&cluster.certificate)?,
         &read(&cluster.ca)?,
         UnixTime::now(),
@@ -153,16 +153,16 @@ fn identity(config: &Config) -> anyhow::Result<String> {
          those of the host's folder"
     );
     let folder = nearest_folder(cluster.key.parent().unwrap_or(Path::new(".")));
-    writable(folder).context("certificates cannot be renewed")?;
+    check_writable(folder).context("certificates cannot be renewed")?;
     Ok(format!(
         "{} is host {} of cluster {}",
         config.name, config.host, cluster.id
     ))
 }
 
-fn data(config: &Config) -> anyhow::Result<String> {
+fn check_data_directory(config: &Config) -> anyhow::Result<String> {
     let folder = nearest_folder(&config.data);
-    writable(folder).context("host.data")?;
+    check_writable(folder).context("host.data")?;
     let note = if folder == config.data {
         ""
     } else {
@@ -171,16 +171,16 @@ fn data(config: &Config) -> anyhow::Result<String> {
     Ok(format!("{}{note}", config.data.display()))
 }
 
-fn countries(config: &Config) -> Finding {
+fn check_country_database(config: &Config) -> Finding {
     let subject = "countries";
     let open =
         |path: &Path| Database::open(path).map(|_| format!("{} is a database", path.display()));
     match (
         &config.geo.database,
-        geo::installed().filter(|path| path.exists()),
+        geo::installed_path().filter(|path| path.exists()),
     ) {
-        (Some(path), _) => outcome(subject, open(path).context("geo.database")),
-        (None, Some(path)) => outcome(subject, open(&path.canonicalize().unwrap_or(path))),
+        (Some(path), _) => finding_from(subject, open(path).context("geo.database")),
+        (None, Some(path)) => finding_from(subject, open(&path.canonicalize().unwrap_or(path))),
         (None, None) => Finding {
             subject,
             health: Health::Limited,
@@ -190,10 +190,10 @@ fn countries(config: &Config) -> Finding {
     }
 }
 
-fn syslog_files(syslog: &config::SyslogConfig) -> anyhow::Result<String> {
-    certificates(&syslog.ca).context("syslog.ca")?;
+fn check_syslog_files(syslog: &config::SyslogConfig) -> anyhow::Result<String> {
+    read_certificates(&syslog.ca).context("syslog.ca")?;
     if let Some((certificate, key)) = &syslog.identity {
-        pair(certificate, key).context("syslog.certificate and syslog.key")?;
+        check_key_pair(certificate, key).context("syslog.certificate and syslog.key")?;
     }
     Ok(format!(
         "the audit log goes to {} port {}",
@@ -202,11 +202,11 @@ fn syslog_files(syslog: &config::SyslogConfig) -> anyhow::Result<String> {
     ))
 }
 
-fn addresses(config: &Config) -> anyhow::Result<String> {
+fn check_addresses(config: &Config) -> anyhow::Result<String> {
     let peers = config.cluster.listen;
     let console = config.console.listen;
     for (key, address) in [("cluster.listen", peers), ("console.listen", console)] {
-        ensure!(has_address(address), "{}", missing(key, address));
+        ensure!(has_address(address), "{}", missing_address_text(key, address));
     }
     ensure!(
         peers != console,
@@ -217,21 +217,21 @@ fn addresses(config: &Config) -> anyhow::Result<String> {
     ))
 }
 
-fn missing(key: &str, address: SocketAddr) -> String {
+fn missing_address_text(key: &str, address: SocketAddr) -> String {
     format!(
         "{key}: {} is not an address of this machine; `ip address` lists them",
         address.ip()
     )
 }
 
-fn devices(config: &Config) -> Finding {
+fn check_devices(config: &Config) -> Finding {
     let (watched, detail) = match &config.sensor {
         SensorConfig::Devices(devices) => (
             devices.as_slice(),
             Some(format!("watches {}", devices.join(", "))),
         ),
         SensorConfig::Playback(path) if !path.exists() => {
-            return outcome(
+            return finding_from(
                 "devices",
                 Err(anyhow::anyhow!(
                     "sensor.playback: {} is not there",
@@ -269,7 +269,7 @@ fn devices(config: &Config) -> Finding {
                 "{key}: '{name}' is not a device of this machine; it has {device_list}"
             );
         }
-        Ok(overlap(watched, &present))
+        Ok(overlap_warning(watched, &present))
     };
     match (checked(), detail) {
         (Ok(Some(detail)), _) => Finding {
@@ -277,13 +277,13 @@ fn devices(config: &Config) -> Finding {
             health: Health::Limited,
             detail,
         },
-        (Ok(None), None) => off("devices", "no packets are watched: sensor.devices is empty"),
-        (checked, detail) => outcome("devices", checked.map(|_| detail.unwrap_or_default())),
+        (Ok(None), None) => off_finding("devices", "no packets are watched: sensor.devices is empty"),
+        (checked, detail) => finding_from("devices", checked.map(|_| detail.unwrap_or_default())),
     }
 }
 
 /// The warning about watched devices whose packets are also captured on another watched device.
-fn overlap(watched: &[String], present: &[firewall::Device]) -> Option<String> {
+fn overlap_warning(watched: &[String], present: &[firewall::Device]) -> Option<String> {
     let listed = present
         .iter()
         .filter(|device| watched.contains(&device.name));
@@ -301,22 +301,22 @@ fn overlap(watched: &[String], present: &[firewall::Device]) -> Option<String> {
     })
 }
 
-fn reports(config: &Config) -> Finding {
+fn check_hep_listener(config: &Config) -> Finding {
     let subject = "reports";
     match config.hep.as_ref().map(|hep| hep.listen) {
-        None => off(
+        None => off_finding(
             subject,
             "telephone systems cannot report: sensor.hep is not set",
         ),
         Some(address) if has_address(address) => {
-            outcome(subject, Ok(format!("received on {address}")))
+            finding_from(subject, Ok(format!("received on {address}")))
         }
-        Some(address) => off(subject, &missing("sensor.hep", address)),
+        Some(address) => off_finding(subject, &missing_address_text("sensor.hep", address)),
     }
 }
 
-fn pair(certificate: &Path, key: &Path) -> anyhow::Result<()> {
-    let chain = certificates(certificate)?;
+fn check_key_pair(certificate: &Path, key: &Path) -> anyhow::Result<()> {
+    let chain = read_certificates(certificate)?;
     let key = PrivateKeyDer::from_pem_slice(&read(key)?)
         .with_context(|| format!("{} has no private key in PEM", key.display()))?;
     let pair = CertifiedKey::from_der(chain, key, &rustls::crypto::ring::default_provider());
@@ -324,7 +324,7 @@ fn pair(certificate: &Path, key: &Path) -> anyhow::Result<()> {
         .context("the key does not fit the certificate")
 }
 
-fn certificates(path: &Path) -> anyhow::Result<Vec<CertificateDer<'static>>> {
+fn read_certificates(path: &Path) -> anyhow::Result<Vec<CertificateDer<'static>>> {
     let found: Vec<_> = CertificateDer::pem_slice_iter(&read(path)?)
         .map_while(Result::ok)
         .collect();
@@ -342,13 +342,13 @@ fn read(path: &Path) -> anyhow::Result<Vec<u8>> {
         .with_context(|| format!("read {} as the host's user", path.display()))
 }
 
-fn writable(folder: &Path) -> anyhow::Result<()> {
+fn check_writable(folder: &Path) -> anyhow::Result<()> {
     ensure!(folder.is_dir(), "{} is not a folder", folder.display());
     access(folder, Access::WRITE_OK)
         .with_context(|| format!("write into {} as the host's user", folder.display()))
 }
 
-fn outcome(subject: &'static str, checked: anyhow::Result<String>) -> Finding {
+fn finding_from(subject: &'static str, checked: anyhow::Result<String>) -> Finding {
     match checked {
         Ok(detail) => Finding {
             subject,
@@ -363,7 +363,7 @@ fn outcome(subject: &'static str, checked: anyhow::Result<String>) -> Finding {
     }
 }
 
-fn off(subject: &'static str, reason: &str) -> Finding {
+fn off_finding(subject: &'static str, reason: &str) -> Finding {
     Finding {
         subject,
         health: Health::Off,
@@ -390,7 +390,7 @@ mod tests {
                     seen_on: names(seen_on),
                 }
             });
-        let warning = |watched| overlap(&names(watched), &present);
+        let warning = |watched| overlap_warning(&names(watched), &present);
         for watched in ["", "any", "br0 eth1", "eth0 eth1"] {
             assert_eq!(warning(watched), None, "{watched}");
         }

@@ -139,7 +139,7 @@ impl Client {
     }
 
     /// The text of an HTTP request, for a connection from [`Self::open`].
-    pub fn text(&self, method: &str, path: &str, body: &str) -> String {
+    pub fn raw_request_text(&self, method: &str, path: &str, body: &str) -> String {
         let address = &self.endpoint.authority;
         let token = &self.token;
         let length = body.len();
@@ -156,7 +156,7 @@ impl Client {
         path: &str,
         body: Option<&Value>,
     ) -> Result<Answer, ClientError> {
-        let request = self.request(method, path, body)?;
+        let request = self.build_request(method, path, body)?;
         let length = hyper::body::Body::size_hint(request.body()).lower();
         match send_request(self.open(None).await?, request).await {
             Err(ClientError::Http(_)) if length > USUAL_MAX_BODY_BYTES => {
@@ -168,14 +168,14 @@ impl Client {
 
     /// Sends a change that the host refuses if the resource's version has changed since it was
     /// read.
-    pub async fn ask_if_unchanged(
+    pub async fn send_if_unchanged(
         &self,
         method: &str,
         path: &str,
         body: &Value,
         version: u64,
     ) -> Result<Answer, ClientError> {
-        let mut request = self.request(method, path, Some(body))?;
+        let mut request = self.build_request(method, path, Some(body))?;
         let tag = hyper::http::HeaderValue::from_str(&format!("\"{version}\""))
             .map_err(hyper::http::Error::from)?;
         request.headers_mut().insert(hyper::header::IF_MATCH, tag);
@@ -189,7 +189,7 @@ impl Client {
         content_type: &str,
         file: Vec<u8>,
     ) -> Result<Answer, ClientError> {
-        let mut request = self.request("POST", path, None)?;
+        let mut request = self.build_request("POST", path, None)?;
         let content_type =
             hyper::http::HeaderValue::from_str(content_type).map_err(hyper::http::Error::from)?;
         request
@@ -205,7 +205,7 @@ impl Client {
         path: &str,
         out: &mut (dyn std::io::Write + Send),
     ) -> Result<Answer, ClientError> {
-        let request = self.request("GET", path, None)?;
+        let request = self.build_request("GET", path, None)?;
         let stream = TokioIo::new(self.open(None).await?);
         let (mut sender, connection) = hyper::client::conn::http1::handshake(stream).await?;
         let driver = tokio::spawn(connection);
@@ -233,7 +233,7 @@ impl Client {
         })
     }
 
-    fn request(
+    fn build_request(
         &self,
         method: &str,
         path: &str,
@@ -270,7 +270,7 @@ impl Pages {
         // The host may have closed the idle connection while the user was reading the last page.
         if let Some(sender) = &mut self.open
             && sender.ready().await.is_ok()
-            && let Ok(answer) = exchange(sender, self.client.request("GET", path, None)?).await
+            && let Ok(answer) = exchange(sender, self.client.build_request("GET", path, None)?).await
         {
             return Ok(answer);
         }
@@ -279,7 +279,7 @@ impl Pages {
         tokio::spawn(connection);
         exchange(
             self.open.insert(sender),
-            self.client.request("GET", path, None)?,
+            self.client.build_request("GET", path, None)?,
         )
         .await
     }
@@ -332,7 +332,7 @@ async fn read_answer(
 }
 
 /// Percent-encodes a text for use as a path segment or a query value.
-pub fn escaped(text: &str) -> String {
+pub fn percent_encoded(text: &str) -> String {
     const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC
         .remove(b'-')
         .remove(b'.')
@@ -343,7 +343,7 @@ pub fn escaped(text: &str) -> String {
 
 /// Parses an argument that becomes a path segment. It must not be empty, since the path would then
 /// name another route.
-pub fn named(text: &str) -> Result<String, &'static str> {
+pub fn parse_non_empty(text: &str) -> Result<String, &'static str> {
     if text.trim().is_empty() {
         Err("it is empty")
     } else {

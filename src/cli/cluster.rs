@@ -25,7 +25,7 @@ use serde::Serialize;
 
 pub use self::membership::enrol;
 pub(crate) use self::membership::{MAX_INVITED, invite};
-use super::print::{or_dash, or_never};
+use super::print::{or_dash, format_time_or_never};
 use super::table::Table;
 use super::{Failure, Format, Host, Received, output, requests, selftest};
 
@@ -63,7 +63,7 @@ pub enum Command {
 pub struct Init {
     /// Name of a host, and the address on which the other hosts reach it, such as
     /// proc1=10.0.0.1:7100. Repeat for each host
-    #[arg(long = "host", value_name = "NAME=ADDRESS:PORT", required = true, value_parser = named_address)]
+    #[arg(long = "host", value_name = "NAME=ADDRESS:PORT", required = true, value_parser = parse_named_address)]
     hosts: Vec<(String, SocketAddr)>,
     /// New folder to write to
     #[arg(long, value_name = "DIR")]
@@ -93,7 +93,7 @@ pub fn run(command: Command) -> Result<(), Failure> {
     match command {
         Command::Init(arguments) => init(arguments),
         Command::Status(arguments) => status(&arguments),
-        Command::Token(command) => membership::token(&command),
+        Command::Token(command) => membership::run_token_command(&command),
         Command::Join(arguments) => membership::join(&arguments),
         Command::Transfer(arguments) => membership::transfer(&arguments),
         Command::Authority(command) => authority::run(&command),
@@ -126,8 +126,8 @@ fn init(arguments: Init) -> Result<(), Failure> {
         hosts,
     };
     let provisioned = provision::provision(&cluster, &arguments.out)?;
-    output::set("cluster", &cluster.id.to_string());
-    output::set("ca_key", &arguments.out.join("ca.key").to_string_lossy());
+    output::set_result_member("cluster", &cluster.id.to_string());
+    output::set_result_member("ca_key", &arguments.out.join("ca.key").to_string_lossy());
     for host in &provisioned {
         let configuration = host.configuration.to_string_lossy().into_owned();
         output::push(
@@ -152,7 +152,7 @@ fn init(arguments: Init) -> Result<(), Failure> {
     Ok(())
 }
 
-fn named_address(text: &str) -> Result<(String, SocketAddr), String> {
+fn parse_named_address(text: &str) -> Result<(String, SocketAddr), String> {
     let (name, address) = text
         .split_once('=')
         .ok_or("write NAME=ADDRESS:PORT, such as proc1=10.0.0.1:7100")?;
@@ -170,7 +170,7 @@ fn status(arguments: &Status) -> Result<(), Failure> {
     };
     let cluster: Received<Cluster> = requests::get(&arguments.host, path)?;
     if arguments.format == Format::Json {
-        output::document(&cluster);
+        output::print_document(&cluster);
     } else {
         print_cluster(&cluster);
         for note in &server_notes(&cluster) {
@@ -179,24 +179,24 @@ fn status(arguments: &Status) -> Result<(), Failure> {
         print_protection(&cluster.hosts);
         print_alerts(&cluster.hosts);
     }
-    verdict(&cluster)
+    require_working_cluster(&cluster)
 }
 
 /// Fails unless the host is part of a working cluster.
-pub fn verdict(cluster: &Cluster) -> Result<(), Failure> {
+pub fn require_working_cluster(cluster: &Cluster) -> Result<(), Failure> {
     if cluster.removed {
         return Err(Failure::Removed);
     }
     if cluster.leader.is_none() {
         Err(Failure::NoLeader)
     } else {
-        diverged(cluster)
+        require_not_diverged(cluster)
     }
 }
 
 /// Fails if one of the host's projections (state derived from the log) has ever diverged from the
 /// log, even if it is correct again.
-fn diverged(cluster: &Cluster) -> Result<(), Failure> {
+fn require_not_diverged(cluster: &Cluster) -> Result<(), Failure> {
     if cluster.diverged.is_empty() {
         return Ok(());
     }
@@ -215,7 +215,7 @@ fn print_cluster(cluster: &Cluster) {
     );
     for host in &cluster.hosts {
         let cluster::HostFirewall { mode, reason } = &host.firewall;
-        if let Some(unknown) = unknown_since(host) {
+        if let Some(unknown) = unknown_since_text(host) {
             println!("{}: {unknown}", host.name);
         } else if !reason.is_empty() {
             println!("{}: firewall {mode}: {reason}", host.name);
@@ -237,12 +237,12 @@ pub fn server_notes(cluster: &Cluster) -> Vec<String> {
             true => {
                 format!(
                     "Palisade has stopped in order; its replicated servers that no gateway fences run on until {}",
-                    or_never(until)
+                    format_time_or_never(until)
                 )
             }
             false => format!(
                 "Palisade has stopped in order; its long lease ended at {}",
-                or_never(until)
+                format_time_or_never(until)
             ),
         };
         let old_waits_note = "keeps the old waits: a takeover from it also waits for the server's grace period, since it cannot \
@@ -264,7 +264,7 @@ pub fn server_notes(cluster: &Cluster) -> Vec<String> {
 
 fn print_protection(hosts: &[cluster::Host]) {
     for host in hosts {
-        for line in selftest::protection(&host.protection) {
+        for line in selftest::protection_lines(&host.protection) {
             println!("{}: {line}", host.name);
         }
     }
@@ -297,17 +297,17 @@ fn cluster_line(cluster: &Cluster) -> String {
 }
 
 /// Says since when a silent host's state is unknown. Its last report may be wrong by now.
-pub fn unknown_since(host: &cluster::Host) -> Option<String> {
+pub fn unknown_since_text(host: &cluster::Host) -> Option<String> {
     let since = Timestamp::parse(&host.unknown_since.as_ref()?.0)?;
     let last_contact = match host.last_heard_ms {
-        Some(ago) => format!("last heard {} ago", span(Duration::from_millis(ago))),
+        Some(ago) => format!("last heard {} ago", format_duration(Duration::from_millis(ago))),
         None => "no contact since this host started".to_owned(),
     };
     Some(format!("unknown since {}, {last_contact}", moment(since)))
 }
 
 /// Formats a duration in the largest unit that fits.
-pub fn span(time: Duration) -> String {
+pub fn format_duration(time: Duration) -> String {
     match time.as_secs() {
         seconds @ ..60 => format!("{seconds} s"),
         seconds @ 60..3_600 => format!("{} min", seconds / 60),
@@ -434,8 +434,8 @@ mod tests {
 
     #[test]
     fn a_host_that_diverged_is_a_failure() {
-        assert!(diverged(&Cluster::default()).is_ok());
-        let failure = diverged(&Cluster {
+        assert!(require_not_diverged(&Cluster::default()).is_ok());
+        let failure = require_not_diverged(&Cluster {
             diverged: vec!["views@1".to_owned()],
             ..Cluster::default()
         })
@@ -467,15 +467,15 @@ mod tests {
         };
         assert_eq!(row(&host).join(" "), "2 h2 - unknown - - - unknown -");
         let said = "unknown since 2026-01-02 10:31:04 UTC, last heard 2 min ago";
-        assert_eq!(unknown_since(&host).as_deref(), Some(said));
+        assert_eq!(unknown_since_text(&host).as_deref(), Some(said));
         host.last_heard_ms = None;
         assert!(
-            unknown_since(&host)
+            unknown_since_text(&host)
                 .unwrap()
                 .ends_with(", no contact since this host started")
         );
         host.unknown_since = None;
-        assert_eq!(unknown_since(&host), None);
+        assert_eq!(unknown_since_text(&host), None);
         assert_eq!(row(&host)[7..], ["enforcing", "eth0"]);
     }
 

@@ -65,8 +65,8 @@ use projections::read::moment;
 use serde::de::{DeserializeOwned, IgnoredAny};
 use serde::{Deserialize, Serialize};
 
-use super::client::{escaped, named};
-use super::print::plain;
+use super::client::{percent_encoded, parse_non_empty};
+use super::print::escape_for_terminal;
 use super::requests::{Received, get, send, send_empty};
 use super::{Failure, Format, Host};
 
@@ -85,26 +85,26 @@ pub struct List {
 #[derive(Args)]
 pub struct NameArguments {
     /// The name of the server
-    #[arg(value_parser = named)]
+    #[arg(value_parser = parse_non_empty)]
     name: String,
     #[command(flatten)]
     host: Host,
 }
 
 fn resource_path(folder: &str, name: &str) -> String {
-    format!("/{folder}/{}", escaped(name))
+    format!("/{folder}/{}", percent_encoded(name))
 }
 
 /// The query of a request, with the parameters that have a value.
 fn query_string(parameters: &[(&str, Option<&str>)]) -> String {
     let given = parameters
         .iter()
-        .filter_map(|(name, value)| Some(format!("{name}={}", escaped((*value)?))));
+        .filter_map(|(name, value)| Some(format!("{name}={}", percent_encoded((*value)?))));
     given.collect::<Vec<_>>().join("&")
 }
 
 /// Formats parameters to append to a query: empty, or beginning with `&`.
-fn more_parameters(parameters: &[(&str, Option<&str>)]) -> String {
+fn appended_parameters(parameters: &[(&str, Option<&str>)]) -> String {
     let query = query_string(parameters);
     if query.is_empty() {
         query
@@ -114,14 +114,14 @@ fn more_parameters(parameters: &[(&str, Option<&str>)]) -> String {
 }
 
 /// What `--sort` and `--reverse` append to a query.
-fn sort_order(key: Option<&str>, is_reversed: bool) -> String {
+fn sort_parameter(key: Option<&str>, is_reversed: bool) -> String {
     let reversed = is_reversed.then(|| format!("-{}", key.unwrap_or("name")));
-    more_parameters(&[("sort", reversed.as_deref().or(key))])
+    appended_parameters(&[("sort", reversed.as_deref().or(key))])
 }
 
 /// Concatenates the lists for the servers in `--servers`, or fetches the list for all servers.
 /// `get` appends its argument to its query.
-fn of_servers<T>(
+fn list_for_servers<T>(
     names: &[String],
     get: impl Fn(&str) -> Result<Vec<T>, Failure>,
 ) -> Result<Vec<T>, Failure> {
@@ -130,7 +130,7 @@ fn of_servers<T>(
     }
     let lists = names
         .iter()
-        .map(|name| get(&more_parameters(&[("vps", Some(name))])));
+        .map(|name| get(&appended_parameters(&[("vps", Some(name))])));
     Ok(lists
         .collect::<Result<Vec<_>, _>>()?
         .into_iter()
@@ -163,7 +163,7 @@ fn submit_empty(host: &Host, method: &str, path: &str) -> Result<(), Failure> {
 }
 
 /// Converts an option's text into the type that the request uses for it.
-fn word<T: for<'a> From<&'a str>>(text: &Option<String>) -> Option<T> {
+fn parse_word<T: for<'a> From<&'a str>>(text: &Option<String>) -> Option<T> {
     text.as_deref().map(T::from)
 }
 
@@ -249,13 +249,13 @@ fn format_time(Time(at): &Time) -> String {
 
 /// Makes an optional string from the API safe to print; `None` gives an empty string.
 fn text_or_empty(text: Option<&impl Display>) -> String {
-    text.map(|text| plain(&text.to_string()))
+    text.map(|text| escape_for_terminal(&text.to_string()))
         .unwrap_or_default()
 }
 
 /// Turns a word of the API such as `too_late` into `too late`.
 fn underscores_to_spaces(word: &impl Display) -> String {
-    plain(&word.to_string()).replace('_', " ")
+    escape_for_terminal(&word.to_string()).replace('_', " ")
 }
 
 /// The description of a problem, safe to print; `None` gives an empty string.
@@ -270,7 +270,7 @@ fn short_id(id: &str) -> String {
 
 /// Formats a missing prerequisite with the command that installs it.
 fn format_missing_prerequisite(Lack { what, remedy, .. }: &Lack) -> String {
-    format!("{}; run `{}`", plain(what), plain(remedy))
+    format!("{}; run `{}`", escape_for_terminal(what), escape_for_terminal(remedy))
 }
 
 /// Prints names and values in two columns, and skips rows whose value is empty.

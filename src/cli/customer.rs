@@ -2,7 +2,7 @@
 
 use clap::{Args, Subcommand};
 
-use super::client::named;
+use super::client::parse_non_empty;
 use super::compute::customer_protection::{Countries, CustomerClient};
 use super::compute::customers::{self, Description};
 use super::compute::quotas::{self, Quotas};
@@ -77,7 +77,7 @@ pub enum Command {
         #[command(flatten)]
         customer: Named,
         /// The server's new name [default: its former name]
-        #[arg(long = "as", value_name = "NEW", value_parser = named)]
+        #[arg(long = "as", value_name = "NEW", value_parser = parse_non_empty)]
         new: Option<String>,
     },
 }
@@ -85,7 +85,7 @@ pub enum Command {
 #[derive(Args)]
 pub struct Named {
     /// Name of the customer: lower-case letters, digits and hyphens
-    #[arg(value_parser = named)]
+    #[arg(value_parser = parse_non_empty)]
     name: String,
     #[command(flatten)]
     host: Host,
@@ -107,11 +107,11 @@ pub fn run(command: &Command) -> Result<(), Failure> {
         Command::Countries {
             customer: Named { name, host },
             countries,
-        } => CustomerClient { host, name }.countries(countries)?,
+        } => CustomerClient { host, name }.show_or_set_countries(countries)?,
         Command::ForgottenLines {
             customer: Named { name, host },
             format,
-        } => CustomerClient { host, name }.forgotten_lines(*format)?,
+        } => CustomerClient { host, name }.print_forgotten_lines(*format)?,
         Command::Suspend {
             customer: Named { name, host },
             reason,

@@ -5,7 +5,7 @@ use api_types::protection::{Endpoint, PutEndpoint};
 use clap::{Args, Subcommand};
 use ipnet::IpNet;
 
-use super::lists::network;
+use super::lists::parse_network;
 use super::table::Table;
 use super::{Failure, Format, Host, requests};
 
@@ -40,7 +40,7 @@ enum Command {
 struct Set {
     /// Address or network of the system. If several networks contain an address, the smallest
     /// one names it
-    #[arg(value_name = "ADDRESS", value_parser = network)]
+    #[arg(value_name = "ADDRESS", value_parser = parse_network)]
     network: IpNet,
     /// Name that the console shows, up to 100 characters
     name: String,
@@ -54,7 +54,7 @@ struct Set {
 #[derive(Args)]
 struct Remove {
     /// Address or network, as the list shows it
-    #[arg(value_name = "ADDRESS", value_parser = network)]
+    #[arg(value_name = "ADDRESS", value_parser = parse_network)]
     network: IpNet,
     #[command(flatten)]
     host: Host,

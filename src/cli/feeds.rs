@@ -5,7 +5,7 @@ use api_types::protection::{Feed, FeedFailure, FeedFile, PostFeed};
 use clap::{Args, Subcommand};
 
 use super::address::seconds;
-use super::print::{self, or_never};
+use super::print::{self, format_time_or_never};
 use super::requests::Received;
 use super::table::Table;
 use super::{Failure, Format, Host, requests};
@@ -148,8 +148,8 @@ fn row(feed: &Feed) -> [String; 4] {
             holds,
         }) => {
             let verb = if *holds { "valid until" } else { "expired at" };
-            let at = or_never(Some(at));
-            let until = or_never(Some(until));
+            let at = format_time_or_never(Some(at));
+            let until = format_time_or_never(Some(until));
             format!("{entries} entries ({left_out} left out) of {at}, {verb} {until}")
         }
     };
@@ -167,10 +167,10 @@ fn format_fetch_failure(feed: &Feed) -> Option<String> {
     let next = feed
         .next_fetch
         .as_ref()
-        .map(|next| format!("; next attempt at {}", or_never(Some(next))));
-    let since = or_never(Some(since));
+        .map(|next| format!("; next attempt at {}", format_time_or_never(Some(next))));
+    let since = format_time_or_never(Some(since));
     let next = next.unwrap_or_default();
-    Some(print::plain(&format!(
+    Some(print::escape_for_terminal(&format!(
         "{}: since {since}: {reason}{next}",
         feed.name
     )))

@@ -28,7 +28,7 @@ struct Line<'a> {
 }
 
 /// Prints the findings, and fails if one is bad.
-pub fn report(findings: &[Finding], format: Format) -> Result<(), Failure> {
+pub fn print_findings(findings: &[Finding], format: Format) -> Result<(), Failure> {
     for finding in findings {
         print(finding, format);
     }
@@ -54,7 +54,7 @@ fn print(finding: &Finding, format: Format) {
     };
     match format {
         Format::Text => println!("{health:<8} {:<10} {}", finding.subject, finding.detail),
-        Format::Json => output::item(&Line {
+        Format::Json => output::print_item(&Line {
             check: finding.subject,
             health,
             detail: &finding.detail,

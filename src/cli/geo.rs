@@ -73,7 +73,7 @@ fn status(Status { format, host }: &Status) -> Result<(), Failure> {
     let geo: Received<Geo> = requests::get(host, "/geo")?;
     if *format == Format::Json {
         let hosts = requests::get::<List<HostDatabase>>(host, "/hosts")?.items;
-        output::document(&Databases {
+        output::print_document(&Databases {
             cluster: geo,
             hosts,
         });
@@ -120,7 +120,7 @@ fn update(
             let bytes = std::fs::read(path).with_context(|| format!("read {}", path.display()))?;
             let client = host.client()?;
             let path = format!("/geo/database{confirm}");
-            requests::read_change(block_on(client.send_file(
+            requests::parse_and_record_response(block_on(client.send_file(
                 &path,
                 "application/octet-stream",
                 bytes,

@@ -13,9 +13,9 @@ use api_types::protection::Explanation;
 use clap::Args;
 use serde::Deserialize;
 
-use super::client::{escaped, named};
-use super::lists::network;
-use super::print::{or_never, plain};
+use super::client::{percent_encoded, parse_non_empty};
+use super::lists::parse_network;
+use super::print::{format_time_or_never, escape_for_terminal};
 use super::when::{Period, format_with_nanoseconds};
 use super::{Failure, Format, Host, Received, output, requests};
 
@@ -28,7 +28,7 @@ const MAX_CAUSES: usize = 1_024;
 pub struct Arguments {
     /// An address or network, or the name of a server, a customer, a host or a user. Write
     /// server:NAME and so on if the name has several meanings, or the subject was removed
-    #[arg(value_name = "SUBJECT", value_parser = named)]
+    #[arg(value_name = "SUBJECT", value_parser = parse_non_empty)]
     subject: String,
     #[command(flatten)]
     period: Period,
@@ -67,15 +67,15 @@ pub fn run(
     // Every name contains a letter, so a subject without one was meant as an address.
     let is_address = subject.contains(['.', ':', '/'])
         && !subject.contains(|character: char| character.is_alphabetic());
-    let address = match network(subject.strip_prefix("address:").unwrap_or(subject)) {
+    let address = match parse_network(subject.strip_prefix("address:").unwrap_or(subject)) {
         Err(reason) if is_address => {
-            return Err(Failure::Usage(format!("'{}' is {reason}", plain(subject))));
+            return Err(Failure::Usage(format!("'{}' is {reason}", escape_for_terminal(subject))));
         }
         parsed => parsed.ok(),
     };
     let filter = match address {
-        Some(address) => format!("source={}", escaped(&address.to_string())),
-        None => format!("of={}&routine={routine}", escaped(subject)),
+        Some(address) => format!("source={}", percent_encoded(&address.to_string())),
+        None => format!("of={}&routine={routine}", percent_encoded(subject)),
     };
     let mut path = format!("/log?{filter}&only_matching=true&sort=index&per=200");
     path.extend(
@@ -92,11 +92,11 @@ pub fn run(
         let page: Page = requests::get(host, &format!("{path}&since={since}"))?;
         for entry in &page.items {
             if *format == Format::Json {
-                output::item(entry);
+                output::print_item(entry);
                 continue;
             }
             if std::mem::take(&mut is_empty) {
-                println!("{}", columns("TIME", "ENTRY", "EVENT"));
+                println!("{}", format_row("TIME", "ENTRY", "EVENT"));
             }
             print_entry(host, entry, &mut causes)?;
         }
@@ -117,7 +117,7 @@ pub fn run(
         let name = single_address
             .clone()
             .or(address.map(|network| network.to_string()))
-            .unwrap_or_else(|| plain(subject));
+            .unwrap_or_else(|| escape_for_terminal(subject));
         let period = period
             .describe()
             .map(|period_text| format!(" {period_text}"))
@@ -128,7 +128,7 @@ pub fn run(
         // Also explain the address: a feed or a country can block it without any event in its
         // history.
         let explanation: Explanation = requests::get(host, &format!("/ip/{address}"))?;
-        println!("Now: {}", plain(&explanation.sentence));
+        println!("Now: {}", escape_for_terminal(&explanation.sentence));
     }
     Ok(())
 }
@@ -144,12 +144,12 @@ fn print_entry(
         let sentence = if position == 0 {
             with_author(&event.sentence, entry)
         } else {
-            plain(&event.sentence)
+            escape_for_terminal(&event.sentence)
         };
         println!(
             "{}",
-            columns(
-                &or_never(Some(&entry.at)),
+            format_row(
+                &format_time_or_never(Some(&entry.at)),
                 &entry.index.to_string(),
                 &sentence
             )
@@ -179,7 +179,7 @@ fn print_entry(
     if let Some(why) = causes.get(&cause) {
         println!(
             "{}",
-            columns("", "", &format!("  Because of entry {cause}: {why}"))
+            format_row("", "", &format!("  Because of entry {cause}: {why}"))
         );
     }
     Ok(())
@@ -191,11 +191,11 @@ fn with_author(sentence: &str, entry: &Entry) -> String {
         .as_ref()
         .filter(|by| !sentence.contains(by.as_str()))
     {
-        Some(by) => plain(&format!("{sentence} Asked for by {by}.")),
-        None => plain(sentence),
+        Some(by) => escape_for_terminal(&format!("{sentence} Asked for by {by}.")),
+        None => escape_for_terminal(sentence),
     }
 }
 
-fn columns(time: &str, entry: &str, event: &str) -> String {
+fn format_row(time: &str, entry: &str, event: &str) -> String {
     format!("{time:23}  {entry:>7}  {event}")
 }

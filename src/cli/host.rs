@@ -69,7 +69,7 @@ pub struct Files {
 
 /// Picks the first host in `--server` that answers. A command stays with a host for as long as it
 /// answers.
-fn first_that_answers(servers: &str, ca: Option<&Path>) -> Result<Endpoint, Failure> {
+fn first_reachable_endpoint(servers: &str, ca: Option<&Path>) -> Result<Endpoint, Failure> {
     static CHOSEN: AtomicUsize = AtomicUsize::new(0);
     let mut endpoints = Vec::new();
     for server in servers.split(',') {
@@ -115,7 +115,7 @@ impl Files {
 impl Host {
     /// The host that the options name; `None` if it would come only from the environment or the
     /// default.
-    pub fn named(config: Option<PathBuf>, remote: Remote) -> Option<Self> {
+    pub fn from_options(config: Option<PathBuf>, remote: Remote) -> Option<Self> {
         (config.is_some() || remote.server.is_some()).then_some(Self { config, remote })
     }
 
@@ -139,7 +139,7 @@ impl Host {
     }
 
     /// The configuration of the host on this machine.
-    pub fn load(&self) -> Result<Config, Failure> {
+    pub fn load_config(&self) -> Result<Config, Failure> {
         let path = self
             .config
             .as_deref()
@@ -155,11 +155,11 @@ impl Host {
     }
 
     /// The data directory of the host, if that is on this machine and does not run.
-    pub fn stopped(&self) -> Result<Option<PathBuf>, Failure> {
+    pub fn data_folder_if_stopped(&self) -> Result<Option<PathBuf>, Failure> {
         if self.is_remote() {
             return Ok(None);
         }
-        let config = self.load()?;
+        let config = self.load_config()?;
         let connection =
             TcpStream::connect_timeout(&Endpoint::local(&config)?.address(), PROBE_TIMEOUT);
         Ok(connection
@@ -169,7 +169,7 @@ impl Host {
 
     pub fn client(&self) -> Result<Client, Failure> {
         let Some(server) = self.server() else {
-            let config = self.load()?;
+            let config = self.load_config()?;
             return Ok(match self.token()? {
                 Some(token) => Client::with_token(Endpoint::local(&config)?, token),
                 None => Client::new(&config)?,
@@ -179,8 +179,8 @@ impl Host {
             .remote
             .ca
             .clone()
-            .or_else(|| self.variable("PALISADE_CA").map(PathBuf::from));
-        let endpoint = first_that_answers(&server, ca.as_deref())?;
+            .or_else(|| self.environment_variable("PALISADE_CA").map(PathBuf::from));
+        let endpoint = first_reachable_endpoint(&server, ca.as_deref())?;
         let advice = "give an API token with --token-file FILE or PALISADE_TOKEN; the console makes one, and so does \
                       `palisade token add NAME` on a host";
         Ok(Client::with_token(
@@ -193,7 +193,7 @@ impl Host {
     fn server(&self) -> Option<String> {
         let variable = || {
             Some(
-                self.variable("PALISADE_SERVER")?
+                self.environment_variable("PALISADE_SERVER")?
                     .to_string_lossy()
                     .into_owned(),
             )
@@ -205,7 +205,7 @@ impl Host {
         let Remote {
             token_file, read, ..
         } = &self.remote;
-        let (source, token) = match (read.get(), token_file, self.variable("PALISADE_TOKEN")) {
+        let (source, token) = match (read.get(), token_file, self.environment_variable("PALISADE_TOKEN")) {
             (Some(token), _, _) => return Ok(Some(token.clone())),
             (None, Some(file), _)
                 if file.to_string_lossy().starts_with("plsd_") && !file.exists() =>
@@ -237,7 +237,7 @@ impl Host {
 
     /// Reads an environment variable. With `--config` the environment is ignored, so that the
     /// command cannot reach another cluster.
-    fn variable(&self, name: &str) -> Option<OsString> {
+    fn environment_variable(&self, name: &str) -> Option<OsString> {
         std::env::var_os(name).filter(|value| self.config.is_none() && !value.is_empty())
     }
 }

@@ -53,4 +53,4 @@ pub use self::client::{Answer, Client, ClientError};
 pub use self::failure::Failure;
 pub use self::host::Host;
 pub use self::output::Format;
-pub use self::requests::{Received, block_on, checked};
+pub use self::requests::{Received, block_on, body_or_failure};

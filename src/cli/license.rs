@@ -17,7 +17,7 @@ use clap::{Args, Subcommand};
 use projections::license::{LicenseFile, MAX_FILE_BYTES, read_key};
 use serde::Deserialize;
 
-use super::print::{or_never, plain};
+use super::print::{format_time_or_never, escape_for_terminal};
 use super::{Failure, Format, Host, Received, block_on, output, requests};
 
 #[derive(Subcommand)]
@@ -89,8 +89,8 @@ pub fn update(
         Some(path) => (
             "PUT",
             "/license",
-            requests::request(&PutLicense {
-                file: read(path)?,
+            requests::to_json_body(&PutLicense {
+                file: read_license_file(path)?,
                 key,
                 force,
             })?,
@@ -98,7 +98,7 @@ pub fn update(
         None => (
             "POST",
             "/license/fetch",
-            requests::request(&FetchLicense { key, force })?,
+            requests::to_json_body(&FetchLicense { key, force })?,
         ),
     };
     let answer = block_on(host.client()?.ask(method, path, Some(&body)))?;
@@ -108,9 +108,9 @@ pub fn update(
         ..
     }) = Problem::deserialize(&answer.body)
     {
-        return Err(anyhow!("nothing was changed: {}", plain(&detail)).into());
+        return Err(anyhow!("nothing was changed: {}", escape_for_terminal(&detail)).into());
     }
-    let answer: LicenseApplied = requests::read_change(answer)?;
+    let answer: LicenseApplied = requests::parse_and_record_response(answer)?;
     for line in &applied_lines(&answer) {
         println!("{line}");
     }
@@ -120,7 +120,7 @@ pub fn update(
     Ok(())
 }
 
-fn read(path: &Path) -> Result<String, Failure> {
+fn read_license_file(path: &Path) -> Result<String, Failure> {
     let mut bytes = Vec::new();
     let read_limit = MAX_FILE_BYTES as u64 + 1;
     let (name, read) = match path == Path::new("-") {
@@ -160,7 +160,7 @@ fn applied_lines(answer: &LicenseApplied) -> [String; 3] {
         ),
         format!(
             "licence {key} {result}: host limit {host_limit}, expires {}",
-            or_never(Some(&expires_at))
+            format_time_or_never(Some(&expires_at))
         ),
     ]
 }
@@ -168,15 +168,15 @@ fn applied_lines(answer: &LicenseApplied) -> [String; 3] {
 fn show(Show { format, host }: &Show) -> Result<(), Failure> {
     let answer: Received<Licensing> = requests::get(host, "/license")?;
     if *format == Format::Json {
-        output::document(&answer);
+        output::print_document(&answer);
     } else if let Some(license) = &answer.license {
         let [expires, issued, applied] =
             [&license.expires_at, &license.issued_at, &license.applied_at]
                 .map(Some)
-                .map(or_never);
+                .map(format_time_or_never);
         for (name, value) in [
             ("licence", format!("{} ({})", license.key, license.state)),
-            ("customer", plain(&license.customer)),
+            ("customer", escape_for_terminal(&license.customer)),
             ("expiry date", expires),
             (
                 "host limit",
@@ -186,7 +186,7 @@ fn show(Show { format, host }: &Show) -> Result<(), Failure> {
                 "issued",
                 format!("{issued} by authority {}", license.authority),
             ),
-            ("applied", format!("{applied} by {}", plain(&license.by))),
+            ("applied", format!("{applied} by {}", escape_for_terminal(&license.by))),
         ] {
             println!("{name:<12} {value}");
         }
@@ -206,7 +206,7 @@ fn warnings(Licensing { license, hosts }: &Licensing) -> Vec<String> {
     };
     let [end, grace] = [&license.expires_at, &license.grace_until]
         .map(Some)
-        .map(or_never);
+        .map(format_time_or_never);
     let expiry = match license.state {
         LicenseState::Expiring => Some(format!(
             "the licence expires at {end}, and from {grace} no host can join"

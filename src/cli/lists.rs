@@ -19,9 +19,9 @@ use projections::decide::MAX_BATCH;
 
 use super::address::seconds;
 use super::compute::customer_protection::CustomerScope;
-use super::print::{Output, or_never};
+use super::print::{Output, format_time_or_never};
 use super::table::Table;
-use super::{Failure, Format, Host, block_on, checked, requests};
+use super::{Failure, Format, Host, block_on, body_or_failure, requests};
 
 #[derive(Args)]
 #[command(args_conflicts_with_subcommands = true, subcommand_negates_reqs = true)]
@@ -37,7 +37,7 @@ pub struct Arguments {
 struct Add {
     /// Addresses or networks to add, up to 64. If one is refused, none is added. Add one again to
     /// change its time or note
-    #[arg(required = true, value_name = "NETWORK", value_parser = network)]
+    #[arg(required = true, value_name = "NETWORK", value_parser = parse_network)]
     networks: Vec<IpNet>,
     /// How long: 90s, 15m, 1h, 7d; up to a year [default: until you remove it]
     #[arg(long = "for", value_name = "TIME", value_parser = seconds)]
@@ -75,7 +75,7 @@ enum Command {
 struct Remove {
     /// Addresses or networks as `list` shows them. Up to 64 at once: if one is not on the
     /// list, none is removed
-    #[arg(required = true, value_name = "NETWORK", value_parser = network)]
+    #[arg(required = true, value_name = "NETWORK", value_parser = parse_network)]
     networks: Vec<IpNet>,
     /// Remove it even if you or a virtual server would be blocked without it
     #[arg(long)]
@@ -157,7 +157,7 @@ pub fn run(list: AddressList, arguments: &Arguments) -> Result<(), Failure> {
                 host,
                 confirm: _,
             } = &arguments.add;
-            within.at(host).map_or_else(
+            within.client(host).map_or_else(
                 || add(list, &arguments.add),
                 |customer| customer.add(list, networks, *duration, note),
             )
@@ -169,7 +169,7 @@ pub fn run(list: AddressList, arguments: &Arguments) -> Result<(), Failure> {
                 host,
                 ..
             },
-        )) => within.at(host).map_or_else(
+        )) => within.client(host).map_or_else(
             || remove(list, arguments),
             |customer| customer.remove(list, networks),
         ),
@@ -177,7 +177,7 @@ pub fn run(list: AddressList, arguments: &Arguments) -> Result<(), Failure> {
             format,
             within,
             host,
-        })) => within.at(host).map_or_else(
+        })) => within.client(host).map_or_else(
             || show(list, host, *format),
             |customer| customer.show(list, *format),
         ),
@@ -291,16 +291,16 @@ fn import(list: AddressList, arguments: &Import) -> Result<(), Failure> {
     } = arguments;
     let set = set
         .as_ref()
-        .map(|set| format!("&set={}", crate::client::escaped(set)))
+        .map(|set| format!("&set={}", crate::client::percent_encoded(set)))
         .unwrap_or_default();
     let path = format!(
         "/lists/{}/import?dry_run={dry_run}&confirm={confirm}{set}",
         list.name()
     );
-    let bytes = read(file)?;
+    let bytes = read_import_file(file)?;
     let client = host.client()?;
     let answer: Imported =
-        requests::read_change(block_on(client.send_file(&path, "text/plain", bytes))?)?;
+        requests::parse_and_record_response(block_on(client.send_file(&path, "text/plain", bytes))?)?;
     let has_entries = answer.new + answer.changed + answer.unchanged > 0;
     if answer.form.is_none() && !has_entries {
         let reason = answer
@@ -310,7 +310,7 @@ fn import(list: AddressList, arguments: &Import) -> Result<(), Failure> {
             .unwrap_or_default();
         return Err(anyhow::anyhow!("nothing was imported: {reason}").into());
     }
-    for line in report(&answer) {
+    for line in import_report_lines(&answer) {
         println!("{line}");
     }
     if !has_entries {
@@ -324,7 +324,7 @@ fn import(list: AddressList, arguments: &Import) -> Result<(), Failure> {
 }
 
 /// Reads a file or standard input, and decompresses it if it is gzip.
-fn read(file: &Path) -> Result<Vec<u8>, Failure> {
+fn read_import_file(file: &Path) -> Result<Vec<u8>, Failure> {
     let unreadable =
         |error: &dyn std::fmt::Display| Failure::Usage(format!("read {}: {error}", file.display()));
     let mut bytes = Vec::new();
@@ -362,7 +362,7 @@ fn left_out_counts(answer: &Imported) -> [(usize, &'static str); 7] {
 }
 
 /// The result of an import or of its dry run.
-fn report(answer: &Imported) -> Vec<String> {
+fn import_report_lines(answer: &Imported) -> Vec<String> {
     let Imported {
         new,
         changed,
@@ -442,7 +442,7 @@ fn export(list: AddressList, arguments: &Export) -> Result<(), Failure> {
     };
     let client = arguments.host.client()?;
     let path = format!("/lists/{}/export?format={format}", list.name());
-    checked(block_on(client.fetch_file(&path, &mut Output))?).map(|_| ())
+    body_or_failure(block_on(client.fetch_file(&path, &mut Output))?).map(|_| ())
 }
 
 /// An entry's table row. The note's column also names any entry of the other list that overrides
@@ -467,7 +467,7 @@ fn row(listed: &Listed) -> [String; 4] {
     let expires = listed
         .expires
         .as_ref()
-        .map_or("when removed".to_owned(), |end| or_never(Some(end)));
+        .map_or("when removed".to_owned(), |end| format_time_or_never(Some(end)));
     let note = format!("{}{}", listed.note, shadow.unwrap_or_default());
     [
         listed.network.clone(),
@@ -478,7 +478,7 @@ fn row(listed: &Listed) -> [String; 4] {
 }
 
 /// Parses an address, or a network without host bits.
-pub(crate) fn network(text: &str) -> Result<IpNet, String> {
+pub(crate) fn parse_network(text: &str) -> Result<IpNet, String> {
     let network = text
         .parse()
         .or_else(|_| text.parse::<IpAddr>().map(IpNet::from));
@@ -543,7 +543,7 @@ mod tests {
             }],
             ..Imported::default()
         };
-        let lines = report(&answer);
+        let lines = import_report_lines(&answer);
         assert_eq!(
             lines[0],
             "2 would be added, 0 would be changed, 1 unchanged, 101 left out (101 unreadable or expired); read as CSV"
@@ -557,13 +557,13 @@ mod tests {
 
     #[test]
     fn networks_lose_their_host_bits() {
-        assert_eq!(network("192.0.2.7/24").unwrap().to_string(), "192.0.2.0/24");
+        assert_eq!(parse_network("192.0.2.7/24").unwrap().to_string(), "192.0.2.0/24");
         assert_eq!(
-            network("2001:db8::7").unwrap().to_string(),
+            parse_network("2001:db8::7").unwrap().to_string(),
             "2001:db8::7/128"
         );
         assert!(
-            network("192.0.2")
+            parse_network("192.0.2")
                 .unwrap_err()
                 .contains("such as 192.0.2.7")
         );

@@ -13,8 +13,8 @@ use clap::{Args, Subcommand};
 use projections::mail_text::EXAMPLES;
 use serde::de::IgnoredAny;
 
-use super::client::{escaped, named};
-use super::print::{or_dash, or_never, plain};
+use super::client::{percent_encoded, parse_non_empty};
+use super::print::{or_dash, format_time_or_never, escape_for_terminal};
 use super::table::{Table, all_pages};
 use super::{Failure, Format, Host, Received, output, requests, secret};
 
@@ -38,9 +38,9 @@ const QUEUE_TABLE: Table<OutboxMessage, 8> = Table {
             message.state.to_string(),
             message.kind.clone(),
             message.to.as_deref().unwrap_or("(webhook)").to_owned(),
-            or_never(Some(&message.queued_at)),
+            format_time_or_never(Some(&message.queued_at)),
             message.attempts.to_string(),
-            or_dash(message.next_attempt_at.as_ref().map(Some).map(or_never)),
+            or_dash(message.next_attempt_at.as_ref().map(Some).map(format_time_or_never)),
             or_dash(message.error.as_ref()),
         ]
     },
@@ -101,7 +101,7 @@ pub enum Command {
     Preview {
         /// The mail to print: an ID from `palisade mail queue`; today, yesterday or a date for that
         /// day's summary; or a kind of example from `palisade mail test --help`
-        #[arg(value_parser = named)]
+        #[arg(value_parser = parse_non_empty)]
         what: String,
         /// Print the mail's HTML instead of its plain text
         #[arg(long)]
@@ -189,18 +189,18 @@ pub fn run(command: &Command) -> Result<(), Failure> {
         Command::Preview { what, html, host } => {
             let letter: Received<Letter> = requests::get(
                 host,
-                &format!("{}/{}", preview_base_path(what), escaped(what)),
+                &format!("{}/{}", preview_base_path(what), percent_encoded(what)),
             )?;
             if output::is_json() {
-                output::indented(&letter);
+                output::print_indented(&letter);
                 return Ok(());
             }
             if !html {
-                println!("Subject: {}\n", plain(&letter.subject));
+                println!("Subject: {}\n", escape_for_terminal(&letter.subject));
             }
             let body = if *html { &letter.html } else { &letter.text };
             for line in body.lines() {
-                println!("{}", plain(line));
+                println!("{}", escape_for_terminal(line));
             }
         }
     }
@@ -226,7 +226,7 @@ fn set_mail_server(set: &Set) -> Result<(), Failure> {
     });
     let password = match &set.secret_file {
         Some(path) => Some(read_secret_file(path)?),
-        None => set.password_stdin.then(secret::password).transpose()?,
+        None => set.password_stdin.then(secret::read_password).transpose()?,
     };
     let default_encryption = if *port == Some(465) {
         Encryption::Tls
@@ -259,7 +259,7 @@ fn set_mail_server(set: &Set) -> Result<(), Failure> {
     requests::send::<Written>(host, "PUT", "/mail/server", &body)?;
     println!(
         "mail server: {}, port {port}, encryption {encryption}",
-        plain(name)
+        escape_for_terminal(name)
     );
     eprintln!(
         "Try it with `palisade mail test`; `palisade notifications set --recipients ADDRESS` says where mail goes."
@@ -283,7 +283,7 @@ fn read_secret_file(path: &Path) -> Result<String, Failure> {
 fn show_mail_server(host: &Host) -> Result<(), Failure> {
     let answer: Received<MailSettings> = requests::get(host, "/mail/server")?;
     if output::is_json() {
-        output::indented(&answer);
+        output::print_indented(&answer);
         return Ok(());
     }
     let Some(server) = &answer.server else {
@@ -296,9 +296,9 @@ fn show_mail_server(host: &Host) -> Result<(), Failure> {
         &server.user,
         &server.from,
     ]
-    .map(plain);
+    .map(escape_for_terminal);
     let user = match &server.oauth {
-        Some(oauth) => format!("{user}, with OAuth 2 at {}", plain(&oauth.token_url)),
+        Some(oauth) => format!("{user}, with OAuth 2 at {}", escape_for_terminal(&oauth.token_url)),
         None if user.is_empty() => "none".to_owned(),
         None => format!("{user}, with a password"),
     };
@@ -307,7 +307,7 @@ fn show_mail_server(host: &Host) -> Result<(), Failure> {
         server.port
     );
     if !server.ehlo_name.is_empty() {
-        println!("name for EHLO: {}", plain(&server.ehlo_name));
+        println!("name for EHLO: {}", escape_for_terminal(&server.ehlo_name));
     }
     Ok(())
 }
@@ -315,10 +315,10 @@ fn show_mail_server(host: &Host) -> Result<(), Failure> {
 /// Prints how a test of the mail server or the webhook went.
 pub(crate) fn print_delivery_test(trial: &Trial) -> Result<(), Failure> {
     for line in &trial.dialogue {
-        println!("{}", plain(line));
+        println!("{}", escape_for_terminal(line));
     }
     let [to, host, error] =
-        [&trial.to, &trial.host, &or_dash(trial.error.as_ref())].map(|text| plain(text));
+        [&trial.to, &trial.host, &or_dash(trial.error.as_ref())].map(|text| escape_for_terminal(text));
     if !trial.accepted {
         return Err(anyhow!("the test from {host} to {to} failed: {error}").into());
     }

@@ -4,8 +4,8 @@ use api_types::cluster::{MailChoice, MailChoiceShown, Notifications, PutNotifica
 use clap::{Args, Subcommand, ValueEnum};
 use serde::de::IgnoredAny;
 
-use super::client::{escaped, named};
-use super::print::plain;
+use super::client::{percent_encoded, parse_non_empty};
+use super::print::escape_for_terminal;
 use super::table::joined;
 use super::{Failure, Format, Host, Received, output, requests};
 
@@ -59,7 +59,7 @@ pub struct Set {
 #[derive(Args)]
 pub struct Choose {
     /// E-mail address of the user [default: the owner of the API token]
-    #[arg(long, value_name = "EMAIL", value_parser = named)]
+    #[arg(long, value_name = "EMAIL", value_parser = parse_non_empty)]
     user: Option<String>,
     /// Get mails about alerts; customers get those of their own servers
     #[arg(long, value_name = "SWITCH")]
@@ -85,13 +85,13 @@ pub fn run(command: &Command) -> Result<(), Failure> {
             format: Format::Json,
             host,
         } => {
-            output::document(&requests::get::<Received<Notifications>>(
+            output::print_document(&requests::get::<Received<Notifications>>(
                 host,
                 "/notifications",
             )?);
             Ok(())
         }
-        Command::Choose(arguments) => choose(arguments),
+        Command::Choose(arguments) => show_or_set_user_choices(arguments),
     }
 }
 
@@ -141,7 +141,7 @@ fn set(
 
 fn show(host: &Host) -> Result<(), Failure> {
     let settings: Received<Notifications> = requests::get(host, "/notifications")?;
-    output::merge(&settings);
+    output::merge_into_result(&settings);
     let daily = if settings.daily_summary {
         &settings.daily_at
     } else {
@@ -155,7 +155,7 @@ fn show(host: &Host) -> Result<(), Failure> {
     println!("enabled: {}", on_or_off(settings.enabled));
     println!(
         "recipients: {}",
-        plain(&joined(&settings.recipients, "none"))
+        escape_for_terminal(&joined(&settings.recipients, "none"))
     );
     println!(
         "each attack: {}\ndaily: {daily}",
@@ -163,8 +163,8 @@ fn show(host: &Host) -> Result<(), Failure> {
     );
     println!(
         "time zone: {}\nconsole url: {}",
-        plain(&settings.time_zone),
-        plain(console)
+        escape_for_terminal(&settings.time_zone),
+        escape_for_terminal(console)
     );
     if !settings.has_mail_server {
         eprintln!("warning: no mail is sent until `palisade mail set` names a server");
@@ -172,7 +172,7 @@ fn show(host: &Host) -> Result<(), Failure> {
     Ok(())
 }
 
-fn choose(
+fn show_or_set_user_choices(
     Choose {
         user,
         alerts,
@@ -188,12 +188,12 @@ fn choose(
     }
     let owner = user.as_ref().map_or_else(
         || "/me".to_owned(),
-        |user| format!("/users/{}", escaped(user)),
+        |user| format!("/users/{}", percent_encoded(user)),
     );
     let path = format!("{owner}/notifications");
     if alerts.is_some() || each_attack.is_some() || daily.is_some() {
         let _: IgnoredAny =
-            requests::edit(host, &path, "PUT", &path, |before: MailChoiceShown| {
+            requests::read_modify_write(host, &path, "PUT", &path, |before: MailChoiceShown| {
                 Ok(MailChoice {
                     alerts: is_on(*alerts),
                     each_attack: is_on(*each_attack).unwrap_or(before.each_attack),
@@ -202,7 +202,7 @@ fn choose(
             })?;
     }
     let choice: Received<MailChoiceShown> = requests::get(host, &path)?;
-    output::merge(&choice);
+    output::merge_into_result(&choice);
     for (name, is_wanted, is_sent) in [
         (
             "each attack",

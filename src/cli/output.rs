@@ -116,37 +116,37 @@ pub fn end(has_succeeded: bool) {
 }
 
 /// Prints a command's only document, on one line.
-pub fn document(value: &impl Serialize) {
+pub fn print_document(value: &impl Serialize) {
     let value = json!(value);
     state().printed = Printed::Document;
     print::line(format_args!("{value}"));
 }
 
 /// Prints a command's only document, indented unless the format is `jsonl`.
-pub fn indented(value: &impl Serialize) {
+pub fn print_indented(value: &impl Serialize) {
     if !is_array() {
-        return document(value);
+        return print_document(value);
     }
     state().printed = Printed::Document;
     print::line(format_args!("{:#}", json!(value)));
 }
 
 /// Prints a whole list, which may be empty.
-pub fn list(items: &[impl Serialize]) {
+pub fn print_list(items: &[impl Serialize]) {
     state().printed = Printed::EmptyList;
     for value in items {
-        item(value);
+        print_item(value);
     }
 }
 
 /// Prints the next item of a list.
-pub fn item(value: &impl Serialize) {
+pub fn print_item(value: &impl Serialize) {
     let value = json!(value);
-    print::end_if_failed(Lines.write_all(format!("{value}\n").as_bytes()));
+    print::exit_if_failed(Lines.write_all(format!("{value}\n").as_bytes()));
 }
 
 /// Prints the next item and ignores a closed pipe, for commands that have more to do.
-pub fn try_item(value: &impl Serialize) {
+pub fn try_print_item(value: &impl Serialize) {
     let value = json!(value);
     let _ = io::stdout().write_all(&apply_layout(format!("{value}\n").as_bytes()));
 }
@@ -195,30 +195,30 @@ fn as_array(lines: &[u8], printed: &mut Printed) -> Vec<u8> {
 }
 
 /// Changes the command's JSON result. Does nothing if the format is text.
-pub fn update(change: impl FnOnce(&mut Map<String, Value>)) {
+pub fn update_result(change: impl FnOnce(&mut Map<String, Value>)) {
     if is_json() {
         change(state().result.get_or_insert_default());
     }
 }
 
 /// Adds the members of an object to the result. They replace earlier ones of the same name.
-pub fn merge(object: &impl Serialize) {
-    update(|result| {
+pub fn merge_into_result(object: &impl Serialize) {
+    update_result(|result| {
         if let Value::Object(members) = json!(object) {
             result.extend(members);
         }
     });
 }
 
-pub fn set(name: &str, value: &impl Serialize) {
-    update(|result| {
+pub fn set_result_member(name: &str, value: &impl Serialize) {
+    update_result(|result| {
         result.insert(name.to_owned(), json!(value));
     });
 }
 
 /// Adds an object to an array of the result. It replaces an earlier one with the same `id`.
 pub fn push(name: &str, object: &impl Serialize) {
-    update(|result| {
+    update_result(|result| {
         let new = json!(object);
         if let Value::Array(items) = result.entry(name).or_insert_with(|| json!([])) {
             match items
@@ -244,7 +244,7 @@ pub fn without_recording_result<T>(work: impl FnOnce() -> T) -> T {
 pub fn print_result_now() {
     let result = state().result.take();
     if let Some(result) = result {
-        indented(&Value::Object(result));
+        print_indented(&Value::Object(result));
     }
 }
 
@@ -252,7 +252,7 @@ pub fn print_result_now() {
 pub fn print_result_as_item() {
     let result = state().result.take();
     if let Some(result) = &result {
-        try_item(result);
+        try_print_item(result);
     }
 }
 

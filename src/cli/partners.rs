@@ -7,7 +7,7 @@ use api_types::protection::Standing;
 use clap::{Args, Subcommand};
 
 use super::address::address;
-use super::print::or_never;
+use super::print::format_time_or_never;
 use super::table::{Table, all_pages};
 use super::{Failure, Format, Host, requests};
 
@@ -95,8 +95,8 @@ fn row(known_source: &Standing) -> [String; 5] {
     [
         source.clone(),
         format!("{system}{name}"),
-        or_never(Some(since)),
-        or_never(Some(until)),
+        format_time_or_never(Some(since)),
+        format_time_or_never(Some(until)),
         why.clone(),
     ]
 }

@@ -42,12 +42,12 @@ pub fn secret(text: fmt::Arguments<'_>) {
 
 /// Prints a line in any format. Ends the process if the pipe is closed.
 pub fn line(text: fmt::Arguments<'_>) {
-    end_if_failed(writeln!(io::stdout(), "{text}"));
+    exit_if_failed(writeln!(io::stdout(), "{text}"));
 }
 
 /// Ends the process if standard output cannot be written.
-pub fn end_if_failed(written: io::Result<()>) {
-    if let Err(error) = end_if_closed(written) {
+pub fn exit_if_failed(written: io::Result<()>) {
+    if let Err(error) = exit_if_closed(written) {
         eprintln!("palisade: print: {error}");
         exit(1);
     }
@@ -63,16 +63,16 @@ pub struct Output;
 
 impl Write for Output {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        end_if_closed(io::stdout().write(bytes))
+        exit_if_closed(io::stdout().write(bytes))
     }
 
     fn flush(&mut self) -> io::Result<()> {
-        end_if_closed(io::stdout().flush())
+        exit_if_closed(io::stdout().flush())
     }
 }
 
 /// Ends the process if the pipe is closed.
-fn end_if_closed<T>(written: io::Result<T>) -> io::Result<T> {
+fn exit_if_closed<T>(written: io::Result<T>) -> io::Result<T> {
     match written {
         Err(error) if error.kind() == ErrorKind::BrokenPipe => exit(0),
         written => written,
@@ -85,7 +85,7 @@ pub fn or_dash(value: Option<impl ToString>) -> String {
 }
 
 /// A time of the API for a column; "never" if there is none.
-pub fn or_never(time: Option<&Time>) -> String {
+pub fn format_time_or_never(time: Option<&Time>) -> String {
     time.and_then(|Time(at)| Timestamp::parse(at))
         .map_or_else(|| "never".to_owned(), moment)
 }
@@ -96,7 +96,7 @@ pub fn counted(count: u64, singular: &str, plural: &str) -> String {
 }
 
 /// Escapes the characters in untrusted text that could control a terminal or deceive a reader.
-pub fn plain(text: &str) -> String {
+pub fn escape_for_terminal(text: &str) -> String {
     if text
         .bytes()
         .all(|byte| byte.is_ascii_alphanumeric() || b" .,:-/".contains(&byte))
@@ -111,7 +111,7 @@ pub fn plain(text: &str) -> String {
 
 /// Describes the scope of a block: the address, and the port and telephone system if it is limited
 /// to them.
-pub(crate) fn blocked_part(address: &str, port: Option<u16>, system: Option<&str>) -> String {
+pub(crate) fn format_block_scope(address: &str, port: Option<u16>, system: Option<&str>) -> String {
     match (port, system) {
         (None, None) => address.to_owned(),
         (Some(port), None) => format!("{address} port {port}"),

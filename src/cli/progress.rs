@@ -135,7 +135,7 @@ impl Extent {
 }
 
 /// The columns that a line may fill without wrapping.
-fn columns() -> usize {
+fn terminal_width() -> usize {
     let size = rustix::termios::tcgetwinsize(io::stderr()).ok();
     size.and_then(|size| usize::from(size.ws_col).checked_sub(1))
         .unwrap_or(DEFAULT_COLUMNS)
@@ -144,7 +144,7 @@ fn columns() -> usize {
 /// Replaces the last line of a terminal.
 pub fn show_status_line(line: &str) {
     if io::stderr().is_terminal() {
-        let _ = io::stderr().write_all(format!("\r\x1b[K{line:.*}", columns()).as_bytes());
+        let _ = io::stderr().write_all(format!("\r\x1b[K{line:.*}", terminal_width()).as_bytes());
     }
 }
 
@@ -170,7 +170,7 @@ impl<W> ProgressWriter<W> {
         }
     }
 
-    pub fn bytes(&self) -> u64 {
+    pub fn bytes_written(&self) -> u64 {
         self.extent.done
     }
 }

@@ -70,7 +70,7 @@ fn rebuild(arguments: &ProjectionArguments) -> Result<(), Failure> {
         {
             drop(progress);
             TABLE.print(&items, arguments.format);
-            return verdict(&items);
+            return require_equal_rebuild(&items);
         }
         if let Some(done) = items
             .iter()
@@ -86,7 +86,7 @@ fn rebuild(arguments: &ProjectionArguments) -> Result<(), Failure> {
 }
 
 /// Fails unless every old projection was equal to its rebuilt one.
-fn verdict(items: &[Received<Projection>]) -> Result<(), Failure> {
+fn require_equal_rebuild(items: &[Received<Projection>]) -> Result<(), Failure> {
     let last_rebuilds = items
         .iter()
         .filter_map(|item| Some((item, item.last_rebuild.as_ref()?)));
@@ -179,8 +179,8 @@ mod tests {
 
     #[test]
     fn a_projection_that_differed_from_the_log_is_a_failure() {
-        assert!(verdict(&[item("equal")]).is_ok());
-        let diverged = verdict(&[item("equal"), item("differed")]).unwrap_err();
+        assert!(require_equal_rebuild(&[item("equal")]).is_ok());
+        let diverged = require_equal_rebuild(&[item("equal"), item("differed")]).unwrap_err();
         assert_eq!(diverged.exit_code(), 1);
         assert!(
             diverged
@@ -189,7 +189,7 @@ mod tests {
             "{diverged}"
         );
         assert!(
-            verdict(&[item("failed")])
+            require_equal_rebuild(&[item("failed")])
                 .unwrap_err()
                 .to_string()
                 .contains("could not rebuild views@1")

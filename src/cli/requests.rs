@@ -58,12 +58,12 @@ impl<'de, T: DeserializeOwned> Deserialize<'de> for Received<T> {
 }
 
 pub fn get<T: DeserializeOwned>(host: &Host, path: &str) -> Result<T, Failure> {
-    read(block_on(host.client()?.ask("GET", path, None))?)
+    parse_response(block_on(host.client()?.ask("GET", path, None))?)
 }
 
 /// Records that `--confirm` was given, so that changes go through even if the host warns that they
 /// are harmful.
-pub fn confirm_harm() {
+pub fn set_confirmed() {
     IS_CONFIRMED.store(true, Ordering::Relaxed);
 }
 
@@ -89,8 +89,8 @@ pub fn send<T: DeserializeOwned>(
     path: &str,
     body: &impl Serialize,
 ) -> Result<T, Failure> {
-    let body = request(body)?;
-    read_change(send_with_confirmation(path, |path| {
+    let body = to_json_body(body)?;
+    parse_and_record_response(send_with_confirmation(path, |path| {
         block_on(host.client()?.ask(method, path, Some(&body)))
     })?)
 }
@@ -101,7 +101,7 @@ pub fn send_empty<T: DeserializeOwned>(
     method: &str,
     path: &str,
 ) -> Result<T, Failure> {
-    read_change(send_with_confirmation(path, |path| {
+    parse_and_record_response(send_with_confirmation(path, |path| {
         block_on(host.client()?.ask(method, path, None))
     })?)
 }
@@ -109,7 +109,7 @@ pub fn send_empty<T: DeserializeOwned>(
 /// Reads `read_path`, and sends a change whose body depends on what was read. `edit` is called
 /// again if a concurrent change intervenes. A body that names only the changed fields does not need
 /// this, since the host retries it.
-pub fn edit<Shown: DeserializeOwned, Body: Serialize, Written: DeserializeOwned>(
+pub fn read_modify_write<Shown: DeserializeOwned, Body: Serialize, Written: DeserializeOwned>(
     host: &Host,
     read_path: &str,
     method: &str,
@@ -120,34 +120,34 @@ pub fn edit<Shown: DeserializeOwned, Body: Serialize, Written: DeserializeOwned>
     loop {
         let current = block_on(host.client()?.ask("GET", read_path, None))?;
         let tag = current.tag;
-        let body = request(&edit(read(current)?)?)?;
+        let body = to_json_body(&edit(parse_response(current)?)?)?;
         let version = tag.context("the host's answer has no ETag")?;
         let answer = send_with_confirmation(path, |path| {
             block_on(
                 host.client()?
-                    .ask_if_unchanged(method, path, &body, version),
+                    .send_if_unchanged(method, path, &body, version),
             )
         })?;
         if answer.status != 412 || round == api_types::MAX_CHANGE_ROUNDS {
-            return read_change(answer);
+            return parse_and_record_response(answer);
         }
         round += 1;
     }
 }
 
 /// The body of a request, for a caller that uses the `Client` itself.
-pub fn request(body: &impl Serialize) -> Result<Value, Failure> {
+pub fn to_json_body(body: &impl Serialize) -> Result<Value, Failure> {
     Ok(serde_json::to_value(body).context("write the request")?)
 }
 
 /// Reads a successful answer.
-pub fn read<T: DeserializeOwned>(answer: Answer) -> Result<T, Failure> {
-    parse(&checked(answer)?)
+pub fn parse_response<T: DeserializeOwned>(answer: Answer) -> Result<T, Failure> {
+    parse(&body_or_failure(answer)?)
 }
 
 /// Reads the answer to a change, and adds it to the command's result.
-pub fn read_change<T: DeserializeOwned>(answer: Answer) -> Result<T, Failure> {
-    parse(&checked(answer).inspect(output::merge)?)
+pub fn parse_and_record_response<T: DeserializeOwned>(answer: Answer) -> Result<T, Failure> {
+    parse(&body_or_failure(answer).inspect(output::merge_into_result)?)
 }
 
 fn parse<T: DeserializeOwned>(body: &Value) -> Result<T, Failure> {
@@ -178,7 +178,7 @@ where
 }
 
 /// Returns the body of a successful answer, and turns any other answer into a [`Failure`].
-pub fn checked(answer: Answer) -> Result<serde_json::Value, Failure> {
+pub fn body_or_failure(answer: Answer) -> Result<serde_json::Value, Failure> {
     if let Some(behind) = &answer.behind {
         eprintln!("{}", lag_warning(behind));
     }
@@ -206,7 +206,7 @@ pub fn checked(answer: Answer) -> Result<serde_json::Value, Failure> {
         (400 | 422, _) => Err(Failure::Usage(detail)),
         (403 | 404 | 409 | 412, _) => Err(Failure::Refused(detail)),
         (_, ProblemCode::SiteUnreachable) => {
-            Err(Failure::Failed(anyhow::anyhow!(print::plain(&detail))))
+            Err(Failure::Failed(anyhow::anyhow!(print::escape_for_terminal(&detail))))
         }
         (status, code) => Err(Failure::Failed(anyhow::anyhow!(
             "the host answered {status} {code}: {detail}"

@@ -5,7 +5,7 @@ use api_types::access::{PostRole, Privilege, Role, Written};
 use clap::{Args, Subcommand};
 
 use super::access::privileges;
-use super::client::{escaped, named};
+use super::client::{percent_encoded, parse_non_empty};
 use super::requests::Received;
 use super::table::{Table, joined};
 use super::{Failure, Format, Host, output, requests};
@@ -74,7 +74,7 @@ pub enum Command {
 #[derive(Args)]
 pub struct Named {
     /// Name of the role: lower-case letters, digits and hyphens
-    #[arg(value_parser = named)]
+    #[arg(value_parser = parse_non_empty)]
     name: String,
     #[command(flatten)]
     host: Host,
@@ -89,9 +89,9 @@ pub fn run(command: &Command) -> Result<(), Failure> {
             role: Named { name, host },
             format,
         } => {
-            let role: Received<Role> = requests::get(host, &format!("/roles/{}", escaped(name)))?;
+            let role: Received<Role> = requests::get(host, &format!("/roles/{}", percent_encoded(name)))?;
             match format {
-                Format::Json => output::document(&role),
+                Format::Json => output::print_document(&role),
                 Format::Text => {
                     for (heading, value) in TABLE.headings.iter().zip(row(&role)) {
                         println!("{}: {}", heading.to_lowercase(), value.replace(',', ", "));
@@ -115,7 +115,7 @@ pub fn run(command: &Command) -> Result<(), Failure> {
             println!("added role {name}");
         }
         Command::Remove(Named { name, host }) => {
-            requests::send_empty::<Written>(host, "DELETE", &format!("/roles/{}", escaped(name)))?;
+            requests::send_empty::<Written>(host, "DELETE", &format!("/roles/{}", percent_encoded(name)))?;
             println!("removed role {name}");
         }
     }

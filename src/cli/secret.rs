@@ -36,7 +36,7 @@ pub fn read(name: &str, file: Option<&Path>) -> Result<String, Failure> {
 }
 
 /// Reads a password from standard input. Leading and trailing spaces are kept, as in the console.
-pub fn password() -> Result<String, Failure> {
+pub fn read_password() -> Result<String, Failure> {
     let read = if io::stdin().is_terminal() {
         from_terminal("password", || {
             next_line(&mut io::stdin().lock().take(MAX_READ_BYTES))
@@ -101,7 +101,7 @@ fn next_line(input: &mut impl BufRead) -> io::Result<String> {
     let mut bytes = Vec::new();
     input.read_until(b'\n', &mut bytes)?;
     let text = decode(&bytes)
-        .whole()
+        .into_valid_text()
         .map_err(|line| io::Error::other(line.advice))?;
     text.lines()
         .next()

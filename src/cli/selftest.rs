@@ -10,7 +10,7 @@ use log_format::time::Timestamp;
 use projections::read::moment;
 
 use super::requests::{self, Received};
-use super::{Client, Failure, Format, Host, block_on, checked, output};
+use super::{Client, Failure, Format, Host, block_on, body_or_failure, output};
 
 /// How often the progress of a test is read.
 const POLL_EVERY: Duration = Duration::from_millis(200);
@@ -39,29 +39,29 @@ pub fn run(
     }: &Arguments,
 ) -> Result<(), Failure> {
     let client = host.client()?;
-    let test = block_on(test(&client, tested.as_deref()))?;
+    let test = block_on(run_test(&client, tested.as_deref()))?;
     match format {
-        Format::Json => output::document(&test),
+        Format::Json => output::print_document(&test),
         Format::Text => {
             for system in &test.systems {
-                println!("{}", line(system));
+                println!("{}", format_tested_system(system));
             }
         }
     }
-    verdict(&test)
+    require_passed(&test)
 }
 
 /// Starts a test and waits for its end.
-async fn test(client: &Client, host: Option<&str>) -> Result<Received<SelfTest>, Failure> {
+async fn run_test(client: &Client, host: Option<&str>) -> Result<Received<SelfTest>, Failure> {
     let host = match host {
         None => None,
-        Some(id_or_name) => Some(id_of(
+        Some(id_or_name) => Some(find_host_id(
             id_or_name,
-            &requests::read(client.ask("GET", "/cluster", None).await?)?,
+            &requests::parse_response(client.ask("GET", "/cluster", None).await?)?,
         )?),
     };
-    let body = requests::request(&PostSelfTest { host: host.clone() })?;
-    checked(client.ask("POST", "/selftest", Some(&body)).await?)?;
+    let body = requests::to_json_body(&PostSelfTest { host: host.clone() })?;
+    body_or_failure(client.ask("POST", "/selftest", Some(&body)).await?)?;
     let path = host.map_or_else(
         || "/selftest".to_owned(),
         |host| format!("/selftest?host={host}"),
@@ -69,7 +69,7 @@ async fn test(client: &Client, host: Option<&str>) -> Result<Received<SelfTest>,
     let mut ticker = tokio::time::interval(POLL_EVERY);
     for _ in 0..MAX_POLLS {
         ticker.tick().await;
-        let test: Received<SelfTest> = requests::read(client.ask("GET", &path, None).await?)?;
+        let test: Received<SelfTest> = requests::parse_response(client.ask("GET", &path, None).await?)?;
         if !test.running {
             return Ok(test);
         }
@@ -80,7 +80,7 @@ async fn test(client: &Client, host: Option<&str>) -> Result<Received<SelfTest>,
 }
 
 /// The id of the host with this id or name.
-fn id_of(id_or_name: &str, cluster: &Cluster) -> Result<String, Failure> {
+fn find_host_id(id_or_name: &str, cluster: &Cluster) -> Result<String, Failure> {
     let hosts = cluster.hosts.iter();
     let found = hosts
         .clone()
@@ -95,7 +95,7 @@ fn id_of(id_or_name: &str, cluster: &Cluster) -> Result<String, Failure> {
 }
 
 /// A test succeeds only if at least one system was tested and all of them passed.
-fn verdict(test: &SelfTest) -> Result<(), Failure> {
+fn require_passed(test: &SelfTest) -> Result<(), Failure> {
     let failed = |reason: String| Err(Failure::Failed(anyhow::anyhow!(reason)));
     if !test.failure.is_empty() {
         return failed(format!("the test was interrupted: {}", test.failure));
@@ -120,17 +120,17 @@ fn verdict(test: &SelfTest) -> Result<(), Failure> {
 }
 
 /// A system and the result of its test.
-fn line(
+fn format_tested_system(
     TestedSystem {
         system,
         outcome,
         detail,
     }: &TestedSystem,
 ) -> String {
-    format!("{system:<24} {}", result(outcome.as_ref(), detail))
+    format!("{system:<24} {}", format_outcome(outcome.as_ref(), detail))
 }
 
-fn result(outcome: Option<&TestOutcome>, detail: &str) -> String {
+fn format_outcome(outcome: Option<&TestOutcome>, detail: &str) -> String {
     let result = match outcome {
         Some(TestOutcome::Passed) => "passed",
         Some(TestOutcome::Unprotected) => "NOT protected",
@@ -147,7 +147,7 @@ fn result(outcome: Option<&TestOutcome>, detail: &str) -> String {
 }
 
 /// Test results of the telephone systems behind a host, failed ones first.
-pub fn protection(systems: &[Protection]) -> Vec<String> {
+pub fn protection_lines(systems: &[Protection]) -> Vec<String> {
     let (passed, others): (Vec<&Protection>, Vec<_>) = systems
         .iter()
         .partition(|system| system.outcome == TestOutcome::Passed);
@@ -161,7 +161,7 @@ pub fn protection(systems: &[Protection]) -> Vec<String> {
     let mut lines: Vec<String> = others
         .iter()
         .map(|system| {
-            let result = result(Some(&system.outcome), &system.detail);
+            let result = format_outcome(Some(&system.outcome), &system.detail);
             let last = passed_at(system)
                 .map_or("never passed".to_owned(), |at| format!("last passed {at}"));
             format!("{} {result} ({last})", system.system)
@@ -198,7 +198,7 @@ mod tests {
 
     #[test]
     fn only_a_test_with_passed_systems_is_a_success() {
-        assert!(verdict(&ended(&[Some(TestOutcome::Passed), None])).is_ok());
+        assert!(require_passed(&ended(&[Some(TestOutcome::Passed), None])).is_ok());
         for (outcomes, expected) in [
             (
                 &[Some(TestOutcome::Passed), Some(TestOutcome::Unprotected)][..],
@@ -208,14 +208,14 @@ mod tests {
             (&[None], "sensor.protects"),
             (&[], "sensor.protects"),
         ] {
-            let failure = verdict(&ended(outcomes)).unwrap_err();
+            let failure = require_passed(&ended(outcomes)).unwrap_err();
             assert!(
                 failure.exit_code() == 1 && failure.to_string().contains(expected),
                 "{failure}"
             );
         }
         assert!(
-            verdict(&SelfTest {
+            require_passed(&SelfTest {
                 failure: "gone".into(),
                 ..SelfTest::default()
             })
@@ -236,9 +236,9 @@ mod tests {
             hosts: vec![host("1", "zagreb"), host("2", "split")],
             ..Cluster::default()
         };
-        assert_eq!(id_of("split", &cluster).unwrap(), "2");
-        assert_eq!(id_of("1", &cluster).unwrap(), "1");
-        let failure = id_of("rijeka", &cluster).unwrap_err();
+        assert_eq!(find_host_id("split", &cluster).unwrap(), "2");
+        assert_eq!(find_host_id("1", &cluster).unwrap(), "1");
+        let failure = find_host_id("rijeka", &cluster).unwrap_err();
         assert!(
             failure.exit_code() == 2 && failure.to_string().contains("zagreb, split"),
             "{failure}"
@@ -265,7 +265,7 @@ mod tests {
             TestOutcome::Unprotected,
             "this host only watches",
         ));
-        let lines = protection(&systems);
+        let lines = protection_lines(&systems);
         let first = "192.0.2.9:5060 NOT protected: this host only watches (last passed 2026-01-02 03:04:05 UTC)";
         assert_eq!((lines.len(), lines[0].as_str()), (7, first));
         assert_eq!(
@@ -273,6 +273,6 @@ mod tests {
             "192.0.2.1:5060 is protected, tested 2026-01-02 03:04:05 UTC"
         );
         assert_eq!(lines[6], "2 more telephone systems are protected");
-        assert!(protection(&[]).is_empty());
+        assert!(protection_lines(&[]).is_empty());
     }
 }

@@ -65,7 +65,7 @@ pub struct Show {
 pub struct ToPreset {
     /// standard: as in a new cluster; sipprot-compat: like sipPROT, every block lasts an hour and
     /// the fourth is permanent
-    #[arg(value_parser = preset)]
+    #[arg(value_parser = parse_preset)]
     preset: Preset,
     #[command(flatten)]
     host: Host,
@@ -74,10 +74,10 @@ pub struct ToPreset {
 #[derive(Args)]
 pub struct OfRule {
     /// Name of the rule, as `palisade settings show` lists it
-    #[arg(value_parser = rule)]
+    #[arg(value_parser = parse_rule)]
     rule: Rule,
     /// off: do not run the rule; observe: report, and block no address; enforce: block
-    #[arg(value_parser = mode)]
+    #[arg(value_parser = parse_rule_mode)]
     mode: RuleMode,
     #[command(flatten)]
     host: Host,
@@ -156,7 +156,7 @@ pub fn run(command: &Command) -> Result<(), Failure> {
             |patch| patch.mode = Some(mode.as_str().into()),
             &format!("mode: {mode}"),
         ),
-        Command::Webhook(arguments) => webhook(arguments),
+        Command::Webhook(arguments) => configure_webhook(arguments),
         Command::FeedQuorum(ToQuorum { count, host }) => change(
             host,
             |patch| patch.feed_quorum = Some((*count).into()),
@@ -169,18 +169,18 @@ pub fn run(command: &Command) -> Result<(), Failure> {
         ),
         Command::Geo(arguments) => geo(arguments),
         Command::Endpoints(arguments) => endpoints::run(arguments),
-        Command::Confirm(Confirm { host }) => confirm(host),
+        Command::Confirm(Confirm { host }) => confirm_countries(host),
     }
 }
 
-fn confirm(host: &Host) -> Result<(), Failure> {
-    if read(host)?.geo.confirm_until.is_none() {
-        output::set("confirmed", &false);
+fn confirm_countries(host: &Host) -> Result<(), Failure> {
+    if fetch_settings(host)?.geo.confirm_until.is_none() {
+        output::set_result_member("confirmed", &false);
         println!("no change is on trial");
         return Ok(());
     }
     let answer: SettingsChanged = requests::send_empty(host, "POST", "/settings/firewall/confirm")?;
-    output::set("confirmed", &true);
+    output::set_result_member("confirmed", &true);
     println!("the countries are confirmed (version {})", answer.version);
     Ok(())
 }
@@ -202,12 +202,12 @@ fn apply_preset(host: &Host, preset: Preset) -> Result<(), Failure> {
         })
     };
     let answer: SettingsChanged =
-        requests::edit(host, PATH, "PUT", "/settings/firewall/preset", draft)?;
+        requests::read_modify_write(host, PATH, "PUT", "/settings/firewall/preset", draft)?;
     println!("preset: {} (version {})", preset.name(), answer.version);
     Ok(())
 }
 
-fn webhook(
+fn configure_webhook(
     ToWebhook {
         url,
         form,
@@ -248,7 +248,7 @@ fn set_webhook(host: &Host, url: &str) -> Result<(), Failure> {
     if !host.is_remote()
         && !new_url.is_empty()
         && let Some(reason) =
-            actuators::fetch::Fetcher::new(host.load()?.outside, []).objection(new_url)
+            actuators::fetch::Fetcher::new(host.load_config()?.outside, []).refusal_reason(new_url)
     {
         eprintln!("warning: the webhook will get no incidents: {reason}");
     }
@@ -307,8 +307,8 @@ fn set_countries(
     };
     requests::send::<IgnoredAny>(host, "PATCH", path, &patch)?;
     let current: Countries = requests::get(host, PATH)?;
-    output::merge(&current);
-    println!("geo: {}", countries_of(&current.geo));
+    output::merge_into_result(&current);
+    println!("geo: {}", format_country_policy(&current.geo));
     Ok(())
 }
 
@@ -327,9 +327,9 @@ fn geo_patch(policy: &str, countries: &[String]) -> Result<GeoPatch, Failure> {
             "{policy} needs countries, as in `palisade settings geo {policy} PL DE`"
         ))),
         (policy, countries) => {
-            let code = |country: &String| match projections::read_country(&country.to_uppercase()) {
+            let code = |country: &String| match projections::parse_country(&country.to_uppercase()) {
                 Some(code) => Ok(code.to_string()),
-                None => Err(Failure::Usage(projections::not_a_country(country))),
+                None => Err(Failure::Usage(projections::invalid_country_message(country))),
             };
             let countries = countries
                 .iter()
@@ -345,7 +345,7 @@ fn geo_patch(policy: &str, countries: &[String]) -> Result<GeoPatch, Failure> {
 }
 
 /// The countries that get through, as text.
-pub(crate) fn countries_of(geo: &GeoProtection) -> String {
+pub(crate) fn format_country_policy(geo: &GeoProtection) -> String {
     let countries = if geo.enabled {
         format!("{} {}", geo.policy, join_or_none(&geo.countries))
     } else {
@@ -363,9 +363,9 @@ pub(crate) fn countries_of(geo: &GeoProtection) -> String {
 fn show(Show { format, host }: &Show) -> Result<(), Failure> {
     let settings: Received<FirewallSettings> = requests::get(host, PATH)?;
     match format {
-        Format::Json => output::document(&settings),
+        Format::Json => output::print_document(&settings),
         Format::Text => {
-            for line in &text(&settings) {
+            for line in &settings_lines(&settings) {
                 println!("{line}");
             }
         }
@@ -374,7 +374,7 @@ fn show(Show { format, host }: &Show) -> Result<(), Failure> {
 }
 
 /// One line for each setting, and one for each rule.
-fn text(settings: &FirewallSettings) -> Vec<String> {
+fn settings_lines(settings: &FirewallSettings) -> Vec<String> {
     let FirewallSettings {
         sip_ports,
         bad_registrations_per_minute,
@@ -394,7 +394,7 @@ fn text(settings: &FirewallSettings) -> Vec<String> {
     let mut lines = vec![
         format!(
             "sip_ports: {}",
-            join_or_none(sip_ports.iter().map(port_range))
+            join_or_none(sip_ports.iter().map(format_port_range))
         ),
         format!("bad_registrations_per_minute: {bad_registrations_per_minute}"),
         format!("block_seconds: {}", join_or_none(block_seconds)),
@@ -402,7 +402,7 @@ fn text(settings: &FirewallSettings) -> Vec<String> {
         format!("blocked_user_agents: {}", join_or_none(blocked_user_agents)),
         format!("mode: {mode}"),
         format!("block_scope: {block_scope}"),
-        format!("geo: {}", countries_of(geo)),
+        format!("geo: {}", format_country_policy(geo)),
         format!("feed_quorum: {feed_quorum}"),
         format!("webhook: {}", join_or_none([webhook])),
     ];
@@ -433,7 +433,7 @@ fn join_or_none(values: impl IntoIterator<Item: ToString>) -> String {
 }
 
 /// Formats a port range, such as `5060` or `5070-5079`.
-fn port_range(Ports { first, last }: &Ports) -> String {
+fn format_port_range(Ports { first, last }: &Ports) -> String {
     if first == last {
         first.to_string()
     } else {
@@ -441,21 +441,21 @@ fn port_range(Ports { first, last }: &Ports) -> String {
     }
 }
 
-fn read(host: &Host) -> Result<FirewallSettings, Failure> {
+fn fetch_settings(host: &Host) -> Result<FirewallSettings, Failure> {
     requests::get(host, PATH)
 }
 
-fn preset(text: &str) -> Result<Preset, String> {
+fn parse_preset(text: &str) -> Result<Preset, String> {
     let names = Preset::ALL.map(Preset::name).join(" or ");
     Preset::from_name(text).ok_or_else(|| format!("choose {names}"))
 }
 
-fn rule(text: &str) -> Result<Rule, String> {
+fn parse_rule(text: &str) -> Result<Rule, String> {
     let names = Rule::ALL.map(Rule::name).join(", ");
     Rule::from_name(text).ok_or_else(|| format!("choose one of {names}"))
 }
 
-fn mode(text: &str) -> Result<RuleMode, String> {
+fn parse_rule_mode(text: &str) -> Result<RuleMode, String> {
     RuleMode::from_name(text)
         .ok_or_else(|| "choose off, observe or enforce; account-fraud also has stop-new".to_owned())
 }
@@ -499,7 +499,7 @@ mod tests {
             ..FirewallSettings::default()
         };
         assert_eq!(
-            text(&settings),
+            settings_lines(&settings),
             [
                 "sip_ports: 5060, 5070-5079",
                 "bad_registrations_per_minute: 10",
@@ -520,7 +520,7 @@ mod tests {
 
     #[test]
     fn a_trial_says_how_long_it_takes_and_how_to_end_it() {
-        let text = countries_of(&GeoProtection {
+        let text = format_country_policy(&GeoProtection {
             confirm_seconds: Some(117),
             ..geo("allow", &["PL"])
         });
@@ -533,15 +533,15 @@ mod tests {
 
     #[test]
     fn names_that_are_not_there_say_which_are() {
-        assert_eq!(preset("sipprot-compat"), Ok(Preset::SipprotCompat));
+        assert_eq!(parse_preset("sipprot-compat"), Ok(Preset::SipprotCompat));
         assert_eq!(
-            preset("x"),
+            parse_preset("x"),
             Err("choose standard or sipprot-compat".to_owned())
         );
-        assert_eq!(rule("toll-fraud"), Ok(Rule::TollFraud));
-        assert!(rule("R1").unwrap_err().contains("bad-registrations"));
+        assert_eq!(parse_rule("toll-fraud"), Ok(Rule::TollFraud));
+        assert!(parse_rule("R1").unwrap_err().contains("bad-registrations"));
         assert_eq!(
-            mode("on"),
+            parse_rule_mode("on"),
             Err("choose off, observe or enforce; account-fraud also has stop-new".to_owned())
         );
     }

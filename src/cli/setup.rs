@@ -33,7 +33,7 @@ pub(crate) use self::answers::Invitation;
 pub use self::arguments::Arguments;
 use self::identity::Identity;
 use self::prompter::Prompter;
-use super::finding::{Health, report};
+use super::finding::{Health, print_findings};
 use super::host::DEFAULT_CONFIG_PATH;
 use super::{Failure, Format, Host, check, cluster, output, print, requests};
 
@@ -53,9 +53,9 @@ struct Outcome {
 }
 
 impl Outcome {
-    fn changed(&mut self, description: impl Into<String>) {
+    fn record_change(&mut self, description: impl Into<String>) {
         let description = description.into();
-        println!("{}", print::plain(&description));
+        println!("{}", print::escape_for_terminal(&description));
         self.changes.push(description);
     }
 
@@ -65,7 +65,7 @@ impl Outcome {
     }
 
     /// Shows a secret once: as text below its heading, or in the JSON.
-    fn secret(&mut self, member: &str, heading: &str, secret: &str) {
+    fn show_secret(&mut self, member: &str, heading: &str, secret: &str) {
         self.set(member, secret);
         print::secret(format_args!("\n{heading}\n  {secret}\n"));
     }
@@ -96,7 +96,7 @@ pub fn run(arguments: &Arguments) -> Result<(), Failure> {
         let advice = "a witness runs nothing; leave out --devices, and the options for servers and for the first host";
         return Err(Failure::Usage(advice.to_owned()));
     }
-    let prompter = Prompter::of(options);
+    let prompter = Prompter::for_options(options);
     if prompter == Prompter::Piped {
         let staging = installation.prepare()?;
         let identity = Identity::ask(arguments, prompter, || Ok(None))?;
@@ -104,8 +104,8 @@ pub fn run(arguments: &Arguments) -> Result<(), Failure> {
         return install(&installation, &staging);
     }
     let mut outcome = Outcome::default();
-    let result = output::without_recording_result(|| match why_no_service(arguments) {
-        None if options.witness => witness(arguments, &installation, &mut outcome),
+    let result = output::without_recording_result(|| match reason_service_is_unavailable(arguments) {
+        None if options.witness => set_up_witness(arguments, &installation, &mut outcome),
         None => set_up_whole_host(arguments, &installation, &mut outcome),
         Some(reason) if arguments.given.needs_service() => Err(Failure::Refused(format!(
             "{reason}, so setup only writes the host's files; leave out the options for servers and for the first host"
@@ -115,13 +115,13 @@ pub fn run(arguments: &Arguments) -> Result<(), Failure> {
     if result.is_ok() && outcome.changes.is_empty() {
         println!("Nothing was changed.");
     }
-    output::merge(&outcome.members);
-    output::set("changed", &!outcome.changes.is_empty());
-    output::set("changes", &outcome.changes);
+    output::merge_into_result(&outcome.members);
+    output::set_result_member("changed", &!outcome.changes.is_empty());
+    output::set_result_member("changes", &outcome.changes);
     result
 }
 
-fn why_no_service(arguments: &Arguments) -> Option<&'static str> {
+fn reason_service_is_unavailable(arguments: &Arguments) -> Option<&'static str> {
     if arguments.config != Path::new(DEFAULT_CONFIG_PATH)
         || arguments.state != Path::new(DEFAULT_STATE_DIR)
     {
@@ -142,32 +142,32 @@ fn set_up_files_only(
     installation: &Installation,
     outcome: &mut Outcome,
 ) -> Result<(), Failure> {
-    if !is_set_up(arguments, installation, outcome)? {
+    if !resume_and_check_installed(arguments, installation, outcome)? {
         let staging = installation.prepare()?;
-        Identity::ask(arguments, Prompter::of(&arguments.given), || Ok(None))?.write(&staging)?;
-        adopt(installation, &staging, outcome)?;
+        Identity::ask(arguments, Prompter::for_options(&arguments.given), || Ok(None))?.write(&staging)?;
+        install_staged_files(installation, &staging, outcome)?;
     }
-    let config = load(installation, outcome)?;
-    report(&check::findings(&config), Format::Text)?;
+    let config = load_and_record_config(installation, outcome)?;
+    print_findings(&check::findings(&config), Format::Text)?;
     print_how_to_start(installation.configuration());
     Ok(())
 }
 
-fn witness(
+fn set_up_witness(
     arguments: &Arguments,
     installation: &Installation,
     outcome: &mut Outcome,
 ) -> Result<(), Failure> {
     let _setup_lock = machine::lock()?;
-    let is_new = !is_set_up(arguments, installation, outcome)?;
+    let is_new = !resume_and_check_installed(arguments, installation, outcome)?;
     if is_new {
         let staging = installation.prepare()?;
-        Identity::ask(arguments, Prompter::of(&arguments.given), || Ok(None))?.write(&staging)?;
-        adopt(installation, &staging, outcome)?;
+        Identity::ask(arguments, Prompter::for_options(&arguments.given), || Ok(None))?.write(&staging)?;
+        install_staged_files(installation, &staging, outcome)?;
     }
-    let config = load(installation, outcome)?;
+    let config = load_and_record_config(installation, outcome)?;
     let host = Host::local(installation.configuration());
-    start(&config, &host, outcome)?;
+    start_service_and_wait(&config, &host, outcome)?;
     if !is_new && !is_witness(&host)? {
         let advice = "to make it one, remove it from its cluster and purge the package";
         return Err(Failure::Refused(format!(
@@ -196,11 +196,11 @@ fn set_up_whole_host(
     outcome: &mut Outcome,
 ) -> Result<(), Failure> {
     let options = &arguments.given;
-    let prompter = Prompter::of(&arguments.given);
+    let prompter = Prompter::for_options(&arguments.given);
     let _setup_lock = machine::lock()?;
     bridge::undo_unconfirmed(outcome)?;
     let mut bridge = None;
-    let new_host = if is_set_up(arguments, installation, outcome)? {
+    let new_host = if resume_and_check_installed(arguments, installation, outcome)? {
         bridge = bridge::choose(options, prompter, bridge::Proposal::None)?;
         None
     } else {
@@ -217,7 +217,7 @@ fn set_up_whole_host(
         .as_ref()
         .map(|_| pool::choose(options, prompter))
         .transpose()?;
-    first_host::check(options, bridge.as_ref())?;
+    first_host::check_options(options, bridge.as_ref())?;
     bridge
         .iter()
         .try_for_each(|bridge| bridge.make(prompter, outcome))?;
@@ -227,14 +227,14 @@ fn set_up_whole_host(
             "`palisade setup` finishes this host.\n",
         )?;
         identity.write(&staging)?;
-        adopt(installation, &staging, outcome)?;
+        install_staged_files(installation, &staging, outcome)?;
     }
-    let config = load(installation, outcome)?;
+    let config = load_and_record_config(installation, outcome)?;
     if let Some(bridge) = &bridge {
         bridge.warn_if_unwatched(&config);
     }
     let host = Host::local(installation.configuration());
-    start(&config, &host, outcome)?;
+    start_service_and_wait(&config, &host, outcome)?;
     if !is_witness(&host)? {
         pool::make(disks, options, &host, outcome)?;
     } else if arguments::unless_none(&options.erase_disks).is_some() {
@@ -247,7 +247,7 @@ fn set_up_whole_host(
     if is_first && Path::new(UNFINISHED_MARKER).exists() {
         first_host::adopt_host_time_zone(&host, outcome)?;
     }
-    home::take(
+    home::set_home_country(
         options,
         prompter,
         is_first && Path::new(UNFINISHED_MARKER).exists(),
@@ -282,13 +282,13 @@ fn set_up_whole_host(
 }
 
 /// Finishes installing the files of an interrupted run, and returns whether the host has its files.
-fn is_set_up(
+fn resume_and_check_installed(
     arguments: &Arguments,
     installation: &Installation,
     outcome: &mut Outcome,
 ) -> Result<bool, Failure> {
-    if let Some(staging) = installation.interrupted()? {
-        adopt(installation, &staging, outcome)?;
+    if let Some(staging) = installation.recover_interrupted_staging()? {
+        install_staged_files(installation, &staging, outcome)?;
     }
     let exists = installation.configuration().exists();
     if exists {
@@ -300,24 +300,24 @@ fn is_set_up(
     Ok(exists)
 }
 
-fn adopt(
+fn install_staged_files(
     installation: &Installation,
     staging: &Path,
     outcome: &mut Outcome,
 ) -> Result<(), Failure> {
     installation.adopt(staging)?;
-    outcome.changed(format!("wrote {}", installation.configuration().display()));
+    outcome.record_change(format!("wrote {}", installation.configuration().display()));
     Ok(())
 }
 
-fn load(installation: &Installation, outcome: &mut Outcome) -> Result<Config, Failure> {
+fn load_and_record_config(installation: &Installation, outcome: &mut Outcome) -> Result<Config, Failure> {
     let config = config::load(installation.configuration())?;
     outcome.set("host", config.host);
     outcome.set("configuration", installation.configuration().display());
     Ok(config)
 }
 
-fn start(config: &Config, host: &Host, outcome: &mut Outcome) -> Result<(), Failure> {
+fn start_service_and_wait(config: &Config, host: &Host, outcome: &mut Outcome) -> Result<(), Failure> {
     if !["is-enabled", "is-active"]
         .iter()
         .all(|query| machine::succeeds("systemctl", &[query, UNIT]))
@@ -326,14 +326,14 @@ fn start(config: &Config, host: &Host, outcome: &mut Outcome) -> Result<(), Fail
         if !findings.iter().any(|finding| finding.health == Health::Bad) {
             findings.retain(|finding| finding.health == Health::Limited);
         }
-        report(&findings, Format::Text)?;
+        print_findings(&findings, Format::Text)?;
         machine::run("systemctl", &["enable", "--now", UNIT])?;
-        outcome.changed(format!("started {} as host {}", config.name, config.host));
+        outcome.record_change(format!("started {} as host {}", config.name, config.host));
     }
     let has_caught_up = || {
         let answer = requests::block_on(host.client()?.ask("GET", "/cluster", None))?;
         let is_current =
-            answer.behind.is_none() && requests::read::<Cluster>(answer)?.leader.is_some();
+            answer.behind.is_none() && requests::parse_response::<Cluster>(answer)?.leader.is_some();
         is_current.then_some(()).ok_or(Failure::NoLeader)
     };
     machine::retry(machine::READY_TIMEOUT, has_caught_up).inspect_err(|_| {
@@ -354,10 +354,10 @@ pub(crate) fn install(installation: &Installation, folder: &Path) -> Result<(), 
         );
     }
     let config = config::load(file)?;
-    output::set("host", &config.host.to_string());
-    output::set("configuration", &file.to_string_lossy());
+    output::set_result_member("host", &config.host.to_string());
+    output::set_result_member("configuration", &file.to_string_lossy());
     println!("host {}: {}", config.host, file.display());
-    report(&check::findings(&config), Format::Text)?;
+    print_findings(&check::findings(&config), Format::Text)?;
     print_how_to_start(file);
     Ok(())
 }

@@ -17,9 +17,9 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::print::{counted, or_dash, or_never, plain};
-use super::settings::countries_of;
-use super::table::{Table, pages};
+use super::print::{counted, or_dash, format_time_or_never, escape_for_terminal};
+use super::settings::format_country_policy;
+use super::table::{Table, collect_pages};
 use super::{
     Answer, Client, Failure, Format, Host, Received, alerts, block_on, cluster, output, requests,
 };
@@ -91,22 +91,22 @@ const HOSTS: Table<ClusterHost, 5> = Table {
 };
 
 pub fn run(Arguments { format, host }: &Arguments) -> Result<(), Failure> {
-    let responses = StatusResponses::ask(host)?;
+    let responses = StatusResponses::fetch(host)?;
     match format {
         Format::Text => {
             for line in &responses.lines() {
                 println!("{line}");
             }
         }
-        Format::Json => output::document(&responses.json()?),
+        Format::Json => output::print_document(&responses.json()?),
     }
-    cluster::verdict(&responses.cluster)
+    cluster::require_working_cluster(&responses.cluster)
 }
 
 /// Fetches a path without warning that the host is behind, since the first answer has already done
 /// so.
 fn get<T: DeserializeOwned>(client: &Client, path: &str) -> Result<T, Failure> {
-    requests::read(Answer {
+    requests::parse_response(Answer {
         behind: None,
         ..block_on(client.ask("GET", path, None))?
     })
@@ -118,7 +118,7 @@ fn items<T: DeserializeOwned>(client: &Client, path: &str) -> Result<Vec<T>, Fai
 
 /// Fetches data that only the text output shows. A role may be allowed to see attacks but not this
 /// data.
-fn for_text<T>(read: impl FnOnce() -> Result<T, Failure>) -> Result<Option<T>, Failure> {
+fn fetch_if_text_output<T>(read: impl FnOnce() -> Result<T, Failure>) -> Result<Option<T>, Failure> {
     match (!output::is_json()).then(read).transpose() {
         Err(Failure::Refused(_)) => Ok(None),
         answer => answer,
@@ -126,19 +126,19 @@ fn for_text<T>(read: impl FnOnce() -> Result<T, Failure>) -> Result<Option<T>, F
 }
 
 impl StatusResponses {
-    fn ask(host: &Host) -> Result<Self, Failure> {
+    fn fetch(host: &Host) -> Result<Self, Failure> {
         let cluster = requests::get(host, "/cluster")?;
         let client = &host.client()?;
         Ok(Self {
             cluster,
             summary: get(client, "/summary")?,
             settings: get(client, "/settings/firewall")?,
-            feeds: for_text(|| items(client, "/feeds"))?.unwrap_or_default(),
-            servers: for_text(|| pages(|page| get(client, &format!("/vps?{page}"))))?,
-            jobs: for_text(|| items(client, "/schedules"))?,
-            storage: for_text(|| items(client, "/storage"))?,
-            alerts: pages(|page| get(client, &format!("/alerts?{page}")))?,
-            overview: for_text(|| get(client, "/overview"))?,
+            feeds: fetch_if_text_output(|| items(client, "/feeds"))?.unwrap_or_default(),
+            servers: fetch_if_text_output(|| collect_pages(|page| get(client, &format!("/vps?{page}"))))?,
+            jobs: fetch_if_text_output(|| items(client, "/schedules"))?,
+            storage: fetch_if_text_output(|| items(client, "/storage"))?,
+            alerts: collect_pages(|page| get(client, &format!("/alerts?{page}")))?,
+            overview: fetch_if_text_output(|| get(client, "/overview"))?,
         })
     }
 
@@ -149,7 +149,7 @@ impl StatusResponses {
     fn dropping_host_count(&self) -> usize {
         self.hosts()
             .iter()
-            .filter(|host| is_heard(host) && host.firewall.mode == FirewallMode::Enforcing)
+            .filter(|host| has_recent_report(host) && host.firewall.mode == FirewallMode::Enforcing)
             .filter(|host| !self.is_bypassed(host))
             .count()
     }
@@ -164,7 +164,7 @@ impl StatusResponses {
                     .as_ref()
                     .is_some_and(|name| name.name == host.name)
         };
-        is_heard(host)
+        has_recent_report(host)
             && host.firewall.mode == FirewallMode::Enforcing
             && self.alerts.iter().any(shows_bypass)
     }
@@ -203,16 +203,16 @@ impl StatusResponses {
         lines.extend(cluster::server_notes(&self.cluster));
         lines.push(String::new());
         lines.extend([
-            format!("Servers    {}", self.service()),
-            format!("Backups    {}", self.backups()),
-            format!("Space      {}", self.space()),
+            format!("Servers    {}", self.format_servers()),
+            format!("Backups    {}", self.format_backups()),
+            format!("Space      {}", self.format_space()),
             format!("Attacks    {hour} in the last hour, {day} in the last 24 hours"),
             format!("Blocks     {dynamic} blocked, {soft} soft-blocked, {denied} on the denylist"),
             format!("Feeds      {}", self.feeds_in_force()),
-            format!("Countries  {}", countries_of(&self.settings.geo)),
+            format!("Countries  {}", format_country_policy(&self.settings.geo)),
             String::new(),
         ]);
-        lines.extend(self.answers());
+        lines.extend(self.overview_lines());
         let attention_lines = alerts::lines(&self.alerts);
         lines.push(
             if attention_lines.is_empty() {
@@ -226,7 +226,7 @@ impl StatusResponses {
             attention_lines
                 .iter()
                 .take(MAX_SHOWN)
-                .map(|line| format!("- {}", plain(line))),
+                .map(|line| format!("- {}", escape_for_terminal(line))),
         );
         if let more @ 1.. = attention_lines.len().saturating_sub(MAX_SHOWN) {
             lines.push(format!("- {more} more: `palisade alerts` has all"));
@@ -236,7 +236,7 @@ impl StatusResponses {
 
     /// The summary lines that the console's overview also shows, once there is something to
     /// summarise.
-    fn answers(&self) -> Vec<String> {
+    fn overview_lines(&self) -> Vec<String> {
         let has_verdict = |overview: &&Overview| {
             ![OverviewAnswer::Nothing, OverviewAnswer::default()].contains(&overview.answers.phones)
         };
@@ -253,7 +253,7 @@ impl StatusResponses {
             .into_iter()
             .filter(|(_, answer)| **answer != OverviewAnswer::Nothing);
         let lines = answered.map(|(question, answer)| {
-            format!("{question:29}{}", plain(&answer.as_str().replace('_', " ")))
+            format!("{question:29}{}", escape_for_terminal(&answer.as_str().replace('_', " ")))
         });
         lines.chain([String::new()]).collect()
     }
@@ -263,7 +263,7 @@ impl StatusResponses {
         let protecting = || self.hosts().iter().filter(|host| !host.witness);
         let host_count = protecting().count();
         let dropping = self.dropping_host_count();
-        let silent = protecting().filter(|host| !is_heard(host)).count();
+        let silent = protecting().filter(|host| !has_recent_report(host)).count();
         let hosts = counted(host_count as u64, "host", "hosts");
         let bypassed = protecting().filter(|host| self.is_bypassed(host)).count();
         if dropping + silent + bypassed == 0 {
@@ -284,7 +284,7 @@ impl StatusResponses {
     }
 
     /// The servers by state, with their phones and calls.
-    fn service(&self) -> String {
+    fn format_servers(&self) -> String {
         let servers = match self.servers.as_deref() {
             None => return NOT_ALLOWED.to_owned(),
             Some([]) => return "none".to_owned(),
@@ -299,7 +299,7 @@ impl StatusResponses {
         let states = Vec::from_iter(
             states
                 .iter()
-                .map(|(state, count)| format!("{count} {}", plain(state))),
+                .map(|(state, count)| format!("{count} {}", escape_for_terminal(state))),
         );
         let services = servers.iter().map(|server| &server.service);
         let serving = services
@@ -327,7 +327,7 @@ impl StatusResponses {
     }
 
     /// How many servers the active backup jobs cover, and how the newest run went.
-    fn backups(&self) -> String {
+    fn format_backups(&self) -> String {
         let Some(jobs) = &self.jobs else {
             return NOT_ALLOWED.to_owned();
         };
@@ -342,8 +342,8 @@ impl StatusResponses {
         let last =
             runs.max_by_key(|run| &run.started_at.0)
                 .map_or("no run yet".to_owned(), |run| {
-                    let state = plain(run.state.as_str()).replace('_', " ");
-                    format!("last run {}: {state}", or_never(Some(&run.started_at)))
+                    let state = escape_for_terminal(run.state.as_str()).replace('_', " ");
+                    format!("last run {}: {state}", format_time_or_never(Some(&run.started_at)))
                 });
         let server_count = counted(
             self.servers.as_ref().map_or(0, Vec::len) as u64,
@@ -357,7 +357,7 @@ impl StatusResponses {
     }
 
     /// The free space for servers and backups, and the host that has the smallest share left.
-    fn space(&self) -> String {
+    fn format_space(&self) -> String {
         let Some(storage) = &self.storage else {
             return NOT_ALLOWED.to_owned();
         };
@@ -385,7 +385,7 @@ impl StatusResponses {
             "{} free of {}; least on {}: {least_free_percent} %",
             format_bytes(free),
             format_bytes(total),
-            plain(host)
+            escape_for_terminal(host)
         )
     }
 
@@ -410,13 +410,13 @@ impl StatusResponses {
 }
 
 /// Whether a host's last report is recent enough to use.
-fn is_heard(host: &ClusterHost) -> bool {
+fn has_recent_report(host: &ClusterHost) -> bool {
     host.unknown_since.is_none() && host.firewall.mode != FirewallMode::Unknown
 }
 
 fn row(host: &ClusterHost) -> [String; 5] {
     let name = format!("{}{}", host.name, if host.this { " (this)" } else { "" });
-    if !is_heard(host) {
+    if !has_recent_report(host) {
         return [
             name,
             String::new(),

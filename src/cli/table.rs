@@ -5,7 +5,7 @@ use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 use crate::client::Pages;
-use crate::print::plain;
+use crate::print::escape_for_terminal;
 use crate::requests::{self, Received};
 use crate::{Answer, Failure, Format, Host, output};
 
@@ -22,18 +22,18 @@ pub fn all_pages<T: DeserializeOwned>(
     path: &str,
     filter: &str,
 ) -> Result<Vec<T>, Failure> {
-    pages(|page| requests::get(host, &format!("{path}?{page}{filter}")))
+    collect_pages(|page| requests::get(host, &format!("{path}?{page}{filter}")))
 }
 
 /// The items of all pages of a list that `get` fetches with the query of each page.
-pub fn pages<T>(get: impl Fn(&str) -> Result<List<T>, Failure>) -> Result<Vec<T>, Failure> {
+pub fn collect_pages<T>(get: impl Fn(&str) -> Result<List<T>, Failure>) -> Result<Vec<T>, Failure> {
     let mut all_items = Vec::new();
-    each_page(get, |items| all_items.extend(items))?;
+    for_each_page(get, |items| all_items.extend(items))?;
     Ok(all_items)
 }
 
 /// Fetches the pages of a list, and passes each to a callback.
-fn each_page<T>(
+fn for_each_page<T>(
     get: impl Fn(&str) -> Result<List<T>, Failure>,
     mut on_page: impl FnMut(Vec<T>),
 ) -> Result<(), Failure> {
@@ -50,7 +50,7 @@ fn each_page<T>(
 
 /// Passes the first `limit` items of a list, or all, to a callback. Returns the list's total
 /// length. `path` ends with `?` or `&`.
-pub fn each_item<T: DeserializeOwned>(
+pub fn for_each_item<T: DeserializeOwned>(
     host: &Host,
     path: &str,
     limit: Option<u64>,
@@ -72,7 +72,7 @@ pub fn each_item<T: DeserializeOwned>(
         let answer = runtime.block_on(pages.get(&format!("{path}page={page}&per={per}{as_of}")))?;
         // One warning that the host is behind is enough.
         let behind = if page == 1 { answer.behind } else { None };
-        let list: List<T> = requests::read(Answer { behind, ..answer })?;
+        let list: List<T> = requests::parse_response(Answer { behind, ..answer })?;
         for item in list.items.iter().take(remaining) {
             on_item(item);
         }
@@ -106,7 +106,7 @@ pub struct Table<T, const N: usize> {
 impl<T: DeserializeOwned, const N: usize> Table<T, N> {
     pub fn print(&self, items: &[Received<T>], format: Format) {
         match format {
-            Format::Json => output::list(items),
+            Format::Json => output::print_list(items),
             Format::Text => self.print_rows(items.iter().map(|item| (self.row)(item)).collect()),
         }
     }
@@ -114,7 +114,7 @@ impl<T: DeserializeOwned, const N: usize> Table<T, N> {
     /// Prints one item, with a line for each column.
     pub fn print_one(&self, item: &Received<T>) {
         if output::is_json() {
-            return output::indented(item);
+            return output::print_indented(item);
         }
         let width = self
             .headings
@@ -128,7 +128,7 @@ impl<T: DeserializeOwned, const N: usize> Table<T, N> {
             .zip((self.row)(item))
             .filter(|(_, cell)| !cell.is_empty())
         {
-            println!("{:<width$}  {}", heading.to_lowercase(), plain(&cell));
+            println!("{:<width$}  {}", heading.to_lowercase(), escape_for_terminal(&cell));
         }
     }
 
@@ -148,7 +148,7 @@ impl<T: DeserializeOwned, const N: usize> Table<T, N> {
         let item = items.into_iter().find(has_name).ok_or_else(|| {
             Failure::Refused(format!(
                 "there is no '{}'; `palisade {noun} list` shows the names",
-                plain(name)
+                escape_for_terminal(name)
             ))
         })?;
         self.print_one(&item);
@@ -170,10 +170,10 @@ impl<T: DeserializeOwned, const N: usize> Table<T, N> {
         format: Format,
     ) -> Result<u64, Failure> {
         if format == Format::Json {
-            return each_item::<Value>(host, path, limit, output::item);
+            return for_each_item::<Value>(host, path, limit, output::print_item);
         }
         let mut printer = self.printer();
-        let total = each_item(host, path, limit, |item| printer.add((self.row)(item)))?;
+        let total = for_each_item(host, path, limit, |item| printer.add((self.row)(item)))?;
         printer.finish();
         Ok(total)
     }
@@ -187,12 +187,12 @@ impl<T: DeserializeOwned, const N: usize> Table<T, N> {
     ) -> Result<(), Failure> {
         let mut printer = self.printer();
         let mut print = |item: &Received<T>| match format {
-            Format::Json => output::item(item),
+            Format::Json => output::print_item(item),
             Format::Text => printer.add((self.row)(item)),
         };
         for path in paths {
             let get = |page: &str| requests::get(host, &format!("{path}{page}"));
-            each_page(get, |items| items.iter().for_each(&mut print))?;
+            for_each_page(get, |items| items.iter().for_each(&mut print))?;
         }
         if format == Format::Text {
             printer.finish();
@@ -268,7 +268,7 @@ fn display_cell(cell: String) -> String {
     if cell.is_empty() {
         "-".to_owned()
     } else {
-        plain(&cell)
+        escape_for_terminal(&cell)
     }
 }
 

@@ -7,8 +7,8 @@ use clap::{Args, Subcommand};
 use log_format::event::{ApiTokenId, Privilege};
 
 use super::address::seconds;
-use super::client::{escaped, named};
-use super::print::{self, or_never, plain};
+use super::client::{percent_encoded, parse_non_empty};
+use super::print::{self, format_time_or_never, escape_for_terminal};
 use super::table::{Table, all_pages, joined};
 use super::{Failure, Format, Host, requests};
 
@@ -40,7 +40,7 @@ pub enum Command {
     /// sees its own user's
     List {
         /// List the tokens of this user
-        #[arg(long, value_name = "EMAIL", value_parser = named)]
+        #[arg(long, value_name = "EMAIL", value_parser = parse_non_empty)]
         user: Option<String>,
         /// List the tokens of all users of your customers
         #[arg(long, conflicts_with = "user")]
@@ -60,7 +60,7 @@ pub enum Command {
         #[arg(long, conflicts_with = "id")]
         all: bool,
         /// With --all: their owner [default: you; on a host, the only active administrator]
-        #[arg(long, value_name = "EMAIL", conflicts_with = "id", value_parser = named)]
+        #[arg(long, value_name = "EMAIL", conflicts_with = "id", value_parser = parse_non_empty)]
         user: Option<String>,
         #[command(flatten)]
         host: Host,
@@ -77,7 +77,7 @@ pub struct Create {
     /// What the token is for, such as monitoring
     name: String,
     /// Its owner [default: the only active administrator]
-    #[arg(long, value_name = "EMAIL", value_parser = named)]
+    #[arg(long, value_name = "EMAIL", value_parser = parse_non_empty)]
     user: Option<String>,
     /// The token may change nothing
     #[arg(long)]
@@ -109,17 +109,17 @@ pub fn run(command: &Command) -> Result<(), Failure> {
             format,
             host,
         } => {
-            let path = if *all || (user.is_none() && caller(host)?.is_none()) {
+            let path = if *all || (user.is_none() && caller_email(host)?.is_none()) {
                 ALL_TOKENS_PATH.to_owned()
             } else {
-                Owner::find(host, user.as_deref())?.tokens
+                Owner::find(host, user.as_deref())?.tokens_path
             };
             TABLE.print(&all_pages(host, &path, "")?, *format);
         }
         Command::Remove {
             id: Some(id), host, ..
         } => {
-            let id = id_of(id)?;
+            let id = parse_token_id(id)?;
             let tokens = if requests::get::<Me>(host, "/me")?.has(Privilege::TokenAdmin) {
                 ALL_TOKENS_PATH
             } else {
@@ -134,9 +134,9 @@ pub fn run(command: &Command) -> Result<(), Failure> {
             user,
             host,
         } => {
-            let Owner { email, tokens } = Owner::find(host, user.as_deref())?;
+            let Owner { email, tokens_path: tokens } = Owner::find(host, user.as_deref())?;
             requests::send_empty::<Written>(host, "DELETE", &tokens)?;
-            println!("revoked all tokens of {}", plain(&email));
+            println!("revoked all tokens of {}", escape_for_terminal(&email));
         }
         Command::Scan(arguments) => scan::run(arguments)?,
     }
@@ -167,10 +167,10 @@ fn create(arguments: &Create) -> Result<(), Failure> {
     } = requests::send(
         host,
         "POST",
-        &Owner::find(host, user.as_deref())?.tokens,
+        &Owner::find(host, user.as_deref())?.tokens_path,
         &body,
     )?;
-    let [id, _, user, rights, _, expires, _] = row(&details).map(|cell| plain(&cell));
+    let [id, _, user, rights, _, expires, _] = row(&details).map(|cell| escape_for_terminal(&cell));
     eprintln!(
         "created token {id} of {user} (rights: {rights}; expires: {expires}); it is shown only now"
     );
@@ -179,7 +179,7 @@ fn create(arguments: &Create) -> Result<(), Failure> {
 }
 
 /// Reads an id, alone or in a whole token. An error never quotes more than the public part.
-pub(crate) fn id_of(text: &str) -> Result<ApiTokenId, Failure> {
+pub(crate) fn parse_token_id(text: &str) -> Result<ApiTokenId, Failure> {
     let id = text
         .trim_start_matches("plsd_")
         .split('_')
@@ -188,7 +188,7 @@ pub(crate) fn id_of(text: &str) -> Result<ApiTokenId, Failure> {
     ApiTokenId::parse(id).ok_or_else(|| {
         Failure::Usage(format!(
             "'{:.12}' is not the id of a token; use the 8 letters and digits that `palisade token list` shows",
-            plain(id)
+            escape_for_terminal(id)
         ))
     })
 }
@@ -197,12 +197,12 @@ pub(crate) fn id_of(text: &str) -> Result<ApiTokenId, Failure> {
 struct Owner {
     email: String,
     /// The path of the tokens in the API.
-    tokens: String,
+    tokens_path: String,
 }
 
 impl Owner {
     fn find(host: &Host, requested_email: Option<&str>) -> Result<Self, Failure> {
-        let caller = caller(host)?;
+        let caller = caller_email(host)?;
         let email = match requested_email.or(caller.as_deref()) {
             Some(email) => email.to_lowercase(),
             None => only_administrator(host)?,
@@ -211,14 +211,14 @@ impl Owner {
         let tokens = if is_own {
             OWN_TOKENS_PATH.to_owned()
         } else {
-            format!("/users/{}/tokens", escaped(&email))
+            format!("/users/{}/tokens", percent_encoded(&email))
         };
-        Ok(Self { email, tokens })
+        Ok(Self { email, tokens_path: tokens })
     }
 }
 
 /// The caller's e-mail address; `None` for a host's local administrator, who has no user account.
-fn caller(host: &Host) -> Result<Option<String>, Failure> {
+fn caller_email(host: &Host) -> Result<Option<String>, Failure> {
     Ok(requests::get::<Me>(host, "/me")?
         .user
         .map(|user| user.email))
@@ -237,7 +237,7 @@ fn only_administrator(host: &Host) -> Result<String, Failure> {
         [first, ..] => format!(
             "there are {} administrators; name the owner, as in --user {}",
             users.len(),
-            plain(&first.email)
+            escape_for_terminal(&first.email)
         ),
     };
     Err(Failure::Usage(format!(
@@ -257,15 +257,15 @@ fn row(token: &ApiToken) -> [String; 7] {
             rights.push_str(&format!(" {preposition} {}", joined(limits, "")));
         }
     }
-    let mut used = or_never(token.last_used.as_ref().map(|used| &used.at));
+    let mut used = format_time_or_never(token.last_used.as_ref().map(|used| &used.at));
     used.extend(
         token
             .last_used
             .as_ref()
             .map(|used| format!(" from {}", used.address)),
     );
-    let created = or_never(Some(&token.created_at));
-    let expires = or_never(token.expires_at.as_ref());
+    let created = format_time_or_never(Some(&token.created_at));
+    let expires = format_time_or_never(token.expires_at.as_ref());
     [
         token.id.clone(),
         token.name.clone(),

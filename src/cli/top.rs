@@ -6,9 +6,9 @@ use serde::Serialize;
 use serde::de::{DeserializeOwned, IgnoredAny};
 
 use super::attacks::Search;
-use super::print::{counted, or_dash, or_never};
+use super::print::{counted, or_dash, format_time_or_never};
 use super::requests::Received;
-use super::table::{Table, each_item, joined};
+use super::table::{Table, for_each_item, joined};
 use super::{Failure, Format, Host, output};
 
 /// The default number of rows when one table is shown.
@@ -69,9 +69,9 @@ const SOURCES: Table<AttackSource, 5> = Table {
     headings: ["ATTACKS", "SOURCE", "COUNTRY", "LAST", "TYPES"],
     row: |row| {
         let country = or_dash(row.country.as_ref());
-        let last = or_never(Some(&row.last_at));
+        let last = format_time_or_never(Some(&row.last_at));
         [
-            attacks(row.attacks),
+            attack_count_cell(row.attacks),
             row.source.clone(),
             country,
             last,
@@ -84,7 +84,7 @@ const ENDPOINTS: Table<EndpointCount, 4> = Table {
     headings: ["ATTACKS", "ENDPOINT", "NAME", "CUSTOMER"],
     row: |row| {
         [
-            attacks(row.attacks),
+            attack_count_cell(row.attacks),
             row.endpoint.clone(),
             or_dash(row.name.as_ref()),
             or_dash(row.customer.as_ref()),
@@ -96,7 +96,7 @@ const CUSTOMERS: Table<CustomerCount, 2> = Table {
     headings: ["ATTACKS", "CUSTOMER"],
     row: |row| {
         [
-            attacks(row.attacks),
+            attack_count_cell(row.attacks),
             row.customer
                 .as_deref()
                 .unwrap_or("(no customer)")
@@ -109,14 +109,14 @@ const COUNTRIES: Table<CountryCount, 2> = Table {
     headings: ["ATTACKS", "COUNTRY"],
     row: |row| {
         [
-            attacks(row.attacks),
+            attack_count_cell(row.attacks),
             row.country.as_deref().unwrap_or("(unknown)").to_owned(),
         ]
     },
     empty: "",
 };
 
-fn attacks(count: usize) -> String {
+fn attack_count_cell(count: usize) -> String {
     format!("{count:>7}")
 }
 
@@ -132,12 +132,12 @@ pub fn run(
     let parameters = search.parameters()?;
     if *format == Format::Text {
         let total =
-            each_item::<IgnoredAny>(host, &format!("/attacks?{parameters}"), Some(1), |_| {})?;
+            for_each_item::<IgnoredAny>(host, &format!("/attacks?{parameters}"), Some(1), |_| {})?;
         if total == 0 {
-            println!("no attack {}", search.words());
+            println!("no attack {}", search.describe());
             return Ok(());
         }
-        println!("{} {}", counted(total, "attack", "attacks"), search.words());
+        println!("{} {}", counted(total, "attack", "attacks"), search.describe());
     }
     let limit = limit.unwrap_or(if by.is_some() {
         DEFAULT_LIMIT
@@ -199,7 +199,7 @@ impl Ranking<'_> {
         table: &Table<T, N>,
     ) -> Result<Vec<Received<T>>, Failure> {
         let mut rows = Vec::new();
-        let total = each_item(
+        let total = for_each_item(
             self.host,
             &self.path,
             Some(self.limit),
@@ -207,7 +207,7 @@ impl Ranking<'_> {
         )?;
         if self.format == Format::Json {
             for row in rows.iter() {
-                output::item(&Ranked {
+                output::print_item(&Ranked {
                     row,
                     top: self.by.name(),
                 });

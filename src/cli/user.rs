@@ -34,7 +34,7 @@ pub enum Command {
     /// End a session, or the sessions of all hosts
     SignOut {
         /// Id of the session, as `palisade user sessions` shows it
-        #[arg(required_unless_present = "all", value_parser = session_id)]
+        #[arg(required_unless_present = "all", value_parser = parse_session_id)]
         session: Option<CredentialId>,
         /// End every session
         #[arg(long, conflicts_with = "session")]
@@ -54,8 +54,8 @@ pub fn run(command: &Command) -> Result<(), Failure> {
         }
         Command::Sessions { format, host } => {
             print(&requests::get(host, "/sessions")?, *format);
-            if let Some(cluster) = &cluster(host) {
-                warn_of_gaps(cluster);
+            if let Some(cluster) = &fetch_cluster_if_allowed(host) {
+                warn_of_unreachable_hosts(cluster);
             }
         }
         Command::SignOut {
@@ -67,8 +67,8 @@ pub fn run(command: &Command) -> Result<(), Failure> {
                 session.map_or_else(|| "/sessions".to_owned(), |id| format!("/sessions/{id}"));
             let SessionsEnded { ended } = requests::send_empty(host, "DELETE", &path)?;
             println!("sessions ended: {ended}");
-            if let Some(cluster) = &cluster(host) {
-                warn_of_gaps(cluster);
+            if let Some(cluster) = &fetch_cluster_if_allowed(host) {
+                warn_of_unreachable_hosts(cluster);
             }
         }
     }
@@ -76,7 +76,7 @@ pub fn run(command: &Command) -> Result<(), Failure> {
 }
 
 /// The cluster's status, if the caller may read it.
-fn cluster(host: &Host) -> Option<Cluster> {
+fn fetch_cluster_if_allowed(host: &Host) -> Option<Cluster> {
     // Check the privilege first, since a refused read would be in the audit log.
     let may_read_hosts =
         requests::get::<Me>(host, "/me").is_ok_and(|me| me.has(Privilege::HostRead));
@@ -84,7 +84,7 @@ fn cluster(host: &Host) -> Option<Cluster> {
 }
 
 /// Warns if the log may lack sessions of other hosts.
-fn warn_of_gaps(cluster: &Cluster) {
+fn warn_of_unreachable_hosts(cluster: &Cluster) {
     for other in cluster
         .hosts
         .iter()
@@ -112,7 +112,7 @@ fn print(list: &List<Received<OpenSession>>, format: Format) {
         } = &item.typed;
         let since = Timestamp::parse(&since.0).map(moment).unwrap_or_default();
         match format {
-            Format::Json => output::item(item),
+            Format::Json => output::print_item(item),
             Format::Text => println!(
                 "{id}  {name} at {}, from {address}, since {since}",
                 host.name
@@ -121,7 +121,7 @@ fn print(list: &List<Received<OpenSession>>, format: Format) {
     }
 }
 
-fn session_id(text: &str) -> Result<CredentialId, &'static str> {
+fn parse_session_id(text: &str) -> Result<CredentialId, &'static str> {
     CredentialId::parse(text)
         .ok_or("use the 32 hexadecimal digits that `palisade user sessions` shows")
 }

@@ -19,11 +19,11 @@ pub struct Period {
     /// Start of the period: today, yesterday, 2h or 7d ago, 2026-01-02, or a time as Palisade
     /// prints it. A day or a time without a zone is in UTC; write "2026-01-02 +01:00" for a local
     /// day
-    #[arg(long, value_name = "TIME", value_parser = beginning)]
+    #[arg(long, value_name = "TIME", value_parser = parse_first_instant)]
     pub since: Option<Timestamp>,
     /// End of the period, in the same forms. A date includes that whole day, but `today` means the
     /// start of today
-    #[arg(long, value_name = "TIME", value_parser = end)]
+    #[arg(long, value_name = "TIME", value_parser = parse_last_instant)]
     pub until: Option<Timestamp>,
 }
 
@@ -52,17 +52,17 @@ impl Period {
 }
 
 /// Parses a time, and returns its first instant, such as the start of a day.
-pub fn beginning(text: &str) -> Result<Timestamp, String> {
-    Ok(read(text, now())?.first)
+pub fn parse_first_instant(text: &str) -> Result<Timestamp, String> {
+    Ok(parse_span(text, now())?.first)
 }
 
 /// Parses a time, and returns its last instant, such as the end of a day.
-pub fn end(text: &str) -> Result<Timestamp, String> {
+pub fn parse_last_instant(text: &str) -> Result<Timestamp, String> {
     end_at(text, now())
 }
 
 fn end_at(text: &str, now: Timestamp) -> Result<Timestamp, String> {
-    let Span { first, last } = read(text, now)?;
+    let Span { first, last } = parse_span(text, now)?;
     // "Until today" leaves today out. A day or a second that is not over ends now.
     Ok(match text.trim().eq_ignore_ascii_case("today") {
         true => first.before(Duration::from_nanos(1)),
@@ -70,7 +70,7 @@ fn end_at(text: &str, now: Timestamp) -> Result<Timestamp, String> {
     })
 }
 
-fn read(text: &str, now: Timestamp) -> Result<Span, String> {
+fn parse_span(text: &str, now: Timestamp) -> Result<Span, String> {
     let days = now.since(Timestamp::ZERO).as_secs() / DAY.as_secs();
     let midnight = Timestamp::from_seconds(days * DAY.as_secs());
     let text = text.trim();
@@ -81,7 +81,7 @@ fn read(text: &str, now: Timestamp) -> Result<Span, String> {
         _ => {}
     }
     match (
-        times::read(text),
+        times::parse(text),
         seconds(text.strip_suffix("ago").unwrap_or(text)),
     ) {
         (Ok(span), _) => Ok(span),
@@ -124,7 +124,7 @@ mod tests {
             let expected =
                 [first, last].map(|time| Timestamp::parse(&format!("2026-{time}Z")).unwrap());
             assert_eq!(
-                [read(text, now).unwrap().first, end_at(text, now).unwrap()],
+                [parse_span(text, now).unwrap().first, end_at(text, now).unwrap()],
                 expected,
                 "{text}"
             );
@@ -135,7 +135,7 @@ mod tests {
         }
         for input in ["", "3", "ago", "01/02/2026", "tomorrow"] {
             assert!(
-                read(input, now).unwrap_err().contains("such as yesterday"),
+                parse_span(input, now).unwrap_err().contains("such as yesterday"),
                 "{input}"
             );
         }

@@ -50,7 +50,7 @@ pub(super) struct ExpireOld {
 #[derive(Args)]
 pub(super) struct Retention {
     /// The new retention: 90d or more, or for-ever
-    #[arg(value_name = "DAYS", value_parser = days)]
+    #[arg(value_name = "DAYS", value_parser = parse_days)]
     days: Option<Days>,
     #[command(flatten)]
     host: Host,
@@ -65,12 +65,12 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
         Command::List(arguments) => list::run(arguments),
         Command::Export(arguments) => export::run(arguments),
         Command::Verify(arguments) => verify::run(arguments),
-        Command::Retention(arguments) => retention(arguments),
+        Command::Retention(arguments) => show_or_set_retention(arguments),
         Command::ExpireOld(arguments) => expire_old(arguments),
     }
 }
 
-fn retention(Retention { days, host }: &Retention) -> Result<(), Failure> {
+fn show_or_set_retention(Retention { days, host }: &Retention) -> Result<(), Failure> {
     if let Some(Days(days)) = days {
         requests::send::<Written>(
             host,
@@ -80,7 +80,7 @@ fn retention(Retention { days, host }: &Retention) -> Result<(), Failure> {
         )?;
     }
     let retention: Received<AuditRetention> = requests::get(host, "/audit/retention")?;
-    output::merge(&retention);
+    output::merge_into_result(&retention);
     match retention.days {
         Some(days) => {
             println!(
@@ -97,7 +97,7 @@ fn expire_old(ExpireOld { for_good, host }: &ExpireOld) -> Result<(), Failure> {
         requests::send_empty::<Written>(host, "DELETE", "/audit/old-events")?;
     }
     let old: Received<OldEvents> = requests::get(host, "/audit/old-events")?;
-    output::merge(&old);
+    output::merge_into_result(&old);
     match old.expire {
         true => println!(
             "the routine and the automatic blocks of earlier versions expire with the attacks"
@@ -109,7 +109,7 @@ fn expire_old(ExpireOld { for_good, host }: &ExpireOld) -> Result<(), Failure> {
     Ok(())
 }
 
-fn days(text: &str) -> Result<Days, &'static str> {
+fn parse_days(text: &str) -> Result<Days, &'static str> {
     if matches!(text, "for-ever" | "forever") {
         return Ok(Days(None));
     }

@@ -25,9 +25,9 @@ use log_format::verify::{self, LogView};
 use projections::backtest::{Backtest, Penalties};
 use projections::decide::{Model, Settings};
 
-use super::log::{Until, since};
+use super::log::{Until, parse_since};
 use super::policy::PolicyOverrides;
-use super::replay::check_reached;
+use super::replay::require_committed;
 
 #[derive(Args)]
 pub(super) struct Arguments {
@@ -40,7 +40,7 @@ pub(super) struct Arguments {
     policy: PathBuf,
     /// Start of the period: a log index, or a time such as 2026-01-02T03:04:05Z [default: a day
     /// ago; with --data, the start of the log]
-    #[arg(long, value_name = "N|TIME", value_parser = since)]
+    #[arg(long, value_name = "N|TIME", value_parser = parse_since)]
     since: Option<Until>,
     /// Output format
     #[arg(long, default_value = "text")]
@@ -51,15 +51,15 @@ pub(super) struct Arguments {
 
 pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
     let overrides = PolicyOverrides::read(&arguments.policy)?;
-    for key in overrides.ignored() {
+    for key in overrides.ignored_keys() {
         eprintln!("{key} is ignored: the log has no data to test it with");
     }
     let result = match &arguments.data {
-        Some(data) => offline(arguments, data, &overrides)?,
-        None => live(arguments, &overrides)?,
+        Some(data) => backtest_data_folder(arguments, data, &overrides)?,
+        None => backtest_on_host(arguments, &overrides)?,
     };
     match arguments.format {
-        Format::Json => output::document(&result),
+        Format::Json => output::print_document(&result),
         Format::Text => {
             for line in &lines(&result) {
                 println!("{line}");
@@ -69,14 +69,14 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
     Ok(())
 }
 
-fn live(
+fn backtest_on_host(
     arguments: &Arguments,
     overrides: &PolicyOverrides,
 ) -> Result<Received<Backtested>, Failure> {
     let host = &arguments.host;
     let current: FirewallSettings = requests::get(host, "/settings/firewall")?;
-    let body = request(
-        &overrides.over(&blocking_settings(&current), Timestamp::default())?,
+    let body = preview_request(
+        &overrides.apply_to(&blocking_settings(&current), Timestamp::default())?,
         &current,
     );
     let since = arguments
@@ -97,7 +97,7 @@ fn blocking_settings(current: &FirewallSettings) -> Settings {
     let modes = rules.filter_map(|(rule, mode)| {
         Some((Rule::from_name(rule)?, RuleMode::from_name(mode.as_str())?))
     });
-    let modes = modes.filter(|(rule, mode)| *mode != RuleMode::standard(*rule));
+    let modes = modes.filter(|(rule, mode)| *mode != RuleMode::default_for(*rule));
     let agents = current
         .blocked_user_agents
         .iter()
@@ -113,7 +113,7 @@ fn blocking_settings(current: &FirewallSettings) -> Settings {
 }
 
 /// The settings of `tried` that decide who is blocked, and the host's for the rest.
-fn request(tried: &Settings, current: &FirewallSettings) -> PutFirewallSettings {
+fn preview_request(tried: &Settings, current: &FirewallSettings) -> PutFirewallSettings {
     PutFirewallSettings {
         bad_registrations_per_minute: tried.bad_registrations_per_minute.into(),
         block_seconds: tried.block_seconds.clone(),
@@ -130,14 +130,14 @@ fn request(tried: &Settings, current: &FirewallSettings) -> PutFirewallSettings 
     }
 }
 
-fn offline(
+fn backtest_data_folder(
     arguments: &Arguments,
     data: &Path,
     overrides: &PolicyOverrides,
 ) -> Result<Received<Backtested>, Failure> {
     let log = LogView::open(&StdDisk, data)
         .with_context(|| format!("read the log in {}", data.display()))?;
-    check_reached(&log, arguments.since, "--since")?;
+    require_committed(&log, arguments.since, "--since")?;
     let result = run_backtest(&log, arguments.since, overrides)?;
     Ok(api::offline::backtested(&result.was, &result.would, result.since, result.until).into())
 }
@@ -156,7 +156,7 @@ fn run_backtest(
 ) -> Result<BacktestResult, Failure> {
     let commit = log.hard_state().commit;
     let mut result = None::<BacktestResult>;
-    let saved = node::state::newest(log.history(), &[], |saved| {
+    let saved = node::state::load_newest(log.history(), &[], |saved| {
         saved.last <= commit && since.is_some_and(|since| !since.is_reached(saved.last, saved.at))
     });
     let mut model: Model = saved.map(|(_, state)| state.model).unwrap_or_default();
@@ -180,7 +180,7 @@ fn run_backtest(
         let at = envelope.accepted_at;
         if result.is_none() && since.is_none_or(|since| since.is_reached(index, at)) {
             let backtest =
-                Backtest::new(std::mem::take(&mut model), overrides.over(&settings, at)?);
+                Backtest::new(std::mem::take(&mut model), overrides.apply_to(&settings, at)?);
             result = Some(BacktestResult {
                 was: Penalties::default(),
                 would: backtest,
@@ -192,11 +192,11 @@ fn run_backtest(
         match &mut result {
             None => model.evolve(index, &envelope),
             Some(result) => {
-                result.was.note(&envelope);
+                result.was.record_blocks(&envelope);
                 result.would.fold(index, &envelope);
                 result.until = at;
                 if is_changed {
-                    result.would.set(overrides.over(&settings, at)?);
+                    result.would.set_settings(overrides.apply_to(&settings, at)?);
                 }
             }
         }
@@ -272,7 +272,7 @@ fn lines(result: &Backtested) -> Vec<String> {
             .items
             .iter()
             .filter(|item| item.change == change)
-            .map(source)
+            .map(format_source)
             .collect();
         if !source_lines.is_empty() {
             let more = if source_lines.len() < count {
@@ -287,7 +287,7 @@ fn lines(result: &Backtested) -> Vec<String> {
     lines
 }
 
-fn source(item: &BacktestedSource) -> String {
+fn format_source(item: &BacktestedSource) -> String {
     let penalty =
         |Penalty {
              since: Time(since),
@@ -314,7 +314,7 @@ mod tests {
     #[test]
     fn settings_survive_a_round_trip() {
         let settings = Settings::default();
-        let sent = serde_json::to_value(request(&settings, &FirewallSettings::default())).unwrap();
+        let sent = serde_json::to_value(preview_request(&settings, &FirewallSettings::default())).unwrap();
         assert_eq!(
             blocking_settings(&serde_json::from_value(sent).unwrap()),
             settings

@@ -69,7 +69,7 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
             None => play(path, first.clone(), |finding| {
                 print(finding, countries.as_ref(), format)
             })
-            .and_then(|file_result| summarize(path, format, file_result)),
+            .and_then(|file_result| print_summary(path, format, file_result)),
             Some(second) => compare(path, &first, second, format),
         };
         // Continue with the next file after a damaged one. The last failure is returned, and the
@@ -85,14 +85,14 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
 
 /// The seed of the sensor's filter that proves source addresses. It need not be secret, since a
 /// finished file cannot attack the filter.
-const SECRET: [u8; 16] = *b"palisade capture";
+const FILTER_SEED: [u8; 16] = *b"palisade capture";
 
 /// The result of playing a capture.
 struct CaptureResult {
     attacks: u64,
     statistics: Statistics,
     skipped_packets: SkippedPackets,
-    elapsed: f64,
+    elapsed_seconds: f64,
     /// Why the file could not be read to its end.
     damage: Option<anyhow::Error>,
 }
@@ -100,7 +100,7 @@ struct CaptureResult {
 /// Packets that could not be judged: truncated, or of an unsupported link type.
 #[derive(Default, Clone, Copy)]
 struct SkippedPackets {
-    cut: u64,
+    truncated: u64,
     of_unknown_link: u64,
     /// The number of the unsupported link type.
     link: i32,
@@ -108,7 +108,7 @@ struct SkippedPackets {
 
 impl SkippedPackets {
     fn count(&mut self, frame: &Frame<'_>) {
-        self.cut += u64::from(frame.bytes.len() < frame.original_length as usize);
+        self.truncated += u64::from(frame.bytes.len() < frame.original_length as usize);
         if let LinkType::Other(link) = frame.link {
             self.of_unknown_link += 1;
             self.link = link;
@@ -118,7 +118,7 @@ impl SkippedPackets {
     /// Prints how many packets were skipped, if any, and how to record better.
     fn print(self, path: &Path, packets: u64) {
         let Self {
-            cut,
+            truncated: cut,
             of_unknown_link,
             link,
         } = self;
@@ -148,7 +148,7 @@ fn play(
     let mut file = Recording::open(path).map_err(unreadable)?;
     let mut skipped_packets = SkippedPackets::default();
     let mut damage = None;
-    let mut engine = Engine::new(policy, SECRET);
+    let mut engine = Engine::new(policy, FILTER_SEED);
     let mut findings = Vec::new();
     let mut attacks: u64 = 0;
     let mut report_all = |findings: &mut Vec<Finding>| {
@@ -166,17 +166,17 @@ fn play(
             }
         };
         skipped_packets.count(&frame);
-        engine.frame(&frame, &mut findings);
+        engine.process_frame(&frame, &mut findings);
         report_all(&mut findings);
     }
-    engine.end(&mut findings);
+    engine.finish_recording(&mut findings);
     report_all(&mut findings);
     let elapsed = started.elapsed().as_secs_f64();
     Ok(CaptureResult {
         attacks,
         statistics: engine.statistics(),
         skipped_packets,
-        elapsed,
+        elapsed_seconds: elapsed,
         damage,
     })
 }
@@ -201,7 +201,7 @@ fn print(finding: &Finding, countries: Option<&Countries>, format: Format) {
                 Finding::Attack(verdict) => json::Line::attack(verdict),
                 Finding::Note(note) => json::Line::note(note),
             };
-            output::item(&json::Located { line, country });
+            output::print_item(&json::Located { line, country });
         }
         Format::Text => {
             let text = match finding {
@@ -253,10 +253,10 @@ fn compare(path: &Path, first: &Policy, second: &Policy, format: Format) -> Resu
         ..
     } = played;
     match format {
-        Format::Json => output::item(&json::Line::Compared {
+        Format::Json => output::print_item(&json::Line::Compared {
             file: path,
             differences,
-            cut: skipped_packets.cut,
+            cut: skipped_packets.truncated,
             of_unknown_link: skipped_packets.of_unknown_link,
         }),
         Format::Text => {
@@ -280,7 +280,7 @@ fn print_difference(
         |outcome: Option<&(Sanction, Rule)>| outcome.map(|(sanction, _)| sanction.name());
     let rule = |outcome: Option<&(Sanction, Rule)>| outcome.map(|(_, rule)| rule.name());
     match format {
-        Format::Json => output::item(&json::Line::Difference {
+        Format::Json => output::print_item(&json::Line::Difference {
             source,
             before: sanction(before),
             before_rule: rule(before),
@@ -344,12 +344,12 @@ fn verdict_text(verdict: &Verdict) -> String {
 }
 
 /// Prints the last line of a file; fails if the file could not be read to its end.
-fn summarize(path: &Path, format: Format, result: CaptureResult) -> Result<(), Failure> {
+fn print_summary(path: &Path, format: Format, result: CaptureResult) -> Result<(), Failure> {
     let CaptureResult {
         attacks,
         statistics,
         skipped_packets,
-        elapsed,
+        elapsed_seconds: elapsed,
         damage,
     } = result;
     let Statistics {
@@ -363,7 +363,7 @@ fn summarize(path: &Path, format: Format, result: CaptureResult) -> Result<(), F
         ..
     } = statistics;
     match format {
-        Format::Json => output::item(&json::Line::Summary {
+        Format::Json => output::print_item(&json::Line::Summary {
             file: path,
             packets,
             sip_messages,
@@ -374,7 +374,7 @@ fn summarize(path: &Path, format: Format, result: CaptureResult) -> Result<(), F
             attacks,
             notes,
             elapsed_seconds: elapsed,
-            cut: skipped_packets.cut,
+            cut: skipped_packets.truncated,
             of_unknown_link: skipped_packets.of_unknown_link,
         }),
         Format::Text => {

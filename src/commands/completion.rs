@@ -49,7 +49,7 @@ enum Candidates {
     File,
 }
 
-pub(super) fn script(Script { shell }: &Script) -> Result<(), Failure> {
+pub(super) fn print_script(Script { shell }: &Script) -> Result<(), Failure> {
     let script = match shell {
         Shell::Bash => include_str!("completion/palisade.bash"),
         Shell::Zsh => include_str!("completion/palisade.zsh"),
@@ -60,11 +60,11 @@ pub(super) fn script(Script { shell }: &Script) -> Result<(), Failure> {
         .context("print the script")?)
 }
 
-pub(super) fn propose(
+pub(super) fn print_completions(
     CompleteArguments { words }: &CompleteArguments,
     program: &Command,
 ) -> Result<(), Failure> {
-    let mut words = rejoined(words);
+    let mut words = rejoin_split_words(words);
     let last = words
         .pop()
         .unwrap_or_default()
@@ -94,7 +94,7 @@ pub(super) fn propose(
 
 /// Undoes Bash's splitting of words at `=` and `:`. It drops each `=`, and rejoins the parts around
 /// `:`.
-fn rejoined(split_words: &[OsString]) -> Vec<OsString> {
+fn rejoin_split_words(split_words: &[OsString]) -> Vec<OsString> {
     let mut words = Vec::<OsString>::new();
     let mut follows_separator = false;
     for (index, word) in split_words.iter().enumerate() {
@@ -131,7 +131,7 @@ fn candidates_for(program: &Command, before: &[OsString], partial_word: &str) ->
         match word.strip_prefix("--") {
             Some("") => return Candidates::Words(Vec::new()),
             Some(long) => {
-                let option = options::find(command, long).or_else(|| options::find(program, long));
+                let option = options::find_option(command, long).or_else(|| options::find_option(program, long));
                 option_awaiting_value = option.filter(|option| option.get_action().takes_values());
             }
             None => {
@@ -140,7 +140,7 @@ fn candidates_for(program: &Command, before: &[OsString], partial_word: &str) ->
             }
         }
     }
-    let implied = vocabulary::implied(&names.join(" "));
+    let implied = vocabulary::implied_verbs(&names.join(" "));
     let repeated = || {
         command
             .get_positionals()
@@ -171,7 +171,7 @@ fn candidates_for(program: &Command, before: &[OsString], partial_word: &str) ->
                     .collect(),
             )
         }
-        Some(argument) => values(argument, &names.join(" ")),
+        Some(argument) => value_candidates(argument, &names.join(" ")),
         None => Candidates::Words(Vec::new()),
     }
 }
@@ -198,7 +198,7 @@ fn with_description(word: &str, about: Option<&clap::builder::StyledStr>) -> Str
     format!("{word}\t{}", about.lines().next().unwrap_or_default())
 }
 
-fn values(argument: &Arg, path: &str) -> Candidates {
+fn value_candidates(argument: &Arg, path: &str) -> Candidates {
     let value = argument
         .get_value_names()
         .and_then(<[_]>::first)
@@ -209,7 +209,7 @@ fn values(argument: &Arg, path: &str) -> Candidates {
             .iter()
             .map(|value| value.get_name().to_owned()),
     );
-    match names::kind(path, argument.get_id().as_str(), value) {
+    match names::kind_of_argument(path, argument.get_id().as_str(), value) {
         Some(kind) if listed.is_empty() => Candidates::Names(kind),
         None if FILE_VALUE_NAMES.iter().any(|part| value.contains(part)) => Candidates::File,
         Some(_) | None => Candidates::Words(listed),
@@ -301,7 +301,7 @@ mod tests {
     fn words_that_bash_has_split_are_rejoined() {
         let split = words("--server = https : //a : 8443 --env A = b --to =");
         assert_eq!(
-            rejoined(&split),
+            rejoin_split_words(&split),
             words("--server https://a:8443 --env A=b --to ")
         );
     }

@@ -9,18 +9,18 @@ use log_format::disk::StdDisk;
 use log_format::verify::LogView;
 use serde::Serialize;
 
-use super::log::{Until, since, until};
-use super::replay::{Position, check_reached, members, plain, replay};
+use super::log::{Until, parse_since, parse_until};
+use super::replay::{Position, require_committed, format_members, unquoted_text, replay};
 
 #[derive(Args)]
 pub(super) struct Arguments {
     #[command(flatten)]
     files: Files,
     /// First time: a log index, or a time such as yesterday, 2h (ago) or 2026-01-02T03:04:05Z
-    #[arg(long, value_name = "N|TIME", value_parser = since)]
+    #[arg(long, value_name = "N|TIME", value_parser = parse_since)]
     from: Until,
     /// Second time [default: the end of the log]
-    #[arg(long, value_name = "N|TIME", value_parser = until)]
+    #[arg(long, value_name = "N|TIME", value_parser = parse_until)]
     until: Option<Until>,
     /// Output format
     #[arg(long, default_value = "text")]
@@ -39,8 +39,8 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
     let data = &arguments.files.data()?;
     let log = LogView::open(&StdDisk, data)
         .with_context(|| format!("read the log in {}", data.display()))?;
-    check_reached(&log, Some(arguments.from), "--from")?;
-    check_reached(&log, arguments.until, "--until")?;
+    require_committed(&log, Some(arguments.from), "--from")?;
+    require_committed(&log, arguments.until, "--until")?;
     let before = replay(&log, Some(arguments.from))?;
     let after = replay(&log, arguments.until)?;
     if after.index < before.index {
@@ -53,7 +53,7 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
     let changes = api::offline::changes(then, now).context("compare the two times")?;
     match arguments.format {
         Format::Json => {
-            output::document(&Compared {
+            output::print_document(&Compared {
                 from: before.position(),
                 until: after.position(),
                 changes,
@@ -88,19 +88,19 @@ fn lines(Changes { lists, settings }: &Changes) -> Vec<String> {
             lines.extend(
                 items
                     .iter()
-                    .map(|item| format!("{sign} {name}  {}", members(item).join("  "))),
+                    .map(|item| format!("{sign} {name}  {}", format_members(item).join("  "))),
             );
         }
         lines.extend(changed.iter().map(|ChangedItem { names, changes }| {
             format!(
                 "~ {name}  {}  {}",
-                members(names).join("  "),
-                values(changes).join("  ")
+                format_members(names).join("  "),
+                format_changed_fields(changes).join("  ")
             )
         }));
     }
     lines.extend(
-        values(settings)
+        format_changed_fields(settings)
             .iter()
             .map(|change| format!("~ settings  {change}")),
     );
@@ -108,11 +108,11 @@ fn lines(Changes { lists, settings }: &Changes) -> Vec<String> {
 }
 
 /// Each changed field with its value before and after.
-fn values(changes: &[(String, Change)]) -> Vec<String> {
+fn format_changed_fields(changes: &[(String, Change)]) -> Vec<String> {
     changes
         .iter()
         .map(|(name, Change { before, after })| {
-            format!("{name} {} -> {}", plain(before), plain(after))
+            format!("{name} {} -> {}", unquoted_text(before), unquoted_text(after))
         })
         .collect()
 }

@@ -23,14 +23,14 @@ use api_types::cluster::{
 };
 use api_types::protection::{FirewallSettings, TestOutcome};
 use clap::Args;
-use cli::cluster::span;
-use cli::finding::{Finding, Health, report};
+use cli::cluster::format_duration;
+use cli::finding::{Finding, Health, print_findings};
 use cli::print::counted;
 use cli::{Answer, Client, Failure, Format, block_on, check, requests, selftest};
 use config::secret_files::SecretFiles;
 use config::{Config, FirewallConfig};
 use log_format::time::Timestamp;
-use palisade::runtime::{firewall_layout, no_report, suited_to_bridges};
+use palisade::runtime::{firewall_layout, no_report_text, adapt_to_bridges};
 use serde::de::DeserializeOwned;
 
 /// The start of 2026: no correct clock is before it.
@@ -75,7 +75,7 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
         .filter(|config| config.firewall.enabled)
         .map(preview_firewall)
         .transpose()?;
-    let hosts = config.as_ref().and_then(hosts).unwrap_or_default();
+    let hosts = config.as_ref().and_then(fetch_hosts).unwrap_or_default();
     let this_host = hosts.iter().find(|host| host.this);
     let mut findings = vec![
         firewall_finding(firewall_preview.as_ref()),
@@ -99,13 +99,13 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
             fs::read_to_string(Path::new("/proc/sys").join(name)).ok()
         }));
     }
-    findings.extend(this_host.map(protection_of));
+    findings.extend(this_host.map(protection_finding));
     findings.extend(config.as_ref().map(secrets_finding));
     findings.extend(config.as_ref().and_then(keys_finding));
     for kind in ["tls", "ports", "twin", "version", "webhook"] {
-        findings.extend(hosts.iter().filter_map(|host| alert(host, kind)));
+        findings.extend(hosts.iter().filter_map(|host| alert_finding(host, kind)));
     }
-    findings.extend(config.iter().flat_map(faults_of_hosts));
+    findings.extend(config.iter().flat_map(host_fault_findings));
     findings.extend(config.iter().flat_map(cli::compute::ceph::findings));
     findings.extend(config.as_ref().and_then(webhook_finding));
     findings.extend(config.as_ref().and_then(mail_finding));
@@ -135,18 +135,18 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
             detail,
         });
     }
-    report(&findings, arguments.format)
+    print_findings(&findings, arguments.format)
 }
 
 /// The devices that the firewall of a configuration would cover on this machine.
 fn preview_firewall(config: &Config) -> anyhow::Result<Preview> {
     let layout = firewall_layout(&config.firewall).context("firewall configuration")?;
-    Ok(firewall::preview(&suited_to_bridges(layout, config))?)
+    Ok(firewall::preview(&adapt_to_bridges(layout, config))?)
 }
 
 /// The cluster's hosts as this one sees them; `None` if it does not run.
-fn hosts(config: &Config) -> Option<Vec<Host>> {
-    requests::read::<Cluster>(get(config, "/cluster")?)
+fn fetch_hosts(config: &Config) -> Option<Vec<Host>> {
+    requests::parse_response::<Cluster>(get(config, "/cluster")?)
         .ok()
         .map(|cluster| cluster.hosts)
 }
@@ -158,7 +158,7 @@ fn get(config: &Config, path: &str) -> Option<Answer> {
 /// Fetches an answer from the running host, without warning that the host is behind, since `hosts`
 /// has already done so.
 fn read<T: DeserializeOwned>(config: &Config, path: &str) -> Option<T> {
-    requests::read(Answer {
+    requests::parse_response(Answer {
         behind: None,
         ..get(config, path)?
     })
@@ -166,7 +166,7 @@ fn read<T: DeserializeOwned>(config: &Config, path: &str) -> Option<T> {
 }
 
 /// The open alerts about hosts that answer, but cannot serve or fence their servers.
-fn faults_of_hosts(config: &Config) -> Vec<Finding> {
+fn host_fault_findings(config: &Config) -> Vec<Finding> {
     let open_alerts = read::<List<ClusterAlert>>(config, "/alerts")
         .map(|list| list.items)
         .unwrap_or_default();
@@ -184,7 +184,7 @@ fn faults_of_hosts(config: &Config) -> Vec<Finding> {
 }
 
 /// A host's alert of this kind.
-fn alert(host: &Host, subject: &'static str) -> Option<Finding> {
+fn alert_finding(host: &Host, subject: &'static str) -> Option<Finding> {
     let alert = host.alerts.iter().find(|alert| alert.kind == subject)?;
     let detail = format!("{}: {}", host.name, alert.detail);
     Some(Finding {
@@ -214,11 +214,11 @@ fn reports_finding(listen: SocketAddr, this_host: Option<&Host>, now: Timestamp)
         .as_ref()
         .and_then(|at| Timestamp::parse(&at.0))
     {
-        Some(last) if alert(host, "no-reports").is_none() => {
+        Some(last) if alert_finding(host, "no-reports").is_none() => {
             let count = counted(reports.received, "report", "reports");
             let detail = format!(
                 "{count} received on {listen}, the last {} ago",
-                span(now.since(last))
+                format_duration(now.since(last))
             );
             Finding {
                 subject,
@@ -226,7 +226,7 @@ fn reports_finding(listen: SocketAddr, this_host: Option<&Host>, now: Timestamp)
                 detail,
             }
         }
-        last => limited(no_report(listen, last)),
+        last => limited(no_report_text(listen, last)),
     }
 }
 
@@ -290,7 +290,7 @@ fn mail_finding(config: &Config) -> Option<Finding> {
 }
 
 fn secrets_finding(config: &Config) -> Finding {
-    let (health, detail) = match SecretFiles::of(config).exposed() {
+    let (health, detail) = match SecretFiles::of(config).exposure_warning() {
         Some(detail) => (Health::Limited, detail),
         None => (
             Health::Good,
@@ -318,7 +318,7 @@ fn keys_finding(config: &Config) -> Option<Finding> {
     })
 }
 
-fn protection_of(host: &Host) -> Finding {
+fn protection_finding(host: &Host) -> Finding {
     let outcomes = Vec::from_iter(host.protection.iter().map(|test| &test.outcome));
     let health = if outcomes.contains(&&TestOutcome::Unprotected) {
         Health::Bad
@@ -333,7 +333,7 @@ fn protection_of(host: &Host) -> Finding {
     };
     let detail = match outcomes.is_empty() {
         true => "no telephone system has been tested yet; run `palisade selftest`".to_owned(),
-        false => selftest::protection(&host.protection).join("; "),
+        false => selftest::protection_lines(&host.protection).join("; "),
     };
     Finding {
         subject: "protection",
@@ -344,7 +344,7 @@ fn protection_of(host: &Host) -> Finding {
 
 fn firewall_finding(preview: Option<&Preview>) -> Finding {
     let subject = "firewall";
-    match firewall::doctor() {
+    match firewall::check_capability() {
         Ok(Capability::Enforces { nft }) => {
             let detail = format!("attackers can be dropped ({nft})");
             let Some(Preview { mode, .. }) = preview else {
@@ -543,7 +543,7 @@ fn clock_finding(this_host: Option<&Host>) -> Finding {
             detail,
         };
     }
-    if let Some(behind_the_log) = this_host.and_then(|host| alert(host, subject)) {
+    if let Some(behind_the_log) = this_host.and_then(|host| alert_finding(host, subject)) {
         return behind_the_log;
     }
     Finding {
@@ -581,7 +581,7 @@ fn space_finding(data: &Path) -> Finding {
 
 fn sync_finding(data: &Path) -> Finding {
     let subject = "disk";
-    match sync_times(data) {
+    match measure_sync_micros(data) {
         Ok(times) => {
             let slowest = times.last().copied().unwrap_or_default();
             let median = times.get(times.len() / 2).copied().unwrap_or_default();
@@ -608,7 +608,7 @@ fn sync_finding(data: &Path) -> Finding {
 }
 
 /// Microseconds of single syncs, sorted.
-fn sync_times(data: &Path) -> anyhow::Result<Vec<u128>> {
+fn measure_sync_micros(data: &Path) -> anyhow::Result<Vec<u128>> {
     use std::os::unix::fs::FileExt;
     let path = data.join(format!(".palisade-doctor-{}", std::process::id()));
     let file = fs::File::create(&path).with_context(|| format!("write into {}", data.display()))?;
@@ -728,7 +728,7 @@ mod tests {
                 outcome: (*outcome).into(),
                 ..Protection::default()
             };
-            protection_of(&Host {
+            protection_finding(&Host {
                 protection: outcomes.iter().map(test).collect(),
                 ..Host::default()
             })

@@ -69,9 +69,9 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
     })
 }
 
-pub(super) fn registrar() -> Result<(), Failure> {
+pub(super) fn run_registrar() -> Result<(), Failure> {
     let stop = Stop::new();
-    stop.follow_signals().context("watch for signals")?;
+    stop.watch_signals().context("watch for signals")?;
     let options = RegistrarOptions {
         accounts: numbered_accounts(FIRST_ACCOUNT, ACCOUNTS),
         ..RegistrarOptions::default()

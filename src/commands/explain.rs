@@ -15,8 +15,8 @@ use cli::{Failure, Format, Host, output, requests};
 use log_format::disk::StdDisk;
 use log_format::verify::LogView;
 
-use super::log::{Until, until};
-use super::replay::{check_reached, replay};
+use super::log::{Until, parse_until};
+use super::replay::{require_committed, replay};
 
 #[derive(Args)]
 pub(super) struct Arguments {
@@ -28,7 +28,7 @@ pub(super) struct Arguments {
     port: Option<u16>,
     /// Explain the past: a log index, or a time such as 2h (ago) or "2026-01-02 03:04:05 UTC". A
     /// host on this machine need not run for that
-    #[arg(long, value_name = "N|TIME", value_parser = until, conflicts_with = "partition")]
+    #[arg(long, value_name = "N|TIME", value_parser = parse_until, conflicts_with = "partition")]
     at: Option<Until>,
     /// Output format
     #[arg(long, default_value = "text")]
@@ -40,7 +40,7 @@ pub(super) struct Arguments {
 }
 
 pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
-    if let Some(customer) = arguments.within.at(&arguments.host) {
+    if let Some(customer) = arguments.within.client(&arguments.host) {
         return customer.explain(arguments.address, arguments.format);
     }
     let explained = match arguments.at {
@@ -48,8 +48,8 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
         Some(_) | None => from_host(arguments)?,
     };
     match arguments.format {
-        Format::Json => output::document(&explained),
-        Format::Text => println!("{}", text(&explained).join("\n")),
+        Format::Json => output::print_document(&explained),
+        Format::Text => println!("{}", explanation_lines(&explained).join("\n")),
     }
     Ok(())
 }
@@ -75,10 +75,10 @@ fn from_host(
 }
 
 fn explain_past(arguments: &Arguments, at: Until) -> Result<Received<Explanation>, Failure> {
-    let data = arguments.host.load()?.data;
+    let data = arguments.host.load_config()?.data;
     let log = LogView::open(&StdDisk, &data)
         .with_context(|| format!("read the log in {}", data.display()))?;
-    check_reached(&log, Some(at), "--at")?;
+    require_committed(&log, Some(at), "--at")?;
     let replayed = replay(&log, Some(at))?;
     Ok(api::offline::explain(
         &replayed.folded.views,
@@ -91,7 +91,7 @@ fn explain_past(arguments: &Arguments, at: Until) -> Result<Received<Explanation
 
 /// The answer in a sentence, then the evidence. The API has escaped invisible characters of
 /// packets.
-fn text(explained: &Explanation) -> Vec<String> {
+fn explanation_lines(explained: &Explanation) -> Vec<String> {
     let mut lines = vec![explained.sentence.clone()];
     lines.extend(
         explained
@@ -114,26 +114,26 @@ fn text(explained: &Explanation) -> Vec<String> {
         ..
     }) = &explained.allowed
     {
-        lines.push(format!("Allowed: {network} by {by}{}", note(text)));
+        lines.push(format!("Allowed: {network} by {by}{}", note_suffix(text)));
     }
     lines.extend(section(
         "Known source",
         &explained.standing,
         0,
-        known_source,
+        format_known_source,
     ));
     lines.extend(section(
         "Feeds that list it",
         explained.feeds.as_deref().unwrap_or_default(),
         0,
-        feed,
+        format_feed,
     ));
-    lines.extend(section("Blocks", &explained.blocks, 0, block));
+    lines.extend(section("Blocks", &explained.blocks, 0, format_block));
     lines.extend(section(
         "Attacks",
         &explained.attacks,
         explained.attacks_total,
-        attack,
+        format_attack,
     ));
     lines.extend(section(
         "Notes",
@@ -156,7 +156,7 @@ fn section<T>(title: &str, items: &[T], total: usize, line: fn(&T) -> String) ->
         .collect()
 }
 
-fn known_source(
+fn format_known_source(
     Standing {
         system,
         system_name,
@@ -173,7 +173,7 @@ fn known_source(
     format!("at {system}{name} until {until}  {why}")
 }
 
-fn feed(
+fn format_feed(
     ListingFeed {
         feed,
         network,
@@ -183,7 +183,7 @@ fn feed(
     format!("{feed} ({network}, {mode})")
 }
 
-fn block(block: &Block) -> String {
+fn format_block(block: &Block) -> String {
     let Block {
         address,
         sanction,
@@ -216,13 +216,13 @@ fn block(block: &Block) -> String {
         None => {
             let [by, text] =
                 [&block.by, &block.note].map(|text| text.as_deref().unwrap_or_default());
-            format!("by {by}{}", note(text))
+            format!("by {by}{}", note_suffix(text))
         }
     };
     format!("{address}{port}  {sanction} since {since} {until}  {why}")
 }
 
-fn attack(attack_record: &Attack) -> String {
+fn format_attack(attack_record: &Attack) -> String {
     let Attack {
         at: Time(at),
         attack,
@@ -236,8 +236,8 @@ fn attack(attack_record: &Attack) -> String {
     } = attack_record;
     format!(
         "{at}  {attack} {rule} {evidence} x{count} from port {source_port} on {victim}:{victim_port}, seen by {}{}",
-        host(&attack_record.host),
-        packet(
+        format_host(&attack_record.host),
+        format_packet_fields(
             &attack_record.account,
             &attack_record.user_agent,
             &attack_record.line
@@ -261,13 +261,13 @@ fn note_line(note: &Note) -> String {
         .unwrap_or_default();
     format!(
         "{at}  {kind}{rule} x{count} on {victim}:{victim_port}, seen by {}{}",
-        host(&note.host),
-        packet(&note.account, &note.user_agent, &note.line),
+        format_host(&note.host),
+        format_packet_fields(&note.account, &note.user_agent, &note.line),
     )
 }
 
 /// Account, user agent and first line of the packet, each on its own line.
-fn packet(account: &str, user_agent: &str, line: &str) -> String {
+fn format_packet_fields(account: &str, user_agent: &str, line: &str) -> String {
     let fields = [
         ("account", account),
         ("user agent", user_agent),
@@ -279,7 +279,7 @@ fn packet(account: &str, user_agent: &str, line: &str) -> String {
         .collect()
 }
 
-fn host(HostName { id, name }: &HostName) -> String {
+fn format_host(HostName { id, name }: &HostName) -> String {
     if name.is_empty() {
         format!("host {id}")
     } else {
@@ -287,7 +287,7 @@ fn host(HostName { id, name }: &HostName) -> String {
     }
 }
 
-fn note(note: &str) -> String {
+fn note_suffix(note: &str) -> String {
     if note.is_empty() {
         String::new()
     } else {
@@ -328,7 +328,7 @@ mod tests {
             }],
         });
         assert_eq!(
-            text(&serde_json::from_value(explained).unwrap()),
+            explanation_lines(&serde_json::from_value(explained).unwrap()),
             [
                 "192.0.2.1 is blocked.",
                 "",
@@ -354,6 +354,6 @@ mod tests {
             step: "accept".into(),
             ..Explanation::default()
         };
-        assert_eq!(text(&explained), ["Nothing.", "", "Decided by: accept"]);
+        assert_eq!(explanation_lines(&explained), ["Nothing.", "", "Decided by: accept"]);
     }
 }

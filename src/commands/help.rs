@@ -125,7 +125,7 @@ pub(super) fn add_groups(program: Command) -> Command {
         .help_template(format!(
             "{{about}}\n\n{{usage-heading}} {{usage}}\n\n{list}Options:\n{{options}}{{after-help}}"
         ))
-        .after_help(format!("{}\n\n{footer}", section(&PROGRAM_EXAMPLES)))
+        .after_help(format!("{}\n\n{footer}", examples_section(&PROGRAM_EXAMPLES)))
         .mut_subcommands(|command| {
             let position = names().position(|name| name == command.get_name());
             command.display_order(position)
@@ -134,7 +134,7 @@ pub(super) fn add_groups(program: Command) -> Command {
 
 /// Rewrites the help of the argument NAME, which commands share with those for servers, so that it
 /// names each command's own object.
-pub(super) fn name_the_object(command: Command, path: &str) -> Command {
+pub(super) fn adapt_name_help(command: Command, path: &str) -> Command {
     let Some((_, noun)) = NAMED_OBJECTS
         .iter()
         .find(|(prefix, _)| path.starts_with(prefix))
@@ -156,7 +156,7 @@ pub(super) fn name_the_object(command: Command, path: &str) -> Command {
 pub(super) fn add_examples(command: Command, path: &str) -> Command {
     match examples(&command, path) {
         none if none.is_empty() => command,
-        examples => command.after_help(section(&examples)),
+        examples => command.after_help(examples_section(&examples)),
     }
 }
 
@@ -182,7 +182,7 @@ pub(super) fn examples(command: &Command, path: &str) -> Vec<&'static str> {
         .collect()
 }
 
-fn section(examples: &[&str]) -> String {
+fn examples_section(examples: &[&str]) -> String {
     format!(
         "{}:\n  {}",
         if examples.len() == 1 {

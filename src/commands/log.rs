@@ -56,15 +56,15 @@ pub(super) struct Dump {
     #[arg(long, value_name = "N", default_value_t = 1)]
     from: u64,
     /// Last entry: a log index, or a time such as yesterday, 2h (ago) or 2026-01-02T03:04:05Z
-    #[arg(long, value_name = "N|TIME", value_parser = until)]
+    #[arg(long, value_name = "N|TIME", value_parser = parse_until)]
     until: Option<Until>,
     /// Only entries about this subject: an address, server:NAME, customer:NAME, host:NUMBER,
     /// user:EMAIL or task:ID
-    #[arg(long, value_name = "SUBJECT", value_parser = subject)]
+    #[arg(long, value_name = "SUBJECT", value_parser = parse_subject)]
     of: Option<WantedSubject>,
 }
 
-fn subject(text: &str) -> Result<WantedSubject, &'static str> {
+fn parse_subject(text: &str) -> Result<WantedSubject, &'static str> {
     WantedSubject::parse(text)
         .ok_or("not an address, or a kind and a name such as server:pbx1 or host:2")
 }
@@ -88,7 +88,7 @@ struct Range {
     from: u64,
     /// End with the chapter that contains this log index, or the last one that began by a time such
     /// as 2026-01-02T03:04:05Z
-    #[arg(long, value_name = "N|TIME", value_parser = until)]
+    #[arg(long, value_name = "N|TIME", value_parser = parse_until)]
     until: Option<Until>,
 }
 
@@ -110,13 +110,13 @@ pub(super) enum Until {
 }
 
 /// Reads a log index, or the last instant of a time.
-pub(super) fn until(text: &str) -> Result<Until, String> {
-    parse_position(text, when::end)
+pub(super) fn parse_until(text: &str) -> Result<Until, String> {
+    parse_position(text, when::parse_last_instant)
 }
 
 /// Reads a log index, or the first instant of a time.
-pub(super) fn since(text: &str) -> Result<Until, String> {
-    parse_position(text, when::beginning)
+pub(super) fn parse_since(text: &str) -> Result<Until, String> {
+    parse_position(text, when::parse_first_instant)
 }
 
 fn parse_position(
@@ -171,14 +171,14 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
     }
 }
 
-fn report(arguments: &LogArguments) -> Result<Report, Failure> {
+fn verification_report(arguments: &LogArguments) -> Result<Report, Failure> {
     let data = arguments.files.data()?;
     Ok(verify::verify(&StdDisk, &data, &witness::is_signed)
         .with_context(|| format!("read the log in {}", data.display()))?)
 }
 
 fn verify(arguments: &LogArguments) -> Result<(), Failure> {
-    let report = report(arguments)?;
+    let report = verification_report(arguments)?;
     let data = arguments.files.data()?;
     let log = LogView::open(&StdDisk, &data)
         .with_context(|| format!("read the log in {}", data.display()))?;
@@ -195,7 +195,7 @@ fn verify(arguments: &LogArguments) -> Result<(), Failure> {
     );
     let sound = problems.is_empty();
     match arguments.format {
-        Format::Json => output::document(&Verdict {
+        Format::Json => output::print_document(&Verdict {
             numbers: numbers(&report),
             saved_states,
             folded_states,
@@ -239,9 +239,9 @@ fn verify(arguments: &LogArguments) -> Result<(), Failure> {
 }
 
 fn stats(arguments: &LogArguments) -> Result<(), Failure> {
-    let report = report(arguments)?;
+    let report = verification_report(arguments)?;
     match arguments.format {
-        Format::Json => output::document(&numbers(&report)),
+        Format::Json => output::print_document(&numbers(&report)),
         Format::Text => {
             println!("{}", report.identity);
             println!(
@@ -362,7 +362,7 @@ fn dump(arguments: &Dump) -> Result<(), Failure> {
         if filter.of.is_some()
             && !envelope
                 .as_ref()
-                .is_some_and(|envelope| filter.fits(envelope))
+                .is_some_and(|envelope| filter.matches(envelope))
         {
             continue;
         }
@@ -381,7 +381,7 @@ fn dump(arguments: &Dump) -> Result<(), Failure> {
                     println!("{line}");
                 }
             }
-            Format::Json => output::item(&dumped(&entry, envelope.as_ref(), &views)),
+            Format::Json => output::print_item(&to_dumped_entry(&entry, envelope.as_ref(), &views)),
         }
     }
     Ok(())
@@ -457,7 +457,7 @@ struct DumpedEvent {
     text: String,
 }
 
-fn dumped(entry: &LogEntry, envelope: Option<&Envelope>, views: &ReadModels) -> DumpedEntry {
+fn to_dumped_entry(entry: &LogEntry, envelope: Option<&Envelope>, views: &ReadModels) -> DumpedEntry {
     let command = envelope.map(|envelope| {
         let Entry {
             at,
@@ -497,11 +497,11 @@ mod tests {
 
     #[test]
     fn a_dump_ends_at_an_entry_or_at_a_time() {
-        assert_eq!(until("17"), Ok(Until::Index(LogIndex::new(17))));
+        assert_eq!(parse_until("17"), Ok(Until::Index(LogIndex::new(17))));
         let time = Timestamp::parse("2026-01-02T03:04:05Z").unwrap();
-        assert_eq!(until("2026-01-02T03:04:05Z"), Ok(Until::Time(time)));
+        assert_eq!(parse_until("2026-01-02T03:04:05Z"), Ok(Until::Time(time)));
         assert!(
-            until("soon")
+            parse_until("soon")
                 .unwrap_err()
                 .contains("not a log index or a time")
         );

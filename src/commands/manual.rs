@@ -19,12 +19,12 @@ pub(super) struct Manual {
     out: PathBuf,
 }
 
-pub(super) fn manual(Manual { out }: &Manual, program: Command) -> Result<(), Failure> {
+pub(super) fn write_manual(Manual { out }: &Manual, program: Command) -> Result<(), Failure> {
     let mut program = program.disable_help_subcommand(true);
     program.build();
     let written = fs::create_dir_all(out).and_then(|()| write_pages(&program, out));
     written.with_context(|| format!("write into {}", out.display()))?;
-    output::set("folder", &out.to_string_lossy());
+    output::set_result_member("folder", &out.to_string_lossy());
     Ok(())
 }
 

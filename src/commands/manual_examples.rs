@@ -119,7 +119,7 @@ fn problems_of(program: &mut Command, text: &str) -> Vec<String> {
 fn check_command(program: &mut Command, arguments: &[String]) -> Result<(), String> {
     check_names(program, arguments)?;
     let words = Vec::from_iter(arguments.iter().map(OsString::from));
-    let ordered = Line::read(program, &words).ordered();
+    let ordered = Line::read(program, &words).into_reordered_words();
     let parsed =
         program.try_get_matches_from_mut([OsString::from("palisade")].into_iter().chain(ordered));
     let Err(error) = parsed else { return Ok(()) };
@@ -157,8 +157,8 @@ fn check_inline_code(program: &Command, code: &str) -> Result<(), String> {
     for name in option_names(&words) {
         let is_known = commands
             .iter()
-            .any(|(_, command)| options::find(command, name).is_some());
-        if !is_known && options::find(program, name).is_none() {
+            .any(|(_, command)| options::find_option(command, name).is_some());
+        if !is_known && options::find_option(program, name).is_none() {
             return Err(format!("no command has --{name}"));
         }
     }
@@ -169,7 +169,7 @@ fn check_inline_code(program: &Command, code: &str) -> Result<(), String> {
 fn check_names(program: &Command, arguments: &[String]) -> Result<(), String> {
     let words = Vec::from_iter(arguments.iter().map(OsString::from));
     let line = Line::read(program, &words);
-    if let Some(advice) = line.wrong_verb() {
+    if let Some(advice) = line.wrong_verb_advice() {
         return Err(advice);
     }
     if line.command.is_subcommand_required_set() {
@@ -185,7 +185,7 @@ fn check_names(program: &Command, arguments: &[String]) -> Result<(), String> {
         return Ok(());
     }
     for name in option_names(arguments) {
-        if options::find(line.command, name).is_none() {
+        if options::find_option(line.command, name).is_none() {
             return Err(format!("this command has no --{name}"));
         }
     }

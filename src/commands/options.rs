@@ -42,11 +42,11 @@ const YES: &str = "--yes";
 /// Describes the options in the program's own help.
 pub(super) fn add_to_program(program: Command) -> Command {
     program.args([
-        config().help(
+        config_option().help(
             "Configuration file of a host on this machine [default: /etc/palisade/palisade.toml]",
         ),
-        format().help("Output format; with json and jsonl, notes go to standard error"),
-        yes().help("Do not ask for confirmation. This overrides no safety check"),
+        format_option().help("Output format; with json and jsonl, notes go to standard error"),
+        yes_option().help("Do not ask for confirmation. This overrides no safety check"),
     ])
 }
 
@@ -60,18 +60,18 @@ pub(super) fn add_missing(command: Command, path: &str) -> Command {
         .iter()
         .all(|(excluded_path, _)| *excluded_path != path);
     let wanted = [
-        Some(config().hide(true)),
-        Some(yes().hide(true)),
-        has_result.then(format),
-        COMMANDS_NEEDING_CONFIRM.contains(&path).then(confirm),
+        Some(config_option().hide(true)),
+        Some(yes_option().hide(true)),
+        has_result.then(format_option),
+        COMMANDS_NEEDING_CONFIRM.contains(&path).then(confirm_option),
     ];
-    let is_missing = |new: &Arg| find(&command, new.get_id().as_str()).is_none();
+    let is_missing = |new: &Arg| find_option(&command, new.get_id().as_str()).is_none();
     let missing = Vec::from_iter(wanted.into_iter().flatten().filter(is_missing));
     command.args(missing)
 }
 
 /// The option with this long name or alias.
-pub(super) fn find<'a>(command: &'a Command, long: &str) -> Option<&'a Arg> {
+pub(super) fn find_option<'a>(command: &'a Command, long: &str) -> Option<&'a Arg> {
     let is_alias = |option: &Arg| {
         option
             .get_all_aliases()
@@ -82,25 +82,25 @@ pub(super) fn find<'a>(command: &'a Command, long: &str) -> Option<&'a Arg> {
         .find(|option| option.get_long() == Some(long) || is_alias(option))
 }
 
-fn config() -> Arg {
+fn config_option() -> Arg {
     Arg::new("config")
         .long("config")
         .value_name("FILE")
         .value_parser(value_parser!(OsString))
 }
 
-fn yes() -> Arg {
+fn yes_option() -> Arg {
     Arg::new("yes").long("yes").action(ArgAction::SetTrue)
 }
 
-fn confirm() -> Arg {
+fn confirm_option() -> Arg {
     let option = Arg::new("confirm")
         .long("confirm")
         .action(ArgAction::SetTrue);
     option.help("Go ahead although the host warns of a harmful side effect")
 }
 
-fn format() -> Arg {
+fn format_option() -> Arg {
     let option = Arg::new("format")
         .long("format")
         .value_name("FORMAT")
@@ -168,12 +168,12 @@ impl<'a> Line<'a> {
     /// Whether a verb may follow the names that have been read.
     pub(super) fn takes_verb(&self) -> bool {
         let has_verbs = self.command.has_subcommands()
-            || !vocabulary::implied(&self.names.join(" ")).is_empty();
+            || !vocabulary::implied_verbs(&self.names.join(" ")).is_empty();
         has_verbs && !self.has_implied_verb
     }
 
     /// The error for a usual verb that this noun lacks.
-    pub(super) fn wrong_verb(&self) -> Option<String> {
+    pub(super) fn wrong_verb_advice(&self) -> Option<String> {
         let noun = self.names.join(" ");
         let word = self.rest.first()?.to_str()?;
         if self.has_implied_verb {
@@ -186,7 +186,7 @@ impl<'a> Line<'a> {
     /// Returns the words with the options moved behind the command's name, where the command
     /// declares them. They cannot be global options of clap, since their values and conflicts
     /// differ between commands.
-    pub(super) fn ordered(self) -> Vec<OsString> {
+    pub(super) fn into_reordered_words(self) -> Vec<OsString> {
         // If the command is incomplete, the error should be about the command and not about an
         // option.
         let is_complete = !self.command.is_subcommand_required_set();

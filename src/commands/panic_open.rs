@@ -53,16 +53,16 @@ pub(super) fn run(Arguments { end, note, config }: &Arguments) -> Result<(), Fai
     let data = DataDirectory::open(&config.data);
     // Keep the records of earlier runs of this command, which have yet to reach the log. If they
     // cannot be read, this run works without them.
-    let earlier_switch = data.text(panic_open::FILE).unwrap_or_default();
+    let earlier_switch = data.read_text(panic_open::FILE).unwrap_or_default();
     let earlier_switch = Some(earlier_switch)
         .filter(|text| !text.is_empty())
-        .map(|text| Switch::read(&text));
+        .map(|text| Switch::parse(&text));
     let now = system::now();
-    let switched = Switch::new(mode, by, Text::new(note.as_bytes()), now).after(earlier_switch);
-    data.replace(panic_open::FILE, &switched.write())
+    let switched = Switch::new(mode, by, Text::new(note.as_bytes()), now).with_history(earlier_switch);
+    data.replace(panic_open::FILE, &switched.to_text())
         .context("write the order for the host")?;
     // With the firewall disabled, a table in the kernel is another host's.
-    output::merge(&PanicOpenResult {
+    output::merge_into_result(&PanicOpenResult {
         open: !end,
         firewall_enabled: config.firewall.enabled,
     });

@@ -116,9 +116,9 @@ pub(super) struct PolicyOverrides {
 
 impl PolicyOverrides {
     pub(super) fn read(path: &Path) -> Result<Self, Failure> {
-        let text = text_of(path)?;
-        let policy = parse(&text).map_err(|reason| refuse(path, reason))?;
-        let file = toml::from_str(&text).map_err(|error| refuse(path, error))?;
+        let text = read_text(path)?;
+        let policy = parse(&text).map_err(|reason| policy_error(path, reason))?;
+        let file = toml::from_str(&text).map_err(|error| policy_error(path, error))?;
         Ok(Self {
             file,
             policy,
@@ -127,7 +127,7 @@ impl PolicyOverrides {
     }
 
     /// The settings with the changes of the file.
-    pub(super) fn over(&self, settings: &Settings, at: Timestamp) -> Result<Settings, Failure> {
+    pub(super) fn apply_to(&self, settings: &Settings, at: Timestamp) -> Result<Settings, Failure> {
         let preset = match self.file.preset {
             None => Vec::new(),
             Some(Preset::Standard) => decide::Preset::Standard.changes(settings),
@@ -162,13 +162,13 @@ impl PolicyOverrides {
         ];
         let changes = changes.into_iter().flatten().chain(rules).collect();
         let after = settings
-            .after(preset, at)
-            .and_then(|settings| settings.after(changes, at));
-        after.map_err(|refusal| refuse(&self.path, refusal))
+            .with_changes(preset, at)
+            .and_then(|settings| settings.with_changes(changes, at));
+        after.map_err(|refusal| policy_error(&self.path, refusal))
     }
 
     /// Keys of the file that cannot be tested with the events of a log.
-    pub(super) fn ignored(&self) -> Vec<&'static str> {
+    pub(super) fn ignored_keys(&self) -> Vec<&'static str> {
         let file = &self.file;
         let given = [
             ("sip_ports", file.sip_ports.is_some()),
@@ -193,14 +193,14 @@ impl PolicyOverrides {
 
 /// Reads a policy file.
 pub(super) fn read(path: &Path) -> Result<Policy, Failure> {
-    parse(&text_of(path)?).map_err(|reason| refuse(path, reason))
+    parse(&read_text(path)?).map_err(|reason| policy_error(path, reason))
 }
 
-fn text_of(path: &Path) -> Result<String, Failure> {
-    config::text_file::read_toml(path).map_err(|error| refuse(path, error))
+fn read_text(path: &Path) -> Result<String, Failure> {
+    config::text_file::read_toml(path).map_err(|error| policy_error(path, error))
 }
 
-fn refuse(path: &Path, reason: impl Display) -> Failure {
+fn policy_error(path: &Path, reason: impl Display) -> Failure {
     Failure::Usage(format!("policy {}: {reason}", path.display()))
 }
 
@@ -224,7 +224,7 @@ pub(super) fn parse(text: &str) -> Result<Policy, String> {
     )?;
     set_ports("tls_ports", file.tls_ports, &mut policy.tls_ports)?;
     if let Some(limit) = file.bad_registrations_per_minute {
-        positive("bad_registrations_per_minute", limit)?;
+        require_positive("bad_registrations_per_minute", limit)?;
         policy.bad_registrations_per_minute = limit;
     }
     if let Some(agents) = file.blocked_user_agents {
@@ -249,7 +249,7 @@ fn texts(strings: &[String]) -> Vec<Text> {
         .collect()
 }
 
-fn positive(key: &str, number: u32) -> Result<(), String> {
+fn require_positive(key: &str, number: u32) -> Result<(), String> {
     if number == 0 {
         Err(format!("{key}: 0 would match every source; use 1 or more"))
     } else {
@@ -331,7 +331,7 @@ fn set_limits(file: &LimitsFile, policy: &mut Policy) -> Result<(), String> {
         let Some(LimitFile { count, seconds }) = configured else {
             continue;
         };
-        positive(&format!("limits.{key}.count"), count)?;
+        require_positive(&format!("limits.{key}.count"), count)?;
         if seconds == 0 {
             return Err(format!(
                 "limits.{key}.seconds: 0 is not a time; use 1 or more"
@@ -357,8 +357,8 @@ fn set_limits(file: &LimitsFile, policy: &mut Policy) -> Result<(), String> {
         let Some(RateFile { per_minute, burst }) = configured else {
             continue;
         };
-        positive(&format!("limits.{key}.per_minute"), per_minute)?;
-        positive(&format!("limits.{key}.burst"), burst)?;
+        require_positive(&format!("limits.{key}.per_minute"), per_minute)?;
+        require_positive(&format!("limits.{key}.burst"), burst)?;
         *target = Rate {
             every: Duration::from_secs(60) / per_minute,
             burst,

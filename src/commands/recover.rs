@@ -11,8 +11,8 @@ use anyhow::Context;
 use clap::Args;
 use cli::{Failure, output};
 use palisade::recover::state_file::MAX_STATE_BYTES;
-use palisade::recover::{self, Accepted, Forced, Others, RecoverError, Refusal, Restored};
-use projections::plan::state::LACKS;
+use palisade::recover::{self, AcceptedTailLoss, Forced, Others, RecoverError, Refusal, Restored};
+use projections::plan::state::NOT_IN_STATE_BACKUP;
 use serde::Serialize;
 
 /// The flags are the order: the command asks no question.
@@ -40,7 +40,7 @@ pub(super) struct Arguments {
     from_state: Option<PathBuf>,
 }
 
-fn failure(error: RecoverError) -> Failure {
+fn to_failure(error: RecoverError) -> Failure {
     match error {
         RecoverError::Refused(refusal) => Failure::Refused(refusal.to_string()),
         RecoverError::Failed(error) => Failure::Failed(error),
@@ -53,7 +53,7 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
     {
         print_restored(
             &recover::from_state(&config::load(configuration)?, &read_state(state)?)
-                .map_err(failure)?,
+                .map_err(to_failure)?,
         );
         return Ok(());
     }
@@ -78,19 +78,19 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
             Others::Count
         };
         match recover::accept_tail_loss(&data, others) {
-            Ok(accepted) => print_cut(&accepted),
+            Ok(accepted) => print_tail_loss(&accepted),
             // An earlier attempt may have cut off the damaged end already.
             Err(RecoverError::Refused(Refusal::NotDamaged)) if arguments.force_new_cluster => {
                 println!("the log is not damaged: nothing was cut off");
             }
-            Err(error) => return Err(failure(error)),
+            Err(error) => return Err(to_failure(error)),
         }
     }
     if arguments.force_new_cluster
         && let Some(configuration) = &arguments.config
     {
         print_forced(
-            &recover::force_new_cluster(configuration).map_err(failure)?,
+            &recover::force_new_cluster(configuration).map_err(to_failure)?,
             configuration,
         );
     }
@@ -156,13 +156,13 @@ fn print_restored(restored: &Restored) {
         .iter()
         .map(|(job, site)| UnpairedJob { job, site })
         .collect();
-    output::merge(&RestoredResult {
+    output::merge_into_result(&RestoredResult {
         previous_cluster: previous.to_string(),
         saved_at: saved_at.to_string(),
         users: *users,
         jobs_switched_off: jobs_off,
         jobs_left_out,
-        lacks: &LACKS,
+        lacks: &NOT_IN_STATE_BACKUP,
     });
     println!("restored: the state of cluster {previous} as of {saved_at}");
     println!("users: {users}");
@@ -174,7 +174,7 @@ fn print_restored(restored: &Restored) {
     for (job, site) in left_out {
         println!("left out: job {job}; pair the site {site} again, and add the job");
     }
-    println!("a state lacks: {}", LACKS.join("; "));
+    println!("a state lacks: {}", NOT_IN_STATE_BACKUP.join("; "));
     println!("Start the host. `palisade backup list` then has the backups of its repositories.");
     println!("The jobs that are on go on for each server that you restore.");
 }
@@ -194,8 +194,8 @@ struct LostEntries<'a> {
     copies: Vec<Cow<'a, str>>,
 }
 
-fn print_cut(accepted: &Accepted) {
-    let Accepted {
+fn print_tail_loss(accepted: &AcceptedTailLoss) {
+    let AcceptedTailLoss {
         identity,
         loss,
         kept,
@@ -211,7 +211,7 @@ fn print_cut(accepted: &Accepted) {
             .map(|copy| copy.to_string_lossy())
             .collect(),
     });
-    output::merge(&CutResult {
+    output::merge_into_result(&CutResult {
         kept: kept.get(),
         log_index: written.get(),
         lost,
@@ -268,7 +268,7 @@ fn print_forced(forced: &Forced, configuration: &Path) {
         removed,
         ..
     } = forced;
-    output::merge(&ForcedResult {
+    output::merge_into_result(&ForcedResult {
         previous_cluster: previous.to_string(),
         cluster: cluster.to_string(),
         host: host.to_string(),

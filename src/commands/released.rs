@@ -36,7 +36,7 @@ fn no_command_flag_or_value_of_the_release_is_lost() {
         fs::write(FILE, &released).unwrap();
     }
     assert!(released.lines().any(is_command));
-    assert_eq!(lost(&released, &program()), [""; 0]);
+    assert_eq!(missing_since_release(&released, &program()), [""; 0]);
 }
 
 #[test]
@@ -44,7 +44,7 @@ fn each_kind_of_loss_is_found() {
     let released = "palisade block\t--for --gone --format=xml <1> <9>\npalisade gone\t\n";
     let block = ["--gone", "--format=xml", "<9>"].map(|word| format!("palisade block: {word}"));
     assert_eq!(
-        lost(released, &program()),
+        missing_since_release(released, &program()),
         [&block[..], &["palisade gone".to_owned()]].concat()
     );
 }
@@ -53,7 +53,7 @@ fn is_command(line: &str) -> bool {
     line.starts_with("palisade")
 }
 
-fn lost(released: &str, program: &Command) -> Vec<String> {
+fn missing_since_release(released: &str, program: &Command) -> Vec<String> {
     let current = inventory(program, "");
     let mut lost = Vec::new();
     for (name, words) in released

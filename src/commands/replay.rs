@@ -17,7 +17,7 @@ use projections::projection::Folded;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::log::{Until, until};
+use super::log::{Until, parse_until};
 
 #[derive(Args)]
 pub(super) struct Arguments {
@@ -25,7 +25,7 @@ pub(super) struct Arguments {
     files: Files,
     /// End of the replay: a log index, or a time such as yesterday, 2h (ago) or
     /// 2026-01-02T03:04:05Z [default: the end of the log]
-    #[arg(long, value_name = "N|TIME", value_parser = until)]
+    #[arg(long, value_name = "N|TIME", value_parser = parse_until)]
     until: Option<Until>,
     /// View to show, instead of the hashes of the state
     #[arg(long, value_name = "NAME", value_parser = clap::builder::PossibleValuesParser::new(api::offline::VIEWS))]
@@ -64,7 +64,7 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
     let data = &arguments.files.data()?;
     let log = LogView::open(&StdDisk, data)
         .with_context(|| format!("read the log in {}", data.display()))?;
-    check_reached(&log, arguments.until, "--until")?;
+    require_committed(&log, arguments.until, "--until")?;
     let replayed = replay(&log, arguments.until)?;
     let view_json = match &arguments.view {
         None => Value::Null,
@@ -75,20 +75,20 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
         }
     };
     match (arguments.view.is_some(), arguments.format) {
-        (true, Format::Json) => output::document(&view_json),
+        (true, Format::Json) => output::print_document(&view_json),
         (true, Format::Text) => {
             for line in &lines(&view_json) {
                 println!("{line}");
             }
         }
-        (false, Format::Json) => output::document(&hashes(&replayed)),
-        (false, Format::Text) => print_progress(&replayed),
+        (false, Format::Json) => output::print_document(&hashes(&replayed)),
+        (false, Format::Text) => print_state_hashes(&replayed),
     }
     Ok(())
 }
 
 /// Refuses an entry that the log does not have yet, instead of showing the newest state for it.
-pub(super) fn check_reached(
+pub(super) fn require_committed(
     log: &LogView<StdDisk>,
     requested: Option<Until>,
     option: &str,
@@ -114,7 +114,7 @@ pub(super) fn replay(log: &LogView<StdDisk>, until: Option<Until>) -> Result<Rep
     let is_before = |saved: &Header| {
         saved.last <= last && !matches!(until, Some(Until::Time(time)) if time < saved.at)
     };
-    let (header, mut folded) = state::newest(history, &[], is_before)
+    let (header, mut folded) = state::load_newest(history, &[], is_before)
         .map(|(saved_header, state)| (Some(saved_header), state))
         .unwrap_or_default();
     let mut index = header.map(|header| header.last).unwrap_or_default();
@@ -135,7 +135,7 @@ pub(super) fn replay(log: &LogView<StdDisk>, until: Option<Until>) -> Result<Rep
             break;
         }
         if let Some(envelope) = envelope {
-            if state::has_expired(&envelope) {
+            if state::has_expired_event(&envelope) {
                 return Err(expired_error(log, until, entry.index, last));
             }
             folded.fold(entry.index, &envelope);
@@ -146,10 +146,10 @@ pub(super) fn replay(log: &LogView<StdDisk>, until: Option<Until>) -> Result<Rep
     let is_later = |saved: &Header| !saved.name.is_past && (index..=commit).contains(&saved.last);
     if let Some((_, later)) = header
         .filter(|header| header.name.is_past)
-        .and_then(|_| state::newest(history, &[], is_later))
+        .and_then(|_| state::load_newest(history, &[], is_later))
     {
-        folded.views.forget(&later.views.forgotten());
-        folded.views.share_attacks(&later.views.attacks);
+        folded.views.forget(&later.views.erased_data());
+        folded.views.fill_attacks_from(&later.views.attacks);
     }
     let now = match until {
         Some(Until::Time(time)) => time,
@@ -214,12 +214,12 @@ fn hashes(replayed: &Replayed) -> Hashes {
     });
     Hashes {
         position: replayed.position(),
-        state_hash: state(replayed),
+        state_hash: state_hash_hex(replayed),
         projections: projections.into(),
     }
 }
 
-fn print_progress(replayed: &Replayed) {
+fn print_state_hashes(replayed: &Replayed) {
     println!("state after entry {}, {}", replayed.index, replayed.now);
     for progress in replayed.folded.progress() {
         println!(
@@ -231,11 +231,11 @@ fn print_progress(replayed: &Replayed) {
     }
     println!(
         "whole state: {} (compare with `palisade cluster status --state-hash`)",
-        state(replayed)
+        state_hash_hex(replayed)
     );
 }
 
-fn state(replayed: &Replayed) -> String {
+fn state_hash_hex(replayed: &Replayed) -> String {
     hex(&projections::state_hash(
         &replayed.folded.model,
         &replayed.folded.views,
@@ -251,21 +251,21 @@ struct Rows {
 /// One line for each item of a list, or for each member of an object.
 fn lines(view: &Value) -> Vec<String> {
     if let Ok(Rows { items }) = Rows::deserialize(view) {
-        return items.iter().map(|item| members(item).join("  ")).collect();
+        return items.iter().map(|item| format_members(item).join("  ")).collect();
     }
-    members(view)
+    format_members(view)
 }
 
-pub(super) fn members(item: &Value) -> Vec<String> {
+pub(super) fn format_members(item: &Value) -> Vec<String> {
     let members = item.as_object().into_iter().flatten();
     let non_empty =
         members.filter(|(_, value)| !value.is_null() && !value.as_str().is_some_and(str::is_empty));
     non_empty
-        .map(|(name, value)| format!("{name} {}", plain(value)))
+        .map(|(name, value)| format!("{name} {}", unquoted_text(value)))
         .collect()
 }
 
-pub(super) fn plain(value: &Value) -> String {
+pub(super) fn unquoted_text(value: &Value) -> String {
     value
         .as_str()
         .map_or_else(|| value.to_string(), str::to_owned)

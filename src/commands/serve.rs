@@ -44,7 +44,7 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
     let result = serve(arguments);
     if result.is_err() && output::is_journal() {
         // Print the journal's priority prefix for the failure, which is printed next.
-        eprint!("{}", output::priority(Level::ERROR));
+        eprint!("{}", output::priority_prefix(Level::ERROR));
     }
     result
 }

@@ -67,10 +67,10 @@ pub(super) struct Open {
     #[arg(long, value_name = "FILE")]
     key: PathBuf,
     /// How long, such as 30m or 4h; at most 7d
-    #[arg(long = "for", value_name = "TIME", value_parser = length)]
+    #[arg(long = "for", value_name = "TIME", value_parser = parse_duration)]
     length: Duration,
     /// Account of this machine to which the key signs in
-    #[arg(long, value_name = "NAME", default_value = "root", value_parser = files::account)]
+    #[arg(long, value_name = "NAME", default_value = "root", value_parser = files::parse_account)]
     user: String,
     /// Configuration file of the host whose audit log records it
     #[arg(long, value_name = "FILE", default_value = DEFAULT_CONFIG_PATH)]
@@ -109,10 +109,10 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
         Command::Show if is_open() => Opening::read()?.print(),
         Command::Close if is_open() => close()?,
         Command::Show | Command::Close => {
-            output::set("open", &false);
+            output::set_result_member("open", &false);
             println!("remote support is closed");
         }
-        Command::Note { step } => report(*step)?,
+        Command::Note { step } => record_step(*step)?,
     }
     Ok(())
 }
@@ -148,8 +148,8 @@ fn open(arguments: &Open) -> Result<(), Failure> {
     // Write the audit record first, so that there is no access without a record.
     let started = opening
         .write(&key)
-        .and_then(|()| opening.note(Step::Open, administrator(), None));
-    if let Err(error) = started.and_then(|()| start(arguments.length)) {
+        .and_then(|()| opening.write_audit_note(Step::Open, administrator(), None));
+    if let Err(error) = started.and_then(|()| start_sshd(arguments.length)) {
         drop(run_program("systemctl", &["stop", UNIT]));
         drop(fs::remove_dir_all(FOLDER));
         return Err(error.into());
@@ -159,7 +159,7 @@ fn open(arguments: &Open) -> Result<(), Failure> {
         "ssh-keygen",
         &["-l", "-f", "/etc/ssh/ssh_host_ed25519_key.pub"],
     ) {
-        output::set("host_key", &host_key.trim());
+        output::set_result_member("host_key", &host_key.trim());
         println!("host key: {}", host_key.trim());
     }
     Ok(())
@@ -173,7 +173,7 @@ fn read_key(path: &Path) -> Result<(String, String), Failure> {
     if text.len() as u64 > MAX_KEY_BYTES {
         return Err(key_error("is too long for a public key"));
     }
-    let key = files::public_key(&text).map_err(key_error)?;
+    let key = files::parse_public_key(&text).map_err(key_error)?;
     // The file may be a pipe, or change meanwhile: OpenSSH gets the line that was read.
     let fingerprint_output =
         run_program("sh", &["-c", "printf %s \"$0\" | ssh-keygen -l -f -", &key]);
@@ -205,7 +205,7 @@ fn check_machine() -> anyhow::Result<()> {
     Ok(())
 }
 
-fn start(length: Duration) -> anyhow::Result<()> {
+fn start_sshd(length: Duration) -> anyhow::Result<()> {
     // OpenSSH's own unit makes this folder, and may be switched off.
     DirBuilder::new()
         .recursive(true)
@@ -231,7 +231,7 @@ fn start(length: Duration) -> anyhow::Result<()> {
     run_program("systemd-run", &arguments)?;
     for _ in 0..START_POLLS {
         // OpenSSH writes this file once it listens.
-        if file("sshd.pid").exists() {
+        if runtime_file("sshd.pid").exists() {
             return Ok(());
         }
         ensure!(
@@ -245,32 +245,32 @@ fn start(length: Duration) -> anyhow::Result<()> {
 
 fn close() -> anyhow::Result<()> {
     // The name is only for the audit record, so support is closed even if it cannot be written.
-    drop(fs::write(file("closed-by"), administrator()));
+    drop(fs::write(runtime_file("closed-by"), administrator()));
     run_program("systemctl", &["stop", UNIT])?;
-    output::set("open", &false);
+    output::set_result_member("open", &false);
     println!("remote support is closed, and its sessions have ended");
     Ok(())
 }
 
-fn report(step: Reported) -> anyhow::Result<()> {
+fn record_step(step: Reported) -> anyhow::Result<()> {
     let opening = Opening::read()?;
     match step {
         Reported::SignIn => {
             let from = std::env::var("PAM_RHOST")
                 .ok()
                 .and_then(|from| from.split('%').next()?.parse().ok());
-            opening.note(Step::SignIn, "remote support".to_owned(), from)
+            opening.write_audit_note(Step::SignIn, "remote support".to_owned(), from)
         }
         Reported::Close => {
-            let by = fs::read_to_string(file("closed-by")).unwrap_or_else(|_| "systemd".to_owned());
-            opening.note(Step::Close, by, None)
+            let by = fs::read_to_string(runtime_file("closed-by")).unwrap_or_else(|_| "systemd".to_owned());
+            opening.write_audit_note(Step::Close, by, None)
         }
     }
 }
 
 impl Opening {
     fn read() -> anyhow::Result<Self> {
-        let text = fs::read(file("opening")).with_context(|| format!("read {FOLDER}/opening"))?;
+        let text = fs::read(runtime_file("opening")).with_context(|| format!("read {FOLDER}/opening"))?;
         serde_json::from_slice(&text).with_context(|| format!("read {FOLDER}/opening"))
     }
 
@@ -287,19 +287,19 @@ impl Opening {
                 "sshd_config",
                 files::sshd_config(FOLDER, PORT, &self.account),
             ),
-            ("pam", files::pam(FOLDER)),
+            ("pam", files::pam_rules(FOLDER)),
         ] {
-            fs::write(file(name), text).with_context(|| format!("write {FOLDER}/{name}"))?;
-            fs::set_permissions(file(name), fs::Permissions::from_mode(0o644))?;
+            fs::write(runtime_file(name), text).with_context(|| format!("write {FOLDER}/{name}"))?;
+            fs::set_permissions(runtime_file(name), fs::Permissions::from_mode(0o644))?;
         }
         // Link the program under a path that needs no quoting, wherever it is installed.
         Ok(std::os::unix::fs::symlink(
             std::env::current_exe()?,
-            file("palisade"),
+            runtime_file("palisade"),
         )?)
     }
 
-    fn note(&self, step: Step, by: String, from: Option<IpAddr>) -> anyhow::Result<()> {
+    fn write_audit_note(&self, step: Step, by: String, from: Option<IpAddr>) -> anyhow::Result<()> {
         let detail = format!(
             "key={} user={} until={}",
             self.fingerprint, self.account, self.until
@@ -313,7 +313,7 @@ impl Opening {
             from,
             detail,
         };
-        note.leave(&self.data)
+        note.store(&self.data)
             .context("leave a note for the audit log")
     }
 
@@ -324,7 +324,7 @@ impl Opening {
             until,
             data: _,
         } = self;
-        output::merge(&Opened {
+        output::merge_into_result(&Opened {
             open: true,
             port: PORT,
             until: until.to_string(),
@@ -348,7 +348,7 @@ impl Opening {
     }
 }
 
-fn length(text: &str) -> Result<Duration, String> {
+fn parse_duration(text: &str) -> Result<Duration, String> {
     let length = Duration::from_secs(address::seconds(text)?);
     if length <= MAX_DURATION {
         Ok(length)
@@ -373,7 +373,7 @@ fn administrator() -> String {
     user.unwrap_or_else(|| "root".to_owned())
 }
 
-fn file(name: &str) -> PathBuf {
+fn runtime_file(name: &str) -> PathBuf {
     Path::new(FOLDER).join(name)
 }
 

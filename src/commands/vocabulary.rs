@@ -64,14 +64,14 @@ pub(super) fn add_aliases(command: Command, path: &str) -> Command {
 }
 
 /// Whether `word` is `noun` or one of its aliases.
-pub(super) fn means(word: &str, noun: &str) -> bool {
+pub(super) fn is_noun_or_alias(word: &str, noun: &str) -> bool {
     word == noun
         || NOUN_ALIASES
             .iter()
             .any(|(candidate, aliases)| *candidate == noun && aliases.contains(&word))
 }
 
-fn verb_of(word: &str) -> Option<&'static str> {
+fn canonical_verb(word: &str) -> Option<&'static str> {
     VERBS
         .iter()
         .find(|(verb, synonym)| *verb == word || *synonym == Some(word))
@@ -79,7 +79,7 @@ fn verb_of(word: &str) -> Option<&'static str> {
 }
 
 /// The verbs that may be left out behind a noun, such as `list` behind `alerts`.
-pub(super) fn implied(noun: &str) -> &'static [&'static str] {
+pub(super) fn implied_verbs(noun: &str) -> &'static [&'static str] {
     IMPLIED_VERBS
         .iter()
         .find(|(candidate, _)| *candidate == noun)
@@ -87,12 +87,12 @@ pub(super) fn implied(noun: &str) -> &'static [&'static str] {
 }
 
 pub(super) fn is_implied(noun: &str, word: &str) -> bool {
-    verb_of(word).is_some_and(|verb| implied(noun).contains(&verb))
+    canonical_verb(word).is_some_and(|verb| implied_verbs(noun).contains(&verb))
 }
 
 /// What to use if the word is a verb that the noun lacks.
 pub(super) fn advice(noun: &str, word: &str) -> Option<&'static str> {
-    let verb = verb_of(word)?;
+    let verb = canonical_verb(word)?;
     ADVICE.lines().find_map(|line| {
         let (nouns, rest) = line.split_once(": ")?;
         let (verbs, advice) = rest.split_once(": ")?;
@@ -107,7 +107,7 @@ mod tests {
     use std::ffi::OsString;
 
     use super::*;
-    use crate::commands::options::{Line, find};
+    use crate::commands::options::{Line, find_option};
     use crate::commands::{program, program_for, walk};
 
     fn words(line: &str) -> Vec<OsString> {
@@ -119,7 +119,7 @@ mod tests {
         let program = program();
         let mut nouns = walk::commands(&program);
         nouns.retain(|(path, command)| {
-            path != "bench" && (command.has_subcommands() || !implied(path).is_empty())
+            path != "bench" && (command.has_subcommands() || !implied_verbs(path).is_empty())
         });
         assert!(nouns.len() > 30);
         for (noun, _) in nouns {
@@ -135,7 +135,7 @@ mod tests {
                     advice(&noun, verb).is_some(),
                     "src/commands/verbs.txt: {noun} {verb}"
                 );
-                assert_ne!(works, line.wrong_verb().is_some(), "{noun} {verb}");
+                assert_ne!(works, line.wrong_verb_advice().is_some(), "{noun} {verb}");
             }
         }
     }
@@ -150,7 +150,7 @@ mod tests {
                 let Line { command, rest, .. } = Line::read(&program, &typed);
                 assert!(!command.is_subcommand_required_set(), "{named}");
                 for word in rest.iter().map(|word| word.to_str().unwrap()) {
-                    let option = word.strip_prefix("--").and_then(|long| find(command, long));
+                    let option = word.strip_prefix("--").and_then(|long| find_option(command, long));
                     assert!(option.is_some() || word == word.to_uppercase(), "{named}");
                 }
             }

@@ -236,7 +236,7 @@ fn words(example: &str) -> Vec<OsString> {
 
 /// Parses as the program does; returns the path of the command that is reached.
 pub(super) fn parse(program: &mut Command, words: &[OsString]) -> (String, ArgMatches) {
-    let ordered = Line::read(program, words).ordered();
+    let ordered = Line::read(program, words).into_reordered_words();
     let parsed =
         program.try_get_matches_from_mut([OsString::from("palisade")].into_iter().chain(ordered));
     let matches = parsed.unwrap_or_else(|error| panic!("{words:?}: {error}"));

@@ -10,7 +10,7 @@ use rustls_pki_types::pem::PemObject;
 use crate::{Config, ConsoleSecurity, text_file};
 
 /// The files of the console's certificate and key; `None` for plain HTTP.
-pub fn files(config: &Config) -> Option<(&Path, &Path)> {
+pub fn certificate_and_key(config: &Config) -> Option<(&Path, &Path)> {
     match &config.console.security {
         ConsoleSecurity::PlainOnLoopback => None,
         ConsoleSecurity::Files { certificate, key } if !is_outdated(config) => {

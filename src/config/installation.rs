@@ -91,8 +91,8 @@ impl Installation {
     /// Creates both folders, and refuses if the machine already has a host. Returns a folder in
     /// which a new host can be prepared.
     pub fn prepare(&self) -> Result<PathBuf, InstallError> {
-        let staging = self.staging();
-        require_unused([&self.configuration, &self.keys(), &self.data()])?;
+        let staging = self.staging_folder();
+        require_unused([&self.configuration, &self.keys_folder(), &self.data_folder()])?;
         if staging.exists() {
             return Err(InstallError::Unfinished(staging));
         }
@@ -102,8 +102,8 @@ impl Installation {
 
     /// Returns the folder of a new host that an interrupted setup has not installed. Removes
     /// unusable leftovers: a half-written folder, and a half-finished move.
-    pub fn interrupted(&self) -> anyhow::Result<Option<PathBuf>> {
-        let staging = self.staging();
+    pub fn recover_interrupted_staging(&self) -> anyhow::Result<Option<PathBuf>> {
+        let staging = self.staging_folder();
         let clear = |path: &Path| match path.exists() {
             true => remove(path).with_context(|| format!("remove {}", path.display())),
             false => Ok(()),
@@ -115,13 +115,13 @@ impl Installation {
         if !staging.join(CONFIGURATION).exists() {
             return clear(&staging).map(|()| None);
         }
-        for copy in fs::read_dir(self.keys()).into_iter().flatten().flatten() {
+        for copy in fs::read_dir(self.keys_folder()).into_iter().flatten().flatten() {
             if fs::read(staging.join(copy.file_name())).ok() == Some(fs::read(copy.path())?) {
                 clear(&copy.path())?;
             }
         }
         // A folder that holds anything else stays, and the move is then refused.
-        for folder in [self.keys(), self.data()] {
+        for folder in [self.keys_folder(), self.data_folder()] {
             drop(fs::remove_dir(folder));
         }
         Ok(Some(staging))
@@ -141,36 +141,36 @@ impl Installation {
             .configuration
             .canonicalize()
             .is_ok_and(|path| path == file);
-        if is_in_place && config.cluster.key.starts_with(self.keys()) {
-            return Err(InstallError::Installed(self.keys()));
+        if is_in_place && config.cluster.key.starts_with(self.keys_folder()) {
+            return Err(InstallError::Installed(self.keys_folder()));
         }
         let data_stays = config.data.exists() && !is_inside(&config.data, &folder);
         let data = if data_stays {
             config.data.canonicalize().context("find host.data")?
         } else {
-            self.data()
+            self.data_folder()
         };
-        require_unused([&self.keys()])?;
+        require_unused([&self.keys_folder()])?;
         require_unused(
             [(&self.configuration, !is_in_place), (&data, !data_stays)]
                 .into_iter()
                 .filter_map(|(path, is_new)| is_new.then_some(path)),
         )?;
         let _lock = lock(&config.data)?;
-        let mut moves = self.keys_of(&config)?;
+        let mut moves = self.key_file_moves(&config)?;
         if !data_stays && config.data.exists() {
             moves.push(Move {
                 from: config.data.clone(),
                 to: data.clone(),
             });
         }
-        let referenced_files = named_files(&text, &folder)
+        let referenced_files = referenced_files(&text, &folder)
             .into_iter()
             .filter(|name| !moves.iter().any(|key| key.from == folder.join(name)));
         let referenced_files: Vec<Move> = referenced_files
             .map(|name| Move {
                 from: folder.join(&name),
-                to: self.folder().join(name),
+                to: self.configuration_folder().join(name),
             })
             .collect();
         let (kept_in_place, referenced_files) = if is_in_place {
@@ -180,7 +180,7 @@ impl Installation {
         };
         require_unused(referenced_files.iter().map(|file| &file.to))?;
         moves.extend(referenced_files);
-        let text = rewrite::with_paths(&text, &data, &self.keys()).map_err(anyhow::Error::from)?;
+        let text = rewrite::with_paths(&text, &data, &self.keys_folder()).map_err(anyhow::Error::from)?;
         let paths_to_chown = kept_in_place
             .into_iter()
             .map(|file| file.to)
@@ -192,7 +192,7 @@ impl Installation {
             for moved in &moves {
                 drop(remove(&moved.to));
             }
-            drop(remove(&self.keys()));
+            drop(remove(&self.keys_folder()));
             return Err(error.into());
         }
         let originals = moves
@@ -210,7 +210,7 @@ impl Installation {
 
     /// Lists the moves of certificates and keys, including the files of an unfinished renewal, such
     /// as `host.key.new`.
-    fn keys_of(&self, config: &Config) -> anyhow::Result<Vec<Move>> {
+    fn key_file_moves(&self, config: &Config) -> anyhow::Result<Vec<Move>> {
         let cluster = &config.cluster;
         for needed in [&cluster.ca, &cluster.certificate, &cluster.key] {
             ensure!(
@@ -246,7 +246,7 @@ impl Installation {
                 };
                 let to = suffix
                     .filter(belongs_to_key)
-                    .map(|suffix| self.keys().join(format!("{new_name}{suffix}")));
+                    .map(|suffix| self.keys_folder().join(format!("{new_name}{suffix}")));
                 moves.extend(to.map(|to| Move {
                     from: entry.path(),
                     to,
@@ -265,11 +265,11 @@ impl Installation {
         let owner = self.state.metadata()?;
         DirBuilder::new()
             .mode(0o700)
-            .create(self.keys())
-            .with_context(|| format!("make {}", self.keys().display()))?;
+            .create(self.keys_folder())
+            .with_context(|| format!("make {}", self.keys_folder().display()))?;
         for Move { from, to } in moves {
             fs::create_dir_all(to.parent().unwrap_or(to))?;
-            copy(from, to, MAX_DEPTH)
+            copy_tree(from, to, MAX_DEPTH)
                 .with_context(|| format!("copy {} to {}", from.display(), to.display()))?;
         }
         let draft_path = self.configuration.with_extension("new");
@@ -279,25 +279,25 @@ impl Installation {
             moves
                 .iter()
                 .map(|moved| moved.to.clone())
-                .chain([self.keys(), draft_path.clone()]),
+                .chain([self.keys_folder(), draft_path.clone()]),
         );
         for path in paths_to_chown {
             chown_tree(&path, &owner, MAX_DEPTH)
                 .with_context(|| format!("change the owner of {}", path.display()))?;
         }
         rustix::fs::syncfs(File::open(&self.state)?)?;
-        rustix::fs::syncfs(File::open(self.folder())?)?;
+        rustix::fs::syncfs(File::open(self.configuration_folder())?)?;
         fs::rename(&draft_path, &self.configuration)
             .with_context(|| format!("write {}", self.configuration.display()))?;
         // An error is ignored here. After an error the caller would remove the files that the
         // renamed configuration already names.
-        drop(StdDisk.sync_dir(self.folder()));
-        self.open_folder_to(&owner);
+        drop(StdDisk.sync_dir(self.configuration_folder()));
+        self.grant_folder_access(&owner);
         Ok(())
     }
 
     fn make_folders(&self) -> anyhow::Result<()> {
-        for folder in [self.folder(), &self.state] {
+        for folder in [self.configuration_folder(), &self.state] {
             let made = DirBuilder::new().recursive(true).mode(0o750).create(folder);
             let usable =
                 made.and_then(|()| Ok(rustix::fs::access(folder, rustix::fs::Access::WRITE_OK)?));
@@ -310,30 +310,30 @@ impl Installation {
     /// Lets the owner's group read the configuration's folder, which only root can read if `cluster
     /// init` made it. A folder that is not named `palisade` may hold other files and stays closed;
     /// `palisade check` reports that.
-    fn open_folder_to(&self, owner: &Metadata) {
+    fn grant_folder_access(&self, owner: &Metadata) {
         let is_closed =
             |metadata: &Metadata| metadata.uid() != owner.uid() && metadata.mode() & 0o001 == 0;
-        if self.folder().ends_with("palisade")
-            && self.folder().metadata().as_ref().is_ok_and(is_closed)
+        if self.configuration_folder().ends_with("palisade")
+            && self.configuration_folder().metadata().as_ref().is_ok_and(is_closed)
         {
-            drop(lchown(self.folder(), None, Some(owner.gid())));
-            let _ = rustix::fs::chmod(self.folder(), rustix::fs::Mode::from_raw_mode(0o750));
+            drop(lchown(self.configuration_folder(), None, Some(owner.gid())));
+            let _ = rustix::fs::chmod(self.configuration_folder(), rustix::fs::Mode::from_raw_mode(0o750));
         }
     }
 
-    fn folder(&self) -> &Path {
+    fn configuration_folder(&self) -> &Path {
         self.configuration.parent().unwrap_or(Path::new("/"))
     }
 
-    fn staging(&self) -> PathBuf {
-        self.folder().join("new-host")
+    fn staging_folder(&self) -> PathBuf {
+        self.configuration_folder().join("new-host")
     }
 
-    fn keys(&self) -> PathBuf {
+    fn keys_folder(&self) -> PathBuf {
         self.state.join("keys")
     }
 
-    fn data(&self) -> PathBuf {
+    fn data_folder(&self) -> PathBuf {
         self.state.join("data")
     }
 }
@@ -367,7 +367,7 @@ fn lock(data: &Path) -> Result<Option<impl Sized>, InstallError> {
 }
 
 /// The files in the folder that a key of the configuration names by a relative path.
-fn named_files(text: &str, folder: &Path) -> BTreeSet<PathBuf> {
+fn referenced_files(text: &str, folder: &Path) -> BTreeSet<PathBuf> {
     let sections = toml::from_str::<toml::Table>(text).unwrap_or_default();
     let values = sections
         .values()
@@ -385,7 +385,7 @@ fn named_files(text: &str, folder: &Path) -> BTreeSet<PathBuf> {
 }
 
 /// Copies a tree. Hard-links files where it can, so that a large log needs neither time nor space.
-fn copy(from: &Path, to: &Path, depth: usize) -> anyhow::Result<()> {
+fn copy_tree(from: &Path, to: &Path, depth: usize) -> anyhow::Result<()> {
     let kind = from.symlink_metadata()?.file_type();
     // A link stays a link. It may point to a certificate that another program renews.
     if kind.is_symlink() {
@@ -397,7 +397,7 @@ fn copy(from: &Path, to: &Path, depth: usize) -> anyhow::Result<()> {
     DirBuilder::new().mode(0o700).create(to)?;
     for entry in fs::read_dir(from)? {
         let name = entry?.file_name();
-        copy(&from.join(&name), &to.join(&name), remaining_depth(depth)?)?;
+        copy_tree(&from.join(&name), &to.join(&name), remaining_depth(depth)?)?;
     }
     Ok(())
 }

@@ -12,7 +12,7 @@ pub const MAX_NETWORKS: usize = 256;
 pub const MAX_NAMES: usize = 64;
 
 /// Parses a network or a single address. The error says what is wrong with the text.
-pub fn network(text: &str) -> Result<IpNet, String> {
+pub fn parse_network(text: &str) -> Result<IpNet, String> {
     let address = || text.parse::<IpAddr>().map(IpNet::from);
     let network = text.parse().or_else(|_| address());
     let network = network.map_err(|_| {
@@ -35,7 +35,7 @@ pub fn network(text: &str) -> Result<IpNet, String> {
 
 /// Whether this is a host name (RFC 1123, 2.1): labels of letters, digits and hyphens, joined by
 /// dots. The last label must not be a number, so that a mistyped address is not taken for a name.
-pub fn is_name(text: &str) -> bool {
+pub fn is_dns_name(text: &str) -> bool {
     let is_label = |label: &str| {
         (1..=63).contains(&label.len())
             && label
@@ -57,7 +57,7 @@ mod tests {
 
     #[test]
     fn networks_and_addresses_are_understood_and_slips_are_not() {
-        let text = |given: &str| network(given).map(|network| network.to_string());
+        let text = |given: &str| parse_network(given).map(|network| network.to_string());
         assert_eq!(text("10.1.2.3/8").as_deref(), Ok("10.0.0.0/8"));
         assert_eq!(text("192.0.2.1").as_deref(), Ok("192.0.2.1/32"));
         assert_eq!(text("::ffff:192.0.2.0/120").as_deref(), Ok("192.0.2.0/24"));
@@ -74,7 +74,7 @@ mod tests {
             "xn--bcher-kva.example",
             "1.2.3.4x",
         ] {
-            assert!(is_name(name), "{name}");
+            assert!(is_dns_name(name), "{name}");
         }
         let long = format!("{}.net", "a".repeat(64));
         for text in [
@@ -89,7 +89,7 @@ mod tests {
             "2001:db8::g",
             &long,
         ] {
-            assert!(!is_name(text), "{text}");
+            assert!(!is_dns_name(text), "{text}");
         }
     }
 }

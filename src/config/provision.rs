@@ -135,7 +135,7 @@ pub fn provision(cluster: &NewCluster, out: &Path) -> Result<Vec<Provisioned>, P
             let id = HostId::new(number);
             let folder = out.join(&host.name);
             make_folder(&folder)?;
-            let (certificate, key) = authority.certify(cluster, id, host)?;
+            let (certificate, key) = authority.issue_first_certificate(cluster, id, host)?;
             write_new(&folder.join("ca.pem"), &authority.certificate_pem)?;
             write_new(&folder.join("host.pem"), &certificate)?;
             write_new(&folder.join("host.key"), &key)?;
@@ -189,7 +189,7 @@ pub fn provision_alone(
 ) -> Result<(), ProvisionError> {
     let authority = Authority::new(cluster)?;
     for host in &cluster.hosts {
-        let (certificate, key) = authority.certify(cluster, id, host)?;
+        let (certificate, key) = authority.issue_first_certificate(cluster, id, host)?;
         write_new(&files.certificate, &certificate)?;
         write_new(&files.key, &key)?;
     }
@@ -249,7 +249,7 @@ pub fn check_hosts(hosts: &[NewHost]) -> Result<(), ProvisionError> {
             })
         };
         for address in [host.address, host.console] {
-            if !is_reachable(address) {
+            if !is_usable_host_address(address) {
                 return refuse(format!(
                     "{address} cannot be reached; use an address of this host and a port, such as 10.0.0.1:7100"
                 ));
@@ -274,7 +274,7 @@ pub fn check_hosts(hosts: &[NewHost]) -> Result<(), ProvisionError> {
 }
 
 /// Whether a host can have this address.
-pub fn is_reachable(address: SocketAddr) -> bool {
+pub fn is_usable_host_address(address: SocketAddr) -> bool {
     let ip = address.ip().to_canonical();
     let is_broadcast = ip == IpAddr::V4(Ipv4Addr::BROADCAST);
     address.port() != 0 && !ip.is_unspecified() && !ip.is_multicast() && !is_broadcast
@@ -413,7 +413,7 @@ impl Authority {
 
     /// Creates the certificate and key of a cluster's first CA. The tests of renewals begin with
     /// it.
-    pub fn first(cluster: ClusterId) -> Result<(String, String), ProvisionError> {
+    pub fn create_first_pem(cluster: ClusterId) -> Result<(String, String), ProvisionError> {
         let authority = Self::new(&NewCluster {
             id: cluster,
             hosts: Vec::new(),
@@ -439,7 +439,7 @@ impl Authority {
         })
     }
 
-    fn certify(
+    fn issue_first_certificate(
         &self,
         cluster: &NewCluster,
         id: HostId,

@@ -19,8 +19,8 @@ const IN_DATA: [&str; 8] = [
     SECRET_KEYS,
 ];
 /// The permission bits of group and others: all of them, and those for writing.
-const ANY: u32 = 0o077;
-const WRITE: u32 = 0o022;
+const GROUP_OR_OTHER_ACCESS: u32 = 0o077;
+const GROUP_OR_OTHER_WRITE: u32 = 0o022;
 
 /// The key that encrypts the files in [`SECRET_KEYS`]. It is outside the data directory, so a copy
 /// of that directory reveals no secret.
@@ -47,20 +47,20 @@ impl SecretFiles {
             || !config.feed_keys.is_empty()
             || config.hep.as_ref().is_some_and(|hep| hep.key.is_some());
         let trusted = [
-            (config.file.clone(), if has_keys { ANY } else { WRITE }),
-            (config.cluster.ca.clone(), WRITE),
+            (config.file.clone(), if has_keys { GROUP_OR_OTHER_ACCESS } else { GROUP_OR_OTHER_WRITE }),
+            (config.cluster.ca.clone(), GROUP_OR_OTHER_WRITE),
         ];
         Self(
             secret
                 .into_iter()
-                .map(|path| (path, ANY))
+                .map(|path| (path, GROUP_OR_OTHER_ACCESS))
                 .chain(trusted)
                 .collect(),
         )
     }
 
     /// Returns a message that names the exposed files and the remedy; `None` if there are none.
-    pub fn exposed(&self) -> Option<String> {
+    pub fn exposure_warning(&self) -> Option<String> {
         let exposed = self.0.iter().filter(|(path, forbidden)| {
             path.metadata()
                 .is_ok_and(|metadata| metadata.permissions().mode() & forbidden != 0)

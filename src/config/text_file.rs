@@ -9,14 +9,14 @@ pub use actuators::text_file::{decode, read, read_pem, read_unpacked, stream};
 /// Reads a TOML file as text.
 pub fn read_toml(path: &Path) -> io::Result<String> {
     let text = read(path)?;
-    look_alike(&text).map_or(Ok(text), |reason| {
+    explain_look_alike_character(&text).map_or(Ok(text), |reason| {
         Err(io::Error::new(ErrorKind::InvalidData, reason))
     })
 }
 
 /// Explains a line that cannot be parsed because of a look-alike character, as after a copy from a
 /// web page. The parser's own error would blame text that looks correct to the user.
-fn look_alike(text: &str) -> Option<String> {
+fn explain_look_alike_character(text: &str) -> Option<String> {
     let at = Some(text)
         .filter(|text| !text.is_ascii())?
         .parse::<toml::Table>()
@@ -51,7 +51,7 @@ mod tests {
 
     #[test]
     fn a_character_that_only_looks_right_is_named() {
-        let explanation = |text: &str| look_alike(text).unwrap();
+        let explanation = |text: &str| explain_look_alike_character(text).unwrap();
         assert!(
             explanation("a = 1\nb =\u{a0}2")
                 .starts_with("line 2: it has an invisible character (U+00A0)")
@@ -59,6 +59,6 @@ mod tests {
         assert!(
             explanation("a = \u{201c}b\u{201d}").starts_with("line 1: it has a typographic quote")
         );
-        assert_eq!(look_alike("a = \"\u{201c}b\u{a0}\""), None);
+        assert_eq!(explain_look_alike_character("a = \"\u{201c}b\u{a0}\""), None);
     }
 }

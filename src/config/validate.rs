@@ -76,7 +76,7 @@ pub fn engines_folder(path: &Path) -> Result<PathBuf, ConfigError> {
         };
         let default_folder = || {
             Some(
-                engines::Client::beside(&folder("host", "data")?)
+                engines::Client::for_data_folder(&folder("host", "data")?)
                     .directory()
                     .to_owned(),
             )
@@ -126,7 +126,7 @@ pub fn parse(path: &Path, text: &str) -> Result<Config, ConfigError> {
         geo: context.geo(&file.geo)?,
         engines: file.server.engines.as_ref().map_or_else(
             || {
-                engines::Client::beside(&context.resolve(&file.host.data))
+                engines::Client::for_data_folder(&context.resolve(&file.host.data))
                     .directory()
                     .to_owned()
             },
@@ -169,7 +169,7 @@ struct Context<'a> {
 }
 
 impl Context<'_> {
-    fn refuse(&self, key: &'static str, span: Range<usize>, reason: String) -> ConfigError {
+    fn value_error(&self, key: &'static str, span: Range<usize>, reason: String) -> ConfigError {
         let line = line_of(self.text, span);
         ConfigError::Value {
             path: self.path.to_owned(),
@@ -192,16 +192,16 @@ impl Context<'_> {
             retention_every,
         } = ChapterSettings::default();
         let seconds = |key, value, default: Duration| {
-            self.positive(key, value, default.as_secs())
+            self.positive_or_default(key, value, default.as_secs())
                 .map(Duration::from_secs)
         };
         Ok(ChapterSettings {
             limits: ChapterLimits {
                 entries: self.chapter_entries(&section.chapter_entries, limits.entries)?,
-                bytes: self.positive("log.chapter_bytes", &section.chapter_bytes, limits.bytes)?,
+                bytes: self.positive_or_default("log.chapter_bytes", &section.chapter_bytes, limits.bytes)?,
             },
-            keep_entries: self.positive("log.keep_entries", &section.keep_entries, keep_entries)?,
-            keep_bytes: self.positive("log.keep_bytes", &section.keep_bytes, keep_bytes)?,
+            keep_entries: self.positive_or_default("log.keep_entries", &section.keep_entries, keep_entries)?,
+            keep_bytes: self.positive_or_default("log.keep_bytes", &section.keep_bytes, keep_bytes)?,
             retention: seconds(
                 "log.retention_seconds",
                 &section.retention_seconds,
@@ -228,7 +228,7 @@ impl Context<'_> {
             .ok_or_else(|| {
                 let reason =
                     format!("{text:?} is not a server; write it like \"logs.example.net:6514\"");
-                self.refuse("syslog.server", section.server.span(), reason)
+                self.value_error("syslog.server", section.server.span(), reason)
             })?;
         let identity = match (&section.certificate, &section.key) {
             (Some(certificate), Some(key)) => Some((
@@ -238,7 +238,7 @@ impl Context<'_> {
             (None, None) => None,
             (Some(lone_value), None) | (None, Some(lone_value)) => {
                 let reason = "give both certificate and key, or neither".to_owned();
-                return Err(self.refuse("syslog.certificate", lone_value.span(), reason));
+                return Err(self.value_error("syslog.certificate", lone_value.span(), reason));
             }
         };
         let format = section
@@ -250,7 +250,7 @@ impl Context<'_> {
                         "{:?} is not a format; use jsonl, csv, cef or ocsf",
                         name.get_ref()
                     );
-                    self.refuse("syslog.format", name.span(), reason)
+                    self.value_error("syslog.format", name.span(), reason)
                 })
             })?;
         let ca = self.resolve(&section.ca);
@@ -275,13 +275,13 @@ impl Context<'_> {
                 let reason = format!(
                     "is less than {MIN_CHAPTER_ENTRIES}, and each chapter takes entries itself"
                 );
-                Err(self.refuse("log.chapter_entries", value.span(), reason))
+                Err(self.value_error("log.chapter_entries", value.span(), reason))
             }
             value => Ok(value.as_ref().map_or(default, |value| *value.get_ref())),
         }
     }
 
-    fn positive(
+    fn positive_or_default(
         &self,
         key: &'static str,
         value: &Option<Spanned<u64>>,
@@ -291,7 +291,7 @@ impl Context<'_> {
             None => Ok(default),
             Some(value) if *value.get_ref() == 0 => {
                 let reason = "is 0; give at least 1, or leave it out for the default".to_owned();
-                Err(self.refuse(key, value.span(), reason))
+                Err(self.value_error(key, value.span(), reason))
             }
             Some(value) => Ok(*value.get_ref()),
         }
@@ -302,12 +302,12 @@ impl Context<'_> {
         let id = ClusterId::parse(section.id.get_ref()).ok_or_else(|| {
             let reason = "is not 32 hexadecimal digits; take it from another host's configuration"
                 .to_owned();
-            self.refuse("cluster.id", section.id.span(), reason)
+            self.value_error("cluster.id", section.id.span(), reason)
         })?;
         let hosts = self.hosts(&section.hosts)?;
         let Some(this_host) = hosts.get(&host) else {
             let reason = format!("{host} is not among cluster.hosts; add it there or correct it");
-            return Err(self.refuse("host.id", file.host.id.span(), reason));
+            return Err(self.value_error("host.id", file.host.id.span(), reason));
         };
         Ok(ClusterConfig {
             id,
@@ -337,7 +337,7 @@ impl Context<'_> {
                 "names {} hosts; a cluster has 1 to {MAX_MEMBERS}",
                 peers.len()
             );
-            return Err(self.refuse("cluster.hosts", section.span(), reason));
+            return Err(self.value_error("cluster.hosts", section.span(), reason));
         }
         let mut hosts = BTreeMap::new();
         let mut names = BTreeSet::new();
@@ -345,14 +345,14 @@ impl Context<'_> {
             let id = *peer.id.get_ref();
             if id == 0 {
                 let reason = "is 0, which stands for no host; number hosts from 1".to_owned();
-                return Err(self.refuse("cluster.hosts.id", peer.id.span(), reason));
+                return Err(self.value_error("cluster.hosts.id", peer.id.span(), reason));
             }
             let name = peer.name.get_ref();
             if !is_name(name) || !names.insert(name.clone()) {
                 let reason = format!(
                     "{name:?} is taken or is not 1 to {MAX_NAME_LENGTH} small letters, digits and hyphens, a letter or digit first"
                 );
-                return Err(self.refuse("cluster.hosts.name", peer.name.span(), reason));
+                return Err(self.value_error("cluster.hosts.name", peer.name.span(), reason));
             }
             let own_addresses = peer.own_addresses.clone();
             let host = HostConfig {
@@ -363,7 +363,7 @@ impl Context<'_> {
             if hosts.insert(HostId::new(id), host).is_some() {
                 let reason =
                     format!("{id} is given twice; every host has its own number, for ever");
-                return Err(self.refuse("cluster.hosts.id", peer.id.span(), reason));
+                return Err(self.value_error("cluster.hosts.id", peer.id.span(), reason));
             }
         }
         Ok(hosts)
@@ -372,7 +372,7 @@ impl Context<'_> {
     fn console(&self, section: &ConsoleSection) -> Result<ConsoleConfig, ConfigError> {
         let listen = *section.listen.get_ref();
         let refuse =
-            |reason: &str| self.refuse("console.listen", section.listen.span(), reason.to_owned());
+            |reason: &str| self.value_error("console.listen", section.listen.span(), reason.to_owned());
         let security = match (&section.certificate, &section.key, section.plain) {
             (None, None, false) => ConsoleSecurity::HostCertificate,
             (Some(certificate), Some(key), false) => ConsoleSecurity::Files {
@@ -404,7 +404,7 @@ impl Context<'_> {
                 "{:?} is not a name such as \"console.example.net\"",
                 invalid_name.get_ref()
             );
-            return Err(self.refuse("console.names", invalid_name.span(), reason));
+            return Err(self.value_error("console.names", invalid_name.span(), reason));
         }
         let names = section
             .names
@@ -427,13 +427,13 @@ impl Context<'_> {
             (Some(path), true) => Ok(SensorConfig::Playback(self.resolve(path.get_ref()))),
             (Some(path), false) => {
                 let reason = "cannot stand beside sensor.devices; remove one".to_owned();
-                Err(self.refuse("sensor.playback", path.span(), reason))
+                Err(self.value_error("sensor.playback", path.span(), reason))
             }
         }
     }
 
     fn hep(&self, section: &SensorSection) -> Result<Option<HepConfig>, ConfigError> {
-        let refuse = |key, span, reason: &str| Err(self.refuse(key, span, reason.to_owned()));
+        let refuse = |key, span, reason: &str| Err(self.value_error(key, span, reason.to_owned()));
         let Some(listen) = &section.hep else {
             return match &section.hep_key {
                 None => Ok(None),
@@ -481,7 +481,7 @@ impl Context<'_> {
         let shortest = KEY_LENGTHS.start();
         let longest = KEY_LENGTHS.end();
         let reason = format!("is not {shortest} to {longest} letters, digits and signs");
-        Err(self.refuse(name, key.span(), reason))
+        Err(self.value_error(name, key.span(), reason))
     }
 
     /// Validates the keys of feeds. Errors name only the line, since a user may have put the secret
@@ -492,7 +492,7 @@ impl Context<'_> {
     ) -> Result<BTreeMap<String, SharedKey>, ConfigError> {
         let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-._~".contains(&byte);
         let read = |(server, key): (&String, &Spanned<toml::Value>)| {
-            let name = projections::feeds::provider::server(&format!("https://{server}/"))
+            let name = projections::feeds::provider::server_name(&format!("https://{server}/"))
                 .filter(|name| name.eq_ignore_ascii_case(server.trim_matches(['[', ']'])))
                 .filter(|name| name.contains(['.', ':']) || name == "localhost");
             let text = key
@@ -501,7 +501,7 @@ impl Context<'_> {
                 .filter(|text| !text.is_empty() && text.bytes().all(is_plain));
             let form = "needs a server's name in quotes and a key of letters, digits and -._~, such as \
                 { \"apiban.org\" = \"0a1b2c3d\" }";
-            let refuse = || self.refuse("outside.feed_keys", key.span(), form.to_owned());
+            let refuse = || self.value_error("outside.feed_keys", key.span(), form.to_owned());
             name.zip(text.map(|text| SharedKey(text.to_owned())))
                 .ok_or_else(refuse)
         };
@@ -511,12 +511,12 @@ impl Context<'_> {
     fn network_hints(&self, section: &SensorSection) -> Result<NetworkHints, ConfigError> {
         if let Some(extra) = section.canary_users.get(MAX_CANARIES) {
             let reason = format!("is one too many; {MAX_CANARIES} are enough to be found");
-            return Err(self.refuse("sensor.canary_users", extra.span(), reason));
+            return Err(self.value_error("sensor.canary_users", extra.span(), reason));
         }
         for user in &section.canary_users {
             if !(1..=Text::MAX_LENGTH).contains(&user.get_ref().len()) {
                 let reason = format!("is not 1 to {} bytes long", Text::MAX_LENGTH);
-                return Err(self.refuse("sensor.canary_users", user.span(), reason));
+                return Err(self.value_error("sensor.canary_users", user.span(), reason));
             }
         }
         Ok(NetworkHints {
@@ -540,7 +540,7 @@ impl Context<'_> {
     ) -> Result<Option<Vec<PortRange>>, ConfigError> {
         let read = |port: &Spanned<PortText>| {
             port.get_ref().range().ok_or_else(|| {
-                self.refuse(
+                self.value_error(
                     key,
                     port.span(),
                     "is no port; write 5060 or \"5060-5089\"".to_owned(),
@@ -555,7 +555,7 @@ impl Context<'_> {
     fn selftest(&self, section: &SensorSection) -> Result<SelfTestConfig, ConfigError> {
         const KEY: &str = "sensor.protects";
         if let Some(extra) = section.protects.get(never_block::MAX_NETWORKS) {
-            return Err(self.refuse(
+            return Err(self.value_error(
                 KEY,
                 extra.span(),
                 "is one too many; join networks".to_owned(),
@@ -571,13 +571,13 @@ impl Context<'_> {
                 config.systems.insert((system.ip(), Some(system.port())));
             } else if let Ok(address) = text.parse() {
                 config.systems.insert((address, None));
-            } else if let Ok(network) = never_block::network(text) {
+            } else if let Ok(network) = never_block::parse_network(text) {
                 config.networks.insert(network);
             } else {
                 let reason = format!(
                     "{text:?} is not an address or network; write \"203.0.113.10:5060\" or \"203.0.113.0/24\""
                 );
-                return Err(self.refuse(KEY, entry.span(), reason));
+                return Err(self.value_error(KEY, entry.span(), reason));
             }
         }
         Ok(config)
@@ -589,14 +589,14 @@ impl Context<'_> {
             let reason = format!(
                 "{table:?} is not 1 to {MAX_NAME_LENGTH} small letters, digits and hyphens"
             );
-            return Err(self.refuse("firewall.table", section.table.span(), reason));
+            return Err(self.value_error("firewall.table", section.table.span(), reason));
         }
         let fast_path = match section.fast_path.get_ref().as_str() {
             "auto" => UseFastPath::Auto,
             "off" => UseFastPath::Off,
             other => {
                 let reason = format!("{other:?} is neither \"auto\" nor \"off\"");
-                return Err(self.refuse("firewall.fast_path", section.fast_path.span(), reason));
+                return Err(self.value_error("firewall.fast_path", section.fast_path.span(), reason));
             }
         };
         let devices = self.devices("firewall.devices", &section.devices)?;
@@ -609,7 +609,7 @@ impl Context<'_> {
             "open" => OnStop::Open,
             other => {
                 let reason = format!("{other:?} is neither \"keep\" nor \"open\"");
-                return Err(self.refuse("firewall.on_stop", section.on_stop.span(), reason));
+                return Err(self.value_error("firewall.on_stop", section.on_stop.span(), reason));
             }
         };
         Ok(FirewallConfig {
@@ -633,7 +633,7 @@ impl Context<'_> {
             Some(url) => {
                 let reason =
                     "is no URL like https://example.net/countries-{month}.mmdb.gz".to_owned();
-                return Err(self.refuse("geo.url", url.span(), reason));
+                return Err(self.value_error("geo.url", url.span(), reason));
             }
         };
         Ok(GeoConfig {
@@ -650,7 +650,7 @@ impl Context<'_> {
         if matches!(seconds.get_ref(), 0 | 10..=3_600) {
             return Ok(*seconds.get_ref());
         }
-        Err(self.refuse(
+        Err(self.value_error(
             "vps.lease_seconds",
             seconds.span(),
             format!(
@@ -664,7 +664,7 @@ impl Context<'_> {
         match seconds {
             Some(seconds) if *seconds.get_ref() > 86_400 => {
                 let detail = format!("{} is more than a day; use 0 to 86400", seconds.get_ref());
-                Err(self.refuse("vps.long_lease_seconds", seconds.span(), detail))
+                Err(self.value_error("vps.long_lease_seconds", seconds.span(), detail))
             }
             _ => Ok(seconds.map_or(3_600, |seconds| *seconds.get_ref())),
         }
@@ -675,7 +675,7 @@ impl Context<'_> {
             return Ok(url.get_ref().clone());
         }
         // The URL may hold a password, so the error names only its line.
-        Err(self.refuse(
+        Err(self.value_error(
             "license.url",
             url.span(),
             "is no URL like https://example.net/licenses".to_owned(),
@@ -688,15 +688,15 @@ impl Context<'_> {
         texts: &[Spanned<String>],
     ) -> Result<BTreeSet<IpNet>, ConfigError> {
         if let Some(extra) = texts.get(never_block::MAX_NETWORKS) {
-            return Err(self.refuse(
+            return Err(self.value_error(
                 key,
                 extra.span(),
                 "is one too many; join networks".to_owned(),
             ));
         }
         let read = |text: &Spanned<String>| {
-            never_block::network(text.get_ref())
-                .map_err(|reason| self.refuse(key, text.span(), reason))
+            never_block::parse_network(text.get_ref())
+                .map_err(|reason| self.value_error(key, text.span(), reason))
         };
         texts.iter().map(read).collect()
     }
@@ -709,13 +709,13 @@ impl Context<'_> {
         let (names, networks): (Vec<_>, Vec<_>) = texts
             .iter()
             .cloned()
-            .partition(|text| never_block::is_name(text.get_ref()));
+            .partition(|text| never_block::is_dns_name(text.get_ref()));
         if let Some(extra) = names.get(never_block::MAX_NAMES) {
             let reason = format!(
                 "is one name too many; {} are asked for",
                 never_block::MAX_NAMES
             );
-            return Err(self.refuse(key, extra.span(), reason));
+            return Err(self.value_error(key, extra.span(), reason));
         }
         let names = names
             .into_iter()
@@ -735,7 +735,7 @@ impl Context<'_> {
                     "{:?} is no device name; `ip link` lists them",
                     name.get_ref()
                 );
-                return Err(self.refuse(key, name.span(), reason));
+                return Err(self.value_error(key, name.span(), reason));
             }
         }
         Ok(names.iter().map(|name| name.get_ref().clone()).collect())

@@ -45,7 +45,7 @@ pub(crate) fn run<T: Send>(
     thread::scope(|scope| {
         let work_at_low_priority = || {
             IS_BACKGROUND.set(true);
-            lower_thread(rustix::thread::gettid());
+            lower_thread_priority(rustix::thread::gettid());
             work()
         };
         let worker = thread::Builder::new()
@@ -58,19 +58,19 @@ pub(crate) fn run<T: Send>(
 }
 
 /// Gives a thread of any process the nice value of work in the background.
-pub(crate) fn lower_thread(id: Pid) {
+pub(crate) fn lower_thread_priority(id: Pid) {
     let service_nice = getpriority_process(Some(rustix::process::getpid())).unwrap_or(0);
     // Fails if the thread has ended.
     let _ = setpriority_process(Some(id), service_nice + NICE_INCREMENT);
 }
 
 /// The command prefix that makes a background thread's program join the cgroup.
-pub(crate) fn prefix() -> Vec<String> {
+pub(crate) fn command_prefix() -> Vec<String> {
     if !IS_BACKGROUND.get() {
         return Vec::new();
     }
     // Work that gets no cgroup still has its nice value.
-    let cgroup = Cgroup::provide(CGROUP_NAME);
+    let cgroup = Cgroup::create_if_missing(CGROUP_NAME);
     lower_weights(&cgroup);
     // Lift any old memory limit, which would last until the next boot. Above that limit one large
     // task stalls all others.

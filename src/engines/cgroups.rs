@@ -45,7 +45,7 @@ impl Cgroup {
 
     /// Creates the cgroup in the hierarchies that the service can see. Under `ip netns exec` it
     /// sees none.
-    pub(crate) fn provide(name: &str) -> Self {
+    pub(crate) fn create_if_missing(name: &str) -> Self {
         if is_unified() {
             for (_, controller) in CONTROLLERS {
                 // Fails if this kernel lacks the controller.
@@ -89,9 +89,9 @@ impl Cgroup {
 
 /// Moves this process into a cgroup that has priority over all servers. A nice value is not enough:
 /// in cgroup v2 it counts only among the processes of one unit.
-pub(crate) fn precede_servers(name: &str) {
+pub(crate) fn prioritize_over_servers(name: &str) {
     if is_unified() {
-        let cgroup = Cgroup::provide(name);
+        let cgroup = Cgroup::create_if_missing(name);
         cgroup.set("cpu.weight", HIGHEST_WEIGHT);
         cgroup.set("cgroup.procs", "0");
     }

@@ -18,7 +18,7 @@ const PACKAGE_STATE_DIR: &str = "/var/lib/palisade";
 
 /// The start of the error text with which a service of any version refuses an unknown request.
 pub const UNKNOWN_REQUEST: &str = "the engine service cannot read the order";
-const RESTART: &str =
+const RESTART_ADVICE: &str =
     "run `sudo systemctl restart palisade-engines` on this host, which stops no server";
 
 /// Sends requests to the engine service of this host.
@@ -32,7 +32,7 @@ pub struct Client {
 impl Client {
     /// A client for the service of the host with this data directory. The service's folder is next
     /// to that directory, not inside it, so that the host's user cannot replace it.
-    pub fn beside(data: &Path) -> Self {
+    pub fn for_data_folder(data: &Path) -> Self {
         // With the package, the parent of the data directory belongs to the host's user too.
         let owned_by_host_user = if data.starts_with(PACKAGE_STATE_DIR) {
             Path::new(PACKAGE_STATE_DIR)
@@ -98,7 +98,7 @@ impl Client {
         };
         self.send_request(request, report)
             .await
-            .map_err(advise_restart)
+            .map_err(with_restart_advice)
     }
 
     async fn send_request(
@@ -137,7 +137,7 @@ impl Client {
     }
 
     async fn connect(&self) -> io::Result<UnixStream> {
-        let socket = ShortPath::to(&wire::socket(&self.directory))?;
+        let socket = ShortPath::to(&wire::socket_path(&self.directory))?;
         UnixStream::connect(&socket).await
     }
 
@@ -169,12 +169,12 @@ impl Client {
 }
 
 /// Adds the advice to restart the engine service if it has refused a request as unknown.
-pub(crate) fn advise_restart(problem: Problem) -> Problem {
+pub(crate) fn with_restart_advice(problem: Problem) -> Problem {
     if !problem.detail.starts_with(UNKNOWN_REQUEST) {
         return problem;
     }
     Problem::new(
         problem.code,
-        format!("{UNKNOWN_REQUEST}, so it may be older than this host; {RESTART}"),
+        format!("{UNKNOWN_REQUEST}, so it may be older than this host; {RESTART_ADVICE}"),
     )
 }

@@ -31,14 +31,14 @@ impl CallContext {
     }
 
     /// Fails once the call is cancelled.
-    pub fn check(&self) -> Result<(), Problem> {
+    pub fn check_cancelled(&self) -> Result<(), Problem> {
         if self.is_cancelled.load(Ordering::Relaxed) {
             return Err(Problem::new(ProblemCode::EngineFailed, CANCELLED));
         }
         Ok(())
     }
 
-    pub fn report(&self, done_bytes: u64, total_bytes: Option<u64>) {
+    pub fn report_progress(&self, done_bytes: u64, total_bytes: Option<u64>) {
         if let Some(report) = &self.report {
             report(Progress {
                 done_bytes,

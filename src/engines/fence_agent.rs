@@ -104,15 +104,15 @@ fn read_line<T: DeserializeOwned>(stream: &UnixStream) -> io::Result<T> {
 }
 
 /// Sends orders to the agent that runs in this folder.
-pub(crate) fn instruct(directory: &Path, instruction: &Instruction) -> io::Result<Answer> {
+pub(crate) fn send_instruction(directory: &Path, instruction: &Instruction) -> io::Result<Answer> {
     let stream = UnixStream::connect(ShortPath::to(&directory.join(SOCKET))?)?;
     write_line(&stream, instruction).and_then(|()| read_line(&stream))
 }
 
 /// Terminates the agent that runs in `directory`, if there is one.
-pub(crate) fn end(directory: &Path) -> Result<(), Problem> {
+pub(crate) fn terminate_agent(directory: &Path) -> Result<(), Problem> {
     if directory.join(LOCK).exists() {
-        folder::take_lock(&directory.join(LOCK), Duration::ZERO).map(drop)
+        folder::evict_and_lock(&directory.join(LOCK), Duration::ZERO).map(drop)
     } else {
         Ok(())
     }
@@ -124,14 +124,14 @@ pub fn run_fence_agent(directory: &Path) -> Result<(), Problem> {
     let directory = folder::prepare(directory, User::ROOT)?;
     let probes = Probes::new()?;
     let program = ProgramFile::own()?;
-    let _lock = folder::take_lock(&directory.join(LOCK), Duration::ZERO)?;
+    let _lock = folder::evict_and_lock(&directory.join(LOCK), Duration::ZERO)?;
     // Best effort: avoid the OOM killer, get priority over the guests, and stay in memory.
     let _ = (
         fs::write("/proc/self/oom_score_adj", "-1000"),
         rustix::process::setpriority_process(None, NICENESS),
         mlockall(MlockAllFlags::CURRENT | MlockAllFlags::FUTURE | MlockAllFlags::ONFAULT),
     );
-    crate::cgroups::precede_servers("palisade.fence-agent");
+    crate::cgroups::prioritize_over_servers("palisade.fence-agent");
     let socket = directory.join(SOCKET);
     let listener =
         records::remove(&socket).and_then(|()| UnixListener::bind(ShortPath::to(&socket)?));
@@ -147,7 +147,7 @@ pub fn run_fence_agent(directory: &Path) -> Result<(), Problem> {
     let serve_instructions = move || {
         for stream in listener.incoming().flatten() {
             // After a failure the engine service sends its instruction again.
-            let _ = answer(&stream, &shared, program)
+            let _ = answer_instruction(&stream, &shared, program)
                 .map(|has_changes| has_changes.then(|| waker.unpark()));
         }
     };
@@ -168,7 +168,7 @@ pub fn run_fence_agent(directory: &Path) -> Result<(), Problem> {
 }
 
 /// Answers one instruction. Returns whether the list of networks or the classifier has changed.
-fn answer(stream: &UnixStream, state: &Mutex<State>, program: ProgramFile) -> io::Result<bool> {
+fn answer_instruction(stream: &UnixStream, state: &Mutex<State>, program: ProgramFile) -> io::Result<bool> {
     let Instruction { orders, classifier } = read_line(stream)?;
     let is_new_classifier = held(state).classifier_ids() != classifier.as_ref();
     let new_classifier = if is_new_classifier {
@@ -187,7 +187,7 @@ fn maintain_probe_ports(state: &Mutex<State>, probes: &Probes) {
     let mut taps = Taps::default();
     while !held(state).is_idle(IDLE_TIMEOUT, since_boot()) {
         if let Ok(interfaces) = Interfaces::read() {
-            let (surplus, missing) = held(state).follow(&interfaces, since_boot());
+            let (surplus, missing) = held(state).reconcile_ports(&interfaces, since_boot());
             for port in surplus {
                 probe::remove(port);
             }

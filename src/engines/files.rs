@@ -57,7 +57,7 @@ pub(crate) fn retry_while_blocked<T>(
     mut call: impl FnMut() -> io::Result<T>,
 ) -> io::Result<T> {
     loop {
-        context.check().map_err(io::Error::other)?;
+        context.check_cancelled().map_err(io::Error::other)?;
         match call() {
             Err(error) if error.kind() == ErrorKind::WouldBlock => {
                 poll_briefly(&descriptor, events);
@@ -133,7 +133,7 @@ pub(crate) fn rename(from: &Path, to: &Path) -> Result<(), Problem> {
 
 /// Replaces a file atomically: a crash leaves either the old or the new contents.
 pub(crate) fn replace(path: &Path, contents: &[u8]) -> Result<(), Problem> {
-    let draft = Draft::at(&path.with_extension("new"), path, whole_file::USUAL);
+    let draft = Draft::at(&path.with_extension("new"), path, whole_file::DEFAULT_MODE);
     draft
         .and_then(|draft| draft.commit(contents))
         .map_err(failed(format_args!("write {}", path.display())))
@@ -148,7 +148,7 @@ pub(crate) fn read_or_empty(path: &Path) -> Result<Vec<u8>, Problem> {
 }
 
 /// The names in a folder, sorted.
-pub(crate) fn names(folder: &Path) -> Result<Vec<String>, Problem> {
+pub(crate) fn list_names(folder: &Path) -> Result<Vec<String>, Problem> {
     let listing: io::Result<Vec<String>> = fs::read_dir(folder).and_then(|entries| {
         entries
             .map(|entry| Ok(entry?.file_name().to_string_lossy().into_owned()))
@@ -167,7 +167,7 @@ pub(crate) fn is_mounted(folder: &Path) -> bool {
 }
 
 /// The disk space that is allocated to a file, in bytes.
-pub(crate) fn allocated(path: &Path) -> u64 {
+pub(crate) fn allocated_bytes(path: &Path) -> u64 {
     fs::symlink_metadata(path).map_or(0, |metadata| metadata.blocks() * 512)
 }
 
@@ -183,7 +183,7 @@ pub(crate) const fn from_unix_seconds(seconds: u64) -> Timestamp {
     Timestamp::from_nanos(seconds.saturating_mul(1_000_000_000))
 }
 
-pub(crate) fn random() -> Result<[u8; 16], Problem> {
+pub(crate) fn random_bytes() -> Result<[u8; 16], Problem> {
     let mut bytes = [0; 16];
     getrandom::fill(&mut bytes).map_err(|error| Problem::new(ProblemCode::EngineFailed, error))?;
     Ok(bytes)

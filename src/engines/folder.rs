@@ -90,12 +90,12 @@ fn check_ancestor(ancestor: &Path, user: User) -> Result<(), Problem> {
 
 /// Terminates the service that holds the folder's lock, and acquires the lock. The lock is held for
 /// as long as the returned file is open.
-pub(crate) fn take_over(directory: &Path) -> Result<File, Problem> {
-    take_lock(&directory.join("service.lock"), SIGTERM_TIMEOUT)
+pub(crate) fn replace_running_service(directory: &Path) -> Result<File, Problem> {
+    evict_and_lock(&directory.join("service.lock"), SIGTERM_TIMEOUT)
 }
 
 /// Terminates the holder of a lock, and acquires the lock. The holder is killed after `timeout`.
-pub(crate) fn take_lock(path: &Path, timeout: Duration) -> Result<File, Problem> {
+pub(crate) fn evict_and_lock(path: &Path, timeout: Duration) -> Result<File, Problem> {
     umask(Mode::RWXG | Mode::RWXO);
     let lock = File::create(path).failed_to("open the service's lock")?;
     let start = Instant::now();
@@ -130,7 +130,7 @@ pub(crate) fn take_lock(path: &Path, timeout: Duration) -> Result<File, Problem>
 /// Creates the service's socket, to which only root and `user` can connect.
 pub(crate) fn listen(directory: &Path, user: User) -> Result<UnixListener, Problem> {
     let steps = || {
-        let path = wire::socket(directory);
+        let path = wire::socket_path(directory);
         let draft = directory.join("new.sock");
         records::remove(&draft)?;
         let listener = UnixListener::bind(wire::ShortPath::to(&draft)?)?;

@@ -21,13 +21,13 @@ use engine_protocol::{Contents, RunConfig};
 use log_format::event::Problem;
 
 pub(crate) use self::adaptation::{
-    PROXMOX_SETTINGS, adapt_machine, adapted_files, list_adapted_files,
+    PROXMOX_SETTINGS, adapt_machine, adapted_files, write_adapted_file_list,
 };
 use self::config_files::{ConfigFiles, Entry};
 use self::managed::ManagedFiles;
 pub(crate) use self::managed::RECORD_FILE;
 pub(crate) use self::network::NETWORKD_FILE;
-pub(crate) use self::own_keys::withhold_keys;
+pub(crate) use self::own_keys::strip_original_keys;
 use crate::engine::VolumeSource;
 use crate::nic_names::{self, FormerNic, NicNames};
 use crate::problem::IoContext;
@@ -42,19 +42,19 @@ pub(crate) fn set_up(draft: &Path, source: &VolumeSource<'_>) -> Result<(), Prob
     let is_new = !matches!(source.contents, Contents::Point { .. });
     add_variables(draft, &source.setup.environment)?;
     if !source.setup.ssh_keys.is_empty() {
-        identity::authorize(&ConfigFiles::open(draft)?, &source.setup.ssh_keys)
+        identity::add_authorized_keys(&ConfigFiles::open(draft)?, &source.setup.ssh_keys)
             .failed_to("write root's authorized_keys")?;
     }
     if !is_new && !source.setup.is_clone {
         return if source.setup.has_new_owner {
-            withhold_keys(draft)
+            strip_original_keys(draft)
         } else {
             Ok(())
         };
     }
     let mut managed = ManagedFiles::open(draft)?;
-    own_keys::withhold_tls_keys(&managed.files)?;
-    identity::renew(&managed.files).failed_to("give the server its own machine id")?;
+    own_keys::strip_tls_keys(&managed.files)?;
+    identity::renew_machine_id(&managed.files).failed_to("give the server its own machine id")?;
     host_keys::renew(&managed.files).failed_to("give the server its own SSH host keys")?;
     managed.allow_replacing(&[HOST_NAME_FILE, hosts::FILE]);
     if is_new {
@@ -107,7 +107,7 @@ pub(crate) fn update(volume: &Path, definition: &RunConfig, names: &NicNames) {
     warn(ManagedFiles::open(volume).and_then(|mut managed| {
         warn(
             managed
-                .provide(
+                .write_unless_edited(
                     HOST_NAME_FILE,
                     &Entry::text(format!("{}\n", definition.name)),
                 )
@@ -121,11 +121,11 @@ pub(crate) fn update(volume: &Path, definition: &RunConfig, names: &NicNames) {
                 .failed_to("write a hook for ifupdown"),
         );
         warn(
-            real_time::set_aside(&managed.files)
+            real_time::disable_for_all_services(&managed.files)
                 .map(drop)
                 .failed_to("set real-time scheduling aside"),
         );
-        if let Some(zone) = time_zone::of_options(&definition.options) {
+        if let Some(zone) = time_zone::from_options(&definition.options) {
             warn(time_zone::update(&mut managed, zone));
         }
         managed.save()

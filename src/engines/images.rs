@@ -75,7 +75,7 @@ impl<'a> Base<'a> {
         match source.contents {
             Contents::Image(name) => Self::of_image(name, source.reader, context).map(Some),
             Contents::Template(name) => {
-                let Some(archive) = catalogue::archive(name, source.cache, context)? else {
+                let Some(archive) = catalogue::open_archive(name, source.cache, context)? else {
                     return Ok(None);
                 };
                 let fingerprint =
@@ -110,7 +110,7 @@ impl<'a> Base<'a> {
 }
 
 /// Refuses a new container whose settings do not suit its contents, before anything is unpacked.
-pub(crate) fn check(source: &VolumeSource<'_>) -> Result<(), Problem> {
+pub(crate) fn check_source(source: &VolumeSource<'_>) -> Result<(), Problem> {
     if let Contents::Template(name) = source.contents {
         catalogue::check_setup(name, source.setup)?;
     } else if !source.setup.accounts.is_empty() {
@@ -149,7 +149,7 @@ pub(crate) fn fill(
     Launch::read(draft)?;
     match (source.password, is_image(source.contents)) {
         (Some(password), true) => {
-            password::replace_public(&Root::open(&rootfs)?, password, context)?
+            password::replace_image_password(&Root::open(&rootfs)?, password, context)?
         }
         (Some(password), false) => password::set(&Root::open(&rootfs)?, password, context)?,
         (None, true) => password::disable(&Root::open(&rootfs)?)?,
@@ -176,7 +176,7 @@ pub(crate) fn copy_server(
 }
 
 /// The bytes of all files of the container in this volume.
-pub(crate) fn measure(volume: &Path, context: &CallContext) -> Result<u64, Problem> {
+pub(crate) fn total_file_bytes(volume: &Path, context: &CallContext) -> Result<u64, Problem> {
     folder::measure(
         &folder::open(&volume.join(ROOTFS)).failed_to("open the image")?,
         context,
@@ -199,7 +199,7 @@ fn finish_volume(draft: &Path, root: &Root, launch: &Launch) -> Result<(), Probl
         .into_iter()
         .chain(launch.directory.as_deref())
     {
-        root.folder(Path::new(folder))
+        root.open_or_create_folder(Path::new(folder))
             .failed_to(format_args!("make the folder {folder} in the image"))?;
     }
     records::write(&draft.join(launch::FILE), launch)

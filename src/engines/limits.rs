@@ -58,7 +58,7 @@ impl Limits {
     }
 
     pub(crate) fn write(&self, server_dir: &ServerDir) -> Result<(), Problem> {
-        records::provide(
+        records::write_if_changed(
             &server_dir.folder.join(FILE),
             &serde_json::to_vec(self).failed_to("describe the limits")?,
         )

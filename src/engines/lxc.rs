@@ -111,7 +111,7 @@ impl ServerEngine for Lxc {
             &names,
             &first_process.launch,
             &config::Machine::probe(),
-        ) + &config::text_of(
+        ) + &config::to_config_text(
             &[
                 first_process.config_lines,
                 lxcfs::config_lines(),
@@ -130,7 +130,7 @@ impl ServerEngine for Lxc {
                 mounts::render(&server_dir.name, &mounts::Machine::probe()),
             ),
         ] {
-            records::provide(&server_dir.folder.join(file), text.as_bytes())?;
+            records::write_if_changed(&server_dir.folder.join(file), text.as_bytes())?;
         }
         records::remove(&server_dir.folder.join(live::FILE))
             .failed_to("remove a file of the last run")?;
@@ -161,7 +161,7 @@ impl ServerEngine for Lxc {
             .args(&first_process.arguments);
         let started = program::run(&mut command, &CallContext::default());
         Container::find(server_dir)
-            .filter(|container| container.init().is_some())
+            .filter(|container| container.init_process().is_some())
             .map_or_else(
                 || Err(why_not_running(server_dir, started.err())),
                 |container| Ok(Box::new(container) as Box<dyn Guest>),
@@ -191,7 +191,7 @@ impl ServerEngine for Lxc {
             may_skip_freeze
                 && container
                     .as_ref()
-                    .and_then(Container::init)
+                    .and_then(Container::init_process)
                     .is_some_and(|init| audio_detector.has_traffic(&init))
         };
         if has_call() {
@@ -258,7 +258,7 @@ pub(crate) fn update_files(server_dir: &ServerDir, volume: &Path, definition: &R
 
 /// Limits a running container's LXC monitor to 2% of a CPU, or lifts that limit. With the limit the
 /// monitor writes about a megabyte of console output a second.
-pub(crate) fn slow_down_monitor(server_dir: &ServerDir, is_slow: bool) {
+pub(crate) fn set_monitor_throttle(server_dir: &ServerDir, is_slow: bool) {
     if let Some(Err(error)) = Container::find(server_dir)
         .and_then(|container| cgroup::limit_monitor(&container.monitor, is_slow.then_some(Cpus(2))))
     {
@@ -279,7 +279,7 @@ fn why_not_running(server_dir: &ServerDir, problem: Option<Problem>) -> Problem 
 
 impl Container {
     fn find(server_dir: &ServerDir) -> Option<Self> {
-        let monitor = Process::of_file(&server_dir.folder.join("pid"), &server_dir.name, |user| {
+        let monitor = Process::from_pid_file(&server_dir.folder.join("pid"), &server_dir.name, |user| {
             user == 0
         })?;
         Some(Self {
@@ -289,11 +289,11 @@ impl Container {
     }
 
     /// The container's first process. A container that reboots gets a new one.
-    fn init(&self) -> Option<Process> {
+    fn init_process(&self) -> Option<Process> {
         self.monitor
             .children()
             .into_iter()
-            .find(|child| child.ids().last() == Some(&1))
+            .find(|child| child.namespace_pids().last() == Some(&1))
     }
 
     fn nic_names(&self) -> NicNames {
@@ -301,14 +301,14 @@ impl Container {
     }
 
     fn cgroups(&self) -> Option<Cgroups<'_>> {
-        Cgroups::of(&self.monitor, &self.init()?)
+        Cgroups::of(&self.monitor, &self.init_process()?)
     }
 
     fn in_network<T: Send>(
         &self,
         work: impl FnOnce() -> Result<T, Problem> + Send,
     ) -> Result<T, Problem> {
-        self.init()
+        self.init_process()
             .ok_or_else(|| failed("the container has ended"))?
             .in_network(work)
     }
@@ -328,7 +328,7 @@ impl Container {
 fn is_ready_for_signal(init: &Process, signal: i32) -> bool {
     let has_signal_in = |set| {
         let bits = init
-            .status(set)
+            .status_field(set)
             .and_then(|bits| u64::from_str_radix(&bits, 16).ok());
         bits.is_some_and(|bits| bits >> (signal - 1) & 1 == 1)
     };
@@ -352,7 +352,7 @@ impl Guest for Container {
 
     fn main_process(&self) -> Option<MainProcess> {
         let init = self
-            .init()
+            .init_process()
             .filter(|init| init.stat().is_some_and(|stat| stat.has_called_exec))?;
         MainProcess::of(
             EngineKind::Lxc,
@@ -363,11 +363,11 @@ impl Guest for Container {
 
     fn ports<'a>(&self, links: &'a [Link]) -> Result<Vec<&'a Link>, Problem> {
         let init = self
-            .init()
+            .init_process()
             .ok_or_else(|| failed("the container has ended"))?;
         ports::of_namespace(
             links,
-            &init.network().failed_to("find the container's network")?,
+            &init.open_network_namespace().failed_to("find the container's network")?,
         )
     }
 
@@ -376,7 +376,7 @@ impl Guest for Container {
     }
 
     fn reconfigure(&self, definition: &RunConfig) -> Result<(), Problem> {
-        self.change(definition)
+        self.apply_definition(definition)
     }
 
     fn resume(&self) -> Result<(), Problem> {
@@ -406,7 +406,7 @@ impl Guest for Container {
 
     fn shut_down(&self, grace: Duration) -> bool {
         let start = Instant::now();
-        let Some(init) = self.init() else { return true };
+        let Some(init) = self.init_process() else { return true };
         wait_for(grace, || {
             is_ready_for_signal(&init, self.stop_signal(&init))
         });
@@ -417,7 +417,7 @@ impl Guest for Container {
     fn kill(&self) -> Result<(), Problem> {
         // The monitor ends by itself, after it has removed the cgroups and the NIC.
         let has_ended = wait_for(KILL_TIMEOUT, || {
-            if let Some(init) = self.init() {
+            if let Some(init) = self.init_process() {
                 init.kill();
                 self.recover();
             }
@@ -448,7 +448,7 @@ impl Guest for Container {
             )
         })?;
         self.monitor
-            .network()
+            .open_network_namespace()
             .map(OwnedFd::from)
             .failed_to("find the container's network")
     }
@@ -467,7 +467,7 @@ impl Guest for Container {
 
     fn pressure(&self) -> Option<engine_protocol::audio::ResourcePressure> {
         let cgroups = self.cgroups()?;
-        let init = self.init()?;
+        let init = self.init_process()?;
         Some(crate::pressure::of_container(
             |controller| cgroups.folder(controller),
             &init.path("net/snmp"),
@@ -480,7 +480,7 @@ impl Guest for Container {
 
     fn load(&self) -> Load {
         self.cgroups()
-            .map(|cgroups| cgroups.load())
+            .map(|cgroups| cgroups.sample_load())
             .unwrap_or_default()
     }
 

@@ -56,7 +56,7 @@ pub(crate) fn ip(arguments: &str) -> Result<String, Problem> {
 fn gateway_address(nic: &NicConfig) -> IpNet {
     let length = match nic.address.contains(&nic.gateway) {
         true => nic.address.prefix_len(),
-        false if nic.has_distant_gateway() => nic.address.max_prefix_len(),
+        false if nic.has_gateway_outside_prefix() => nic.address.max_prefix_len(),
         false => LINK_LOCAL_PREFIX_LEN,
     };
     IpNet::new(nic.gateway, length).unwrap_or(nic.gateway.into())
@@ -77,7 +77,7 @@ pub(crate) fn add_gateway_address(interface: &str, nic: &NicConfig) -> Result<()
 }
 
 /// Runs these `ip` or `bridge` commands as a batch, and continues after a command that fails.
-fn batch(name: &str, lines: &[String]) -> Result<(), Problem> {
+fn run_batch(name: &str, lines: &[String]) -> Result<(), Problem> {
     if lines.is_empty() {
         return Ok(());
     }

@@ -145,7 +145,7 @@ impl NicNames {
         if self.0.is_empty() {
             return records::remove(&path).failed_to("remove a file of the last run");
         }
-        records::provide(
+        records::write_if_changed(
             &path,
             &serde_json::to_vec(self).failed_to("describe the container's interfaces")?,
         )

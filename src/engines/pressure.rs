@@ -23,7 +23,7 @@ pub(crate) fn of_container(
             .unwrap_or(0),
         cpu_pressure: read("", "cpu.pressure", "total=").unwrap_or(0),
         memory_pressure: read("", "memory.pressure", "total=").unwrap_or(0),
-        steal: steal().unwrap_or(0),
+        steal: steal_micros().unwrap_or(0),
         buffer_drops: buffer_drops(&fs::read_to_string(snmp).unwrap_or_default()).unwrap_or(0)
             + number_after(&snmp.with_file_name("snmp6"), "Udp6RcvbufErrors").unwrap_or(0),
     }
@@ -42,7 +42,7 @@ pub(crate) fn of_machine(cgroup: &Cgroup) -> ResourcePressure {
     ResourcePressure {
         cpu_pressure: pressure("cpu"),
         memory_pressure: pressure("memory"),
-        steal: steal().unwrap_or(0),
+        steal: steal_micros().unwrap_or(0),
         ..ResourcePressure::default()
     }
 }
@@ -59,7 +59,7 @@ fn number_after(file: &Path, name: &str) -> Option<u64> {
 }
 
 /// The steal time, as the mean of all processors.
-fn steal() -> Option<u64> {
+fn steal_micros() -> Option<u64> {
     let ticks = plumbing::proc::processor_ticks()?;
     (ticks.stolen * TICK_MILLIS * 1_000).checked_div(ticks.processors as u64)
 }

@@ -55,14 +55,14 @@ impl Process {
 
     /// The running process that a PID file names, if `is_owner` accepts its user and it has `name`
     /// in its command line. These checks are needed since the file may predate the last boot.
-    pub(crate) fn of_file(
+    pub(crate) fn from_pid_file(
         path: &Path,
         name: &str,
         is_owner: impl FnOnce(u32) -> bool,
     ) -> Option<Self> {
         let process = Self::open(fs::read_to_string(path).ok()?.trim().parse().ok()?)?;
         let owner = process
-            .status("Uid")?
+            .status_field("Uid")?
             .split_whitespace()
             .next()?
             .parse()
@@ -83,7 +83,7 @@ impl Process {
     }
 
     /// The value of the line `key` in `/proc/PID/status`.
-    pub(crate) fn status(&self, key: &str) -> Option<String> {
+    pub(crate) fn status_field(&self, key: &str) -> Option<String> {
         let status = self.read("status")?;
         status
             .lines()
@@ -91,8 +91,8 @@ impl Process {
     }
 
     /// The process's PID in each PID namespace, from the service's namespace down to its own.
-    pub(crate) fn ids(&self) -> Vec<u32> {
-        self.status("NSpid")
+    pub(crate) fn namespace_pids(&self) -> Vec<u32> {
+        self.status_field("NSpid")
             .unwrap_or_default()
             .split_whitespace()
             .filter_map(|id| id.parse().ok())
@@ -101,7 +101,7 @@ impl Process {
 
     pub(crate) fn resident_bytes(&self) -> Option<u64> {
         Some(
-            self.status("VmRSS")?
+            self.status_field("VmRSS")?
                 .strip_suffix(" kB")?
                 .parse::<u64>()
                 .ok()?
@@ -116,7 +116,7 @@ impl Process {
     pub(crate) fn has_ended(&self) -> bool {
         // The main thread is already a zombie while other threads still close their files.
         self.stat().is_none_or(|stat| {
-            stat.is_dead && self.status("Threads").is_none_or(|count| count == "1")
+            stat.is_dead && self.status_field("Threads").is_none_or(|count| count == "1")
         })
     }
 
@@ -211,7 +211,7 @@ impl Process {
     }
 
     /// Opens the process's network namespace.
-    pub(crate) fn network(&self) -> io::Result<File> {
+    pub(crate) fn open_network_namespace(&self) -> io::Result<File> {
         File::open(self.path("ns/net"))
     }
 
@@ -223,7 +223,7 @@ impl Process {
     ) -> Result<T, Problem> {
         let enter = || -> io::Result<()> {
             Ok(move_into_link_name_space(
-                self.network()?.as_fd(),
+                self.open_network_namespace()?.as_fd(),
                 Some(LinkNameSpaceType::Network),
             )?)
         };

@@ -93,7 +93,7 @@ pub(crate) fn command(name: impl AsRef<OsStr>) -> Command {
     command
         .args(SETPRIV_ARGUMENTS)
         .args(without_oom_protection())
-        .args(background::prefix())
+        .args(background::command_prefix())
         .arg(name)
         .env("PATH", search_path())
         .env("LC_ALL", "C")
@@ -272,7 +272,7 @@ impl RunningProgram {
         let pidfd = rustix::process::pidfd_open(Pid::from_child(&self.child), PidfdFlags::empty());
         let pidfd = pidfd.map_err(io::Error::from).map_err(wait_error())?;
         while !poll_briefly(pidfd.as_fd(), PollFlags::IN) {
-            context.check()?;
+            context.check_cancelled()?;
             watch();
         }
         let status = self.child.wait().map_err(wait_error())?;

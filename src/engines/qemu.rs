@@ -99,8 +99,8 @@ impl ServerEngine for Qemu {
     fn admit(&self, definition: &RunConfig) -> Result<(), Problem> {
         let accelerator = Accelerator::of(definition)?;
         ServerOption::cpu_model(&definition.options)
-            .map_or(Ok(()), |model| hardware::admit_model(*model, accelerator))?;
-        uefi::admit(definition)?;
+            .map_or(Ok(()), |model| hardware::check_model_available(*model, accelerator))?;
+        uefi::check_installed(definition)?;
         // An installer has no other way to learn its address.
         if iso::is_inserted(definition) {
             dhcp::check(definition)
@@ -147,9 +147,9 @@ impl ServerEngine for Qemu {
             .ok_or_else(|| missing("the machine has no volume"))?;
         // Close leftover files first: they take up space, and the store checks its free space.
         Machine::find(server_dir).inspect(|machine| machine.recover());
-        identity::note(server_dir, &volume)?;
+        identity::record_missing_values(server_dir, &volume)?;
         let mut copy_disk = |request: &DiskCopyRequest<'_>| {
-            copy::disk(server_dir, &volume.join(DISK), request, context)
+            copy::copy_disk(server_dir, &volume.join(DISK), request, context)
         };
         store.snapshot(server_dir.server, point, Some(&mut copy_disk), context)
     }
@@ -177,7 +177,7 @@ pub(crate) fn launch(
     volume: &Path,
     arriving: Option<&Hardware>,
 ) -> Result<Box<dyn Guest>, Problem> {
-    let _no_reader = reader::end(server_dir)?;
+    let _no_reader = reader::stop_and_lock(server_dir)?;
     let accelerator = Accelerator::of(definition)?;
     let (build, memory) = match arriving {
         Some(hardware) => (
@@ -189,7 +189,7 @@ pub(crate) fn launch(
             memory_bytes(definition, accelerator)?,
         ),
     };
-    let has_kernel = image::check(volume)?;
+    let has_kernel = image::validate_and_has_kernel(volume)?;
     // This also removes the cgroup, whose weights a restore test may have lowered.
     Qemu.clean_up(server_dir);
     let mut command = jailed_command(server_dir, definition)?;
@@ -235,33 +235,33 @@ pub(crate) fn launch(
     if build.devices.has_tablet {
         command.args(screen::TABLET);
     }
-    agent::forget(server_dir);
-    hardware::record(server_dir, definition, &build)?;
+    agent::remove_freeze_markers(server_dir);
+    hardware::save_start_settings(server_dir, definition, &build)?;
     crate::console::mark_start(&server_dir.folder);
     let bridges_and_taps = || {
         definition
             .nics()
             .filter_map(|nic| Some((nic.number, nic.bridge.as_deref()?)))
-            .zip(taps(server_dir))
+            .zip(tap_names(server_dir))
     };
     // Attach the taps before QEMU starts, so that a killed service leaves no machine
     // unattached.
     let ports_result = bridges_and_taps()
         .try_for_each(|((number, bridge), tap)| make_port(server_dir, number, &tap, bridge));
     ports_result
-        .and_then(|()| run(&mut command, server_dir, volume, arriving.is_some()))
+        .and_then(|()| start_qemu(&mut command, server_dir, volume, arriving.is_some()))
         .inspect_err(|_| Qemu.clean_up(server_dir))?;
     // Attach the taps again, since udev may have changed their MAC addresses meanwhile.
     // After a failure the server is shown as impaired.
     let _ = bridges_and_taps().try_for_each(|((_, bridge), tap)| {
-        with_port(&tap, |links, port| ports::join(links, port, bridge, "up"))
+        with_port(&tap, |links, port| ports::join_bridge(links, port, bridge, "up"))
     });
     Qemu.find(server_dir)
         .ok_or_else(|| failed("QEMU ended at once"))
 }
 
 /// Runs QEMU. On Ceph the guest starts only once another host would be able to fence it.
-fn run(
+fn start_qemu(
     command: &mut Command,
     server_dir: &ServerDir,
     volume: &Path,
@@ -271,7 +271,7 @@ fn run(
     let Some(disk) = CephDisk::of(volume)? else {
         return start(command);
     };
-    let open_result = disk.open(image::disk_bytes(&volume.join(DISK))?, || {
+    let open_result = disk.start_fenced_qemu(image::disk_bytes(&volume.join(DISK))?, || {
         start(command.arg("-S"))
     });
     let Some(machine) = Machine::find(server_dir) else {
@@ -279,7 +279,7 @@ fn run(
     };
     let resume = || {
         Qmp::connect(&server_dir.folder, jobs::TIMEOUT)?
-            .ask("cont", json!({}))
+            .execute("cont", json!({}))
             .map(drop)
     };
     open_result
@@ -288,13 +288,13 @@ fn run(
 }
 
 /// The names of the tap interfaces for all NICs that a machine can have.
-fn taps(server_dir: &ServerDir) -> impl Iterator<Item = String> {
+fn tap_names(server_dir: &ServerDir) -> impl Iterator<Item = String> {
     (0..ServerSpec::MAX_NICS).map(|nic| ports::tap_name(&server_dir.name, nic))
 }
 
 fn ports_among<'a>(server_dir: &ServerDir, links: &'a [Link]) -> Vec<&'a Link> {
-    taps(server_dir)
-        .filter_map(|tap| ports::named(links, &tap))
+    tap_names(server_dir)
+        .filter_map(|tap| ports::find_by_name(links, &tap))
         .collect()
 }
 
@@ -311,14 +311,14 @@ fn with_port(
     work: impl FnOnce(&[Link], &Link) -> Result<(), Problem>,
 ) -> Result<(), Problem> {
     let links = netlink::links().failed_to("look for the machine's port")?;
-    let port = ports::named(&links, tap).ok_or_else(|| failed("the machine's port has gone"))?;
+    let port = ports::find_by_name(&links, tap).ok_or_else(|| failed("the machine's port has gone"))?;
     work(&links, port)
 }
 
 /// Builds the command that runs QEMU in the machine's cgroup. A machine that is on no bridge gets
 /// its own network namespace.
 fn jailed_command(server_dir: &ServerDir, definition: &RunConfig) -> Result<Command, Problem> {
-    let [shell, join @ ..] = jail::provide_cgroup(server_dir).prefix();
+    let [shell, join @ ..] = jail::create_cgroup(server_dir).prefix();
     let mut command = program::command(shell);
     command.args(join).current_dir(&server_dir.folder);
     if definition
@@ -331,7 +331,7 @@ fn jailed_command(server_dir: &ServerDir, definition: &RunConfig) -> Result<Comm
     command
         .arg(PROGRAM)
         .args(basic_arguments(server_dir))
-        .args(jail::arguments(server_dir, &help()?)?);
+        .args(jail::arguments(server_dir, &help_text()?)?);
     Ok(command)
 }
 
@@ -370,7 +370,7 @@ fn add_devices(
         command.args(["-smp", &count.to_string()]);
     }
     let vhost = if build.devices.has_vhost { "on" } else { "off" };
-    for (NicConfig { number, mac, .. }, tap) in definition.nics().zip(taps(server_dir)) {
+    for (NicConfig { number, mac, .. }, tap) in definition.nics().zip(tap_names(server_dir)) {
         command.args([
             "-netdev",
             &format!("tap,id=net{number},ifname={tap},script=no,downscript=no,vhost={vhost}"),
@@ -444,7 +444,7 @@ fn raw_file_arguments(node: &str, path: &Path, is_read_only: bool) -> Result<[St
     Ok(["-blockdev".to_owned(), options.to_string()])
 }
 
-fn help() -> Result<String, Problem> {
+fn help_text() -> Result<String, Problem> {
     program::run(
         program::command(PROGRAM).arg("-help"),
         &CallContext::default(),
@@ -462,7 +462,7 @@ fn memory_bytes(definition: &RunConfig, accelerator: Accelerator) -> Result<u64,
             .parse::<u32>()
             .ok()
     };
-    let loses_writes = accelerator.is_emulated() && major_version(help()?) < Some(9);
+    let loses_writes = accelerator.is_emulated() && major_version(help_text()?) < Some(9);
     // Round down to whole MiB, and add 8 KiB to avoid such a multiple.
     Ok((definition.memory_bytes >> 20 << 20) + if loses_writes { 8 << 10 } else { 0 })
 }
@@ -496,10 +496,10 @@ fn kernel_command_line(definition: &RunConfig) -> String {
 
 impl Machine {
     fn find(server_dir: &ServerDir) -> Option<Self> {
-        let process = Process::of_file(
+        let process = Process::from_pid_file(
             &server_dir.folder.join(PID_FILE),
             &server_dir.name,
-            jail::is_owner,
+            jail::is_qemu_user,
         )?;
         Some(Self {
             server_dir: server_dir.clone(),
@@ -516,7 +516,7 @@ impl Machine {
     }
 
     fn ask(&self, command: &str, arguments: Value) -> Result<Value, Problem> {
-        self.connect()?.ask(command, arguments)
+        self.connect()?.execute(command, arguments)
     }
 
     /// Asks QEMU to close its disk and exit, and waits at most `limit`.
@@ -527,16 +527,16 @@ impl Machine {
 }
 
 /// QEMU's name for the state of a machine.
-fn status(qmp: &mut Qmp) -> Result<String, Problem> {
+fn run_state(qmp: &mut Qmp) -> Result<String, Problem> {
     Ok(qmp
-        .ask("query-status", json!({}))?
+        .execute("query-status", json!({}))?
         .get("status")
         .and_then(Value::as_str)
         .unwrap_or_default()
         .to_owned())
 }
 
-/// Why a machine with this [`status`] is paused.
+/// Why a machine with this [`run_state`] is paused.
 fn pause_of(status: &str) -> Option<Pause> {
     match status {
         "running" | "prelaunch" | "shutdown" => None,
@@ -549,8 +549,8 @@ impl Guest for Machine {
     fn state(&self) -> State {
         let read = || {
             let mut qmp = self.connect().ok()?;
-            let pause = pause_of(&status(&mut qmp).ok()?);
-            let filters = qmp.ask("query-rx-filter", json!({})).unwrap_or_default();
+            let pause = pause_of(&run_state(&mut qmp).ok()?);
+            let filters = qmp.execute("query-rx-filter", json!({})).unwrap_or_default();
             let mac = filters
                 .pointer("/0/main-mac")
                 .and_then(|mac| mac.as_str()?.parse().ok());
@@ -583,16 +583,16 @@ impl Guest for Machine {
     }
 
     fn resume(&self) -> Result<(), Problem> {
-        if migration::is_held(&self.server_dir) {
+        if migration::must_stay_paused(&self.server_dir) {
             return Err(failed(
                 "the machine stays paused, since a live move may have started it on another host",
             ));
         }
         let mut qmp = self.connect()?;
-        match status(&mut qmp)?.as_str() {
+        match run_state(&mut qmp)?.as_str() {
             "running" => Ok(()),
-            "io-error" | "paused" | "postmigrate" => qmp.ask("cont", json!({})).map(drop),
-            "suspended" => qmp.ask("system_wakeup", json!({})).map(drop),
+            "io-error" | "paused" | "postmigrate" => qmp.execute("cont", json!({})).map(drop),
+            "suspended" => qmp.execute("system_wakeup", json!({})).map(drop),
             other => Err(failed(format!(
                 "QEMU has halted the machine ({other}); stop it and start it again"
             ))),
@@ -621,7 +621,7 @@ impl Guest for Machine {
     }
 
     fn shut_down(&self, grace: Duration) -> bool {
-        if migration::is_held(&self.server_dir) {
+        if migration::must_stay_paused(&self.server_dir) {
             return false;
         }
         let start = Instant::now();
@@ -659,7 +659,7 @@ impl Guest for Machine {
         self.process
             .in_network(|| private_link::open_isolated(&tap, nic))?;
         self.process
-            .network()
+            .open_network_namespace()
             .map(OwnedFd::from)
             .failed_to("find the machine's network")
     }
@@ -692,7 +692,7 @@ impl Guest for Machine {
         let ids =
             threads.filter_map(|entry| Pid::from_raw(entry.file_name().to_str()?.parse().ok()?));
         for id in ids {
-            background::lower_thread(id);
+            background::lower_thread_priority(id);
         }
     }
 
@@ -707,7 +707,7 @@ impl Guest for Machine {
         // Ceph may not know this client, so its host has to start the machine again.
         if self
             .connect()
-            .and_then(|mut qmp| status(&mut qmp))
+            .and_then(|mut qmp| run_state(&mut qmp))
             .is_ok_and(|state| state == "prelaunch")
         {
             return drop(self.kill());

@@ -25,7 +25,7 @@ type Commit = fn(Draft, &[u8]) -> io::Result<()>;
 /// Reads a JSON file; `None` if the file does not exist.
 pub(crate) fn read<T: DeserializeOwned>(path: &Path) -> Result<Option<T>, Problem> {
     let parsed = open_regular_file(path)
-        .and_then(contents)
+        .and_then(read_limited)
         .and_then(|bytes| Ok(serde_json::from_slice(&bytes)?));
     match parsed {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
@@ -53,7 +53,7 @@ pub(crate) fn replace_without_sync(path: &Path, value: &impl Serialize) -> Resul
 
 /// Writes a file without a sync, unless it already has these bytes: replacing a file can block on a
 /// busy disk.
-pub(crate) fn provide(path: &Path, bytes: &[u8]) -> Result<(), Problem> {
+pub(crate) fn write_if_changed(path: &Path, bytes: &[u8]) -> Result<(), Problem> {
     if has_contents(path, bytes) {
         Ok(())
     } else {
@@ -62,7 +62,7 @@ pub(crate) fn provide(path: &Path, bytes: &[u8]) -> Result<(), Problem> {
 }
 
 /// Writes and syncs a file, unless it already has these bytes.
-pub(crate) fn provide_synced(path: &Path, bytes: &[u8]) -> Result<(), Problem> {
+pub(crate) fn write_synced_if_changed(path: &Path, bytes: &[u8]) -> Result<(), Problem> {
     if has_contents(path, bytes) {
         Ok(())
     } else {
@@ -72,7 +72,7 @@ pub(crate) fn provide_synced(path: &Path, bytes: &[u8]) -> Result<(), Problem> {
 
 fn has_contents(path: &Path, bytes: &[u8]) -> bool {
     open_regular_file(path)
-        .and_then(contents)
+        .and_then(read_limited)
         .is_ok_and(|existing| existing == bytes)
 }
 
@@ -89,7 +89,7 @@ fn replace_bytes(path: &Path, bytes: &[u8], commit: Commit) -> Result<(), Proble
     let steps = || {
         // A volume from another host could have a folder of that name.
         remove(&draft)?;
-        commit(Draft::at(&draft, path, whole_file::PRIVATE)?, bytes)
+        commit(Draft::at(&draft, path, whole_file::PRIVATE_MODE)?, bytes)
     };
     steps().failed_to(format_args!("write {}", path.display()))
 }
@@ -120,7 +120,7 @@ pub(crate) fn path_of(file: &impl AsFd) -> PathBuf {
 }
 
 /// Reads a whole file, and fails if it is larger than 4 MiB.
-pub(crate) fn contents(file: impl Read) -> io::Result<Vec<u8>> {
+pub(crate) fn read_limited(file: impl Read) -> io::Result<Vec<u8>> {
     let mut bytes = Vec::new();
     if file.take(MAX_BYTES + 1).read_to_end(&mut bytes)? as u64 > MAX_BYTES {
         return Err(io::Error::new(
@@ -143,7 +143,7 @@ pub(crate) fn last_bytes(path: &Path, count: usize) -> String {
     };
     // Fails if the file is shorter; it is then read from its start.
     let _ = file.seek(SeekFrom::End(-(count as i64)));
-    String::from_utf8_lossy(&contents(file).unwrap_or_default())
+    String::from_utf8_lossy(&read_limited(file).unwrap_or_default())
         .trim()
         .to_owned()
 }

@@ -94,7 +94,7 @@ impl<'a> Repository<'a> {
                 .failed_to("make restic's cache")?;
         }
         Ok(Self {
-            locks: Locks::of(&location.shown, &home)?,
+            locks: Locks::of(&location.display_address, &home)?,
             location,
             program,
             home,
@@ -111,7 +111,7 @@ impl<'a> Repository<'a> {
             .ok_or_else(|| {
                 missing(format!(
                     "the repository {} has no backup {point}",
-                    quoted(&self.location.shown)
+                    quoted(&self.location.display_address)
                 ))
             })
     }

@@ -83,7 +83,7 @@ use rustix::event::{PollFd, PollFlags, Timespec, poll};
 
 use self::archives::Imports;
 use self::busiest::Busiest;
-use self::counters::DiskCounts;
+use self::counters::VolumeMeasuringLock;
 use self::deadlines::Deadlines;
 pub use self::deadlines::set_port_deadline;
 use self::epochs::Epochs;
@@ -160,7 +160,7 @@ pub(crate) struct Service {
     private_links: PrivateLinks,
     check_traffic: health_checks::CheckTraffic,
     meters: Meters,
-    disk_counts: DiskCounts,
+    disk_counts: VolumeMeasuringLock,
     busiest: Busiest,
     shares: Shares,
     nat: Nat,
@@ -205,7 +205,7 @@ pub fn serve(directory: &Path, user: User, lifetime: Lifetime) -> Result<(), Pro
     crate::lxc::user_limits::lift();
     let watchdog_feeder = WatchdogFeeder::start().failed_to("start a thread")?;
     let directory = folder::prepare(directory, user)?;
-    let _lock = folder::take_over(&directory)?;
+    let _lock = folder::replace_running_service(&directory)?;
     let server_dirs = ServerDirs::new(&directory);
     let leases = Arc::new(Leases::open(&directory)?);
     let runs = Arc::new(Runs::open(&server_dirs)?);
@@ -240,7 +240,7 @@ pub fn serve(directory: &Path, user: User, lifetime: Lifetime) -> Result<(), Pro
         private_links: PrivateLinks::default(),
         check_traffic: health_checks::CheckTraffic::default(),
         meters: Meters::default(),
-        disk_counts: DiskCounts::default(),
+        disk_counts: VolumeMeasuringLock::default(),
         busiest: Busiest::default(),
         shares: Shares::default(),
         sessions: OpenSessions::default(),
@@ -256,7 +256,7 @@ pub fn serve(directory: &Path, user: User, lifetime: Lifetime) -> Result<(), Pro
     service.sweep_image_caches();
     service.settle_arrivals();
     service.clean_up_leftovers()?;
-    service.take_first_liveness();
+    service.initialize_liveness();
     let listener = folder::listen(&directory, user)?;
     start_threads(&service)?;
     tracing::info!(directory = %directory.display(), "the engine service takes orders");
@@ -265,16 +265,16 @@ pub fn serve(directory: &Path, user: User, lifetime: Lifetime) -> Result<(), Pro
         service.accept(&listener);
     }
     tracing::info!("the engine service is idle, and ends");
-    fs::remove_file(crate::wire::socket(&directory)).failed_to("remove the socket")
+    fs::remove_file(crate::wire::socket_path(&directory)).failed_to("remove the socket")
 }
 
 fn start_threads(service: &Arc<Service>) -> Result<(), Problem> {
-    spawn_background(service, Service::sweep)?;
+    spawn_background(service, Service::sweep_periodically)?;
     spawn_background(service, Service::watch_runs)?;
     spawn_background(service, Service::watch_pool_faults)?;
     spawn_background(service, Service::watch_limits)?;
     spawn_background(service, Service::watch_gauges)?;
-    spawn_background(service, Service::keep_undoing)?;
+    spawn_background(service, Service::retry_undos)?;
     spawn_background(service, Service::watch_output)?;
     spawn_background(service, |service| service.watch_pools(false))?;
     spawn_background(service, |service| service.watch_pools(true))?;
@@ -282,7 +282,7 @@ fn start_threads(service: &Arc<Service>) -> Result<(), Problem> {
     spawn_background(service, Service::watch_networks)?;
     spawn_background(service, Service::watch_routing)?;
     spawn_background(service, Service::watch_claims)?;
-    spawn_background(service, Service::keep_fence_agent)?;
+    spawn_background(service, Service::supervise_fence_agent)?;
     spawn_background(service, Service::keep_announcing)?;
     spawn_background(service, Service::start_without_host)?;
     spawn_background(service, |service| service.filters.watch())
@@ -294,7 +294,7 @@ pub fn stop_servers(directory: &Path) -> Result<(), Problem> {
         return Ok(());
     }
     let directory = folder::prepare(directory, User::ROOT)?;
-    let _lock = folder::take_over(&directory)?;
+    let _lock = folder::replace_running_service(&directory)?;
     let server_dirs = ServerDirs::new(&directory);
     let leases = Leases::open(&directory).ok();
     server_dirs.recover();
@@ -304,7 +304,7 @@ pub fn stop_servers(directory: &Path) -> Result<(), Problem> {
             .and_then(|leases| leases.grace(server_dir.server))
             .unwrap_or(DEFAULT_GRACE_PERIOD);
         runs::remove_record(server_dir);
-        let result = guest(server_dir).map(|guest| guest.stop(grace)).transpose();
+        let result = find_guest(server_dir).map(|guest| guest.stop(grace)).transpose();
         clean_up(server_dir);
         result.map(drop)
     };
@@ -321,7 +321,7 @@ pub fn stop_servers(directory: &Path) -> Result<(), Problem> {
     });
     let result = result
         .and(Pools::disconnect_images(&directory))
-        .and(crate::fence_agent::end(&directory));
+        .and(crate::fence_agent::terminate_agent(&directory));
     // Remove NAT last, since a telephone system unregisters from its carrier while it stops.
     let nat_removed = Nat::new(&directory, &server_dirs.tag)
         .remove()
@@ -351,7 +351,7 @@ impl Service {
             // Probably out of file descriptors; running requests will close some.
             return thread::sleep(ACCEPT_RETRY_DELAY);
         };
-        if !connection::is_from(&stream, self.user) {
+        if !connection::is_from_user_or_root(&stream, self.user) {
             return;
         }
         let mut activity = held(&self.activity);
@@ -378,9 +378,9 @@ impl Service {
         is_quiet
             && !self
                 .leases
-                .all()
+                .leased_servers()
                 .into_iter()
-                .any(|server| guest(&self.server_dirs.of(server)).is_some())
+                .any(|server| find_guest(&self.server_dirs.of(server)).is_some())
     }
 
     fn watch_networks(self: &Arc<Self>) {
@@ -400,7 +400,7 @@ impl Service {
         }
     }
 
-    fn sweep(self: &Arc<Self>) {
+    fn sweep_periodically(self: &Arc<Self>) {
         loop {
             thread::sleep(SWEEP_INTERVAL);
             self.sweep_image_caches();
@@ -446,7 +446,7 @@ impl ServerDirs {
 
     /// Serves DHCP to the machines that run now.
     fn serve_dhcp(&self) -> Result<(), Problem> {
-        dhcp::follow(&self.directory, || {
+        dhcp::reconcile(&self.directory, || {
             self.all()
                 .iter()
                 .filter_map(qemu::hardware::started_with)
@@ -468,11 +468,11 @@ impl ServerDirs {
     fn recover(&self) {
         for server_dir in self.all() {
             qemu::reader::recover(&server_dir);
-            let Some(guest) = guest(&server_dir) else {
+            let Some(guest) = find_guest(&server_dir) else {
                 continue;
             };
             guest.recover();
-            health::recover(&server_dir);
+            health::remove_empty_bridge_record(&server_dir);
             if test_boot::is_test_boot(&server_dir)
                 && let Err(problem) = guest.kill()
             {
@@ -490,7 +490,7 @@ fn engine(kind: EngineKind) -> &'static dyn ServerEngine {
 }
 
 /// The running container or virtual machine of a server; `None` if the server does not run.
-fn guest(server_dir: &ServerDir) -> Option<Box<dyn Guest>> {
+fn find_guest(server_dir: &ServerDir) -> Option<Box<dyn Guest>> {
     ENGINES
         .iter()
         .find_map(|(_, engine)| engine.find(server_dir))

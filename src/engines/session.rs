@@ -7,7 +7,7 @@ use log_format::event::{Problem, ProblemCode};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::UnixStream;
 
-use crate::client::{Client, advise_restart};
+use crate::client::{Client, with_restart_advice};
 use crate::wire::Request;
 
 impl Client {
@@ -20,7 +20,7 @@ impl Client {
                 let detail = format!("the engine service does not answer: {error}");
                 Err(Problem::new(ProblemCode::EnginesUnreachable, detail))
             });
-        opened.map_err(advise_restart)
+        opened.map_err(with_restart_advice)
     }
 }
 

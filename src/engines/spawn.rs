@@ -90,7 +90,7 @@ pub fn spawn_child(program: &Path, client: &Client, uid: u32) -> Result<Child, P
 
 /// Sends a request to the service's socket, and returns the PID of the process that answers.
 fn service_pid(directory: &Path) -> io::Result<u32> {
-    let mut stream = UnixStream::connect(ShortPath::to(&wire::socket(directory))?)?;
+    let mut stream = UnixStream::connect(ShortPath::to(&wire::socket_path(directory))?)?;
     stream.set_read_timeout(Some(Duration::from_secs(10)))?;
     writeln!(
         stream,

@@ -44,7 +44,7 @@ pub(crate) use pools::folder_flaw;
 pub(crate) use pools::shared::split_image_pool;
 pub use pools::{MaintenanceWork, Pools};
 pub use qcow2::extents::Extent;
-pub(crate) use qcow2::stream::copy as copy_with_holes;
+pub(crate) use qcow2::stream::copy_sparse as copy_with_holes;
 pub(crate) use qcow2::{bitmap_name, data_bytes, extents, flatten, layers};
 pub(crate) use rbd::disk::CephDisk;
 pub use rbd::{EndGuest, SharedPool};
@@ -254,7 +254,7 @@ pub trait VolumeStore: Send + Sync {
 
     /// Removes a snapshot and any partly received copy. The same snapshot is refused afterwards.
     fn drop_snapshot(&self, server: ServerId, point: RecoveryPointId) -> Result<(), Problem> {
-        self.inbox().close(server, point)?;
+        self.inbox().mark_dropped(server, point)?;
         self.remove_snapshot(server, point)
             .inspect(|()| manifests::remove(&self.home(), server, Some(point)))
     }

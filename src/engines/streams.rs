@@ -40,7 +40,7 @@ pub async fn copy(
 ) -> Result<Transfer, Problem> {
     let (connection_sender, mut connection_receiver) = tokio::sync::mpsc::channel(MAX_STREAMS);
     let connect = move || {
-        let pair = tokio::net::UnixStream::pair().map_err(local::unreachable);
+        let pair = tokio::net::UnixStream::pair().map_err(local::engines_unreachable);
         std::future::ready(pair.map(|(sender_end, receiver_end)| {
             // If this send fails, the far end is dropped, and the sender sees a closed connection.
             let _ = connection_sender.try_send(receiver_end);

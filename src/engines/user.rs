@@ -55,7 +55,7 @@ impl User {
     }
 
     /// Runs `work` with the rights of this user.
-    pub(crate) fn run<T: Send>(self, work: impl FnOnce() -> T + Send) -> io::Result<T> {
+    pub(crate) fn run_as<T: Send>(self, work: impl FnOnce() -> T + Send) -> io::Result<T> {
         let as_user = || {
             if self.uid != 0 {
                 // Linux keeps user and group ids per thread, so only this short-lived thread
@@ -99,7 +99,7 @@ impl User {
     /// Opens a regular file with the rights of this user. With root's rights, a request could copy
     /// any file of the machine into a volume.
     pub(crate) fn open(self, path: &Path) -> io::Result<File> {
-        self.run(|| {
+        self.run_as(|| {
             // Refuse the magic links in /proc/self, which would lead to the service's own files.
             let flags = OFlags::PATH | OFlags::CLOEXEC;
             records::reopen_regular_file(&openat2(

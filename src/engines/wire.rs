@@ -22,7 +22,7 @@ pub(crate) const SOCKET_BYTES: usize = 1 << 20;
 pub(crate) const COPY_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// The path of the service's socket in its folder.
-pub(crate) fn socket(directory: &Path) -> PathBuf {
+pub(crate) fn socket_path(directory: &Path) -> PathBuf {
     directory.join("orders.sock")
 }
 

@@ -9,7 +9,7 @@
 //! | format | written by | has |
 //! |---|---|---|
 //! | 1 | [`export`] | the sealed events of one class |
-//! | 2 | [`prove`] | the classes audit and control, each entry's record, the unsealed end, and the host's signature of the file |
+//! | 2 | [`export_with_proof`] | the classes audit and control, each entry's record, the unsealed end, and the host's signature of the file |
 
 mod entries;
 mod export;
@@ -20,7 +20,7 @@ mod summary;
 mod tests;
 mod verify;
 
-pub use self::export::{Exported, export, prove};
+pub use self::export::{Exported, export, export_with_proof};
 pub use self::line::ExportOptions;
 pub use self::stored::{Bookmark, StoredLog};
 pub use self::summary::LogSummary;

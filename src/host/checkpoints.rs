@@ -122,7 +122,7 @@ impl Checkpoints {
             checkpoints.database = open_database(&checkpoints.path(DIRECTORY));
         }
         let folded = checkpoints.read(&[]);
-        checkpoints.remove_mark();
+        checkpoints.remove_opening_marker();
         (checkpoints, folded)
     }
 
@@ -140,9 +140,9 @@ impl Checkpoints {
             .ok_or_else(|| CheckpointsError::Closed(new_directory.clone()))?;
         let new = Parts::of::<ReadModels>(&new_directory);
         let old = Parts::of::<ReadModels>(&self.path(DIRECTORY));
-        new.link(&old, &folded.views.parts());
-        put(&database, &new_directory, &folded.model)?;
-        put(&database, &new_directory, &folded.views)?;
+        new.link_from(&old, &folded.views.parts());
+        write_checkpoint(&database, &new_directory, &folded.model)?;
+        write_checkpoint(&database, &new_directory, &folded.views)?;
         drop(database);
         self.database = None;
         self.discard();
@@ -178,7 +178,7 @@ impl Checkpoints {
             return P::default();
         };
         let parts = Parts::of::<P>(&self.path(DIRECTORY));
-        match panics::contain(|| get::<P>(database, &parts, loaded)) {
+        match panics::contain(|| read_checkpoint::<P>(database, &parts, loaded)) {
             Ok(Ok(Some(state))) => {
                 tracing::debug!(projection = P::NAME, applied = %state.applied(), "read a checkpoint");
                 state
@@ -222,7 +222,7 @@ impl Checkpoints {
         }
     }
 
-    fn remove_mark(&self) {
+    fn remove_opening_marker(&self) {
         if let Err(error) = fs::remove_file(self.path(OPENING_MARKER)) {
             tracing::warn!(%error, "cannot remove the mark beside the checkpoints; the next start does not use them");
         }
@@ -234,7 +234,7 @@ impl Checkpoints {
 }
 
 /// The name of the sled tree for one version of a projection.
-fn tree_of(name: &str, version: u32) -> String {
+fn tree_name(name: &str, version: u32) -> String {
     format!("{name}@{version}")
 }
 
@@ -283,9 +283,9 @@ fn is_locked(error: &sled::Error) -> bool {
 }
 
 /// Writes a checkpoint into an empty database, after its parts.
-fn put<P: Projection>(database: &sled::Db, path: &Path, state: &P) -> Result<(), CheckpointsError> {
+fn write_checkpoint<P: Projection>(database: &sled::Db, path: &Path, state: &P) -> Result<(), CheckpointsError> {
     Parts::of::<P>(path).put(&state.parts())?;
-    let tree = database.open_tree(tree_of(P::NAME, P::VERSION))?;
+    let tree = database.open_tree(tree_name(P::NAME, P::VERSION))?;
     let mut batch = sled::Batch::default();
     for (number, chunk) in (0_u32..).zip(Checkpoint::of(state)?.to_bytes()?.chunks(CHUNK_BYTES)) {
         batch.insert(&number.to_be_bytes(), chunk);
@@ -295,12 +295,12 @@ fn put<P: Projection>(database: &sled::Db, path: &Path, state: &P) -> Result<(),
     Ok(())
 }
 
-fn get<P: Projection>(
+fn read_checkpoint<P: Projection>(
     database: &sled::Db,
     parts: &Parts,
     loaded: &[Part],
 ) -> Result<Option<P>, CheckpointsError> {
-    let tree = database.open_tree(tree_of(P::NAME, P::VERSION))?;
+    let tree = database.open_tree(tree_name(P::NAME, P::VERSION))?;
     let mut bytes = Vec::new();
     for chunk in tree.iter().values() {
         bytes.extend_from_slice(&chunk?);

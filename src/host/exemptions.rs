@@ -30,7 +30,7 @@ pub(crate) fn exempt_networks(configured: &BTreeSet<IpNet>) -> ExemptNetworks {
         "/proc/net/ipv6_route",
         "/etc/resolv.conf",
     ]
-    .map(read);
+    .map(read_lossy);
     let [routes4, routes6, resolver] = &files;
     let discovered = gateways4(routes4)
         .chain(gateways6(routes6))
@@ -50,7 +50,7 @@ pub(crate) fn exempt_networks(configured: &BTreeSet<IpNet>) -> ExemptNetworks {
 
 /// Reads a file lossily: invalid UTF-8 in the name of an interface or in a comment must not hide
 /// the other lines.
-fn read(path: &str) -> String {
+fn read_lossy(path: &str) -> String {
     config::text_file::decode(&std::fs::read(path).unwrap_or_default())
         .text
         .into_owned()
@@ -93,8 +93,8 @@ fn gateways4(table: &str) -> impl Iterator<Item = IpAddr> {
 
 /// Networks that this machine reaches without a gateway, such as those of the guests on its
 /// bridges.
-pub(crate) fn connected() -> BTreeSet<IpNet> {
-    let table = read("/proc/net/route");
+pub(crate) fn connected_networks() -> BTreeSet<IpNet> {
+    let table = read_lossy("/proc/net/route");
     connected4(&table).take(MAX_DISCOVERED).collect()
 }
 

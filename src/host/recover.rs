@@ -24,7 +24,7 @@ use log_format::ids::HostId;
 use log_format::recover::RecoverError as LogError;
 use log_format::repair::RepairError;
 pub use state::{Restored, from_state};
-pub use tail::{Accepted, Others, accept_tail_loss, must_finish};
+pub use tail::{AcceptedTailLoss, Others, accept_tail_loss, has_unfinished_recovery};
 use thiserror::Error;
 
 /// Why a recovery did not happen. The log is unchanged, unless the disk failed.

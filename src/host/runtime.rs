@@ -67,11 +67,11 @@ use log_format::ids::HostId;
 use node::{HostOverview, Input};
 use tokio::runtime::Runtime;
 
-pub use self::firewall::layout::{layout as firewall_layout, suited_to_bridges};
+pub use self::firewall::layout::{layout as firewall_layout, adapt_to_bridges};
 use self::hangups::{Hangup, Hangups};
 use self::priority_spawner::PrioritySpawner;
 use self::reload::Reloader;
-pub use self::sensing::coverage::no_report;
+pub use self::sensing::coverage::no_report_text;
 use self::start::Host;
 use self::storage::data_dir::DataDirectory;
 use self::workers::role::WorkerRole;
@@ -103,20 +103,20 @@ pub fn run(
     reopen_log: impl Fn(),
 ) -> anyhow::Result<()> {
     let engine_companion = compute::background_tasks::start_engine_service(&config.engines);
-    confinement::prepare()?;
-    sensing::sensor::check(config)?;
+    confinement::harden_process()?;
+    sensing::sensor::check_configuration(config)?;
     let workers = Workers::launch(config).context("start the launcher of workers")?;
     let rights = confinement::host::rights(config, log_file);
     let (priority_spawner, process) =
         PrioritySpawner::start_confined(|| confinement::confine("host".to_owned(), &rights))?;
-    workers.note(process);
+    workers.register_process(process);
     let tokio = start_tokio()?;
     // SIGHUP would end the process, so it is caught before the start, which may take long.
     let hangups = Hangups::listen(&tokio)?;
     let reloader = Reloader::new(config);
     let watchdog_feeder =
         WatchdogFeeder::start().context("start the thread that feeds the watchdog")?;
-    supervisor::status("reading the log");
+    supervisor::report_status("reading the log");
     let engine_companion = engine_companion.map(|engine_companion| tokio.spawn(engine_companion));
     let mut host = Host::start(config, &tokio, &workers, priority_spawner, files)?;
     engine_companion.inspect(tokio::task::JoinHandle::abort);
@@ -126,7 +126,7 @@ pub fn run(
     };
     let console = format!("{scheme}://{}", host.http_server.address());
     announce(&console, &host.http_server)?;
-    supervisor::ready(&console);
+    supervisor::report_ready(&console);
     tracing::info!(host = %config.host, name = config.name, "serves");
     let run_result =
         tokio.block_on(
@@ -161,7 +161,7 @@ fn start_tokio() -> io::Result<Runtime> {
 }
 
 /// Runs a worker of a host: `palisade worker ROLE`, or `palisade worker launcher ROLE...`.
-pub fn work(arguments: &[String]) -> anyhow::Result<()> {
+pub fn worker_main(arguments: &[String]) -> anyhow::Result<()> {
     let is_closed = |error: &io::Error| {
         [ErrorKind::BrokenPipe, ErrorKind::UnexpectedEof].contains(&error.kind())
     };
@@ -188,7 +188,7 @@ fn run_worker(arguments: &[String]) -> anyhow::Result<()> {
             WorkerRole::Selftest(device) => selftest::watch::report_requests(&device),
             WorkerRole::Firewall(table) => firewall::process::serve(&table),
             WorkerRole::Flows => firewall::conntrack::serve(),
-            WorkerRole::Survey => machine::survey(),
+            WorkerRole::Survey => machine::run_survey_worker(),
         },
     }
 }
@@ -250,7 +250,7 @@ impl Host {
 
     /// Hands leadership to a host that answers, so that a planned stop costs the others no
     /// election.
-    async fn hand_over(&self) {
+    async fn hand_over_leadership(&self) {
         let Some(successor) = self.successor() else {
             return;
         };
@@ -266,14 +266,14 @@ impl Host {
 
     fn stop(self, tokio: Runtime) -> anyhow::Result<()> {
         tracing::info!("stops");
-        supervisor::stopping();
-        tokio.block_on(self.engines.leave());
-        tokio.block_on(self.hand_over());
+        supervisor::report_stopping();
+        tokio.block_on(self.engines.prepare_for_stop());
+        tokio.block_on(self.hand_over_leadership());
         self.sensors.stop();
         self.stop.send_replace(true);
         DataDirectory::open(&self.handle.data).remove(LOCAL_TOKEN);
         let driver_result = tokio.block_on(async {
-            let _ = tokio::time::timeout(DRAIN_TIMEOUT, self.http_server.finished()).await; // Open connections are closed then.
+            let _ = tokio::time::timeout(DRAIN_TIMEOUT, self.http_server.join()).await; // Open connections are closed then.
             self.handle.inbox.stop();
             self.transport.shutdown().await;
             tokio::task::spawn_blocking(|| self.driver.join()).await
@@ -282,7 +282,7 @@ impl Host {
         let _ = self.firewall.join(); // It logs its errors itself.
         tokio.shutdown_timeout(DRAIN_TIMEOUT);
         match driver_result {
-            Ok(Ok(result)) => result.map_err(|reason| twin::halted(reason, &self.handle.data)),
+            Ok(Ok(result)) => result.map_err(|reason| twin::halt_error(reason, &self.handle.data)),
             Ok(Err(_)) | Err(_) => bail!("the driver's thread panicked"),
         }
     }

@@ -29,7 +29,7 @@ const MAX_FILES: usize = 256;
 /// Maximum size of all files together.
 const MAX_BYTES: u64 = 512 << 20;
 /// How long a file is kept while no event refers to it, since that event may still be on its way.
-const UNREFERENCED_FOR: Duration = Duration::from_secs(3_600);
+const UNREFERENCED_GRACE_PERIOD: Duration = Duration::from_secs(3_600);
 /// The folder below the data directory.
 pub const FOLDER: &str = "files";
 
@@ -98,12 +98,12 @@ impl SharedFiles {
                 existing.and_then(|existing| existing.set_modified(std::time::SystemTime::now()));
             return touched
                 .map(|()| file)
-                .map_err(self.failed("renew", file.digest));
+                .map_err(self.io_error("renew", file.digest));
         }
         self.check_space(file.size)?;
         self.write(file.digest, bytes)
             .map(|()| file)
-            .map_err(self.failed("write", file.digest))
+            .map_err(self.io_error("write", file.digest))
     }
 
     /// Reads a file and verifies it against the hash in its name. A damaged file is removed.
@@ -113,12 +113,12 @@ impl SharedFiles {
             Err(error) if error.kind() == ErrorKind::NotFound => {
                 return Err(SharedFileError::Missing(digest));
             }
-            read => read.map_err(self.failed("read", digest))?,
+            read => read.map_err(self.io_error("read", digest))?,
         };
         if SharedFile::of(&bytes).digest == digest {
             return Ok(bytes);
         }
-        fs::remove_file(&path).map_err(self.failed("remove", digest))?;
+        fs::remove_file(&path).map_err(self.io_error("remove", digest))?;
         Err(SharedFileError::Damaged(digest))
     }
 
@@ -128,7 +128,7 @@ impl SharedFiles {
     }
 
     /// Reads a part of a file for another host, which checks the whole file.
-    pub fn part(
+    pub fn read_part(
         &self,
         digest: FileDigest,
         offset: u64,
@@ -151,12 +151,12 @@ impl SharedFiles {
             if error.kind() == ErrorKind::NotFound {
                 return SharedFileError::Missing(digest);
             }
-            self.failed("read", digest)(error)
+            self.io_error("read", digest)(error)
         })
     }
 
     /// Removes all files except these and recent ones. Returns the number of removed files.
-    pub fn keep_only(&self, referenced: &BTreeSet<FileDigest>) -> usize {
+    pub fn remove_unreferenced(&self, referenced: &BTreeSet<FileDigest>) -> usize {
         let names: BTreeSet<String> = referenced.iter().map(FileDigest::to_string).collect();
         let _write_guard = self.writing.lock().unwrap_or_else(PoisonError::into_inner);
         let is_expired = |entry: &DirEntry| {
@@ -169,7 +169,7 @@ impl SharedFiles {
                 .to_str()
                 .is_some_and(|name| names.contains(name));
             // A file with a modification time in the future is kept, since the clock was set back.
-            !is_referenced && age.is_ok_and(|age| age.is_ok_and(|age| age > UNREFERENCED_FOR))
+            !is_referenced && age.is_ok_and(|age| age.is_ok_and(|age| age > UNREFERENCED_GRACE_PERIOD))
         };
         let expired = self.entries().filter(is_expired);
         expired
@@ -189,7 +189,7 @@ impl SharedFiles {
         }
         let space = self.folder.parent().map(|data| StdDisk.space(data));
         match space {
-            Some(Ok(space)) if self.limits.are_crossed(space) => {
+            Some(Ok(space)) if self.limits.is_low(space) => {
                 Err(SharedFileError::DiskLow(self.folder.clone()))
             }
             Some(Ok(_) | Err(_)) | None => Ok(()),
@@ -199,7 +199,7 @@ impl SharedFiles {
     fn write(&self, digest: FileDigest, bytes: &[u8]) -> io::Result<()> {
         fs::create_dir_all(&self.folder)?;
         // A temporary file that is left behind is later removed as unreferenced.
-        whole_file::replace(&self.path(digest), bytes, whole_file::PRIVATE)
+        whole_file::replace(&self.path(digest), bytes, whole_file::PRIVATE_MODE)
     }
 
     fn entries(&self) -> impl Iterator<Item = DirEntry> {
@@ -213,7 +213,7 @@ impl SharedFiles {
         self.folder.join(hex(&digest.get()))
     }
 
-    fn failed(
+    fn io_error(
         &self,
         operation: &'static str,
         digest: FileDigest,
@@ -253,16 +253,16 @@ mod tests {
             SharedFiles::open(&path).get(file.digest).unwrap(),
             b"a list"
         );
-        assert_eq!(files.part(file.digest, 2, 3).unwrap(), b"lis");
-        assert_eq!(files.part(file.digest, 6, 3).unwrap(), b"");
+        assert_eq!(files.read_part(file.digest, 2, 3).unwrap(), b"lis");
+        assert_eq!(files.read_part(file.digest, 6, 3).unwrap(), b"");
         assert_eq!(
-            files.part(file.digest, 99, 3).unwrap(),
+            files.read_part(file.digest, 99, 3).unwrap(),
             b"",
             "beyond its end"
         );
         let other = SharedFile::of(b"another");
         assert!(matches!(
-            files.part(other.digest, 0, 3),
+            files.read_part(other.digest, 0, 3),
             Err(SharedFileError::Missing(_))
         ));
         fs::remove_dir_all(path).unwrap();
@@ -306,7 +306,7 @@ mod tests {
         ]
         .map(|(text, age)| put(text, age));
         files.put(b"again").unwrap();
-        assert_eq!(files.keep_only(&BTreeSet::from([named.digest])), 1);
+        assert_eq!(files.remove_unreferenced(&BTreeSet::from([named.digest])), 1);
         assert!(files.has(&named) && !files.has(&old) && files.has(&fresh) && files.has(&again));
         fs::remove_dir_all(path).unwrap();
     }

@@ -58,11 +58,11 @@ pub struct Note {
 
 impl Note {
     /// Stores the note durably.
-    pub fn leave(&self, data: &Path) -> anyhow::Result<()> {
+    pub fn store(&self, data: &Path) -> anyhow::Result<()> {
         let folder = data.join(FOLDER);
         StdDisk.create_dir(&folder)?;
         ensure!(
-            self.step == Step::Close || waiting(data)?.len() < MAX_WAITING,
+            self.step == Step::Close || waiting_note_files(data)?.len() < MAX_WAITING,
             "{MAX_WAITING} notes in {} wait for the audit log; start the host",
             folder.display()
         );
@@ -117,7 +117,7 @@ impl Note {
 }
 
 /// The files of waiting notes, the oldest first.
-pub(crate) fn waiting(data: &Path) -> anyhow::Result<Vec<PathBuf>> {
+pub(crate) fn waiting_note_files(data: &Path) -> anyhow::Result<Vec<PathBuf>> {
     let folder = data.join(FOLDER);
     let entries = match fs::read_dir(&folder) {
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(Vec::new()),

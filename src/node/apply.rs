@@ -28,7 +28,7 @@ impl Node {
 
     /// Handles a new commit index. The entries are folded at once, unless a snapshot is still being
     /// folded; then they follow it.
-    pub(super) fn committed(&mut self, upto: LogIndex, outputs: &mut Vec<Output>) {
+    pub(super) fn handle_commit(&mut self, upto: LogIndex, outputs: &mut Vec<Output>) {
         match self.behind {
             Some(behind) => self.behind = Some(behind.max(upto)),
             None => self.apply_upto(upto, outputs),
@@ -38,13 +38,13 @@ impl Node {
     /// Folds the commit that this iteration has deferred.
     pub(super) fn fold_deferred_commit(&mut self, outputs: &mut Vec<Output>) {
         if let Some(upto) = self.unfolded.take() {
-            self.committed(upto, outputs);
+            self.handle_commit(upto, outputs);
         }
     }
 
     /// Folds one chunk of a snapshot at the end of an iteration, so that other inputs are handled
     /// in between.
-    pub(super) fn fold_piece(&mut self, outputs: &mut Vec<Output>) {
+    pub(super) fn fold_snapshot_chunk(&mut self, outputs: &mut Vec<Output>) {
         if let Some(upto) = self.behind {
             self.apply(upto, 1, outputs);
         }
@@ -57,7 +57,7 @@ impl Node {
     }
 
     /// Folds the rest of a snapshot at once, for a step that needs all of it.
-    pub(super) fn fold_all(&mut self, outputs: &mut Vec<Output>) {
+    pub(super) fn fold_rest_of_snapshot(&mut self, outputs: &mut Vec<Output>) {
         if let Some(upto) = self.behind {
             self.apply_upto(upto, outputs);
         }
@@ -70,7 +70,7 @@ impl Node {
             if upto <= self.applied || self.is_halted {
                 break;
             }
-            if let Err(reason) = self.apply_some(upto, &mut changes, outputs) {
+            if let Err(reason) = self.apply_chunk(upto, &mut changes, outputs) {
                 return self.halt(reason, outputs);
             }
         }
@@ -83,22 +83,22 @@ impl Node {
             });
         }
         if from < self.applied {
-            self.note_applied(outputs);
+            self.after_applying(outputs);
         }
     }
 
     /// Runs the steps that wait for folded entries: reports the applied index and the members, and
     /// answers commands and reads.
-    pub(super) fn note_applied(&mut self, outputs: &mut Vec<Output>) {
+    pub(super) fn after_applying(&mut self, outputs: &mut Vec<Output>) {
         outputs.push(Output::Applied {
             index: self.applied,
         });
         self.report_members(outputs);
-        self.settle(outputs);
+        self.answer_folded_commands(outputs);
         self.finish_reads(outputs);
     }
 
-    fn apply_some(
+    fn apply_chunk(
         &mut self,
         upto: LogIndex,
         changes: &mut FirewallChange,
@@ -115,7 +115,7 @@ impl Node {
             if let Some(envelope) = self.envelope_of(&entry)? {
                 changes.merge(self.apply_envelope(entry.index, &envelope));
             }
-            self.tracker.note_entry(entry.data.len());
+            self.tracker.add_entry_bytes(entry.data.len());
             self.applied = entry.index;
             self.answer_waiting(entry.index, entry.term, outputs);
         }
@@ -150,8 +150,8 @@ impl Node {
         }
         for recorded in &envelope.events {
             self.tracker
-                .note_event(&recorded.event, index, self.identity.host);
-            log_fact(&recorded.event);
+                .track_event(&recorded.event, index, self.identity.host);
+            log_event(&recorded.event);
         }
         firewall::changes_of(envelope, &self.model, self.identity.host)
     }
@@ -171,9 +171,9 @@ impl Node {
 
     /// Answers the commands that are now folded here, once for the whole iteration. Also lifts
     /// provisional blocks that the log did not confirm.
-    pub(super) fn settle(&mut self, outputs: &mut Vec<Output>) {
+    pub(super) fn answer_folded_commands(&mut self, outputs: &mut Vec<Output>) {
         self.is_settling_due = false;
-        for source in self.outbox.settle(self.applied, outputs) {
+        for source in self.outbox.answer_folded(self.applied, outputs) {
             #[cfg(bug = "provisional_not_lifted")]
             if log_format::planted::is_on("provisional_not_lifted") {
                 continue;
@@ -187,7 +187,7 @@ impl Node {
 
 /// Writes a line about an event to the host's text log. Attackers' addresses are included, since
 /// they are the attack record itself.
-fn log_fact(event: &Event) {
+fn log_event(event: &Event) {
     if let Event::Attack(AttackEvent::Observed(attack)) = event {
         tracing::info!(
             source = %attack.source,

@@ -174,7 +174,7 @@ impl ChapterTracker {
         self.must_erase_again = true;
     }
 
-    fn last(&self) -> LogIndex {
+    fn last_sealed_index(&self) -> LogIndex {
         self.seals
             .last()
             .map_or(LogIndex::default(), |seal| seal.last.index)
@@ -200,12 +200,12 @@ impl ChapterTracker {
     }
 
     /// Adds a folded entry to the size of the open chapter.
-    pub(super) fn note_entry(&mut self, bytes: usize) {
+    pub(super) fn add_entry_bytes(&mut self, bytes: usize) {
         self.open_bytes = self.open_bytes.saturating_add(bytes as u64);
     }
 
     /// Follows the folded events that concern the log's own bookkeeping.
-    pub(super) fn note_event(&mut self, event: &Event, index: LogIndex, this_host: HostId) {
+    pub(super) fn track_event(&mut self, event: &Event, index: LogIndex, this_host: HostId) {
         match event {
             Event::Chapter(ChapterEvent::Cut(_)) => self.open_bytes = 0,
             Event::Chapter(ChapterEvent::Erased(_)) => self.retention_cut = index,
@@ -322,7 +322,7 @@ impl Node {
     }
 
     /// Records that this host has sealed a chapter.
-    pub(super) fn sealed(&mut self, seal: Seal) {
+    pub(super) fn handle_sealed(&mut self, seal: Seal) {
         self.tracker.ordered = None;
         if seal.follows(self.tracker.seals.last()) {
             self.tracker.seals.push(seal);
@@ -331,7 +331,7 @@ impl Node {
 
     /// Asks the shell to fetch the chapters that a snapshot names and this host lacks, by the
     /// hashes of their seals.
-    pub(super) fn fetch(
+    pub(super) fn request_chapter_fetch(
         &mut self,
         from: HostId,
         at: LogPosition,
@@ -358,13 +358,13 @@ impl Node {
             }
             None => {
                 tracing::error!(%from, %at, "a snapshot names no chapters that this host could fetch");
-                self.drive(CoreInput::FetchFailed { index: at.index }, now, outputs);
+                self.drive_consensus(CoreInput::FetchFailed { index: at.index }, now, outputs);
             }
         }
     }
 
     /// Records that the chapters of a snapshot have arrived.
-    pub(super) fn fetched(
+    pub(super) fn handle_fetched(
         &mut self,
         index: LogIndex,
         seals: Vec<Seal>,
@@ -377,12 +377,12 @@ impl Node {
             self.tracker.erased = None;
             self.tracker.seals = seals;
         }
-        self.drive(CoreInput::Fetched { index }, now, outputs);
+        self.drive_consensus(CoreInput::Fetched { index }, now, outputs);
     }
 
     /// Continues the log after the fetched chapters. Their entries are folded one chunk in each
     /// iteration.
-    pub(super) fn begin_after(&mut self, at: LogPosition) {
+    pub(super) fn continue_after_snapshot(&mut self, at: LogPosition) {
         self.tracker.base = at;
         self.behind = self.behind.max(Some(at.index));
     }
@@ -409,7 +409,7 @@ impl Node {
     fn order_seal(&mut self, outputs: &mut Vec<Output>) {
         let previous = self.tracker.seals.last();
         let chapter = ChapterNumber::new(self.tracker.seals.len() as u64 + 1);
-        let first = self.tracker.last().next();
+        let first = self.tracker.last_sealed_index().next();
         if self.tracker.ordered.is_some() {
             return;
         }
@@ -494,7 +494,7 @@ impl Node {
         };
         self.tracker.told = self.tracker.compared;
         self.tracker.base = base;
-        self.drive(CoreInput::Retired { base, snapshot }, now, outputs);
+        self.drive_consensus(CoreInput::Retired { base, snapshot }, now, outputs);
         outputs.push(Output::Retire {
             below: base.index.next(),
             erased,
@@ -518,13 +518,13 @@ impl Node {
             },
         };
         let mut bodies = Vec::new();
-        bodies.extend(chapters::due(
+        bodies.extend(chapters::due_cut(
             speculation,
             now.wall,
             &tracker.settings.limits,
             &stats,
         ));
-        if let Some((chapter, _)) = chapters.unsealed()
+        if let Some((chapter, _)) = chapters.next_to_seal()
             && let Some(seal) = tracker.get(chapter)
         {
             bodies.push(CommandBody::SealChapter(ChapterSealed {
@@ -532,7 +532,7 @@ impl Node {
                 seal: seal.hash(),
             }));
         }
-        bodies.extend(match self.retention(speculation, now.wall) {
+        bodies.extend(match self.next_retention_step(speculation, now.wall) {
             Some(Retention::RollUp(chapter)) => {
                 let counts = tracker.counts_of(chapter);
                 counts.map(|counts| CommandBody::RollUpAttacks {
@@ -547,7 +547,7 @@ impl Node {
     }
 
     /// The next step of erasing expired data: first the roll-up of its counts, then the erasure.
-    fn retention(&self, speculation: &Model, now: Timestamp) -> Option<Retention> {
+    fn next_retention_step(&self, speculation: &Model, now: Timestamp) -> Option<Retention> {
         let ChapterSettings {
             retention,
             retention_every,
@@ -565,7 +565,7 @@ impl Node {
             .iter()
             .skip_while(|(chapter, _)| Some(*chapter) <= erased);
         // The state depends on expiring events, so hosts must agree on a saved state after them.
-        let is_saved = |chapter| Some(chapter) <= speculation.agreed_state();
+        let is_saved = |chapter| Some(chapter) <= speculation.newest_agreed_chapter();
         let due = due.take_while(|(chapter, entry)| {
             entry.seal.is_some() && is_due(entry.cut_at) && is_saved(*chapter)
         });
@@ -583,7 +583,7 @@ impl Node {
     /// is under way.
     pub(super) fn due_count(&self, speculation: &Model, now: Now) -> Option<CountOrder> {
         let tracker = &self.tracker;
-        let Some(Retention::RollUp(chapter)) = self.retention(speculation, now.wall) else {
+        let Some(Retention::RollUp(chapter)) = self.next_retention_step(speculation, now.wall) else {
             return None;
         };
         let is_counting = tracker
@@ -603,14 +603,14 @@ impl Node {
     }
 
     /// Requests the count of a chapter's attacks.
-    pub(super) fn count(&mut self, order: CountOrder, outputs: &mut Vec<Output>) {
+    pub(super) fn request_attack_count(&mut self, order: CountOrder, outputs: &mut Vec<Output>) {
         self.tracker.counting = Some((order.chapter, None));
         outputs.push(Output::Count(order));
     }
 
     /// Stores the counts of a chapter's attacks; `counts` is `None` if the chapter could not be
     /// read.
-    pub(super) fn counted(
+    pub(super) fn handle_counted(
         &mut self,
         chapter: ChapterNumber,
         counts: Option<Vec<AttackCount>>,
@@ -632,7 +632,7 @@ impl Node {
 
     /// Submits what only this host can attest: its key, the hash of its saved state, and its
     /// signature of a seal.
-    pub(super) fn submit_own(&mut self, now: Now) {
+    pub(super) fn submit_own_attestations(&mut self, now: Now) {
         let Some(key) = &self.tracker.key else { return };
         if now.monotonic < self.tracker.submit_after {
             return;
@@ -694,7 +694,7 @@ impl Node {
         let newest = self.peers.panic_open()?;
         // A switch without a time, or from a clock that went back, is new if the log has another
         // mode for this host.
-        let differs = || Some(newest).filter(|newest| newest.mode != self.model.host_switch(host));
+        let differs = || Some(newest).filter(|newest| newest.mode != self.model.enforcement_mode_of_host(host));
         let Switch {
             mode,
             by,

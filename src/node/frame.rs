@@ -36,14 +36,14 @@ pub enum Handover {
 
 impl Node {
     /// Reports the progress of each projection. This takes as long as hashing the states.
-    pub(super) fn progress(&self, ticket: Ticket, outputs: &mut Vec<Output>) {
+    pub(super) fn report_progress(&self, ticket: Ticket, outputs: &mut Vec<Output>) {
         let views = self.views.read().unwrap_or_else(PoisonError::into_inner);
         let progress = [Progress::of(&self.model), Progress::of(&*views)];
         outputs.push(Output::Progress { ticket, progress });
     }
 
     /// Serves these projections from now on, if they have nearly caught up.
-    pub(super) fn take_over(&mut self, mut rebuilt: Box<Folded>, outputs: &mut Vec<Output>) {
+    pub(super) fn swap_in_rebuilt(&mut self, mut rebuilt: Box<Folded>, outputs: &mut Vec<Output>) {
         let applied = self.applied;
         let lag = applied.get().checked_sub(rebuilt.applied().get());
         if lag.is_none_or(|entries| entries > MAX_LAG_ENTRIES) {

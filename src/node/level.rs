@@ -18,7 +18,7 @@ impl Node {
             .map(|member| self.peers.level_of(member.host).unwrap_or_default())
             .min();
         // A configured host that is not enrolled yet may be older than the members.
-        let reported = if self.identity.unenrolled(model).is_empty() {
+        let reported = if self.identity.enrolment_commands(model).is_empty() {
             reported
         } else {
             None
@@ -53,17 +53,17 @@ impl Node {
 
     /// The answer to a command whose events need a higher level than the cluster has; `None` if
     /// they can be written.
-    pub(super) fn too_new(&self, model: &Model, events: &[Event]) -> Option<Outcome> {
+    pub(super) fn refuse_too_new_events(&self, model: &Model, events: &[Event]) -> Option<Outcome> {
         let needed_level = events
             .iter()
             .filter(|event| event.kind() != Kind::LevelRaised)
             .map(Event::level)
             .max()?;
-        self.lacks_level(model, needed_level)
+        self.refuse_if_level_lacking(model, needed_level)
     }
 
     /// The answer to a change that needs this level; `None` if the cluster has it.
-    pub(super) fn lacks_level(&self, model: &Model, needed: Level) -> Option<Outcome> {
+    pub(super) fn refuse_if_level_lacking(&self, model: &Model, needed: Level) -> Option<Outcome> {
         if needed <= model.level() {
             return None;
         }

@@ -293,7 +293,7 @@ impl Node {
             host, incarnation, ..
         } = self.identity;
         self.outbox
-            .resume(self.model.acknowledged(host, incarnation));
+            .resume(self.model.acknowledged_sequence(host, incarnation));
         #[cfg(bug = "apply_twice_after_restart")]
         if log_format::planted::is_on("apply_twice_after_restart") {
             self.applied = LogIndex::new(self.applied.get().saturating_sub(1));
@@ -335,7 +335,7 @@ impl Node {
             self.handle(input, now, outputs);
         }
         if should_dispatch {
-            self.dispatch(now, outputs);
+            self.dispatch_outbox(now, outputs);
         }
         if self.unfolded.is_some() {
             self.propose_decided(now, outputs);
@@ -349,12 +349,12 @@ impl Node {
             return;
         }
         self.fold_deferred_commit(outputs);
-        self.fold_piece(outputs);
+        self.fold_snapshot_chunk(outputs);
         self.maintain_chapters(now, outputs);
         self.propose_decided(now, outputs);
         self.confirm_reads(now, outputs);
         if self.is_settling_due {
-            self.settle(outputs);
+            self.answer_folded_commands(outputs);
         }
     }
 
@@ -376,7 +376,7 @@ impl Node {
             Input::Tick => self.tick(now, outputs),
             Input::Peer { from, message } => self.handle_peer_message(from, message, now, outputs),
             Input::Unreachable { host } => {
-                self.drive(CoreInput::Unreachable { host }, now, outputs)
+                self.drive_consensus(CoreInput::Unreachable { host }, now, outputs)
             }
             // A sensor-only host has no say in which hosts belong to the cluster.
             Input::Removed { by } | Input::IncarnationMismatch { by } | Input::Twin { by, .. }
@@ -399,45 +399,45 @@ impl Node {
             }
             Input::Spooled(spooled) => self.outbox.spooled(spooled, now, &mut self.randomness),
             Input::Persisted { number } => {
-                self.replicate(CoreInput::Persisted { number }, now, outputs)
+                self.drive_deferring_commit(CoreInput::Persisted { number }, now, outputs)
             }
-            Input::Status { status, panic_open } => self.peers.report_own(*status, panic_open),
+            Input::Status { status, panic_open } => self.peers.set_own_status(*status, panic_open),
             Input::Plan => {
                 let plan =
-                    projections::plan::firewall::desired(&self.model, self.identity.host, now.wall);
+                    projections::plan::firewall::desired_plan(&self.model, self.identity.host, now.wall);
                 outputs.push(Output::Plan {
                     plan,
                     upto: self.applied,
                 });
             }
             Input::StateHash { ticket } => self.state_hash(ticket, outputs),
-            Input::Progress { ticket } => self.progress(ticket, outputs),
-            Input::Folded(rebuilt) => self.take_over(rebuilt, outputs),
-            Input::Read { ticket } => self.ask_to_read(ticket, now, outputs),
-            Input::Sealed { seal } => self.sealed(*seal),
-            Input::Counted { chapter, counts } => self.counted(chapter, counts, now),
+            Input::Progress { ticket } => self.report_progress(ticket, outputs),
+            Input::Folded(rebuilt) => self.swap_in_rebuilt(rebuilt, outputs),
+            Input::Read { ticket } => self.start_read(ticket, now, outputs),
+            Input::Sealed { seal } => self.handle_sealed(*seal),
+            Input::Counted { chapter, counts } => self.handle_counted(chapter, counts, now),
             Input::Fetched {
                 index,
                 seals,
                 state,
             } => {
-                self.note_fetched(state);
-                self.fetched(index, seals, now, outputs);
+                self.keep_fetched_state(state);
+                self.handle_fetched(index, seals, now, outputs);
             }
-            Input::Saved(header) => self.saved(header, now),
-            Input::Mended(mended) => self.mended(mended, now),
+            Input::Saved(header) => self.handle_saved(header, now),
+            Input::Mended(mended) => self.handle_mended(mended, now),
             Input::FetchFailed { index } => {
-                self.drive(CoreInput::FetchFailed { index }, now, outputs)
+                self.drive_consensus(CoreInput::FetchFailed { index }, now, outputs)
             }
-            Input::Transfer { to } => self.drive(CoreInput::Transfer { to }, now, outputs),
+            Input::Transfer { to } => self.drive_consensus(CoreInput::Transfer { to }, now, outputs),
         }
     }
 
     fn tick(&mut self, now: Now, outputs: &mut Vec<Output>) {
-        self.drive(CoreInput::Tick, now, outputs);
+        self.drive_consensus(CoreInput::Tick, now, outputs);
         self.ping(now, outputs);
-        self.lapses.follow(self.model.compute(), now.monotonic);
-        self.stalls.follow(
+        self.lapses.record_lease_policies(self.model.compute(), now.monotonic);
+        self.stalls.record_progress(
             self.peers
                 .progress(self.applied, self.core.status().commit, now),
             now.monotonic,
@@ -446,11 +446,11 @@ impl Node {
         self.reconcile_members(now, outputs);
         self.log_removal();
         self.request_housekeeping(now, outputs);
-        self.submit_own(now);
+        self.submit_own_attestations(now);
         self.outbox.expire(now, outputs);
         self.tick_reads(now, outputs);
         self.tick_transfer(outputs);
-        self.dispatch(now, outputs);
+        self.dispatch_outbox(now, outputs);
         outputs.push(Output::Cluster(self.overview(now)));
     }
 
@@ -463,11 +463,11 @@ impl Node {
     ) {
         match message {
             // A sensor-only host never leads, so it must not pass for a leader or a candidate.
-            _ if message.needs_a_vote() && self.model.is_sensor_only(from) => {}
+            _ if message.is_sent_only_by_voters() && self.model.is_sensor_only(from) => {}
             PeerMessage::Raft(_) if self.is_too_old(from) => {}
             PeerMessage::Raft(message) => {
-                self.lapses.heard(from, now.monotonic);
-                self.replicate(CoreInput::Peer { from, message }, now, outputs);
+                self.lapses.record_heard(from, now.monotonic);
+                self.drive_deferring_commit(CoreInput::Peer { from, message }, now, outputs);
                 if self.core.leader() == Some(from) {
                     self.leader_heard = now.monotonic;
                     self.membership.confirm_membership();
@@ -488,25 +488,25 @@ impl Node {
                 self.peers.handle_pong(from, echo_sent_at, received_at, now);
             }
             PeerMessage::Forward { ticket, payload } => {
-                self.take_forwarded(from, Ticket::new(ticket), &payload, now, outputs);
+                self.handle_forwarded_command(from, Ticket::new(ticket), &payload, now, outputs);
             }
             PeerMessage::Forwarded { ticket, outcome } => {
-                self.take_outcome(Ticket::new(ticket), wire::decode_outcome(&outcome), outputs);
+                self.handle_outcome(Ticket::new(ticket), wire::decode_outcome(&outcome), outputs);
             }
         }
     }
 
     /// Gives consensus one input and carries out its effects.
-    fn drive(&mut self, input: CoreInput, now: Now, outputs: &mut Vec<Output>) {
+    fn drive_consensus(&mut self, input: CoreInput, now: Now, outputs: &mut Vec<Output>) {
         self.fold_deferred_commit(outputs);
         let mut effects = Vec::new();
         self.core.handle(input, &mut effects);
-        self.carry_out(effects, now, outputs);
+        self.carry_out_effects(effects, now, outputs);
     }
 
-    /// Gives consensus one input as [`Self::drive`] does, but defers folding a commit if consensus
+    /// Gives consensus one input as [`Self::drive_consensus`] does, but defers folding a commit if consensus
     /// only replicates entries.
-    fn replicate(&mut self, input: CoreInput, now: Now, outputs: &mut Vec<Output>) {
+    fn drive_deferring_commit(&mut self, input: CoreInput, now: Now, outputs: &mut Vec<Output>) {
         let mut effects = Vec::new();
         self.core.handle(input, &mut effects);
         let only_replicates = |effect: &Effect| {
@@ -526,10 +526,10 @@ impl Node {
         } else {
             self.fold_deferred_commit(outputs);
         }
-        self.carry_out(effects, now, outputs);
+        self.carry_out_effects(effects, now, outputs);
     }
 
-    fn carry_out(&mut self, effects: Vec<Effect>, now: Now, outputs: &mut Vec<Output>) {
+    fn carry_out_effects(&mut self, effects: Vec<Effect>, now: Now, outputs: &mut Vec<Output>) {
         for effect in effects {
             match effect {
                 Effect::Send { to, message } => {
@@ -539,11 +539,11 @@ impl Node {
                     });
                 }
                 Effect::Persist(request) => outputs.push(Output::Persist(request)),
-                Effect::Committed { upto } => self.committed(upto, outputs),
-                Effect::Proposed { ticket, at } => self.note_proposed(ticket, at),
-                Effect::Refused { ticket, reason } => self.note_refused(ticket, reason, outputs),
+                Effect::Committed { upto } => self.handle_commit(upto, outputs),
+                Effect::Proposed { ticket, at } => self.handle_proposed(ticket, at),
+                Effect::Refused { ticket, reason } => self.handle_refused_proposal(ticket, reason, outputs),
                 Effect::LeaderReady { term } => {
-                    self.fold_all(outputs);
+                    self.fold_rest_of_snapshot(outputs);
                     self.begin_leading(term, now, outputs);
                 }
                 Effect::LeaderLost { term } => self.stop_leading(term, outputs),
@@ -551,11 +551,11 @@ impl Node {
                 Effect::ReadDropped { ticket } => self.read_dropped(ticket),
                 Effect::MembersChanged { .. } => self.report_members(outputs),
                 Effect::Fetch { from, at, manifest } => {
-                    self.fetch(from, at, &manifest, now, outputs)
+                    self.request_chapter_fetch(from, at, &manifest, now, outputs)
                 }
                 Effect::SnapshotInstalled { at, .. } => {
-                    self.begin_after(at);
-                    self.take_fetched(at.index, now, outputs);
+                    self.continue_after_snapshot(at);
+                    self.restore_fetched_state(at.index, now, outputs);
                 }
                 Effect::Halt(halt) => self.halt(HaltReason::Consensus(halt), outputs),
             }

@@ -126,7 +126,7 @@ impl Node {
         }
         let members = self.members();
         if members != self.membership.told {
-            self.peers.follow(&members);
+            self.peers.set_members(&members);
             self.membership.told.clone_from(&members);
             outputs.push(Output::Members(members));
         }
@@ -152,7 +152,7 @@ impl Node {
     /// Refuses to retire a CA while hosts present a certificate from it, or have not reported which
     /// CA they use. Those reports are not in the log, so the leader checks them and the rules do
     /// not.
-    pub(super) fn authority_in_use(&self, body: &CommandBody) -> Option<Outcome> {
+    pub(super) fn refuse_if_authority_in_use(&self, body: &CommandBody) -> Option<Outcome> {
         let CommandBody::RetireAuthority { key_hash } = body else {
             return None;
         };
@@ -207,7 +207,7 @@ impl Node {
             active: &self.active_hosts(),
             successors: &successors,
         };
-        match next_step(&self.desired(&members), &input) {
+        match next_step(&self.desired_members(&members), &input) {
             None | Some(Step::Wait) => {}
             Some(Step::Transfer { to }) => self.step_down_to(to, now, outputs),
             // A witness that demoted the last other voter could never hand the leadership on.
@@ -219,7 +219,7 @@ impl Node {
                 tracing::debug!(?change, "next step towards the members that the log names");
                 // A refusal (an earlier change is not in force yet) needs no log line: the next
                 // tick plans again.
-                self.drive(CoreInput::ChangeMembers { ticket, change }, now, outputs);
+                self.drive_consensus(CoreInput::ChangeMembers { ticket, change }, now, outputs);
                 self.skip_consensus_entry();
             }
         }
@@ -259,14 +259,14 @@ impl Node {
     /// The voters that could lead within moments, the best first. The host that was tried last
     /// ranks behind the others, and witnesses rank behind all.
     fn successors(&self, answering: &[HostId], now: Now) -> Vec<HostId> {
-        let can_lead = |host: &HostId| self.can_take_over(*host, now).is_ok();
+        let can_lead = |host: &HostId| self.check_can_take_over(*host, now).is_ok();
         let mut successors: Vec<_> = answering.iter().copied().filter(can_lead).collect();
         let was_tried = |host: HostId| Some(host) <= self.membership.last_successor;
         successors.sort_by_key(|host| (self.model.is_witness(*host), was_tried(*host), *host));
         successors
     }
 
-    fn desired(&self, members: &log_format::wal::ConfState) -> Desired {
+    fn desired_members(&self, members: &log_format::wal::ConfState) -> Desired {
         let raft_members = members.voters.iter().chain(&members.learners).copied();
         let unknown = raft_members.filter(|host| self.model.host_state(*host).is_none());
         let eligibility = |role| match role {

@@ -199,7 +199,7 @@ impl Observations {
     }
 
     /// Handles an answer of the spool.
-    pub(super) fn spooled(
+    pub(super) fn handle_spool_answer(
         &mut self,
         answer: Spooled,
         now: Now,
@@ -218,7 +218,7 @@ impl Observations {
                 if is_end {
                     // `durable` was in the spool before it was read, so the next number cannot be
                     // there.
-                    let next = after(self.durable);
+                    let next = next_sequence(self.durable);
                     self.fill_gap_before(next, now.wall, randomness.command_id(), fresh_ticket);
                 }
                 // Observations that were numbered since the read come after its items.
@@ -253,7 +253,7 @@ impl Observations {
             },
             SpoolItem::Dropped(gap) if gap.to <= self.last => {}
             SpoolItem::Dropped(gap) => {
-                let from = gap.from.max(after(self.last));
+                let from = gap.from.max(next_sequence(self.last));
                 let count = gap.count.unwrap_or(0);
                 self.push_loss(from, gap.to, count, at, id, fresh_ticket);
             }
@@ -269,12 +269,12 @@ impl Observations {
         id: CommandId,
         fresh_ticket: &mut dyn FnMut() -> Ticket,
     ) {
-        if after(self.last) < next && !Self::is_first_of_a_start(next) {
+        if next_sequence(self.last) < next && !Self::is_first_of_a_start(next) {
             let to = OriginSequence::new(next.get() - 1);
             // Numbers begin again with each start of the process. The missing ones belong to the
             // same start as `next`.
             let start = OriginSequence::new((next.get() >> SEQUENCE_BITS << SEQUENCE_BITS) + 1);
-            let from = after(self.last).max(start);
+            let from = next_sequence(self.last).max(start);
             let count = to.get().saturating_add(1).saturating_sub(from.get());
             self.push_loss(from, to, count, at, id, fresh_ticket);
         }
@@ -350,7 +350,7 @@ impl Observations {
         if self.behind == Behind::Unread && self.window.len() + READ_AT_ONCE <= MAX_IN_MEMORY {
             self.behind = Behind::Reading;
             outputs.push(Output::ReadSpool {
-                from: after(self.last),
+                from: next_sequence(self.last),
                 most: READ_AT_ONCE,
             });
         }
@@ -384,13 +384,13 @@ impl Observations {
 
     /// Marks observations for resending if they went to another leader or were sent too long ago.
     /// All later ones are marked too, to keep the order.
-    pub(super) fn recall(&mut self, leader: Option<HostId>, now: Now) {
+    pub(super) fn mark_stale_for_resend(&mut self, leader: Option<HostId>, now: Now) {
         if let Some(first) = self
             .window
             .iter()
             .position(|(_, waiting)| waiting.is_stale(leader, now))
         {
-            self.recall_from(first);
+            self.mark_unsent_from(first);
         }
     }
 
@@ -407,7 +407,7 @@ impl Observations {
         }
     }
 
-    fn recall_from(&mut self, first: usize) {
+    fn mark_unsent_from(&mut self, first: usize) {
         for (_, waiting) in self.window.iter_mut().skip(first) {
             if waiting.committed.is_none() {
                 waiting.sent = Sent::No;
@@ -416,7 +416,7 @@ impl Observations {
     }
 
     /// Records the entry at which an observation was committed.
-    pub(super) fn committed(&mut self, ticket: Ticket, index: LogIndex) {
+    pub(super) fn record_commit(&mut self, ticket: Ticket, index: LogIndex) {
         if let Some((_, waiting)) = self
             .window
             .iter_mut()
@@ -429,7 +429,7 @@ impl Observations {
     /// Handles an observation that the leader has refused, which happens only if it cannot be
     /// written, for example because of its size. An empty observation replaces it, since later ones
     /// would wait for ever for a missing number.
-    pub(super) fn rejected(&mut self, ticket: Ticket) {
+    pub(super) fn replace_rejected(&mut self, ticket: Ticket) {
         if let Some((_, waiting)) = self
             .window
             .iter_mut()
@@ -447,7 +447,7 @@ impl Observations {
     /// Removes the observations that this host has folded. Returns the sources whose provisional
     /// blocks the log has now decided on, except those that a pending observation has blocked as
     /// well.
-    pub(super) fn settle(&mut self, applied: LogIndex, outputs: &mut Vec<Output>) -> Vec<IpAddr> {
+    pub(super) fn remove_folded(&mut self, applied: LogIndex, outputs: &mut Vec<Output>) -> Vec<IpAddr> {
         let mut decided_sources = Vec::new();
         let length_before = self.window.len();
         self.window.retain(|(_, waiting)| {
@@ -503,7 +503,7 @@ fn start_of(sequence: OriginSequence) -> u64 {
     sequence.get() >> SEQUENCE_BITS
 }
 
-fn after(sequence: OriginSequence) -> OriginSequence {
+fn next_sequence(sequence: OriginSequence) -> OriginSequence {
     OriginSequence::new(sequence.get().saturating_add(1))
 }
 

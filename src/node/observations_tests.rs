@@ -96,13 +96,13 @@ impl World {
     fn report_spooled(&mut self, report: Spooled) {
         let tickets = &mut self.tickets;
         self.observations
-            .spooled(report, now(), &mut self.randomness, &mut || {
+            .handle_spool_answer(report, now(), &mut self.randomness, &mut || {
                 *tickets += 1;
                 Ticket::new(*tickets)
             });
     }
 
-    fn durable(&mut self, count: u64) {
+    fn report_durable(&mut self, count: u64) {
         let upto = self.spool.last().expect("something is spooled").sequence;
         self.report_spooled(Spooled::Durable { upto, count });
     }
@@ -143,7 +143,7 @@ impl World {
         unsent
     }
 
-    fn numbers(&mut self) -> Vec<u64> {
+    fn sent_numbers(&mut self) -> Vec<u64> {
         self.sent()
             .iter()
             .map(|(_, command)| sequence_within_start(command.origin.sequence))
@@ -169,12 +169,12 @@ fn a_provisional_block_ends_with_the_last_observation_that_asked_for_it() {
     for sanction in [Sanction::Shape, Sanction::SoftBlock, Sanction::Block] {
         world.observe_attack(sanction);
     }
-    world.durable(3);
+    world.report_durable(3);
     assert_eq!(world.sent().len(), 3);
     let judged = [1, 2, 3].map(|ticket| {
         let index = LogIndex::new(ticket);
-        world.observations.committed(Ticket::new(ticket), index);
-        world.observations.settle(index, &mut Vec::new())
+        world.observations.record_commit(Ticket::new(ticket), index);
+        world.observations.remove_folded(index, &mut Vec::new())
     });
     assert_eq!(judged, [vec![], vec![], vec![IpAddr::from([192, 0, 2, 1])]]);
 }
@@ -183,14 +183,14 @@ fn a_provisional_block_ends_with_the_last_observation_that_asked_for_it() {
 fn nothing_is_sent_before_it_is_durable() {
     let mut world = World::start(1, Vec::new());
     world.observe(3);
-    assert_eq!(world.numbers(), [0; 0]);
+    assert_eq!(world.sent_numbers(), [0; 0]);
     world.report_spooled(Spooled::Durable {
         upto: world.spool[1].sequence,
         count: 2,
     });
-    assert_eq!(world.numbers(), [1, 2]);
-    world.durable(1);
-    assert_eq!(world.numbers(), [3]);
+    assert_eq!(world.sent_numbers(), [1, 2]);
+    world.report_durable(1);
+    assert_eq!(world.sent_numbers(), [3]);
 }
 
 #[test]
@@ -200,9 +200,9 @@ fn what_an_earlier_start_left_goes_first_and_only_what_the_log_has_not() {
     let mut world = World::start(2, before.spool);
     world.observations.resume(world.spool[1].sequence);
     world.observe(2);
-    world.durable(2);
+    world.report_durable(2);
     assert_eq!(
-        world.numbers(),
+        world.sent_numbers(),
         [0; 0],
         "the new ones wait for the old ones"
     );
@@ -216,14 +216,14 @@ fn what_an_earlier_start_left_goes_first_and_only_what_the_log_has_not() {
     let old = world.sent();
     assert_eq!(sequences(&old), [first(1) + 3, first(1) + 4, first(1) + 5]);
     assert_eq!(
-        world.numbers(),
+        world.sent_numbers(),
         [0; 0],
         "the leader would take the first of a start, and then none before it"
     );
     for (ticket, _) in old {
-        world.observations.committed(ticket, LogIndex::new(1));
+        world.observations.record_commit(ticket, LogIndex::new(1));
     }
-    world.observations.settle(LogIndex::new(1), &mut Vec::new());
+    world.observations.remove_folded(LogIndex::new(1), &mut Vec::new());
     assert_eq!(sequences(&world.sent()), [first(2) + 1, first(2) + 2]);
     assert!(!world.read(&[]), "nothing is behind them");
 }
@@ -234,7 +234,7 @@ fn what_does_not_fit_into_memory_is_read_back_in_order() {
     let many = MAX_IN_MEMORY as u64 + 10;
     for _ in 0..many / 1_000 + 1 {
         world.observe(1_000);
-        world.durable(1_000);
+        world.report_durable(1_000);
     }
     let total = (many / 1_000 + 1) * 1_000;
     let mut delivered = Vec::new();
@@ -244,9 +244,9 @@ fn what_does_not_fit_into_memory_is_read_back_in_order() {
         assert!(!sent.is_empty(), "{} of {total}", delivered.len());
         for (ticket, command) in sent {
             delivered.push(sequence_within_start(command.origin.sequence));
-            world.observations.committed(ticket, LogIndex::new(1));
+            world.observations.record_commit(ticket, LogIndex::new(1));
         }
-        world.observations.settle(LogIndex::new(1), &mut Vec::new());
+        world.observations.remove_folded(LogIndex::new(1), &mut Vec::new());
     }
     assert!(delivered.iter().copied().eq(1..=total));
 }
@@ -287,9 +287,9 @@ fn a_loss_at_the_end_of_a_start_is_said_before_the_next_start_begins() {
     before.observe(3);
     let mut world = World::start(2, before.spool);
     world.observe(1);
-    world.durable(1);
+    world.report_durable(1);
     world.observations.resume(world.spool[2].sequence);
-    let from = after(world.spool[2].sequence);
+    let from = next_sequence(world.spool[2].sequence);
     let to = sequence_before_start(2);
     let gap = SpoolItem::Dropped(log_format::spool::SpoolDropped {
         from,
@@ -306,29 +306,29 @@ fn a_loss_at_the_end_of_a_start_is_said_before_the_next_start_begins() {
         panic!("{sent:?}")
     };
     assert!(matches!(lost.body, CommandBody::DropSpool(_)) && start_of(lost.origin.sequence) == 1);
-    world.observations.committed(*ticket, LogIndex::new(1));
-    world.observations.settle(LogIndex::new(1), &mut Vec::new());
-    assert_eq!(world.numbers(), [1]);
+    world.observations.record_commit(*ticket, LogIndex::new(1));
+    world.observations.remove_folded(LogIndex::new(1), &mut Vec::new());
+    assert_eq!(world.sent_numbers(), [1]);
 }
 
 #[test]
 fn the_spool_may_forget_what_is_folded_and_nothing_else() {
     let mut world = World::start(1, Vec::new());
     world.observe(3);
-    world.durable(3);
+    world.report_durable(3);
     let tickets: Vec<Ticket> = world.sent().into_iter().map(|(ticket, _)| ticket).collect();
     let taken_upto = |world: &mut World, applied: u64| {
         let mut outputs = Vec::new();
         world
             .observations
-            .settle(LogIndex::new(applied), &mut outputs);
+            .remove_folded(LogIndex::new(applied), &mut outputs);
         outputs.iter().find_map(|output| match output {
             Output::SpoolTaken { upto } => Some(sequence_within_start(*upto)),
             _ => None,
         })
     };
-    world.observations.committed(tickets[0], LogIndex::new(7));
-    world.observations.committed(tickets[1], LogIndex::new(8));
+    world.observations.record_commit(tickets[0], LogIndex::new(7));
+    world.observations.record_commit(tickets[1], LogIndex::new(8));
     assert_eq!(taken_upto(&mut world, 6), None);
     assert_eq!(taken_upto(&mut world, 7), Some(1));
     assert_eq!(
@@ -365,9 +365,9 @@ fn after_a_start_a_quiet_host_tells_the_spool_what_the_log_has() {
 fn a_refused_observation_leaves_no_gap_before_the_next() {
     let mut world = World::start(1, Vec::new());
     world.observe(2);
-    world.durable(2);
+    world.report_durable(2);
     let sent = world.sent();
-    world.observations.rejected(sent[0].0);
+    world.observations.replace_rejected(sent[0].0);
     let again = world.sent();
     assert_eq!(again.len(), 1);
     assert_eq!(again[0].1.origin.sequence, sent[0].1.origin.sequence);
@@ -388,7 +388,7 @@ fn a_slow_disk_costs_observations_not_memory() {
         (world.observations.dropped(), world.spool.len() as u64),
         (5, MAX_NOT_DURABLE)
     );
-    world.durable(MAX_NOT_DURABLE);
+    world.report_durable(MAX_NOT_DURABLE);
     world.observe(1);
     assert_eq!(
         sequence_within_start(world.spool.last().expect("spooled").sequence),

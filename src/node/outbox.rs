@@ -206,7 +206,7 @@ impl Outbox {
     /// Handles an answer of the spool.
     pub(super) fn spooled(&mut self, answer: Spooled, now: Now, randomness: &mut Randomness) {
         let next = &mut self.next_ticket;
-        self.observations.spooled(answer, now, randomness, &mut || {
+        self.observations.handle_spool_answer(answer, now, randomness, &mut || {
             *next += 1;
             Ticket::new(*next)
         });
@@ -257,11 +257,11 @@ impl Outbox {
                 pending.waiting.command.id = CommandId::new(id);
             }
         }
-        self.observations.recall(leader, now);
+        self.observations.mark_stale_for_resend(leader, now);
     }
 
     /// Marks a command that the leader did not accept, to be sent again at the next opportunity.
-    pub(super) fn not_taken(&mut self, ticket: Ticket) {
+    pub(super) fn mark_unsent(&mut self, ticket: Ticket) {
         if let Some(pending) = self.people.get_mut(&ticket) {
             pending.waiting.sent = Sent::No;
         } else {
@@ -274,12 +274,12 @@ impl Outbox {
         if let Some(pending) = self.people.get_mut(&ticket) {
             pending.waiting.committed = Some(index);
         } else {
-            self.observations.committed(ticket, index);
+            self.observations.record_commit(ticket, index);
         }
     }
 
     /// Handles a command that the leader has refused.
-    pub(super) fn rejected(&mut self, ticket: Ticket, outcome: Outcome, outputs: &mut Vec<Output>) {
+    pub(super) fn handle_rejection(&mut self, ticket: Ticket, outcome: Outcome, outputs: &mut Vec<Output>) {
         if let Some(pending) = self.people.remove(&ticket) {
             outputs.extend(
                 pending
@@ -287,13 +287,13 @@ impl Outbox {
                     .map(|ticket| Output::Reply { ticket, outcome }),
             );
         } else {
-            self.observations.rejected(ticket);
+            self.observations.replace_rejected(ticket);
         }
     }
 
     /// Answers commands that are folded into this host's views. Returns the sources of observed
     /// attacks whose provisional blocks the log has now decided on.
-    pub(super) fn settle(&mut self, applied: LogIndex, outputs: &mut Vec<Output>) -> Vec<IpAddr> {
+    pub(super) fn answer_folded(&mut self, applied: LogIndex, outputs: &mut Vec<Output>) -> Vec<IpAddr> {
         self.people.retain(|_, pending| {
             let settled = pending.waiting.is_settled(applied);
             if let (true, Some(index)) = (settled, pending.waiting.committed) {
@@ -306,7 +306,7 @@ impl Outbox {
             }
             !settled
         });
-        self.observations.settle(applied, outputs)
+        self.observations.remove_folded(applied, outputs)
     }
 
     /// Answers the commands that have waited too long, and those that came when too many waited. A

@@ -50,7 +50,7 @@ impl Switch {
     /// Returns this setting with `before` as its history. Ending a panic-open that is not in force
     /// changes nothing.
     #[must_use]
-    pub fn after(self, before: Option<Self>) -> Self {
+    pub fn with_history(self, before: Option<Self>) -> Self {
         let Some(mut before) = before else {
             return self;
         };
@@ -89,17 +89,17 @@ impl Switch {
     }
 
     /// Parses the file. Any mode other than `watch` leaves the firewall on.
-    pub fn read(text: &str) -> Self {
+    pub fn parse(text: &str) -> Self {
         let mut lines = text.lines();
-        let newest = Self::read_one(&mut lines);
+        let newest = Self::parse_setting(&mut lines);
         let mut earlier = Vec::new();
         while lines.clone().next().is_some() && earlier.len() < MAX_HISTORY {
-            earlier.push(Self::read_one(&mut lines));
+            earlier.push(Self::parse_setting(&mut lines));
         }
         Self { earlier, ..newest }
     }
 
-    fn read_one<'a>(lines: &mut impl Iterator<Item = &'a str>) -> Self {
+    fn parse_setting<'a>(lines: &mut impl Iterator<Item = &'a str>) -> Self {
         let mode = if lines.next() == Some("watch") {
             EnforcementMode::Watch
         } else {
@@ -118,7 +118,7 @@ impl Switch {
     }
 
     /// Formats the setting and its history as the text of the file.
-    pub fn write(&self) -> String {
+    pub fn to_text(&self) -> String {
         let settings = std::iter::once(self).chain(&self.earlier);
         let settings = settings.map(
             |Self {
@@ -158,21 +158,21 @@ mod tests {
     #[test]
     fn what_is_written_is_read() {
         let opened = order(EnforcementMode::Watch, "all phones are silent", 10);
-        let ended = order(EnforcementMode::Block, "", 20).after(Some(opened.clone()));
+        let ended = order(EnforcementMode::Block, "", 20).with_history(Some(opened.clone()));
         for switch in [opened, ended] {
-            assert_eq!(Switch::read(&switch.write()), switch);
+            assert_eq!(Switch::parse(&switch.to_text()), switch);
         }
         let hostile = Switch {
             by: Text::new(b"a\nb"),
             ..order(EnforcementMode::Block, "", 1)
         };
         assert_eq!(
-            Switch::read(&hostile.write()).note,
+            Switch::parse(&hostile.to_text()).note,
             Text::default(),
             "a name has one line"
         );
-        assert_eq!(Switch::read("").mode, EnforcementMode::Block);
-        let old_format = Switch::read("watch\nroot\nold\n");
+        assert_eq!(Switch::parse("").mode, EnforcementMode::Block);
+        let old_format = Switch::parse("watch\nroot\nold\n");
         assert_eq!(
             (old_format.mode, old_format.at, old_format.earlier.len()),
             (EnforcementMode::Watch, None, 0)
@@ -192,7 +192,7 @@ mod tests {
             (5, block),
             (99, block),
         ] {
-            switch = Some(order(mode, &second.to_string(), second).after(switch));
+            switch = Some(order(mode, &second.to_string(), second).with_history(switch));
         }
         let switch = switch.unwrap();
         let mut logged = Timestamp::ZERO;
@@ -221,11 +221,11 @@ mod tests {
         let block = EnforcementMode::Block;
         let mut switch = None;
         for (second, mode) in [(10, watch), (12, block), (13, watch), (20, watch)] {
-            switch = Some(order(mode, "", second).after(switch));
+            switch = Some(order(mode, "", second).with_history(switch));
         }
         let switch = switch.unwrap();
         assert_eq!(switch.open_since(), Some(Timestamp::from_seconds(13)));
-        assert_eq!(order(block, "", 30).after(Some(switch)).open_since(), None);
+        assert_eq!(order(block, "", 30).with_history(Some(switch)).open_since(), None);
     }
 
     #[test]
@@ -237,10 +237,10 @@ mod tests {
             } else {
                 EnforcementMode::Block
             };
-            switch = Some(order(mode, "", second).after(switch));
+            switch = Some(order(mode, "", second).with_history(switch));
         }
         let switch = switch.unwrap();
         assert_eq!(switch.earlier.len(), MAX_HISTORY);
-        assert_eq!(Switch::read(&switch.write()), switch);
+        assert_eq!(Switch::parse(&switch.to_text()), switch);
     }
 }

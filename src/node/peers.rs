@@ -130,7 +130,7 @@ impl Peers {
     }
 
     /// Tracks these hosts from now on, and no others.
-    pub(super) fn follow(&mut self, members: &Members) {
+    pub(super) fn set_members(&mut self, members: &Members) {
         self.peers.retain(|host, _| members.contains_key(host));
         for host in members.keys().filter(|host| **host != self.this_host) {
             // The next ping is within a second of now.
@@ -182,7 +182,7 @@ impl Peers {
         self.panic_open.as_ref()
     }
 
-    pub(super) fn report_own(&mut self, status: HostStatus, panic_open: Option<Switch>) {
+    pub(super) fn set_own_status(&mut self, status: HostStatus, panic_open: Option<Switch>) {
         self.own_status = status;
         self.panic_open = panic_open;
     }
@@ -247,7 +247,7 @@ impl Peers {
     }
 
     /// The commands that mark hosts as active or inactive where the log says otherwise.
-    pub(super) fn transitions(&self, model: &Model, now: Now) -> Vec<CommandBody> {
+    pub(super) fn presence_commands(&self, model: &Model, now: Now) -> Vec<CommandBody> {
         let mut due = Vec::new();
         #[cfg(bug = "host_stays_inactive")]
         let now = match log_format::planted::is_on("host_stays_inactive") {
@@ -274,7 +274,7 @@ impl Peers {
             let silence = now
                 .monotonic
                 .saturating_sub(peer.last_heard.unwrap_or(peer.known_since));
-            let has_vanished = silence >= VANISHED_AFTER && model.compute().has_vanished(host);
+            let has_vanished = silence >= VANISHED_AFTER && model.compute().are_servers_silent(host);
             if is_active && (silence >= INACTIVE_AFTER || has_vanished) {
                 due.push(CommandBody::MarkHostInactive {
                     host,
@@ -295,7 +295,7 @@ impl Peers {
 
 impl Identity {
     /// Commands that enrol the configured hosts which the log does not know.
-    pub(super) fn unenrolled(&self, model: &Model) -> Vec<CommandBody> {
+    pub(super) fn enrolment_commands(&self, model: &Model) -> Vec<CommandBody> {
         let unknown = self
             .hosts
             .iter()

@@ -76,7 +76,7 @@ pub(super) struct Reads {
 
 impl Reads {
     /// Adds a reader, unless too many wait.
-    fn ask(&mut self, ticket: Ticket, reader: Reader, now: Now) -> Result<(), Box<Reader>> {
+    fn add_reader(&mut self, ticket: Ticket, reader: Reader, now: Now) -> Result<(), Box<Reader>> {
         if self.waiting.len() >= MAX_READS {
             return Err(Box::new(reader));
         }
@@ -109,7 +109,7 @@ impl Reads {
             .collect()
     }
 
-    fn note(&mut self, ticket: Ticket, stage: Stage) {
+    fn set_stage(&mut self, ticket: Ticket, stage: Stage) {
         if let Some(read) = self.waiting.get_mut(&ticket) {
             read.stage = stage;
         }
@@ -117,7 +117,7 @@ impl Reads {
 
     /// Removes and returns the readers whose index is folded.
     fn take_folded(&mut self, applied: LogIndex) -> Vec<Reader> {
-        self.take(|read| matches!(read.stage, Stage::Folding(index) if read.reader.needs(index) <= applied))
+        self.take(|read| matches!(read.stage, Stage::Folding(index) if read.reader.required_index(index) <= applied))
     }
 
     /// Removes and returns the readers whose deadline has passed.
@@ -145,7 +145,7 @@ impl Reads {
     }
 
     /// Cancels a pending refusal: the command came again, and is decided again.
-    pub(super) fn withdraw(&mut self, requester: Requester) {
+    pub(super) fn cancel_refusal(&mut self, requester: Requester) {
         if let Some(ticket) = self.refused.remove(&requester) {
             self.waiting.remove(&ticket);
         }
@@ -154,7 +154,7 @@ impl Reads {
 
 impl Reader {
     /// The index that must be folded, once a quorum has confirmed `confirmed`.
-    fn needs(&self, confirmed: LogIndex) -> LogIndex {
+    fn required_index(&self, confirmed: LogIndex) -> LogIndex {
         match self {
             Reader::Caller(_) => confirmed,
             Reader::Refusal { rests_on, .. } => confirmed.max(*rests_on),
@@ -164,7 +164,7 @@ impl Reader {
 
 impl Node {
     /// Starts a read of everything that was acknowledged, anywhere in the cluster, before now.
-    pub(super) fn ask_to_read(&mut self, ticket: Ticket, now: Now, outputs: &mut Vec<Output>) {
+    pub(super) fn start_read(&mut self, ticket: Ticket, now: Now, outputs: &mut Vec<Output>) {
         #[cfg(bug = "read_index_ignored")]
         if log_format::planted::is_on("read_index_ignored") {
             return outputs.push(Output::ReadReady {
@@ -175,7 +175,7 @@ impl Node {
         let read_ticket = self.fresh_ticket();
         if self
             .reads
-            .ask(read_ticket, Reader::Caller(ticket), now)
+            .add_reader(read_ticket, Reader::Caller(ticket), now)
             .is_err()
         {
             outputs.push(Output::ReadRefused { ticket });
@@ -184,7 +184,7 @@ impl Node {
 
     /// Refuses a command once a quorum has confirmed that this host leads. A caller without an
     /// answer in time asks again.
-    pub(super) fn ask_to_refuse(
+    pub(super) fn refuse_once_confirmed(
         &mut self,
         requester: Requester,
         outcome: Outcome,
@@ -195,7 +195,7 @@ impl Node {
         let read_ticket = self.fresh_ticket();
         if self
             .reads
-            .ask(
+            .add_reader(
                 read_ticket,
                 Reader::Refusal {
                     requester,
@@ -214,10 +214,10 @@ impl Node {
     /// log, or another leader decides on those entries.
     pub(super) fn forget_refusals(&mut self, outputs: &mut Vec<Output>) {
         let refusals = self.reads.take_refusals();
-        self.give_up(refusals, outputs);
+        self.fail_readers(refusals, outputs);
     }
 
-    fn give_up(&mut self, readers: Vec<Reader>, outputs: &mut Vec<Output>) {
+    fn fail_readers(&mut self, readers: Vec<Reader>, outputs: &mut Vec<Output>) {
         for reader in readers {
             match reader {
                 Reader::Caller(ticket) => outputs.push(Output::ReadRefused { ticket }),
@@ -239,7 +239,7 @@ impl Node {
             asked.into_iter().map(|ticket| CoreInput::Read { ticket }),
             &mut effects,
         );
-        self.carry_out(effects, now, outputs);
+        self.carry_out_effects(effects, now, outputs);
     }
 
     /// Records the index that consensus has confirmed for a reader.
@@ -249,7 +249,7 @@ impl Node {
         index: LogIndex,
         outputs: &mut Vec<Output>,
     ) {
-        self.reads.note(ticket, Stage::Folding(index));
+        self.reads.set_stage(ticket, Stage::Folding(index));
         self.finish_reads(outputs);
     }
 
@@ -275,9 +275,9 @@ impl Node {
     /// Retries the lost reads, and gives up on the late ones.
     pub(super) fn tick_reads(&mut self, now: Now, outputs: &mut Vec<Output>) {
         let late = self.reads.take_late(now);
-        self.give_up(late, outputs);
+        self.fail_readers(late, outputs);
         for ticket in std::mem::take(&mut self.dropped_reads) {
-            self.reads.note(ticket, Stage::Asked);
+            self.reads.set_stage(ticket, Stage::Asked);
         }
     }
 }
@@ -304,10 +304,10 @@ mod tests {
     fn a_reader_is_answered_once_its_index_is_folded() {
         let mut reads = Reads::default();
         let ticket = Ticket::new(1);
-        assert_eq!(reads.ask(ticket, reader(ticket), at(0)), Ok(()));
+        assert_eq!(reads.add_reader(ticket, reader(ticket), at(0)), Ok(()));
         assert_eq!(reads.take_asked(), [ticket]);
         assert_eq!(reads.take_asked(), [], "it is asked once");
-        reads.note(ticket, Stage::Folding(LogIndex::new(5)));
+        reads.set_stage(ticket, Stage::Folding(LogIndex::new(5)));
         assert_eq!(reads.take_folded(LogIndex::new(4)), []);
         assert_eq!(reads.take_folded(LogIndex::new(5)), [reader(ticket)]);
         assert_eq!(reads.take_late(at(9)), [], "and answered once");
@@ -317,10 +317,10 @@ mod tests {
     fn a_reader_is_refused_at_its_deadline_and_not_before() {
         let mut reads = Reads::default();
         let ticket = Ticket::new(1);
-        assert_eq!(reads.ask(ticket, reader(ticket), at(0)), Ok(()));
+        assert_eq!(reads.add_reader(ticket, reader(ticket), at(0)), Ok(()));
         assert_eq!(reads.take_late(at(1)), []);
         assert_eq!(reads.take_late(at(2)), [reader(ticket)]);
-        reads.note(ticket, Stage::Folding(LogIndex::new(0)));
+        reads.set_stage(ticket, Stage::Folding(LogIndex::new(0)));
         assert_eq!(
             reads.take_folded(LogIndex::new(9)),
             [],
@@ -333,7 +333,7 @@ mod tests {
         let mut reads = Reads::default();
         let tickets = (0..=MAX_READS as u64).map(Ticket::new);
         let taken = tickets
-            .filter(|ticket| reads.ask(*ticket, reader(*ticket), at(0)).is_ok())
+            .filter(|ticket| reads.add_reader(*ticket, reader(*ticket), at(0)).is_ok())
             .count();
         assert_eq!(taken, MAX_READS);
     }
@@ -349,13 +349,13 @@ mod tests {
             outcome,
             rests_on: LogIndex::new(7),
         };
-        assert_eq!(reads.ask(ticket, refusal.clone(), at(0)), Ok(()));
+        assert_eq!(reads.add_reader(ticket, refusal.clone(), at(0)), Ok(()));
         assert_eq!(
             reads.take_folded(LogIndex::new(9)),
             [],
             "nobody has confirmed it"
         );
-        reads.note(ticket, Stage::Folding(LogIndex::new(5)));
+        reads.set_stage(ticket, Stage::Folding(LogIndex::new(5)));
         assert_eq!(reads.take_folded(LogIndex::new(6)), []);
         assert_eq!(reads.take_folded(LogIndex::new(7)), [refusal]);
     }
@@ -370,9 +370,9 @@ mod tests {
             outcome: Outcome::Busy,
             rests_on: LogIndex::new(7),
         };
-        assert_eq!(reads.ask(ticket, refusal, at(0)), Ok(()));
-        reads.withdraw(requester);
-        reads.note(ticket, Stage::Folding(LogIndex::new(5)));
+        assert_eq!(reads.add_reader(ticket, refusal, at(0)), Ok(()));
+        reads.cancel_refusal(requester);
+        reads.set_stage(ticket, Stage::Folding(LogIndex::new(5)));
         assert_eq!(reads.take_folded(LogIndex::new(7)), []);
         assert!(reads.refused.is_empty());
     }

@@ -120,7 +120,7 @@ impl Node {
 
     /// The last chapter that this host may erase: it must still be able to start afterwards.
     pub(super) fn erasable_upto(&self) -> ChapterNumber {
-        match Feature::Expiry.is_in(self.model.level()) {
+        match Feature::Expiry.is_enabled_at(self.model.level()) {
             true => self
                 .saving
                 .newest
@@ -172,10 +172,10 @@ impl Node {
                 .unwrap_or_else(std::sync::PoisonError::into_inner);
             outputs.push(Output::Housekeeping(Housekeeping::Tidy(
                 newest,
-                Box::new(views.forgotten()),
+                Box::new(views.erased_data()),
             )));
         }
-        let disputed = self.model.chapters().states.disputed(self.identity.host);
+        let disputed = self.model.chapters().states.disputed_chapter(self.identity.host);
         if std::mem::replace(&mut self.saving.disputed, disputed) != disputed {
             outputs.push(Output::Disputed(disputed));
         }
@@ -225,7 +225,7 @@ impl Node {
         } = self.saving.newest?;
         let agreed = chapters
             .states
-            .agreed(name.chapter, form, 2)
+            .agreed_hash(name.chapter, form, 2)
             .filter(|agreed| *agreed != hash)?;
         Some(SaveOrder {
             chapter: name.chapter,
@@ -236,7 +236,7 @@ impl Node {
     }
 
     /// Handles the result of saving a state; `None` if it failed.
-    pub(super) fn saved(&mut self, header: Option<Header>, now: Now) {
+    pub(super) fn handle_saved(&mut self, header: Option<Header>, now: Now) {
         self.saving.save = NextRun::From(if header.is_some() {
             now.monotonic
         } else {
@@ -246,7 +246,7 @@ impl Node {
     }
 
     /// Handles the result of checking the old chapters and the states.
-    pub(super) fn mended(
+    pub(super) fn handle_mended(
         &mut self,
         Mended {
             lacking,
@@ -279,24 +279,24 @@ impl Node {
             form,
             hash,
         };
-        let must_announce = Feature::Expiry.is_in(level) && !self.model.is_sensor_only(saved.host);
+        let must_announce = Feature::Expiry.is_enabled_at(level) && !self.model.is_sensor_only(saved.host);
         (must_announce && self.model.chapters().states.is_unrecorded(&saved)).then_some(saved)
     }
 
     /// Records that the chapters of a snapshot have arrived, some perhaps without their files.
-    pub(super) fn note_fetched(&mut self, state: Option<Box<Folded>>) {
+    pub(super) fn keep_fetched_state(&mut self, state: Option<Box<Folded>>) {
         self.saving.fetched = state;
         self.saving.has_more_chapters = true;
     }
 
     /// Continues from the state that came with the snapshot up to this entry, if there is one.
-    pub(super) fn take_fetched(&mut self, upto: LogIndex, now: Now, outputs: &mut Vec<Output>) {
+    pub(super) fn restore_fetched_state(&mut self, upto: LogIndex, now: Now, outputs: &mut Vec<Output>) {
         let is_ahead = |state: &Folded| self.applied < state.applied() && state.applied() <= upto;
         let Some(state) = self.saving.fetched.take().filter(|state| is_ahead(state)) else {
             return;
         };
         self.restore(*state, 0);
-        let plan = firewall::desired(
+        let plan = firewall::desired_plan(
             &self.model,
             self.identity.host,
             now.wall.min(self.model.last_accepted_at()),
@@ -305,6 +305,6 @@ impl Node {
             plan,
             upto: self.applied,
         });
-        self.note_applied(outputs);
+        self.after_applying(outputs);
     }
 }

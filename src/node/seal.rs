@@ -45,9 +45,9 @@ pub fn seal<D: Disk>(
         (seal.cluster, seal.previous) == (cluster, previous)
             && (seal.first.index, seal.last.index) == (order.first, order.last)
     };
-    if let Some(seal) = chapter::seal(disk, data, order.chapter)?.filter(matches_order) {
+    if let Some(seal) = chapter::read_seal(disk, data, order.chapter)?.filter(matches_order) {
         if order.first <= history.wal().base().index
-            || !chapter::is_awaited(disk, data, order.chapter)?
+            || !chapter::has_only_seal(disk, data, order.chapter)?
         {
             return Ok(seal);
         }
@@ -84,7 +84,7 @@ pub fn seal<D: Disk>(
 
 /// Counts how many attacks each host saw on each day of a sealed chapter. `pause` is called before
 /// each entry.
-pub fn count<D: Disk>(
+pub fn count_attacks<D: Disk>(
     history: &History<D>,
     order: CountOrder,
     pause: &mut dyn FnMut(),
@@ -127,7 +127,7 @@ pub fn count<D: Disk>(
 /// The members with which the cluster began. A damaged file is an error and must not be read as an
 /// empty list, since the seal would then differ from the other hosts'.
 fn founders<D: Disk>(disk: &D, data: &Path) -> Result<ConfState, ChapterError> {
-    let begins = wal::beginning(disk, data)?;
+    let begins = wal::oldest_base_and_members(disk, data)?;
     #[cfg(bug = "founders_guessed")]
     let begins = match log_format::planted::is_on("founders_guessed") {
         true => begins.or_else(|| Some(Default::default())),

@@ -80,7 +80,7 @@ impl<D: Disk> SpoolWorker<D> {
             }
         }
         self.append(&records, answer)?;
-        self.forget()
+        self.free_logged_records()
     }
 
     /// Prepares the next spool file. Call this while the thread is idle.
@@ -89,7 +89,7 @@ impl<D: Disk> SpoolWorker<D> {
     }
 
     /// Frees the space of the records that the log has.
-    fn forget(&mut self) -> Result<(), SpoolError> {
+    fn free_logged_records(&mut self) -> Result<(), SpoolError> {
         self.spool.acknowledge(self.taken).map(drop)
     }
 
@@ -101,7 +101,7 @@ impl<D: Disk> SpoolWorker<D> {
         let Some(last) = records.last() else {
             return Ok(());
         };
-        self.forget()?;
+        self.free_logged_records()?;
         match self.spool.append(records) {
             Ok(dropped) => {
                 for gap in dropped {

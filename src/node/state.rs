@@ -22,7 +22,7 @@ use log_format::wal::LogEntry;
 use projections::projection::{Folded, Part};
 use projections::saved::{FORM, Forgotten};
 
-pub use self::start::{Origin, newest_of_the_past, promote_past_state, restore};
+pub use self::start::{Origin, newest_past_state, promote_past_state, restore};
 pub use self::tidy::{Rewrite, tidy};
 pub use self::verify::{Verified, verify};
 use crate::seal::fetch;
@@ -77,7 +77,7 @@ pub struct HousekeepingContext<'a, D: Disk> {
 }
 
 impl Housekeeping {
-    pub fn work<D: Disk>(&self, context: &mut HousekeepingContext<'_, D>) -> HousekeepingResult {
+    pub fn run<D: Disk>(&self, context: &mut HousekeepingContext<'_, D>) -> HousekeepingResult {
         match self {
             Self::Save(order) => {
                 let saved = save(context, order)
@@ -112,18 +112,18 @@ pub fn foldable(entry: &LogEntry) -> Result<Option<Envelope>, HaltReason> {
     let index = entry.index;
     let decoded = log_format::verify::decode(entry)
         .map_err(|source| HaltReason::Undecodable { index, source })?;
-    if decoded.as_ref().is_some_and(has_expired) {
+    if decoded.as_ref().is_some_and(has_expired_event) {
         return Err(HaltReason::Expired { index });
     }
     Ok(decoded)
 }
 
 /// Whether an entry lacks an event on which the state depends.
-pub fn has_expired(envelope: &Envelope) -> bool {
+pub fn has_expired_event(envelope: &Envelope) -> bool {
     envelope
         .events
         .iter()
-        .any(|recorded| recorded.event.is_lost())
+        .any(|recorded| recorded.event.is_erased_but_needed())
 }
 
 /// The entry at which a fold has failed because events have expired there.
@@ -160,9 +160,9 @@ pub(crate) fn load<F: DiskFile>(
     if reader.header.form > FORM {
         return Err(SavedError::Newer(reader.header.name));
     }
-    let (mut folded, attacks) = Folded::from_frames(&reader.hashed()?)?;
+    let (mut folded, attacks) = Folded::from_frames(&reader.read_hashed_frames()?)?;
     if !reader.header.name.is_past {
-        folded.read_attacks(attacks, loaded_parts, || reader.frame())?;
+        folded.read_attacks(attacks, loaded_parts, || reader.read_frame())?;
     }
     Ok((reader.finish()?, folded))
 }
@@ -179,13 +179,13 @@ pub fn headers<D: Disk>(place: DataPlace<'_, D>) -> Vec<Header> {
 
 /// Loads the newest state that `fits` accepts. A state that cannot be read is skipped with a
 /// warning.
-pub fn newest<D: Disk>(
+pub fn load_newest<D: Disk>(
     history: &History<D>,
     loaded_parts: &[Part],
     fits: impl Fn(&Header) -> bool,
 ) -> Option<(Header, Folded)> {
-    let (disk, data) = history.place();
-    let mut fitting = Vec::from_iter(headers(history.place()).into_iter().filter(fits));
+    let (disk, data) = history.disk_and_data_dir();
+    let mut fitting = Vec::from_iter(headers(history.disk_and_data_dir()).into_iter().filter(fits));
     fitting.sort_by_key(|header| (header.last, !header.name.is_past));
     fitting.into_iter().rev().find_map(|header| {
         let loaded =
@@ -198,7 +198,7 @@ pub fn newest<D: Disk>(
 }
 
 /// The newest whole state after `folded` and up to this entry.
-pub fn ahead_of<D: Disk>(
+pub fn load_newer_than<D: Disk>(
     history: &History<D>,
     folded: &Folded,
     upto: LogIndex,
@@ -207,7 +207,7 @@ pub fn ahead_of<D: Disk>(
     let fits = |header: &Header| {
         !header.name.is_past && folded.applied() < header.last && header.last <= upto
     };
-    newest(history, loaded_parts, fits).map(|(_, state)| state)
+    load_newest(history, loaded_parts, fits).map(|(_, state)| state)
 }
 
 /// The entry nearest to `wanted` whose state is known. The fold up to `wanted` has failed at
@@ -217,7 +217,7 @@ pub fn nearest_known<D: Disk>(
     wanted: LogIndex,
     expired: LogIndex,
 ) -> LogIndex {
-    let later = headers(history.place())
+    let later = headers(history.disk_and_data_dir())
         .into_iter()
         .map(|header| header.last)
         .find(|last| wanted < *last);
@@ -251,7 +251,7 @@ fn write_as<D: Disk>(
     last: LogIndex,
     erased: LogIndex,
 ) -> anyhow::Result<Header> {
-    let (disk, data) = history.place();
+    let (disk, data) = history.disk_and_data_dir();
     let frames = folded.hashed_frames()?;
     let level = folded.model.level();
     let at = folded.model.last_accepted_at();
@@ -283,7 +283,7 @@ fn write_as<D: Disk>(
     let installed = written.map_err(anyhow::Error::new).and_then(|()| {
         if !name.is_past {
             let (_, read) = load(
-                Reader::staged(disk, data, name)?,
+                Reader::open_staged(disk, data, name)?,
                 &folded.views.attacks.parts(),
             )?;
             ensure!(
@@ -295,7 +295,7 @@ fn write_as<D: Disk>(
     });
     // A failed attempt is removed, since on a full disk the log needs the space.
     installed
-        .inspect_err(|_| drop(state::unstage(disk, data)))
+        .inspect_err(|_| drop(state::remove_staged(disk, data)))
         .map(|()| header)
 }
 
@@ -328,7 +328,7 @@ fn save<D: Disk>(
         // The state is fetched, since the entries before it may have expired, or be in chapters
         // that this host does not have yet.
         let has_fetched =
-            fetch::state_of_a_voter(context.history, context.repair_sources, durable).is_some();
+            fetch::fetch_state_from_a_voter(context.history, context.repair_sources, durable).is_some();
         if has_fetched {
             save_own(context, order)
         } else {
@@ -348,7 +348,7 @@ fn save_own<D: Disk>(
         durable,
         agreed: _,
     } = *order;
-    let (disk, data) = history.place();
+    let (disk, data) = history.disk_and_data_dir();
     let is_sound = |header: &Header| {
         Reader::open(disk, data, header.name)
             .and_then(Reader::check)
@@ -356,7 +356,7 @@ fn save_own<D: Disk>(
     };
     let is_acceptable =
         |header: &Header| !header.name.is_past && (last..=durable).contains(&header.last);
-    if let Some(header) = headers(history.place())
+    if let Some(header) = headers(history.disk_and_data_dir())
         .into_iter()
         .rev()
         .filter(is_acceptable)
@@ -364,7 +364,7 @@ fn save_own<D: Disk>(
     {
         return Ok(header);
     }
-    let mut folded = ahead_of(history, &Folded::default(), last, context.held).unwrap_or_default();
+    let mut folded = load_newer_than(history, &Folded::default(), last, context.held).unwrap_or_default();
     let upto = last;
     #[cfg(bug = "state_lacks_entry")]
     let upto =

@@ -59,7 +59,7 @@ pub(super) struct Decided {
 
 impl Node {
     /// Sends what waits in the outbox to the leader, which may be this host.
-    pub(super) fn dispatch(&mut self, now: Now, outputs: &mut Vec<Output>) {
+    pub(super) fn dispatch_outbox(&mut self, now: Now, outputs: &mut Vec<Output>) {
         self.outbox.refill(outputs);
         if self.outbox.is_empty() {
             return;
@@ -89,7 +89,7 @@ impl Node {
     }
 
     /// Handles a command that a peer has forwarded because it believes that this host leads.
-    pub(super) fn take_forwarded(
+    pub(super) fn handle_forwarded_command(
         &mut self,
         host: HostId,
         ticket: Ticket,
@@ -137,9 +137,9 @@ impl Node {
             return self.answer(requester, Outcome::Unknown, outputs);
         };
         // The command was sent again. The new decision holds, even if a refusal was pending.
-        self.reads.withdraw(requester);
+        self.reads.cancel_refusal(requester);
         let clock = now.wall;
-        let now = speculation.time(now);
+        let now = speculation.decision_time(now);
         let priority = command.body.priority();
         let limit = match priority {
             CommandPriority::Observation => MAX_IN_FLIGHT - RESERVED_FOR_USERS,
@@ -169,7 +169,7 @@ impl Node {
         match decision {
             Ok(Decision::Events(events)) if events.is_empty() => {
                 if let CommandBody::TransferLeadership { to } = command.body {
-                    return self.hand_over(to, requester, now, outputs);
+                    return self.handle_transfer_request(to, requester, now, outputs);
                 }
                 self.answer_once_committed(based_on, requester, outputs);
             }
@@ -178,7 +178,7 @@ impl Node {
                 self.answer_once_committed(index, requester, outputs)
             }
             Err(Outcome::Busy) => self.answer(requester, Outcome::Busy, outputs),
-            Err(refused) => self.ask_to_refuse(requester, refused, based_on, now, outputs),
+            Err(refused) => self.refuse_once_confirmed(requester, refused, based_on, now, outputs),
         }
     }
 
@@ -202,7 +202,7 @@ impl Node {
         }
         let body = &command.body;
         if let Some(refused) = self
-            .authority_in_use(body)
+            .refuse_if_authority_in_use(body)
             .or_else(|| self.refuse_removal_of_chapter_source(body, now))
         {
             return Err(refused);
@@ -211,7 +211,7 @@ impl Node {
             .speculation
             .as_ref()
             .map(|speculation| &speculation.model);
-        if let Some(refused) = model.and_then(|model| self.too_new(model, &events)) {
+        if let Some(refused) = model.and_then(|model| self.refuse_too_new_events(model, &events)) {
             return Err(refused);
         }
         if model.is_some_and(|model| Self::has_wrong_signature(model, &command.body)) {
@@ -312,7 +312,7 @@ impl Node {
         }
         let mut effects = Vec::new();
         self.core.handle_all(inputs.into_iter(), &mut effects);
-        self.carry_out(effects, now, outputs);
+        self.carry_out_effects(effects, now, outputs);
         let is_stale = mem::take(&mut self.is_speculation_stale);
         #[cfg(bug = "stale_speculation")]
         let is_stale = is_stale && !log_format::planted::is_on("stale_speculation");
@@ -332,7 +332,7 @@ impl Node {
     }
 
     /// Records that consensus has put a proposal into this leader's log.
-    pub(super) fn note_proposed(&mut self, ticket: Ticket, at: LogPosition) {
+    pub(super) fn handle_proposed(&mut self, ticket: Ticket, at: LogPosition) {
         let Some(Decided {
             envelope,
             expected,
@@ -359,7 +359,7 @@ impl Node {
     }
 
     /// Handles a proposal that consensus has refused.
-    pub(super) fn note_refused(
+    pub(super) fn handle_refused_proposal(
         &mut self,
         ticket: Ticket,
         reason: Refusal,
@@ -398,7 +398,7 @@ impl Node {
             next,
         });
         self.issue_own_commands(now, outputs);
-        self.dispatch(now, outputs);
+        self.dispatch_outbox(now, outputs);
     }
 
     /// Ends this host's leadership. Another leader decides whether the waiting entries are
@@ -471,7 +471,7 @@ impl Node {
         outputs: &mut Vec<Output>,
     ) {
         match requester {
-            Requester::Own(ticket) => self.take_outcome(ticket, outcome, outputs),
+            Requester::Own(ticket) => self.handle_outcome(ticket, outcome, outputs),
             Requester::Peer { host, ticket } => {
                 let outcome = Bytes::from(wire::encode_outcome(&outcome));
                 let message = PeerMessage::Forwarded {
@@ -485,7 +485,7 @@ impl Node {
     }
 
     /// Passes an outcome to this host's outbox.
-    pub(super) fn take_outcome(
+    pub(super) fn handle_outcome(
         &mut self,
         ticket: Ticket,
         outcome: Outcome,
@@ -496,8 +496,8 @@ impl Node {
                 self.outbox.committed(ticket, index);
                 self.is_settling_due |= index <= self.applied;
             }
-            Outcome::Rejected(_) => self.outbox.rejected(ticket, outcome, outputs),
-            Outcome::Unknown | Outcome::Busy => self.outbox.not_taken(ticket),
+            Outcome::Rejected(_) => self.outbox.handle_rejection(ticket, outcome, outputs),
+            Outcome::Unknown | Outcome::Busy => self.outbox.mark_unsent(ticket),
         }
     }
 
@@ -508,11 +508,11 @@ impl Node {
             return;
         };
         let clocks = now;
-        let now = speculation.time(now);
+        let now = speculation.decision_time(now);
         let mut bodies = Vec::from_iter(self.level_to_raise(&speculation.model));
-        bodies.extend(self.identity.unenrolled(&speculation.model));
+        bodies.extend(self.identity.enrolment_commands(&speculation.model));
         bodies.extend(speculation.clock_to_record(clocks));
-        bodies.extend(self.peers.transitions(&speculation.model, now));
+        bodies.extend(self.peers.presence_commands(&speculation.model, now));
         // The log's time is used, since a leader whose clock went back would otherwise keep listing
         // blocks that have ended.
         let at = speculation.model.next_accepted_at(now.wall);
@@ -538,7 +538,7 @@ impl Node {
             .then_some(Report::FirstDefaults);
         let lapsed = self
             .lapses
-            .due(self.model.compute(), leader)
+            .due_reports(self.model.compute(), leader)
             .into_iter()
             .chain(stalled)
             .chain(first_defaults);
@@ -575,7 +575,7 @@ impl Node {
             self.decide(&command, Requester::Nobody, clocks, outputs);
         }
         if let Some(order) = due_count {
-            self.count(order, outputs);
+            self.request_attack_count(order, outputs);
         }
     }
 }
@@ -594,11 +594,11 @@ impl Speculation {
     /// The time that this leader uses for decisions. It is the clock's time, unless the log's time
     /// is ahead; then it is the log's time, advancing at half speed. If it stood still until the
     /// clock catches up, no block would end, and the events of hours would count as one moment.
-    fn time(&self, now: Now) -> Now {
+    fn decision_time(&self, now: Now) -> Now {
         let (accepted_at, at) = self.began;
         let time_as_leader = now.monotonic.saturating_sub(at);
         Now {
-            wall: now.wall.max(Times::slowed(accepted_at, time_as_leader)),
+            wall: now.wall.max(Times::advance_slowed(accepted_at, time_as_leader)),
             ..now
         }
     }
@@ -607,7 +607,7 @@ impl Speculation {
     /// so already.
     fn clock_to_record(&self, now: Now) -> Option<CommandBody> {
         let unexplained = Times {
-            log: self.time(now).wall,
+            log: self.decision_time(now).wall,
             clock: self.model.log_time(now.wall),
         };
         unexplained
@@ -634,7 +634,7 @@ impl Speculation {
         }
         let acknowledged = self
             .model
-            .acknowledged(origin.host, origin.incarnation)
+            .acknowledged_sequence(origin.host, origin.incarnation)
             .get();
         acknowledged + 1 < first.get() && !Observations::is_first_of_a_start(first)
     }

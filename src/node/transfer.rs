@@ -30,7 +30,7 @@ pub(super) struct Transfer {
 
 impl Node {
     /// Handles a request that this leader hand over to another member.
-    pub(super) fn hand_over(
+    pub(super) fn handle_transfer_request(
         &mut self,
         to: HostId,
         requester: Requester,
@@ -60,7 +60,7 @@ impl Node {
             }
             return;
         }
-        if let Err(refused) = self.can_take_over(to, now) {
+        if let Err(refused) = self.check_can_take_over(to, now) {
             return self.answer(requester, refused, outputs);
         }
         self.transfer = Some(Transfer {
@@ -68,7 +68,7 @@ impl Node {
             ticks: 0,
             waiting: vec![requester],
         });
-        self.drive(CoreInput::Transfer { to }, now, outputs);
+        self.drive_consensus(CoreInput::Transfer { to }, now, outputs);
     }
 
     /// Starts a transfer that no user has requested, because this leader must step down. Returns
@@ -87,12 +87,12 @@ impl Node {
             ticks: 0,
             waiting: Vec::new(),
         });
-        self.drive(CoreInput::Transfer { to }, now, outputs);
+        self.drive_consensus(CoreInput::Transfer { to }, now, outputs);
         true
     }
 
     /// Checks that a host could lead within moments. The error is the answer for the requester.
-    pub(super) fn can_take_over(&self, to: HostId, now: Now) -> Result<(), Outcome> {
+    pub(super) fn check_can_take_over(&self, to: HostId, now: Now) -> Result<(), Outcome> {
         let status = self.core.status();
         if !status.voters.contains(&to) {
             let detail = RefusalText::advised(

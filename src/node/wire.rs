@@ -85,12 +85,12 @@ pub fn encode_command(command: &Command) -> Vec<u8> {
     message.requested = requested_message(by).into();
     message.identified = request_message(by).into();
     message.set_read_at(by.read_at.map_or(0, |index| index.get().saturating_add(1)));
-    fill(&mut message, body, &by.actor);
+    fill_command(&mut message, body, &by.actor);
     bytes_of(&message)
 }
 
-fn fill(message: &mut proto::Command, body: &CommandBody, by: &Actor) {
-    match body.event() {
+fn fill_command(message: &mut proto::Command, body: &CommandBody, by: &Actor) {
+    match body.requested_event() {
         Some(event) => fill_event(message, &event),
         None => fill_body(message, body, by),
     }
@@ -153,7 +153,7 @@ fn fill_body(message: &mut proto::Command, body: &CommandBody, by: &Actor) {
         CommandBody::Compute(command) => {
             message.set_compute(codec::encode_command(command).unwrap_or_default())
         }
-        CommandBody::Together(parts) => message.set_together(together::message(parts, by)),
+        CommandBody::Together(parts) => message.set_together(together::encode(parts, by)),
         CommandBody::UnblockAddresses { networks } => {
             message.set_unblock_all(lists::unblock_all_message(networks));
         }
@@ -234,7 +234,7 @@ fn block_message(source: IpAddr, seconds: Option<u64>, note: &Text) -> proto::Bl
 
 fn block_item(block: &proto::BlockAddress) -> Result<BlockItem, WireError> {
     Ok(BlockItem {
-        source: address(block.get_source())?,
+        source: decode_address(block.get_source())?,
         seconds: block.has_seconds().then(|| block.get_seconds()),
         note: Text::new(block.get_note()),
     })
@@ -298,8 +298,8 @@ fn decode_body(
 ) -> Result<(CommandBody, Actor), WireError> {
     use proto::Command_oneof_body as Body;
     Ok(match body {
-        Body::observation(observation) => (asking_for(observation.get_fact())?, Actor::System),
-        Body::own_fact(fact) | Body::fact(fact) => (asking_for(&fact)?, Actor::System),
+        Body::observation(observation) => (command_for_fact(observation.get_fact())?, Actor::System),
+        Body::own_fact(fact) | Body::fact(fact) => (command_for_fact(&fact)?, Actor::System),
         Body::settings(fact) => {
             let event = decode_fact(&fact)?;
             if let Event::Settings(SettingsEvent::Changed(SettingsChanged { by, changes })) = event
@@ -313,7 +313,7 @@ fn decode_body(
                 )
             } else {
                 (
-                    CommandBody::asking_for(event).ok_or(WireError::Field("event"))?,
+                    CommandBody::from_event(event).ok_or(WireError::Field("event"))?,
                     Actor::System,
                 )
             }
@@ -330,7 +330,7 @@ fn decode_body(
                     seconds,
                     note,
                 },
-                actor(block.get_by()),
+                decode_actor(block.get_by()),
             )
         }
         Body::block_all(message) => {
@@ -341,11 +341,11 @@ fn decode_body(
                 .collect::<Result<_, _>>()?;
             (
                 CommandBody::BlockAddresses { items },
-                actor(message.get_by()),
+                decode_actor(message.get_by()),
             )
         }
         Body::unblock(unblock) => {
-            let source = address(unblock.get_source())?;
+            let source = decode_address(unblock.get_source())?;
             let allow_seconds = unblock
                 .has_allow_seconds()
                 .then(|| unblock.get_allow_seconds());
@@ -354,25 +354,25 @@ fn decode_body(
                     source,
                     allow_seconds,
                 },
-                actor(unblock.get_by()),
+                decode_actor(unblock.get_by()),
             )
         }
-        Body::unblock_all(message) => (lists::unblock_all(&message)?, Actor::System),
+        Body::unblock_all(message) => (lists::decode_unblock_all(&message)?, Actor::System),
         Body::compute(bytes) => (
             CommandBody::compute(codec::decode_command(&bytes).ok_or(WireError::Field("compute"))?),
             Actor::System,
         ),
-        Body::together(parts) => (together::command(&parts)?, Actor::System),
-        Body::list(list) => (lists::list(&list)?, actor(list.get_by())),
-        Body::delist(delist) => (lists::delist(&delist)?, actor(delist.get_by())),
-        Body::issue_token(issue) => (membership::issue_token(&issue)?, actor(issue.get_by())),
-        Body::revoke_token(revoke) => (membership::revoke_token(&revoke)?, actor(revoke.get_by())),
-        Body::join(join) => (membership::join(&join)?, Actor::System),
+        Body::together(parts) => (together::decode(&parts)?, Actor::System),
+        Body::list(list) => (lists::decode_list(&list)?, decode_actor(list.get_by())),
+        Body::delist(delist) => (lists::decode_delist(&delist)?, decode_actor(delist.get_by())),
+        Body::issue_token(issue) => (membership::decode_issue_token(&issue)?, decode_actor(issue.get_by())),
+        Body::revoke_token(revoke) => (membership::decode_revoke_token(&revoke)?, decode_actor(revoke.get_by())),
+        Body::join(join) => (membership::decode_join(&join)?, Actor::System),
         Body::remove(remove) => (
             CommandBody::RemoveHost {
                 host: HostId::new(remove.get_host()),
             },
-            actor(remove.get_by()),
+            decode_actor(remove.get_by()),
         ),
         Body::transfer(transfer) => (
             CommandBody::TransferLeadership {
@@ -384,24 +384,24 @@ fn decode_body(
             let chapter = ChapterNumber::new(retain.get_chapter());
             (
                 CommandBody::CutRetention { chapter },
-                actor(retain.get_by()),
+                decode_actor(retain.get_by()),
             )
         }
         Body::add_authority(add) => (
             CommandBody::AddAuthority {
                 certificate: add.get_certificate().to_vec(),
             },
-            actor(add.get_by()),
+            decode_actor(add.get_by()),
         ),
         Body::retire_authority(retire) => (
-            membership::retire_authority(&retire)?,
-            actor(retire.get_by()),
+            membership::decode_retire_authority(&retire)?,
+            decode_actor(retire.get_by()),
         ),
     })
 }
 
-fn asking_for(fact: &proto::Fact) -> Result<CommandBody, WireError> {
-    CommandBody::asking_for(decode_fact(fact)?).ok_or(WireError::Field("event"))
+fn command_for_fact(fact: &proto::Fact) -> Result<CommandBody, WireError> {
+    CommandBody::from_event(decode_fact(fact)?).ok_or(WireError::Field("event"))
 }
 
 fn decode_fact(fact: &proto::Fact) -> Result<Event, WireError> {
@@ -459,7 +459,7 @@ pub fn decode_outcome(bytes: &[u8]) -> Outcome {
             let remedy = Some(message.take_remedy()).filter(|remedy| !remedy.is_empty());
             let host = HostId::new(message.get_unprobed_host());
             let network = message.take_unprobed_network();
-            let address = address(message.get_unprobed_address()).ok();
+            let address = decode_address(message.get_unprobed_address()).ok();
             let unprobed = address.map(|address| {
                 Box::new(Unprobed {
                     host,
@@ -493,7 +493,7 @@ fn address_bytes(address: IpAddr) -> Vec<u8> {
     }
 }
 
-fn address(bytes: &[u8]) -> Result<IpAddr, WireError> {
+fn decode_address(bytes: &[u8]) -> Result<IpAddr, WireError> {
     if let Ok(octets) = <[u8; 4]>::try_from(bytes) {
         return Ok(IpAddr::V4(Ipv4Addr::from(octets)));
     }
@@ -501,9 +501,9 @@ fn address(bytes: &[u8]) -> Result<IpAddr, WireError> {
     Ok(IpAddr::V6(Ipv6Addr::from(octets)))
 }
 
-fn network(bytes: &[u8], prefix_length: u32) -> Result<IpNet, WireError> {
+fn decode_network(bytes: &[u8], prefix_length: u32) -> Result<IpNet, WireError> {
     let length = u8::try_from(prefix_length).map_err(|_| WireError::Field("prefix length"))?;
-    IpNet::new(address(bytes)?, length).map_err(|_| WireError::Field("prefix length"))
+    IpNet::new(decode_address(bytes)?, length).map_err(|_| WireError::Field("prefix length"))
 }
 
 /// Encodes the actor of a command. The field is left out for the cluster itself, so that
@@ -590,7 +590,7 @@ pub fn actor_bytes(by: &Actor) -> Vec<u8> {
 }
 
 /// Decodes the result of [`actor_bytes`].
-pub fn actor(bytes: &[u8]) -> Actor {
+pub fn decode_actor(bytes: &[u8]) -> Actor {
     if bytes.is_empty() {
         Actor::System
     } else {

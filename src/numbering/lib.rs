@@ -33,14 +33,14 @@ pub const MIN_DIGITS: usize = 7;
 const UNASSIGNED_DIGITS: usize = 9;
 /// Countries whose ordinary numbers cost so little that no carrier shares revenue with a thief.
 /// The list is model-labelled.
-const CHEAP: &str = "AT AU BE BR CA CH CN CZ DE DK ES FI FR GB GR HK HU IE IL IN IS IT JP KR LU MX MY NL NO NZ PL PR PT RO SE SG SK TW US";
+const CHEAP_COUNTRIES: &str = "AT AU BE BR CA CH CN CZ DE DK ES FI FR GB GR HK HU IE IL IN IS IT JP KR LU MX MY NL NO NZ PL PR PT RO SE SG SK TW US";
 
 /// How one telephone system dials, and where it may call.
 #[derive(Clone)]
 pub struct Plan {
     home: Option<&'static Region>,
     /// The home country, and the countries that are treated like it.
-    free: Vec<&'static Region>,
+    free_regions: Vec<&'static Region>,
     format: TrunkFormat,
     emergency: BTreeSet<&'static str>,
 }
@@ -58,7 +58,7 @@ pub struct TrunkFormat {
 
 /// How one domestic number was written.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Written {
+pub struct WrittenForm {
     pub prefix: String,
     /// Whether the number began with its calling code, without a plus or an exit code.
     pub is_e164: bool,
@@ -66,7 +66,7 @@ pub struct Written {
 
 /// The classification of a dialled number.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Reading {
+pub enum Classification {
     /// An ordinary or short domestic number, or a number of a country that is treated like the home
     /// country.
     AtHome,
@@ -104,7 +104,7 @@ impl Plan {
             .collect();
         Self {
             home,
-            free,
+            free_regions: free,
             format,
             emergency: region::emergency_numbers(home),
         }
@@ -121,7 +121,7 @@ impl Plan {
 /// same calling code.
 pub fn home_of(own_number: &str, dialled: &str) -> Option<Country> {
     let assigned =
-        |digits: &str| Number::with_code(digits, Spelling::E164).filter(Number::is_assigned);
+        |digits: &str| Number::parse_with_calling_code(digits, Spelling::E164).filter(Number::is_assigned);
     let own_number = normalise_dialled(own_number);
     if let Some(digits) = own_number.strip_prefix('+') {
         return assigned(digits)?.region.country;
@@ -140,8 +140,8 @@ pub fn home_of(own_number: &str, dialled: &str) -> Option<Country> {
 /// Whether `country` can be the home country of a system with this caller id.
 pub fn may_be_at_home(own_number: &str, country: Country) -> bool {
     let plan = Plan::new(Some(country), &[], TrunkFormat::default());
-    let (reading, written) = plan.examine(own_number);
-    reading == Reading::AtHome && written.is_some_and(|written| written.prefix.is_empty())
+    let (reading, written) = plan.classify_with_form(own_number);
+    reading == Classification::AtHome && written.is_some_and(|written| written.prefix.is_empty())
 }
 
 /// Whether this country's numbering plan is known.
@@ -152,7 +152,7 @@ pub fn has_plan(country: Country) -> bool {
 /// Whether calls to this destination are too cheap for toll fraud.
 pub fn is_cheap(toll: Toll) -> bool {
     static COUNTRIES: LazyLock<BTreeSet<Country>> =
-        LazyLock::new(|| CHEAP.split(' ').filter_map(Country::read).collect());
+        LazyLock::new(|| CHEAP_COUNTRIES.split(' ').filter_map(Country::read).collect());
     !toll.is_premium
         && toll
             .country
@@ -161,16 +161,16 @@ pub fn is_cheap(toll: Toll) -> bool {
 
 /// The destinations that a server may not call.
 #[derive(Debug, Clone, Copy)]
-pub struct Closed<'a> {
+pub struct ClosedDestinations<'a> {
     /// Whether all foreign and premium destinations are closed.
     pub is_home_only: bool,
     /// The destinations that a burst of calls has closed.
     pub stop: Option<&'a TollStop>,
 }
 
-impl Closed<'_> {
+impl ClosedDestinations<'_> {
     /// Whether calls to this destination are blocked.
-    pub fn has(self, toll: Toll) -> bool {
+    pub fn is_closed(self, toll: Toll) -> bool {
         let is_unusual =
             |spared: &Vec<Toll>| !is_cheap(toll) && spared.binary_search(&toll).is_err();
         let stops = |stop: &TollStop| {

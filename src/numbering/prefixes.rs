@@ -5,9 +5,9 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use crate::region::{MAX_EXIT, NANP, Region, SPLIT_CODES};
+use crate::region::{MAX_EXIT_CODE_LENGTH, NANP, Region, SPLIT_CODES};
 use crate::spelling::COMMON_EXIT;
-use crate::{Closed, MIN_DIGITS, Plan, UNASSIGNED_DIGITS};
+use crate::{ClosedDestinations, MIN_DIGITS, Plan, UNASSIGNED_DIGITS};
 
 /// How a plus is written in a URI.
 const PLUSES: [&str; 3] = ["+", "%2B", "%2b"];
@@ -34,11 +34,11 @@ type Verdicts = BTreeMap<String, bool>;
 impl Plan {
     /// The prefixes for the filter; empty without a home. A number that matches none of them
     /// passes.
-    pub fn prefixes(&self, closed: Closed<'_>) -> Vec<Prefix> {
+    pub fn prefixes(&self, closed: ClosedDestinations<'_>) -> Vec<Prefix> {
         let Some(home) = self.home else {
             return Vec::new();
         };
-        let unprefixed = self.without_lead(home, closed);
+        let unprefixed = self.prefixes_without_lead(home, closed);
         let trunk_prefixes = Vec::from_iter(
             self.format
                 .prefixes
@@ -83,9 +83,9 @@ impl Plan {
         prefixes
     }
 
-    fn without_lead(&self, home: &Region, closed: Closed<'_>) -> Vec<Prefix> {
+    fn prefixes_without_lead(&self, home: &Region, closed: ClosedDestinations<'_>) -> Vec<Prefix> {
         let code = home.code().to_string();
-        let exits = self.exits(home);
+        let exits = self.exit_codes(home);
         let mut prefixes = Vec::new();
         for (start, is_toll) in self.verdicts(home, closed) {
             let mut add = |text: String, digits: usize| {
@@ -129,7 +129,7 @@ impl Plan {
         prefixes
     }
 
-    fn verdicts(&self, home: &Region, closed: Closed<'_>) -> Verdicts {
+    fn verdicts(&self, home: &Region, closed: ClosedDestinations<'_>) -> Verdicts {
         let is_closed = |code: u16, national: &str| {
             Region::of_number(code, national).is_some_and(|region| {
                 let spared = if closed.is_home_only {
@@ -140,7 +140,7 @@ impl Plan {
                 let is_premium_usual =
                     spared.is_some_and(|spared| spared.contains(&region.toll(true)));
                 let is_domestic = code == home.code() && self.may_begin_national(national);
-                closed.has(region.toll(false))
+                closed.is_closed(region.toll(false))
                     && !(self.is_free(region) || is_premium_usual || is_domestic)
             })
         };
@@ -148,7 +148,7 @@ impl Plan {
         for first in '1'..='9' {
             let codes = Region::codes().filter(|code| code.to_string().starts_with(first));
             let starts =
-                codes.flat_map(|code| areas(code).into_iter().map(move |area| (code, area)));
+                codes.flat_map(|code| area_prefixes(code).into_iter().map(move |area| (code, area)));
             let by_area = Verdicts::from_iter(
                 starts.map(|(code, area)| (format!("{code}{area}"), is_closed(code, &area))),
             );
@@ -164,7 +164,7 @@ impl Plan {
         // The home's calling code must also outrank the prefixes of another exit code that it
         // begins.
         verdicts.entry(home.code().to_string()).or_insert(false);
-        if closed.has(home.toll(true)) {
+        if closed.is_closed(home.toll(true)) {
             let starts = (100..1_000).map(|start: u16| start.to_string());
             let premium = starts
                 .filter(|start| home.premium().can_begin(start) && !self.may_begin_national(start));
@@ -175,10 +175,10 @@ impl Plan {
 
     /// The exit codes to match: 00, the shortest ones of the home country, a plus, and the empty
     /// one if the trunk uses E.164.
-    fn exits(&self, home: &Region) -> Vec<String> {
+    fn exit_codes(&self, home: &Region) -> Vec<String> {
         let mut exits = vec![COMMON_EXIT.to_owned()];
         let mut starts = vec![String::new()];
-        for _ in 0..MAX_EXIT {
+        for _ in 0..MAX_EXIT_CODE_LENGTH {
             let longer = starts
                 .iter()
                 .flat_map(|start| ('0'..='9').map(move |digit| format!("{start}{digit}")));
@@ -221,7 +221,7 @@ impl Plan {
 }
 
 /// The first digits that tell the countries of a calling code apart.
-fn areas(code: u16) -> Vec<String> {
+fn area_prefixes(code: u16) -> Vec<String> {
     let range = match code {
         NANP => 200..1_000,
         _ if SPLIT_CODES.contains(&code) => 0..10,
@@ -246,7 +246,7 @@ fn has_other_exit(home: &Region, exit: &str, text: &str) -> bool {
     let is_exit = exit.is_empty() && home.exits().can_begin(text);
     begins_longer
         || is_exit
-        || (1..=MAX_EXIT)
+        || (1..=MAX_EXIT_CODE_LENGTH)
             .filter(|length| *length != exit.len())
             .any(calls_home)
 }

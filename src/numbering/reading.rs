@@ -4,7 +4,7 @@ use log_format::event::TrunkPrefixes;
 
 use crate::region::{Region, SPLIT_CODES};
 use crate::spelling::{E164_DIGITS, Number, Spelling, is_digits, normalise_dialled};
-use crate::{Costly, MIN_DIGITS, Plan, Reading, UNASSIGNED_DIGITS, Written};
+use crate::{Costly, MIN_DIGITS, Plan, Classification, UNASSIGNED_DIGITS, WrittenForm};
 
 /// How many digits after the calling code determine whether a number is premium-rate, or which
 /// country of [`SPLIT_CODES`] it belongs to.
@@ -15,13 +15,13 @@ type NumberAt = (usize, Number);
 
 impl Plan {
     /// Classifies a dialled number.
-    pub fn read(&self, dialled: &str) -> Reading {
-        self.examine(dialled).0
+    pub fn classify(&self, dialled: &str) -> Classification {
+        self.classify_with_form(dialled).0
     }
 
     /// Classifies a number, and also returns how it is written if it is a valid domestic one. A
     /// prefix that the plan does not have yet is only a guess.
-    pub fn examine(&self, dialled: &str) -> (Reading, Option<Written>) {
+    pub fn classify_with_form(&self, dialled: &str) -> (Classification, Option<WrittenForm>) {
         let text = normalise_dialled(dialled);
         let starts = self.starts_in(&text);
         let numbers_from = |start: usize| self.numbers_at(&text, start);
@@ -30,12 +30,12 @@ impl Plan {
             .iter()
             .find(|(_, number)| self.is_domestic(number))
         {
-            return (Reading::AtHome, written(&text, candidate));
+            return (Classification::AtHome, written_form(&text, candidate));
         }
         let start = starts.first().copied().unwrap_or_default();
         let rest = text.get(start..).unwrap_or_default();
         if rest.bytes().filter(u8::is_ascii_digit).count() < MIN_DIGITS {
-            return (Reading::AtHome, None);
+            return (Classification::AtHome, None);
         }
         let later_numbers = Vec::from_iter(
             (1..=TrunkPrefixes::MAX_LENGTH)
@@ -44,7 +44,7 @@ impl Plan {
         );
         let first_numbers =
             Vec::from_iter(at_known_starts.into_iter().filter(|(at, _)| *at == start));
-        let foreign = self.likeliest(&text, &first_numbers, &later_numbers);
+        let foreign = self.likeliest_foreign_number(&text, &first_numbers, &later_numbers);
         let may_be_prefixed =
             |candidate: &&NumberAt| self.may_be_prefixed(&text, candidate, foreign);
         let guesses = Vec::from_iter(later_numbers.iter().filter(may_be_prefixed));
@@ -53,15 +53,15 @@ impl Plan {
             .find(|guess| foreign.is_none_or(|foreign| self.outweighs(guess, foreign)));
         let foreign = if guess.is_none() { foreign } else { None };
         match foreign {
-            Some(candidate) => (self.judge(&text, candidate, guesses.is_empty()), None),
+            Some(candidate) => (self.classify_foreign(&text, candidate, guesses.is_empty()), None),
             None => {
                 let is_local = self.home.is_some() && is_local(rest, &first_numbers);
                 let reading = if is_local {
-                    Reading::AtHome
+                    Classification::AtHome
                 } else {
-                    Reading::Unreadable
+                    Classification::Unreadable
                 };
-                (reading, guess.and_then(|guess| written(&text, guess)))
+                (reading, guess.and_then(|guess| written_form(&text, guess)))
             }
         }
     }
@@ -95,7 +95,7 @@ impl Plan {
     /// The likeliest reading of a text that is not a domestic number. `first` are the candidates at
     /// its start, and `later` those after a service code, an outside-line prefix or a carrier
     /// selection code.
-    fn likeliest<'a>(
+    fn likeliest_foreign_number<'a>(
         &self,
         text: &str,
         first: &'a [NumberAt],
@@ -111,7 +111,7 @@ impl Plan {
                 .is_some_and(|lead| lead.ends_with(['*', '#']));
             let is_abroad = number.exit_length().is_some() && number.national.len() >= MIN_DIGITS;
             !self.is_domestic(number)
-                && (is_abroad || follows_sign || (follows_code && self.is_whole(number)))
+                && (is_abroad || follows_sign || (follows_code && self.is_full_national_number(number)))
         };
         let is_assigned = |(_, number): &&NumberAt| number.is_assigned();
         let is_plausible = |(_, number): &&NumberAt| self.is_plausible(number);
@@ -137,16 +137,16 @@ impl Plan {
             Spelling::International(_) => digits >= UNASSIGNED_DIGITS,
             Spelling::E164 => self.format.is_e164 && number.has_possible_length(),
             Spelling::National | Spelling::Bare => {
-                !self.is_free(number.region) && self.is_whole(number)
+                !self.is_free(number.region) && self.is_full_national_number(number)
             }
         }
     }
 
     /// Whether a number with the home country's calling code includes its area code, and is written
     /// in the usual way.
-    fn is_whole(&self, number: &Number) -> bool {
+    fn is_full_national_number(&self, number: &Number) -> bool {
         self.home.is_some_and(|home| {
-            let is_usual = number.spelling != Spelling::Bare || home.is_bare_usual();
+            let is_usual = number.spelling != Spelling::Bare || home.usually_omits_national_prefix();
             is_usual && home.usual_length() <= number.national.len() && number.has_possible_length()
         })
     }
@@ -155,7 +155,7 @@ impl Plan {
     fn may_be_prefixed(&self, text: &str, placed: &NumberAt, foreign: Option<&NumberAt>) -> bool {
         let (at, number) = placed;
         let is_foreign_after_all = foreign
-            .is_some_and(|foreign| foreign.1.has_possible_length() && is_in_exit(*at, foreign));
+            .is_some_and(|foreign| foreign.1.has_possible_length() && is_in_exit_code(*at, foreign));
         // Carriers ignore digits after a complete number, so a fraudster may append a domestic
         // number to a foreign one.
         let follows_whole_number = || {
@@ -165,7 +165,7 @@ impl Plan {
         };
         !is_foreign_after_all
             && self.is_domestic(number)
-            && self.is_whole(number)
+            && self.is_full_national_number(number)
             && !follows_whole_number()
     }
 
@@ -183,16 +183,16 @@ impl Plan {
                 has_code
             };
         }
-        let is_weak = is_in_exit(*guess_at, placed)
+        let is_weak = is_in_exit_code(*guess_at, placed)
             || (guess.spelling == Spelling::Bare && foreign.has_possible_length());
         !(is_confirmed && is_weak)
     }
 
-    fn judge(&self, text: &str, placed: &NumberAt, has_no_other_reading: bool) -> Reading {
+    fn classify_foreign(&self, text: &str, placed: &NumberAt, has_no_other_reading: bool) -> Classification {
         let (at, number) = placed;
         let is_premium = number.is_premium();
         if self.is_free(number.region) && !is_premium {
-            return Reading::AtHome;
+            return Classification::AtHome;
         }
         let emergency = self
             .emergency
@@ -212,12 +212,12 @@ impl Plan {
         };
         if emergency.is_some_and(|emergency| !number.is_assigned() && !is_added_to_whole(emergency))
         {
-            return Reading::Unreadable;
+            return Classification::Unreadable;
         }
         let is_split = SPLIT_CODES.contains(&number.region.code());
         let needs_digits = is_premium || is_split || number.exit_length().is_none();
         let lead = text.get(..*at).unwrap_or_default().to_owned();
-        Reading::Costly(Costly {
+        Classification::Costly(Costly {
             toll: number.region.toll(is_premium),
             rest: number.national.len().saturating_sub(if needs_digits {
                 DECIDING_DIGITS
@@ -245,7 +245,7 @@ impl Plan {
     }
 
     pub(crate) fn is_free(&self, region: &Region) -> bool {
-        self.free.iter().any(|free| has_rates_of(free, region))
+        self.free_regions.iter().any(|free| has_rates_of(free, region))
     }
 }
 
@@ -259,7 +259,7 @@ fn has_rates_of(one: &Region, other: &Region) -> bool {
 
 /// Whether the offset `at` is within the exit code of a foreign number. The second zero of 00 looks
 /// like a national prefix.
-fn is_in_exit(at: usize, placed: &NumberAt) -> bool {
+fn is_in_exit_code(at: usize, placed: &NumberAt) -> bool {
     let (start, foreign) = placed;
     (*start..=start + foreign.exit_length().unwrap_or_default()).contains(&at)
 }
@@ -269,18 +269,18 @@ fn is_in_exit(at: usize, placed: &NumberAt) -> bool {
 fn is_local(text: &str, numbers: &[NumberAt]) -> bool {
     let is_in_new_range = |(_, number): &NumberAt| {
         let is_national = matches!(number.spelling, Spelling::National | Spelling::Bare);
-        let is_usual = number.spelling != Spelling::Bare || number.region.is_bare_usual();
+        let is_usual = number.spelling != Spelling::Bare || number.region.usually_omits_national_prefix();
         let has_usual_length = number.national.len() == number.region.usual_length();
         is_national && is_usual && has_usual_length
     };
     (is_digits(text) && text.len() < E164_DIGITS) || numbers.iter().any(is_in_new_range)
 }
 
-fn written(text: &str, placed: &NumberAt) -> Option<Written> {
+fn written_form(text: &str, placed: &NumberAt) -> Option<WrittenForm> {
     let (at, number) = placed;
     let prefix = text.get(..*at)?.to_owned();
     let is_valid_prefix = TrunkPrefixes::are_valid(std::slice::from_ref(&prefix));
-    is_valid_prefix.then_some(Written {
+    is_valid_prefix.then_some(WrittenForm {
         prefix,
         is_e164: number.spelling == Spelling::E164,
     })

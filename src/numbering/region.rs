@@ -15,7 +15,7 @@ pub(crate) const NANP: u16 = 1;
 /// The calling codes that are shared by countries with different rates.
 pub(crate) const SPLIT_CODES: [u16; 2] = [NANP, 7];
 /// The maximum length of an exit code, including a carrier selection code.
-pub(crate) const MAX_EXIT: usize = 8;
+pub(crate) const MAX_EXIT_CODE_LENGTH: usize = 8;
 /// A line for each region: its code, and its emergency numbers.
 const EMERGENCY_NUMBERS: &str = include_str!("emergency.txt");
 /// A three-digit emergency number that this many regions have is never blocked in any region.
@@ -117,12 +117,12 @@ impl Region {
 
     pub(crate) fn ordinary(&self) -> &Pattern {
         self.ordinary
-            .get_or_init(|| Pattern::any_of(self.ordinary_kinds().map(source)))
+            .get_or_init(|| Pattern::any_of(self.ordinary_kinds().map(pattern_source)))
     }
 
     pub(crate) fn premium(&self) -> &Pattern {
         self.premium
-            .get_or_init(|| Pattern::any_of(self.data.descriptors().premium_rate().map(source)))
+            .get_or_init(|| Pattern::any_of(self.data.descriptors().premium_rate().map(pattern_source)))
     }
 
     pub(crate) fn exits(&self) -> &Pattern {
@@ -168,7 +168,7 @@ impl Region {
     }
 
     /// Whether full numbers are usually written without a national prefix in this region.
-    pub(crate) fn is_bare_usual(&self) -> bool {
+    pub(crate) fn usually_omits_national_prefix(&self) -> bool {
         let is_bare = |example: &str| {
             let fits = |format: &&Format| {
                 let areas = format.leading_digits().last();
@@ -194,7 +194,7 @@ impl Region {
     }
 }
 
-fn source(kind: &'static Descriptor) -> &'static str {
+fn pattern_source(kind: &'static Descriptor) -> &'static str {
     kind.national_number().as_str()
 }
 

@@ -1,7 +1,7 @@
 //! Finds the ways to read a string of digits as a telephone number that begins at its first
 //! character.
 
-use crate::region::{MAX_EXIT, NANP, Region};
+use crate::region::{MAX_EXIT_CODE_LENGTH, NANP, Region};
 use crate::{MIN_DIGITS, Plan};
 
 /// The exit code that SIP carriers accept in all countries.
@@ -34,7 +34,7 @@ pub(crate) struct Number {
 impl Number {
     /// Parses digits that begin with a calling code. The number need not be assigned, since
     /// fraudsters favour ranges that no plan lists.
-    pub(crate) fn with_code(digits: &str, spelling: Spelling) -> Option<Self> {
+    pub(crate) fn parse_with_calling_code(digits: &str, spelling: Spelling) -> Option<Self> {
         (!digits.starts_with('0') && is_digits(digits)).then_some(())?;
         (1..=3).find_map(|length| {
             let (code, national) = digits.split_at_checked(length)?;
@@ -84,12 +84,12 @@ impl Plan {
     /// The numbers that a text may be, the likeliest first.
     pub(crate) fn numbers_in(&self, text: &str) -> Vec<Number> {
         if let Some(digits) = text.strip_prefix('+') {
-            return Vec::from_iter(Number::with_code(digits, Spelling::International(1)));
+            return Vec::from_iter(Number::parse_with_calling_code(digits, Spelling::International(1)));
         }
         if text.len() < MIN_DIGITS || !is_digits(text) {
             return Vec::new();
         }
-        let mut numbers = Vec::from_iter(self.behind_exits(text));
+        let mut numbers = Vec::from_iter(self.numbers_after_exit_codes(text));
         let Some(home) = self.home else {
             return numbers;
         };
@@ -103,7 +103,7 @@ impl Plan {
         let has_home_calling_code = text.starts_with(&home.code().to_string());
         let may_be_e164 = has_home_calling_code || text.len() >= E164_DIGITS;
         let e164 = if may_be_e164 {
-            Number::with_code(text, Spelling::E164)
+            Number::parse_with_calling_code(text, Spelling::E164)
         } else {
             None
         };
@@ -112,7 +112,7 @@ impl Plan {
         } else {
             None
         };
-        let by_likelihood = if home.is_bare_usual() {
+        let by_likelihood = if home.usually_omits_national_prefix() {
             [bare, e164]
         } else {
             [e164, bare]
@@ -124,16 +124,16 @@ impl Plan {
     /// Whether numbers without any prefix are plausible. They are not on a trunk that expects a
     /// calling code, in a country that needs a national prefix.
     pub(crate) fn takes_bare_numbers(&self) -> bool {
-        !self.format.is_e164 || self.home.is_some_and(Region::is_bare_usual)
+        !self.format.is_e164 || self.home.is_some_and(Region::usually_omits_national_prefix)
     }
 
-    fn behind_exits(&self, digits: &str) -> impl Iterator<Item = Number> {
+    fn numbers_after_exit_codes(&self, digits: &str) -> impl Iterator<Item = Number> {
         let is_home_exit_code = |exit: &str| self.home.is_some_and(|home| home.exits().matches(exit));
-        (1..=MAX_EXIT).rev().filter_map(move |length| {
+        (1..=MAX_EXIT_CODE_LENGTH).rev().filter_map(move |length| {
             let (exit, rest) = digits.split_at_checked(length)?;
             let is_exit = exit == COMMON_EXIT || is_home_exit_code(exit);
             (is_exit || exit == AMERICAN_EXIT).then_some(())?;
-            Number::with_code(rest, Spelling::International(length))
+            Number::parse_with_calling_code(rest, Spelling::International(length))
                 .filter(|number| is_exit || number.is_assigned())
         })
     }

@@ -5,7 +5,7 @@ use phonenumber::Mode;
 use super::pattern::Pattern;
 use super::*;
 
-const HOME_ONLY: Closed<'_> = Closed {
+const HOME_ONLY: ClosedDestinations<'_> = ClosedDestinations {
     is_home_only: true,
     stop: None,
 };
@@ -33,11 +33,11 @@ fn plan_with_trunk_prefix(home: &str, prefix: &str, is_e164: bool) -> Plan {
 
 /// The destination of a costly number, an empty text for a domestic one, or `?` for an unreadable
 /// one.
-fn read(plan: &Plan, dialled: &str) -> String {
-    match plan.read(dialled) {
-        Reading::AtHome => String::new(),
-        Reading::Costly(costly) => costly.toll.to_string(),
-        Reading::Unreadable => "?".to_owned(),
+fn toll_text(plan: &Plan, dialled: &str) -> String {
+    match plan.classify(dialled) {
+        Classification::AtHome => String::new(),
+        Classification::Costly(costly) => costly.toll.to_string(),
+        Classification::Unreadable => "?".to_owned(),
     }
 }
 
@@ -58,12 +58,12 @@ fn is_refused(plan: &Plan, prefixes: &[Prefix], dialled: &str) -> bool {
             .any(|emergency| dialled.ends_with(emergency))
 }
 
-fn expect_agreement(plan: &Plan, closed: Closed<'_>, numbers: &[(&str, &str)]) {
+fn expect_agreement(plan: &Plan, closed: ClosedDestinations<'_>, numbers: &[(&str, &str)]) {
     let prefixes = plan.prefixes(closed);
     for (dialled, toll) in numbers {
-        assert_eq!(read(plan, dialled), *toll, "{dialled}");
+        assert_eq!(toll_text(plan, dialled), *toll, "{dialled}");
         let is_closed =
-            matches!(plan.read(dialled), Reading::Costly(costly) if closed.has(costly.toll));
+            matches!(plan.classify(dialled), Classification::Costly(costly) if closed.is_closed(costly.toll));
         assert_eq!(is_refused(plan, &prefixes, dialled), is_closed, "{dialled}");
     }
 }
@@ -156,7 +156,7 @@ fn a_burst_closes_new_destinations_and_later_only_its_own() {
         ("0305550199", ""),
     ];
     for (stop, is_cuba_closed) in [(&wide, true), (&narrow, false)] {
-        let closed = Closed {
+        let closed = ClosedDestinations {
             is_home_only: false,
             stop: Some(stop),
         };
@@ -167,7 +167,7 @@ fn a_burst_closes_new_destinations_and_later_only_its_own() {
             toll(90, "TR"),
             toll(33, "FR"),
         ]
-        .map(|toll| closed.has(toll));
+        .map(|toll| closed.is_closed(toll));
         assert_eq!(verdicts, [true, is_cuba_closed, false, false]);
     }
 }
@@ -191,7 +191,7 @@ fn a_foreign_number_is_found_behind_what_a_thief_puts_before_it() {
         ("GB", "14100252901234501", "+252 SO"),
         ("RU", "8821612345678", "+882"),
     ] {
-        assert_eq!(read(&plan(home, &[]), dialled), toll, "{dialled} in {home}");
+        assert_eq!(toll_text(&plan(home, &[]), dialled), toll, "{dialled} in {home}");
     }
 }
 
@@ -206,11 +206,11 @@ fn a_domestic_number_behind_an_unknown_prefix_is_unreadable_and_names_that_prefi
         ("US", "*67", "2125550100"),
         ("GB", "99901", "+442079460100"),
     ] {
-        let (reading, written) = plan(home, &[]).examine(&format!("{prefix}{number}"));
+        let (reading, written) = plan(home, &[]).classify_with_form(&format!("{prefix}{number}"));
         let found = written.map(|written| written.prefix);
         assert_eq!(
             (reading, found.as_deref()),
-            (Reading::Unreadable, Some(prefix)),
+            (Classification::Unreadable, Some(prefix)),
             "{prefix} {number}"
         );
     }
@@ -224,7 +224,7 @@ fn without_a_home_only_a_clear_foreign_number_is_read() {
         "01174960101",
         "6645550101",
     ]
-    .map(|dialled| read(&plan("", &[]), dialled));
+    .map(|dialled| toll_text(&plan("", &[]), dialled));
     assert_eq!(readings, ["+252 SO", "+252 SO", "?", "?"]);
 }
 
@@ -265,7 +265,7 @@ impl Prng {
         (0..count).map(|_| self.below(10).to_string()).collect()
     }
 
-    fn number_of(&mut self, pattern: &Pattern) -> String {
+    fn random_number_matching(&mut self, pattern: &Pattern) -> String {
         let mut number = String::new();
         loop {
             let first = self.below(10);
@@ -284,8 +284,8 @@ fn countries() -> impl Iterator<Item = &'static Region> {
         .filter(|region| region.country.is_some())
 }
 
-fn some_exit(region: &Region, prng: &mut Prng) -> String {
-    prng.number_of(region.exits())
+fn random_exit_code(region: &Region, prng: &mut Prng) -> String {
+    prng.random_number_matching(region.exits())
 }
 
 #[test]
@@ -300,24 +300,24 @@ fn no_valid_domestic_number_of_any_region_is_costly_or_refused() {
         let code = region.code();
         for kind in region.ordinary_kinds() {
             let pattern = Pattern::any_of([kind.national_number().as_str()]);
-            for national in [0; DRAWS].map(|_| prng.number_of(&pattern)) {
+            for national in [0; DRAWS].map(|_| prng.random_number_matching(&pattern)) {
                 let starts = [
                     String::new(),
                     region.data.national_prefix().unwrap_or_default().to_owned(),
                     format!("{code}"),
                     format!("+{code}"),
                     format!("00{code}"),
-                    format!("{}{code}", some_exit(region, &mut prng)),
+                    format!("{}{code}", random_exit_code(region, &mut prng)),
                 ];
                 for dialled in starts.map(|start| start + &national) {
                     count += 1;
-                    if plan.read(&dialled) != Reading::AtHome
+                    if plan.classify(&dialled) != Classification::AtHome
                         || is_refused(&plan, &prefixes, &dialled)
                     {
                         wrong.push(format!(
                             "{} {dialled} {}",
                             region.data.id(),
-                            read(&plan, &dialled)
+                            toll_text(&plan, &dialled)
                         ));
                     }
                 }
@@ -344,7 +344,7 @@ fn a_mobile_number_as_the_library_prints_it_for_its_country_is_at_home() {
         };
         let printed = number.format().mode(Mode::National).to_string();
         assert_eq!(
-            read(&plan(region.data.id(), &[]), &printed),
+            toll_text(&plan(region.data.id(), &[]), &printed),
             "",
             "{printed} in {}",
             region.data.id()
@@ -370,13 +370,13 @@ fn no_emergency_number_of_any_region_is_stopped_behind_any_prefix() {
                 "00",
                 "*67",
                 "9",
-                &some_exit(region, &mut prng),
+                &random_exit_code(region, &mut prng),
                 &format!("+{}", region.code()),
             ];
             for start in starts {
                 let length = prng.below(13);
                 let dialled = format!("{start}{}{emergency}", prng.digits(length));
-                let is_ended = matches!(plan.read(&dialled), Reading::Costly(costly) if !costly.may_be_emergency);
+                let is_ended = matches!(plan.classify(&dialled), Classification::Costly(costly) if !costly.may_be_emergency);
                 assert!(
                     !is_ended && !is_refused(&plan, &prefixes, &dialled),
                     "{dialled} in {}",

@@ -57,7 +57,7 @@ pub fn query<T>(
     read: impl Fn(&[u8]) -> Option<T>,
 ) -> io::Result<Vec<T>> {
     let mut request = Writer::default();
-    let start = request.begin(kind, flags | NLM_F_REQUEST, 0);
+    let start = request.begin_message(kind, flags | NLM_F_REQUEST, 0);
     request.extend(body);
     request.end_message(start);
     for _ in 0..MAX_DUMP_ATTEMPTS {

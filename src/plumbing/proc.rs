@@ -51,10 +51,10 @@ pub struct Mount {
 /// The mounts that this process sees, in the kernel's order. No file system is accessed, so a hung
 /// one cannot block the call.
 pub fn mounts() -> io::Result<Vec<Mount>> {
-    Ok(mounts_in(&fs::read("/proc/self/mountinfo")?))
+    Ok(parse_mounts(&fs::read("/proc/self/mountinfo")?))
 }
 
-fn mounts_in(table: &[u8]) -> Vec<Mount> {
+fn parse_mounts(table: &[u8]) -> Vec<Mount> {
     let mount = |line: &[u8]| {
         let info = MountInfo::from_line(&escaped(line)).ok()?;
         let source = unescaped(info.mount_source.as_deref().unwrap_or("none"));
@@ -131,10 +131,10 @@ pub struct ProcessorTicks {
 
 /// Reads `/proc/stat`.
 pub fn processor_ticks() -> Option<ProcessorTicks> {
-    ticks_in(File::open("/proc/stat").ok()?)
+    parse_ticks(File::open("/proc/stat").ok()?)
 }
 
-fn ticks_in(table: impl Read) -> Option<ProcessorTicks> {
+fn parse_ticks(table: impl Read) -> Option<ProcessorTicks> {
     let KernelStats {
         total, cpu_time, ..
     } = KernelStats::from_read(table, &SYSTEM).ok()?;
@@ -188,12 +188,12 @@ pub fn sockets(protocol: Protocol) -> impl Iterator<Item = Socket> {
         .into_iter()
         .flatten()
         .flat_map(lines)
-        .filter_map(move |line| socket_in(&line, protocol))
+        .filter_map(move |line| parse_socket(&line, protocol))
 }
 
 /// Parses one line of a table of sockets. The UDP table has the same columns and states as the TCP
 /// table.
-fn socket_in(line: &str, protocol: Protocol) -> Option<Socket> {
+fn parse_socket(line: &str, protocol: Protocol) -> Option<Socket> {
     let with_heading = format!("\n{line}");
     let entry = TcpNetEntries::from_read(with_heading.as_bytes(), &SYSTEM)
         .ok()?
@@ -223,7 +223,7 @@ mod tests {
 
     #[test]
     fn a_mount_point_may_have_any_bytes_and_an_odd_line_costs_only_itself() {
-        let mounts = mounts_in(
+        let mounts = parse_mounts(
             b"30 1 8:1 / /srv/B\xfcro rw,relatime shared:1 - ext4 /dev/sda1 rw,emergency_ro\n\
               odd\n\
               31 1 0:5 / /srv/a\\040b\\011c\\012d\\134040\xc3\xa9 ro - nfs4 nas:/my\\040share rw\n\
@@ -262,12 +262,12 @@ mod tests {
     #[test]
     fn waiting_for_a_disk_is_no_work_and_guests_count_once() {
         let table = "cpu  30 0 15 160 25 1 2 4 20 0\ncpu0 1 1 1 1\ncpu1 1 1 1 1\nctxt 1\nbtime 1\nprocesses 1\n";
-        let ticks = ticks_in(table.as_bytes()).unwrap();
+        let ticks = parse_ticks(table.as_bytes()).unwrap();
         assert_eq!(
             (ticks.processors, ticks.busy, ticks.idle, ticks.stolen),
             (2, 52, 185, 4)
         );
-        assert!(ticks_in(&b"cpu  1 x"[..]).is_none());
+        assert!(parse_ticks(&b"cpu  1 x"[..]).is_none());
     }
 
     #[test]
@@ -308,8 +308,8 @@ mod tests {
         assert_eq!(state(Protocol::Udp, udp.local_addr()), [true, false]);
         assert_eq!(state(Protocol::Tcp, listener.local_addr()), [true, false]);
         let line = " 0: 0000000000000000FFFF00000100000A:13C4 0100007F:C350 01 0:0 0:0 0 0 0 4711";
-        let connected = socket_in(line, Protocol::Tcp).unwrap();
+        let connected = parse_socket(line, Protocol::Tcp).unwrap();
         assert!(connected.is_established && !connected.is_listening && connected.local.is_ipv4());
-        assert_eq!(socket_in(" 1: broken", Protocol::Tcp), None);
+        assert_eq!(parse_socket(" 1: broken", Protocol::Tcp), None);
     }
 }

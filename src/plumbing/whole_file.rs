@@ -11,9 +11,9 @@ use std::path::{Path, PathBuf};
 use tempfile::NamedTempFile;
 
 /// The mode of a file that only its owner may read.
-pub const PRIVATE: u32 = 0o600;
+pub const PRIVATE_MODE: u32 = 0o600;
 /// The default mode, which only the umask restricts.
-pub const USUAL: u32 = 0o666;
+pub const DEFAULT_MODE: u32 = 0o666;
 
 /// Replaces a file atomically, and syncs it to the disk.
 pub fn replace(path: &Path, bytes: &[u8], mode: u32) -> io::Result<()> {
@@ -102,11 +102,11 @@ mod tests {
         fs::write(&path, "old").unwrap();
         fs::write(&other, "kept").unwrap();
         std::os::unix::fs::symlink(&other, folder.path().join("key.pem.new")).unwrap();
-        replace(&path, b"new", PRIVATE).unwrap();
+        replace(&path, b"new", PRIVATE_MODE).unwrap();
         assert_eq!(fs::read_to_string(&path).unwrap(), "new");
         assert_eq!(
             path.metadata().unwrap().permissions().mode() & 0o777,
-            PRIVATE
+            PRIVATE_MODE
         );
         assert_eq!(fs::read_to_string(&other).unwrap(), "kept");
         assert_eq!(names(folder.path()), ["key.pem", "other"]);
@@ -118,7 +118,7 @@ mod tests {
         let path = folder.path().join("taken");
         fs::create_dir(&path).unwrap();
         assert_eq!(
-            replace(&path, b"new", USUAL).unwrap_err().kind(),
+            replace(&path, b"new", DEFAULT_MODE).unwrap_err().kind(),
             ErrorKind::IsADirectory
         );
         assert_eq!(names(folder.path()), ["taken"]);

@@ -39,7 +39,7 @@ pub(super) fn prng() -> io::Result<Prng> {
 }
 
 /// A bound UDP socket that wakes its reader every [`STOP_CHECK_INTERVAL`].
-pub(super) fn udp(listen: SocketAddr) -> io::Result<UdpSocket> {
+pub(super) fn bind_udp(listen: SocketAddr) -> io::Result<UdpSocket> {
     let socket = Socket::new(
         Domain::for_address(listen),
         Type::DGRAM,
@@ -56,7 +56,7 @@ pub(super) fn udp(listen: SocketAddr) -> io::Result<UdpSocket> {
 
 /// Waits for a datagram, to the microsecond; a socket's own timeout is rounded up to whole ticks of
 /// the kernel.
-pub(super) fn readable(socket: &UdpSocket, at_most: Duration) -> io::Result<bool> {
+pub(super) fn wait_readable(socket: &UdpSocket, at_most: Duration) -> io::Result<bool> {
     let timeout = Timespec {
         tv_sec: i64::try_from(at_most.as_secs()).unwrap_or(i64::MAX),
         tv_nsec: at_most.subsec_nanos().into(),

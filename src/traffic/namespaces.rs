@@ -113,19 +113,19 @@ impl DemoNamespace {
 
     /// The namespace's IPv4 address on the wire; the bridge has none.
     pub fn ipv4(self) -> Option<Ipv4Addr> {
-        self.number().map(|number| Ipv4Addr::new(10, 77, 0, number))
+        self.host_number().map(|number| Ipv4Addr::new(10, 77, 0, number))
     }
 
     /// The namespace's IPv6 address on the wire.
     pub fn ipv6(self) -> Option<Ipv6Addr> {
         // The decimal digits are kept: .66 is fd77::66.
-        self.number().map(|number| {
+        self.host_number().map(|number| {
             let digits = u16::from(number / 10) * 16 + u16::from(number % 10);
             Ipv6Addr::new(0xfd77, 0, 0, 0, 0, 0, 0, digits)
         })
     }
 
-    const fn number(self) -> Option<u8> {
+    const fn host_number(self) -> Option<u8> {
         match self {
             Self::Host1 => Some(11),
             Self::Host2 => Some(12),
@@ -160,10 +160,10 @@ impl Namespaces {
         let serial = NETWORKS.fetch_add(1, Ordering::SeqCst);
         let mut network = Self {
             ip: find_ip()?,
-            stem: stem(std::process::id(), serial),
+            stem: name_prefix(std::process::id(), serial),
             created: Vec::with_capacity(DemoNamespace::ALL.len()),
         };
-        let taken = names()?;
+        let taken = existing_namespace_names()?;
         for namespace in DemoNamespace::ALL {
             let name = network.name(namespace);
             if taken.contains(&name) {
@@ -182,7 +182,7 @@ impl Namespaces {
     }
 
     /// A command that will run `program` inside. Its process id is the program's own.
-    pub fn run_in(&self, namespace: DemoNamespace, program: impl AsRef<OsStr>) -> Command {
+    pub fn command_in(&self, namespace: DemoNamespace, program: impl AsRef<OsStr>) -> Command {
         let mut command = Command::new(&self.ip);
         command
             .args(["netns", "exec", &self.name(namespace)])
@@ -231,7 +231,7 @@ impl Namespaces {
         let bridge = format!(
             "link add br0 address 02:77:00:00:00:{:02x} type bridge forward_delay 0 mcast_snooping 0\n\
              link set br0 addrgenmode none\naddress flush dev eth0\nlink set eth0 master br0\nlink set br0 up\n",
-            namespace.number().unwrap_or_default()
+            namespace.host_number().unwrap_or_default()
         );
         self.batch_in(namespace, &(bridge + &addresses.replace("eth0", "br0")))
     }
@@ -241,7 +241,7 @@ impl Namespaces {
     /// # Errors
     ///
     /// When `tc` refuses.
-    pub fn shape(&self, namespace: DemoNamespace, mbps: u32) -> Result<(), NamespaceError> {
+    pub fn limit_bandwidth(&self, namespace: DemoNamespace, mbps: u32) -> Result<(), NamespaceError> {
         let tc = ["/usr/sbin/tc", "/sbin/tc"]
             .into_iter()
             .find(|path| Path::new(path).exists());
@@ -308,7 +308,7 @@ impl Namespaces {
             .to_owned();
         for namespace in DemoNamespace::ALL
             .into_iter()
-            .filter(|namespace| namespace.number().is_some())
+            .filter(|namespace| namespace.host_number().is_some())
         {
             let netns = self.name(namespace);
             wire.push_str(&format!(
@@ -384,7 +384,7 @@ impl Leftovers {
     /// When the list of names or the process table cannot be read.
     pub fn find() -> Result<Self, NamespaceError> {
         Ok(Self {
-            names: left_behind(names()?, |pid| {
+            names: left_behind(existing_namespace_names()?, |pid| {
                 Path::new("/proc").join(pid.to_string()).exists()
             }),
         })
@@ -422,14 +422,14 @@ fn creator_pid(name: &str) -> Option<u32> {
     made_by.split('.').next()?.parse().ok()
 }
 
-fn stem(pid: u32, serial: u32) -> String {
+fn name_prefix(pid: u32, serial: u32) -> String {
     match serial {
         0 => format!("{PREFIX}{pid}-"),
         later => format!("{PREFIX}{pid}.{later}-"),
     }
 }
 
-fn names() -> Result<Vec<String>, NamespaceError> {
+fn existing_namespace_names() -> Result<Vec<String>, NamespaceError> {
     match std::fs::read_dir(NETNS_DIRECTORY) {
         Ok(entries) => entries
             .map(|entry| Ok(entry?.file_name().to_string_lossy().into_owned()))
@@ -492,11 +492,11 @@ mod tests {
     #[test]
     fn names_carry_the_process_and_the_place() {
         assert_eq!(
-            stem(42, 0) + DemoNamespace::Host1.name(),
+            name_prefix(42, 0) + DemoNamespace::Host1.name(),
             "palisade-demo-42-host1"
         );
         assert_eq!(creator_pid("palisade-demo-42-host1"), Some(42));
-        assert_eq!(creator_pid(&(stem(42, 3) + "wire")), Some(42));
+        assert_eq!(creator_pid(&(name_prefix(42, 3) + "wire")), Some(42));
         for stranger in [
             "palisade-demo-42-kitchen",
             "palisade-demo-x-host1",

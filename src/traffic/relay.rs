@@ -50,7 +50,7 @@ pub enum RelayError {
 ///
 /// # Errors
 /// When the listener breaks. A connection that cannot be carried is closed and ends nothing else.
-pub fn outer(listener: &TcpListener, path: &Path, stop: &Stop) -> Result<(), RelayError> {
+pub fn run_outer(listener: &TcpListener, path: &Path, stop: &Stop) -> Result<(), RelayError> {
     listener.set_nonblocking(true).map_err(RelayError::Poll)?;
     let path = path.to_owned();
     serve(
@@ -65,7 +65,7 @@ pub fn outer(listener: &TcpListener, path: &Path, stop: &Stop) -> Result<(), Rel
 ///
 /// # Errors
 /// When the socket cannot be bound (a path that exists is not replaced) or breaks.
-pub fn inner(path: &Path, target: SocketAddr, stop: &Stop) -> Result<(), RelayError> {
+pub fn run_inner(path: &Path, target: SocketAddr, stop: &Stop) -> Result<(), RelayError> {
     let listener =
         UnixListener::bind(path).map_err(|error| RelayError::Listen(path.to_owned(), error))?;
     let served = listener
@@ -118,7 +118,7 @@ fn serve<A: Side, B: Side>(
 ) -> Result<(), RelayError> {
     let connect = Arc::new(connect);
     let open = Arc::new(AtomicUsize::new(0));
-    while !stop.ended() {
+    while !stop.is_requested() {
         let near = match accept() {
             Ok(near) => near,
             Err(error) if is_transient(&error) => {
@@ -136,7 +136,7 @@ fn serve<A: Side, B: Side>(
         let stop = stop.clone();
         thread::spawn(move || {
             // If the far side is unreachable, this connection is closed and the browser retries.
-            let _ = connect().and_then(|far| carry(&near, &far, &stop));
+            let _ = connect().and_then(|far| relay_both_ways(&near, &far, &stop));
             open.fetch_sub(1, Ordering::SeqCst);
         });
     }
@@ -144,7 +144,7 @@ fn serve<A: Side, B: Side>(
 }
 
 /// Moves bytes both ways until both sides have finished.
-fn carry(near: &impl Side, far: &impl Side, stop: &Stop) -> io::Result<()> {
+fn relay_both_ways(near: &impl Side, far: &impl Side, stop: &Stop) -> io::Result<()> {
     near.prepare()?;
     far.prepare()?;
     let mut back_from = far.duplicate()?;
@@ -161,7 +161,7 @@ fn carry(near: &impl Side, far: &impl Side, stop: &Stop) -> io::Result<()> {
 fn copy(from: &mut impl Side, to: &mut impl Side, stop: &Stop) -> io::Result<()> {
     let result = pump(from, to, stop);
     // The other direction may go on after a clean end, and has no peer after an error.
-    let how = if result.is_ok() && !stop.ended() {
+    let how = if result.is_ok() && !stop.is_requested() {
         Shutdown::Write
     } else {
         Shutdown::Both
@@ -175,7 +175,7 @@ fn copy(from: &mut impl Side, to: &mut impl Side, stop: &Stop) -> io::Result<()>
 
 fn pump(from: &mut impl Side, to: &mut impl Side, stop: &Stop) -> io::Result<()> {
     let mut buffer = vec![0; CHUNK_BYTES];
-    while !stop.ended() {
+    while !stop.is_requested() {
         match from.read(&mut buffer) {
             Ok(0) => break,
             Ok(count) => to.write_all(buffer.get(..count).unwrap_or_default())?,

@@ -45,7 +45,7 @@ impl Stop {
     }
 
     /// Whether the program is to end.
-    pub fn ended(&self) -> bool {
+    pub fn is_requested(&self) -> bool {
         self.shared.ended.load(Ordering::SeqCst)
     }
 
@@ -59,9 +59,9 @@ impl Stop {
         let waited = self
             .shared
             .changed
-            .wait_timeout_while(guard, at_most, |()| !self.ended());
+            .wait_timeout_while(guard, at_most, |()| !self.is_requested());
         drop(waited.unwrap_or_else(PoisonError::into_inner));
-        self.ended()
+        self.is_requested()
     }
 
     /// Asks for the statistics so far.
@@ -76,16 +76,16 @@ impl Stop {
 
     /// Follows standard input: each line asks for a report, the end of input ends the program. A
     /// program whose parent dies therefore ends too.
-    pub fn follow_standard_input(&self) {
+    pub fn watch_standard_input(&self) {
         let stop = self.clone();
-        thread::spawn(move || stop.follow(io::stdin().lock()));
+        thread::spawn(move || stop.watch_input(io::stdin().lock()));
     }
 
     /// Ends the program on SIGTERM or SIGINT.
     ///
     /// # Errors
     /// When the process cannot watch signals.
-    pub fn follow_signals(&self) -> io::Result<()> {
+    pub fn watch_signals(&self) -> io::Result<()> {
         let runtime = tokio::runtime::Builder::new_current_thread()
             .enable_io()
             .build()?;
@@ -106,7 +106,7 @@ impl Stop {
         Ok(())
     }
 
-    fn follow(&self, mut input: impl Read) {
+    fn watch_input(&self, mut input: impl Read) {
         let mut buffer = [0; 64];
         loop {
             match input.read(&mut buffer) {
@@ -131,10 +131,10 @@ mod tests {
     #[test]
     fn a_line_asks_for_a_report_and_the_end_of_input_ends() {
         let stop = Stop::new();
-        stop.follow(&b"report\n"[..]);
+        stop.watch_input(&b"report\n"[..]);
         assert!(stop.take_report_request());
         assert!(!stop.take_report_request());
-        assert!(stop.ended());
+        assert!(stop.is_requested());
     }
 
     #[test]

@@ -60,7 +60,7 @@ pub struct Caller<'a> {
 /// Makes the call. An error is a local one, and says nothing about the server.
 pub fn call(caller: &Caller<'_>) -> io::Result<TestCall> {
     let began = Instant::now();
-    let audio = clock::udp(SocketAddr::new(caller.from, 0))?;
+    let audio = clock::bind_udp(SocketAddr::new(caller.from, 0))?;
     let mut phone = UserAgent::new(caller, audio.local_addr()?)?;
     match phone.register(REGISTRATION_SECONDS, REGISTER_LIMIT)? {
         None => return Ok(failed(TestCallFault::RegistrationUnanswered, None)),
@@ -95,7 +95,7 @@ fn call_echo(
         return Ok(failed(TestCallFault::CallRefused, Some(answer.status)));
     }
     let result = match sdp::g711_stream(&answer.body) {
-        Some(stream) => talk(phone, &mut dialog, audio, stream, echo_deadline),
+        Some(stream) => exchange_tone(phone, &mut dialog, audio, stream, echo_deadline),
         None => Ok(failed(TestCallFault::UnusableSdp, None)),
     };
     phone.hang_up(&mut dialog, TEARDOWN_LIMIT)?;
@@ -105,7 +105,7 @@ fn call_echo(
     })
 }
 
-fn talk(
+fn exchange_tone(
     phone: &mut UserAgent<'_>,
     dialog: &mut Dialog,
     audio: &UdpSocket,
@@ -119,7 +119,7 @@ fn talk(
     let mut number = 0_u16;
     let mut next_packet = began;
     let mut buffer = [0; MAX_AUDIO_BYTES];
-    while !dialog.has_ended && !echo.is_whole() {
+    while !dialog.has_ended && !echo.is_fully_echoed() {
         let now = Instant::now();
         let is_silent = !echo.has_audio() && began + SILENCE_LIMIT <= now;
         let has_no_echo = !echo.has_begun() && echo_deadline <= now;
@@ -134,7 +134,7 @@ fn talk(
                 &rtp::tone(stream.payload_type, number, source),
                 server,
             )?;
-            echo.note_sent();
+            echo.record_sent();
             next_packet += rtp::PACKET_TIME;
         }
         let wait = if echo.is_all_sent() {
@@ -144,12 +144,12 @@ fn talk(
         };
         let datagram = receive(audio, &mut buffer, server.ip(), wait)?;
         if let Some(packet) = datagram.and_then(rtp::Packet::read) {
-            echo.note_received(&packet, began.elapsed());
+            echo.record_received(&packet, began.elapsed());
         }
-        phone.serve(dialog)?;
+        phone.answer_pending_message(dialog)?;
     }
     let result = echo.result();
-    let fault = if dialog.has_ended && !echo.is_whole() {
+    let fault = if dialog.has_ended && !echo.is_fully_echoed() {
         Some(TestCallFault::HungUp)
     } else {
         result.fault
@@ -180,7 +180,7 @@ fn receive<'a>(
     from: IpAddr,
     at_most: Duration,
 ) -> io::Result<Option<&'a [u8]>> {
-    if !clock::readable(socket, at_most)? {
+    if !clock::wait_readable(socket, at_most)? {
         return Ok(None);
     }
     match socket.recv_from(buffer) {

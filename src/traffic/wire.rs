@@ -15,7 +15,7 @@ pub(super) fn text(value: Option<&[u8]>) -> String {
 }
 
 /// The values of all headers with this name.
-pub(super) fn values(message: &Message<'_>, name: &str) -> Vec<String> {
+pub(super) fn header_values(message: &Message<'_>, name: &str) -> Vec<String> {
     let matching = message
         .headers()
         .filter(|header| header.name.eq_ignore_ascii_case(name.as_bytes()));
@@ -23,7 +23,7 @@ pub(super) fn values(message: &Message<'_>, name: &str) -> Vec<String> {
 }
 
 /// The expiry that a REGISTER asks for: the Contact's parameter, or else the Expires header.
-pub(super) fn validity(message: &Message<'_>) -> Duration {
+pub(super) fn requested_expiry(message: &Message<'_>) -> Duration {
     let parameter = message
         .headers()
         .filter(|header| [&b"contact"[..], b"m"].contains(&&*header.name.to_ascii_lowercase()))
@@ -115,7 +115,7 @@ mod tests {
     fn the_contacts_own_validity_is_stronger_than_the_header() {
         let validity_of = |headers: &str| {
             let text = format!("REGISTER sip:a SIP/2.0\r\n{headers}\r\n");
-            validity(&sip::parse(text.as_bytes()).unwrap()).as_secs()
+            requested_expiry(&sip::parse(text.as_bytes()).unwrap()).as_secs()
         };
         assert_eq!(
             validity_of("Contact: <sip:a@b;expires=9>;q=1;expires=60\r\nExpires: 30\r\n"),

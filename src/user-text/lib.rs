@@ -72,7 +72,7 @@ pub fn stream(input: impl Read) -> impl BufRead {
 
 impl<'a> Decoded<'a> {
     /// Returns the text, or the first bad line if there is one.
-    pub fn whole(self) -> Result<Cow<'a, str>, BadLine> {
+    pub fn into_valid_text(self) -> Result<Cow<'a, str>, BadLine> {
         self.bad_line.map_or(Ok(self.text), Err)
     }
 }
@@ -109,7 +109,7 @@ mod tests {
             let little = utf16(&marked, u16::to_le_bytes);
             let big = utf16(&marked, u16::to_be_bytes);
             for bytes in [plain.as_bytes(), marked.as_bytes(), &little, &big] {
-                assert_eq!(decode(bytes).whole().unwrap(), TEXT, "{bytes:?}");
+                assert_eq!(decode(bytes).into_valid_text().unwrap(), TEXT, "{bytes:?}");
                 assert_eq!(
                     io::read_to_string(stream(bytes)).unwrap(),
                     plain,
@@ -130,7 +130,7 @@ mod tests {
             (b"\xff\xfe\0\0a\0\0\0", 1, ZERO_BYTES),
         ] {
             assert_eq!(
-                decode(bytes).whole(),
+                decode(bytes).into_valid_text(),
                 Err(BadLine { number, advice }),
                 "{bytes:?}"
             );

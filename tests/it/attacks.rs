@@ -28,29 +28,29 @@ const REQUESTS: [&str; 7] = [
 fn a_host_with_many_attacks_answers_the_same_with_and_without_its_checkpoint() {
     let mut cluster = Cluster::seeded(ATTACKS);
     cluster.restart(0);
-    cluster.wait_until_whole();
+    cluster.wait_until_all_active();
     let first = answers(&cluster, "");
     assert_eq!(first[0]["total"], ATTACKS);
     wait_until("the attacks are in the checkpoint", || {
-        checkpointed(&cluster) >= ATTACKS
+        checkpoint_index(&cluster) >= ATTACKS
     });
 
-    assert!(cluster.term(0).success());
+    assert!(cluster.sigterm(0).success());
     cluster.restart(0);
-    cluster.wait_until_whole();
+    cluster.wait_until_all_active();
     assert!(
         cluster.log(0).contains("saved=700"),
         "the host starts from the checkpoint"
     );
-    check(&answers(&cluster, ""), &first, "from the checkpoint");
+    assert_same_answers(&answers(&cluster, ""), &first, "from the checkpoint");
 
-    assert!(cluster.term(0).success());
+    assert!(cluster.sigterm(0).success());
     fs::remove_dir_all(cluster.data(0).join("projections.sled")).unwrap();
     cluster.restart(0);
-    cluster.wait_until_whole();
-    check(&answers(&cluster, ""), &first, "from the log");
+    cluster.wait_until_all_active();
+    assert_same_answers(&answers(&cluster, ""), &first, "from the log");
     let state = cluster.wait_for_one_state();
-    check(
+    assert_same_answers(
         &answers(&cluster, &format!("at={}", state.applied)),
         &first,
         "about the past",
@@ -58,7 +58,7 @@ fn a_host_with_many_attacks_answers_the_same_with_and_without_its_checkpoint() {
 }
 
 /// The last entry in the checkpoint of the host's read models.
-fn checkpointed(cluster: &Cluster) -> u64 {
+fn checkpoint_index(cluster: &Cluster) -> u64 {
     let projections = cluster.api(0).call("GET", "/projections").unwrap().body;
     let views = projections["items"]
         .as_array()
@@ -69,7 +69,7 @@ fn checkpointed(cluster: &Cluster) -> u64 {
 }
 
 /// Compares the answers item by item, since a failure that prints all of them is too long to read.
-fn check(answers: &[Value], expected: &[Value], when: &str) {
+fn assert_same_answers(answers: &[Value], expected: &[Value], when: &str) {
     for ((answer, expected), path) in answers.iter().zip(expected).zip(REQUESTS) {
         let items = |answer: &Value| answer["items"].as_array().unwrap().clone();
         for (item, expected) in items(answer).iter().zip(&items(expected)) {

@@ -26,7 +26,7 @@ fn an_unblock_is_in_the_export_at_once_and_sealed_later() {
         text + "\n[log]\nchapter_entries = 64\nkeep_entries = 1\n"
     });
     cluster.restart(0);
-    cluster.wait_until_whole();
+    cluster.wait_until_all_active();
     let token = add_ada(&cluster);
     run(&cluster, "block 192.0.2.1");
     run(&cluster, &format!("unblock 192.0.2.1 --token-file {token}"));

@@ -32,10 +32,10 @@ const TESTS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/console");
 const CHROMIUM: &str = "/usr/bin/chromium";
 const HEADLESS_SHELL: &str = "/usr/bin/chromium-headless-shell";
 const TEST: &str = "the_console_shows_an_attacker_blocked_on_three_hosts";
-const ON_A_WIRE: &str = "the_console_shows_an_attacker_blocked_on_three_hosts, on a wire";
-const OF_SERVERS: &str = "the_console_clones_replicates_and_restores_a_server";
-const OF_SITES: &str = "the_consoles_of_two_clusters_pair_take_over_and_fail_back";
-const OF_A_CLUSTER: &str = "the_consoles_of_a_cluster_agree_and_outlive_the_leader";
+const NAMESPACE_TEST_NAME: &str = "the_console_shows_an_attacker_blocked_on_three_hosts, on a wire";
+const SERVERS_TEST_NAME: &str = "the_console_clones_replicates_and_restores_a_server";
+const SITES_TEST_NAME: &str = "the_consoles_of_two_clusters_pair_take_over_and_fail_back";
+const CLUSTER_TEST_NAME: &str = "the_consoles_of_a_cluster_agree_and_outlive_the_leader";
 
 #[test]
 fn the_console_shows_an_attacker_blocked_on_three_hosts() {
@@ -43,7 +43,7 @@ fn the_console_shows_an_attacker_blocked_on_three_hosts() {
         return;
     }
     // With network namespaces, the kernels drop the attacker; on loopback, the hosts only watch.
-    let (arguments, attacker, enforcing): (&[&str], _, _) = if may_make_namespaces(ON_A_WIRE) {
+    let (arguments, attacker, enforcing): (&[&str], _, _) = if may_make_namespaces(NAMESPACE_TEST_NAME) {
         (&["--no-servers"], "10.77.0.66", 3)
     } else {
         (&["--unprivileged"], "198.51.100.66", 0)
@@ -68,14 +68,14 @@ fn the_console_shows_an_attacker_blocked_on_three_hosts() {
 
 #[test]
 fn the_consoles_of_a_cluster_agree_and_outlive_the_leader() {
-    if !has_browser(OF_A_CLUSTER) {
+    if !has_browser(CLUSTER_TEST_NAME) {
         return;
     }
     let cluster = Cluster::make(3);
     let hosts: Vec<Host> = (0..cluster.len())
         .map(|host| Host::start(cluster.serve(host)))
         .collect();
-    cluster.wait_until_whole();
+    cluster.wait_until_all_active();
     let described: Vec<Value> = hosts.iter().map(Host::describe).collect();
     run_browser_tests(
         Command::new("npx")
@@ -95,10 +95,10 @@ fn the_consoles_of_a_cluster_agree_and_outlive_the_leader() {
 
 #[test]
 fn the_console_clones_replicates_and_restores_a_server() {
-    if !has_browser(OF_SERVERS) {
+    if !has_browser(SERVERS_TEST_NAME) {
         return;
     }
-    let Some(lab) = Lab::start(OF_SERVERS) else {
+    let Some(lab) = Lab::start(SERVERS_TEST_NAME) else {
         return;
     };
     lab.without_default_copies(
@@ -109,7 +109,7 @@ fn the_console_clones_replicates_and_restores_a_server() {
     output_of(
         lab.cluster
             .network
-            .run_in(Host1, "/bin/sh")
+            .command_in(Host1, "/bin/sh")
             .args(["-c", no_ipv6]),
     );
     lab.run("server add pbx1");
@@ -117,7 +117,7 @@ fn the_console_clones_replicates_and_restores_a_server() {
     output_of(
         lab.cluster
             .network
-            .run_in(Host1, "/usr/sbin/ip")
+            .command_in(Host1, "/usr/sbin/ip")
             .args("route add local 203.0.113.7 dev lo".split(' ')),
     );
     let stop = Stop::new();
@@ -135,7 +135,7 @@ fn the_console_clones_replicates_and_restores_a_server() {
     run_browser_tests(
         lab.cluster
             .network
-            .run_in(Host1, "npx")
+            .command_in(Host1, "npx")
             .args([
                 "playwright",
                 "test",
@@ -153,10 +153,10 @@ fn the_console_clones_replicates_and_restores_a_server() {
 #[test]
 #[ignore = "walks through two consoles: make test-sites"]
 fn the_consoles_of_two_clusters_pair_take_over_and_fail_back() {
-    if !has_browser(OF_SITES) {
+    if !has_browser(SITES_TEST_NAME) {
         return;
     }
-    let Some(mut lab) = Lab::start(OF_SITES) else {
+    let Some(mut lab) = Lab::start(SITES_TEST_NAME) else {
         return;
     };
     // The browser runs at a host without containers, whose ports would disturb it.
@@ -175,7 +175,7 @@ fn the_consoles_of_two_clusters_pair_take_over_and_fail_back() {
     run_browser_tests(
         lab.cluster
             .network
-            .run_in(Host3, "npx")
+            .command_in(Host3, "npx")
             .args([
                 "playwright",
                 "test",

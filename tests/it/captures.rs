@@ -96,7 +96,7 @@ fn files_that_are_not_captures_are_refused_by_name() {
         ("no-such.pcap", "No such file"),
     ] {
         let path = Path::new(WORKSPACE).join(path);
-        let output = capture(&path);
+        let output = run_capture_command(&path);
         let errors = String::from_utf8_lossy(&output.stderr).into_owned();
         assert_eq!(output.status.code(), Some(2), "{errors}");
         assert!(
@@ -114,7 +114,7 @@ fn password_guessing_capture() -> Vec<u8> {
 }
 
 /// Truncates each packet of a capture to `max_bytes`.
-fn cut(capture: &[u8], max_bytes: usize) -> Vec<u8> {
+fn truncate_packets(capture: &[u8], max_bytes: usize) -> Vec<u8> {
     let (header, mut rest) = capture.split_at(24);
     let mut shorter = header.to_vec();
     while let Some((packet, after)) = rest.split_at_checked(16) {
@@ -139,7 +139,7 @@ fn truncated_packets_and_unsupported_link_types_are_counted() {
     for (name, bytes, of_unknown_link, expected_text) in [
         (
             "cut.pcap",
-            cut(&whole, 60),
+            truncate_packets(&whole, 60),
             false,
             "packets were cut when they were recorded",
         ),
@@ -147,7 +147,7 @@ fn truncated_packets_and_unsupported_link_types_are_counted() {
     ] {
         let path = folder.path().join(name);
         fs::write(&path, bytes).unwrap();
-        let output = capture(&path);
+        let output = run_capture_command(&path);
         let summary: Value = serde_json::from_slice(&output.stdout).unwrap();
         let packets = summary["packets"].as_u64().unwrap();
         let count = |field: &str| summary[field].as_u64().unwrap();
@@ -207,7 +207,7 @@ fn a_damaged_capture_does_not_stop_the_others_and_gzip_is_read() {
     assert!(attacks(3) > 0 && attacks(2) == attacks(3), "{summaries:?}");
 }
 
-fn capture(path: &Path) -> Output {
+fn run_capture_command(path: &Path) -> Output {
     Command::new(binary())
         .args(["capture", "--format", "jsonl"])
         .arg(path)
@@ -231,7 +231,7 @@ fn find_recordings(folder: &Path, found: &mut Vec<PathBuf>) {
 
 /// Plays a capture, checks the fields of its output, and returns the attacks.
 fn play(path: &Path) -> Vec<Value> {
-    let output = capture(path);
+    let output = run_capture_command(path);
     assert!(output.status.success(), "{}: {output:?}", path.display());
     let lines = String::from_utf8(output.stdout).unwrap();
     let parse = |line| serde_json::from_str(line).unwrap_or_else(|error| panic!("{line}: {error}"));

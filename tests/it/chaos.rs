@@ -80,7 +80,7 @@ fn pauses_partitions_and_losses_lose_no_acknowledged_event() {
     let upto = usize::try_from(applied).unwrap();
     let dumps: Vec<Vec<Value>> = DemoNamespace::HOSTS
         .into_iter()
-        .map(|host| end_and_dump(&mut cluster, host, upto))
+        .map(|host| stop_and_dump(&mut cluster, host, upto))
         .collect();
     assert!(
         dumps.iter().all(|dump| *dump == dumps[0]),
@@ -121,10 +121,10 @@ fn inject(cluster: &WireCluster, load: &Load, fault: Fault) {
     load.wait_for_more(WRITES_DURING_FAULT, fault);
     match fault {
         Fault::Pause(target) => cluster.signal(host(target), "CONT"),
-        Fault::Cut(target, _) => heal(cluster, host(target)),
+        Fault::Cut(target, _) => stop_dropping_packets(cluster, host(target)),
         Fault::Loss => {
             for host in DemoNamespace::HOSTS {
-                heal(cluster, host);
+                stop_dropping_packets(cluster, host);
             }
         }
     }
@@ -169,7 +169,7 @@ fn hosts_talk_over_another_network_while_the_configured_one_is_down() {
         count(&cluster, detour) >= 2 && cluster.is_whole()
     });
     for host in DemoNamespace::HOSTS {
-        heal(&cluster, host);
+        stop_dropping_packets(&cluster, host);
     }
     wait_until("the hosts return", || {
         count(&cluster, back) >= 2 && cluster.is_whole()
@@ -191,15 +191,15 @@ pub(crate) fn drop_packets(
             "add table inet chaos; add chain inet chaos {hook} {{ type filter hook {hook} priority -300; }}; \
              add rule inet chaos {hook} {device} eth0 {packet_match} drop"
         );
-        output_of(cluster.network.run_in(host, "/usr/sbin/nft").arg(rules));
+        output_of(cluster.network.command_in(host, "/usr/sbin/nft").arg(rules));
     }
 }
 
-fn heal(cluster: &WireCluster, host: DemoNamespace) {
+fn stop_dropping_packets(cluster: &WireCluster, host: DemoNamespace) {
     output_of(
         cluster
             .network
-            .run_in(host, "/usr/sbin/nft")
+            .command_in(host, "/usr/sbin/nft")
             .args(["delete", "table", "inet", "chaos"]),
     );
 }
@@ -235,7 +235,7 @@ fn wait_for_one_state(cluster: &WireCluster) -> u64 {
     states[0]["index"].as_u64().unwrap()
 }
 
-fn end_and_dump(cluster: &mut WireCluster, host: DemoNamespace, entries: usize) -> Vec<Value> {
+fn stop_and_dump(cluster: &mut WireCluster, host: DemoNamespace, entries: usize) -> Vec<Value> {
     cluster.signal(host, "TERM");
     wait_until("the host exits after SIGTERM", || cluster.has_exited(host));
     let data = cluster.data(host);
@@ -279,7 +279,7 @@ impl Load {
                     let count = Arc::clone(count);
                     let acknowledged = Arc::clone(&acknowledged);
                     thread_in(&cluster.network, host, move || {
-                        write_on(net, &client, &stop, &count, &acknowledged)
+                        write_until_stopped(net, &client, &stop, &count, &acknowledged)
                     })
                 });
         Self {
@@ -332,7 +332,7 @@ impl Load {
     }
 }
 
-fn write_on(
+fn write_until_stopped(
     net: u8,
     client: &ApiClient,
     stop: &AtomicBool,

@@ -44,7 +44,7 @@ const KEEPING_CONFIG: &str = "\n[log]\nchapter_entries = 64\nkeep_entries = 1\n"
 #[ignore = "waits five minutes until attack data may be erased: make erasure"]
 fn an_erased_attack_is_in_no_file_and_the_log_still_verifies() {
     let folder = Scratch::new("canary");
-    let mut cluster = start(&folder);
+    let mut cluster = start_with_canary_attack(&folder);
     // The attack may have come before the hosts had raised the log's level.
     wait_until("old events expire", || {
         let request = Request {
@@ -64,7 +64,7 @@ fn an_erased_attack_is_in_no_file_and_the_log_still_verifies() {
     });
     // The attacker's block is in force, but its event is gone. So the current state can only be
     // reached from a saved state, and a host without one fetches it from the others.
-    assert!(cluster.term(2).success());
+    assert!(cluster.sigterm(2).success());
     let dumped = cluster.log_command(2, &["dump"]);
     let dumped = String::from_utf8_lossy(&dumped.stdout);
     assert_eq!(
@@ -77,10 +77,10 @@ fn an_erased_attack_is_in_no_file_and_the_log_still_verifies() {
         fs::remove_dir_all(cluster.data(2).join(folder)).unwrap();
     }
     cluster.restart(2);
-    cluster.wait_until_whole();
+    cluster.wait_until_all_active();
     cluster.wait_for_one_state();
     for host in 0..3 {
-        assert!(cluster.term(host).success());
+        assert!(cluster.sigterm(host).success());
         let report = check_the_log(&cluster, host);
         assert!(report["erased"].as_u64().unwrap() > 0, "{report}");
         check_the_audit(&folder, cluster.data(host));
@@ -93,31 +93,31 @@ fn a_host_that_was_down_fetches_missing_chapters() {
     // The host continues after the fetched chapters, also after a restart.
     let before = cluster.sealed_chapters(0);
     wait_until("one more chapter is sealed", || {
-        block(&cluster);
+        write_filler_entry(&cluster);
         before < cluster.sealed_chapters(0)
     });
-    assert!(cluster.term(2).success());
+    assert!(cluster.sigterm(2).success());
     cluster.restart(2);
-    cluster.wait_until_whole();
+    cluster.wait_until_all_active();
     cluster.wait_for_one_state();
-    check_all(&mut cluster);
+    stop_and_verify_all(&mut cluster);
 }
 
 #[test]
 fn damaged_chapters_and_entries_are_restored_from_other_hosts() {
     let mut cluster = with_a_returned_host();
     for _ in 0..8 {
-        block(&cluster);
+        write_filler_entry(&cluster);
     }
     cluster.wait_for_one_state();
-    assert!(cluster.term(2).success());
-    let control = chapter(&cluster, 2, 1).join("control.zst");
-    let removed_chapter = chapter(&cluster, 2, 2);
+    assert!(cluster.sigterm(2).success());
+    let control = chapter_dir(&cluster, 2, 1).join("control.zst");
+    let removed_chapter = chapter_dir(&cluster, 2, 2);
     flip_byte(&control, fs::read(&control).unwrap().len() / 2);
     fs::remove_dir_all(&removed_chapter).unwrap();
     flip_an_entry(cluster.data(2));
     cluster.restart(2);
-    cluster.wait_until_whole();
+    cluster.wait_until_all_active();
     cluster.wait_for_one_state();
     let log = cluster.log(2);
     assert_eq!(
@@ -127,7 +127,7 @@ fn damaged_chapters_and_entries_are_restored_from_other_hosts() {
     );
     assert!(log.contains("repaired the log"));
     // Without the other hosts, the host reports the damage and changes nothing.
-    check_all(&mut cluster);
+    stop_and_verify_all(&mut cluster);
     flip_byte(&control, 20);
     let damaged = fs::read(&control).unwrap();
     cluster.restart(2);
@@ -153,9 +153,9 @@ fn damaged_chapters_and_entries_are_restored_from_other_hosts() {
     }
     cluster.wait_for_leader(0);
     cluster.restart(2);
-    cluster.wait_until_whole();
+    cluster.wait_until_all_active();
     cluster.wait_for_one_state();
-    check_all(&mut cluster);
+    stop_and_verify_all(&mut cluster);
 }
 
 #[test]
@@ -169,7 +169,7 @@ fn a_host_without_usable_checkpoints_rebuilds_the_same_state() {
         })
     });
     for damage in [Damage::Gone, Damage::Rotten] {
-        assert!(cluster.term(2).success());
+        assert!(cluster.sigterm(2).success());
         match damage {
             Damage::Gone => fs::remove_dir_all(&checkpoints).unwrap(),
             Damage::Rotten => {
@@ -180,8 +180,8 @@ fn a_host_without_usable_checkpoints_rebuilds_the_same_state() {
             }
         }
         cluster.restart(2);
-        cluster.wait_until_whole();
-        block(&cluster);
+        cluster.wait_until_all_active();
+        write_filler_entry(&cluster);
         cluster.wait_for_one_state();
         assert!(!cluster.log(2).contains("fold the log's tail"));
     }
@@ -189,7 +189,7 @@ fn a_host_without_usable_checkpoints_rebuilds_the_same_state() {
     wait_until("the state is whole again", || {
         cluster.log_command(2, &["verify"]).status.success()
     });
-    check_all(&mut cluster);
+    stop_and_verify_all(&mut cluster);
 }
 
 /// What is wrong with a host's checkpoints. Its saved states are damaged along with them.
@@ -207,44 +207,44 @@ fn with_a_returned_host() -> Cluster {
         cluster.configure(host, |text| text + KEEPING_CONFIG);
         cluster.restart(host);
     }
-    cluster.wait_until_whole();
-    assert!(cluster.term(2).success());
+    cluster.wait_until_all_active();
+    assert!(cluster.sigterm(2).success());
     // Each chapter has its own deadline, and the pauses between polls must not set the pace.
     for chapters in 1..=5 {
         wait_until("the others have sealed another chapter", || {
             for _ in 0..8 {
-                block(&cluster);
+                write_filler_entry(&cluster);
             }
             chapters <= cluster.sealed_chapters(0)
         });
     }
     cluster.restart(2);
-    cluster.wait_until_whole();
+    cluster.wait_until_all_active();
     wait_until("the host has fetched the missing chapters", || {
         cluster.log(2).contains("chapters fetched")
     });
     wait_until("every host has the fifth chapter", || {
-        (0..3).all(|host| chapter(&cluster, host, 5).join("seal").exists())
+        (0..3).all(|host| chapter_dir(&cluster, host, 5).join("seal").exists())
     });
     cluster.wait_for_one_state();
     cluster
 }
 
 /// Stops all hosts and checks that each log is valid and that their chapters are equal.
-fn check_all(cluster: &mut Cluster) {
+fn stop_and_verify_all(cluster: &mut Cluster) {
     for host in 0..3 {
-        assert!(cluster.term(host).success());
+        assert!(cluster.sigterm(host).success());
         let verified = cluster.log_command(host, &["verify", "--format", "jsonl"]);
         assert!(verified.status.success(), "host {host}: {verified:?}");
         for number in 1..=5 {
-            let seal = |host| fs::read(chapter(cluster, host, number).join("seal")).unwrap();
+            let seal = |host| fs::read(chapter_dir(cluster, host, number).join("seal")).unwrap();
             assert_eq!(seal(host), seal(0), "chapter {number} of host {host}");
         }
     }
 }
 
 /// The directory of a host's chapter.
-fn chapter(cluster: &Cluster, host: usize, number: u64) -> PathBuf {
+fn chapter_dir(cluster: &Cluster, host: usize, number: u64) -> PathBuf {
     cluster.data(host).join(format!("chapters/{number:08x}"))
 }
 
@@ -274,7 +274,7 @@ fn flip_an_entry(data: &Path) {
 }
 
 /// Three hosts; an attacker with the unique text in its requests attacks the first.
-fn start(folder: &Scratch) -> Cluster {
+fn start_with_canary_attack(folder: &Scratch) -> Cluster {
     let capture = folder.path().join("canary.pcap");
     fs::write(
         &capture,
@@ -292,7 +292,7 @@ fn start(folder: &Scratch) -> Cluster {
         }
         cluster.restart(host);
     }
-    cluster.wait_until_whole();
+    cluster.wait_until_all_active();
     wait_until("the unique text is in a host's log", || {
         !files_containing(cluster.data(1), CANARY).is_empty()
     });
@@ -333,7 +333,7 @@ fn fill_until_erased(cluster: &Cluster, hosts: &[usize]) {
             "the unique text is still in a file"
         );
         for _ in 0..4 {
-            block(cluster);
+            write_filler_entry(cluster);
         }
         thread::park_timeout(Duration::from_millis(100));
     }
@@ -387,7 +387,7 @@ fn json_of(output: &Output) -> Value {
 }
 
 /// Blocks an unused address, to write an entry.
-fn block(cluster: &Cluster) {
+fn write_filler_entry(cluster: &Cluster) {
     static WRITTEN: AtomicU32 = AtomicU32::new(0);
     let number = WRITTEN.fetch_add(1, Ordering::Relaxed);
     let address = format!("198.18.{}.{}", number / 256, number % 256);

@@ -34,7 +34,7 @@ fn clock_steps_neither_shorten_nor_extend_blocks() {
     let clock = |host: usize| folder.path().join(format!("clock{host}"));
     let mut cluster = Cluster::make(3);
     for host in 0..cluster.len() {
-        set(&clock(host), "+0");
+        set_clock_offset(&clock(host), "+0");
         let mut serve = cluster.serve(host);
         serve
             .env("LD_PRELOAD", FAKETIME)
@@ -45,7 +45,7 @@ fn clock_steps_neither_shorten_nor_extend_blocks() {
             .env("DONT_FAKE_MONOTONIC", "1");
         cluster.restart_as(host, serve);
     }
-    cluster.wait_until_whole();
+    cluster.wait_until_all_active();
     block(&cluster, "20.1.0.1", 3_600);
     let mut number = 0;
     for of_leader in [true, false] {
@@ -55,7 +55,7 @@ fn clock_steps_neither_shorten_nor_extend_blocks() {
             number += 1;
             let before = format!("20.1.1.{number}");
             block(&cluster, &before, 2);
-            set(&clock(host), step);
+            set_clock_offset(&clock(host), step);
             let after = format!("20.1.2.{number}");
             block(&cluster, &after, 2);
             // A host that has not applied the blocks yet does not list them either.
@@ -73,7 +73,7 @@ fn clock_steps_neither_shorten_nor_extend_blocks() {
             }
         }
     }
-    cluster.wait_until_whole();
+    cluster.wait_until_all_active();
     check_times_rise(&mut cluster);
     println!(
         "clocks: {number} steps, {} blocks, none ended early, none stuck",
@@ -93,14 +93,14 @@ fn a_log_that_is_a_day_ahead_is_named_at_every_start() {
         .env("FAKETIME", "+1d")
         .env("FAKETIME_DONT_FAKE_MONOTONIC", "1");
     cluster.restart_as(0, serve);
-    cluster.wait_until_whole();
+    cluster.wait_until_all_active();
     block(&cluster, "20.1.0.1", 3_600);
     wait_until("the wrong clock signs a certificate", || {
         cluster.log(0).contains("certificate renewed")
     });
     let warning = "ahead of the system's clock";
     for start in 1..=2 {
-        assert!(cluster.term(0).success());
+        assert!(cluster.sigterm(0).success());
         cluster.restart(0);
         wait_until("the host says so", || {
             cluster.log(0).matches(warning).count() == start
@@ -171,7 +171,7 @@ fn hosts_whose_certificates_have_all_expired_renew_them() {
     renew_at(&mut cluster, "+400d", 3);
 }
 
-fn set(clock: &PathBuf, offset: &str) {
+fn set_clock_offset(clock: &PathBuf, offset: &str) {
     // Replaced atomically: the host reads the file each time it reads the clock.
     let new = clock.with_extension("new");
     fs::write(&new, format!("{offset}\n")).unwrap();

@@ -75,7 +75,7 @@ impl Cluster {
         for host in 0..cluster.len() {
             cluster.restart(host);
         }
-        cluster.wait_until_whole();
+        cluster.wait_until_all_active();
         cluster
     }
 
@@ -141,12 +141,12 @@ impl Cluster {
     }
 
     /// Waits until all hosts name the same leader and see each other as active.
-    pub(crate) fn wait_until_whole(&self) {
+    pub(crate) fn wait_until_all_active(&self) {
         wait_until(
             "every host knows the leader and all hosts are active",
             || {
                 let leaders: Vec<_> = (0..self.len())
-                    .map(|host| self.leader_of_whole(host))
+                    .map(|host| self.leader_if_all_active(host))
                     .collect();
                 leaders
                     .iter()
@@ -163,7 +163,7 @@ impl Cluster {
         });
     }
 
-    fn leader_of_whole(&self, host: usize) -> Option<String> {
+    fn leader_if_all_active(&self, host: usize) -> Option<String> {
         let status = self.status(host)?;
         let hosts = status["hosts"].as_array()?;
         let active = hosts
@@ -252,7 +252,7 @@ impl Cluster {
     }
 
     /// Processor time of a host's thread, and its age, both in kernel ticks.
-    pub(crate) fn ticks_of(&self, host: usize, thread: &str) -> (u64, u64) {
+    pub(crate) fn thread_cpu_and_age_ticks(&self, host: usize, thread: &str) -> (u64, u64) {
         let process = self.hosts[host].process.as_ref().unwrap().id();
         let tasks = fs::read_dir(format!("/proc/{process}/task")).unwrap();
         let stats = tasks
@@ -348,7 +348,7 @@ impl Cluster {
     }
 
     /// Sends SIGTERM to a host and waits until it exits.
-    pub(crate) fn term(&mut self, host: usize) -> ExitStatus {
+    pub(crate) fn sigterm(&mut self, host: usize) -> ExitStatus {
         let mut process = self.hosts[host].process.take().unwrap();
         let kill_status = Command::new("/usr/bin/kill")
             .arg(process.id().to_string())

@@ -27,7 +27,7 @@ fn run(cluster: &Cluster, arguments: &[&str]) -> String {
     String::from_utf8(output.stdout).unwrap()
 }
 
-fn objects(cluster: &Cluster, arguments: &[&str]) -> Vec<Value> {
+fn jsonl_output(cluster: &Cluster, arguments: &[&str]) -> Vec<Value> {
     let lines = run(cluster, &[arguments, &["--format", "jsonl"]].concat());
     lines
         .lines()
@@ -46,11 +46,11 @@ fn utf16(text: &str) -> Vec<u8> {
 fn the_most_attacked_customer_of_a_day_is_found_from_the_shell() {
     let mut cluster = Cluster::seeded(450);
     cluster.restart(0);
-    cluster.wait_until_whole();
-    let attacks = objects(&cluster, &["attacks"]);
+    cluster.wait_until_all_active();
+    let attacks = jsonl_output(&cluster, &["attacks"]);
     assert_eq!(attacks.len(), 450, "three pages");
     assert_eq!(
-        objects(&cluster, &["attacks", "--limit", "201"]),
+        jsonl_output(&cluster, &["attacks", "--limit", "201"]),
         attacks[..201]
     );
 
@@ -84,7 +84,7 @@ fn the_most_attacked_customer_of_a_day_is_found_from_the_shell() {
         top.contains(&format!("{on_victim:>7}  City Bank\n")),
         "{top}"
     );
-    let found = objects(
+    let found = jsonl_output(
         &cluster,
         &[
             "attacks",
@@ -97,7 +97,7 @@ fn the_most_attacked_customer_of_a_day_is_found_from_the_shell() {
     );
     assert_eq!(found.len(), on_victim);
     assert!(
-        objects(
+        jsonl_output(
             &cluster,
             &["attacks", "-customer:City Bank", &format!("to:{victim}")]
         )
@@ -158,7 +158,7 @@ fn the_history_of_an_address_has_times_that_other_commands_read() {
     assert!(run(&cluster, &["status"]).contains("2 blocked"));
 
     // Commands that read files find them by the configuration.
-    assert!(cluster.term(0).success());
+    assert!(cluster.sigterm(0).success());
     assert!(
         run(
             &cluster,
@@ -193,7 +193,7 @@ fn files_from_other_machines_do_not_keep_a_host_from_starting() {
             .contains("Windows-1252")
     );
 
-    assert!(cluster.term(0).success());
+    assert!(cluster.sigterm(0).success());
     let configuration = cluster.data(0).with_file_name("palisade.toml");
     fs::write(
         &configuration,
@@ -202,7 +202,7 @@ fn files_from_other_machines_do_not_keep_a_host_from_starting() {
     .unwrap();
     fs::write(cluster.data(0).join(METRICS_TOKEN), b"\xff\x00").unwrap();
     cluster.restart(0);
-    cluster.wait_until_whole();
+    cluster.wait_until_all_active();
     assert!(cluster.log(0).contains("metrics-token was damaged"));
     assert!(
         !cluster.log(0).contains("does not belong"),

@@ -29,12 +29,12 @@ fn the_kernels_of_three_hosts_drop_only_the_attackers() {
         demo.wait_for_blocked(attacker, 3);
     }
     demo.wait_for("every kernel has dropped packets", |demo| {
-        (1..=3).all(|host| demo.dropped(host) > 0)
+        (1..=3).all(|host| demo.dropped_packets(host) > 0)
     });
     demo.signal("-INT");
     let status = demo.wait_for_exit();
     assert!(status.success(), "{status}");
-    let lines = demo.end();
+    let lines = demo.check_cleaned_up();
     let starts: Vec<usize> = (0..lines.len())
         .filter(|at| lines[*at].ends_with(": nft list ruleset"))
         .collect();
@@ -123,7 +123,7 @@ fn without_privileges_the_demo_only_watches() {
     demo.signal("-INT");
     let status = demo.wait_for_exit();
     assert!(status.success(), "{status}");
-    demo.end();
+    demo.check_cleaned_up();
 }
 
 #[test]
@@ -131,7 +131,7 @@ fn a_demo_with_a_time_limit_exits_by_itself() {
     let mut demo = Demo::start(&["--unprivileged", "--for", "1"]);
     let status = demo.wait_for_exit();
     assert!(status.success(), "{status}");
-    demo.end();
+    demo.check_cleaned_up();
 }
 
 #[test]
@@ -153,7 +153,7 @@ fn a_demo_cleans_up_whenever_it_receives_a_signal() {
             demo.signal(signal);
             let status = demo.wait_for_exit();
             assert!(status.success(), "{signal} after {line:?}: {status}");
-            demo.end();
+            demo.check_cleaned_up();
         }
     }
 }
@@ -196,14 +196,14 @@ fn after_a_death_in_the_demo_the_phones_ring_again_and_the_attackers_stay_out() 
         new_host(demo).is_some()
     });
     let host = new_host(&demo).unwrap();
-    let before = demo.dropped(host);
+    let before = demo.dropped_packets(host);
     wait_until("the new host drops the attackers", || {
-        before < demo.dropped(host)
+        before < demo.dropped_packets(host)
     });
     demo.signal("-TERM");
     assert!(demo.wait_for_exit().success());
     let is_office = |line: &String| line.contains("blocked: ") && line.contains("10.77.0.5");
-    assert_eq!(demo.end().into_iter().find(is_office), None);
+    assert_eq!(demo.check_cleaned_up().into_iter().find(is_office), None);
 }
 
 /// A running demo; stopped with SIGTERM when dropped, so that it cleans up.
@@ -229,8 +229,8 @@ impl Demo {
             .stderr(Stdio::piped());
         let mut process = command.spawn().unwrap();
         let printed = Arc::default();
-        keep_lines(process.stdout.take().unwrap(), &printed);
-        keep_lines(process.stderr.take().unwrap(), &printed);
+        collect_lines(process.stdout.take().unwrap(), &printed);
+        collect_lines(process.stderr.take().unwrap(), &printed);
         Self {
             process,
             console,
@@ -293,7 +293,7 @@ impl Demo {
     }
 
     /// Packets that the kernel of a host has dropped.
-    fn dropped(&self, host: u8) -> u64 {
+    fn dropped_packets(&self, host: u8) -> u64 {
         let data = self.folder().join(format!("cluster/host{host}/data"));
         let api = ApiClient::new(
             config::load(&data.with_file_name("palisade.toml"))
@@ -351,7 +351,7 @@ impl Demo {
     }
 
     /// Checks that no files, namespaces or processes are left, and returns all printed lines.
-    fn end(self) -> Vec<String> {
+    fn check_cleaned_up(self) -> Vec<String> {
         assert!(!self.is_running);
         let prefix = format!("palisade-demo-{}", self.process.id());
         // The id of another process may begin with the same digits.
@@ -393,7 +393,7 @@ impl Drop for Demo {
 }
 
 /// Collects the lines that a program prints.
-fn keep_lines(output: impl Read + Send + 'static, printed: &Arc<Mutex<Vec<String>>>) {
+fn collect_lines(output: impl Read + Send + 'static, printed: &Arc<Mutex<Vec<String>>>) {
     let printed = Arc::clone(printed);
     thread::spawn(move || {
         for line in BufReader::new(output).lines().map_while(Result::ok) {

@@ -17,7 +17,7 @@ use traffic::stop::Stop;
 use traffic::tap::{AddressMap, Tap};
 
 use crate::support::{Scratch, wait_until};
-use crate::traffic::{Office, Registrar, attack, free_address, guessing, office_at, with_accounts};
+use crate::traffic::{Office, Registrar, attack_options, free_address, guess_options, office_at, with_accounts};
 
 /// Loopback addresses and the addresses that the recording shows instead.
 const RECORDED: [(&str, &str); 4] = [
@@ -31,9 +31,9 @@ const RECORDED: [(&str, &str); 4] = [
 fn the_sensors_report_the_attackers_and_not_the_office() {
     let scratch = Scratch::new("sensed");
     let file = scratch.path().join("tap.pcap");
-    record_a_day(&file);
+    record_traffic(&file);
 
-    let mut attacks = sense(&file);
+    let mut attacks = detect_attacks(&file);
     attacks.sort_by_key(|attack| (attack.source, attack.rule));
     attacks.dedup_by_key(|attack| (attack.source, attack.rule));
     let reported: Vec<_> = attacks
@@ -71,7 +71,7 @@ fn the_sensors_report_the_attackers_and_not_the_office() {
 }
 
 /// Records an office, two password guessers and a scanner at one registrar.
-fn record_a_day(file: &Path) {
+fn record_traffic(file: &Path) {
     let address = free_address();
     let mut map = AddressMap::default();
     for (real, recorded) in RECORDED {
@@ -102,10 +102,10 @@ fn record_a_day(file: &Path) {
         ("127.0.0.66:0", Tool::Fpbx),
         ("127.0.0.67:0", Tool::Svcrack),
     ] {
-        let options = guessing(address, tool, passwords.clone());
+        let options = guess_options(address, tool, passwords.clone());
         guess::run(
             &GuessOptions {
-                attack: from(source),
+                attack: attack_from(source),
                 ..options
             },
             &Stop::new(),
@@ -113,7 +113,7 @@ fn record_a_day(file: &Path) {
         .unwrap();
     }
     let scanned = ScanOptions {
-        attack: from("127.0.0.68:0"),
+        attack: attack_from("127.0.0.68:0"),
         targets: vec![address],
         rounds: 2,
     };
@@ -124,20 +124,20 @@ fn record_a_day(file: &Path) {
     assert_eq!(tap.dropped(), 0);
 }
 
-fn from(source: &str) -> AttackOptions {
+fn attack_from(source: &str) -> AttackOptions {
     AttackOptions {
         source: source.parse::<SocketAddr>().unwrap(),
-        ..attack()
+        ..attack_options()
     }
 }
 
 /// The attacks that the engine detects in a capture.
-fn sense(file: &Path) -> Vec<AttackObserved> {
+fn detect_attacks(file: &Path) -> Vec<AttackObserved> {
     let mut engine = Engine::new(Policy::default(), [7; 16]);
     let mut findings = Vec::new();
     let mut capture = PcapFile::open(file).unwrap();
     while let Some(frame) = capture.next() {
-        engine.frame(&frame.unwrap(), &mut findings);
+        engine.process_frame(&frame.unwrap(), &mut findings);
     }
     let statistics = engine.statistics();
     assert_eq!(

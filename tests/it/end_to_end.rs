@@ -24,7 +24,7 @@ use crate::cluster::Request;
 use crate::metrics::verdicts_on_guesses;
 use crate::support::{Scratch, may_make_namespaces, output_of, thread_in, wait_until};
 use crate::tools::{Force, Kamailio, Policy, Sipvicious};
-use crate::traffic::{Office, attack, guessing};
+use crate::traffic::{Office, attack_options, guess_options};
 use crate::wire_cluster::WireCluster;
 
 #[test]
@@ -51,7 +51,7 @@ fn sipvicious_is_dropped_by_the_kernels_of_all_hosts() {
     );
     for host in DemoNamespace::HOSTS {
         wait_until("the kernel of every host holds the attacker", || {
-            cluster.kernel_holds(host, attacker)
+            cluster.kernel_blocks(host, attacker)
         });
         let block = cluster
             .blocks(host)
@@ -65,9 +65,9 @@ fn sipvicious_is_dropped_by_the_kernels_of_all_hosts() {
         );
     }
     wait_until("the kernel has dropped the rest of the word list", || {
-        cluster.dropped(DemoNamespace::Host1) > 0
+        cluster.dropped_packets(DemoNamespace::Host1) > 0
     });
-    let before = DemoNamespace::HOSTS.map(|host| cluster.dropped(host));
+    let before = DemoNamespace::HOSTS.map(|host| cluster.dropped_packets(host));
 
     // The other tools and the other hosts: packets are dropped before a registrar receives them.
     let swept = tools.svmap(&cluster.network, "10.77.0.11-13");
@@ -76,11 +76,11 @@ fn sipvicious_is_dropped_by_the_kernels_of_all_hosts() {
     assert!(!enumerated.text.contains("1002"), "{}", enumerated.text);
     for (host, before) in DemoNamespace::HOSTS.into_iter().zip(before) {
         wait_until("the counter of every host rises", || {
-            before < cluster.dropped(host)
+            before < cluster.dropped_packets(host)
         });
         println!(
             "{host}: {} packets of SIPVicious dropped",
-            cluster.dropped(host)
+            cluster.dropped_packets(host)
         );
     }
 }
@@ -109,10 +109,10 @@ fn an_unblocked_guesser_gets_no_more_tries_than_a_new_one() {
         let options = GuessOptions {
             attack: AttackOptions {
                 source: SocketAddr::new(attacker, 5060),
-                give_up: Duration::from_secs(3),
-                ..attack()
+                give_up_after: Duration::from_secs(3),
+                ..attack_options()
             },
-            ..guessing(target, Tool::Fpbx, passwords)
+            ..guess_options(target, Tool::Fpbx, passwords)
         };
         let guesses = thread_in(&cluster.network, DemoNamespace::Attacker, move || {
             guess::run(&options, &Stop::new()).unwrap()
@@ -133,7 +133,7 @@ fn an_unblocked_guesser_gets_no_more_tries_than_a_new_one() {
         wait_until("the guesser is unblocked", || {
             DemoNamespace::HOSTS
                 .into_iter()
-                .all(|host| !cluster.kernel_holds(host, attacker))
+                .all(|host| !cluster.kernel_blocks(host, attacker))
         });
         let again = wave();
         println!("{first} guesses at first, {again} after the unblock");
@@ -239,7 +239,7 @@ fn an_office_of_a_hundred_phones_is_never_blocked() {
         let stats = phones.stats();
         stats.registered == 100 && stats.sum.successes >= 1_000
     });
-    assert!(!cluster.kernel_holds(DemoNamespace::Host1, office));
+    assert!(!cluster.kernel_blocks(DemoNamespace::Host1, office));
     assert_eq!(cluster.blocks(DemoNamespace::Host2).len(), 0);
     let stats = phones.close();
     assert_eq!(stats.registered, 100, "{stats:?}");

@@ -20,14 +20,14 @@ const MODIFIED: &str = "thu, 04 mar 2027 05:06:07 gmt";
 
 #[test]
 fn a_provider_gets_its_key_and_its_pause() {
-    let (port, requests) = provider();
+    let (port, requests) = start_provider();
     let mut cluster = Cluster::make(1);
     let outside = format!(
         "\n[outside]\nallow = [\"127.0.0.1\"]\nfeed_keys = {{ \"127.0.0.1\" = \"{KEY}\" }}\n"
     );
     cluster.configure(0, |text| text + &outside);
     cluster.restart(0);
-    cluster.wait_until_whole();
+    cluster.wait_until_all_active();
     let request_count = |part: &str| {
         requests
             .lock()
@@ -76,10 +76,10 @@ fn a_provider_gets_its_key_and_its_pause() {
     });
 
     // The wait is in the log, and a changed subscription does not end it.
-    cluster.term(0);
+    cluster.sigterm(0);
     assert!(!cluster.dump(0).contains(KEY) && !cluster.log(0).contains(KEY));
     cluster.restart(0);
-    cluster.wait_until_whole();
+    cluster.wait_until_all_active();
     add(
         &cluster,
         "later",
@@ -92,7 +92,7 @@ fn a_provider_gets_its_key_and_its_pause() {
 }
 
 /// A server on loopback, and the requests that it got.
-fn provider() -> (u16, Arc<Mutex<Vec<String>>>) {
+fn start_provider() -> (u16, Arc<Mutex<Vec<String>>>) {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let port = listener.local_addr().unwrap().port();
     let asked = Arc::new(Mutex::new(Vec::new()));

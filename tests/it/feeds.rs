@@ -36,7 +36,7 @@ fn a_poisoned_feed_spares_protected_networks_and_an_old_feed_expires() {
     let file = Arc::new(Mutex::new(Some(format!(
         "# friends\n{ATTACKER} ; scans\n{CUSTOMER}\n0.0.0.0/0\n::/0\n10.0.0.0/8\n10.77.0.11\n10.77.0.12\n127.0.0.1\n"
     ))));
-    publish(&cluster.network, Arc::clone(&file));
+    serve_feed_file(&cluster.network, Arc::clone(&file));
 
     run(&["allow", CUSTOMER]);
     run(&[
@@ -51,20 +51,20 @@ fn a_poisoned_feed_spares_protected_networks_and_an_old_feed_expires() {
         DemoNamespace::HOSTS.iter().all(|host| {
             send(&cluster.network, CUSTOMER, *host);
             send(&cluster.network, ATTACKER, *host);
-            dropped(&cluster, *host) > 0
+            feed_drop_count(&cluster, *host) > 0
         })
     });
     for host in DemoNamespace::HOSTS {
-        let before = dropped(&cluster, host);
+        let before = feed_drop_count(&cluster, host);
         for _ in 0..20 {
             send(&cluster.network, CUSTOMER, host);
         }
         send(&cluster.network, ATTACKER, host);
         wait_until("the attacker's packet is counted", || {
-            before < dropped(&cluster, host)
+            before < feed_drop_count(&cluster, host)
         });
         assert_eq!(
-            dropped(&cluster, host),
+            feed_drop_count(&cluster, host),
             before + 1,
             "{host} drops the customer"
         );
@@ -88,13 +88,13 @@ fn a_poisoned_feed_spares_protected_networks_and_an_old_feed_expires() {
     wait_until("every kernel has removed the entries", || {
         DemoNamespace::HOSTS
             .iter()
-            .all(|host| !cluster.kernel_holds(*host, ATTACKER.parse().unwrap()))
+            .all(|host| !cluster.kernel_blocks(*host, ATTACKER.parse().unwrap()))
     });
     assert!(run(&["feeds", "list"]).contains("expired at"));
 }
 
 /// Serves the file from the office; responds with 404 while there is none.
-fn publish(network: &Namespaces, file: Arc<Mutex<Option<String>>>) {
+fn serve_feed_file(network: &Namespaces, file: Arc<Mutex<Option<String>>>) {
     let listen = || TcpListener::bind("10.77.0.50:8080").unwrap();
     let listener = thread_in(network, DemoNamespace::Office, listen)
         .join()
@@ -131,7 +131,7 @@ fn send(network: &Namespaces, source: &str, host: DemoNamespace) {
 }
 
 /// Packets that a host dropped because a feed lists their source.
-fn dropped(cluster: &WireCluster, host: DemoNamespace) -> u64 {
+fn feed_drop_count(cluster: &WireCluster, host: DemoNamespace) -> u64 {
     let rules = cluster.rules(host);
     let (_, counter) = rules.split_once("counter feeds4 {").unwrap();
     let packets = counter.split_once("packets ").unwrap().1;

@@ -32,7 +32,7 @@ use log_format::event::PortRange;
 use log_format::time::Timestamp;
 
 use crate::support::{output_of, wait_until};
-use world::{WIRE, World, drops, elements, isolated, isolated_with, nft, on_devices, on_ports};
+use world::{WIRE, World, drops, set_elements, isolated, isolated_with, nft, on_devices, on_ports};
 
 const NOW: Timestamp = Timestamp::from_seconds(1_767_000_000);
 const HOUR: Duration = Duration::from_secs(3_600);
@@ -83,12 +83,12 @@ fn unblock(address: &str) -> Change {
     }
 }
 
-fn until(addresses: &[&str], end: Timestamp) -> BTreeMap<IpAddr, Timestamp> {
+fn expiring_at(addresses: &[&str], end: Timestamp) -> BTreeMap<IpAddr, Timestamp> {
     addresses.iter().map(|address| (ip(address), end)).collect()
 }
 
 /// An address of 172.16.0.0/12 for each number.
-fn numbered(number: u32) -> IpAddr {
+fn numbered_address(number: u32) -> IpAddr {
     Ipv4Addr::from_bits(0xac10_0000 + number).into()
 }
 
@@ -220,12 +220,12 @@ fn exempt_addresses_stay_out_of_the_block_sets() {
         let desired = Desired {
             never_block: BTreeSet::from(["10.77.0.3/32".parse().unwrap()]),
             allowed: BTreeSet::from(["10.77.0.4/32".parse().unwrap()]),
-            blocked: until(&["10.77.0.2", "10.77.0.3", "10.77.0.4"], NOW.after(HOUR)),
+            blocked: expiring_at(&["10.77.0.2", "10.77.0.3", "10.77.0.4"], NOW.after(HOUR)),
             denied: BTreeSet::from(["0.0.0.0/0".parse().unwrap()]),
             ..Desired::default()
         };
         firewall.converge(&desired, NOW).unwrap();
-        assert_eq!(elements("blocked4"), ["10.77.0.2"]);
+        assert_eq!(set_elements("blocked4"), ["10.77.0.2"]);
         let changes = ["127.0.0.1", "::1", "fe80::7", "10.77.0.3", "10.77.0.4"].map(block);
         let applied = firewall.apply(&changes, NOW).unwrap();
         assert_eq!(applied.added, 0);
@@ -256,7 +256,7 @@ fn a_soft_block_closes_up_to_64_port_ranges() {
         firewall.apply(&[soft_block("10.77.0.2")], NOW).unwrap();
         world.assert_dropped(&mut firewall, "10.77.0.2", 20_635, "soft4");
         world.assert_passes("10.77.0.2", 20_636);
-        let soft_blocked = until(&["10.77.0.2"], NOW.after(HOUR));
+        let soft_blocked = expiring_at(&["10.77.0.2"], NOW.after(HOUR));
         assert!(
             firewall
                 .converge(
@@ -287,7 +287,7 @@ fn a_block_expires_in_the_kernel() {
             .apply(&[short(ip("10.77.0.2")), short(ip("fd77::2"))], NOW)
             .unwrap();
         wait_until("both blocks end", || {
-            elements("blocked4").is_empty() && elements("blocked6").is_empty()
+            set_elements("blocked4").is_empty() && set_elements("blocked6").is_empty()
         });
         world.assert_passes("10.77.0.2", 5060);
         world.assert_passes("fd77::2", 5060);
@@ -341,7 +341,7 @@ fn unblocking_removes_an_address_from_every_set() {
             4
         );
         for set in ["blocked4", "soft4", "provisional4", "denied4"] {
-            assert!(elements(set).is_empty(), "{set}");
+            assert!(set_elements(set).is_empty(), "{set}");
         }
         let again = firewall
             .apply(&[unblock("10.77.0.2"), unblock("fd77::9")], NOW)
@@ -359,39 +359,39 @@ fn a_confirmed_block_replaces_the_provisional_one() {
             .apply(&[provisional("10.77.0.2"), provisional("10.77.0.3")], NOW)
             .unwrap();
         let desired = Desired {
-            soft_blocked: until(&["10.77.0.2"], NOW.after(HOUR)),
+            soft_blocked: expiring_at(&["10.77.0.2"], NOW.after(HOUR)),
             ..Desired::default()
         };
         firewall.apply(&[soft_block("10.77.0.2")], NOW).unwrap();
         assert_eq!(
-            (elements("soft4"), elements("provisional4")),
+            (set_elements("soft4"), set_elements("provisional4")),
             (vec!["10.77.0.2".into()], vec!["10.77.0.3".into()])
         );
         assert!(firewall.converge(&desired, NOW).unwrap().is_none());
         nft(&["flush", "set", "netdev", "palisade", "provisional4"]);
         firewall.converge(&desired, NOW).unwrap();
-        assert_eq!(elements("provisional4"), ["10.77.0.3"]);
+        assert_eq!(set_elements("provisional4"), ["10.77.0.3"]);
     });
 }
 
 /// A desired state that uses every kind of entry, for the tests that disturb the kernel's copy.
-fn everything() -> Desired {
+fn full_desired_state() -> Desired {
     Desired {
         customers: Vec::new(),
         spared: BTreeSet::new(),
-        blocked: until(&["10.77.0.2", "fd77::2"], NOW.after(HOUR)),
-        soft_blocked: until(&["10.77.0.3"], NOW.after(HOUR)),
+        blocked: expiring_at(&["10.77.0.2", "fd77::2"], NOW.after(HOUR)),
+        soft_blocked: expiring_at(&["10.77.0.3"], NOW.after(HOUR)),
         narrow: BTreeMap::new(),
         pairs: BTreeMap::new(),
         at_systems: BTreeMap::new(),
-        provisional: until(&["10.77.0.4"], NOW.after(Duration::from_secs(60))),
+        provisional: expiring_at(&["10.77.0.4"], NOW.after(Duration::from_secs(60))),
         blocked_nets: BTreeSet::from(["2001:db8:0:1::/64".parse().unwrap()]),
         denied: ["198.51.100.0/24", "2001:db8::/32", "192.0.2.9/32"]
             .map(|net| net.parse().unwrap())
             .into(),
         allowed: BTreeSet::from(["192.0.2.0/25".parse().unwrap()]),
         never_block: BTreeSet::from(["10.77.0.1/32".parse().unwrap()]),
-        flooded: until(&["10.77.0.1"], NOW.after(HOUR)),
+        flooded: expiring_at(&["10.77.0.1"], NOW.after(HOUR)),
         feeds: None,
     }
 }
@@ -402,7 +402,7 @@ fn converging_repairs_foreign_changes_to_the_sets() {
     isolated(TEST, |world| {
         world.connect_peer(TEST);
         let mut firewall = open();
-        let desired = everything();
+        let desired = full_desired_state();
         let drift = firewall.converge(&desired, now()).unwrap();
         assert!(
             drift.added > 0 && drift.removed == 0 && drift.table == TableState::Intact,
@@ -443,7 +443,7 @@ fn converging_corrects_a_wrong_expiry() {
     const TEST: &str = "firewall::converging_corrects_a_wrong_expiry";
     isolated(TEST, |_| {
         let mut firewall = open();
-        let mut desired = everything();
+        let mut desired = full_desired_state();
         firewall.converge(&desired, NOW).unwrap();
         desired.blocked.insert(ip("10.77.0.2"), NOW.after(HOUR * 4));
         let drift = firewall.converge(&desired, NOW).unwrap();
@@ -463,9 +463,9 @@ fn converging_corrects_a_wrong_expiry() {
             (0, 1, 3),
             "{drift:?}"
         );
-        assert_eq!(elements("blocked4"), ["10.77.0.2"]);
-        assert!(elements("blocked6").is_empty() && elements("soft4").is_empty());
-        assert_eq!(elements("provisional4"), ["10.77.0.4"]);
+        assert_eq!(set_elements("blocked4"), ["10.77.0.2"]);
+        assert!(set_elements("blocked6").is_empty() && set_elements("soft4").is_empty());
+        assert_eq!(set_elements("provisional4"), ["10.77.0.4"]);
     });
 }
 
@@ -475,7 +475,7 @@ fn converging_repairs_foreign_changes_to_the_table() {
     isolated(TEST, |world| {
         world.connect_peer(TEST);
         let mut firewall = open();
-        let desired = everything();
+        let desired = full_desired_state();
         firewall.converge(&desired, now()).unwrap();
         for disturbance in [
             "delete table netdev palisade",
@@ -489,7 +489,7 @@ fn converging_repairs_foreign_changes_to_the_table() {
             assert!(firewall.is_intact().unwrap(), "before {disturbance}");
             let notices = Notices::open(TableName::default()).unwrap();
             output_of(Command::new("nft").arg(disturbance));
-            let waiting = std::thread::spawn(move || notices.wait().unwrap());
+            let waiting = std::thread::spawn(move || notices.wait_for_change().unwrap());
             wait_until("the kernel's notice comes", || waiting.is_finished());
             waiting.join().unwrap();
             assert!(!firewall.is_intact().unwrap(), "{disturbance}");
@@ -523,7 +523,7 @@ fn a_restart_keeps_elements_and_counters() {
     isolated(TEST, |world| {
         world.connect_peer(TEST);
         let mut old_firewall = open();
-        old_firewall.converge(&everything(), now()).unwrap();
+        old_firewall.converge(&full_desired_state(), now()).unwrap();
         world.assert_dropped(&mut old_firewall, "10.77.0.2", 5090, "blocked4");
         let before = nft(&["-s", "-t", "list", "ruleset"]);
         drop(old_firewall);
@@ -531,9 +531,9 @@ fn a_restart_keeps_elements_and_counters() {
         let mut firewall = Firewall::open(on_devices(&[WIRE])).unwrap();
         assert_eq!(nft(&["-s", "-t", "list", "ruleset"]), before);
         assert_eq!(drops(&mut firewall, "blocked4"), 1);
-        assert_eq!(elements("blocked4"), ["10.77.0.2"]);
+        assert_eq!(set_elements("blocked4"), ["10.77.0.2"]);
         world.assert_dropped(&mut firewall, "10.77.0.2", 5090, "blocked4");
-        assert!(firewall.converge(&everything(), now()).unwrap().is_none());
+        assert!(firewall.converge(&full_desired_state(), now()).unwrap().is_none());
     });
 }
 
@@ -543,7 +543,7 @@ fn changed_ports_or_devices_keep_elements_and_counters() {
     isolated(TEST, |world| {
         world.connect_peer(TEST);
         let mut firewall = open();
-        firewall.converge(&everything(), now()).unwrap();
+        firewall.converge(&full_desired_state(), now()).unwrap();
         world.assert_dropped(&mut firewall, "10.77.0.3", 5060, "soft4");
         let layout = on_devices(&[WIRE]);
         let ports = PortRange {
@@ -569,7 +569,7 @@ fn changed_ports_or_devices_keep_elements_and_counters() {
         drop(firewall);
         let mut firewall = Firewall::open(on_devices(&["lo"])).unwrap();
         world.assert_passes("10.77.0.3", 5060);
-        assert!(firewall.converge(&everything(), now()).unwrap().is_none());
+        assert!(firewall.converge(&full_desired_state(), now()).unwrap().is_none());
         drop(firewall);
         let mut firewall = Firewall::open(on_devices(&["lo", WIRE])).unwrap();
         assert_eq!(
@@ -586,12 +586,12 @@ fn blocks_move_from_the_inet_table_to_the_netdev_table() {
     isolated(TEST, |world| {
         world.connect_peer(TEST);
         let mut old_firewall = Firewall::open(Layout::default()).unwrap();
-        old_firewall.converge(&everything(), now()).unwrap();
+        old_firewall.converge(&full_desired_state(), now()).unwrap();
         drop(old_firewall);
         let mut firewall = Firewall::open(on_devices(&[WIRE])).unwrap();
         world.assert_dropped(&mut firewall, "10.77.0.2", 5090, "blocked4");
         assert!(!nft(&["list", "tables"]).contains("inet"));
-        let drift = firewall.converge(&everything(), now()).unwrap();
+        let drift = firewall.converge(&full_desired_state(), now()).unwrap();
         assert!(drift.is_none(), "{drift:?}");
     });
 }
@@ -602,7 +602,7 @@ fn a_resized_set_keeps_its_elements() {
     isolated(TEST, |world| {
         world.connect_peer(TEST);
         let mut old_firewall = open();
-        old_firewall.converge(&everything(), now()).unwrap();
+        old_firewall.converge(&full_desired_state(), now()).unwrap();
         drop(old_firewall);
         let listed = nft(&["list", "table", "netdev", "palisade"]);
         let smaller = listed.replace("size 262144", "size 4096");
@@ -616,7 +616,7 @@ fn a_resized_set_keeps_its_elements() {
         let mut firewall = Firewall::open(on_devices(&[WIRE])).unwrap();
         assert!(!nft(&["list", "table", "netdev", "palisade"]).contains("size 4096"));
         world.assert_dropped(&mut firewall, "10.77.0.2", 5090, "blocked4");
-        let drift = firewall.converge(&everything(), now()).unwrap();
+        let drift = firewall.converge(&full_desired_state(), now()).unwrap();
         assert!(drift.is_none(), "{drift:?}");
     });
 }
@@ -628,7 +628,7 @@ fn ten_thousand_blocks_are_added_and_renewed() {
         let mut firewall = open();
         let blocks: Vec<Change> = (0..10_000)
             .map(|number| Change::Block {
-                address: numbered(number),
+                address: numbered_address(number),
                 lasts: HOUR,
             })
             .collect();
@@ -644,7 +644,7 @@ fn ten_thousand_blocks_are_added_and_renewed() {
         );
         let desired = Desired {
             blocked: (0..10_000)
-                .map(|number| (numbered(number), NOW.after(HOUR)))
+                .map(|number| (numbered_address(number), NOW.after(HOUR)))
                 .collect(),
             ..Desired::default()
         };
@@ -653,7 +653,7 @@ fn ten_thousand_blocks_are_added_and_renewed() {
             firewall.converge(&Desired::default(), NOW).unwrap().removed,
             10_000
         );
-        assert!(elements("blocked4").is_empty());
+        assert!(set_elements("blocked4").is_empty());
     });
 }
 
@@ -694,7 +694,7 @@ fn a_full_set_keeps_its_elements_and_refuses_new_ones() {
         let lasts = Duration::from_secs(600);
         let many: Vec<Change> = (0..16_390)
             .map(|number| Change::Provisional {
-                address: numbered(number),
+                address: numbered_address(number),
                 lasts,
             })
             .collect();
@@ -709,7 +709,7 @@ fn a_full_set_keeps_its_elements_and_refuses_new_ones() {
         let proven = firewall.apply(&[block("10.77.0.2")], NOW).unwrap();
         assert_eq!(proven.added, 1);
         let freed = Change::Unblock {
-            address: numbered(7),
+            address: numbered_address(7),
         };
         assert_eq!(firewall.apply(&[freed], NOW).unwrap().removed, 1);
         assert_eq!(
@@ -720,7 +720,7 @@ fn a_full_set_keeps_its_elements_and_refuses_new_ones() {
             1
         );
         let too_many: BTreeMap<IpAddr, Timestamp> = (0..16_390)
-            .map(|number| (numbered(number), NOW.after(lasts)))
+            .map(|number| (numbered_address(number), NOW.after(lasts)))
             .collect();
         let desired = Desired {
             provisional: too_many,
@@ -787,8 +787,8 @@ fn without_cap_net_admin_the_firewall_only_watches() {
         let reason = WatchReason::NoCapability;
         assert_eq!(firewall.mode(), Enforcement::WatchOnly { reason });
         assert_eq!(firewall.apply(&[block("10.77.0.2")], NOW).unwrap().added, 0);
-        assert!(firewall.converge(&everything(), NOW).unwrap().is_none());
-        assert!(firewall.drops().unwrap().is_empty());
+        assert!(firewall.converge(&full_desired_state(), NOW).unwrap().is_none());
+        assert!(firewall.drop_counts().unwrap().is_empty());
         firewall.remove().unwrap();
     });
 }
@@ -816,7 +816,7 @@ fn a_device_that_appears_later_is_protected_by_the_next_convergence() {
             firewall.mode().to_string(),
             format!("not enforcing: no such device: {WIRE}")
         );
-        let desired = everything();
+        let desired = full_desired_state();
         firewall.converge(&desired, now()).unwrap();
         assert!(firewall.converge(&desired, now()).unwrap().is_none());
         world.connect_peer(TEST);

@@ -30,7 +30,7 @@ const CAPTURE: &str = concat!(
 
 /// A database with a country for each /8. For those below `upto`, the country is shifted by
 /// `moved`.
-fn database(folder: &Path, day: u64, upto: u8, moved: u8) -> PathBuf {
+fn write_database(folder: &Path, day: u64, upto: u8, moved: u8) -> PathBuf {
     let code = |number: u8| {
         format!(
             "{}{}",
@@ -67,7 +67,7 @@ fn database(folder: &Path, day: u64, upto: u8, moved: u8) -> PathBuf {
 }
 
 /// The database that each host uses, and the problem that it reports.
-fn in_use(cluster: &Cluster, observer: usize) -> Vec<(String, String)> {
+fn databases_in_use(cluster: &Cluster, observer: usize) -> Vec<(String, String)> {
     let status = cluster.status(observer).unwrap_or_default();
     let hosts = status["hosts"].as_array().cloned().unwrap_or_default();
     let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
@@ -78,10 +78,10 @@ fn in_use(cluster: &Cluster, observer: usize) -> Vec<(String, String)> {
 }
 
 fn all_use(cluster: &Cluster, observer: usize, digest: &str) -> bool {
-    in_use(cluster, observer) == vec![(digest.to_owned(), String::new()); cluster.len()]
+    databases_in_use(cluster, observer) == vec![(digest.to_owned(), String::new()); cluster.len()]
 }
 
-fn update(cluster: &Cluster, host: usize, arguments: &[&str]) -> (Option<i32>, String) {
+fn run_geo_update(cluster: &Cluster, host: usize, arguments: &[&str]) -> (Option<i32>, String) {
     let output = cluster.palisade(host, &[&["geo", "update"], arguments].concat());
     (
         output.status.code(),
@@ -99,19 +99,19 @@ pub(crate) fn digest_of(path: &Path) -> String {
 fn a_geoip_database_reaches_all_hosts_and_implausible_ones_are_refused() {
     let folder = Scratch::new("geo");
     let [old, new, poisoned, older] = [(10, (0, 0)), (40, (9, 1)), (50, (90, 1)), (20, (0, 0))]
-        .map(|(day, (upto, moved))| database(folder.path(), day, upto, moved));
+        .map(|(day, (upto, moved))| write_database(folder.path(), day, upto, moved));
     let mut cluster = Cluster::make(3);
     for host in 0..3 {
         let section = format!("\n[geo]\ndatabase = {:?}\n", old.to_str().unwrap());
         cluster.configure(host, |text| text + &section);
         cluster.restart(host);
     }
-    cluster.wait_until_whole();
+    cluster.wait_until_all_active();
     wait_until("every host uses its installed database", || {
         all_use(&cluster, 0, &digest_of(&old))
     });
 
-    let (code, printed) = update(&cluster, 0, &["--file", new.to_str().unwrap()]);
+    let (code, printed) = run_geo_update(&cluster, 0, &["--file", new.to_str().unwrap()]);
     assert!(
         code == Some(0) && printed.contains("all hosts switch to the database"),
         "{printed}"
@@ -136,25 +136,25 @@ fn a_geoip_database_reaches_all_hosts_and_implausible_ones_are_refused() {
         (&page, 2, "not in MaxMind's format"),
         (&truncated, 2, "not in MaxMind's format"),
     ] {
-        let (code, printed) = update(&cluster, 2, &["--file", file.to_str().unwrap()]);
+        let (code, printed) = run_geo_update(&cluster, 2, &["--file", file.to_str().unwrap()]);
         assert!(
             code == Some(expected) && printed.contains(reason),
             "{code:?}: {printed}"
         );
     }
-    assert!(all_use(&cluster, 1, &chosen), "{:?}", in_use(&cluster, 1));
+    assert!(all_use(&cluster, 1, &chosen), "{:?}", databases_in_use(&cluster, 1));
 
     // A host that lost its files fetches them from the others.
-    cluster.term(1);
+    cluster.sigterm(1);
     std::fs::remove_dir_all(cluster.data(1).join("files")).unwrap();
     cluster.restart(1);
-    cluster.wait_until_whole();
+    cluster.wait_until_all_active();
     wait_until("every host uses the database again", || {
         all_use(&cluster, 0, &chosen)
     });
 
     // A refused database can be confirmed.
-    let (code, printed) = update(
+    let (code, printed) = run_geo_update(
         &cluster,
         2,
         &["--confirm", "--file", poisoned.to_str().unwrap()],
@@ -172,7 +172,7 @@ fn a_geoip_database_reaches_all_hosts_and_implausible_ones_are_refused() {
 
 /// Serves one file, except for the first request, which gets 404. Returns the requests through the
 /// channel.
-fn publish(file: Vec<u8>) -> (SocketAddr, Receiver<String>) {
+fn start_file_server(file: Vec<u8>) -> (SocketAddr, Receiver<String>) {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = listener.local_addr().unwrap();
     let (sender, requests) = channel();
@@ -203,9 +203,9 @@ fn publish(file: Vec<u8>) -> (SocketAddr, Receiver<String>) {
 #[test]
 fn the_newest_published_geoip_database_is_downloaded() {
     let folder = Scratch::new("geo-fetch");
-    let installed = database(folder.path(), 10, 0, 0);
-    let published = database(folder.path(), 40, 9, 1);
-    let (address, requests) = publish(std::fs::read(&published).unwrap());
+    let installed = write_database(folder.path(), 10, 0, 0);
+    let published = write_database(folder.path(), 40, 9, 1);
+    let (address, requests) = start_file_server(std::fs::read(&published).unwrap());
     let mut cluster = Cluster::make(1);
     let section = format!(
         "\n[geo]\ndatabase = {:?}\nurl = \"http://{address}/{{month}}.mmdb\"\n",
@@ -213,17 +213,17 @@ fn the_newest_published_geoip_database_is_downloaded() {
     );
     cluster.configure(0, |text| text + &section);
     cluster.restart(0);
-    cluster.wait_until_whole();
-    let (code, printed) = update(&cluster, 0, &[]);
+    cluster.wait_until_all_active();
+    let (code, printed) = run_geo_update(&cluster, 0, &[]);
     assert!(
         code == Some(3) && printed.contains("add it to outside.allow"),
         "{printed}"
     );
-    cluster.term(0);
+    cluster.sigterm(0);
     cluster.configure(0, |text| text + "\n[outside]\nallow = [\"127.0.0.1\"]\n");
     cluster.restart(0);
-    cluster.wait_until_whole();
-    let (code, printed) = update(&cluster, 0, &[]);
+    cluster.wait_until_all_active();
+    let (code, printed) = run_geo_update(&cluster, 0, &[]);
     assert_eq!(code, Some(0), "{printed}");
     wait_until("the host uses the downloaded database", || {
         all_use(&cluster, 0, &digest_of(&published))
@@ -238,7 +238,7 @@ fn the_newest_published_geoip_database_is_downloaded() {
 #[test]
 fn an_attack_shows_its_country() {
     let folder = Scratch::new("geo-attack");
-    let installed = database(folder.path(), 10, 0, 0);
+    let installed = write_database(folder.path(), 10, 0, 0);
     let mut cluster = Cluster::make(1);
     cluster.configure(0, |text| {
         let text = text.replacen(

@@ -33,7 +33,7 @@ fn past_states_are_shown_as_they_were_and_survive_a_rebuild() {
     let mut cluster = Cluster::make(1);
     cluster.configure(0, |text| text + SHORT_LOG_CONFIG);
     cluster.restart(0);
-    cluster.wait_until_whole();
+    cluster.wait_until_all_active();
     for number in 0..100 {
         block(&cluster, number);
     }
@@ -41,7 +41,7 @@ fn past_states_are_shown_as_they_were_and_survive_a_rebuild() {
         cluster.log(0).contains("chapter sealed")
     });
     let past_index = cluster.state(0).unwrap().applied;
-    let before = shown(&cluster, None);
+    let before = stable_answers(&cluster, None);
 
     for number in 100..199 {
         block(&cluster, number);
@@ -57,27 +57,27 @@ fn past_states_are_shown_as_they_were_and_survive_a_rebuild() {
     wait_until("another chapter is sealed", || {
         cluster.sealed_chapters(0) >= 2
     });
-    let now = shown(&cluster, None);
+    let now = stable_answers(&cluster, None);
     assert_ne!(now, before);
     assert_eq!(
-        shown(&cluster, Some(past_index)),
+        stable_answers(&cluster, Some(past_index)),
         before,
         "the past state is as it was shown"
     );
-    explore(&cluster);
+    check_log_search(&cluster);
 
     let state = cluster.wait_for_one_state();
-    assert!(cluster.term(0).success());
+    assert!(cluster.sigterm(0).success());
     fs::remove_dir_all(cluster.data(0).join("projections.sled")).unwrap();
     cluster.restart(0);
-    cluster.wait_until_whole();
-    assert_eq!(shown(&cluster, None), now, "the rebuilt state is equal");
+    cluster.wait_until_all_active();
+    assert_eq!(stable_answers(&cluster, None), now, "the rebuilt state is equal");
     assert_eq!(
-        shown(&cluster, Some(past_index)),
+        stable_answers(&cluster, Some(past_index)),
         before,
         "and so is the past state"
     );
-    assert!(cluster.term(0).success());
+    assert!(cluster.sigterm(0).success());
 
     let data = cluster.data(0);
     let until = state.applied.to_string();
@@ -104,7 +104,7 @@ fn past_states_are_shown_as_they_were_and_survive_a_rebuild() {
 }
 
 /// Checks that a search finds each entry once, in both orders, across chapters and log.
-fn explore(cluster: &Cluster) {
+fn check_log_search(cluster: &Cluster) {
     let mut seen = [Vec::new(), Vec::new()];
     for (seen, (sort, bound)) in seen
         .iter_mut()
@@ -116,7 +116,7 @@ fn explore(cluster: &Cluster) {
             cluster.state(0).unwrap().applied
         });
         while let Some(from) = next {
-            let page = ask(
+            let page = get_when_ready(
                 cluster,
                 &format!("/log?kind=AddressBlocked&per=30&sort={sort}&{bound}={from}"),
             );
@@ -129,7 +129,7 @@ fn explore(cluster: &Cluster) {
     newest_first.reverse();
     assert_eq!(newest_first.len(), 199);
     assert_eq!(newest_first, oldest_first);
-    let found = ask(cluster, "/log?source=203.0.113.7");
+    let found = get_when_ready(cluster, "/log?source=203.0.113.7");
     let sentences: Vec<&str> = found["items"][0]["events"]
         .as_array()
         .unwrap()
@@ -143,11 +143,11 @@ fn explore(cluster: &Cluster) {
 }
 
 /// The answers without fields that depend on the time of the request or are not in the log.
-fn shown(cluster: &Cluster, at: Option<u64>) -> Vec<Value> {
+fn stable_answers(cluster: &Cluster, at: Option<u64>) -> Vec<Value> {
     let shown = REQUESTS.iter().map(|path| {
         let separator = if path.contains('?') { '&' } else { '?' };
         let at = at.map(|at| format!("{separator}at={at}")).unwrap_or_default();
-        let mut answer = ask(cluster, &format!("{path}{at}"));
+        let mut answer = get_when_ready(cluster, &format!("{path}{at}"));
         for name in ["now", "as_of"] {
             answer.as_object_mut().unwrap().remove(name);
         }
@@ -167,7 +167,7 @@ fn shown(cluster: &Cluster, at: Option<u64>) -> Vec<Value> {
 }
 
 /// Repeats a request until the host has rebuilt the state that it needs.
-fn ask(cluster: &Cluster, path: &str) -> Value {
+fn get_when_ready(cluster: &Cluster, path: &str) -> Value {
     let mut body = Value::Null;
     wait_until("the host answers", || {
         let answer = cluster.api(0).call("GET", path).unwrap();

@@ -67,7 +67,7 @@ fn an_exempt_hostname_keeps_its_addresses_without_a_name_server() {
     }
     let blocked = cluster.palisade(0, &["block", ADDRESSES[0], "--for", "1h"]);
     assert!(blocked.status.success(), "{blocked:?}");
-    let explanation = explained(&cluster, ADDRESSES[0]);
+    let explanation = explain_json(&cluster, ADDRESSES[0]);
     let sentence = explanation["sentence"].as_str().unwrap();
     assert!(
         sentence.starts_with("198.51.100.77 is blocked until"),
@@ -116,14 +116,14 @@ pub(crate) fn with_resolver(folder: &Path, serve: &Command) -> Command {
     command
 }
 
-fn explained(cluster: &Cluster, address: &str) -> Value {
+fn explain_json(cluster: &Cluster, address: &str) -> Value {
     let output = cluster.palisade(0, &["explain", address, "--format", "json"]);
     serde_json::from_slice(&output.stdout).unwrap_or_default()
 }
 
 /// Why the host never drops an address; empty if the address is not exempt.
 fn exemption_of(cluster: &Cluster, address: &str) -> String {
-    explained(cluster, address)["never_dropped_here"]["reason"]
+    explain_json(cluster, address)["never_dropped_here"]["reason"]
         .as_str()
         .unwrap_or_default()
         .to_owned()

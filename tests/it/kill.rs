@@ -139,7 +139,7 @@ impl Load {
             let clients = clients.clone();
             let stop = Arc::clone(&stop);
             let acknowledged = Arc::clone(&acknowledged);
-            thread::spawn(move || write_on(writer, &clients, &stop, &acknowledged))
+            thread::spawn(move || write_until_stopped(writer, &clients, &stop, &acknowledged))
         });
         Self {
             writers: writers.collect(),
@@ -177,7 +177,7 @@ impl Load {
     }
 }
 
-fn write_on(
+fn write_until_stopped(
     writer: u8,
     clients: &[ApiClient],
     stop: &AtomicBool,
@@ -220,7 +220,7 @@ pub(crate) fn write<'a>(address: &str, clients: impl Iterator<Item = &'a ApiClie
 }
 
 fn check_all_writes_are_kept(cluster: &mut Cluster, acknowledged: &[Write]) {
-    cluster.wait_until_whole();
+    cluster.wait_until_all_active();
     let state = cluster.wait_for_one_state();
     assert!(
         acknowledged
@@ -233,7 +233,7 @@ fn check_all_writes_are_kept(cluster: &mut Cluster, acknowledged: &[Write]) {
         .collect();
     assert_eq!(acknowledged_addresses.len(), acknowledged.len());
     for host in 0..cluster.len() {
-        let listed = blocks(&cluster.api(host));
+        let listed = blocked_addresses(&cluster.api(host));
         assert!(
             acknowledged_addresses.iter().all(|address| listed.contains(*address)),
             "host {host} forgot a block"
@@ -259,7 +259,7 @@ fn check_all_writes_are_kept(cluster: &mut Cluster, acknowledged: &[Write]) {
 
 /// Stops a host, verifies its log, and returns the first entries of `palisade log dump`.
 fn stop_and_dump(cluster: &mut Cluster, host: usize, entries: usize) -> Vec<Value> {
-    assert!(cluster.term(host).success(), "host {host}");
+    assert!(cluster.sigterm(host).success(), "host {host}");
     let log = cluster.log(host);
     let alarm = log
         .lines()
@@ -352,7 +352,7 @@ fn field<'a>(text: &'a str, name: &str) -> &'a str {
 }
 
 /// All addresses that a host lists as blocked.
-fn blocks(client: &ApiClient) -> BTreeSet<String> {
+fn blocked_addresses(client: &ApiClient) -> BTreeSet<String> {
     let mut listed = BTreeSet::new();
     for page in 1.. {
         let answer = client

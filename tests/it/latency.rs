@@ -136,7 +136,7 @@ pub(crate) fn measure(cluster: &WireCluster, run: u32, attacker: IpAddr) -> [Dur
     });
     for place in DemoNamespace::HOSTS {
         wait_until("every kernel holds the attacker", || {
-            cluster.kernel_holds(place, attacker)
+            cluster.kernel_blocks(place, attacker)
         });
     }
     prober_stop.end();
@@ -162,7 +162,7 @@ fn guesses(target: SocketAddr, attacker: IpAddr, run: u32) -> GuessOptions {
             source: SocketAddr::new(attacker, 0),
             pace: Duration::from_millis(1),
             requests: 2_000,
-            give_up: Duration::from_secs(1),
+            give_up_after: Duration::from_secs(1),
         },
         target,
         account: (1_001 + run).to_string(),

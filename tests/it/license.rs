@@ -21,7 +21,7 @@ use crate::wire_cluster::binary;
 const KEY: &str = "D14D7D0E";
 const OTHER: &str = "0000AAAA";
 /// While this file is in its folder, the server closes connections without an answer.
-const SILENT: &str = "silent";
+const SILENCE_MARKER_FILE: &str = "silent";
 
 #[test]
 fn each_outcome_of_an_update_has_its_line_and_exit_code_and_blocking_goes_on() {
@@ -32,11 +32,11 @@ fn each_outcome_of_an_update_has_its_line_and_exit_code_and_blocking_goes_on() {
             .1
             .starts_with("no licence")
     );
-    fixture.update(&[], 3, "the cluster has no licence and needs none");
-    fixture.update(&[KEY], 1, "the licence server has no licence D14D7D0E");
+    fixture.check_update(&[], 3, "the cluster has no licence and needs none");
+    fixture.check_update(&[KEY], 1, "the licence server has no licence D14D7D0E");
 
     let first = fixture.issue("ours", KEY, "3", "2200-01-01");
-    let printed = fixture.update(
+    let printed = fixture.check_update(
         &["d14d7d0e"],
         0,
         "is in force: host limit 3, expires 2200-01-01 23:59:59 UTC",
@@ -46,19 +46,19 @@ fn each_outcome_of_an_update_has_its_line_and_exit_code_and_blocking_goes_on() {
         "{printed}"
     );
     let renewed = fixture.issue("ours", KEY, "4", "2201-01-01");
-    fixture.update(&[], 0, "host limit 4, expires 2201-01-01");
-    fixture.update(&[], 0, "licence D14D7D0E is up to date");
+    fixture.check_update(&[], 0, "host limit 4, expires 2201-01-01");
+    fixture.check_update(&[], 0, "licence D14D7D0E is up to date");
 
     fixture.publish(&renewed.replace(":4,", ":40,"));
-    fixture.update(&[], 3, "the licence's signature is invalid");
+    fixture.check_update(&[], 3, "the licence's signature is invalid");
     fixture.issue("theirs", KEY, "40", "2201-01-01");
-    fixture.update(&[], 3, "not by the cluster's authority");
+    fixture.check_update(&[], 3, "not by the cluster's authority");
     fixture.issue("ours", KEY, "4", "2020-01-01");
-    fixture.update(&[], 3, "the licence expired at 2020-01-01 23:59:59 UTC");
+    fixture.check_update(&[], 3, "the licence expired at 2020-01-01 23:59:59 UTC");
     fixture.publish(&first);
-    fixture.update(&[], 3, "the licence is older than the one in force");
-    fs::write(fixture.served().join(SILENT), "").unwrap();
-    fixture.update(
+    fixture.check_update(&[], 3, "the licence is older than the one in force");
+    fs::write(fixture.served_folder().join(SILENCE_MARKER_FILE), "").unwrap();
+    fixture.check_update(
         &[],
         1,
         "nothing was changed: the licence server does not answer",
@@ -77,15 +77,15 @@ fn each_outcome_of_an_update_has_its_line_and_exit_code_and_blocking_goes_on() {
         format!("\u{feff}{}\r\n\r\n", first.replace('\n', "\r\n")),
     )
     .unwrap();
-    fixture.update(
+    fixture.check_update(
         &["--force", "--file", saved.to_str().unwrap()],
         0,
         "host limit 3",
     );
 
-    fs::remove_file(fixture.served().join(SILENT)).unwrap();
+    fs::remove_file(fixture.served_folder().join(SILENCE_MARKER_FILE)).unwrap();
     fixture.issue("ours", OTHER, "1", "2200-01-01");
-    fixture.update(
+    fixture.check_update(
         &[OTHER],
         0,
         "warning: the cluster has 2 hosts and the host limit is 1",
@@ -131,8 +131,8 @@ fn a_server_on_this_machine_needs_an_entry_in_outside_allow() {
         format!("{text}\n[license]\nurl = \"http://{server}\"\n")
     });
     cluster.restart(0);
-    cluster.wait_until_whole();
-    let (code, printed) = outcome(cluster.palisade(0, &["update-license", KEY]));
+    cluster.wait_until_all_active();
+    let (code, printed) = code_and_output(cluster.palisade(0, &["update-license", KEY]));
     assert!(
         code == 1 && printed.contains("127.0.0.1 is this machine"),
         "{code}: {printed}"
@@ -158,7 +158,7 @@ impl LicenseFixture {
         for host in 0..2 {
             cluster.restart(host);
         }
-        cluster.wait_until_whole();
+        cluster.wait_until_all_active();
         Self {
             cluster,
             folder,
@@ -166,7 +166,7 @@ impl LicenseFixture {
         }
     }
 
-    fn served(&self) -> PathBuf {
+    fn served_folder(&self) -> PathBuf {
         self.folder.path().join("licenses")
     }
 
@@ -183,16 +183,16 @@ impl LicenseFixture {
         ]);
         issue.args(["--key", key, "--hosts", hosts, "--expires", expires]);
         output_of(issue.current_dir(self.folder.path()));
-        fs::read_to_string(self.served().join(format!("{key}.license"))).unwrap()
+        fs::read_to_string(self.served_folder().join(format!("{key}.license"))).unwrap()
     }
 
     fn publish(&self, text: &str) {
-        fs::write(self.served().join(format!("{KEY}.license")), text).unwrap();
+        fs::write(self.served_folder().join(format!("{KEY}.license")), text).unwrap();
     }
 
     /// Checks an update, and that a new block then reaches the other host.
     #[track_caller]
-    fn update(&mut self, arguments: &[&str], expected: i32, line: &str) -> String {
+    fn check_update(&mut self, arguments: &[&str], expected: i32, line: &str) -> String {
         let (code, printed) = self.run(&[&["update-license"], arguments].concat());
         // An attempt whose answer was lost in an election may have applied it.
         let repeated = line.replace("is in force", "is up to date");
@@ -241,7 +241,7 @@ impl LicenseFixture {
 fn retry_until_settled(mut run: impl FnMut() -> Output) -> (i32, String) {
     let mut last = (0, String::new());
     wait_until("the cluster answers", || {
-        last = outcome(run());
+        last = code_and_output(run());
         let transient_errors = [
             "503 ",
             "no confirmation came",
@@ -253,7 +253,7 @@ fn retry_until_settled(mut run: impl FnMut() -> Output) -> (i32, String) {
     last
 }
 
-fn outcome(
+fn code_and_output(
     Output {
         status,
         stdout,
@@ -291,5 +291,5 @@ fn answer(folder: &Path, head: &[String]) -> Option<String> {
         "HTTP/1.1 {status}\r\ncontent-length: {}\r\nconnection: close\r\n\r\n{body}",
         body.len()
     );
-    (!folder.join(SILENT).exists()).then_some(answer)
+    (!folder.join(SILENCE_MARKER_FILE).exists()).then_some(answer)
 }

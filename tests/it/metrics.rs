@@ -39,7 +39,7 @@ fn prometheus_accepts_the_metrics_of_an_attack() {
     wait_until(
         "the host has counted packets, drops and its verdict",
         || {
-            text = of_first_host(&cluster);
+            text = scrape_first_host(&cluster);
             // Sensor and firewall publish their figures at different times.
             [
                 "palisade_firewall_dropped_packets_total",
@@ -61,7 +61,7 @@ fn prometheus_accepts_the_metrics_of_an_attack() {
     assert_eq!(value(&text, "palisade_drop_delay_seconds_count"), 1.0);
     assert!(value(&text, "palisade_log_index{upto=\"enforced\"}") > 0.0);
     assert_eq!(sum(&text, "palisade_host_active"), 3.0);
-    check(&text);
+    check_with_promtool(&text);
 }
 
 #[test]
@@ -92,19 +92,19 @@ fn each_rule_for_prometheus_fires_for_its_cause() {
 
 /// How often the sensor of the first host has found a password guesser.
 pub(crate) fn verdicts_on_guesses(cluster: &WireCluster) -> f64 {
-    sum(&of_first_host(cluster), VERDICTS)
+    sum(&scrape_first_host(cluster), VERDICTS)
 }
 
 /// The sum of a metric of the first host.
-pub(crate) fn of_host(cluster: &WireCluster, name: &str) -> f64 {
-    sum(&of_first_host(cluster), name)
+pub(crate) fn first_host_sum(cluster: &WireCluster, name: &str) -> f64 {
+    sum(&scrape_first_host(cluster), name)
 }
 
 /// The metrics of the first host. Checks that `promtool` accepts them, and that they include all
 /// that the Prometheus rules use.
-pub(crate) fn checked(cluster: &WireCluster) -> String {
-    let text = of_first_host(cluster);
-    check(&text);
+pub(crate) fn scrape_and_check(cluster: &WireCluster) -> String {
+    let text = scrape_first_host(cluster);
+    check_with_promtool(&text);
     let words = RULES.split(|letter: char| !letter.is_ascii_lowercase() && letter != '_');
     for name in words.filter(|word| word.starts_with("palisade_")) {
         assert!(
@@ -116,7 +116,7 @@ pub(crate) fn checked(cluster: &WireCluster) -> String {
 }
 
 /// All metrics of the first host.
-pub(crate) fn of_first_host(cluster: &WireCluster) -> String {
+pub(crate) fn scrape_first_host(cluster: &WireCluster) -> String {
     let data = cluster.data(DemoNamespace::Host1);
     thread_in(&cluster.network, DemoNamespace::Host1, move || {
         scrape(&data)
@@ -160,7 +160,7 @@ fn value(text: &str, series: &str) -> f64 {
 }
 
 /// Checks the text with `promtool`, which also checks the names of metrics.
-fn check(text: &str) {
+fn check_with_promtool(text: &str) {
     let promtool = Command::new("promtool")
         .args(["check", "metrics"])
         .stdin(Stdio::piped())

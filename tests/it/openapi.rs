@@ -24,7 +24,7 @@ const PROGRAM: &str = concat!(
 );
 const DOCUMENT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../api/golden/openapi.json");
 const CONFIGURATION: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tools/schemathesis.toml");
-const OF_STRANGER: &str = concat!(
+const STRANGER_CONFIGURATION: &str = concat!(
     env!("CARGO_MANIFEST_DIR"),
     "/tools/schemathesis-stranger.toml"
 );
@@ -35,7 +35,7 @@ const CHECKS: &str = "not_a_server_error,status_code_conformance,content_type_co
 
 #[test]
 fn responses_match_the_openapi_document() {
-    run(
+    run_schemathesis(
         "openapi::responses_match_the_openapi_document",
         CONFIGURATION,
         |cluster, command| {
@@ -53,23 +53,23 @@ fn responses_match_the_openapi_document() {
 
 #[test]
 fn a_stranger_gets_nothing_but_refusals() {
-    run(
+    run_schemathesis(
         "openapi::a_stranger_gets_nothing_but_refusals",
-        OF_STRANGER,
+        STRANGER_CONFIGURATION,
         |_, command| {
             command.args(["--phases", "fuzzing", "--max-examples", "2"]);
         },
     );
 }
 
-fn run(test: &str, configuration: &str, add_options: impl Fn(&Cluster, &mut Command)) {
+fn run_schemathesis(test: &str, configuration: &str, add_options: impl Fn(&Cluster, &mut Command)) {
     let configured = std::env::var_os("PALISADE_SCHEMATHESIS").map(PathBuf::from);
     let program = configured.unwrap_or_else(|| PathBuf::from(PROGRAM));
     if !program.exists() {
         return not_run(test, format!("Schemathesis is not installed at {PROGRAM}"));
     }
     let cluster = Cluster::start(1);
-    fill(&cluster);
+    fill_lists(&cluster);
     let folder = Scratch::new("schemathesis");
     let client = cluster.api(0);
     let mut command = Command::new(program);
@@ -103,7 +103,7 @@ fn run(test: &str, configuration: &str, add_options: impl Fn(&Cluster, &mut Comm
 }
 
 /// Adds an entry to each list.
-fn fill(cluster: &Cluster) {
+fn fill_lists(cluster: &Cluster) {
     for (path, body) in [
         ("/blocks", json!({ "address": "203.0.113.1" })),
         (

@@ -15,7 +15,7 @@ use crate::support::{Scratch, output_of};
 
 const SCRIPT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../scripts/packages.sh");
 
-fn program(path: &Path, text: &str) {
+fn write_script(path: &Path, text: &str) {
     fs::write(path, format!("#!/bin/sh\n{text}\n")).unwrap();
     fs::set_permissions(path, fs::Permissions::from_mode(0o755)).unwrap();
 }
@@ -26,16 +26,16 @@ fn installing_packages_starts_no_services_and_keeps_the_policy() {
     let path = |name: &str| folder.path().join(name);
     // These replace the real programs: nothing is installed, and apt-get asks the policy as
     // Debian's packages do.
-    program(
+    write_script(
         &path("dpkg-query"),
         &format!("rm {} && echo ok installed", path("installed").display()),
     );
-    program(&path("sudo"), "exec \"$@\"");
+    write_script(&path("sudo"), "exec \"$@\"");
     let apt = format!(
         "[ \"$1\" = install ] || exit 0\n{0}/policy example start; echo \"$? $*\" >>{0}/asked\ntouch {0}/installed",
         folder.path().display()
     );
-    program(&path("apt-get"), &apt);
+    write_script(&path("apt-get"), &apt);
     let search_path = format!(
         "{}:{}",
         folder.path().display(),
@@ -59,7 +59,7 @@ fn installing_packages_starts_no_services_and_keeps_the_policy() {
         !path("policy").exists(),
         "the policy is removed after the installation"
     );
-    program(&path("policy"), "exit 104");
+    write_script(&path("policy"), "exit 104");
     let calls = install();
     assert!(calls.lines().last().unwrap().starts_with("104 "), "{calls}");
     assert!(path("policy").exists(), "an existing policy is kept");
@@ -69,13 +69,13 @@ fn installing_packages_starts_no_services_and_keeps_the_policy() {
 fn a_package_that_apt_removes_for_another_is_installed_again() {
     let folder = Scratch::new("packages");
     let path = |name: &str| folder.path().join(name);
-    program(
+    write_script(
         &path("dpkg-query"),
         "test -e \"has-$3\" && echo ok installed",
     );
-    program(&path("sudo"), "exec \"$@\"");
+    write_script(&path("sudo"), "exec \"$@\"");
     let apt = "[ \"$1\" = install ] || exit 0\nshift 4\n[ \"$*\" != emulator ] || rm has-tools\ntouch \"has-$*\"";
-    program(&path("apt-get"), apt);
+    write_script(&path("apt-get"), apt);
     fs::write(path("has-tools"), "").unwrap();
     let search_path = format!(
         "{}:{}",

@@ -3,12 +3,12 @@
 
 #![cfg(test)]
 
-use crate::real_systems::run;
+use crate::real_systems::run_programs;
 use crate::support::may_make_namespaces;
 
 #[test]
 fn phones_and_calls_equal_the_counts_of_asterisk() {
     if may_make_namespaces("phones_and_calls_equal_the_counts_of_asterisk") {
-        run(&["phones.py --calls 24"]);
+        run_programs(&["phones.py --calls 24"]);
     }
 }

@@ -32,7 +32,7 @@ fn projections_rebuilt_live_and_offline_are_equal() {
     let mut cluster = Cluster::make(1);
     cluster.configure(0, |text| text + SHORT_LOG_CONFIG);
     cluster.restart(0);
-    cluster.wait_until_whole();
+    cluster.wait_until_all_active();
     // Chapters are cut at clock ticks. A fast host would put all blocks into one long chapter.
     for (number, blocks) in [(1, 0..BLOCKS / 2), (2, BLOCKS / 2..BLOCKS)] {
         for number in blocks {
@@ -43,11 +43,11 @@ fn projections_rebuilt_live_and_offline_are_equal() {
         });
     }
 
-    let before = items(&cluster);
+    let before = list_projections(&cluster);
     assert_eq!(before[0]["rebuild"], Value::Null);
     let rebuilt = cluster.palisade(0, &["projections", "rebuild", "--format", "jsonl"]);
     assert!(rebuilt.status.success(), "{rebuilt:?}");
-    let rebuilt: Vec<Value> = lines(&rebuilt);
+    let rebuilt: Vec<Value> = json_lines(&rebuilt);
     for item in &rebuilt {
         assert_eq!(
             (&item["last_rebuild"]["outcome"], &item["diverged_at"]),
@@ -63,12 +63,12 @@ fn projections_rebuilt_live_and_offline_are_equal() {
 
     let shown = cluster.api(0).call("GET", "/blocks?per=200").unwrap().body;
     let state = cluster.wait_for_one_state();
-    assert!(cluster.term(0).success());
+    assert!(cluster.sigterm(0).success());
     // One more entry, so that the log itself records the state's last entry as committed.
     cluster.restart(0);
-    cluster.wait_until_whole();
+    cluster.wait_until_all_active();
     block(&cluster, BLOCKS);
-    assert!(cluster.term(0).success());
+    assert!(cluster.sigterm(0).success());
     let until = state.applied.to_string();
     let folded = replay(cluster.data(0), &["--until", &until, "--format", "json"]);
     assert_eq!(
@@ -109,14 +109,14 @@ fn deleted_checkpoints_are_rebuilt_and_a_diverged_one_is_reported() {
     for number in 0..9 {
         block(&cluster, number);
     }
-    assert!(cluster.term(0).success());
+    assert!(cluster.sigterm(0).success());
     let data = cluster.data(0).to_owned();
 
     // Deleted: the state is rebuilt from the log and equal.
     cluster.restart(0);
-    cluster.wait_until_whole();
+    cluster.wait_until_all_active();
     let state = cluster.wait_for_one_state();
-    assert!(cluster.term(0).success());
+    assert!(cluster.sigterm(0).success());
     let _ = fs::remove_dir_all(data.join("projections.sled"));
     let until = state.applied.to_string();
     assert_eq!(
@@ -125,11 +125,11 @@ fn deleted_checkpoints_are_rebuilt_and_a_diverged_one_is_reported() {
     );
 
     // Forged: the host serves the wrong state until a rebuild.
-    forge(&data, "203.0.113.4".parse().unwrap());
+    forge_checkpoint(&data, "203.0.113.4".parse().unwrap());
     cluster.restart(0);
-    cluster.wait_until_whole();
+    cluster.wait_until_all_active();
     assert_eq!(
-        total(&cluster),
+        block_count(&cluster),
         8,
         "the host starts from the forged checkpoint"
     );
@@ -137,7 +137,7 @@ fn deleted_checkpoints_are_rebuilt_and_a_diverged_one_is_reported() {
     let rebuilt = cluster.palisade(0, &["projections", "rebuild"]);
     let errors = String::from_utf8_lossy(&rebuilt.stderr).into_owned();
     assert_eq!(rebuilt.status.code(), Some(1), "{rebuilt:?}");
-    let named: Vec<String> = items(&cluster)
+    let named: Vec<String> = list_projections(&cluster)
         .iter()
         .map(|item| format!("{}@{}", item["name"].as_str().unwrap(), item["version"]))
         .collect();
@@ -146,8 +146,8 @@ fn deleted_checkpoints_are_rebuilt_and_a_diverged_one_is_reported() {
     assert!(cluster.log(0).contains("DIVERGED"), "the host logs it, too");
     let status = cluster.palisade(0, &["cluster", "status"]);
     assert_eq!(status.status.code(), Some(1), "{status:?}");
-    assert_eq!(total(&cluster), 9, "the rebuilt state is served");
-    let before = items(&cluster);
+    assert_eq!(block_count(&cluster), 9, "the rebuilt state is served");
+    let before = list_projections(&cluster);
     assert_eq!(before[1]["last_rebuild"]["outcome"], "differed");
     assert_eq!(
         before[1]["checkpoint"],
@@ -162,15 +162,15 @@ fn deleted_checkpoints_are_rebuilt_and_a_diverged_one_is_reported() {
             .status
             .success()
     );
-    assert!(cluster.term(0).success());
+    assert!(cluster.sigterm(0).success());
     cluster.restart(0);
-    cluster.wait_until_whole();
-    assert_eq!(total(&cluster), 9);
+    cluster.wait_until_all_active();
+    assert_eq!(block_count(&cluster), 9);
     assert!(cluster.palisade(0, &["cluster", "status"]).status.success());
 }
 
 /// Saves a checkpoint in which this address was released, which is not in the log.
-fn forge(data: &Path, source: IpAddr) {
+fn forge_checkpoint(data: &Path, source: IpAddr) {
     let (_, restored) = Checkpoints::open(data);
     assert_eq!(restored.applied().get(), 0, "there is a checkpoint already");
     let log = log_format::verify::LogView::open(&log_format::disk::StdDisk, data).unwrap();
@@ -229,17 +229,17 @@ fn json_of(output: &Output) -> Value {
     serde_json::from_slice(&output.stdout).unwrap()
 }
 
-fn lines(output: &Output) -> Vec<Value> {
+fn json_lines(output: &Output) -> Vec<Value> {
     String::from_utf8_lossy(&output.stdout)
         .lines()
         .map(|line| serde_json::from_str(line).unwrap())
         .collect()
 }
 
-fn items(cluster: &Cluster) -> Vec<Value> {
+fn list_projections(cluster: &Cluster) -> Vec<Value> {
     let listed = cluster.palisade(0, &["projections", "list", "--format", "jsonl"]);
     assert!(listed.status.success(), "{listed:?}");
-    let items = lines(&listed);
+    let items = json_lines(&listed);
     assert_eq!(
         items
             .iter()
@@ -250,7 +250,7 @@ fn items(cluster: &Cluster) -> Vec<Value> {
     items
 }
 
-fn total(cluster: &Cluster) -> u64 {
+fn block_count(cluster: &Cluster) -> u64 {
     cluster.api(0).call("GET", "/blocks").unwrap().body["total"]
         .as_u64()
         .unwrap()

@@ -21,9 +21,9 @@ use crate::wire_cluster::WireCluster;
 fn an_idle_firewall_thread_uses_little_processor_time() {
     let cluster = Cluster::start(1);
     wait_until("the host has run for a while", || {
-        cluster.ticks_of(0, "firewall").1 > 500
+        cluster.thread_cpu_and_age_ticks(0, "firewall").1 > 500
     });
-    let (used, elapsed) = cluster.ticks_of(0, "firewall");
+    let (used, elapsed) = cluster.thread_cpu_and_age_ticks(0, "firewall");
     assert!(
         used * 10 < elapsed,
         "the firewall thread used {used} of {elapsed} ticks"
@@ -122,7 +122,7 @@ fn a_country_block_that_affects_the_operator_needs_confirmation() {
         output_of(
             cluster
                 .network
-                .run_in(DemoNamespace::Attacker, "/bin/bash")
+                .command_in(DemoNamespace::Attacker, "/bin/bash")
                 .args(["-c", &send]),
         );
         has_counted_drops()
@@ -147,7 +147,7 @@ fn panic_open_stops_all_drops_of_a_host_and_is_logged() {
     }
     let cluster = WireCluster::start();
     let attacker: IpAddr = "198.51.100.7".parse().unwrap();
-    let holds = || DemoNamespace::HOSTS.map(|place| cluster.kernel_holds(place, attacker));
+    let holds = || DemoNamespace::HOSTS.map(|place| cluster.kernel_blocks(place, attacker));
     output_of(&mut cluster.palisade(DemoNamespace::Host1, &["block", &attacker.to_string()]));
     wait_until("every kernel drops it", || holds() == [true; 3]);
 
@@ -166,7 +166,7 @@ fn panic_open_stops_all_drops_of_a_host_and_is_logged() {
     });
     output_of(&mut cluster.palisade(DemoNamespace::Host1, &["block", "198.51.100.8"]));
     wait_until("the other hosts still drop", || {
-        cluster.kernel_holds(DemoNamespace::Host3, "198.51.100.8".parse().unwrap())
+        cluster.kernel_blocks(DemoNamespace::Host3, "198.51.100.8".parse().unwrap())
     });
     assert!(!cluster.rules(DemoNamespace::Host2).contains("palisade"));
     let explained =
@@ -190,7 +190,7 @@ fn panic_open_stops_all_drops_of_a_host_and_is_logged() {
         output_of(
             cluster
                 .network
-                .run_in(DemoNamespace::Host1, crate::wire_cluster::binary())
+                .command_in(DemoNamespace::Host1, crate::wire_cluster::binary())
                 .args(words),
         )
     };
@@ -222,7 +222,7 @@ fn socket_in(cluster: &WireCluster, place: DemoNamespace, port: u16) -> UdpSocke
 }
 
 /// Sends an attack tool's request to the SIP port of a host.
-fn scan(sender: &UdpSocket, host: DemoNamespace) {
+fn send_scanner_request(sender: &UdpSocket, host: DemoNamespace) {
     let victim = host.ipv4().unwrap();
     let from =
         "f: <sip:1@x>;tag=1\r\nt: <sip:1@x>\r\ni: a@x\r\nCSeq: 1 OPTIONS\r\nMax-Forwards: 70\r\n";
@@ -239,10 +239,10 @@ fn assert_dropped(
     port: &UdpSocket,
 ) {
     while port.recv(&mut [0; 2_048]).is_ok() {}
-    let before = cluster.dropped(host);
+    let before = cluster.dropped_packets(host);
     wait_until("the host drops the attacker's packets", || {
-        scan(sender, host);
-        before < cluster.dropped(host)
+        send_scanner_request(sender, host);
+        before < cluster.dropped_packets(host)
     });
     assert!(
         port.recv(&mut [0; 2_048]).is_err(),
@@ -263,7 +263,7 @@ fn an_attacker_gets_through_on_an_excluded_host_only() {
     let [attacker_address, scanner_address] = [DemoNamespace::Attacker, DemoNamespace::Office]
         .map(|place| IpAddr::from(place.ipv4().unwrap()));
     let holds = |cluster: &WireCluster, source| {
-        DemoNamespace::HOSTS.map(|place| cluster.kernel_holds(place, source))
+        DemoNamespace::HOSTS.map(|place| cluster.kernel_blocks(place, source))
     };
     output_of(&mut cluster.palisade(DemoNamespace::Host1, &["block", &attacker_address.to_string()]));
     wait_until("every kernel drops the attacker", || {
@@ -278,7 +278,7 @@ fn an_attacker_gets_through_on_an_excluded_host_only() {
     assert!(printed.contains("drops nothing any more"), "{printed}");
     let wait_until_gets_through = |sender: &UdpSocket| {
         wait_until("the attacker gets through on the excluded host", || {
-            scan(sender, DemoNamespace::Host2);
+            send_scanner_request(sender, DemoNamespace::Host2);
             ports[1].recv(&mut [0; 2_048]).is_ok()
         });
     };
@@ -288,7 +288,7 @@ fn an_attacker_gets_through_on_an_excluded_host_only() {
 
     // A new attacker is found on the excluded host, which does not drop it for a moment either.
     wait_until("the other hosts drop what the excluded one finds", || {
-        scan(&scanner, DemoNamespace::Host2);
+        send_scanner_request(&scanner, DemoNamespace::Host2);
         holds(&cluster, scanner_address) == [true, false, true]
     });
     wait_until_gets_through(&scanner);

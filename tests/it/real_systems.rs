@@ -15,7 +15,7 @@ use crate::wire_cluster::binary;
 const PROGRAMS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/protection");
 
 /// Runs these command lines concurrently.
-pub(crate) fn run(lines: &[&str]) {
+pub(crate) fn run_programs(lines: &[&str]) {
     let start = |line: &&str| {
         let mut python = Command::new("python3");
         python
@@ -49,7 +49,7 @@ pub(crate) fn run(lines: &[&str]) {
 #[test]
 fn the_page_on_asterisk_works_and_honest_crowds_are_spared() {
     if may_make_namespaces("the_page_on_asterisk_works_and_honest_crowds_are_spared") {
-        run(&["manual.py", "crowds.py"]);
+        run_programs(&["manual.py", "crowds.py"]);
     }
 }
 
@@ -59,7 +59,7 @@ fn no_form_of_guessing_exceeds_its_budget_and_no_forgery_blocks_a_phone() {
         for server in ["asterisk", "kamailio"] {
             let search =
                 |kind| format!("search.py --server {server} --kind {kind} --seed 1 --cases 16");
-            run(&[&search("guesses"), &search("forgeries")]);
+            run_programs(&[&search("guesses"), &search("forgeries")]);
         }
     }
 }
@@ -70,6 +70,6 @@ fn no_working_phone_of_an_honest_office_is_cut_off() {
         let search = |server| {
             format!("search.py --server {server} --kind offices --brief --seed 1 --cases 16")
         };
-        run(&[&search("asterisk"), &search("kamailio")]);
+        run_programs(&[&search("asterisk"), &search("kamailio")]);
     }
 }

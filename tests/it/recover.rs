@@ -28,9 +28,9 @@ fn with_sealed_chapters(hosts: usize) -> Cluster {
         cluster.configure(host, |text| text + SHORT_CHAPTERS);
         cluster.restart(host);
     }
-    cluster.wait_until_whole();
+    cluster.wait_until_all_active();
     wait_until("two chapters are sealed", || {
-        block(&cluster, 0);
+        block_new_address(&cluster, 0);
         cluster.sealed_chapters(0) >= 2
     });
     cluster
@@ -103,7 +103,7 @@ fn a_host_continues_alone_as_a_new_cluster_without_the_others() {
     assert_eq!(blocks(&cluster), block_count);
     let chapters = cluster.sealed_chapters(0);
     wait_until("the new cluster seals a chapter", || {
-        block(&cluster, 0);
+        block_new_address(&cluster, 0);
         chapters < cluster.sealed_chapters(0)
     });
     let status = cluster.status(0).unwrap();
@@ -137,7 +137,7 @@ fn a_host_continues_alone_as_a_new_cluster_without_the_others() {
         "no other host connects"
     );
     assert_eq!(cluster.leader(0), Some(0));
-    check_the_past(&mut cluster, &old_id);
+    assert_log_records_recovery(&mut cluster, &old_id);
 }
 
 #[test]
@@ -171,7 +171,7 @@ fn hosts_join_a_forced_cluster_and_have_its_whole_log() {
     });
     let chapters = cluster.sealed_chapters(0);
     wait_until("the new cluster seals a chapter", || {
-        block(&cluster, 0);
+        block_new_address(&cluster, 0);
         chapters < cluster.sealed_chapters(0)
     });
     cluster.wait_for_one_state_of(&[0, 2, 3]);
@@ -189,14 +189,14 @@ fn hosts_join_a_forced_cluster_and_have_its_whole_log() {
 fn a_single_host_continues_without_the_damaged_end_of_its_log() {
     let mut cluster = Cluster::start(1);
     for _ in 0..20 {
-        block(&cluster, 0);
+        block_new_address(&cluster, 0);
     }
     let blocks_before = blocks(&cluster);
-    assert!(cluster.term(0).success());
+    assert!(cluster.sigterm(0).success());
     let sound = recover(&cluster, &["--accept-tail-loss"]);
     assert_eq!(sound.status.code(), Some(3), "{sound:?}");
     assert!(text(&sound.stderr).contains("not damaged"), "{sound:?}");
-    flip_the_last_block(cluster.data(0));
+    damage_end_of_log(cluster.data(0));
     cluster.restart(0);
     wait_until("the host refuses to start", || {
         cluster.exit_status(0).is_some()
@@ -211,8 +211,8 @@ fn a_single_host_continues_without_the_damaged_end_of_its_log() {
         blocks_after < blocks_before && blocks_after > 0,
         "{blocks_after} of {blocks_before} blocks"
     );
-    block(&cluster, 0);
-    assert!(cluster.term(0).success());
+    block_new_address(&cluster, 0);
+    assert!(cluster.sigterm(0).success());
     let dumped = cluster.log_command(0, &["dump"]);
     assert!(
         text(&dumped.stdout).contains("TailLossAccepted"),
@@ -223,8 +223,8 @@ fn a_single_host_continues_without_the_damaged_end_of_its_log() {
 }
 
 /// Checks that the log verifies from the first entry on and records the recovery.
-fn check_the_past(cluster: &mut Cluster, old_id: &str) {
-    assert!(cluster.term(0).success());
+fn assert_log_records_recovery(cluster: &mut Cluster, old_id: &str) {
+    assert!(cluster.sigterm(0).success());
     let verified = cluster.log_command(0, &["verify", "--format", "jsonl"]);
     assert!(verified.status.success(), "{verified:?}");
     let dumped = cluster.log_command(0, &["dump"]);
@@ -263,7 +263,7 @@ fn text(bytes: &[u8]) -> String {
 }
 
 /// Blocks an unused address and waits until the block is acknowledged.
-fn block(cluster: &Cluster, host: usize) {
+fn block_new_address(cluster: &Cluster, host: usize) {
     use std::sync::atomic::{AtomicU32, Ordering};
     static WRITTEN: AtomicU32 = AtomicU32::new(0);
     let number = WRITTEN.fetch_add(1, Ordering::Relaxed);
@@ -290,7 +290,7 @@ fn blocks(cluster: &Cluster) -> u64 {
 }
 
 /// Changes a byte a few entries before the end of the log.
-fn flip_the_last_block(data: &Path) {
+fn damage_end_of_log(data: &Path) {
     let file: PathBuf = data.join("wal/0000000000000001.wal");
     let mut bytes = fs::read(&file).unwrap();
     let note = b"before and after";

@@ -41,7 +41,7 @@ impl Systems {
         ]
         .map(|namespace| {
             let stop = Arc::clone(&stop);
-            thread_in(network, namespace, move || answer(&stop))
+            thread_in(network, namespace, move || answer_requests(&stop))
         });
         Self {
             stop,
@@ -60,7 +60,7 @@ impl Drop for Systems {
 }
 
 /// Responds to each request with the request's own headers, as RFC 3261 requires.
-fn answer(stop: &AtomicBool) {
+fn answer_requests(stop: &AtomicBool) {
     let socket = UdpSocket::bind((Ipv4Addr::UNSPECIFIED, 5060)).unwrap();
     socket
         .set_read_timeout(Some(Duration::from_millis(50)))
@@ -130,7 +130,7 @@ fn connect_guests(network: &Namespaces) {
     let forward = "echo 1 > /proc/sys/net/ipv4/ip_forward";
     output_of(
         network
-            .run_in(DemoNamespace::Host1, "/bin/sh")
+            .command_in(DemoNamespace::Host1, "/bin/sh")
             .args(["-c", forward]),
     );
 }
@@ -273,7 +273,7 @@ fn the_self_test_covers_bridged_routed_and_local_systems() {
     let flush = "while :; do nft flush table netdev palisade; done";
     let shell = cluster
         .network
-        .run_in(DemoNamespace::Host1, "/bin/sh")
+        .command_in(DemoNamespace::Host1, "/bin/sh")
         .args(["-c", flush])
         .stderr(Stdio::null())
         .spawn();
@@ -328,7 +328,7 @@ fn deny_new_address(cluster: &WireCluster, source: &str) {
     wait_until("the kernel holds the address", || {
         let mut nft = cluster
             .network
-            .run_in(DemoNamespace::Host1, "/usr/sbin/nft");
+            .command_in(DemoNamespace::Host1, "/usr/sbin/nft");
         output_of(nft.args(["list", "set", "netdev", "palisade", "denied4"])).contains(source)
     });
 }
@@ -434,7 +434,7 @@ fn a_killed_self_test_leaves_no_drop_rule() {
     let dropped = || {
         let mut nft = cluster
             .network
-            .run_in(DemoNamespace::Host1, "/usr/sbin/nft");
+            .command_in(DemoNamespace::Host1, "/usr/sbin/nft");
         output_of(nft.args(["list", "set", "netdev", "palisade", "probe4"])).contains("elements")
     };
     let begin = || {

@@ -111,7 +111,7 @@ const CHANGES: &[(&str, &str)] = &[
 ];
 
 /// Commands that change nothing. They run in both formats.
-const QUESTIONS: &[(&str, &str)] = &[
+const QUERIES: &[(&str, &str)] = &[
     ("check", "/0/health"),
     ("status", "/hosts/0/name"),
     ("attacks", ""),
@@ -292,7 +292,7 @@ fn commands_print_their_results_as_json() {
         shell.check(line, pointer, format);
     }
     shell.write("audit.jsonl", shell.attempt("audit export", "jsonl").stdout);
-    for (line, pointer) in QUESTIONS {
+    for (line, pointer) in QUERIES {
         shell.check(line, pointer, "json");
         shell.check(line, pointer, "jsonl");
     }
@@ -394,6 +394,6 @@ fn bash_completes_the_names_of_a_host_and_is_silent_without_an_answer() {
         ),
         ""
     );
-    assert!(shell.cluster.term(0).success());
+    assert!(shell.cluster.sigterm(0).success());
     assert_eq!(complete(&shell, &drain), "");
 }

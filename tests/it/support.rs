@@ -42,11 +42,11 @@ pub(crate) fn wait_for(deadlines: u32, what: &str, mut reached: impl FnMut() -> 
     let (_sender, pause) = mpsc::channel::<()>();
     let start = Instant::now();
     let mut waited = Duration::ZERO;
-    let mut spent = time_of_programs();
+    let mut spent = children_cpu_time();
     while !reached() {
         waited = start.elapsed();
         assert!(waited < deadline, "not reached in {deadline:?}: {what}");
-        let before = std::mem::replace(&mut spent, time_of_programs());
+        let before = std::mem::replace(&mut spent, children_cpu_time());
         let cost_pause = ((spent - before) * PAUSE_PER_COST).min(LONG_PAUSE);
         let _ = pause.recv_timeout((waited / 15).clamp(PAUSES.0, longest).max(cost_pause));
     }
@@ -61,7 +61,7 @@ pub(crate) fn wait_for(deadlines: u32, what: &str, mut reached: impl FnMut() -> 
 }
 
 /// The processor time of the programs that this process has run to their end.
-fn time_of_programs() -> Duration {
+fn children_cpu_time() -> Duration {
     let stat = fs::read_to_string("/proc/self/stat").unwrap();
     // The fields `cutime` and `cstime` of proc(5).
     let ticks = stat

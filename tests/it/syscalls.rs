@@ -77,7 +77,7 @@ fn no_failing_write_or_sync_loses_an_acknowledged_event() {
     {
         return not_run("syscalls", "strace is not installed");
     }
-    let points = chosen(all_points());
+    let points = sample_points(all_points());
     let writers = PARALLEL.min(points.len().div_ceil(DEFAULT_POINTS));
     let points = Mutex::new(points.into_iter());
     let counts: Vec<Counts> = thread::scope(|scope| {
@@ -123,7 +123,7 @@ fn all_points() -> Vec<FaultPoint> {
         .collect()
 }
 
-fn chosen(points: Vec<FaultPoint>) -> Vec<FaultPoint> {
+fn sample_points(points: Vec<FaultPoint>) -> Vec<FaultPoint> {
     let wanted = std::env::var("PALISADE_FAULT_POINTS")
         .map_or(DEFAULT_POINTS, |wanted| wanted.parse().unwrap());
     let step = (points.len() / wanted.clamp(1, points.len())).max(1);
@@ -179,7 +179,7 @@ impl WritingHost {
             self.cluster.kill9(0);
         }
         self.check_restart(point);
-        self.check(point);
+        self.check_log(point);
         ended
     }
 
@@ -187,12 +187,12 @@ impl WritingHost {
     fn prepare(&mut self) {
         self.cluster.restart(0);
         wait_until("the host takes a write and has its spare files", || {
-            (self.written > 0 || self.write()) && self.spares() >= SPARES
+            (self.written > 0 || self.write()) && self.spare_count() >= SPARES
         });
         self.cluster.kill9(0);
     }
 
-    fn spares(&self) -> usize {
+    fn spare_count(&self) -> usize {
         let names = std::fs::read_dir(self.cluster.data(0).join("wal")).unwrap();
         let names = names.map(|entry| entry.unwrap().file_name().into_string().unwrap());
         names
@@ -283,7 +283,7 @@ impl WritingHost {
     }
 
     /// Checks that the log is valid and contains each acknowledged event once, at its index.
-    fn check(&self, point: FaultPoint) {
+    fn check_log(&self, point: FaultPoint) {
         let verified = self.cluster.log_command(0, &["verify"]);
         assert!(verified.status.success(), "{point:?}: {verified:?}");
         let dumped = self.cluster.log_command(0, &["dump", "--format", "jsonl"]);

@@ -80,7 +80,7 @@ impl Kamailio {
             IpAddr::from(place.ipv6().unwrap()),
         ]
         .map(|address| SocketAddr::new(address, 5060));
-        let mut command = network.run_in(place, KAMAILIO);
+        let mut command = network.command_in(place, KAMAILIO);
         command
             .args([
                 "-f",
@@ -125,7 +125,7 @@ impl Kamailio {
                     "kamailio exited: {}",
                     kamailio.log()
                 );
-                answers(network, place, address)
+                answers_options(network, place, address)
             });
         }
         kamailio
@@ -149,12 +149,12 @@ impl Drop for Kamailio {
 }
 
 /// Whether a server in the namespace responds to OPTIONS from its own address.
-fn answers(network: &Namespaces, place: DemoNamespace, server: SocketAddr) -> bool {
+fn answers_options(network: &Namespaces, place: DemoNamespace, server: SocketAddr) -> bool {
     let attack = AttackOptions {
         source: SocketAddr::new(server.ip(), 0),
         pace: Duration::from_millis(1),
         requests: 1,
-        give_up: Duration::from_millis(300),
+        give_up_after: Duration::from_millis(300),
     };
     let options = ScanOptions {
         attack,
@@ -258,7 +258,7 @@ impl Sipvicious {
         target: &str,
         options: &[&str],
     ) -> Command {
-        let mut command = network.run_in(
+        let mut command = network.command_in(
             DemoNamespace::Attacker,
             self.folder.join(format!("sipvicious_{tool}")),
         );
@@ -350,14 +350,14 @@ fn sipvicious_finds_accounts_and_passwords_of_kamailio() {
     assert!(cracked.text.contains(right.trim_end()), "{}", cracked.text);
     let inside = output_of(
         network
-            .run_in(DemoNamespace::Host1, "/usr/bin/ss")
+            .command_in(DemoNamespace::Host1, "/usr/bin/ss")
             .args(["-H", "-l", "-n", "-u", "-p"]),
     );
     assert!(inside.contains("kamailio"), "{inside}");
     drop(forbidding);
     let after = output_of(
         network
-            .run_in(DemoNamespace::Host1, "/usr/bin/ss")
+            .command_in(DemoNamespace::Host1, "/usr/bin/ss")
             .args(["-H", "-l", "-n", "-u", "-p"]),
     );
     assert!(

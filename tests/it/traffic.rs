@@ -146,11 +146,11 @@ fn a_guesser_without_a_pace_waits_only_for_responses() {
     passwords.push(password_of("1001"));
     let attack = AttackOptions {
         pace: Duration::ZERO,
-        ..attack()
+        ..attack_options()
     };
     let options = GuessOptions {
         attack,
-        ..guessing(registrar.address, Tool::Svcrack, passwords)
+        ..guess_options(registrar.address, Tool::Svcrack, passwords)
     };
     let stats = guess::run(&options, &Stop::new()).unwrap();
     assert_eq!(
@@ -163,8 +163,8 @@ fn a_guesser_without_a_pace_waits_only_for_responses() {
 fn an_attacker_gives_up_without_responses() {
     let silent = std::net::UdpSocket::bind("127.0.0.1:0").unwrap();
     let attack = AttackOptions {
-        give_up: Duration::from_millis(200),
-        ..attack()
+        give_up_after: Duration::from_millis(200),
+        ..attack_options()
     };
     let options = GuessOptions {
         attack,
@@ -197,7 +197,7 @@ fn enumeration_succeeds_only_if_unknown_users_get_another_response() {
         let options = EnumerateOptions {
             attack: AttackOptions {
                 requests: 30,
-                ..attack()
+                ..attack_options()
             },
             target: registrar.address,
             first: 990,
@@ -221,7 +221,7 @@ fn a_scan_finds_the_registrar_over_ipv4_and_ipv6() {
         let registrar = Registrar::start_at(address.parse().unwrap(), with_accounts(1), None);
         let source = SocketAddr::new(registrar.address.ip(), 0);
         let options = ScanOptions {
-            attack: AttackOptions { source, ..attack() },
+            attack: AttackOptions { source, ..attack_options() },
             targets: vec![registrar.address],
             rounds: 3,
         };
@@ -259,7 +259,7 @@ fn the_tap_records_both_directions_under_documentation_addresses() {
         "the file and the FIFO have equal content"
     );
     assert_eq!(tap.dropped(), 0);
-    let packets = records(&bytes);
+    let packets = pcap_packets(&bytes);
     assert_eq!(packets.len() as u64, stats.sent + stats.answered);
     let attacker = Ipv4Addr::new(203, 0, 113, 66).octets();
     for (index, packet) in packets.iter().enumerate() {
@@ -310,7 +310,7 @@ fn the_relay_forwards_both_directions_until_stopped() {
     let inner = thread::spawn({
         let path = path.clone();
         let stop = stop.clone();
-        move || relay::inner(&path, target, &stop).unwrap()
+        move || relay::run_inner(&path, target, &stop).unwrap()
     });
     // The path exists a moment before the socket listens, which the kernel shows by this flag.
     wait_until("the inner side listens", || {
@@ -322,7 +322,7 @@ fn the_relay_forwards_both_directions_until_stopped() {
     let outer = thread::spawn({
         let path = path.clone();
         let stop = stop.clone();
-        move || relay::outer(&outside, &path, &stop).unwrap()
+        move || relay::run_outer(&outside, &path, &stop).unwrap()
     });
 
     let body = vec![b'x'; 1 << 20];
@@ -503,18 +503,18 @@ pub(crate) fn office_at(registrar: SocketAddr, phones: u32) -> OfficeOptions {
     }
 }
 
-pub(crate) fn attack() -> AttackOptions {
+pub(crate) fn attack_options() -> AttackOptions {
     AttackOptions {
         source: "127.0.0.1:0".parse().unwrap(),
         pace: Duration::from_millis(2),
         requests: 10_000,
-        give_up: Duration::from_secs(10),
+        give_up_after: Duration::from_secs(10),
     }
 }
 
-pub(crate) fn guessing(target: SocketAddr, tool: Tool, passwords: Vec<String>) -> GuessOptions {
+pub(crate) fn guess_options(target: SocketAddr, tool: Tool, passwords: Vec<String>) -> GuessOptions {
     GuessOptions {
-        attack: attack(),
+        attack: attack_options(),
         target,
         account: "1001".to_owned(),
         wordlist: Wordlist::List(passwords),
@@ -523,7 +523,7 @@ pub(crate) fn guessing(target: SocketAddr, tool: Tool, passwords: Vec<String>) -
 }
 
 fn guess_at(target: SocketAddr, tool: Tool, passwords: Vec<String>) -> AttackStats {
-    guess::run(&guessing(target, tool, passwords), &Stop::new()).unwrap()
+    guess::run(&guess_options(target, tool, passwords), &Stop::new()).unwrap()
 }
 
 pub(crate) fn free_address() -> SocketAddr {
@@ -534,7 +534,7 @@ pub(crate) fn free_address() -> SocketAddr {
 }
 
 /// The packets of a capture in this machine's byte order. Checks the capture's header.
-fn records(bytes: &[u8]) -> Vec<&[u8]> {
+fn pcap_packets(bytes: &[u8]) -> Vec<&[u8]> {
     let word = |at: usize| u32::from_ne_bytes(bytes[at..at + 4].try_into().unwrap());
     assert_eq!((word(0), word(20)), (0xa1b2_c3d4, 101));
     let mut packets = Vec::new();

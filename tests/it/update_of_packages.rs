@@ -17,7 +17,7 @@ use rustix::fs::{FlockOperation, fcntl_lock};
 use crate::support::{Scratch, output_of};
 
 /// Installs version 1 of a package, and edits its settings. `offer N` puts a version on the mirror.
-const SYSTEM: &str = r#"
+const SETUP_SCRIPT: &str = r#"
 offer() {
     mkdir -p package/DEBIAN package/etc; echo "setting = $1" >package/etc/pbx.conf; echo /etc/pbx.conf >package/DEBIAN/conffiles
     printf 'Package: trial-pbx\nVersion: %s\nArchitecture: all\nMaintainer: none\nDescription: a trial\n' $1 >package/DEBIAN/control
@@ -39,7 +39,7 @@ struct System(Scratch);
 
 impl System {
     fn shell(&self, line: &str) -> String {
-        let script = format!("umask 022; PATH=$PATH:/usr/sbin:/sbin{SYSTEM}{line}");
+        let script = format!("umask 022; PATH=$PATH:/usr/sbin:/sbin{SETUP_SCRIPT}{line}");
         output_of(
             Command::new("sh")
                 .args(["-ec", &script])

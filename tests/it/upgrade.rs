@@ -48,17 +48,17 @@ pub(crate) fn unpack(archive: &str, into: &Path) -> PathBuf {
 
 #[test]
 fn a_data_directory_of_format_1_opens_completely() {
-    opens_completely("format-1.tar.gz", &[]);
+    assert_opens_completely("format-1.tar.gz", &[]);
 }
 
 #[test]
 fn a_data_directory_of_format_2_opens_completely() {
-    opens_completely("format-2.tar.gz", &["EndpointNamed", "HostModeSet"]);
+    assert_opens_completely("format-2.tar.gz", &["EndpointNamed", "HostModeSet"]);
 }
 
 #[test]
 fn a_data_directory_of_format_3_opens_completely() {
-    opens_completely(
+    assert_opens_completely(
         "format-3.tar.gz",
         &[
             "LevelRaised",
@@ -72,7 +72,7 @@ fn a_data_directory_of_format_3_opens_completely() {
 
 #[test]
 fn a_data_directory_of_format_4_opens_completely() {
-    opens_completely(
+    assert_opens_completely(
         "format-4.tar.gz",
         &[
             "RoleDefined",
@@ -86,7 +86,7 @@ fn a_data_directory_of_format_4_opens_completely() {
 
 #[test]
 fn a_data_directory_of_format_5_opens_completely() {
-    opens_completely(
+    assert_opens_completely(
         "format-5.tar.gz",
         &[
             "MailServerSet",
@@ -101,7 +101,7 @@ fn a_data_directory_of_format_5_opens_completely() {
 
 #[test]
 fn a_data_directory_of_format_6_opens_completely() {
-    opens_completely(
+    assert_opens_completely(
         "format-6.tar.gz",
         &[
             "HostSurveyed",
@@ -219,7 +219,7 @@ const FORMAT_6_TASKS: [&str; 4] = [
 
 #[test]
 fn a_data_directory_of_format_7_opens_completely() {
-    opens_completely(
+    assert_opens_completely(
         "format-7.tar.gz",
         &[
             "BridgeObserved",
@@ -234,12 +234,12 @@ fn a_data_directory_of_format_7_opens_completely() {
 
 #[test]
 fn a_data_directory_of_format_8_opens_completely() {
-    opens_completely("format-8.tar.gz", &["StandingSeen", "StandingRemoved"]);
+    assert_opens_completely("format-8.tar.gz", &["StandingSeen", "StandingRemoved"]);
 }
 
 #[test]
 fn a_data_directory_of_format_9_opens_completely() {
-    opens_completely(
+    assert_opens_completely(
         "format-9.tar.gz",
         &["options=[cpus/1.5]", "eth0/fd00:9::2,eth1/10.99.0.5"],
     );
@@ -247,7 +247,7 @@ fn a_data_directory_of_format_9_opens_completely() {
 
 #[test]
 fn a_data_directory_of_format_10_opens_completely() {
-    opens_completely(
+    assert_opens_completely(
         "format-10.tar.gz",
         &[
             "ImageDefined",
@@ -268,7 +268,7 @@ fn a_data_directory_of_format_11_opens_completely() {
         "NetworkPolicySet",
         "PacketsFiltered",
     ];
-    opens_completely(
+    assert_opens_completely(
         "format-11.tar.gz",
         &[&limits[..], &["work=grow_pool"]].concat(),
     );
@@ -276,7 +276,7 @@ fn a_data_directory_of_format_11_opens_completely() {
 
 #[test]
 fn a_data_directory_of_format_12_opens_completely() {
-    opens_completely(
+    assert_opens_completely(
         "format-12.tar.gz",
         &[
             "AlertsRaised",
@@ -290,7 +290,7 @@ fn a_data_directory_of_format_12_opens_completely() {
 #[test]
 fn a_data_directory_of_format_13_opens_completely() {
     let kinds = ["FailoverSet", "LeaseTermsSet", "JobDeadlineSet", "DrainSet"];
-    opens_completely(
+    assert_opens_completely(
         "format-13.tar.gz",
         &[&kinds[..], &["work=stop", "priority/900"]].concat(),
     );
@@ -299,7 +299,7 @@ fn a_data_directory_of_format_13_opens_completely() {
 #[test]
 fn a_data_directory_of_format_14_opens_completely() {
     let kinds = ["RepositoryDefined", "StateBackedUp", "SiteDefined"];
-    opens_completely(
+    assert_opens_completely(
         "format-14.tar.gz",
         &[&kinds[..], &["work=import", "access=export", "step=upload"]].concat(),
     );
@@ -320,17 +320,17 @@ fn a_data_directory_of_format_15_opens_completely() {
         "NetworkOffered",
         "UsageRecorded",
     ];
-    opens_completely("format-15.tar.gz", &[&lists[..], &others].concat());
+    assert_opens_completely("format-15.tar.gz", &[&lists[..], &others].concat());
 }
 
 #[test]
 fn a_data_directory_of_format_16_opens_completely() {
-    opens_completely("format-16.tar.gz", &["iso/", "access=password"]);
+    assert_opens_completely("format-16.tar.gz", &["iso/", "access=password"]);
 }
 
 #[test]
 fn a_data_directory_of_format_17_opens_completely() {
-    opens_completely(
+    assert_opens_completely(
         "format-17.tar.gz",
         &[
             "oauth=microsoft",
@@ -343,7 +343,7 @@ fn a_data_directory_of_format_17_opens_completely() {
 
 #[test]
 fn a_data_directory_of_format_18_opens_completely() {
-    opens_completely(
+    assert_opens_completely(
         "format-18.tar.gz",
         &[
             "DefaultsSet",
@@ -357,7 +357,7 @@ fn a_data_directory_of_format_18_opens_completely() {
 
 #[test]
 fn a_data_directory_of_format_19_opens_completely() {
-    opens_completely(
+    assert_opens_completely(
         "format-19.tar.gz",
         &[
             "NetworkFenceSet",
@@ -371,7 +371,7 @@ fn a_data_directory_of_format_19_opens_completely() {
 
 #[test]
 fn a_data_directory_of_format_20_opens_completely() {
-    opens_completely(
+    assert_opens_completely(
         "format-20.tar.gz",
         &[
             "ChoicesFound",
@@ -384,7 +384,7 @@ fn a_data_directory_of_format_20_opens_completely() {
 
 /// Opens an archive and gives its host a new command. Each archive has the events of the one
 /// before, and `more`.
-fn opens_completely(archive: &str, more: &[&str]) {
+fn assert_opens_completely(archive: &str, more: &[&str]) {
     let folder = Scratch::new("upgrade");
     let config = unpack(archive, folder.path());
     let palisade = |arguments: &[&str]| {

@@ -22,7 +22,7 @@ const KEY: &str = "a-key-that-two-know";
 
 /// A received POST request.
 #[derive(Debug, Clone)]
-struct Posted {
+struct ReceivedPost {
     key: String,
     signature: String,
     body: String,
@@ -31,7 +31,7 @@ struct Posted {
 /// A server that asks for a pause at the first message, and accepts all others.
 pub(crate) struct WebhookServer {
     address: SocketAddr,
-    received: Arc<Mutex<Vec<Posted>>>,
+    received: Arc<Mutex<Vec<ReceivedPost>>>,
 }
 
 impl WebhookServer {
@@ -44,7 +44,7 @@ impl WebhookServer {
         thread::spawn(move || {
             for stream in listener.incoming() {
                 let mut stream = BufReader::new(stream.unwrap());
-                let posted = read(&mut stream);
+                let posted = read_request(&mut stream);
                 let mut messages = messages.lock().unwrap();
                 let status = if messages.is_empty() {
                     "429 Busy\r\nretry-after: 1"
@@ -75,8 +75,8 @@ impl WebhookServer {
     }
 
     /// Messages of this type about a host.
-    fn messages(&self, kind: &str, host: &str) -> Vec<Posted> {
-        let is_match = |posted: &Posted| {
+    fn messages(&self, kind: &str, host: &str) -> Vec<ReceivedPost> {
+        let is_match = |posted: &ReceivedPost| {
             let body: Value = serde_json::from_str(&posted.body).unwrap();
             body["type"] == kind && body["host"] == host && body["id"] == posted.key
         };
@@ -90,7 +90,7 @@ impl WebhookServer {
     }
 }
 
-fn read(stream: &mut impl BufRead) -> Posted {
+fn read_request(stream: &mut impl BufRead) -> ReceivedPost {
     let mut fields = std::collections::BTreeMap::new();
     loop {
         let mut line = String::new();
@@ -107,7 +107,7 @@ fn read(stream: &mut impl BufRead) -> Posted {
     let mut body = vec![0; fields["content-length"].parse().unwrap()];
     stream.read_exact(&mut body).unwrap();
     let field = |name: &str| fields.get(name).cloned().unwrap_or_default();
-    Posted {
+    ReceivedPost {
         key: field("idempotency-key"),
         signature: field("x-palisade-signature"),
         body: String::from_utf8(body).unwrap(),
@@ -123,7 +123,7 @@ fn incidents_are_sent_signed_and_repeated_until_accepted() {
         cluster.configure(host, |text| text + &outside);
         cluster.restart(host);
     }
-    cluster.wait_until_whole();
+    cluster.wait_until_all_active();
     let refused = cluster.palisade(0, &["settings", "webhook", "example.net"]);
     assert!(
         String::from_utf8_lossy(&refused.stderr).contains("is not a URL"),

@@ -26,10 +26,10 @@ use traffic::registrar::Incident;
 use traffic::stop::Stop;
 
 use crate::support::{may_make_namespaces, output_of, thread_in, wait_until};
-use crate::traffic::{Registrar, attack, guessing, with_accounts};
+use crate::traffic::{Registrar, attack_options, guess_options, with_accounts};
 
 /// Drops and counts the attacker's packets to the SIP port, as the product does.
-const BLOCK: &str =
+const BLOCK_RULES: &str =
     "table netdev measured { chain ingress { type filter hook ingress device eth0 priority 0;
     ip saddr 10.77.0.66 udp dport 5060 counter drop; }; }";
 
@@ -85,8 +85,8 @@ fn namespaces_carry_an_attack_and_are_removed_completely() {
         let source = SocketAddr::new(attacker, 5060);
         let passwords = (0..10).map(|number| format!("secret{number}")).collect();
         let options = GuessOptions {
-            attack: AttackOptions { source, ..attack() },
-            ..guessing(registrar.address, Tool::Svcrack, passwords)
+            attack: AttackOptions { source, ..attack_options() },
+            ..guess_options(registrar.address, Tool::Svcrack, passwords)
         };
         let guesses = thread_in(&network, DemoNamespace::Attacker, move || {
             guess::run(&options, &Stop::new()).unwrap()
@@ -148,12 +148,12 @@ fn the_prober_finds_the_first_dropped_probe() {
     wait_for_probes(&registrar);
     let tip = now();
     for place in [DemoNamespace::Host1, DemoNamespace::Host2] {
-        nft(&network, place, BLOCK);
+        nft(&network, place, BLOCK_RULES);
     }
     let blocked = now();
-    let before = dropped(&network, DemoNamespace::Host2);
+    let before = dropped_packets(&network, DemoNamespace::Host2);
     wait_until("the second host's kernel drops probes", || {
-        before + 100 < dropped(&network, DemoNamespace::Host2)
+        before + 100 < dropped_packets(&network, DemoNamespace::Host2)
     });
     prober_stop.end();
     let sent = prober.join().unwrap();
@@ -170,7 +170,7 @@ fn the_prober_finds_the_first_dropped_probe() {
         let at = sent.at[drop.number.0 as usize];
         let next_after_block = sent.at.iter().find(|at| blocked <= **at).unwrap();
         assert!(tip <= at && at <= *next_after_block, "{drop:?}");
-        let overflowed = overflowed(&network, place);
+        let overflowed = overflowed_datagrams(&network, place);
         assert!(
             drop.lost <= overflowed,
             "{drop:?}; the sink lost {overflowed} to a full buffer"
@@ -179,7 +179,7 @@ fn the_prober_finds_the_first_dropped_probe() {
     let missing = first_drop_after(&sent[2], &third, tip)
         .map_or(0, |drop| sent[2].at.len() as u64 - u64::from(drop.number.0));
     assert!(
-        missing <= overflowed(&network, DemoNamespace::Host3),
+        missing <= overflowed_datagrams(&network, DemoNamespace::Host3),
         "the third host blocks nothing, and lacks {missing}"
     );
     let took = sent[0].at.last().unwrap().since(sent[0].at[0]);
@@ -255,7 +255,7 @@ pub(crate) fn now() -> Timestamp {
 
 fn nft(network: &Namespaces, place: DemoNamespace, rules: &str) {
     let mut nft = network
-        .run_in(place, "/usr/sbin/nft")
+        .command_in(place, "/usr/sbin/nft")
         .args(["-f", "-"])
         .stdin(Stdio::piped())
         .spawn()
@@ -269,9 +269,9 @@ fn nft(network: &Namespaces, place: DemoNamespace, rules: &str) {
 }
 
 /// Datagrams that a host lost because a socket's buffer was full, as happens on a busy machine.
-fn overflowed(network: &Namespaces, place: DemoNamespace) -> u64 {
+fn overflowed_datagrams(network: &Namespaces, place: DemoNamespace) -> u64 {
     let counters = network
-        .run_in(place, "/bin/cat")
+        .command_in(place, "/bin/cat")
         .arg("/proc/net/snmp")
         .output()
         .unwrap();
@@ -285,10 +285,10 @@ fn overflowed(network: &Namespaces, place: DemoNamespace) -> u64 {
     values.split(' ').nth(column).unwrap().parse().unwrap()
 }
 
-fn dropped(network: &Namespaces, place: DemoNamespace) -> u64 {
+fn dropped_packets(network: &Namespaces, place: DemoNamespace) -> u64 {
     let rules = output_of(
         network
-            .run_in(place, "/usr/sbin/nft")
+            .command_in(place, "/usr/sbin/nft")
             .args(["list", "table", "netdev", "measured"]),
     );
     rules

@@ -170,11 +170,11 @@ impl WireCluster {
             "{path}{}per=200",
             if path.contains('?') { '&' } else { '?' }
         );
-        serde_json::from_value(self.answer(place, &path)["items"].take()).unwrap()
+        serde_json::from_value(self.wait_for_answer(place, &path)["items"].take()).unwrap()
     }
 
     /// Like [`Self::get`], but waits until the host answers.
-    pub(crate) fn answer(&self, place: DemoNamespace, path: &str) -> Value {
+    pub(crate) fn wait_for_answer(&self, place: DemoNamespace, path: &str) -> Value {
         let mut answer = Value::Null;
         wait_until(&format!("{place} answers {path}"), || {
             answer = self.get(place, path);
@@ -194,7 +194,7 @@ impl WireCluster {
     /// A `palisade` command with this host's configuration, in its namespace.
     pub(crate) fn palisade(&self, place: DemoNamespace, arguments: &[&str]) -> Command {
         let host = self.host(place);
-        let mut command = self.network.run_in(place, binary());
+        let mut command = self.network.command_in(place, binary());
         command
             .args(arguments)
             .arg("--config")
@@ -244,12 +244,12 @@ impl WireCluster {
         host.process.wait().unwrap();
         output_of(
             self.network
-                .run_in(place, "/usr/sbin/nft")
+                .command_in(place, "/usr/sbin/nft")
                 .args(["flush", "ruleset"]),
         );
         let rules = output_of(
             self.network
-                .run_in(place, "/usr/sbin/nft")
+                .command_in(place, "/usr/sbin/nft")
                 .args(["list", "ruleset"]),
         );
         assert_eq!(rules, "", "the reboot has emptied the kernel's tables");
@@ -325,7 +325,7 @@ impl WireCluster {
     }
 
     /// Whether an address is in one of the sets that this host's kernel drops.
-    pub(crate) fn kernel_holds(&self, place: DemoNamespace, address: IpAddr) -> bool {
+    pub(crate) fn kernel_blocks(&self, place: DemoNamespace, address: IpAddr) -> bool {
         let rules = self.rules(place);
         // The `home` sets exempt addresses from country blocks; they do not drop.
         let rules = rules
@@ -339,7 +339,7 @@ impl WireCluster {
     }
 
     /// Packets that this host's XDP program and its nftables rules have dropped.
-    pub(crate) fn dropped(&self, place: DemoNamespace) -> u64 {
+    pub(crate) fn dropped_packets(&self, place: DemoNamespace) -> u64 {
         let status = self.status(place);
         let hosts = status["hosts"].as_array().unwrap();
         let host = hosts
@@ -407,7 +407,7 @@ fn serve_command(
     configuration: &Path,
 ) -> Command {
     let log = File::create(folder.path().join(format!("{place}.log"))).unwrap();
-    let mut serve = network.run_in(place, binary());
+    let mut serve = network.command_in(place, binary());
     serve.args(["serve", "--config"]).arg(configuration);
     serve.stdin(Stdio::null()).stdout(Stdio::null()).stderr(log);
     serve

@@ -23,11 +23,11 @@ use traffic::attackers::guess::{self, GuessOptions, Tool};
 use traffic::namespaces::{DemoNamespace, Namespaces};
 use traffic::stop::Stop;
 
-use crate::metrics::of_host;
+use crate::metrics::first_host_sum;
 use crate::support::{
     KilledOnDrop, Scratch, may_make_namespaces, output_of, thread_in, wait_until,
 };
-use crate::traffic::{Registrar, attack, guessing, with_accounts};
+use crate::traffic::{Registrar, attack_options, guess_options, with_accounts};
 use crate::wire_cluster::{WireCluster, binary};
 
 /// Bits of capabilities (capabilities(7)).
@@ -39,7 +39,7 @@ const SYS_PTRACE_AND_DAC_READ_SEARCH: u64 = 1 << 19 | 1 << 2;
 /// A build with debug assertions panics in the SIP reader on this.
 const POISON: &[u8] =
     b"OPTIONS sip:planted-panic@pbx SIP/2.0\r\nCall-ID: 1\r\nCSeq: 1 OPTIONS\r\n\r\n";
-const POISONED: u32 = 100;
+const POISON_PACKETS: u32 = 100;
 const HOST: DemoNamespace = DemoNamespace::Host1;
 
 fn field(text: &str, name: &str) -> String {
@@ -87,9 +87,9 @@ fn guess_from(cluster: &WireCluster, source: IpAddr, numbers: Range<u32>) {
     let options = GuessOptions {
         attack: AttackOptions {
             source: SocketAddr::new(source, 5060),
-            ..attack()
+            ..attack_options()
         },
-        ..guessing(
+        ..guess_options(
             target,
             Tool::Fpbx,
             numbers.map(|number| format!("secret{number}")).collect(),
@@ -134,7 +134,7 @@ fn each_process_keeps_only_its_rights_and_fails_alone() {
         signal("KILL", first[role]);
     }
     assert!(
-        cluster.kernel_holds(HOST, acknowledged),
+        cluster.kernel_blocks(HOST, acknowledged),
         "blocks stay in the kernel without the process"
     );
     wait_until("both are replaced", || {
@@ -158,7 +158,7 @@ fn each_process_keeps_only_its_rights_and_fails_alone() {
             };
             DemoNamespace::HOSTS
                 .into_iter()
-                .all(|place| cluster.kernel_holds(place, address) && lists(place))
+                .all(|place| cluster.kernel_blocks(place, address) && lists(place))
         });
     }
 
@@ -169,11 +169,11 @@ fn each_process_keeps_only_its_rights_and_fails_alone() {
     output_of(
         cluster
             .network
-            .run_in(HOST, "/usr/sbin/nft")
+            .command_in(HOST, "/usr/sbin/nft")
             .args(["flush", "ruleset"]),
     );
     wait_until("the table is back", || {
-        noticed() && cluster.kernel_holds(HOST, acknowledged)
+        noticed() && cluster.kernel_blocks(HOST, acknowledged)
     });
 
     cluster.kill(HOST);
@@ -367,7 +367,7 @@ fn short_lived_workers_keep_only_their_rights() {
         theirs.set_nonblocking(true).unwrap();
         while theirs.write(&[0; 4_096]).is_ok() {}
         theirs.set_nonblocking(false).unwrap();
-        let mut command = network.run_in(HOST, binary());
+        let mut command = network.command_in(HOST, binary());
         let worker = KilledOnDrop(
             command
                 .args(["worker", role])
@@ -390,7 +390,7 @@ fn check_planted_panic(cluster: &WireCluster, attacker: IpAddr) {
     .unwrap();
     let poison = || {
         let socket = UdpSocket::bind("0.0.0.0:0").unwrap();
-        for _ in 0..POISONED {
+        for _ in 0..POISON_PACKETS {
             socket
                 .send_to(POISON, (HOST.ipv4().unwrap(), 5060))
                 .unwrap();
@@ -400,13 +400,13 @@ fn check_planted_panic(cluster: &WireCluster, attacker: IpAddr) {
         .join()
         .unwrap();
     wait_until("the panics are counted", || {
-        of_host(cluster, "palisade_sensor_panics_total") == f64::from(POISONED)
+        first_host_sum(cluster, "palisade_sensor_panics_total") == f64::from(POISON_PACKETS)
     });
     drop(port);
-    assert!(!cluster.kernel_holds(HOST, attacker));
+    assert!(!cluster.kernel_blocks(HOST, attacker));
     guess_from(cluster, attacker, 5..10);
     wait_until("the tenth guess is the last", || {
-        cluster.kernel_holds(HOST, attacker)
+        cluster.kernel_blocks(HOST, attacker)
     });
     let log = cluster.log(HOST);
     let panic_lines: Vec<&str> = log.lines().filter(|line| line.contains("panic")).collect();
@@ -459,7 +459,7 @@ fn long_and_short_frames_are_captured_whole_and_in_order() {
                     true
                 });
             }
-            assert_eq!(capture.lost().unwrap(), 0);
+            assert_eq!(capture.lost_packets().unwrap(), 0);
         }
     };
     thread_in(&network, HOST, capture).join().unwrap();
@@ -494,7 +494,7 @@ fn the_filter_for_any_ports_fits_the_kernel_of_debian_12() {
             (&most, true, 6_631),
             (&most, false, 6_000),
         ] {
-            capture.watch(ports, has_marks).unwrap();
+            capture.set_ports(ports, has_marks).unwrap();
             let system = UdpSocket::bind(("127.0.0.1", port)).unwrap();
             socket
                 .send_to(b"some audio", socket.local_addr().unwrap())
@@ -527,7 +527,7 @@ fn a_filter_that_the_kernel_refuses_is_an_alert_until_it_fits() {
     let cluster = WireCluster::start_on(network, |configuration| configuration);
     let has_alert = || {
         cluster
-            .answer(HOST, "/alerts")
+            .wait_for_answer(HOST, "/alerts")
             .to_string()
             .contains("refuses the capture filter")
     };

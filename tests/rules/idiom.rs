@@ -18,7 +18,7 @@ const RETIRED_WORDS: &[(&str, &str)] = &[
 ];
 
 /// Identifiers about the partitions of a disk, a network or a slice.
-const REAL_PARTITIONS: &[&str] = &[
+const EXEMPT_IDENTIFIERS: &[&str] = &[
     "ACTIVE_PARTITION_FLAG",
     "MBR_PARTITION_TABLE",
     "has_efi_partition",
@@ -109,7 +109,7 @@ fn retired_words(tokens: TokenStream) -> Vec<(String, &'static str)> {
             TokenTree::Ident(identifier) => {
                 let identifier = identifier.to_string();
                 let is_iterator_method = follows_dot && identifier == "partition";
-                if !is_iterator_method && !REAL_PARTITIONS.contains(&identifier.as_str()) {
+                if !is_iterator_method && !EXEMPT_IDENTIFIERS.contains(&identifier.as_str()) {
                     let words = words_of(&identifier);
                     for (retired, better) in RETIRED_WORDS {
                         if words.iter().any(|word| word == retired) {

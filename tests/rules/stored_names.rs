@@ -124,7 +124,11 @@ impl Visit<'_> for StoredNames {
 
     fn visit_macro(&mut self, call: &syn::Macro) {
         let name = &call.path.segments.last().unwrap().ident;
-        if LOG_MACROS.iter().any(|level| name == level) {
+        if name == "named"
+            && let Ok(declaration) = call.parse_body::<syn::ItemEnum>()
+        {
+            self.visit_item_enum(&declaration);
+        } else if LOG_MACROS.iter().any(|level| name == level) {
             let fields = log_fields(call.tokens.clone());
             self.lines
                 .extend(fields.iter().map(|field| format!("log field {field}")));

@@ -155,9 +155,9 @@ fn planted(text: &str) -> (Vec<String>, Vec<Finding>) {
             continue;
         };
         let gate = format!("#[cfg(bug = \"{name}\")]");
-        // The attribute is up to four lines above: the statement that it gates may have several
+        // The attribute is up to eight lines above: the statement that it gates may have several
         // lines.
-        let is_gated = lines[at.saturating_sub(4)..at].contains(&gate.as_str());
+        let is_gated = lines[at.saturating_sub(8)..at].contains(&gate.as_str());
         if is_gated {
             names.push(name.to_owned());
         } else {

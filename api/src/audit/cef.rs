@@ -13,7 +13,7 @@ const MAX_MESSAGE: usize = 1_023;
 const MAX_STRING: usize = 4_000;
 
 /// Formats a record. The header contains no outside text, so it needs no escaping.
-pub(super) fn event(record: &Record, sealed: LogIndex) -> String {
+pub(super) fn format_event(record: &Record, sealed: LogIndex) -> String {
     let Record {
         seq,
         at,

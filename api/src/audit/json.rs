@@ -9,7 +9,7 @@ use projections::audit::{Change, Outcome, Record, Target, Who, WhoKind};
 use serde_json::{Value, json};
 
 /// A record of a log that is sealed up to `sealed`.
-pub(crate) fn shown(record: &Record, sealed: LogIndex) -> AuditRecord {
+pub(crate) fn to_api_record(record: &Record, sealed: LogIndex) -> AuditRecord {
     let request = record.request.as_ref();
     AuditRecord {
         seq: record.seq.get(),
@@ -42,7 +42,7 @@ pub(crate) fn shown(record: &Record, sealed: LogIndex) -> AuditRecord {
 
 /// The API's object for a record of a log that is sealed up to `sealed`.
 pub fn json(record: &Record, sealed: LogIndex) -> Value {
-    json!(shown(record, sealed))
+    json!(to_api_record(record, sealed))
 }
 
 fn actor(
@@ -84,7 +84,7 @@ pub(super) fn targets(record: &Record) -> Vec<AuditTarget> {
 
 pub(super) fn changes(record: &Record) -> Vec<AuditChange> {
     let change = |Change {
-                      of,
+                      target_name: of,
                       field,
                       before,
                       after,

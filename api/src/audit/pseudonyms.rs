@@ -37,7 +37,7 @@ impl Pseudonyms {
 
     /// Replaces people, addresses, customers and free text.
     pub fn apply(&self, record: Record) -> Record {
-        let hide = |text: String| self.of(&text);
+        let hide = |text: String| self.pseudonym_of(&text);
         let Who {
             kind,
             user_id,
@@ -49,7 +49,7 @@ impl Pseudonyms {
         let name = if kind == WhoKind::System {
             name
         } else {
-            self.of(email.as_ref().unwrap_or(&name))
+            self.pseudonym_of(email.as_ref().unwrap_or(&name))
         };
         let [user_id, email, token_id, token_name] =
             [user_id, email, token_id, token_name].map(|text| text.map(hide));
@@ -82,7 +82,7 @@ impl Pseudonyms {
             changes: record
                 .changes
                 .into_iter()
-                .map(|change| self.change(change))
+                .map(|change| self.apply_to_change(change))
                 .collect(),
             ..record
         };
@@ -95,10 +95,10 @@ impl Pseudonyms {
         record
     }
 
-    fn change(
+    fn apply_to_change(
         &self,
         Change {
-            of,
+            target_name: of,
             field,
             before,
             after,
@@ -106,16 +106,16 @@ impl Pseudonyms {
     ) -> Change {
         let is_plain =
             field.starts_with("rules.") || PLAIN_FIELDS.split(' ').any(|plain| plain == field);
-        let hide = |text: String| if is_plain { text } else { self.of(&text) };
+        let hide = |text: String| if is_plain { text } else { self.pseudonym_of(&text) };
         Change {
-            of: of.map(|of| self.of(&of)),
+            target_name: of.map(|of| self.pseudonym_of(&of)),
             field,
             before: before.map(hide),
             after: after.map(hide),
         }
     }
 
-    fn of(&self, text: &str) -> String {
+    fn pseudonym_of(&self, text: &str) -> String {
         if text.is_empty() {
             return String::new();
         }

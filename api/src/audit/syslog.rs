@@ -21,7 +21,7 @@ const MAX_SENTENCE: usize = 200;
 /// The frames of a record. A long one is split into several with the same `seq`, which share its
 /// targets and changes among them.
 pub fn frames(record: &Record, sealed: LogIndex, format: Format, sender: &str) -> String {
-    let text = with_bom_or_as_ascii(super::line(format, record, sealed), format);
+    let text = with_bom_or_as_ascii(super::format_record(format, record, sealed), format);
     let max_len = if format == Format::Cef {
         MAX_CEF_TEXT
     } else {

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::time::Duration;
 
-use projections::decide::plain_email;
+use projections::decide::normalise_email;
 use tokio::time::Instant;
 
 use super::digest;
@@ -37,7 +37,7 @@ struct Attempts {
 }
 
 impl Attempts {
-    fn wait(&self) -> Duration {
+    fn required_delay(&self) -> Duration {
         match self.count.checked_sub(FREE_ATTEMPTS) {
             None => Duration::ZERO,
             Some(excess) => Duration::from_secs(1 << excess.min(16)).min(LONGEST_WAIT),
@@ -51,7 +51,7 @@ pub(super) struct BackOff {
     /// Keyed by the hash of what was typed, so that an unknown account behaves like a known one.
     /// The token buckets bound the map's size: ten attempts a second within [`FORGET_AFTER`].
     by_account: BTreeMap<[u8; 32], Attempts>,
-    beyond_loopback: TokenBucket,
+    non_loopback: TokenBucket,
     loopback: TokenBucket,
 }
 
@@ -64,7 +64,7 @@ impl BackOff {
             .retain(|_, attempts| now.saturating_duration_since(attempts.last) < FORGET_AFTER);
         let previous_attempts = self.by_address.get(&source_prefix).copied();
         if let Some(attempts) = previous_attempts {
-            let due = attempts.last + attempts.wait();
+            let due = attempts.last + attempts.required_delay();
             if now < due {
                 return Err(due - now);
             }
@@ -72,10 +72,10 @@ impl BackOff {
         let allowance = if from.is_loopback() {
             &mut self.loopback
         } else {
-            &mut self.beyond_loopback
+            &mut self.non_loopback
         };
-        allowance.take(now)?;
-        self.make_room();
+        allowance.try_acquire(now)?;
+        self.evict_oldest_if_full();
         let count = previous_attempts
             .map_or(0, |attempts| attempts.count)
             .saturating_add(1);
@@ -88,11 +88,11 @@ impl BackOff {
     pub(super) fn admit_account(&mut self, account: &str, now: Instant) -> Result<(), Duration> {
         self.by_account
             .retain(|_, attempts| now.saturating_duration_since(attempts.last) < FORGET_AFTER);
-        let attempts = self.by_account.entry(key_of(account)).or_insert(Attempts {
+        let attempts = self.by_account.entry(account_key(account)).or_insert(Attempts {
             count: 0,
             last: now,
         });
-        let due = attempts.last + attempts.wait().min(LONGEST_WAIT_OF_ACCOUNT);
+        let due = attempts.last + attempts.required_delay().min(LONGEST_WAIT_OF_ACCOUNT);
         if now < due {
             return Err(due - now);
         }
@@ -105,11 +105,11 @@ impl BackOff {
 
     /// Forgets the attempts of an address that has signed in, and those at its account.
     pub(super) fn reset(&mut self, address: IpAddr, account: Option<&str>) {
-        account.map(|account| self.by_account.remove(&key_of(account)));
+        account.map(|account| self.by_account.remove(&account_key(account)));
         self.by_address.remove(&SourcePrefix::of(address));
     }
 
-    fn make_room(&mut self) {
+    fn evict_oldest_if_full(&mut self) {
         if self.by_address.len() >= MAX_TRACKED_ADDRESSES {
             let oldest = self
                 .by_address
@@ -121,8 +121,8 @@ impl BackOff {
     }
 }
 
-fn key_of(account: &str) -> [u8; 32] {
-    digest(&[plain_email(account).as_bytes()])
+fn account_key(account: &str) -> [u8; 32] {
+    digest(&[normalise_email(account).as_bytes()])
 }
 
 /// A token bucket of attempts.
@@ -133,7 +133,7 @@ struct TokenBucket {
 }
 
 impl TokenBucket {
-    fn take(&mut self, now: Instant) -> Result<(), Duration> {
+    fn try_acquire(&mut self, now: Instant) -> Result<(), Duration> {
         let full_at = self.full_at.map_or(now, |at| at.max(now)) + REFILL_INTERVAL;
         let time_until_full = full_at - now;
         match time_until_full.checked_sub(REFILL_INTERVAL * SHARED_ATTEMPTS) {

@@ -15,32 +15,32 @@ const SEC_FETCH_SITE: HeaderName = HeaderName::from_static("sec-fetch-site");
 /// Refuses a write whose `Sec-Fetch-Site` or `Origin` header indicates another site. Clients other
 /// than browsers send neither.
 pub(crate) fn check_origin(headers: &HeaderMap, cookie: Cookie) -> Result<(), ApiError> {
-    if let Some(site) = text(headers, &SEC_FETCH_SITE)
+    if let Some(site) = single_header_text(headers, &SEC_FETCH_SITE)
         && !matches!(site, "same-origin" | "none")
     {
-        return Err(cross_site(
+        return Err(cross_site_error(
             "the browser reports that another site sent this request",
         ));
     }
     if headers.contains_key(ORIGIN) && !has_own_origin(headers, cookie) {
-        return Err(cross_site("the Origin header names another server"));
+        return Err(cross_site_error("the Origin header names another server"));
     }
     Ok(())
 }
 
 /// Refuses a write that is authenticated by cookie but lacks the session's CSRF token.
 pub(crate) fn check_token(headers: &HeaderMap, session: &SessionKey) -> Result<(), ApiError> {
-    let token = text(headers, &CSRF_HEADER).unwrap_or_default();
+    let token = single_header_text(headers, &CSRF_HEADER).unwrap_or_default();
     if bool::from(token.as_bytes().ct_eq(session.csrf_token.as_bytes())) {
         return Ok(());
     }
-    Err(cross_site(
+    Err(cross_site_error(
         "send the session's csrf_token in the header x-csrf-token",
     ))
 }
 
 fn has_own_origin(headers: &HeaderMap, cookie: Cookie) -> bool {
-    let origin = text(headers, &ORIGIN).unwrap_or_default();
+    let origin = single_header_text(headers, &ORIGIN).unwrap_or_default();
     // A plain HTTP server may run behind a proxy that terminates TLS.
     let plain_http_authority = || {
         if cookie == Cookie::Loopback {
@@ -52,14 +52,14 @@ fn has_own_origin(headers: &HeaderMap, cookie: Cookie) -> bool {
     let authority = origin
         .strip_prefix("https://")
         .or_else(plain_http_authority);
-    match (authority, text(headers, &HOST)) {
+    match (authority, single_header_text(headers, &HOST)) {
         (Some(authority), Some(host)) => authority.eq_ignore_ascii_case(host),
         (_, None) | (None, _) => false,
     }
 }
 
 /// A header's value; empty if the header is repeated or is not text.
-pub(super) fn text<'a>(headers: &'a HeaderMap, name: &HeaderName) -> Option<&'a str> {
+pub(super) fn single_header_text<'a>(headers: &'a HeaderMap, name: &HeaderName) -> Option<&'a str> {
     let mut values = headers.get_all(name).iter();
     let first = values.next()?;
     // With two values a proxy and this server could each use a different one.
@@ -70,7 +70,7 @@ pub(super) fn text<'a>(headers: &'a HeaderMap, name: &HeaderName) -> Option<&'a 
     }
 }
 
-fn cross_site(why: &str) -> ApiError {
+fn cross_site_error(why: &str) -> ApiError {
     ApiError::new(Code::CrossSite, why)
 }
 

@@ -37,7 +37,7 @@ use self::one_time::OneTimePasswords;
 pub(crate) use self::one_time::generate_password;
 pub use self::secret::{LocalToken, NotALocalToken};
 pub(crate) use self::secret::{digest, generate, random_text};
-pub(crate) use self::sessions::{LONGEST, LoginSession, SessionKey, Sessions};
+pub(crate) use self::sessions::{MAX_SESSION_AGE, LoginSession, SessionKey, Sessions};
 use crate::error::{ApiError, Code};
 use crate::ports::{NoRandomness, Random};
 
@@ -115,7 +115,7 @@ impl Auth {
                 .map(|id| PresentedSecret::ApiToken(id, api_token::hash(text)));
             return api_token.or_else(|| {
                 self.token
-                    .is(text)
+                    .matches(text)
                     .then_some(PresentedSecret::LocalToken(self.token_id))
             });
         }
@@ -136,21 +136,21 @@ impl Auth {
 
     /// Whether the request carries the token for `/metrics`.
     pub(crate) fn is_monitoring(&self, headers: &HeaderMap) -> bool {
-        bearer(headers).is_some_and(|token| self.metrics_token.is(token))
+        bearer(headers).is_some_and(|token| self.metrics_token.matches(token))
     }
 
     /// Whether a request has the token of this host's command line.
     pub(crate) fn is_command_line(&self, headers: &HeaderMap) -> bool {
-        bearer(headers).is_some_and(|token| self.token.is(token))
+        bearer(headers).is_some_and(|token| self.token.matches(token))
     }
 
     /// Notes the address from which a session was used.
-    pub(crate) fn used_from(&self, key: &SessionKey, source: Option<IpAddr>) {
+    pub(crate) fn record_source_address(&self, key: &SessionKey, source: Option<IpAddr>) {
         lock(&self.sessions).used_from(key.id, source);
     }
 
     /// The addresses from which live sessions were used last.
-    pub(crate) fn sources(&self, now: Instant) -> BTreeSet<IpAddr> {
+    pub(crate) fn session_addresses(&self, now: Instant) -> BTreeSet<IpAddr> {
         lock(&self.sessions).sources(now)
     }
 
@@ -167,27 +167,27 @@ impl Auth {
     ) -> Result<OpenedSession, ApiError> {
         lock(&self.one_time_back_off)
             .admit(origin.address, Instant::now())
-            .map_err(too_many)?;
-        if !self.passwords.spend(password, Instant::now()).await? {
+            .map_err(too_many_attempts_error)?;
+        if !self.passwords.consume(password, Instant::now()).await? {
             return Err(ApiError::new(
                 Code::WrongPassword,
                 "ask this host for a new one-time password: palisade user one-time-password",
             ));
         }
         lock(&self.one_time_back_off).reset(origin.address, None);
-        let opened = self.open(CredentialKind::Session, ADMINISTRATOR, &[], origin)?;
-        self.used_from(&opened.key, Some(origin.address));
+        let opened = self.open_session(CredentialKind::Session, ADMINISTRATOR, &[], origin)?;
+        self.record_source_address(&opened.key, Some(origin.address));
         Ok(opened)
     }
 
     /// Counts an attempt of an address at an account, or says how long to wait.
-    pub(crate) fn admit(&self, from: IpAddr, account: Option<&str>) -> Result<(), ApiError> {
+    pub(crate) fn admit_attempt(&self, from: IpAddr, account: Option<&str>) -> Result<(), ApiError> {
         let mut back_off = lock(&self.back_off);
         let now = Instant::now();
-        back_off.admit(from, now).map_err(too_many)?;
+        back_off.admit(from, now).map_err(too_many_attempts_error)?;
         account
             .map_or(Ok(()), |account| back_off.admit_account(account, now))
-            .map_err(too_many)
+            .map_err(too_many_attempts_error)
     }
 
     /// Resets the back-off after a correct password.
@@ -196,7 +196,7 @@ impl Auth {
     }
 
     /// Opens a session. `customers` is empty for a user of the provider.
-    pub(crate) fn open(
+    pub(crate) fn open_session(
         &self,
         kind: CredentialKind,
         name: &str,
@@ -220,14 +220,14 @@ impl Auth {
         );
         lock(&self.sessions).open(session.clone(), customers, now);
         Ok(OpenedSession {
-            cookie: self.cookie.set(&secret),
+            cookie: self.cookie.set_cookie_header(&secret),
             key,
             session,
         })
     }
 
     /// Ends the chosen sessions.
-    pub(crate) fn close(&self, is_chosen: impl Fn(CredentialId) -> bool) {
+    pub(crate) fn close_sessions(&self, is_chosen: impl Fn(CredentialId) -> bool) {
         lock(&self.sessions).close(is_chosen);
     }
 
@@ -283,8 +283,8 @@ impl Cookie {
             .map(|(_, value)| value)
     }
 
-    fn set(self, id: &str) -> String {
-        let seconds = LONGEST.as_secs();
+    fn set_cookie_header(self, id: &str) -> String {
+        let seconds = MAX_SESSION_AGE.as_secs();
         format!(
             "{}={id}; {}; Max-Age={seconds}",
             self.name(),
@@ -293,7 +293,7 @@ impl Cookie {
     }
 
     /// The header that makes a browser forget the cookie.
-    pub(crate) fn clear(self) -> String {
+    pub(crate) fn clear_cookie_header(self) -> String {
         format!("{}=; {}; Max-Age=0", self.name(), self.attributes())
     }
 }
@@ -311,7 +311,7 @@ pub(crate) fn bearer(headers: &HeaderMap) -> Option<&str> {
         .strip_prefix("Bearer ")
 }
 
-fn too_many(wait: Duration) -> ApiError {
+fn too_many_attempts_error(wait: Duration) -> ApiError {
     let seconds = wait.as_secs().max(1);
     ApiError::new(
         Code::TooManyAttempts,

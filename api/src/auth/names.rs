@@ -10,7 +10,7 @@ use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, ServerName};
 use rustls::server::ParsedCertificate;
 
-use super::cross_site::text;
+use super::cross_site::single_header_text;
 use crate::error::{ApiError, Code};
 use crate::tls::{CertificatesByName, Transport};
 
@@ -39,7 +39,7 @@ impl AllowedHosts {
         headers: &HeaderMap,
         certificates: &CertificatesByName,
     ) -> Result<(), ApiError> {
-        let authority = text(headers, &HOST).and_then(|host| host.parse::<Authority>().ok());
+        let authority = single_header_text(headers, &HOST).and_then(|host| host.parse::<Authority>().ok());
         let authority = authority.ok_or_else(|| {
             ApiError::new(
                 Code::UnknownHost,

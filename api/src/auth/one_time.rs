@@ -66,14 +66,14 @@ impl OneTimePasswords {
 
     /// Consumes a pending password, and returns whether there was one. Of two concurrent callers
     /// only one succeeds.
-    pub(super) async fn spend(&self, password: String, now: Instant) -> Result<bool, ApiError> {
+    pub(super) async fn consume(&self, password: String, now: Instant) -> Result<bool, ApiError> {
         let computed = self.hasher.hash(normalised(&password), self.salt).await?;
         Ok(self
-            .take(&computed)
+            .remove_by_hash(&computed)
             .is_some_and(|taken| now < taken.expires))
     }
 
-    fn take(&self, hash: &Hash) -> Option<PendingPassword> {
+    fn remove_by_hash(&self, hash: &Hash) -> Option<PendingPassword> {
         let mut pending = lock(&self.pending);
         let position = pending
             .iter()

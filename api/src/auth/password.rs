@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use argon2::Argon2;
-use projections::decide::{composed, unicode_forms};
+use projections::decide::{to_nfc, unicode_forms};
 use subtle::ConstantTimeEq;
 use tokio::sync::Semaphore;
 
@@ -39,8 +39,8 @@ impl Default for Hasher {
 impl Hasher {
     /// Hashes a new password for storage. It is normalised to composed Unicode, so that every
     /// keyboard can type it.
-    pub(crate) async fn store(&self, password: String, salt: Salt) -> Result<Vec<u8>, ApiError> {
-        self.stored_form(composed(&password), salt).await
+    pub(crate) async fn hash_for_storage(&self, password: String, salt: Salt) -> Result<Vec<u8>, ApiError> {
+        self.stored_form(to_nfc(&password), salt).await
     }
 
     /// Whether this is the stored password, in any Unicode form. With nothing stored it takes as
@@ -88,7 +88,7 @@ impl Hasher {
 
 /// Checks the length of a new password. The error does not quote the password.
 pub(crate) fn check_length(password: &str) -> Result<(), ApiError> {
-    let count = composed(password).chars().count();
+    let count = to_nfc(password).chars().count();
     let min_chars = CHARACTERS.start();
     let max_chars = CHARACTERS.end();
     if CHARACTERS.contains(&count) {

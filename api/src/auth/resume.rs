@@ -17,7 +17,7 @@ const NEW_SESSION_WAIT: Duration = Duration::from_secs(2);
 pub(crate) const MAX_UNKNOWN_COOKIES: usize = 4;
 
 /// Finds the live session with this id, and counts this as a use of it.
-pub(crate) async fn find(app: &App, id: CredentialId) -> Option<LoginSession> {
+pub(crate) async fn find_and_touch(app: &App, id: CredentialId) -> Option<LoginSession> {
     let touch = || {
         let wall_clock = app.ports.reads.now();
         app.auth.sessions().touch(id, wall_clock, app.clock())
@@ -25,7 +25,7 @@ pub(crate) async fn find(app: &App, id: CredentialId) -> Option<LoginSession> {
     if let Some(session) = touch() {
         return Some(session);
     }
-    let this_host = app.ports.reads.cluster().this;
+    let this_host = app.ports.reads.cluster().this_host;
     let opener = {
         let views = app.ports.reads.views();
         if views.sessions.has_ended(id) {
@@ -71,7 +71,7 @@ pub(crate) fn resume(app: &App, ids: impl IntoIterator<Item = CredentialId>, thi
         let customers = user
             .map(|user| rate_limited_customers(&user.profile.customers))
             .unwrap_or_default();
-        let session = LoginSession::of_log(kind, sign_in.clone(), used_at, wall_clock, now);
+        let session = LoginSession::from_log(kind, sign_in.clone(), used_at, wall_clock, now);
         app.auth
             .sessions()
             .resume(session, customers, this_host, now);

@@ -61,7 +61,7 @@ impl LocalToken {
     }
 
     /// Whether `text` is this token, in constant time.
-    pub(super) fn is(&self, text: &str) -> bool {
+    pub(super) fn matches(&self, text: &str) -> bool {
         digest(&[text.as_bytes()]).ct_eq(&self.0).into()
     }
 }

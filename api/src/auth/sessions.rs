@@ -18,9 +18,9 @@ use tokio::time::Instant;
 use super::secret::digest;
 
 /// A session ends this long after sign-in, even if it is in use.
-pub(crate) const LONGEST: Duration = Duration::from_secs(12 * 60 * 60);
+pub(crate) const MAX_SESSION_AGE: Duration = Duration::from_secs(12 * 60 * 60);
 /// A session ends when unused for this long.
-pub(crate) const LONGEST_IDLE: Duration = Duration::from_secs(60 * 60);
+pub(crate) const MAX_IDLE_TIME: Duration = Duration::from_secs(60 * 60);
 
 /// The maximum number of sessions of one user at a host, so that no user displaces the others.
 const MAX_USER_SESSIONS: usize = 16;
@@ -80,7 +80,7 @@ pub(crate) struct LoginSession {
     /// When the session ends unless it is used.
     idle_deadline: Instant,
     /// The last use that was recorded in the log or queued for it.
-    reported: Timestamp,
+    last_reported_use: Timestamp,
     /// The address from which the session was last used.
     source: Option<IpAddr>,
     /// The customer against whose share the session counts; `None` for the provider.
@@ -90,36 +90,36 @@ pub(crate) struct LoginSession {
 impl LoginSession {
     /// A session that begins now.
     pub(crate) fn new(kind: CredentialKind, record: SignedIn, now: Instant) -> Self {
-        let expires_at = now + LONGEST;
-        let idle_deadline = now + LONGEST_IDLE;
+        let expires_at = now + MAX_SESSION_AGE;
+        let idle_deadline = now + MAX_IDLE_TIME;
         let reported = record.at;
         Self {
             kind,
             record,
             expires_at,
             idle_deadline,
-            reported,
+            last_reported_use: reported,
             source: None,
             customer: None,
         }
     }
 
     /// Rebuilds a session from the log. `wall_clock` is the wall-clock time at `now`.
-    pub(crate) fn of_log(
+    pub(crate) fn from_log(
         kind: CredentialKind,
         record: SignedIn,
         used_at: Timestamp,
         wall_clock: Timestamp,
         now: Instant,
     ) -> Self {
-        let expires_at = now + LONGEST.saturating_sub(wall_clock.since(record.at));
-        let idle_deadline = now + LONGEST_IDLE.saturating_sub(wall_clock.since(used_at));
+        let expires_at = now + MAX_SESSION_AGE.saturating_sub(wall_clock.since(record.at));
+        let idle_deadline = now + MAX_IDLE_TIME.saturating_sub(wall_clock.since(used_at));
         Self {
             kind,
             record,
             expires_at,
             idle_deadline,
-            reported: used_at,
+            last_reported_use: used_at,
             source: None,
             customer: None,
         }
@@ -150,7 +150,7 @@ impl Sessions {
     /// session of this host ends if there are too many.
     pub(crate) fn open(&mut self, mut session: LoginSession, customers: &[String], now: Instant) {
         self.by_id.retain(|_, session| session.is_live(now));
-        let counts = self.counts(session.record.host);
+        let counts = self.counts_by_customer(session.record.host);
         session.customer = customers
             .iter()
             .min_by_key(|name| counts.get(&Some(name.as_str())))
@@ -171,8 +171,8 @@ impl Sessions {
     ) {
         let id = from_log.record.session;
         if let Some(cached) = self.by_id.get_mut(&id) {
-            if cached.reported < from_log.reported {
-                cached.reported = from_log.reported;
+            if cached.last_reported_use < from_log.last_reported_use {
+                cached.last_reported_use = from_log.last_reported_use;
                 cached.idle_deadline = cached.idle_deadline.max(from_log.idle_deadline);
             }
             return;
@@ -207,7 +207,7 @@ impl Sessions {
     }
 
     /// Counts a host's sessions by customer; the key `None` is the provider.
-    fn counts(&self, host: HostId) -> BTreeMap<Option<&str>, usize> {
+    fn counts_by_customer(&self, host: HostId) -> BTreeMap<Option<&str>, usize> {
         let mut counts = BTreeMap::new();
         for session in self.opened_by(host) {
             *counts.entry(session.customer.as_deref()).or_default() += 1;
@@ -237,7 +237,7 @@ impl Sessions {
         if same_pool.clone().count() < limit {
             return None;
         }
-        let mut counts = self.counts(new.record.host);
+        let mut counts = self.counts_by_customer(new.record.host);
         *counts.entry(new.customer.as_deref()).or_default() += 1;
         let displaced = same_pool.max_by_key(|other| {
             (
@@ -259,9 +259,9 @@ impl Sessions {
             .by_id
             .get_mut(&id)
             .filter(|session| session.is_live(now))?;
-        session.idle_deadline = now + LONGEST_IDLE;
-        if wall_clock.since(session.reported) >= REPORT_USE_AFTER && self.used.len() < MAX_SESSIONS {
-            session.reported = wall_clock;
+        session.idle_deadline = now + MAX_IDLE_TIME;
+        if wall_clock.since(session.last_reported_use) >= REPORT_USE_AFTER && self.used.len() < MAX_SESSIONS {
+            session.last_reported_use = wall_clock;
             self.used.insert(id);
         }
         Some(session.clone())
@@ -292,7 +292,7 @@ impl Sessions {
     }
 
     /// The live sessions that a host has opened.
-    pub(crate) fn live(&self, host: HostId, now: Instant) -> Vec<SignedIn> {
+    pub(crate) fn live_sessions(&self, host: HostId, now: Instant) -> Vec<SignedIn> {
         let live = self.opened_by(host).filter(|session| session.is_live(now));
         live.map(|session| session.record.clone()).collect()
     }

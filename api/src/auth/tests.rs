@@ -15,7 +15,7 @@ async fn a_one_time_password_works_for_one_of_many_attempts() {
     for _ in 0..3 {
         let password = passwords.issue(&random, Instant::now()).unwrap();
         let spent =
-            join_all((0..8).map(|_| passwords.spend(password.clone(), Instant::now()))).await;
+            join_all((0..8).map(|_| passwords.consume(password.clone(), Instant::now()))).await;
         // On a slow machine the last attempts fail because the host is busy.
         assert_eq!(
             spent
@@ -32,7 +32,7 @@ async fn no_password_works_unless_one_is_pending() {
     let passwords = OneTimePasswords::new(&random()).unwrap();
     assert!(
         !passwords
-            .spend(String::new(), Instant::now())
+            .consume(String::new(), Instant::now())
             .await
             .unwrap()
     );
@@ -46,7 +46,7 @@ async fn a_password_has_a_hundred_and_twenty_five_bits_in_five_groups() {
     let two = passwords.issue(&random, Instant::now()).unwrap();
     assert_ne!(one, two);
     assert_eq!(one.split('-').map(str::len).collect::<Vec<_>>(), [5; 5]);
-    assert!(passwords.spend(two, Instant::now()).await.unwrap());
+    assert!(passwords.consume(two, Instant::now()).await.unwrap());
 }
 
 #[test]
@@ -54,8 +54,8 @@ fn a_local_token_can_be_read_from_its_file_and_is_not_printed() {
     let (generated, text) = LocalToken::generate(&random()).unwrap();
     let read = LocalToken::from_text(&format!("{text}\n")).unwrap();
     assert_eq!(read, generated);
-    assert!(read.is(&text));
-    assert!(!read.is(&text[1..]));
+    assert!(read.matches(&text));
+    assert!(!read.matches(&text[1..]));
     assert_eq!(format!("{read:?}"), "LocalToken(…)");
     assert_eq!(LocalToken::from_text("short"), Err(NotALocalToken));
     assert_eq!(LocalToken::from_text(&"!".repeat(43)), Err(NotALocalToken));
@@ -77,16 +77,16 @@ async fn a_password_ends_after_fifteen_minutes_or_eight_newer_ones() {
         .map(|_| passwords.issue(&random, start).unwrap())
         .collect();
     let last_second = start + VALID_FOR - Duration::from_secs(1);
-    assert!(!passwords.spend(issued[0].clone(), start).await.unwrap());
+    assert!(!passwords.consume(issued[0].clone(), start).await.unwrap());
     assert!(
         passwords
-            .spend(issued[1].clone(), last_second)
+            .consume(issued[1].clone(), last_second)
             .await
             .unwrap()
     );
     assert!(
         !passwords
-            .spend(issued[2].clone(), start + Duration::from_secs(900))
+            .consume(issued[2].clone(), start + Duration::from_secs(900))
             .await
             .unwrap()
     );

@@ -41,7 +41,7 @@ pub(crate) fn uri(seed: &Seed, email: &str) -> String {
 }
 
 /// The time step that a code matches: the current one, or the one before or after.
-pub(crate) fn step_of(seed: &[u8], entered_code: &str, now: Timestamp) -> Option<u64> {
+pub(crate) fn matching_step(seed: &[u8], entered_code: &str, now: Timestamp) -> Option<u64> {
     let entered_code = normalised(entered_code);
     let step = totp_step(now);
     let matches_code = |step: &u64| {
@@ -85,7 +85,7 @@ mod tests {
             (2_000_000_000, "279037"),
         ] {
             let at = |offset| {
-                step_of(
+                matching_step(
                     b"12345678901234567890",
                     code,
                     Timestamp::from_seconds(seconds - 60 + offset),

@@ -3,7 +3,7 @@
 use api_types::access::{AccessCode, AccessCondition, AccessExplained, AccessStep, AccessValues};
 use projections::decide::{AccessFinding, AccessQuestion};
 
-pub(crate) fn explained(
+pub(crate) fn access_explanation(
     question: AccessQuestion<'_>,
     findings: &[AccessFinding],
 ) -> AccessExplained {

@@ -6,7 +6,7 @@ use api_types::compute::ServerName;
 use log_format::event::{self, Privilege, Severity, SubjectKind};
 use log_format::ids::ServerId;
 use log_format::time::Timestamp;
-use projections::alerts::{Affected, AlertKind, FailoverOutcome, affected, headline, sentence};
+use projections::alerts::{Affected, AlertKind, FailoverOutcome, affected_servers, headline, alert_sentence};
 use projections::decide::Rights;
 
 use super::compute::{ComputeView, escape_for_display};
@@ -44,7 +44,7 @@ pub(crate) fn for_reader(
             .collect(),
         since: (alert.since != Timestamp::ZERO).then(|| alert.since.into()),
         ended_at: ended_at.map(Time::from),
-        text: escape_for_display(&log_format::readers::without_secrets(&sentence(
+        text: escape_for_display(&log_format::readers::without_secrets(&alert_sentence(
             alert, &sees,
         ))),
         remedy: escape_for_display(&alert.remedy),
@@ -53,7 +53,7 @@ pub(crate) fn for_reader(
 }
 
 /// The privilege that a provider's user needs to see an alert; `None` if it is about a server.
-const fn providers_privilege(alert: &event::Alert) -> Option<Privilege> {
+const fn required_provider_privilege(alert: &event::Alert) -> Option<Privilege> {
     match alert.subject.kind {
         SubjectKind::Server => None,
         SubjectKind::Cluster | SubjectKind::System | SubjectKind::Feed => Some(Privilege::SipRead),
@@ -66,10 +66,10 @@ impl ComputeView<'_> {
     fn sees_servers_of(self, customer: &str, ended_at: Option<Timestamp>, rights: &Rights) -> bool {
         // An alert that is older than the customer belongs to a removed customer of the same name.
         let is_own = || {
-            rights.reaches(customer)
+            rights.has_access_to(customer)
                 && ended_at.is_none_or(|end| self.views.accounts.customer_since(customer) <= end)
         };
-        rights.has(Privilege::ServerRead) && (rights.reaches_all() || is_own())
+        rights.has(Privilege::ServerRead) && (rights.has_access_to_all() || is_own())
     }
 
     /// A customer sees the alerts about its servers, and the critical ones that concern them, such
@@ -86,7 +86,7 @@ impl ComputeView<'_> {
                 .iter()
                 .any(|subject| self.sees_servers_of(&subject.customer, ended_at, rights))
         };
-        match providers_privilege(alert) {
+        match required_provider_privilege(alert) {
             Some(privilege) => {
                 rights.has(privilege) || (alert.severity == Severity::Critical && is_concerned())
             }
@@ -113,7 +113,7 @@ impl ComputeView<'_> {
         listed
             .servers
             .retain(|subject| is_requested(subject.id) && sees(&subject.customer));
-        let rows = affected(self.hosting, &listed, ended_at.is_none());
+        let rows = affected_servers(self.hosting, &listed, ended_at.is_none());
         let is_recorded = ended_at.is_none() && self.views.mail.alerts.get(&alert.id).is_some();
         // Pass the unfiltered alert, since its text has details only for a reader who sees all its
         // servers.
@@ -123,12 +123,12 @@ impl ComputeView<'_> {
             ended_at,
             sees,
         );
-        if providers_privilege(alert).is_some_and(|privilege| !rights.has(privilege)) {
+        if required_provider_privilege(alert).is_some_and(|privilege| !rights.has(privilege)) {
             "your provider has to fix this".clone_into(&mut response.remedy);
         }
         if ended_at.is_none() && rights.has(Privilege::CallsRead) {
             response.text.extend(
-                projections::alerts::origin_of_fraud(self.hosting, alert)
+                projections::alerts::fraud_origin_text(self.hosting, alert)
                     .as_deref()
                     .map(escape_for_display),
             );

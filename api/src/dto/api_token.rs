@@ -14,7 +14,7 @@ use crate::error::ApiError;
 /// The longest lifetime of a token that expires: a hundred years.
 const MAX_LIFETIME_SECONDS: u64 = 36_525 * 86_400;
 
-pub(crate) fn restrictions(
+pub(crate) fn parse_restrictions(
     posted: &PostApiToken,
     now: Timestamp,
 ) -> Result<TokenRestrictions, ApiError> {

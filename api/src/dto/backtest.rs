@@ -15,7 +15,7 @@ type SourceDifference = (Option<bool>, Difference);
 const MAX_LISTED_SOURCES: usize = 200;
 
 /// Compares two sets of penalties. `is_registered` tells whether a source registered recently.
-pub(crate) fn backtested(
+pub(crate) fn compare_penalties(
     actual: &Penalties,
     simulated: &Backtest,
     since: Timestamp,
@@ -63,18 +63,18 @@ pub(crate) fn backtested(
         items: sources
             .iter()
             .take(MAX_LISTED_SOURCES)
-            .map(source)
+            .map(backtested_source)
             .collect(),
     }
 }
 
-fn source(difference: &SourceDifference) -> BacktestedSource {
+fn backtested_source(difference: &SourceDifference) -> BacktestedSource {
     let (registered, found) = difference;
     let Difference {
         source,
         change,
-        was: actual_penalty,
-        would: simulated_penalty,
+        actual: actual_penalty,
+        simulated: simulated_penalty,
     } = found;
     let actual_penalty = actual_penalty.map(penalty);
     let simulated_penalty = simulated_penalty.map(penalty);

@@ -65,7 +65,7 @@ pub(crate) struct Entry<'a> {
 }
 
 impl<'a> BlockData<'a> {
-    pub(crate) fn of_row(row: &DenylistRow<'a>) -> Self {
+    pub(crate) fn from_row(row: &DenylistRow<'a>) -> Self {
         let DenylistRow {
             block,
             address: _,
@@ -111,7 +111,7 @@ impl<'a> BlockData<'a> {
         }
     }
 
-    pub(crate) fn of_blocked(event: &'a AddressBlocked, entry: Entry<'a>) -> Self {
+    pub(crate) fn from_blocked_event(event: &'a AddressBlocked, entry: Entry<'a>) -> Self {
         let AddressBlocked {
             block,
             source,
@@ -135,7 +135,7 @@ impl<'a> BlockData<'a> {
         }
     }
 
-    pub(crate) fn of_denied(event: &'a AddressDenied, entry: Entry<'a>) -> Self {
+    pub(crate) fn from_denied_event(event: &'a AddressDenied, entry: Entry<'a>) -> Self {
         let AddressDenied {
             network,
             reason,
@@ -220,7 +220,7 @@ pub(crate) fn block(data: BlockData<'_>, context: BlockContext<'_>) -> Block {
         enforced_on: enforced_on(context.view, index),
         ..Block::default()
     };
-    explain(&mut response, origin);
+    add_origin(&mut response, origin);
     response.system = if scope.is_at_system() {
         response.victim.clone()
     } else {
@@ -230,7 +230,7 @@ pub(crate) fn block(data: BlockData<'_>, context: BlockContext<'_>) -> Block {
 }
 
 /// Adds the country of the address, or of the network's first address.
-pub(crate) fn locate(block: &mut Block, country_of: impl FnOnce(IpAddr) -> Option<Country>) {
+pub(crate) fn add_country(block: &mut Block, country_of: impl FnOnce(IpAddr) -> Option<Country>) {
     let first = block
         .address
         .split('/')
@@ -243,7 +243,7 @@ pub(crate) fn locate(block: &mut Block, country_of: impl FnOnce(IpAddr) -> Optio
     );
 }
 
-fn explain(block: &mut Block, origin: BlockOrigin<'_>) {
+fn add_origin(block: &mut Block, origin: BlockOrigin<'_>) {
     match origin {
         BlockOrigin::Attack {
             rule,
@@ -292,7 +292,7 @@ pub(crate) fn enforced_on(view: &ClusterView, index: LogIndex) -> Option<Vec<Str
         .hosts
         .iter()
         .filter(|host| host.unknown_since.is_none());
-    let enforcing = answering.filter(|host| host.firewall() == Some(FirewallMode::Enforcing));
+    let enforcing = answering.filter(|host| host.firewall_mode() == Some(FirewallMode::Enforcing));
     let enforcing = enforcing.filter(|host| {
         host.status
             .as_ref()

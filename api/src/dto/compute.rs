@@ -34,7 +34,7 @@ mod usage;
 pub(crate) use api_types::cluster::HostName;
 pub(crate) use api_types::compute::*;
 pub use projections::read::escape_for_display;
-pub(crate) use projections::read::{has_left, hosts_for_servers, site_of};
+pub(crate) use projections::read::{is_former_host, hosts_for_servers, site_of};
 
 pub(crate) use self::customer::{
     customer_address, customer_block, customer_countries, customer_list_entry, forgotten_line,
@@ -43,7 +43,7 @@ pub(crate) use self::customer::{
 pub(crate) use self::health::{ServerRow, health_of_rows};
 pub(crate) use self::network::lost_reachability;
 pub(crate) use self::ports::{protocol_of_visit, server_ports};
-pub(crate) use self::readiness::sees;
+pub(crate) use self::readiness::may_see_server;
 pub(crate) use self::site::takeover_change;
 pub(crate) use self::task::{server_created, transfer_rate};
 pub(crate) use self::test_call::{server_test_calls, test_call};

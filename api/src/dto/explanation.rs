@@ -77,7 +77,7 @@ pub(crate) fn explanation(
         until,
         mode: explanation.mode.name().into(),
         opened: explanation
-            .here
+            .local_facts
             .opened
             .as_ref()
             .map(|PanicOpened { since, by, note }| OpenedHere {
@@ -85,11 +85,11 @@ pub(crate) fn explanation(
                 by: shown(by),
                 note: note.as_note(),
             }),
-        country: explanation.here.country.map(|country| country.to_string()),
+        country: explanation.local_facts.country.map(|country| country.to_string()),
         blocks: explanation
             .blocks
             .iter()
-            .map(|row| block(BlockData::of_row(row), context))
+            .map(|row| block(BlockData::from_row(row), context))
             .collect(),
         allowed: explanation
             .allowed
@@ -99,7 +99,7 @@ pub(crate) fn explanation(
             reason: by.to_string(),
         }),
         feeds: match listings {
-            FeedListings::By(listings) => Some(listings.into_iter().map(feed_listings).collect()),
+            FeedListings::By(listings) => Some(listings.into_iter().map(listing_feed).collect()),
             FeedListings::Forgotten => None,
         },
         attacks: attacks.collect(),
@@ -200,7 +200,7 @@ fn decision(verdict: Verdict) -> (Decision, Option<Time>) {
     }
 }
 
-fn feed_listings(
+fn listing_feed(
     FeedListing {
         feed,
         network,

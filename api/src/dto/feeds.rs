@@ -20,8 +20,8 @@ pub(crate) fn feed(entry: FeedEntry<'_>, now: Timestamp) -> Feed {
         entries: file.entries,
         left_out: file.left_out,
         at: file.at.into(),
-        until: feed.until(file).into(),
-        holds: feed.live(now).is_some(),
+        until: feed.expiry_of(file).into(),
+        holds: feed.valid_file(now).is_some(),
     };
     let failure = |(since, reason): &(Timestamp, Text)| FeedFailure {
         since: (*since).into(),
@@ -35,6 +35,6 @@ pub(crate) fn feed(entry: FeedEntry<'_>, now: Timestamp) -> Feed {
         by: actor_name(&feed.by),
         file: feed.file.as_ref().map(file),
         failure: feed.failure.as_ref().map(failure),
-        next_fetch: feed.due(None, now).map(Time::from),
+        next_fetch: feed.next_fetch_at(None, now).map(Time::from),
     }
 }

@@ -115,7 +115,7 @@ pub(crate) fn hosts(view: ClusterView, servers: ComputeView<'_>) -> Vec<Host> {
     let ClusterView {
         is_from_log: _,
         cluster: _,
-        this: this_host,
+        this_host,
         leader: _,
         term: _,
         commit,
@@ -129,11 +129,11 @@ pub(crate) fn hosts(view: ClusterView, servers: ComputeView<'_>) -> Vec<Host> {
     } = view;
     hosts
         .into_iter()
-        .map(|host| convert(host, this_host, commit, &alerts, servers))
+        .map(|host| host_response(host, this_host, commit, &alerts, servers))
         .collect()
 }
 
-fn protection(entry: SystemTestEntry<'_>) -> Protection {
+fn protection_response(entry: SystemTestEntry<'_>) -> Protection {
     let (system, test) = entry;
     let SystemTest {
         tester,
@@ -152,7 +152,7 @@ fn protection(entry: SystemTestEntry<'_>) -> Protection {
     }
 }
 
-fn convert(
+fn host_response(
     host: HostView,
     this_host: HostId,
     committed: LogIndex,
@@ -210,7 +210,7 @@ fn convert(
         clock_offset_ms: host.clock_offset_ms,
         geo: has_reported.then(|| geo_of(geo)),
         authority: authority.as_ref().map(hex),
-        protection: host.tests.iter().map(protection).collect(),
+        protection: host.tests.iter().map(protection_response).collect(),
         alerts: alerts
             .iter()
             .filter(|alert| alert.host == id)

@@ -10,7 +10,7 @@ use super::endpoint::EndpointLabel;
 pub(crate) fn known_sources(row: &KnownSourceRow<'_>, endpoints: &Endpoints) -> Standing {
     let common = Standing {
         source: row.source().to_string(),
-        why: row.why(),
+        why: row.reason_text(),
         ..Standing::default()
     };
     match row {

@@ -21,12 +21,12 @@ pub(crate) fn licensing(views: &ReadModels, now: Timestamp) -> Licensing {
         license: views
             .license
             .current()
-            .map(|license| in_force(license, now)),
+            .map(|license| license_response(license, now)),
         hosts,
     }
 }
 
-fn in_force(license: &decide::License, now: Timestamp) -> License {
+fn license_response(license: &decide::License, now: Timestamp) -> License {
     let decide::License {
         terms,
         applied_at,
@@ -47,7 +47,7 @@ fn in_force(license: &decide::License, now: Timestamp) -> License {
 }
 
 /// The names of the hosts that are reachable.
-pub(crate) fn active_hosts(views: &ReadModels) -> Vec<String> {
+pub(crate) fn active_host_names(views: &ReadModels) -> Vec<String> {
     let active = views
         .hosts
         .rows()

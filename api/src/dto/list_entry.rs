@@ -40,7 +40,7 @@ pub(crate) fn listed(row: &ListRow<'_>, shadow: Option<Shadow>) -> Listed {
 }
 
 /// Parses a posted entry. Errors put `field_prefix` before the names of its fields.
-pub(crate) fn posted_item(posted: &PostItem, field_prefix: &str) -> Result<ListItem, ApiError> {
+pub(crate) fn parse_posted_item(posted: &PostItem, field_prefix: &str) -> Result<ListItem, ApiError> {
     let PostItem {
         network,
         seconds,
@@ -53,7 +53,7 @@ pub(crate) fn posted_item(posted: &PostItem, field_prefix: &str) -> Result<ListI
     })
 }
 
-pub(crate) fn put_item(put: &PutListed, network: IpNet) -> Result<ListItem, ApiError> {
+pub(crate) fn parse_put_item(put: &PutListed, network: IpNet) -> Result<ListItem, ApiError> {
     let PutListed {
         expires,
         note,
@@ -75,7 +75,7 @@ pub(crate) fn put_item(put: &PutListed, network: IpNet) -> Result<ListItem, ApiE
 const MAX_LISTED_LINES: usize = 100;
 
 /// Counts a line that is left out, and lists it if it is one of the first.
-pub(crate) fn leave_out(
+pub(crate) fn record_left_out_line(
     answer: &mut Imported,
     line: usize,
     kind: LeftOutKind,
@@ -101,14 +101,14 @@ pub(crate) fn leave_out(
 }
 
 /// Whether two expiry times are equal to the microsecond, the precision that clients see.
-pub(crate) fn is_same_end(stored: Option<Timestamp>, given: Option<Timestamp>) -> bool {
+pub(crate) fn is_same_expiry(stored: Option<Timestamp>, given: Option<Timestamp>) -> bool {
     let micros = |end: Option<Timestamp>| end.map(|end| end.nanos() / 1_000);
     micros(stored) == micros(given)
 }
 
 /// An address or a network, in its canonical form.
 pub(crate) fn parse_network(field: &str, text: &str) -> Result<IpNet, ApiError> {
-    read_network(text).ok_or_else(|| {
+    try_parse_network(text).ok_or_else(|| {
         let advice =
             format!("'{text}' is not an IP address or network; use one such as 192.0.2.0/24");
         ApiError::invalid_field(field, advice)
@@ -116,7 +116,7 @@ pub(crate) fn parse_network(field: &str, text: &str) -> Result<IpNet, ApiError> 
 }
 
 /// Parses an address or a network; `None` if the text is neither.
-pub(crate) fn read_network(text: &str) -> Option<IpNet> {
+pub(crate) fn try_parse_network(text: &str) -> Option<IpNet> {
     let text = text.trim();
     let network = text
         .parse()

@@ -17,7 +17,7 @@ use projections::read::AttackRow;
 use serde::Serialize;
 
 use super::attack::attack;
-use super::block::{BlockContext, BlockData, Entry, actor_name, address_text, block, locate};
+use super::block::{BlockContext, BlockData, Entry, actor_name, address_text, block, add_country};
 
 #[derive(Debug, Serialize)]
 #[serde(untagged)]
@@ -35,7 +35,7 @@ impl Message {
     /// Adds the country of a block.
     pub(crate) fn locate(&mut self, country_of: impl FnOnce(IpAddr) -> Option<Country>) {
         match self {
-            Self::Block(block) | Self::Denied(block) => locate(block, country_of),
+            Self::Block(block) | Self::Denied(block) => add_country(block, country_of),
             Self::Attack(_)
             | Self::Release(_)
             | Self::Allowed(_)
@@ -93,7 +93,7 @@ pub(crate) fn messages<'a>(
                 | Event::License(_)
                 | Event::Compute(_)
                 | Event::Erased(_) => None,
-                Event::Denylist(event) => Some(listed(event, entry, block_context)),
+                Event::Denylist(event) => Some(denylist_message(event, entry, block_context)),
                 Event::Settings(event) => Some(Message::Settings(SettingsChanged {
                     by: actor_name(event.by()),
                     log_index: index.get(),
@@ -103,21 +103,21 @@ pub(crate) fn messages<'a>(
         })
 }
 
-fn listed(event: &DenylistEvent, entry: Entry<'_>, context: BlockContext<'_>) -> Message {
+fn denylist_message(event: &DenylistEvent, entry: Entry<'_>, context: BlockContext<'_>) -> Message {
     match event {
         DenylistEvent::AddressBlocked(event) => {
-            Message::Block(block(BlockData::of_blocked(event, entry), context))
+            Message::Block(block(BlockData::from_blocked_event(event, entry), context))
         }
-        DenylistEvent::AddressReleased(event) => Message::Release(release(event, entry.index)),
+        DenylistEvent::AddressReleased(event) => Message::Release(to_released(event, entry.index)),
         DenylistEvent::AddressDenied(event) => {
-            Message::Denied(block(BlockData::of_denied(event, entry), context))
+            Message::Denied(block(BlockData::from_denied_event(event, entry), context))
         }
-        DenylistEvent::AddressAllowed(event) => Message::Allowed(allow(event, entry.index)),
-        DenylistEvent::AddressDelisted(event) => Message::Delisted(delist(event, entry.index)),
+        DenylistEvent::AddressAllowed(event) => Message::Allowed(to_allowed(event, entry.index)),
+        DenylistEvent::AddressDelisted(event) => Message::Delisted(to_delisted(event, entry.index)),
     }
 }
 
-fn release(AddressReleased { source, cause }: &AddressReleased, index: LogIndex) -> Released {
+fn to_released(AddressReleased { source, cause }: &AddressReleased, index: LogIndex) -> Released {
     let (cause, by) = cause_and_actor(cause);
     Released {
         address: source.to_string(),
@@ -127,7 +127,7 @@ fn release(AddressReleased { source, cause }: &AddressReleased, index: LogIndex)
     }
 }
 
-fn delist(
+fn to_delisted(
     AddressDelisted {
         list,
         network,
@@ -152,7 +152,7 @@ fn cause_and_actor(cause: &ReleaseCause) -> (EndCause, Option<String>) {
     }
 }
 
-fn allow(
+fn to_allowed(
     AddressAllowed {
         network,
         until,

@@ -3,7 +3,7 @@
 pub(crate) use api_types::List;
 pub(crate) use api_types::cluster::Behind;
 use log_format::event::AttackKind;
-use projections::decide::{composed, quoted};
+use projections::decide::{to_nfc, quoted};
 use projections::read::{Page, SortOrder};
 
 use crate::error::ApiError;
@@ -76,16 +76,16 @@ pub(crate) struct NameSearch(String);
 
 impl NameSearch {
     pub(crate) fn new(query: &str) -> Self {
-        Self(Self::plain(query.trim()))
+        Self(Self::normalise(query.trim()))
     }
 
-    fn plain(text: &str) -> String {
-        composed(&text.to_lowercase()).replace(' ', "-")
+    fn normalise(text: &str) -> String {
+        to_nfc(&text.to_lowercase()).replace(' ', "-")
     }
 
     /// Whether `text` matches. An empty search matches everything.
-    pub(crate) fn finds(&self, text: &str) -> bool {
-        self.0.is_empty() || Self::plain(text).contains(&self.0)
+    pub(crate) fn matches(&self, text: &str) -> bool {
+        self.0.is_empty() || Self::normalise(text).contains(&self.0)
     }
 }
 

@@ -19,11 +19,11 @@ pub(crate) fn self_test(host: HostId, test: ProtectionTest) -> SelfTest {
         started: started.map(Time::from),
         tester: tester.map(|tester| tester.to_string()),
         failure,
-        systems: systems.into_iter().map(tested).collect(),
+        systems: systems.into_iter().map(tested_system).collect(),
     }
 }
 
-fn tested(
+fn tested_system(
     TestedSystem {
         system,
         outcome,

@@ -102,7 +102,7 @@ pub(crate) fn firewall_settings(
 }
 
 /// Applies a merge patch (RFC 7396) to the settings. No setting can be removed.
-pub(crate) fn patched(
+pub(crate) fn apply_merge_patch(
     settings: &FirewallSettings,
     patch: Map<String, Value>,
 ) -> Result<PutFirewallSettings, ApiError> {
@@ -159,17 +159,17 @@ impl TryFrom<PutFirewallSettings> for RequestedSettings {
         Ok(Self {
             sip_ports: sip_ports
                 .into_iter()
-                .map(port_range)
+                .map(parse_port_range)
                 .collect::<Result<_, _>>()?,
-            bad_registrations_per_minute: narrow(
+            bad_registrations_per_minute: parse_u32(
                 "bad_registrations_per_minute",
                 bad_registrations_per_minute,
             )?,
             block_seconds,
-            block_threshold: narrow("block_threshold", block_threshold)?,
+            block_threshold: parse_u32("block_threshold", block_threshold)?,
             blocked_user_agents: blocked_user_agents
                 .iter()
-                .map(|agent| text("blocked_user_agents", agent))
+                .map(|agent| parse_text("blocked_user_agents", agent))
                 .collect::<Result<_, _>>()?,
             mode: parse_mode(mode.as_str())?,
             block_scope: block_scope
@@ -177,12 +177,12 @@ impl TryFrom<PutFirewallSettings> for RequestedSettings {
                 .transpose()?,
             geo: geo.map(parse_geo).transpose()?,
             feed_quorum: feed_quorum
-                .map(|quorum| narrow("feed_quorum", quorum))
+                .map(|quorum| parse_u32("feed_quorum", quorum))
                 .transpose()?,
             webhook: webhook.as_deref().map(parse_webhook).transpose()?,
             rules: rules
                 .iter()
-                .map(|(rule, mode)| rule_mode(rule, mode.as_str()))
+                .map(|(rule, mode)| parse_rule_mode(rule, mode.as_str()))
                 .collect::<Result<_, _>>()?,
         })
     }
@@ -281,7 +281,7 @@ fn parse_geo(
         )
     })?;
     let country = |code: &String| {
-        let unknown = || ApiError::invalid_field("geo.countries", projections::not_a_country(code));
+        let unknown = || ApiError::invalid_field("geo.countries", projections::invalid_country_message(code));
         Country::read(code).ok_or_else(unknown)
     };
     let countries = countries
@@ -299,14 +299,14 @@ fn parse_webhook(url: &str) -> Result<Text, ApiError> {
     // A URL with a password is left to the leader, which refuses a new one without quoting it. One
     // that is already set must not keep other settings from being changed.
     if url.is_empty() || url.contains('@') || WebUrl::parse(url.as_bytes()).is_ok() {
-        return text("webhook", url);
+        return parse_text("webhook", url);
     }
     // The input is not quoted, since it may be a mistyped secret.
     let reason = "it is not a URL such as https://example.net/incidents; leave it empty for none";
     Err(ApiError::invalid_field("webhook", reason))
 }
 
-fn rule_mode(rule: &str, mode: &str) -> Result<(Rule, RuleMode), ApiError> {
+fn parse_rule_mode(rule: &str, mode: &str) -> Result<(Rule, RuleMode), ApiError> {
     let refuse = |reason: String| ApiError::invalid_field("rules", reason);
     let known = Rule::from_name(rule).ok_or_else(|| {
         refuse(format!(
@@ -321,7 +321,7 @@ fn rule_mode(rule: &str, mode: &str) -> Result<(Rule, RuleMode), ApiError> {
     Ok((known, mode))
 }
 
-fn port_range(PutPorts { first, last }: PutPorts) -> Result<PortRange, ApiError> {
+fn parse_port_range(PutPorts { first, last }: PutPorts) -> Result<PortRange, ApiError> {
     let port = |number| {
         u16::try_from(number).map_err(|_| {
             ApiError::invalid_field(
@@ -336,14 +336,14 @@ fn port_range(PutPorts { first, last }: PutPorts) -> Result<PortRange, ApiError>
     })
 }
 
-fn narrow(field: &str, value: u64) -> Result<u32, ApiError> {
+fn parse_u32(field: &str, value: u64) -> Result<u32, ApiError> {
     u32::try_from(value).map_err(|_| {
         ApiError::invalid_field(field, format!("{value} is too large; use a smaller number"))
     })
 }
 
 /// Accepts only a text that reads back unchanged: not too long, and without invisible characters.
-pub(crate) fn text(field: &str, input: &str) -> Result<Text, ApiError> {
+pub(crate) fn parse_text(field: &str, input: &str) -> Result<Text, ApiError> {
     if input.len() > Text::MAX_LENGTH {
         let reason = format!(
             "{} bytes are more than {}; shorten it",
@@ -384,7 +384,7 @@ mod tests {
         }
     }
 
-    fn refused(change: impl FnOnce(&mut PutFirewallSettings)) -> String {
+    fn refusal_detail(change: impl FnOnce(&mut PutFirewallSettings)) -> String {
         let mut put = put();
         change(&mut put);
         let error = RequestedSettings::try_from(put).unwrap_err();
@@ -432,7 +432,7 @@ mod tests {
             ..Default::default()
         };
         let members = serde_json::from_value(serde_json::to_value(patch).unwrap()).unwrap();
-        let put = patched(
+        let put = apply_merge_patch(
             &firewall_settings(&settings, false, Timestamp::ZERO),
             members,
         )
@@ -480,23 +480,23 @@ mod tests {
     #[test]
     fn each_refusal_names_the_field_the_reason_and_what_to_do() {
         let details = [
-            refused(|put| {
+            refusal_detail(|put| {
                 put.sip_ports = vec![PutPorts {
                     first: 70_000,
                     last: 70_000,
                 }]
             }),
-            refused(|put| put.bad_registrations_per_minute = u64::MAX),
-            refused(|put| put.block_threshold = u64::MAX),
-            refused(|put| put.blocked_user_agents = vec!["a\u{202e}b".to_owned()]),
-            refused(|put| put.blocked_user_agents = vec!["x".repeat(257)]),
-            refused(|put| put.mode = "off".into()),
-            refused(|put| drop(put.rules.insert("r1".to_owned(), "off".into()))),
-            refused(|put| drop(put.rules.insert("sweep".to_owned(), "on".into()))),
-            refused(|put| put.block_scope = Some("all".into())),
-            refused(|put| put.geo = Some(geo("drop", "PL"))),
-            refused(|put| put.geo = Some(geo("deny", "pl"))),
-            refused(|put| put.webhook = Some("example.net".to_owned())),
+            refusal_detail(|put| put.bad_registrations_per_minute = u64::MAX),
+            refusal_detail(|put| put.block_threshold = u64::MAX),
+            refusal_detail(|put| put.blocked_user_agents = vec!["a\u{202e}b".to_owned()]),
+            refusal_detail(|put| put.blocked_user_agents = vec!["x".repeat(257)]),
+            refusal_detail(|put| put.mode = "off".into()),
+            refusal_detail(|put| drop(put.rules.insert("r1".to_owned(), "off".into()))),
+            refusal_detail(|put| drop(put.rules.insert("sweep".to_owned(), "on".into()))),
+            refusal_detail(|put| put.block_scope = Some("all".into())),
+            refusal_detail(|put| put.geo = Some(geo("drop", "PL"))),
+            refusal_detail(|put| put.geo = Some(geo("deny", "pl"))),
+            refusal_detail(|put| put.webhook = Some("example.net".to_owned())),
         ];
         assert_eq!(
             details,

@@ -63,7 +63,7 @@ pub(crate) fn summary(views: &ReadModels, cluster: &ClusterView, now: Timestamp)
         by_type: by_type.collect(),
         latest_blocks: latest
             .iter()
-            .map(|row| block(BlockData::of_row(row), context))
+            .map(|row| block(BlockData::from_row(row), context))
             .collect(),
         latest_attacks: latest_attacks
             .iter()

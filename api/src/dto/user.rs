@@ -3,7 +3,7 @@
 use api_types::access::{self, Me, PostUser, SecondFactor};
 use log_format::event::{Privilege, Profile, UserStatus};
 use log_format::time::Timestamp;
-use projections::decide::{Accounts, OWN_SYSTEM_PRIVILEGES, Rights, User, plain_email, plain_name};
+use projections::decide::{Accounts, OWN_SYSTEM_PRIVILEGES, Rights, User, normalise_email, normalise_name};
 
 use crate::error::ApiError;
 
@@ -24,7 +24,7 @@ pub(crate) fn user(
         phone,
         fax,
     } = user.profile.clone();
-    customers.retain(|name| rights.reaches(name) || rights.user == Some(user.id));
+    customers.retain(|name| rights.has_access_to(name) || rights.user == Some(user.id));
     access::User {
         id: user.id.to_string(),
         name: user.person().name,
@@ -52,7 +52,7 @@ pub(crate) fn user(
 }
 
 /// A profile with the form's fields replaced.
-pub(crate) fn profile(form: &PostUser, old: Profile) -> Result<Profile, ApiError> {
+pub(crate) fn updated_profile(form: &PostUser, old: Profile) -> Result<Profile, ApiError> {
     let text = |new: &Option<String>, old| new.as_ref().map_or(old, |new| new.trim().to_owned());
     let status = form
         .status
@@ -62,8 +62,8 @@ pub(crate) fn profile(form: &PostUser, old: Profile) -> Result<Profile, ApiError
     let email = form
         .email
         .as_deref()
-        .map(plain_email)
-        .filter(|new| *new != plain_email(&old.email));
+        .map(normalise_email)
+        .filter(|new| *new != normalise_email(&old.email));
     Ok(Profile {
         email: email.unwrap_or(old.email),
         status: UserStatus::from_name(&status.to_ascii_lowercase()).ok_or_else(|| {
@@ -75,7 +75,7 @@ pub(crate) fn profile(form: &PostUser, old: Profile) -> Result<Profile, ApiError
                 ),
             )
         })?,
-        role: form.role.as_deref().map_or(old.role, plain_name),
+        role: form.role.as_deref().map_or(old.role, normalise_name),
         customers: form.customers.as_ref().map_or(old.customers, |names| {
             names
                 .iter()
@@ -93,7 +93,7 @@ pub(crate) fn me(name: &str, rights: &Rights, accounts: &Accounts, now: Timestam
     let account = rights.user.and_then(|id| accounts.user(id));
     let customer_privileges = OWN_SYSTEM_PRIVILEGES
         .into_iter()
-        .filter(|privilege| rights.require_in_own(*privilege).is_ok());
+        .filter(|privilege| rights.require_for_own_customers(*privilege).is_ok());
     Me {
         name: name.to_owned(),
         user: account.map(|account| user(account, rights, accounts, now)),
@@ -104,11 +104,11 @@ pub(crate) fn me(name: &str, rights: &Rights, accounts: &Accounts, now: Timestam
             .collect(),
         customers: accounts
             .customers()
-            .filter(|name| rights.reaches(name))
+            .filter(|name| rights.has_access_to(name))
             .map(str::to_owned)
             .collect(),
         customer_privileges: customer_privileges.map(Into::into).collect(),
-        all_customers: rights.reaches_all(),
+        all_customers: rights.has_access_to_all(),
         must_set_up_second_factor: rights.lacks_second_factor,
         recovery_codes_left: account
             .and_then(|user| user.totp.as_ref())

@@ -18,7 +18,7 @@ pub(super) fn exposition(app: &App) -> String {
         "palisade_alert",
         "Always 1 for each open alert of the cluster.",
     );
-    for alert in alerts::open(
+    for alert in alerts::open_alerts(
         &views,
         &cluster,
         &BackgroundTaskView::failing(&background_tasks),

@@ -13,7 +13,7 @@ use crate::ports::ServerHealth;
 struct ServerMetrics<'a> {
     labels: String,
     state: ServerState,
-    is_wanted: bool,
+    should_run: bool,
     memory_limit: u64,
     health: Option<&'a ServerHealth>,
     metrics: Option<&'a ServerFigures>,
@@ -40,7 +40,7 @@ type Gauge = (
 
 const GAUGES: &[Gauge] = &[
     ("palisade_vps_wanted", "Whether a server is to run.", |of| {
-        Some(of.is_wanted.into())
+        Some(of.should_run.into())
     }),
     (
         "palisade_vps_answering",
@@ -120,7 +120,7 @@ const GAUGES: &[Gauge] = &[
     (
         "palisade_vps_cpu_ratio",
         "A server's CPU use in the last minute; 1 is one processor.",
-        |of| of.metrics?.cpu_percent.map(ratio),
+        |of| of.metrics?.cpu_percent.map(percent_to_ratio),
     ),
     (
         "palisade_vps_memory_bytes",
@@ -177,7 +177,7 @@ const GAUGES: &[Gauge] = &[
 pub(super) fn exposition(app: &App) -> String {
     let reads = &app.ports.reads;
     let mut out = Exposition::default();
-    let this_host = reads.cluster().this;
+    let this_host = reads.cluster().this_host;
     let now = reads.now();
     let latest = app.ports.resource_metrics.latest();
     let health = [(this_host, app.ports.health.own_report())];
@@ -216,8 +216,8 @@ pub(super) fn exposition(app: &App) -> String {
                         ),
                     ),
                     labels: format!(r#"server="{name}",partition="{customer}""#),
-                    state: compute_view.true_state(server),
-                    is_wanted: server.is_on,
+                    state: compute_view.displayed_state(server),
+                    should_run: server.is_on,
                     memory_limit: server.profile.memory_bytes,
                     health: compute_view.health_if_on(server),
                     metrics: latest.servers.get(&server.id),
@@ -249,12 +249,12 @@ pub(super) fn exposition(app: &App) -> String {
             out.line(format_args!("{name}{{{labels}}} {value}"));
         }
     }
-    peers(&mut out, &servers);
-    machine(&mut out, &latest.host);
+    write_peer_metrics(&mut out, &servers);
+    write_machine_metrics(&mut out, &latest.host);
     out.text
 }
 
-fn peers(out: &mut Exposition, servers: &[ServerMetrics<'_>]) {
+fn write_peer_metrics(out: &mut Exposition, servers: &[ServerMetrics<'_>]) {
     type PeerGauge = (&'static str, &'static str, fn(&QualityPoint) -> Option<f64>);
     let gauges: [PeerGauge; 3] = [
         (
@@ -292,7 +292,7 @@ fn peers(out: &mut Exposition, servers: &[ServerMetrics<'_>]) {
     }
 }
 
-fn machine(out: &mut Exposition, load: &HostLoad) {
+fn write_machine_metrics(out: &mut Exposition, load: &HostLoad) {
     let bytes = |count: Option<u64>| count.map(|count| count as f64);
     for (name, help, value) in [
         (
@@ -303,7 +303,7 @@ fn machine(out: &mut Exposition, load: &HostLoad) {
         (
             "palisade_host_cpu_ratio",
             "This host's CPU use in the last minute; 1 is all processors.",
-            load.cpu_percent.map(ratio),
+            load.cpu_percent.map(percent_to_ratio),
         ),
         (
             "palisade_host_memory_bytes",
@@ -326,7 +326,7 @@ fn machine(out: &mut Exposition, load: &HostLoad) {
         "palisade_host_load_average",
         "This host's load average, by the label over.",
     )
-    .each(
+    .labelled_series(
         "over",
         ["1m", "5m", "15m"]
             .into_iter()
@@ -335,6 +335,6 @@ fn machine(out: &mut Exposition, load: &HostLoad) {
 }
 
 /// Converts a percentage with at most two decimals to a ratio from 0 to 1.
-fn ratio(percent: f64) -> f64 {
+fn percent_to_ratio(percent: f64) -> f64 {
     (percent * 100.0).round() / 10_000.0
 }

@@ -95,19 +95,19 @@ pub fn changes(before: ModelsAt<'_>, after: ModelsAt<'_>) -> serde_json::Result<
     }
     Ok(Changes {
         lists,
-        settings: members(&view_at("settings", before)?, &view_at("settings", after)?),
+        settings: changed_members(&view_at("settings", before)?, &view_at("settings", after)?),
     })
 }
 
 fn compare(before: Value, after: Value, key: &[&str]) -> ListChanges {
-    let mut before = by_key(before, key);
+    let mut before = items_by_key(before, key);
     let mut added = Vec::new();
     let mut changed = Vec::new();
-    for (name, item) in by_key(after, key) {
+    for (name, item) in items_by_key(after, key) {
         match before.remove(&name) {
             None => added.push(item),
             Some(old_item) => {
-                let changes = members(
+                let changes = changed_members(
                     &without_volatile_members(old_item),
                     &without_volatile_members(item.clone()),
                 );
@@ -146,7 +146,7 @@ fn without_volatile_members(mut item: Value) -> Value {
     item
 }
 
-fn by_key(mut list: Value, key: &[&str]) -> BTreeMap<String, Value> {
+fn items_by_key(mut list: Value, key: &[&str]) -> BTreeMap<String, Value> {
     let items = list.get_mut("items").map(Value::take);
     let items = if let Some(Value::Array(items)) = items {
         items
@@ -166,7 +166,7 @@ fn member_of(item: &Value, name: &str) -> Value {
 }
 
 /// The members that differ, each with its old and new value.
-fn members(before: &Value, after: &Value) -> Vec<(String, Change)> {
+fn changed_members(before: &Value, after: &Value) -> Vec<(String, Change)> {
     let after = after.as_object().into_iter().flatten();
     let pairs = after.map(|(name, new)| (name, member_of(before, name), new));
     let differing = pairs.filter(|(_, old, new)| old != *new);

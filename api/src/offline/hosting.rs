@@ -7,7 +7,7 @@ use projections::read::ReadModels;
 use serde::Serialize;
 use serde_json::Value;
 
-use super::list;
+use super::list_json;
 use crate::dto::api_token;
 use crate::dto::compute::{ComputeView, Run};
 use crate::dto::user;
@@ -33,31 +33,31 @@ pub(super) fn view(
     let compute = &views.compute;
     let accounts = &views.accounts;
     Some(match name {
-        "servers" => list(compute.servers().map(|server| compute_view.server(server))),
-        "tasks" => list(compute.tasks().map(|task| compute_view.task(task))),
-        "jobs" => list(
+        "servers" => list_json(compute.servers().map(|server| compute_view.server(server))),
+        "tasks" => list_json(compute.tasks().map(|task| compute_view.task(task))),
+        "jobs" => list_json(
             compute
                 .plans()
                 .map(|plan| compute_view.schedule(plan, &rights)),
         ),
-        "runs" => list(compute.plans().flat_map(|plan| {
+        "runs" => list_json(compute.plans().flat_map(|plan| {
             plan.runs.iter().rev().map(move |run| RunOfJob {
                 job: &plan.schedule.name,
                 run: compute_view.run(run),
             })
         })),
-        "points" => list(compute.points().map(|point| compute_view.point(point))),
-        "alerts" => list(
-            alerts::recorded(views)
+        "points" => list_json(compute.points().map(|point| compute_view.point(point))),
+        "alerts" => list_json(
+            alerts::recorded_alerts(views)
                 .iter()
                 .map(|alert| compute_view.alert(alert, None, &rights, |_| true)),
         ),
-        "users" => list(
+        "users" => list_json(
             accounts
                 .users()
                 .map(|account| user::user(account, &rights, accounts, now)),
         ),
-        "tokens" => list(accounts.users().flat_map(|user| {
+        "tokens" => list_json(accounts.users().flat_map(|user| {
             accounts
                 .tokens_of(user, now)
                 .map(move |token| api_token::token(token, user))

@@ -59,7 +59,7 @@ impl OperationDocs {
         }
         match &self.request_body {
             Some(Value::String(schema)) => {
-                operation["requestBody"] = json!({ "required": true, "content": json_of(schema) });
+                operation["requestBody"] = json!({ "required": true, "content": json_content(schema) });
             }
             Some(body) => operation["requestBody"] = body.clone(),
             None => {}
@@ -100,7 +100,7 @@ impl OperationDocs {
         let optional = [
             (
                 "CsrfToken",
-                !route.method.is_safe() && takes_a_session(route),
+                !route.method.is_safe() && accepts_session(route),
             ),
             ("IdempotencyKey", route.audit == Audit::Event),
             ("OnlyPartition", route.is_by_customer),
@@ -139,13 +139,13 @@ impl OperationDocs {
             match error.as_str() {
                 Some(name) => responses.insert(status, reference("responses", name)),
                 None if error.is_null() => responses.remove(status.as_str()),
-                None => responses.insert(status, problem(error)),
+                None => responses.insert(status, problem_response(error)),
             };
         }
         for (status, response) in &self.responses {
             let mut response = response.clone();
             if let Some(schema) = response["content"].as_str() {
-                response["content"] = json_of(schema);
+                response["content"] = json_content(schema);
             }
             if self.reads.is_some() && status == "200" {
                 for (header, name) in READ_HEADERS {
@@ -165,7 +165,7 @@ impl OperationDocs {
 
     /// Statuses with their names in `components/responses`.
     fn implied_errors(&self, route: &Route) -> Vec<(&'static str, &'static str)> {
-        let forbidden = match (route.method.is_safe(), takes_a_session(route)) {
+        let forbidden = match (route.method.is_safe(), accepts_session(route)) {
             (true, _) => "Forbidden",
             (false, true) => "ForbiddenOrCrossSite",
             (false, false) => "CrossSiteOrLocalOnly",
@@ -212,7 +212,7 @@ impl OperationDocs {
 }
 
 /// The response of an error, from an object with its description.
-pub(super) fn problem(error: &Value) -> Value {
+pub(super) fn problem_response(error: &Value) -> Value {
     let mut response = error.clone();
     response["content"] =
         json!({ "application/problem+json": { "schema": reference("schemas", "Problem") } });
@@ -233,14 +233,14 @@ fn security(permission: Permission) -> Value {
     }
 }
 
-fn takes_a_session(route: &Route) -> bool {
+fn accepts_session(route: &Route) -> bool {
     !matches!(
         route.permission,
         Permission::Public | Permission::UseHostShell
     )
 }
 
-fn json_of(schema: &str) -> Value {
+fn json_content(schema: &str) -> Value {
     json!({ "application/json": { "schema": reference("schemas", schema) } })
 }
 

@@ -19,13 +19,13 @@ fn no_path_member_or_code_of_the_released_document_is_lost() {
     if let Some(path) = std::env::var_os("RELEASED_OPENAPI") {
         let released = inventory(&serde_json::from_slice(&fs::read(path).unwrap()).unwrap());
         let line = |(name, words)| format!("{name}\t{}\n", Vec::from_iter(words).join(" "));
-        let before = fs::read_to_string(fixture()).unwrap();
+        let before = fs::read_to_string(fixture_path()).unwrap();
         let commands = before
             .lines()
             .filter(|line| is_command(line))
             .map(|line| format!("{line}\n"));
         fs::write(
-            fixture(),
+            fixture_path(),
             released
                 .into_iter()
                 .map(line)
@@ -35,7 +35,7 @@ fn no_path_member_or_code_of_the_released_document_is_lost() {
         .unwrap();
     }
     assert_eq!(
-        lost(&fs::read_to_string(fixture()).unwrap(), &document()),
+        lost_promises(&fs::read_to_string(fixture_path()).unwrap(), &document()),
         [""; 0]
     );
 }
@@ -71,11 +71,11 @@ fn each_kind_of_loss_is_found() {
             .as_object_mut()
             .unwrap()
             .remove(part);
-        assert_eq!(lost(released, &document), [expected]);
+        assert_eq!(lost_promises(released, &document), [expected]);
     }
 }
 
-fn fixture() -> String {
+fn fixture_path() -> String {
     format!("{ROOT}/golden/released.txt")
 }
 
@@ -84,7 +84,7 @@ fn is_command(line: &str) -> bool {
     line.starts_with("palisade")
 }
 
-fn lost(released: &str, document: &Value) -> Vec<String> {
+fn lost_promises(released: &str, document: &Value) -> Vec<String> {
     let current = inventory(document);
     let mut lost = Vec::new();
     for (name, promises) in released
@@ -131,7 +131,7 @@ fn inventory(document: &Value) -> Inventory {
         for (method, operation) in members(methods) {
             all.insert(
                 format!("{} {path}", method.to_uppercase()),
-                of_operation(document, operation),
+                operation_promises(document, operation),
             );
         }
     }
@@ -142,7 +142,7 @@ fn inventory(document: &Value) -> Inventory {
 }
 
 /// An operation's promises: its parameters, body, statuses and the schemas of successful responses.
-fn of_operation(document: &Value, operation: &Value) -> BTreeSet<String> {
+fn operation_promises(document: &Value, operation: &Value) -> BTreeSet<String> {
     let mut promises = BTreeSet::new();
     for parameter in items(&operation["parameters"]) {
         let shared = parameter["$ref"]
@@ -151,8 +151,8 @@ fn of_operation(document: &Value, operation: &Value) -> BTreeSet<String> {
         let parameter = shared.unwrap_or(parameter);
         promises.insert(format!(
             "{}.{}",
-            plain(&parameter["in"]),
-            plain(&parameter["name"])
+            as_word(&parameter["in"]),
+            as_word(&parameter["name"])
         ));
     }
     for (_, media) in members(&operation["requestBody"]["content"]) {
@@ -174,8 +174,8 @@ fn of_operation(document: &Value, operation: &Value) -> BTreeSet<String> {
 fn add_schema(promises: &mut BTreeSet<String>, path: &str, schema: &Value) {
     let types =
         items(&schema["type"]).chain(Some(&schema["type"]).filter(|value| value.is_string()));
-    promises.extend(types.map(|name| format!("{path}:{}", plain(name))));
-    promises.extend(items(&schema["enum"]).map(|value| format!("{path}={}", plain(value))));
+    promises.extend(types.map(|name| format!("{path}:{}", as_word(name))));
+    promises.extend(items(&schema["enum"]).map(|value| format!("{path}={}", as_word(value))));
     if let Some((_, name)) = schema["$ref"]
         .as_str()
         .and_then(|target| target.rsplit_once('/'))
@@ -212,7 +212,7 @@ fn items(array: &Value) -> impl Iterator<Item = &Value> {
 }
 
 /// A value as one word.
-fn plain(value: &Value) -> String {
+fn as_word(value: &Value) -> String {
     value
         .as_str()
         .map_or_else(|| value.to_string(), |text| text.replace(' ', "%20"))

@@ -41,7 +41,7 @@ pub struct RuleCounters {
 pub struct TableCounters {
     pub name: String,
     /// The number of entries.
-    pub held: u64,
+    pub entries: u64,
     pub capacity: u64,
 }
 
@@ -73,7 +73,7 @@ pub struct DropDelays {
     /// cumulative.
     pub buckets: Vec<(Duration, u64)>,
     /// The count above the last bound.
-    pub longer: u64,
+    pub overflow_count: u64,
     /// The sum of all times.
     pub sum: Duration,
 }

@@ -30,7 +30,7 @@ pub struct EntryQuery {
     pub at: Option<IndexOrTime>,
     pub order: SortOrder,
     /// The maximum number of entries to return.
-    pub most: usize,
+    pub limit: usize,
     pub filter: EntryFilter,
 }
 

@@ -13,7 +13,7 @@ use serde::Deserialize;
 use warp::reply::Response;
 
 use super::call::Call;
-use super::compute::readiness::as_parameter;
+use super::compute::readiness::as_parameter_error;
 use super::compute::{find_host, find_server};
 use super::read_context::ReadContext;
 use super::respond;
@@ -87,12 +87,12 @@ fn named_servers(
 }
 
 /// Whether an alert is about this host or one of its pools.
-fn is_about(alert: &Alert, host: HostId) -> bool {
+fn is_about_host(alert: &Alert, host: HostId) -> bool {
     alert.host == Some(host) && matches!(alert.subject.kind, SubjectKind::Host | SubjectKind::Pool)
 }
 
 async fn list(mut call: Call) -> Result<Response, ApiError> {
-    let context = ReadContext::of_provider(&mut call).await?;
+    let context = ReadContext::begin_with_past_for_provider(&mut call).await?;
     let Query {
         all,
         ended,
@@ -116,7 +116,7 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
     let host = (!host.is_empty())
         .then(|| find_host(&call.app, "host", &host))
         .transpose()
-        .map_err(as_parameter)?;
+        .map_err(as_parameter_error)?;
     let cluster = context.cluster();
     let background_tasks = call.app.ports.reads.background_tasks();
     let now = context.now();
@@ -128,8 +128,8 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
             servers.is_some() || host.is_some() || kind == AlertKind::HostInactive.name();
         let open = match context.past() {
             _ if ended => Vec::new(),
-            Some(past) => alerts::recorded(past),
-            None => alerts::open_about(
+            Some(past) => alerts::recorded_alerts(past),
+            None => alerts::open_alerts_about(
                 views,
                 &cluster,
                 &BackgroundTaskView::failing(&background_tasks),
@@ -144,11 +144,11 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
         };
         let matches_query = |&(alert, end): &(&Alert, _)| {
             (kind.is_empty() || alert.kind == kind)
-                && host.is_none_or(|host| is_about(alert, host))
+                && host.is_none_or(|host| is_about_host(alert, host))
                 && servers.as_ref().is_none_or(|servers| {
                     (alert.subject.kind == SubjectKind::Server
                         && alert.servers.iter().any(|subject| is_named(subject.id)))
-                        || servers.values().any(|host| is_about(alert, *host))
+                        || servers.values().any(|host| is_about_host(alert, *host))
                 })
                 && compute_view.sees_alert(alert, end, rights)
         };
@@ -183,7 +183,7 @@ async fn silence(mut call: Call) -> Result<Response, ApiError> {
 
 /// Silences an alert. One that has ended can be silenced too, in case it returns.
 async fn set_silence(call: Call, seconds: u32) -> Result<Response, ApiError> {
-    let (alert, kind) = named_alert(&call)?;
+    let (alert, kind) = find_path_alert(&call)?;
     respond::written(
         StatusCode::OK,
         call.submit(CommandBody::mail(AlertSilenced {
@@ -196,7 +196,7 @@ async fn set_silence(call: Call, seconds: u32) -> Result<Response, ApiError> {
 }
 
 async fn dismiss(call: Call) -> Result<Response, ApiError> {
-    let (alert, kind) = named_alert(&call)?;
+    let (alert, kind) = find_path_alert(&call)?;
     respond::written(
         StatusCode::OK,
         call.submit(CommandBody::mail(AlertDismissed { alert, kind }))
@@ -205,7 +205,7 @@ async fn dismiss(call: Call) -> Result<Response, ApiError> {
 }
 
 /// The id and the kind of the open or ended alert that the path names.
-fn named_alert(call: &Call) -> Result<(String, String), ApiError> {
+fn find_path_alert(call: &Call) -> Result<(String, String), ApiError> {
     let reads = &call.app.ports.reads;
     let id_prefix = call.path_value("alert");
     let rights = call.rights()?;
@@ -215,7 +215,7 @@ fn named_alert(call: &Call) -> Result<(String, String), ApiError> {
     let mut found = {
         let views = reads.views();
         let compute_view = ComputeView::new(&views, now);
-        let open = alerts::open(
+        let open = alerts::open_alerts(
             &views,
             &cluster,
             &BackgroundTaskView::failing(&background_tasks),

@@ -55,7 +55,7 @@ pub(super) const ROUTES: &[Route] = &[
 ];
 
 /// Finds the user whose tokens a route is about.
-type Owner = fn(&Call) -> Result<User, ApiError>;
+type FindOwner = fn(&Call) -> Result<User, ApiError>;
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -66,8 +66,8 @@ struct Query {
     per: Option<usize>,
 }
 
-async fn list(mut call: Call, owner: Option<Owner>) -> Result<Response, ApiError> {
-    let context = ReadContext::of_provider(&mut call).await?;
+async fn list(mut call: Call, owner: Option<FindOwner>) -> Result<Response, ApiError> {
+    let context = ReadContext::begin_with_past_for_provider(&mut call).await?;
     let Query { q, page, per } = call.query()?;
     let rights = call.rights()?;
     let now = context.now();
@@ -93,7 +93,7 @@ async fn list(mut call: Call, owner: Option<Owner>) -> Result<Response, ApiError
                 || token.name.to_lowercase().contains(&search_text)
         });
         found.retain(|(token, user)| {
-            rights.token == Some(token.id) || rights.covers(&user.profile.customers)
+            rights.token == Some(token.id) || rights.has_access_to_each(&user.profile.customers)
         });
         found.sort_by_key(|(token, _)| Reverse(token.created_at));
         let list = call
@@ -107,15 +107,15 @@ async fn list(mut call: Call, owner: Option<Owner>) -> Result<Response, ApiError
     })
 }
 
-async fn create(mut call: Call, owner: Owner) -> Result<Response, ApiError> {
-    call.rights()?.require_person()?;
+async fn create(mut call: Call, owner: FindOwner) -> Result<Response, ApiError> {
+    call.rights()?.require_not_token()?;
     let owner = owner(&call)?;
     let posted: PostApiToken = call.json().await?;
-    let write = call.write()?;
+    let write = call.idempotent_write()?;
     let ports = &call.app.ports;
     let (id, token) = api_token::generate_token(write.id, &ports.random)?;
     let hash = api_token::hash(&token);
-    let restrictions = dto::api_token::restrictions(&posted, ports.reads.now())?;
+    let restrictions = dto::api_token::parse_restrictions(&posted, ports.reads.now())?;
     let name = posted.name.trim().to_owned();
     let created = ApiTokenCreated {
         user: owner.person(),
@@ -127,7 +127,7 @@ async fn create(mut call: Call, owner: Owner) -> Result<Response, ApiError> {
     let index = write
         .submit(ports, CommandBody::account(created))
         .await
-        .map_err(with_limit)?;
+        .map_err(add_token_limit_details)?;
     let views = ports.reads.views();
     let stored = views.accounts.token(id).filter(|stored| stored.hash == hash).ok_or_else(|| {
         let advice = format!(
@@ -145,7 +145,7 @@ async fn create(mut call: Call, owner: Owner) -> Result<Response, ApiError> {
     )
 }
 
-fn with_limit(error: ApiError) -> ApiError {
+fn add_token_limit_details(error: ApiError) -> ApiError {
     let code = Refused::TokenLimit.code();
     if error.code() != code {
         return error;
@@ -158,7 +158,7 @@ fn with_limit(error: ApiError) -> ApiError {
     })
 }
 
-async fn revoke(call: Call, owner: Option<Owner>) -> Result<Response, ApiError> {
+async fn revoke(call: Call, owner: Option<FindOwner>) -> Result<Response, ApiError> {
     let owner = owner.map(|find| find(&call)).transpose()?;
     let (token, user) = call.find_token(call.path_value("token"), owner.as_ref())?;
     let revoked = ApiTokensRevoked {
@@ -171,7 +171,7 @@ async fn revoke(call: Call, owner: Option<Owner>) -> Result<Response, ApiError> 
     )
 }
 
-async fn revoke_all(call: Call, owner: Owner) -> Result<Response, ApiError> {
+async fn revoke_all(call: Call, owner: FindOwner) -> Result<Response, ApiError> {
     let revoked = ApiTokensRevoked {
         user: owner(&call)?.person(),
         tokens: Vec::new(),

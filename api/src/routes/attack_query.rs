@@ -13,7 +13,7 @@ use crate::dto::page::{self, List};
 use crate::error::{ApiError, Code};
 use crate::ports::ClusterView;
 
-const NAMES: [&str; 5] = ["q", "type", "since", "until", "as_of"];
+const FILTER_PARAMETERS: [&str; 5] = ["q", "type", "since", "until", "as_of"];
 
 #[derive(Deserialize)]
 struct Parameters {
@@ -31,7 +31,7 @@ pub(super) struct AttackQuery {
     pub(super) filter: AttackFilter,
     pub(super) cluster: ClusterView,
     pub(super) endpoints: Endpoints,
-    pub(super) then: AttackContext,
+    pub(super) attack_context: AttackContext,
     as_of: LogIndex,
     now: Timestamp,
 }
@@ -39,11 +39,11 @@ pub(super) struct AttackQuery {
 impl AttackQuery {
     /// Begins a read of attacks. A customer reads only the present, since an address may have
     /// belonged to another customer in the past, and since rebuilding a past state is expensive.
-    pub(super) async fn context(call: &mut Call) -> Result<ReadContext, ApiError> {
-        if call.rights()?.reaches(projections::decide::SYSTEM) {
-            return ReadContext::of(call).await;
+    pub(super) async fn begin_read(call: &mut Call) -> Result<ReadContext, ApiError> {
+        if call.rights()?.has_access_to(projections::decide::SYSTEM) {
+            return ReadContext::begin(call).await;
         }
-        ReadContext::of_present(
+        ReadContext::begin_present_only(
             call,
             "a customer's attacks are shown as they are now; use since and until",
         )
@@ -51,8 +51,8 @@ impl AttackQuery {
     }
 
     /// Removes the filter's parameters from the query, and waits for the log entry that they name.
-    pub(super) async fn take(context: &ReadContext, call: &mut Call) -> Result<Self, ApiError> {
-        let is_ours = |pair: &&str| NAMES.contains(&pair.split('=').next().unwrap_or_default());
+    pub(super) async fn take_from_call(context: &ReadContext, call: &mut Call) -> Result<Self, ApiError> {
+        let is_ours = |pair: &&str| FILTER_PARAMETERS.contains(&pair.split('=').next().unwrap_or_default());
         let (ours, rest): (Vec<&str>, Vec<&str>) = call.request.query.split('&').partition(is_ours);
         let ours = ours.join("&");
         let rest = rest.join("&");
@@ -69,9 +69,9 @@ impl AttackQuery {
         let cluster = context.cluster();
         let now = context.now();
         let rights = call.rights()?;
-        let is_own = |name: &str| rights.reaches(name);
+        let is_own = |name: &str| rights.has_access_to(name);
         let (attacks, (endpoints, systems, attack_context), applied) = context.view(|views| {
-            let visible = match rights.reaches(projections::decide::SYSTEM) {
+            let visible = match rights.has_access_to(projections::decide::SYSTEM) {
                 true => (views.endpoints.clone(), None, views.attack_context.clone()),
                 false => (
                     views.owners().endpoints(is_own),
@@ -83,7 +83,7 @@ impl AttackQuery {
         });
         let filter = systems.into_iter().fold(
             filter(&parameters, &cluster, &endpoints, now)?,
-            AttackFilter::on,
+            AttackFilter::on_systems,
         );
         let as_of = parameters.as_of.map_or(applied, LogIndex::new);
         Ok(Self {
@@ -91,7 +91,7 @@ impl AttackQuery {
             filter: filter.as_of(as_of),
             cluster,
             endpoints,
-            then: attack_context,
+            attack_context,
             as_of,
             now,
         })
@@ -99,7 +99,7 @@ impl AttackQuery {
 
     /// Searches on a separate thread, since millions of attacks take milliseconds and must not
     /// delay other requests.
-    pub(super) async fn ask<T: Send + 'static>(
+    pub(super) async fn search_blocking<T: Send + 'static>(
         &self,
         question: impl FnOnce(&AttackLog, &AttackFilter) -> T + Send + 'static,
     ) -> Result<T, ApiError> {
@@ -133,8 +133,8 @@ fn filter(
         until,
         as_of: _,
     } = parameters;
-    let since = time("since", since.as_deref())?;
-    let until = time("until", until.as_deref())?;
+    let since = parse_time("since", since.as_deref())?;
+    let until = parse_time("until", until.as_deref())?;
     let mut filter = AttackFilter::kept_at(now).within(since, until);
     if let Some(kind) = page::parse_attack_kind(attack.as_deref())? {
         filter = filter.of_kind(kind);
@@ -152,11 +152,11 @@ fn filter(
     matching.map_err(|error| ApiError::invalid_parameter("q", error.to_string()))
 }
 
-fn time(name: &'static str, text: Option<&str>) -> Result<Option<Timestamp>, ApiError> {
+fn parse_time(name: &'static str, text: Option<&str>) -> Result<Option<Timestamp>, ApiError> {
     let Some(text) = text.filter(|text| !text.is_empty()) else {
         return Ok(None);
     };
-    past::instant(text).map(Some).ok_or_else(|| {
+    past::parse_instant(text).map(Some).ok_or_else(|| {
         ApiError::invalid_parameter(
             name,
             format!("'{text}' is not a time such as 2026-01-02T03:04:05Z"),

@@ -38,17 +38,17 @@ struct Query {
 }
 
 async fn list(mut call: Call) -> Result<Response, ApiError> {
-    let context = AttackQuery::context(&mut call).await?;
-    let attacks = AttackQuery::take(&context, &mut call).await?;
+    let context = AttackQuery::begin_read(&mut call).await?;
+    let attacks = AttackQuery::take_from_call(&context, &mut call).await?;
     let Query { sort, page, per } = call.query()?;
     let page = page::parse(page, per)?;
-    let order = order(sort.as_deref())?;
-    let search = attacks.ask(move |log, filter| (log.find(filter, order, page), log.count(filter)));
+    let order = parse_order(sort.as_deref())?;
+    let search = attacks.search_blocking(move |log, filter| (log.find(filter, order, page), log.count(filter)));
     let (rows, total) = search.await?;
     context.json(
         &attacks.list(
             rows.iter()
-                .map(|row| attack(row, &attacks.cluster, &attacks.endpoints, &attacks.then)),
+                .map(|row| attack(row, &attacks.cluster, &attacks.endpoints, &attacks.attack_context)),
             total,
         ),
     )
@@ -62,12 +62,12 @@ struct SourcesQuery {
 }
 
 async fn sources(mut call: Call) -> Result<Response, ApiError> {
-    let context = AttackQuery::context(&mut call).await?;
-    let attacks = AttackQuery::take(&context, &mut call).await?;
+    let context = AttackQuery::begin_read(&mut call).await?;
+    let attacks = AttackQuery::take_from_call(&context, &mut call).await?;
     let SourcesQuery { page, per } = call.query()?;
     let page = page::parse(page, per)?;
     let Found { items, total } = attacks
-        .ask(move |log, filter| log.by_source(filter, page))
+        .search_blocking(move |log, filter| log.by_source(filter, page))
         .await?;
     context.json(&attacks.list(items.iter().map(attack_source), total))
 }
@@ -87,24 +87,24 @@ enum Format {
 
 /// Exports the attacks as of the start of the request, however long the client takes to read them.
 async fn export(mut call: Call) -> Result<Response, ApiError> {
-    let context = AttackQuery::context(&mut call).await?;
+    let context = AttackQuery::begin_read(&mut call).await?;
     let AttackQuery {
         attacks,
         filter,
         cluster,
         endpoints,
-        then: attack_context,
+        attack_context,
         ..
-    } = AttackQuery::take(&context, &mut call).await?;
+    } = AttackQuery::take_from_call(&context, &mut call).await?;
     let ExportQuery { format, sort } = call.query()?;
     let (format, media_type) = match format.as_deref() {
         None | Some("csv") => (Format::Csv, "text/csv; charset=utf-8"),
         Some("json") => (Format::Json, "application/json"),
         Some(_) => return Err(ApiError::invalid_parameter("format", "choose csv or json")),
     };
-    let rows = attacks.into_rows(filter, order(sort.as_deref())?);
+    let rows = attacks.into_rows(filter, parse_order(sort.as_deref())?);
     let attacks = rows.map(move |row| attack(&row, &cluster, &endpoints, &attack_context));
-    Ok(context.stamp(respond::file(media_type, chunks(format, attacks))))
+    Ok(context.add_freshness_headers(respond::file(media_type, chunks(format, attacks))))
 }
 
 fn chunks(format: Format, attacks: impl Iterator<Item = Attack>) -> impl Iterator<Item = String> {
@@ -138,7 +138,7 @@ fn chunks(format: Format, attacks: impl Iterator<Item = Attack>) -> impl Iterato
     })
 }
 
-fn order(text: Option<&str>) -> Result<AttackOrder, ApiError> {
+fn parse_order(text: Option<&str>) -> Result<AttackOrder, ApiError> {
     match text {
         None | Some("" | "-at") => Ok(AttackOrder::Newest),
         Some("at") => Ok(AttackOrder::Oldest),

@@ -41,7 +41,7 @@ struct ListQuery {
 }
 
 async fn list(mut call: Call) -> Result<Response, ApiError> {
-    let (context, query) = search::take(&mut call).await?;
+    let (context, query) = search::take_search_parameters(&mut call).await?;
     let ListQuery { per } = call.query()?;
     let query = Query {
         order: SortOrder::Descending,
@@ -54,11 +54,11 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
         next,
         sealed_upto,
         as_of,
-    } = found.map_err(past::problem)?;
+    } = found.map_err(past::past_error)?;
     context.json(&AuditRecordList {
         items: records
             .iter()
-            .map(|record| crate::audit::shown(record, sealed_upto))
+            .map(|record| crate::audit::to_api_record(record, sealed_upto))
             .collect(),
         next: next.map(LogIndex::get),
         sealed_upto: sealed_upto.get(),
@@ -69,7 +69,7 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
 
 async fn retention(mut call: Call) -> Result<Response, ApiError> {
     let context =
-        ReadContext::of_present(&mut call, "GET /audit lists the changes of this time").await?;
+        ReadContext::begin_present_only(&mut call, "GET /audit lists the changes of this time").await?;
     context.json(&AuditRetention {
         days: context.view(|views| views.accounts.audit_days()),
     })
@@ -77,7 +77,7 @@ async fn retention(mut call: Call) -> Result<Response, ApiError> {
 
 async fn old_events(mut call: Call) -> Result<Response, ApiError> {
     let context =
-        ReadContext::of_present(&mut call, "GET /audit lists the changes of this time").await?;
+        ReadContext::begin_present_only(&mut call, "GET /audit lists the changes of this time").await?;
     context.json(&OldEvents {
         expire: context.view(|views| views.accounts.do_old_events_expire()),
     })

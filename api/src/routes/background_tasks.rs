@@ -18,7 +18,7 @@ pub(super) const ROUTES: &[Route] =
 async fn list(mut call: Call) -> Result<Response, ApiError> {
     let instead =
         "this endpoint shows the present; the host's log has the problems of earlier runs";
-    let context = ReadContext::of_present(&mut call, instead).await?;
+    let context = ReadContext::begin_present_only(&mut call, instead).await?;
     let reads = &call.app.ports.reads;
     let items: Vec<BackgroundTaskStatus> = reads
         .background_tasks()

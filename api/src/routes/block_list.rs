@@ -19,7 +19,7 @@ use warp::reply::Response;
 use super::call::Call;
 use super::read_context::ReadContext;
 use super::route::Route;
-use crate::dto::block::{BlockContext, BlockData, block, locate};
+use crate::dto::block::{BlockContext, BlockData, block, add_country};
 use crate::dto::page::{self, List};
 use crate::error::ApiError;
 
@@ -116,7 +116,7 @@ impl BlockFilter {
         let query = self.query(as_of, Page::ALL);
         let now = context.now();
         let mut search = BlockSearch::default();
-        while context.view(|views| views.denylist.search(&query, &mut search, now)) {}
+        while context.view(|views| views.denylist.search_next_chunk(&query, &mut search, now)) {}
         if self.country.is_some() {
             search
                 .hits
@@ -130,7 +130,7 @@ fn parse_country(code: Option<&str>) -> Result<Option<Country>, ApiError> {
     let Some(code) = code.filter(|code| !code.is_empty()) else {
         return Ok(None);
     };
-    let unknown = || ApiError::invalid_parameter("country", projections::not_a_country(code));
+    let unknown = || ApiError::invalid_parameter("country", projections::invalid_country_message(code));
     Country::read(code).map(Some).ok_or_else(unknown)
 }
 
@@ -152,7 +152,7 @@ fn parse_sanction(name: Option<&str>) -> Result<Option<Sanction>, ApiError> {
 }
 
 async fn list(mut call: Call) -> Result<Response, ApiError> {
-    let context = Arc::new(ReadContext::of_settled_host(&mut call).await?);
+    let context = Arc::new(ReadContext::begin_after_catching_up(&mut call).await?);
     let parameters: Query = call.query()?;
     let page = page::parse(parameters.page, parameters.per)?;
     let filter = BlockFilter::parse(&parameters)?;
@@ -171,7 +171,7 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
         };
         let rows = views.denylist.rows_of_keys(found).items;
         rows.iter()
-            .map(|row| block(BlockData::of_row(row), block_context))
+            .map(|row| block(BlockData::from_row(row), block_context))
             .collect::<Vec<Block>>()
     };
     let newest = context.view(|views| {
@@ -197,7 +197,7 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
         }
     };
     for block in items.iter_mut() {
-        locate(block, |address| context.country_of(address));
+        add_country(block, |address| context.country_of(address));
     }
     let list = List {
         items,
@@ -219,14 +219,14 @@ struct CountriesQuery {
 }
 
 async fn countries(mut call: Call) -> Result<Response, ApiError> {
-    let context = Arc::new(ReadContext::of_settled_host(&mut call).await?);
+    let context = Arc::new(ReadContext::begin_after_catching_up(&mut call).await?);
     let CountriesQuery { page, per } = call.query()?;
     let page = page::parse(page, per)?;
     let as_of = context.view(ReadModels::applied);
-    let count = move |context: &ReadContext| count(context, as_of);
+    let count = move |context: &ReadContext| count_by_country(context, as_of);
     let cache_key = as_of.to_string();
     let counts = context
-        .search_for(
+        .search_with_lifetime(
             COUNT_CACHE_LIFETIME,
             |app| &app.searches.countries,
             cache_key,
@@ -242,7 +242,7 @@ async fn countries(mut call: Call) -> Result<Response, ApiError> {
 }
 
 /// Counts each blocked address and network once.
-fn count(context: &ReadContext, as_of: LogIndex) -> Vec<BlockedCountry> {
+fn count_by_country(context: &ReadContext, as_of: LogIndex) -> Vec<BlockedCountry> {
     let keys = BlockFilter::ALL.search(context, as_of).hits;
     let mut networks: Vec<IpNet> = keys.keys().map(|key| key.network()).collect();
     networks.sort_unstable();

@@ -38,9 +38,9 @@ pub(super) const ROUTES: &[Route] = &[
 async fn block(mut call: Call) -> Result<Response, ApiError> {
     let mut posted: PostBlock = call.json().await?;
     posted.confirm |= call.is_confirmed;
-    let caller_address = own_address(&call.app, call.request.address());
+    let caller_address = blockable_caller_address(&call.app, call.request.address());
     let harm = harm_of(&call.app, std::slice::from_ref(&posted));
-    let item = block_item("", posted, caller_address, |source| {
+    let item = parse_block_item("", posted, caller_address, |source| {
         server_at(&call.app, source)
     });
     let BlockItem {
@@ -48,7 +48,7 @@ async fn block(mut call: Call) -> Result<Response, ApiError> {
         seconds,
         note,
     } = harm::check_with_lock_out(harm, call.is_confirmed, item)?;
-    let write = call.write()?;
+    let write = call.idempotent_write()?;
     let command = CommandBody::BlockAddress {
         source,
         seconds,
@@ -71,11 +71,11 @@ async fn block_all(mut call: Call) -> Result<Response, ApiError> {
         posted.confirm |= call.is_confirmed;
     }
     let harm = harm_of(&call.app, &items);
-    let caller_address = own_address(&call.app, call.request.address());
+    let caller_address = blockable_caller_address(&call.app, call.request.address());
     let indexes = 0..u16::try_from(items.len()).unwrap_or(u16::MAX);
     let posted = indexes.clone().zip(items);
     let items = posted.map(|(index, posted)| {
-        block_item(
+        parse_block_item(
             &format!("items[{index}]."),
             posted,
             caller_address,
@@ -84,7 +84,7 @@ async fn block_all(mut call: Call) -> Result<Response, ApiError> {
     });
     let items = items.collect::<Result<Vec<BlockItem>, ApiError>>();
     let items = harm::check_with_lock_out(harm, call.is_confirmed, items)?;
-    let write = call.write()?;
+    let write = call.idempotent_write()?;
     let command = CommandBody::BlockAddresses { items };
     let index = write.submit(&call.app.ports, command).await?;
     let block_ids = indexes
@@ -118,9 +118,9 @@ fn harm_of(app: &App, posted: &[PostBlock]) -> Option<String> {
 }
 
 /// The caller's address, which a block would lock out; `None` if the rules never block it.
-fn own_address(app: &App, remote: IpAddr) -> Option<IpAddr> {
+fn blockable_caller_address(app: &App, remote: IpAddr) -> Option<IpAddr> {
     let now = app.ports.reads.now();
-    let exemption = app.ports.reads.views().held(remote, None, now).never;
+    let exemption = app.ports.reads.views().rules_for(remote, None, now).never;
     exemption.is_none().then_some(remote)
 }
 
@@ -137,7 +137,7 @@ fn server_at(app: &App, source: IpAddr) -> Option<OwnServer> {
 
 /// Parses one block. `field_prefix` precedes the field names in errors. The caller's address and a
 /// server's are blocked only with `confirm`.
-fn block_item(
+fn parse_block_item(
     field_prefix: &str,
     posted: PostBlock,
     caller_address: Option<IpAddr>,
@@ -196,14 +196,14 @@ async fn unblock_all(mut call: Call) -> Result<Response, ApiError> {
         .enumerate()
         .map(parse)
         .collect::<Result<Vec<IpNet>, ApiError>>()?;
-    let write = call.write()?;
+    let write = call.idempotent_write()?;
     let command = CommandBody::UnblockAddresses {
         networks: networks.clone(),
     };
     let (index, released) = match write.submit(&call.app.ports, command).await {
         Ok(index) => {
             // The answer to a write can come a moment before its entry can be read.
-            consistency::catch_up(&call.app, index).await?;
+            consistency::wait_for_index(&call.app, index).await?;
             (
                 Some(index),
                 released_by(&*call.app.ports.reads, index).await?,
@@ -243,10 +243,10 @@ async fn released_by(reads: &dyn Reads, index: LogIndex) -> Result<BTreeSet<IpNe
                 until: since,
                 at: None,
                 order,
-                most: 1,
+                limit: 1,
                 filter,
             };
-            let found = reads.entries(query).await.map_err(past::problem)?;
+            let found = reads.entries(query).await.map_err(past::past_error)?;
             found
                 .entries
                 .into_iter()
@@ -291,7 +291,7 @@ mod tests {
         let item = |address: &str, confirm| {
             let address = address.to_owned();
             let note = String::new();
-            block_item(
+            parse_block_item(
                 "",
                 PostBlock {
                     address,

@@ -69,8 +69,8 @@ impl Call {
     }
 
     /// A copy of the request with this body, based on the state that this host has now.
-    pub(super) fn on_present_state(&self, body: Bytes) -> Self {
-        let request = self.request.again(body, &self.app.limits);
+    pub(super) fn clone_for_present_state(&self, body: Bytes) -> Self {
+        let request = self.request.clone_with_body(body, &self.app.limits);
         let app = Arc::clone(&self.app);
         let audit_request = Arc::clone(&self.audit_request);
         let call = Self::new(
@@ -105,7 +105,7 @@ impl Call {
 
     /// Checks with the cluster that the caller's credential is still valid. Needed for changes that
     /// the leader does not check.
-    pub(super) async fn confirm_caller(&mut self) -> Result<(), ApiError> {
+    pub(super) async fn revalidate_caller(&mut self) -> Result<(), ApiError> {
         if self.rights()?.user.is_some() {
             self.app
                 .ports
@@ -113,13 +113,13 @@ impl Call {
                 .confirm()
                 .await
                 .ok_or_else(no_leader_error)?;
-            self.caller = Some(self.verified_credential()?.admit(&self.app)?);
+            self.caller = Some(self.verified_credential()?.into_principal(&self.app)?);
         }
         Ok(())
     }
 
     /// Takes one of the caller's slots for streams.
-    pub(super) fn stream_slot(&self) -> Result<StreamSlot, ApiError> {
+    pub(super) fn acquire_stream_slot(&self) -> Result<StreamSlot, ApiError> {
         let credential = self.caller()?.verified_credential.credential;
         let rights = self.rights()?;
         let owner = match rights.user {
@@ -146,7 +146,7 @@ impl Call {
             rights.user
         };
         if rate_limited.is_none_or(|user| {
-            self.app.take(
+            self.app.try_charge_rate_limit(
                 LimitedAction::Record,
                 user,
                 &rights.rate_limited_customers(),
@@ -199,7 +199,7 @@ impl Call {
                 "this cluster has never given that ETag; read again",
             ));
         }
-        super::consistency::catch_up(&app, index).await?;
+        super::consistency::wait_for_index(&app, index).await?;
         self.read_at = Some(index);
         Ok(())
     }
@@ -243,7 +243,7 @@ impl Call {
         if route.can_wait
             && let Some(value) = self.take_parameter("wait")
         {
-            self.wait = Some((super::waiting::parse(&value)?, self.stream_slot()?));
+            self.wait = Some((super::waiting::parse(&value)?, self.acquire_stream_slot()?));
         }
         if route.names_harm
             && let Some(value) = self.take_parameter("confirm")
@@ -258,7 +258,7 @@ impl Call {
             let name = projections::decide::short_name(&value);
             let exists = self.app.ports.reads.views().accounts.has_customer(&name);
             let rights = self.rights()?;
-            let rights = if exists { rights.within(&name) } else { None };
+            let rights = if exists { rights.restricted_to(&name) } else { None };
             let rights = rights.ok_or(projections::decide::Refused::NotFound("customer", name))?;
             self.caller = self
                 .caller
@@ -320,12 +320,12 @@ impl Call {
     /// shows that id and guesses could be tested against it. So each such request is a command of
     /// its own.
     pub(super) async fn secret_json<T: DeserializeOwned>(&mut self) -> Result<T, ApiError> {
-        self.hide_body()?;
+        self.mark_body_secret()?;
         Ok(self.request.json().await?.1)
     }
 
     /// Keeps a body that has turned out to hold a password out of the command's id.
-    pub(super) fn hide_body(&mut self) -> Result<(), ApiError> {
+    pub(super) fn mark_body_secret(&mut self) -> Result<(), ApiError> {
         self.set_body_hash(auth::generate(&self.app.ports.random)?);
         self.is_body_secret = true;
         Ok(())
@@ -338,7 +338,7 @@ impl Call {
     }
 
     /// The identity of this request as a write. Call it after the body was read.
-    pub(super) fn write(&self) -> Result<IdempotentWrite, ApiError> {
+    pub(super) fn idempotent_write(&self) -> Result<IdempotentWrite, ApiError> {
         let Request {
             method,
             path,
@@ -357,9 +357,9 @@ impl Call {
         ];
         let write = IdempotentWrite::new(headers, &self.app.keys, self.audit_caller()?, request)?;
         if self.is_body_secret {
-            Ok(write.unchecked())
+            Ok(write.without_key_check())
         } else {
-            write.checked()
+            write.ensure_key_not_reused()
         }
     }
 
@@ -370,7 +370,7 @@ impl Call {
     ) -> impl Future<Output = Result<LogIndex, ApiError>> + Send + use<> {
         // The future must not hold the request, whose body cannot be shared between threads.
         let app = Arc::clone(&self.app);
-        let write = self.write();
+        let write = self.idempotent_write();
         async move { write?.submit(&app.ports, command).await }
     }
 }

@@ -107,10 +107,10 @@ pub(super) fn find_server(
     name_or_id: &str,
 ) -> Result<ServerId, ApiError> {
     let server = ServerId::parse(name_or_id).map_or_else(
-        || views.compute.named(name_or_id),
+        || views.compute.server_named(name_or_id),
         |id| views.compute.server(id),
     );
-    let server = server.filter(|server| rights.reaches(&server.profile.customer));
+    let server = server.filter(|server| rights.has_access_to(&server.profile.customer));
     Ok(server
         .ok_or_else(|| Refused::NotFound("virtual server", name_or_id.to_owned()))?
         .id)
@@ -141,7 +141,7 @@ fn find_point(
     let visible = views
         .compute
         .points()
-        .filter(|point| rights.reaches(&point.profile.customer));
+        .filter(|point| rights.has_access_to(&point.profile.customer));
     find_by_prefix("recovery point", visible.map(|point| point.id), id_prefix)
 }
 
@@ -161,7 +161,7 @@ fn find_point_of(
     };
     views
         .compute
-        .labelled(server, label_or_id)
+        .snapshot_by_label(server, label_or_id)
         .map_or_else(by_id, |point| Ok(point.id))
 }
 
@@ -188,20 +188,20 @@ pub(super) fn find_host(app: &App, field: &str, name_or_id: &str) -> Result<Host
 }
 
 /// Whether a request leaves the choice of a host to the cluster. A real host may be named `auto`.
-fn is_auto(app: &App, host_name: &str) -> bool {
+fn is_automatic_host(app: &App, host_name: &str) -> bool {
     host_name == "auto" && find_host(app, "host", host_name).is_err()
 }
 
 /// Finds the named host, or returns the host that handles the request if no name is given.
 fn named_or_local_host(app: &App, name_or_id: Option<&str>) -> Result<HostId, ApiError> {
     name_or_id.map_or_else(
-        || Ok(app.ports.reads.cluster().this),
+        || Ok(app.ports.reads.cluster().this_host),
         |name_or_id| find_host(app, "host", name_or_id),
     )
 }
 
 /// Whether the rules accept a text as the name of a server, a network or a site.
-fn is_name(text: &str) -> bool {
+fn is_valid_name(text: &str) -> bool {
     let is_allowed = |byte: u8| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'-');
     (1..=MAX_NAME_LENGTH).contains(&text.len())
         && !text.starts_with('-')
@@ -213,7 +213,7 @@ fn is_name(text: &str) -> bool {
 fn require_all_customers(rights: &Rights) -> Result<(), Refused> {
     let advice = "that concerns all customers; ask an administrator of all";
     rights
-        .reaches_all()
+        .has_access_to_all()
         .then_some(())
         .ok_or_else(|| Refused::Forbidden(advice.to_owned()))
 }
@@ -289,12 +289,12 @@ impl Call {
     /// Submits a command, and responds with the id of the task that the command has started.
     async fn submit_task(self, command: ComputeCommand) -> Result<Response, ApiError> {
         let started = self.start_task(command).await?;
-        accepted(&started, &started)
+        accepted_response(&started, &started)
     }
 
     /// Submits a command, and returns the ids of the task that it has started and of its server.
     async fn start_task(self, command: ComputeCommand) -> Result<StartedTask, ApiError> {
-        let write = self.write()?;
+        let write = self.idempotent_write()?;
         let app = std::sync::Arc::clone(&self.app);
         let max_wait = self.wait();
         let started = start_task(&app, &write, command).await?;
@@ -302,7 +302,7 @@ impl Call {
     }
 
     /// Submits a command that starts or stops a server, and waits as long as the caller has asked.
-    async fn submit_power(
+    async fn submit_power_change(
         self,
         server: ServerId,
         command: ComputeCommand,
@@ -314,7 +314,7 @@ impl Call {
             views
                 .compute
                 .server(server)
-                .is_none_or(|server| is_settled(views, server))
+                .is_none_or(|server| has_settled_power_state(views, server))
         };
         super::waiting::until(&app, max_wait, is_done).await;
         respond::written(StatusCode::OK, index)
@@ -322,13 +322,13 @@ impl Call {
 }
 
 /// Whether a server has reached its desired power state, or has failed to.
-fn is_settled(views: &ReadModels, server: &projections::decide::Server) -> bool {
+fn has_settled_power_state(views: &ReadModels, server: &projections::decide::Server) -> bool {
     use projections::decide::ServerPhase::{Failed, Running, Stopped};
     matches!(views.compute.state_of(server), Running | Stopped | Failed)
 }
 
 /// The answer to a request that has started a task, with that task as its `Location`.
-fn accepted(started: &StartedTask, body: &impl serde::Serialize) -> Result<Response, ApiError> {
+fn accepted_response(started: &StartedTask, body: &impl serde::Serialize) -> Result<Response, ApiError> {
     let mut response = respond::json(StatusCode::ACCEPTED, body)?;
     let location = started
         .task
@@ -364,7 +364,7 @@ fn is_task_done(views: &ReadModels, id: TaskId) -> bool {
         Some((_, log_format::event::TaskOutcome::Completed)) if task.work.target().is_none() => {
             task.server()
                 .and_then(|server| views.compute.server(server))
-                .is_none_or(|server| is_settled(views, server))
+                .is_none_or(|server| has_settled_power_state(views, server))
         }
         end => end.is_some(),
     })
@@ -376,7 +376,7 @@ async fn start_task(
     command: ComputeCommand,
 ) -> Result<StartedTask, ApiError> {
     request_missing_bridge_reports(app).await;
-    let index = probes::submit(app, write, CommandBody::compute(command)).await?;
+    let index = probes::submit_after_probing(app, write, CommandBody::compute(command)).await?;
     Ok(task_started_by(app, write, index))
 }
 

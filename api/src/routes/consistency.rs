@@ -40,7 +40,7 @@ const BEHIND: HeaderName = HeaderName::from_static("x-behind");
 const CATCH_UP_AFTER_START: Duration = Duration::from_secs(2);
 /// After this much silence another host may lead, and may have committed entries that this one
 /// lacks.
-const QUIET_LEADER: Duration = Duration::from_secs(5);
+const LEADER_SILENCE_LIMIT: Duration = Duration::from_secs(5);
 
 /// How fresh a read must be.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -52,24 +52,24 @@ struct Freshness {
 
 /// Removes the consistency parameters from the query, and waits until this host is as up to date as
 /// they demand. Returns the position in the past, if the request names one.
-pub(super) async fn wait(
+pub(super) async fn wait_for_freshness(
     app: &App,
     request: &mut Request,
 ) -> Result<Option<IndexOrTime>, ApiError> {
-    let (freshness, rest) = take(&request.query)?;
+    let (freshness, rest) = split_freshness_parameters(&request.query)?;
     request.query = rest;
     if freshness.is_linearizable && app.ports.reads.confirm().await.is_none() {
         let advice = "no majority of hosts confirmed this read in time; try again, or read without consistency";
         return Err(ApiError::new(Code::NotConfirmed, advice).retry_soon());
     }
     if let Some(index) = freshness.min_index {
-        catch_up(app, index).await?;
+        wait_for_index(app, index).await?;
     }
     Ok(freshness.at)
 }
 
 /// Splits the shared parameters from the endpoint's own.
-fn take(query: &str) -> Result<(Freshness, String), ApiError> {
+fn split_freshness_parameters(query: &str) -> Result<(Freshness, String), ApiError> {
     let mut freshness = Freshness::default();
     let mut rest = Vec::new();
     for pair in query.split('&') {
@@ -104,7 +104,7 @@ fn take(query: &str) -> Result<(Freshness, String), ApiError> {
 }
 
 /// Waits until this host has applied an index that the caller saw elsewhere.
-pub(super) async fn catch_up(app: &App, index: LogIndex) -> Result<(), ApiError> {
+pub(super) async fn wait_for_index(app: &App, index: LogIndex) -> Result<(), ApiError> {
     let mut applied = app.ports.reads.subscribe();
     let reached = applied.wait_for(|applied| index <= *applied);
     match tokio::time::timeout(app.limits.catch_up_time, reached).await {
@@ -119,7 +119,7 @@ pub(super) async fn catch_up(app: &App, index: LogIndex) -> Result<(), ApiError>
 }
 
 /// Waits briefly for a host that has just started to catch up, since its blocks may be out of date.
-pub(super) async fn settle(app: &App) {
+pub(super) async fn catch_up_after_start(app: &App) {
     if app.has_caught_up.load(Ordering::Relaxed) {
         return;
     }
@@ -131,10 +131,10 @@ pub(super) async fn settle(app: &App) {
 
 /// How far this host is behind (`None` if it is not, as far as it can know), and the headers about
 /// freshness. Call this before building the answer, so that the headers never claim too much.
-pub(super) fn progress(app: &App) -> (Option<Behind>, HeaderMap) {
+pub(super) fn lag_and_freshness_headers(app: &App) -> (Option<Behind>, HeaderMap) {
     let view = app.ports.reads.cluster();
     let applied = *app.ports.reads.subscribe().borrow();
-    let behind = behind(app, &view);
+    let behind = lag_behind_leader(app, &view);
     let mut headers = HeaderMap::new();
     headers.insert(LOG_INDEX, HeaderValue::from(applied.get()));
     headers.insert(STALENESS, HeaderValue::from(milliseconds(view.staleness)));
@@ -148,17 +148,17 @@ pub(super) fn progress(app: &App) -> (Option<Behind>, HeaderMap) {
     (behind, headers)
 }
 
-fn behind(app: &App, view: &ClusterView) -> Option<Behind> {
+fn lag_behind_leader(app: &App, view: &ClusterView) -> Option<Behind> {
     let leader = view.hosts.iter().find(|host| Some(host.id) == view.leader);
     // Right after its start a leader has not reported on itself yet.
-    let commit_as_leader = (view.leader == Some(view.this)).then_some(view.commit);
+    let commit_as_leader = (view.leader == Some(view.this_host)).then_some(view.commit);
     let committed = leader
         .and_then(|leader| leader.commit)
         .max(commit_as_leader)
         .map(|commit| commit.max(view.commit));
     let entries = committed.map(|commit| commit.get().saturating_sub(view.applied.get()));
     let staleness_ms = milliseconds(view.staleness);
-    if view.staleness >= QUIET_LEADER {
+    if view.staleness >= LEADER_SILENCE_LIMIT {
         // Once a leader is back, this host may have as much to catch up as after a start.
         app.has_caught_up.store(false, Ordering::Relaxed);
         return Some(Behind {
@@ -186,7 +186,7 @@ mod tests {
     #[test]
     fn shared_parameters_are_split_from_an_endpoints_own() {
         let (freshness, rest) =
-            take("q=a%26b&min_index=7&consistency=linearizable&at=3&page=2").unwrap();
+            split_freshness_parameters("q=a%26b&min_index=7&consistency=linearizable&at=3&page=2").unwrap();
         let at = Some(IndexOrTime::Index(LogIndex::new(3)));
         assert_eq!(
             freshness,
@@ -197,14 +197,14 @@ mod tests {
             }
         );
         assert_eq!(rest, "q=a%26b&page=2");
-        assert_eq!(take("").unwrap(), (Freshness::default(), String::new()));
-        assert!(take("min_index=x").is_err());
-        assert!(take("consistency=strong").is_err());
+        assert_eq!(split_freshness_parameters("").unwrap(), (Freshness::default(), String::new()));
+        assert!(split_freshness_parameters("min_index=x").is_err());
+        assert!(split_freshness_parameters("consistency=strong").is_err());
         let time = Timestamp::from_seconds(1_767_322_800);
         assert_eq!(
-            take("at=2026-01-02T03%3A00:00Z").unwrap().0.at,
+            split_freshness_parameters("at=2026-01-02T03%3A00:00Z").unwrap().0.at,
             Some(IndexOrTime::Time(time))
         );
-        assert!(take("at=yesterday").is_err());
+        assert!(split_freshness_parameters("at=yesterday").is_err());
     }
 }

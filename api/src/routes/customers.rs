@@ -60,7 +60,7 @@ const SORTS: [(&str, (bool, Sort)); 8] = [
     (
         "trouble",
         (true, |rows, order| {
-            sort_rows(rows, order, |row| row.health.as_ref().map(rank))
+            sort_rows(rows, order, |row| row.health.as_ref().map(trouble_sort_key))
         }),
     ),
     (
@@ -93,7 +93,7 @@ fn has_trouble(health: &Health) -> bool {
     health.state < HealthState::Ok || health.alerts > 0 || health.bad_calls > 0
 }
 
-fn rank(health: &Health) -> impl Ord + use<> {
+fn trouble_sort_key(health: &Health) -> impl Ord + use<> {
     (
         Reverse((health.down, health.failing, health.alerts, health.bad_calls)),
         health.safe,
@@ -115,7 +115,7 @@ struct Query {
 }
 
 async fn list(mut call: Call) -> Result<Response, ApiError> {
-    let context = ReadContext::of_provider(&mut call).await?;
+    let context = ReadContext::begin_with_past_for_provider(&mut call).await?;
     let Query {
         q,
         state,
@@ -138,8 +138,8 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
     )?;
     let has_health =
         (health || sorts_by_health || only.is_some()) && rights.has(Privilege::ServerRead);
-    let fetched_health = FetchedHealth::of(&call.app, &context, |server| {
-        has_health && rights.reaches(&server.profile.customer)
+    let fetched_health = FetchedHealth::fetch_for_servers(&call.app, &context, |server| {
+        has_health && rights.has_access_to(&server.profile.customer)
     })
     .await;
     let cluster = context.cluster();
@@ -147,8 +147,8 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
         let mut rows = customers(compute_view, rights);
         rows.retain(|row| {
             state.is_none_or(|state| row.state.as_str() == state)
-                && (compute_view.finds_customer(&search, &row.name)
-                    || row.contact.iter().any(|contact| search.finds(contact)))
+                && (compute_view.customer_matches(&search, &row.name)
+                    || row.contact.iter().any(|contact| search.matches(contact)))
         });
         let counts = has_health.then(|| add_health(compute_view, &cluster, &mut rows));
         for (_, predicate) in FILTERS.iter().filter(|(name, _)| only == Some(*name)) {
@@ -181,7 +181,7 @@ fn customers(compute_view: ComputeView<'_>, rights: &Rights) -> Vec<Customer> {
     let row = |name: &str| Customer {
         name: name.to_owned(),
         display_name: compute_view.display_name(name),
-        contact: compute_view.text_about(name, |described| &described.contact),
+        contact: compute_view.description_text(name, |described| &described.contact),
         health: None,
         users: compute_view.views.accounts.member_count(name),
         servers: servers.get(name).copied().unwrap_or(0),
@@ -191,7 +191,7 @@ fn customers(compute_view: ComputeView<'_>, rights: &Rights) -> Vec<Customer> {
         .views
         .accounts
         .customers()
-        .filter(|name| rights.reaches(name))
+        .filter(|name| rights.has_access_to(name))
         .map(row)
         .collect()
 }
@@ -205,13 +205,13 @@ fn add_health(
         .iter()
         .map(|row| (row.name.clone(), Vec::new()))
         .collect();
-    let servers = compute_view.rows(
+    let servers = compute_view.server_rows(
         compute_view
             .compute
             .servers()
             .filter(|server| servers_by_customer.contains_key(&server.profile.customer)),
     );
-    let failing_over = compute_view.failing_over(&servers, cluster);
+    let failing_over = compute_view.servers_that_would_fail_over(&servers, cluster);
     for server in servers {
         if let Some(items) = servers_by_customer.get_mut(&server.server.profile.customer) {
             items.push(server);

@@ -18,7 +18,7 @@ use super::{merging, session, table};
 use crate::app::App;
 use crate::auth::{self, api_token};
 use crate::authorize::{
-    Permission, Principal, authenticate, check_freshness, permit, refused_token,
+    Permission, Principal, authenticate, check_freshness, check_permission, refused_token,
 };
 use crate::error::{ApiError, Code};
 use crate::request::Request;
@@ -32,8 +32,8 @@ const MAX_CLIENT_NAME_BYTES: usize = 32;
 )]
 pub(super) async fn dispatch(app: Arc<App>, request: Request) -> Result<Response, ApiError> {
     let (route, path_values) = table::find(&request.method, &request.path)?;
-    let answer = answer(app, route, path_values, request);
-    if !has_only_a_note(route) {
+    let answer = authenticate_and_handle(app, route, path_values, request);
+    if !is_audited_only_by_note(route) {
         return answer.await;
     }
     tokio::spawn(answer)
@@ -43,17 +43,17 @@ pub(super) async fn dispatch(app: Arc<App>, request: Request) -> Result<Response
 
 /// Whether a route needs a privilege but writes no log entry that names its caller, so that an
 /// audit note is its only record.
-fn has_only_a_note(route: &Route) -> bool {
+fn is_audited_only_by_note(route: &Route) -> bool {
     route.audit == Audit::HostLog && matches!(route.permission, Permission::Has(_))
 }
 
-async fn answer(
+async fn authenticate_and_handle(
     app: Arc<App>,
     route: &Route,
     path_values: PathValues,
     mut request: Request,
 ) -> Result<Response, ApiError> {
-    let audit_request = Arc::new(describe(route, &request));
+    let audit_request = Arc::new(describe_for_audit(route, &request));
     let caller = authenticate(&app, route.permission, &mut request).await;
     let principal = caller.as_ref().ok().and_then(Option::as_ref);
     let name = principal.map(|caller| caller.name.clone());
@@ -63,7 +63,7 @@ async fn answer(
     let request_id = request.id.clone();
     let admitted = match caller {
         Ok(caller) => {
-            admit(
+            authorize_call(
                 route,
                 Call::new(
                     Arc::clone(&app),
@@ -79,8 +79,8 @@ async fn answer(
     };
     let is_refused = has_credential && admitted.is_err();
     let answer = match admitted {
-        Ok(call) if route.method.is_safe() => (route.handler)(call).await.map(tagged),
-        Ok(call) if route.merges => merging::answer(route, call).await,
+        Ok(call) if route.method.is_safe() => (route.handler)(call).await.map(with_etag),
+        Ok(call) if route.merges => merging::run_with_retries(route, call).await,
         Ok(call) => (route.handler)(call).await,
         Err(error) => Err(error),
     };
@@ -94,10 +94,10 @@ async fn answer(
         ),
         Err(error) => (error.status(), error.code()),
     };
-    trace(route, request_id.as_str(), name.as_deref(), &note, code);
+    log_request(route, request_id.as_str(), name.as_deref(), &note, code);
     let needs_audit_note = match status {
         // Clients retry after a 503, and the change may still take effect with an entry of its own.
-        StatusCode::SERVICE_UNAVAILABLE => has_only_a_note(route),
+        StatusCode::SERVICE_UNAVAILABLE => is_audited_only_by_note(route),
         StatusCode::FORBIDDEN => true,
         _ if route.path == session::PATH => is_refused,
         _ if answer.is_ok() => route.audit == Audit::HostLog,
@@ -116,7 +116,7 @@ async fn answer(
 }
 
 /// Adds an `ETag` to an answer from the read models: a log index that the answer includes.
-fn tagged(mut response: Response) -> Response {
+fn with_etag(mut response: Response) -> Response {
     let index = response
         .headers()
         .get(LOG_INDEX)
@@ -127,20 +127,20 @@ fn tagged(mut response: Response) -> Response {
     response
 }
 
-async fn admit(route: &Route, mut call: Call) -> Result<Call, ApiError> {
+async fn authorize_call(route: &Route, mut call: Call) -> Result<Call, ApiError> {
     if call.caller().is_err() {
         return Ok(call); // The route is open.
     }
     let is_write = !route.method.is_safe() && route.audit != Audit::Nothing;
-    if is_write && has_only_a_note(route) {
-        call.confirm_caller().await?;
+    if is_write && is_audited_only_by_note(route) {
+        call.revalidate_caller().await?;
     }
     if call.check_path().is_err() {
         // Another host may just have created what the path names.
         call.app.ports.reads.confirm().await;
         call.check_path()?;
     }
-    permit(route.permission, call.caller()?)?;
+    check_permission(route.permission, call.caller()?)?;
     check_freshness(&call.app, route.permission, route.path, call.caller()?)?;
     call.take_shared_parameters(route)?;
     if is_write {
@@ -155,7 +155,7 @@ async fn admit(route: &Route, mut call: Call) -> Result<Call, ApiError> {
     Ok(call)
 }
 
-fn describe(route: &Route, request: &Request) -> HttpRequest {
+fn describe_for_audit(route: &Route, request: &Request) -> HttpRequest {
     let agent = request.header("user-agent").unwrap_or_default();
     let [id, method, route] = [request.id.as_str(), route.method.as_str(), route.path]
         .map(|text| Text::new(text.as_bytes()));
@@ -194,7 +194,7 @@ fn begin_note(
                 .take(MAX_CLIENT_NAME_BYTES)
                 .collect::<Vec<u8>>(),
         );
-        app.audit_queue().note_use(TokenUse {
+        app.audit_queue().record_token_use(TokenUse {
             token,
             at,
             address,
@@ -228,7 +228,7 @@ fn begin_note(
 }
 
 /// Writes a line into this host's own log.
-fn trace(
+fn log_request(
     route_row: &Route,
     request_id: &str,
     caller: Option<&str>,

@@ -21,13 +21,13 @@ use super::route::Route;
 use crate::dto::endpoint::endpoint;
 use crate::dto::list_entry::parse_network;
 use crate::dto::page::{self, List};
-use crate::dto::settings::text;
+use crate::dto::settings::parse_text;
 use crate::error::ApiError;
 
 pub(super) const ROUTES: &[Route] = &[
     Route::get("/endpoints", |call| Box::pin(list(call))).may(Privilege::SipRead),
-    Route::put("/endpoints/{network}", |call| Box::pin(name(call))).may(Privilege::SettingsEdit),
-    Route::delete("/endpoints/{network}", |call| Box::pin(unname(call)))
+    Route::put("/endpoints/{network}", |call| Box::pin(set_name(call))).may(Privilege::SettingsEdit),
+    Route::delete("/endpoints/{network}", |call| Box::pin(remove_name(call)))
         .may(Privilege::SettingsEdit),
 ];
 
@@ -51,7 +51,7 @@ struct Query {
 }
 
 async fn list(mut call: Call) -> Result<Response, ApiError> {
-    let context = ReadContext::of(&mut call).await?;
+    let context = ReadContext::begin(&mut call).await?;
     let Query {
         q,
         external,
@@ -100,7 +100,7 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
                     service.phones,
                 )
             });
-            let is_shown = is_present && views.compute.sender_of(network.addr()).is_none();
+            let is_shown = is_present && views.compute.server_sending_from(network.addr()).is_none();
             row.service = is_shown.then(|| best.cloned().unwrap_or_default());
             row
         };
@@ -119,11 +119,11 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
 }
 
 /// Names a system, or renames it.
-async fn name(mut call: Call) -> Result<Response, ApiError> {
+async fn set_name(mut call: Call) -> Result<Response, ApiError> {
     let network = parse_network("network", call.path_value("network"))?;
     let PutEndpoint { name, customer } = call.json().await?;
-    let name = text("name", name.trim())?;
-    let customer = text("customer", customer.trim())?;
+    let name = parse_text("name", name.trim())?;
+    let customer = parse_text("customer", customer.trim())?;
     let named = EndpointNamed {
         network,
         name,
@@ -136,7 +136,7 @@ async fn name(mut call: Call) -> Result<Response, ApiError> {
     )
 }
 
-async fn unname(call: Call) -> Result<Response, ApiError> {
+async fn remove_name(call: Call) -> Result<Response, ApiError> {
     let network = parse_network("network", call.path_value("network"))?;
     let unnamed = EndpointUnnamed {
         network,

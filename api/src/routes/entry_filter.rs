@@ -10,19 +10,19 @@ use projections::read::{EntryFilter, ReadModels};
 use projections::subjects::WantedSubject;
 
 use super::call::Call;
-use crate::dto::list_entry::read_network;
+use crate::dto::list_entry::try_parse_network;
 use crate::error::{ApiError, Code};
 
 /// The kinds of subjects, which precede the colon in `kind:name`.
-const KINDS: [&str; 6] = ["address", "server", "customer", "host", "user", "task"];
+const SUBJECT_KINDS: [&str; 6] = ["address", "server", "customer", "host", "user", "task"];
 
 /// Removes the filter's parameters from a request, and parses them.
-pub(super) fn take(call: &mut Call) -> Result<EntryFilter, ApiError> {
+pub(super) fn take_from_call(call: &mut Call) -> Result<EntryFilter, ApiError> {
     let [kind, source, host, command, of, routine] =
         ["kind", "source", "host", "command", "of", "routine"]
             .map(|name| call.take_parameter(name));
     let rights = call.rights()?;
-    let is_customer = !rights.reaches(SYSTEM);
+    let is_customer = !rights.has_access_to(SYSTEM);
     // Where a search stops would reveal to a customer what the log has about others.
     if is_customer && source.iter().chain(&host).chain(&command).next().is_some() {
         return Err(ApiError::new(
@@ -38,7 +38,7 @@ pub(super) fn take(call: &mut Call) -> Result<EntryFilter, ApiError> {
     let routine =
         routine.map_err(|_| ApiError::invalid_parameter("routine", "send true or false"))?;
     Ok(EntryFilter {
-        kinds: kind.as_deref().map(kinds).transpose()?.unwrap_or_default(),
+        kinds: kind.as_deref().map(parse_kinds).transpose()?.unwrap_or_default(),
         source: source.as_deref().map(parse_source).transpose()?,
         host: host.as_deref().map(parse_host).transpose()?,
         command: command.as_deref().map(parse_command).transpose()?,
@@ -59,11 +59,11 @@ pub(crate) fn find_subject(
     let text = text.trim();
     if let Some((kind, name)) = text
         .split_once(':')
-        .filter(|(kind, _)| KINDS.contains(kind))
+        .filter(|(kind, _)| SUBJECT_KINDS.contains(kind))
     {
         // Only the provider may search for a subject that no longer exists.
-        let found = present(views, rights, kind, name).or_else(|| {
-            if rights.reaches_all() {
+        let found = find_current_subject(views, rights, kind, name).or_else(|| {
+            if rights.has_access_to_all() {
                 WantedSubject::parse(text)
             } else {
                 None
@@ -72,9 +72,9 @@ pub(crate) fn find_subject(
         return found.ok_or_else(|| Refused::NotFound("subject", text.to_owned()).into());
     }
     let mut found = Vec::from_iter(
-        KINDS
+        SUBJECT_KINDS
             .into_iter()
-            .filter_map(|kind| Some((kind, present(views, rights, kind, text)?))),
+            .filter_map(|kind| Some((kind, find_current_subject(views, rights, kind, text)?))),
     );
     let kinds = Vec::from_iter(found.iter().map(|(kind, _)| format!("{kind}:{text}"))).join(" or ");
     match (found.pop(), found.is_empty()) {
@@ -94,21 +94,21 @@ pub(crate) fn find_subject(
 }
 
 /// The subject of one kind that has this name now.
-fn present(views: &ReadModels, rights: &Rights, kind: &str, name: &str) -> Option<WantedSubject> {
+fn find_current_subject(views: &ReadModels, rights: &Rights, kind: &str, name: &str) -> Option<WantedSubject> {
     let compute = &views.compute;
     match kind {
         "server" => {
             let server =
-                ServerId::parse(name).map_or_else(|| compute.named(name), |id| compute.server(id));
+                ServerId::parse(name).map_or_else(|| compute.server_named(name), |id| compute.server(id));
             server
-                .filter(|server| rights.reaches(&server.profile.customer))
+                .filter(|server| rights.has_access_to(&server.profile.customer))
                 .map(|server| WantedSubject::Server(server.id))
         }
         "customer" => Some(short_name(name))
-            .filter(|name| views.accounts.has_customer(name) && rights.reaches(name))
+            .filter(|name| views.accounts.has_customer(name) && rights.has_access_to(name))
             .map(WantedSubject::Customer),
-        _ if !rights.reaches(SYSTEM) => None,
-        "address" => read_network(name).map(WantedSubject::Address),
+        _ if !rights.has_access_to(SYSTEM) => None,
+        "address" => try_parse_network(name).map(WantedSubject::Address),
         "host" => {
             let named = views.hosts.rows().filter(|row| {
                 row.name.as_bytes() == name.as_bytes() || row.host.to_string() == name
@@ -118,7 +118,7 @@ fn present(views: &ReadModels, rights: &Rights, kind: &str, name: &str) -> Optio
         "user" => views
             .accounts
             .user_by_email(name)
-            .filter(|user| rights.sees(user))
+            .filter(|user| rights.may_see_user(user))
             .map(|user| WantedSubject::User(user.id)),
         _ => TaskId::parse(name)
             .and_then(|id| compute.task(id))
@@ -126,7 +126,7 @@ fn present(views: &ReadModels, rights: &Rights, kind: &str, name: &str) -> Optio
     }
 }
 
-fn kinds(text: &str) -> Result<BTreeSet<Kind>, ApiError> {
+fn parse_kinds(text: &str) -> Result<BTreeSet<Kind>, ApiError> {
     let known = |name: &str| Kind::ALL.into_iter().find(|kind| kind.name() == name);
     let unknown = |name: &str| {
         let names = Kind::ALL.map(Kind::name).join(", ");
@@ -140,7 +140,7 @@ fn kinds(text: &str) -> Result<BTreeSet<Kind>, ApiError> {
 }
 
 fn parse_source(text: &str) -> Result<IpNet, ApiError> {
-    read_network(text).ok_or_else(|| {
+    try_parse_network(text).ok_or_else(|| {
         let advice =
             format!("'{text}' is not an IP address or network; use one such as 2001:db8::/32");
         ApiError::invalid_parameter("source", advice)

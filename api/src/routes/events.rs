@@ -31,7 +31,7 @@ use warp::sse;
 use super::call::Call;
 use super::entry_filter;
 use super::route::Route;
-use crate::app::{App, stopped};
+use crate::app::{App, wait_for_stop};
 use crate::authorize::VerifiedCredential;
 use crate::dto::block::BlockContext;
 use crate::dto::compute::ComputeView;
@@ -114,7 +114,7 @@ struct Query {
 }
 
 async fn open(mut call: Call) -> Result<Response, ApiError> {
-    let filter = entry_filter::take(&mut call)?;
+    let filter = entry_filter::take_from_call(&mut call)?;
     let Query { topics } = call.query()?;
     let app = Arc::clone(&call.app);
     let mut topics = parse_topics(topics.as_deref())?;
@@ -123,10 +123,10 @@ async fn open(mut call: Call) -> Result<Response, ApiError> {
         topics.first().ok_or(refusal)?;
     }
     if topics == BTreeSet::from([Topic::Entry]) {
-        call.rights()?.require_in_own(Privilege::LogRead)?;
+        call.rights()?.require_for_own_customers(Privilege::LogRead)?;
     }
     let verified_credential = call.verified_credential()?;
-    let slot = call.stream_slot()?;
+    let slot = call.acquire_stream_slot()?;
     let (sender, mut messages) = mpsc::channel(app.limits.stream_messages);
     let stream = EventStream {
         verified_credential,
@@ -134,7 +134,7 @@ async fn open(mut call: Call) -> Result<Response, ApiError> {
         filter,
         messages: sender,
         applied: app.ports.reads.subscribe(),
-        seen: None,
+        last_seen: None,
         disconnect: Arc::clone(&call.request.connection.disconnect),
         app,
     };
@@ -143,7 +143,7 @@ async fn open(mut call: Call) -> Result<Response, ApiError> {
         let _slot = slot;
         // The client left, reads too slowly or has signed out, or the host stops: each is an
         // ordinary end.
-        let Err(Ended) = stream.run(resume).await;
+        let Err(StreamEnded) = stream.run(resume).await;
     });
     let messages = stream::poll_fn(move |context| {
         messages
@@ -171,7 +171,7 @@ fn parse_topics(text: Option<&str>) -> Result<BTreeSet<Topic>, ApiError> {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-struct Ended;
+struct StreamEnded;
 
 /// One client's stream, from the log to the channel that its connection reads.
 struct EventStream {
@@ -183,12 +183,12 @@ struct EventStream {
     messages: mpsc::Sender<sse::Event>,
     applied: watch::Receiver<LogIndex>,
     /// The last event that the client saw, if it was not the last of its entry.
-    seen: Option<Position>,
+    last_seen: Option<Position>,
     disconnect: Arc<Notify>,
 }
 
 impl EventStream {
-    async fn run(mut self, resume: Option<String>) -> Result<Infallible, Ended> {
+    async fn run(mut self, resume: Option<String>) -> Result<Infallible, StreamEnded> {
         let mut after = self.begin(resume).await?;
         let mut heartbeat = interval(self.app.limits.heartbeat);
         let mut hosts = interval(self.app.limits.hosts_interval);
@@ -201,19 +201,19 @@ impl EventStream {
         loop {
             let shows_hosts = self.check_rights()?.has(Privilege::HostRead)
                 && self.topics.contains(&Topic::Hosts);
-            after = self.catch_up(after).await?;
+            after = self.send_entries_after(after).await?;
             tokio::select! {
-                changed = self.applied.changed() => changed.map_err(|_| Ended)?,
+                changed = self.applied.changed() => changed.map_err(|_| StreamEnded)?,
                 _ = hosts.tick(), if shows_hosts => self.send_hosts(&mut last_sent_view).await?,
                 _ = heartbeat.tick() => self.send(sse::Event::default().comment("").id(after.to_string())).await?,
-                () = self.messages.closed() => return Err(Ended),
-                () = stopped(&mut stop) => return Err(Ended),
+                () = self.messages.closed() => return Err(StreamEnded),
+                () = wait_for_stop(&mut stop) => return Err(StreamEnded),
             }
         }
     }
 
     /// Sends `hello`, and finds where to begin: after the last message that the client saw, or now.
-    async fn begin(&mut self, resume: Option<String>) -> Result<LogIndex, Ended> {
+    async fn begin(&mut self, resume: Option<String>) -> Result<LogIndex, StreamEnded> {
         let applied = *self.applied.borrow_and_update();
         let now = self.app.ports.reads.now().into();
         let hello = Hello {
@@ -221,7 +221,7 @@ impl EventStream {
             as_of: applied.get(),
             now,
         };
-        self.send(message("hello", &hello)).await?;
+        self.send(sse_event("hello", &hello)).await?;
         let Some(text) = resume else {
             return Ok(applied);
         };
@@ -230,7 +230,7 @@ impl EventStream {
         match parse_event_id(&text).filter(|(index, _)| *index <= last) {
             Some((index, None)) => Ok(index),
             Some((index, Some(ordinal))) => {
-                self.seen = Some(Position { index, ordinal });
+                self.last_seen = Some(Position { index, ordinal });
                 Ok(LogIndex::new(index.get().saturating_sub(1)))
             }
             None => self.resync().await,
@@ -238,7 +238,7 @@ impl EventStream {
     }
 
     /// Sends everything after an index; returns where the log ended.
-    async fn catch_up(&self, mut after: LogIndex) -> Result<LogIndex, Ended> {
+    async fn send_entries_after(&self, mut after: LogIndex) -> Result<LogIndex, StreamEnded> {
         loop {
             match self.app.ports.reads.events_after(after, ENTRIES_PER_READ) {
                 Tail::TooOld if self.has_only_entries() => after = self.send_stored(after).await?,
@@ -259,7 +259,7 @@ impl EventStream {
                         view: &view,
                     };
                     for (index, envelope) in entries {
-                        let entry_message = self.whole(&rights, index, &envelope);
+                        let entry_message = self.entry_message(&rights, index, &envelope);
                         self.send_entry(
                             index,
                             &envelope,
@@ -280,9 +280,9 @@ impl EventStream {
     }
 
     /// Tells the client to reload its lists.
-    async fn resync(&self) -> Result<LogIndex, Ended> {
+    async fn resync(&self) -> Result<LogIndex, StreamEnded> {
         let applied = *self.applied.borrow();
-        let message = message(
+        let message = sse_event(
             "resync",
             &Resync {
                 as_of: applied.get(),
@@ -300,8 +300,8 @@ impl EventStream {
         block_context: BlockContext<'_>,
         endpoints: &Endpoints,
         attack_context: &AttackContext,
-    ) -> Result<(), Ended> {
-        let is_new = |position: &Position| self.seen.is_none_or(|seen| seen < *position);
+    ) -> Result<(), StreamEnded> {
+        let is_new = |position: &Position| self.last_seen.is_none_or(|seen| seen < *position);
         let mut wanted = live::messages(index, envelope, block_context, endpoints, attack_context)
             .filter(|(position, data)| is_new(position) && self.topics.contains(&Topic::of(data)))
             .peekable();
@@ -313,7 +313,7 @@ impl EventStream {
             } else {
                 format!("{index}.{}", position.ordinal)
             };
-            self.send(message(Topic::of(&data).name(), &data).id(id))
+            self.send(sse_event(Topic::of(&data).name(), &data).id(id))
                 .await?;
         }
         match entry_message {
@@ -327,20 +327,20 @@ impl EventStream {
     }
 
     /// The message of the topic `entry`, if the client wants it and may see something of it.
-    fn whole(&self, rights: &Rights, index: LogIndex, envelope: &Envelope) -> Option<sse::Event> {
+    fn entry_message(&self, rights: &Rights, index: LogIndex, envelope: &Envelope) -> Option<sse::Event> {
         let is_wanted = self.topics.contains(&Topic::Entry)
-            && rights.require_in_own(Privilege::LogRead).is_ok();
-        let envelope = (is_wanted && self.filter.fits(envelope)).then(|| envelope.clone())?;
+            && rights.require_for_own_customers(Privilege::LogRead).is_ok();
+        let envelope = (is_wanted && self.filter.matches(envelope)).then(|| envelope.clone())?;
         let entry = Viewer {
             rights,
             views: &self.app.ports.reads.views(),
         }
-        .entry(index, envelope, &self.filter, false)?;
-        Some(message(Topic::Entry.name(), &entry).id(index.to_string()))
+        .visible_entry(index, envelope, &self.filter, false)?;
+        Some(sse_event(Topic::Entry.name(), &entry).id(index.to_string()))
     }
 
     /// Sends some entries that only the disk still has; returns the last one that was read.
-    async fn send_stored(&self, after: LogIndex) -> Result<LogIndex, Ended> {
+    async fn send_stored(&self, after: LogIndex) -> Result<LogIndex, StreamEnded> {
         let since = Some(IndexOrTime::Index(after.next()));
         let order = SortOrder::Ascending;
         let filter = self.filter.clone();
@@ -349,7 +349,7 @@ impl EventStream {
             until: None,
             at: None,
             order,
-            most: STORED_ENTRIES_PER_READ,
+            limit: STORED_ENTRIES_PER_READ,
             filter,
         };
         let found = self
@@ -358,10 +358,10 @@ impl EventStream {
             .reads
             .entries(query)
             .await
-            .map_err(|_| Ended)?;
+            .map_err(|_| StreamEnded)?;
         let rights = self.check_rights()?;
         for (index, envelope) in found.entries {
-            if let Some(entry_message) = self.whole(&rights, index, &envelope) {
+            if let Some(entry_message) = self.entry_message(&rights, index, &envelope) {
                 self.send(entry_message).await?;
             }
         }
@@ -374,7 +374,7 @@ impl EventStream {
         Ok(upto)
     }
 
-    async fn send_hosts(&self, last_sent_view: &mut Option<ClusterView>) -> Result<(), Ended> {
+    async fn send_hosts(&self, last_sent_view: &mut Option<ClusterView>) -> Result<(), StreamEnded> {
         let view = self.app.ports.reads.cluster();
         if last_sent_view.as_ref() == Some(&view) {
             return Ok(());
@@ -384,34 +384,34 @@ impl EventStream {
         let now = self.app.ports.reads.now();
         let hosts = host::hosts(view, ComputeView::new(&self.app.ports.reads.views(), now));
         let list = List::whole(hosts, as_of, now);
-        self.send(message(Topic::Hosts.name(), &list)).await
+        self.send(sse_event(Topic::Hosts.name(), &list)).await
     }
 
     /// Ends the stream if its credential is no longer valid, or may no longer read.
-    fn check_rights(&self) -> Result<Rights, Ended> {
+    fn check_rights(&self) -> Result<Rights, StreamEnded> {
         let may_read = |rights: &Rights| match self.has_only_entries() {
-            true => rights.require_in_own(Privilege::LogRead).is_ok(),
+            true => rights.require_for_own_customers(Privilege::LogRead).is_ok(),
             false => rights.has(Privilege::SipRead),
         };
         self.verified_credential
             .rights(&self.app)
             .filter(may_read)
-            .ok_or(Ended)
+            .ok_or(StreamEnded)
     }
 
     /// Sends a message, waiting for space in the channel. A client that reads too slowly is
     /// disconnected; it can resume by id.
-    async fn send(&self, message: sse::Event) -> Result<(), Ended> {
+    async fn send(&self, message: sse::Event) -> Result<(), StreamEnded> {
         match timeout(
             self.app.limits.stalled_write_time,
             self.messages.send(message),
         )
         .await
         {
-            Ok(sent) => sent.map_err(|_| Ended),
+            Ok(sent) => sent.map_err(|_| StreamEnded),
             Err(_) => {
                 self.disconnect.notify_one();
-                Err(Ended)
+                Err(StreamEnded)
             }
         }
     }
@@ -426,7 +426,7 @@ fn parse_event_id(id: &str) -> Option<(LogIndex, Option<u16>)> {
     Some((LogIndex::new(index.parse().ok()?), ordinal))
 }
 
-fn message<T: Serialize>(name: &str, data: &T) -> sse::Event {
+fn sse_event<T: Serialize>(name: &str, data: &T) -> sse::Event {
     let data = serde_json::to_string(data).unwrap_or_else(|error| {
         tracing::error!(
             error = &error as &dyn std::error::Error,

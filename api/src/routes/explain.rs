@@ -34,7 +34,7 @@ struct Query {
 }
 
 async fn show(mut call: Call) -> Result<Response, ApiError> {
-    let context = ReadContext::of_settled_host(&mut call).await?;
+    let context = ReadContext::begin_after_catching_up(&mut call).await?;
     let Query { port } = call.query()?;
     let address = parse_address("address", call.path_value("address"))?;
     let now = context.now();
@@ -50,8 +50,8 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
     let explained = context.view(|views| {
         let settings = views.settings.current();
         let deciding = views
-            .customers_deciding(address, now)
-            .filter(|name| rights.reaches(name));
+            .customers_with_rule_for(address, now)
+            .filter(|name| rights.has_access_to(name));
         let rulings = deciding.take(MAX_CUSTOMERS_SHOWN).map(|name| {
             let view = CustomerView::new(views, name, now);
             let ruling = view.ruling(address, &local);
@@ -59,7 +59,7 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
                 name,
                 &ruling,
                 local.country,
-                view.offices().contains(&ruling.address),
+                view.office_addresses().contains(&ruling.address),
             )
         });
         let customers = rulings.collect();
@@ -87,7 +87,7 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
 /// What only this host knows of an address.
 pub(super) fn local_facts(app: &App, address: IpAddr) -> LocalFacts {
     let reads = &app.ports.reads;
-    let this_host = reads.cluster().this;
+    let this_host = reads.cluster().this_host;
     let listings = reads.feeds_listing(address);
     let country = reads.country_of(address);
     let opened = reads.panic_opened();

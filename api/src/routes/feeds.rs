@@ -15,13 +15,13 @@ use super::{respond, sealed_urls};
 use crate::authorize::Permission;
 use crate::dto::feeds::feed;
 use crate::dto::page::List;
-use crate::dto::settings::text;
+use crate::dto::settings::parse_text;
 use crate::entity_tag;
 use crate::error::{ApiError, Code};
 
 pub(super) const ROUTES: &[Route] = &[
     Route::get("/feeds", |call| Box::pin(list(call))).may(Privilege::SipRead),
-    Route::post("/feeds", |call| Box::pin(follow(call)))
+    Route::post("/feeds", |call| Box::pin(subscribe(call)))
         .may(Privilege::SettingsEdit)
         .merges(),
     Route::post("/feeds/{feed}/refresh", |call| Box::pin(refresh(call)))
@@ -34,7 +34,7 @@ pub(super) const ROUTES: &[Route] = &[
 ];
 
 async fn list(mut call: Call) -> Result<Response, ApiError> {
-    let context = ReadContext::of(&mut call).await?;
+    let context = ReadContext::begin(&mut call).await?;
     let now = context.now();
     context.json(&context.view(|views| {
         let items: Vec<Feed> = views.feeds.iter().map(|row| feed(row, now)).collect();
@@ -43,18 +43,18 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
 }
 
 /// Subscribes to a feed, or changes the given members of an existing subscription.
-async fn follow(mut call: Call) -> Result<Response, ApiError> {
+async fn subscribe(mut call: Call) -> Result<Response, ApiError> {
     let PostFeed {
         name,
         url,
         lasts_seconds,
         mode,
     } = call.json().await?;
-    let feed = text("name", &name)?;
-    let mut url = text("url", &url)?;
+    let feed = parse_text("name", &name)?;
+    let mut url = parse_text("url", &url)?;
     let existing = call.app.ports.reads.views().feeds.get(&feed).cloned();
     if let Some(existing) = &existing {
-        if !sealed_urls::is_same(
+        if !sealed_urls::is_same_url(
             &call.app,
             Some(&feed),
             &url,
@@ -81,7 +81,7 @@ async fn follow(mut call: Call) -> Result<Response, ApiError> {
     };
     let seal_command = match existing {
         Some(_) => None,
-        None => sealed_urls::seal(&call.app, Some(&feed), &mut url).await?,
+        None => sealed_urls::shorten_and_seal(&call.app, Some(&feed), &mut url).await?,
     };
     let lasts_before = existing.map_or(USUAL_FEED_SECONDS, |existing| existing.lasts.as_secs());
     let lasts_seconds = lasts_seconds.unwrap_or(lasts_before);
@@ -102,7 +102,7 @@ async fn follow(mut call: Call) -> Result<Response, ApiError> {
 
 /// Fetches a feed at once, and accepts the file even if its size changed suspiciously.
 async fn refresh(call: Call) -> Result<Response, ApiError> {
-    let feed = text("feed", call.path_value("feed"))?;
+    let feed = parse_text("feed", call.path_value("feed"))?;
     let by = call.actor()?;
     let existing = call.app.ports.reads.views().feeds.get(&feed).cloned();
     let existing = existing.ok_or_else(|| {
@@ -140,7 +140,7 @@ async fn refresh(call: Call) -> Result<Response, ApiError> {
 
 async fn unsubscribe(call: Call) -> Result<Response, ApiError> {
     let unsubscribed = FeedUnsubscribed {
-        feed: text("feed", call.path_value("feed"))?,
+        feed: parse_text("feed", call.path_value("feed"))?,
         by: call.actor()?,
     };
     let index = call
@@ -153,12 +153,12 @@ async fn unsubscribe(call: Call) -> Result<Response, ApiError> {
 async fn publish(call: Call) -> Result<Response, ApiError> {
     let reads = &call.app.ports.reads;
     let now = reads.now();
-    let proven = reads.views().proven(now);
-    let text = proven.write();
-    let tag = entity_tag::of(&Sha256::digest(&text).into());
-    let is_known = entity_tag::is_known(&call.request.headers, &tag);
+    let proven = reads.views().proven_attackers(now);
+    let text = proven.to_text();
+    let tag = entity_tag::from_hash(&Sha256::digest(&text).into());
+    let is_known = entity_tag::matches_if_none_match(&call.request.headers, &tag);
     let body = if is_known { String::new() } else { text };
-    let mut response = respond::text_of("text/plain; charset=utf-8", body);
+    let mut response = respond::with_body("text/plain; charset=utf-8", body);
     if is_known {
         *response.status_mut() = StatusCode::NOT_MODIFIED;
     }

@@ -33,7 +33,7 @@ struct UpdateQuery {
 }
 
 async fn show(mut call: Call) -> Result<Response, ApiError> {
-    let context = ReadContext::of(&mut call).await?;
+    let context = ReadContext::begin(&mut call).await?;
     let database = context.view(|views| {
         views
             .settings
@@ -55,15 +55,15 @@ async fn upload(mut call: Call) -> Result<Response, ApiError> {
     let _import_permit = acquire_import_permit(&app)?;
     let body = &mut call.request.body;
     body.expect_file(&app.limits);
-    body.declared(&call.request.headers, &["application/octet-stream"])?;
+    body.check_content_type(&call.request.headers, &["application/octet-stream"])?;
     let mut bytes = Vec::new();
-    body.each_part(|part| {
+    body.for_each_chunk(|part| {
         bytes.extend_from_slice(part);
         Ok(())
     })
     .await?;
     call.set_body_hash(digest(&[&bytes]));
-    choose(call, GeoSource::Upload(bytes), on_suspicious_database).await
+    prepare_and_select(call, GeoSource::Upload(bytes), on_suspicious_database).await
 }
 
 /// Downloads the database from the URL in the host's configuration.
@@ -71,12 +71,12 @@ async fn fetch(call: Call) -> Result<Response, ApiError> {
     let app = Arc::clone(&call.app);
     let on_suspicious_database = on_suspicious_database(&call)?;
     let _import_permit = acquire_import_permit(&app)?;
-    choose(call, GeoSource::Configured, on_suspicious_database).await
+    prepare_and_select(call, GeoSource::Configured, on_suspicious_database).await
 }
 
 /// Only one database is imported at a time, since checking it keeps several copies in memory.
 fn acquire_import_permit(app: &App) -> Result<impl Drop, ApiError> {
-    app.importing.try_acquire().map_err(|_| {
+    app.import_permit.try_acquire().map_err(|_| {
         let advice = "this host is importing another file; try again when that is done";
         ApiError::new(Code::Busy, advice).retry_soon()
     })
@@ -91,12 +91,12 @@ fn on_suspicious_database(call: &Call) -> Result<OnSuspiciousDatabase, ApiError>
     })
 }
 
-async fn choose(
+async fn prepare_and_select(
     call: Call,
     source: GeoSource,
     on_suspicious_database: OnSuspiciousDatabase,
 ) -> Result<Response, ApiError> {
-    let write = call.write()?;
+    let write = call.idempotent_write()?;
     let by = call.actor()?;
     let ports = &call.app.ports;
     let prepared = ports

@@ -58,7 +58,7 @@ pub(super) fn of_dropping(
     of_dropping_at(entries, |address| {
         let is_denied = views
             .denylist
-            .place(AddressList::Deny, address.into(), now)
+            .list_entry(AddressList::Deny, address.into(), now)
             .is_some();
         if is_denied || confirmed.contains(&IpNet::from(address)) {
             Vec::new()
@@ -83,7 +83,7 @@ pub(super) fn of_dropping_at(
         .map(|entry| entry.addr())
     {
         let pairs = known_sources_of(address);
-        let accounts = accounts_of(&pairs);
+        let accounts = count_accounts(&pairs);
         if pairs
             .iter()
             .any(|pair| pair.is_trunk || (pair.is_partner && pair.accounts == 0))
@@ -91,16 +91,16 @@ pub(super) fn of_dropping_at(
             let phones = if accounts == 0 {
                 String::new()
             } else {
-                format!(" and {}", phones(&pairs))
+                format!(" and {}", describe_phones(&pairs))
             };
             affected.push(format!("a trunk{phones} at {address}"));
         } else if accounts > 1 || (accounts == 1 && entries.len() > 1) {
-            affected.push(format!("{} at {address}", phones(&pairs)));
+            affected.push(format!("{} at {address}", describe_phones(&pairs)));
         }
     }
     Some(format!(
         "cut off {}, emergency calls included",
-        listed(&affected)?
+        join_for_refusal(&affected)?
     ))
 }
 
@@ -127,11 +127,11 @@ pub(super) fn of_suspension(views: &ReadModels, customer: &str, now: Timestamp) 
     let affected = Vec::from_iter(
         by_server
             .iter()
-            .map(|(name, pairs)| format!("{} of {name}", phones(pairs))),
+            .map(|(name, pairs)| format!("{} of {name}", describe_phones(pairs))),
     );
     Some(format!(
         "cut off {}, emergency calls included",
-        listed(&affected)?
+        join_for_refusal(&affected)?
     ))
 }
 
@@ -178,7 +178,7 @@ pub(super) fn of_sip_ports(
     }
     Some(format!(
         "leave {} without protection, and without records of calls",
-        listed(&affected)?
+        join_for_refusal(&affected)?
     ))
 }
 
@@ -225,13 +225,13 @@ pub(super) fn of_closed_ports(
         Some(format!(
             "{port}/{} (used by {})",
             protocol.name(),
-            listed(addresses)?
+            join_for_refusal(addresses)?
         ))
     });
     Some(format!(
         "shut out users of {} at {}",
         server.profile.name,
-        listed(&Vec::from_iter(affected))?
+        join_for_refusal(&Vec::from_iter(affected))?
     ))
 }
 
@@ -240,7 +240,7 @@ pub(super) fn of_retention(views: &ReadModels, wanted: &Dataset, now: Timestamp)
     let lost = views.compute.backups_lost_with(wanted, now);
     let servers = BTreeSet::from_iter(lost.iter().map(|point| point.profile.name.clone()));
     let noun = if lost.len() == 1 { "backup" } else { "backups" };
-    let servers = listed(&Vec::from_iter(servers))?;
+    let servers = join_for_refusal(&Vec::from_iter(servers))?;
     Some(format!("erase {} {noun} of {servers}", lost.len()))
 }
 
@@ -282,7 +282,7 @@ pub(super) fn of_failback<'a>(
     servers: impl Iterator<Item = &'a Server>,
 ) -> Option<String> {
     let placed = servers.filter(|server| views.compute.was_moved_on_purpose(server));
-    let names = listed(&Vec::from_iter(
+    let names = join_for_refusal(&Vec::from_iter(
         placed.map(|server| server.profile.name.clone()),
     ))?;
     Some(format!(
@@ -290,15 +290,15 @@ pub(super) fn of_failback<'a>(
     ))
 }
 
-fn accounts_of(pairs: &[KnownSourceState]) -> usize {
+fn count_accounts(pairs: &[KnownSourceState]) -> usize {
     pairs.iter().map(|pair| usize::from(pair.accounts)).sum()
 }
 
-fn phones(pairs: &[KnownSourceState]) -> String {
+fn describe_phones(pairs: &[KnownSourceState]) -> String {
     let is_capped = pairs
         .iter()
         .any(|pair| pair.accounts >= KnownSource::MAX_ACCOUNTS);
-    match accounts_of(pairs) {
+    match count_accounts(pairs) {
         1 => "1 working phone".to_owned(),
         count if is_capped => format!("{count} or more working phones"),
         count => format!("{count} working phones"),
@@ -306,7 +306,7 @@ fn phones(pairs: &[KnownSourceState]) -> String {
 }
 
 /// Joins the names into a list for a refusal; `None` if there are none.
-fn listed(names: &[String]) -> Option<String> {
+fn join_for_refusal(names: &[String]) -> Option<String> {
     let first = Vec::from_iter(names.iter().take(MAX_LISTED_ITEMS).map(String::as_str)).join(", ");
     match names.len().saturating_sub(MAX_LISTED_ITEMS) {
         0 => (!names.is_empty()).then_some(first),

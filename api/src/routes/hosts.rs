@@ -15,7 +15,7 @@ use super::route::Route;
 use crate::dto::compute::ComputeView;
 use crate::dto::host;
 use crate::dto::page::List;
-use crate::dto::settings::{parse_mode, text};
+use crate::dto::settings::{parse_mode, parse_text};
 use crate::error::{ApiError, Code};
 
 pub(super) const ROUTES: &[Route] = &[
@@ -25,7 +25,7 @@ pub(super) const ROUTES: &[Route] = &[
 ];
 
 async fn list(mut call: Call) -> Result<Response, ApiError> {
-    let context = ReadContext::of(&mut call).await?;
+    let context = ReadContext::begin(&mut call).await?;
     let mut view = context.cluster();
     if let Some(views) = context.past() {
         let is_member = |host| {
@@ -47,7 +47,7 @@ async fn set_mode(mut call: Call) -> Result<Response, ApiError> {
     let host = parse_host("host", call.path_value("host"))?;
     let PutHostMode { mode, note } = call.json().await?;
     let mode = parse_mode(mode.as_str())?;
-    let note = text("note", &note)?;
+    let note = parse_text("note", &note)?;
     let by = call.actor()?;
     let order = HostModeSet {
         host,
@@ -70,7 +70,7 @@ struct ClusterQuery {
 async fn cluster(mut call: Call) -> Result<Response, ApiError> {
     let instead =
         "no log has what hosts reported at that time; GET /hosts?at= lists the hosts of the past";
-    let context = ReadContext::of_present(&mut call, instead).await?;
+    let context = ReadContext::begin_present_only(&mut call, instead).await?;
     let ClusterQuery { state_hash } = call.query()?;
     let reads = &call.app.ports.reads;
     let state_hash = match state_hash {

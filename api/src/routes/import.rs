@@ -29,7 +29,7 @@ use super::read_context::ReadContext;
 use super::respond;
 use super::route::Route;
 use crate::app::App;
-use crate::dto::list_entry::{is_same_end, leave_out};
+use crate::dto::list_entry::{is_same_expiry, record_left_out_line};
 use crate::error::{ApiError, Code};
 use crate::list_file::{self, Format};
 use crate::request::Request;
@@ -67,7 +67,7 @@ async fn import(mut call: Call) -> Result<Response, ApiError> {
     } = call.query()?;
     let app = Arc::clone(&call.app);
     let remote = call.request.address();
-    let Ok(_import_permit) = app.importing.try_acquire() else {
+    let Ok(_import_permit) = app.import_permit.try_acquire() else {
         let advice = "this host is importing another file; try again when that is done";
         return Err(ApiError::new(Code::Busy, advice).retry_soon());
     };
@@ -79,11 +79,11 @@ async fn import(mut call: Call) -> Result<Response, ApiError> {
         takes_doubtful,
         now: app.ports.reads.now(),
     };
-    let (file, hash) = read(&app, &mut call.request, options).await?;
+    let (file, hash) = read_file(&app, &mut call.request, options).await?;
     let ImportPlan {
         mut answer,
         blocks_caller,
-    } = compare(&app, &file, remote).await?;
+    } = plan_import(&app, &file, remote).await?;
     if dry_run {
         answer.dry_run = true;
         return respond::json(StatusCode::OK, &answer);
@@ -104,7 +104,7 @@ async fn import(mut call: Call) -> Result<Response, ApiError> {
         )?;
     }
     call.set_body_hash(hash);
-    let write = call.write()?;
+    let write = call.idempotent_write()?;
     answer.log_index = write_in_batches(&app, &write, &file).await?;
     respond::json(StatusCode::OK, &answer)
 }
@@ -147,16 +147,16 @@ fn with_progress(error: ApiError, written: usize) -> ApiError {
 }
 
 /// Reads a file, and hashes it for the identity of the write.
-async fn read(
+async fn read_file(
     app: &App,
     request: &mut Request,
     options: Options,
 ) -> Result<(File, [u8; 32]), ApiError> {
     let Request { headers, body, .. } = request;
     body.expect_file(&app.limits);
-    body.declared(headers, &["text/plain", "text/csv", "application/json"])?;
+    body.check_content_type(headers, &["text/plain", "text/csv", "application/json"])?;
     let mut bytes = Vec::new();
-    body.each_part(|part| {
+    body.for_each_chunk(|part| {
         bytes.extend_from_slice(part);
         Ok(())
     })
@@ -184,7 +184,7 @@ struct ImportPlan {
 }
 
 /// Counts what an import would do with every entry.
-async fn compare(app: &App, file: &File, remote: IpAddr) -> Result<ImportPlan, ApiError> {
+async fn plan_import(app: &App, file: &File, remote: IpAddr) -> Result<ImportPlan, ApiError> {
     let list = file.list;
     let mut plan = ImportPlan {
         answer: file.answer.clone(),
@@ -192,7 +192,7 @@ async fn compare(app: &App, file: &File, remote: IpAddr) -> Result<ImportPlan, A
     };
     for batch in file.entries.chunks(MAX_LISTED) {
         let now = app.ports.reads.now();
-        count(
+        add_batch_to_plan(
             &mut plan,
             batch,
             &app.ports.reads.views(),
@@ -216,7 +216,7 @@ async fn compare(app: &App, file: &File, remote: IpAddr) -> Result<ImportPlan, A
     Ok(plan)
 }
 
-fn count(
+fn add_batch_to_plan(
     ImportPlan {
         answer,
         blocks_caller,
@@ -229,7 +229,7 @@ fn count(
 ) {
     let mut networks = Vec::new();
     for (line, entry) in batch {
-        let (count, item) = match effect(entry, views, list, now) {
+        let (count, item) = match effect_of(entry, views, list, now) {
             Effect::New(item) => (&mut answer.new, item),
             Effect::Changed(item) => (&mut answer.changed, item),
             Effect::Unchanged => {
@@ -237,7 +237,7 @@ fn count(
                 continue;
             }
             Effect::LeftOut(kind, reason) => {
-                leave_out(answer, *line, kind, reason);
+                record_left_out_line(answer, *line, kind, reason);
                 continue;
             }
         };
@@ -260,7 +260,7 @@ fn changed_items(app: &App, list: AddressList, batch: &[(usize, FileEntry)]) -> 
     let views = app.ports.reads.views();
     let effects = batch
         .iter()
-        .map(|(_, entry)| effect(entry, &views, list, now));
+        .map(|(_, entry)| effect_of(entry, &views, list, now));
     let items = effects.filter_map(|effect| match effect {
         Effect::New(item) | Effect::Changed(item) => Some(item),
         Effect::Unchanged | Effect::LeftOut(..) => None,
@@ -268,9 +268,9 @@ fn changed_items(app: &App, list: AddressList, batch: &[(usize, FileEntry)]) -> 
     items.collect()
 }
 
-fn effect(entry: &FileEntry, views: &ReadModels, list: AddressList, now: Timestamp) -> Effect {
+fn effect_of(entry: &FileEntry, views: &ReadModels, list: AddressList, now: Timestamp) -> Effect {
     let network = entry.network;
-    let existing = views.denylist.place(list, network, now);
+    let existing = views.denylist.list_entry(list, network, now);
     let existing_until = existing.and_then(|existing| existing.until);
     let until = entry.until.unwrap_or(existing_until);
     let existing_note = existing.and_then(|existing| existing.note);
@@ -278,7 +278,7 @@ fn effect(entry: &FileEntry, views: &ReadModels, list: AddressList, now: Timesta
         let existing = existing_note.map(Text::as_note).unwrap_or_default();
         list_file::is_same_note(&existing, &note.as_note())
     });
-    if existing.is_some() && is_same_note && is_same_end(existing_until, until) {
+    if existing.is_some() && is_same_note && is_same_expiry(existing_until, until) {
         return Effect::Unchanged;
     }
     if let Some(until) = until {
@@ -293,7 +293,7 @@ fn effect(entry: &FileEntry, views: &ReadModels, list: AddressList, now: Timesta
         }
     }
     if list == AddressList::Deny {
-        if let Some(why) = views.never_within(&network) {
+        if let Some(why) = views.never_blocked_within(&network) {
             let reason = format!("{network} is or holds {why}, which is never blocked");
             return Effect::LeftOut(LeftOutKind::NeverBlock, reason);
         }
@@ -306,7 +306,7 @@ fn effect(entry: &FileEntry, views: &ReadModels, list: AddressList, now: Timesta
         }
         if views
             .denylist
-            .place(AddressList::Allow, network, now)
+            .list_entry(AddressList::Allow, network, now)
             .is_some()
         {
             let reason =
@@ -339,7 +339,7 @@ struct ExportQuery {
 }
 
 async fn export(mut call: Call) -> Result<Response, ApiError> {
-    let context = Arc::new(ReadContext::of(&mut call).await?);
+    let context = Arc::new(ReadContext::begin(&mut call).await?);
     let list = parse_list(&call)?;
     let ExportQuery { format } = call.query()?;
     let (format, media_type) = match format.as_deref() {
@@ -348,7 +348,7 @@ async fn export(mut call: Call) -> Result<Response, ApiError> {
         Some(_) => return Err(ApiError::invalid_parameter("format", "choose text or csv")),
     };
     let chunks = chunks(Arc::clone(&context), list, format);
-    Ok(context.stamp(respond::file(media_type, chunks)))
+    Ok(context.add_freshness_headers(respond::file(media_type, chunks)))
 }
 
 fn chunks(

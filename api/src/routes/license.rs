@@ -13,7 +13,7 @@ use super::read_context::ReadContext;
 use super::respond;
 use super::route::Route;
 use crate::app::App;
-use crate::dto::license::{active_hosts, licensing};
+use crate::dto::license::{active_host_names, licensing};
 use crate::dto::shown;
 use crate::error::{ApiError, Code};
 use crate::ports::LicenseFetchError;
@@ -32,14 +32,14 @@ struct InstallOptions {
 }
 
 async fn show(mut call: Call) -> Result<Response, ApiError> {
-    let context = ReadContext::of(&mut call).await?;
+    let context = ReadContext::begin(&mut call).await?;
     let now = context.now();
     context.json(&context.view(|views| licensing(views, now)))
 }
 
 async fn upload(mut call: Call) -> Result<Response, ApiError> {
     let PutLicense { file, key, force } = call.json().await?;
-    let key = key.as_deref().map(checked_key).transpose()?;
+    let key = key.as_deref().map(parse_key).transpose()?;
     let file = LicenseFile::read(file.as_bytes()).map_err(Rejection::from)?;
     apply(call, file, InstallOptions { key, force }).await
 }
@@ -48,7 +48,7 @@ async fn upload(mut call: Call) -> Result<Response, ApiError> {
 async fn fetch(mut call: Call) -> Result<Response, ApiError> {
     let FetchLicense { key, force } = call.json().await?;
     let key = match key {
-        Some(key) => checked_key(&key)?,
+        Some(key) => parse_key(&key)?,
         None => current_key(&call.app).await?,
     };
     let bytes = call.app.ports.submit.fetch_license(key.clone()).await.map_err(|error| match error {
@@ -80,7 +80,7 @@ async fn remove(call: Call) -> Result<Response, ApiError> {
         key: String::new(),
         by: call.actor()?,
     };
-    respond::written(StatusCode::OK, call.submit(command(removed)).await?)
+    respond::written(StatusCode::OK, call.submit(license_command(removed)).await?)
 }
 
 async fn apply(
@@ -103,10 +103,10 @@ async fn apply(
         forced: force,
         by: call.actor()?,
     };
-    let index = call.submit(command(wanted)).await?;
+    let index = call.submit(license_command(wanted)).await?;
     let reads = &call.app.ports.reads;
     let now = reads.now();
-    let this_host = reads.cluster().this;
+    let this_host = reads.cluster().this_host;
     let views = reads.views();
     let applied = LicenseApplied {
         licensing: licensing(&views, now),
@@ -115,7 +115,7 @@ async fn apply(
             .hosts
             .get(this_host)
             .map_or_else(|| format!("host {this_host}"), |row| shown(&row.name)),
-        active_hosts: active_hosts(&views),
+        active_hosts: active_host_names(&views),
         log_index: index.get(),
     };
     respond::json(StatusCode::OK, &applied)
@@ -139,10 +139,10 @@ async fn current_key(app: &App) -> Result<String, ApiError> {
     Ok(key.ok_or(Rejection::from(LicenseRefused::NoLicense))?)
 }
 
-fn checked_key(text: &str) -> Result<String, ApiError> {
+fn parse_key(text: &str) -> Result<String, ApiError> {
     read_key(text).map_err(|why| ApiError::invalid_field("key", why))
 }
 
-fn command(wanted: impl Into<LicenseEvent>) -> CommandBody {
+fn license_command(wanted: impl Into<LicenseEvent>) -> CommandBody {
     CommandBody::License(Box::new(wanted.into()))
 }

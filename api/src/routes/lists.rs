@@ -20,7 +20,7 @@ use super::read_context::ReadContext;
 use super::route::Route;
 use super::{harm, lock_out, respond};
 use crate::app::App;
-use crate::dto::list_entry::{is_same_end, listed, parse_network, posted_item, put_item};
+use crate::dto::list_entry::{is_same_expiry, listed, parse_network, parse_posted_item, parse_put_item};
 use crate::dto::page::{self, List};
 use crate::error::{ApiError, Code};
 
@@ -57,7 +57,7 @@ struct Query {
 }
 
 async fn show(mut call: Call) -> Result<Response, ApiError> {
-    let context = Arc::new(ReadContext::of(&mut call).await?);
+    let context = Arc::new(ReadContext::begin(&mut call).await?);
     let list = parse_list(&call)?;
     let Query {
         q,
@@ -76,7 +76,7 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
         let rows = views.denylist.rows_of_networks(list, found, now).items;
         let items = rows
             .iter()
-            .map(|row| listed(row, views.denylist.shadow(list, row, now)));
+            .map(|row| listed(row, views.denylist.overriding_entry(list, row, now)));
         (items.collect(), found.total)
     };
     let newest = context.view(|views| {
@@ -106,7 +106,7 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
                 };
                 let mut search = ListSearch::default();
                 while context
-                    .view(|views| views.denylist.search_listed(list, &query, &mut search, now))
+                    .view(|views| views.denylist.search_next_list_chunk(list, &query, &mut search, now))
                 {
                 }
                 search.hits.sorted(order)
@@ -137,9 +137,9 @@ async fn add(mut call: Call) -> Result<Response, ApiError> {
     let items = items
         .iter()
         .enumerate()
-        .map(|(position, posted)| posted_item(posted, &format!("items[{position}].")));
+        .map(|(position, posted)| parse_posted_item(posted, &format!("items[{position}].")));
     let mut items = items.collect::<Result<Vec<ListItem>, ApiError>>()?;
-    keep_notes(&call.app.clone(), list, &mut items).await;
+    keep_existing_notes(&call.app.clone(), list, &mut items).await;
     if !confirm && list == AddressList::Deny {
         let networks: Vec<IpNet> = items.iter().map(|item| item.network).collect();
         check_denial(&call, &networks)?;
@@ -149,7 +149,7 @@ async fn add(mut call: Call) -> Result<Response, ApiError> {
 }
 
 /// An entry that is added again without a note keeps the one that it has.
-async fn keep_notes(app: &App, list: AddressList, items: &mut [ListItem]) {
+async fn keep_existing_notes(app: &App, list: AddressList, items: &mut [ListItem]) {
     if items.iter().all(|item| !item.note.is_empty()) {
         return;
     }
@@ -158,7 +158,7 @@ async fn keep_notes(app: &App, list: AddressList, items: &mut [ListItem]) {
     let now = app.ports.reads.now();
     let views = app.ports.reads.views();
     for item in items.iter_mut().filter(|item| item.note.is_empty()) {
-        let existing = views.denylist.place(list, item.network, now);
+        let existing = views.denylist.list_entry(list, item.network, now);
         item.note = existing
             .and_then(|row| row.note)
             .cloned()
@@ -171,15 +171,15 @@ async fn change(mut call: Call) -> Result<Response, ApiError> {
     let list = parse_list(&call)?;
     let network = parse_network("network", call.path_value("network"))?;
     let put: PutListed = call.json().await?;
-    let item = put_item(&put, network)?;
+    let item = parse_put_item(&put, network)?;
     let reads = &call.app.ports.reads;
     let now = reads.now();
     let existing_index = {
         let views = reads.views();
         let row = views
             .denylist
-            .place(list, network, now)
-            .filter(|row| is_same(row, &item));
+            .list_entry(list, network, now)
+            .filter(|row| row_equals_item(row, &item));
         row.map(|row| row.log_index)
     };
     if let Some(index) = existing_index {
@@ -196,14 +196,14 @@ async fn change(mut call: Call) -> Result<Response, ApiError> {
 }
 
 /// Whether the row already equals this item.
-fn is_same(row: &ListRow<'_>, item: &ListItem) -> bool {
+fn row_equals_item(row: &ListRow<'_>, item: &ListItem) -> bool {
     let until = match item.expiry {
         Expiry::Never => None,
         Expiry::At(until) => Some(until),
         Expiry::After(_) => return false,
     };
     row.source == ListSource::Manual
-        && is_same_end(row.until, until)
+        && is_same_expiry(row.until, until)
         && row.note == Some(&item.note)
 }
 

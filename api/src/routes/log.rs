@@ -33,8 +33,8 @@ struct Query {
 
 /// Lists entries. Here `at` is only an upper bound, so no past read model is built.
 async fn list(mut call: Call) -> Result<Response, ApiError> {
-    let at = consistency::wait(&call.app, &mut call.request).await?;
-    let filter = entry_filter::take(&mut call)?;
+    let at = consistency::wait_for_freshness(&call.app, &mut call.request).await?;
+    let filter = entry_filter::take_from_call(&mut call)?;
     let Query {
         since,
         until,
@@ -55,14 +55,14 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
         until,
         at,
         order,
-        most: page.take,
+        limit: page.take,
         filter: filter.clone(),
     };
     let EntriesFound {
         entries,
         next,
         as_of,
-    } = reads.entries(query).await.map_err(past::problem)?;
+    } = reads.entries(query).await.map_err(past::past_error)?;
     let items = {
         let views = reads.views();
         let viewer = Viewer {
@@ -71,7 +71,7 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
         };
         entries
             .into_iter()
-            .filter_map(|(index, envelope)| viewer.entry(index, envelope, &filter, only_matching))
+            .filter_map(|(index, envelope)| viewer.visible_entry(index, envelope, &filter, only_matching))
             .collect()
     };
     let entries = EntryList {

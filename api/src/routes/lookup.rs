@@ -2,7 +2,7 @@
 
 use log_format::event::{AccountEvent, ApiTokenId, Role};
 use log_format::ids::UserId;
-use projections::decide::{Accounts, ApiToken, Refused, User, plain_name};
+use projections::decide::{Accounts, ApiToken, Refused, User, normalise_name};
 
 use super::call::Call;
 use crate::auth::api_token::before_token;
@@ -20,7 +20,7 @@ impl Call {
         let user = UserId::parse(name)
             .map_or_else(|| accounts.user_by_email(name), |id| accounts.user(id));
         Ok(user
-            .filter(|user| rights.sees(user))
+            .filter(|user| rights.may_see_user(user))
             .cloned()
             .ok_or_else(|| Refused::NotFound("user", name.to_owned()))?)
     }
@@ -52,7 +52,7 @@ impl Call {
         let token = ApiTokenId::parse(id).and_then(|id| accounts.token(id));
         let user = token.and_then(|token| accounts.user(token.user));
         let user =
-            user.filter(|user| rights.sees(user) && owner.is_none_or(|owner| owner.id == user.id));
+            user.filter(|user| rights.may_see_user(user) && owner.is_none_or(|owner| owner.id == user.id));
         Ok(token
             .cloned()
             .zip(user.cloned())
@@ -61,10 +61,10 @@ impl Call {
 
     pub(super) fn path_role(&self) -> Result<Role, ApiError> {
         let rights = self.rights()?;
-        let name = plain_name(self.path_value("role"));
+        let name = normalise_name(self.path_value("role"));
         let role = self.app.ports.reads.views().accounts.role(&name).cloned();
         Ok(role
-            .filter(|role| rights.sees_role(role))
+            .filter(|role| rights.may_see_role(role))
             .ok_or(Refused::NotFound("role", name))?)
     }
 
@@ -76,7 +76,7 @@ impl Call {
             .query
             .split('&')
             .any(|pair| pair.starts_with("at="));
-        if is_past && self.request.method.is_safe() && self.rights()?.reaches_all() {
+        if is_past && self.request.method.is_safe() && self.rights()?.has_access_to_all() {
             return Ok(());
         }
         let route = self.audit_request.route.as_bytes();

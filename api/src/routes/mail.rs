@@ -16,7 +16,7 @@ use warp::reply::Response;
 use super::call::Call;
 use super::respond;
 use super::route::{Audit, Route, Unsuccessful};
-use super::users::present;
+use super::users::read_present;
 use crate::credentials;
 use crate::error::{ApiError, Code};
 use crate::ports::{DeliveryTest, MAIL_PASSWORD, MAILED_LINK};
@@ -24,8 +24,8 @@ use crate::ports::{DeliveryTest, MAIL_PASSWORD, MAILED_LINK};
 /// The longest secret of an account in bytes. Google's file with a key of 4,096 bits has 4,000.
 const MAX_PASSWORD_BYTES: usize = 8_192;
 /// The prefix and the suffix of the URL of a tenant's token endpoint at Microsoft.
-const MICROSOFT_TOKENS: (&str, &str) = ("https://login.microsoftonline.com/", "/oauth2/v2.0/token");
-const GOOGLE_TOKENS: &str = "https://oauth2.googleapis.com/token";
+const MICROSOFT_TOKEN_URL_PARTS: (&str, &str) = ("https://login.microsoftonline.com/", "/oauth2/v2.0/token");
+const GOOGLE_TOKEN_URL: &str = "https://oauth2.googleapis.com/token";
 
 pub(super) const ROUTES: &[Route] = &[
     Route::get("/mail/server", |call| Box::pin(show_mail_server(call))).may(Privilege::SipRead),
@@ -55,7 +55,7 @@ pub(super) const ROUTES: &[Route] = &[
 ];
 
 async fn show_mail_server(mut call: Call) -> Result<Response, ApiError> {
-    let context = present(&mut call).await?;
+    let context = read_present(&mut call).await?;
     let server = context.view(|views| views.mail.server.clone());
     context.json(&MailSettings {
         server: server.map(without_password),
@@ -81,8 +81,8 @@ fn without_password(server: MailServer) -> cluster::MailServer {
             client_id,
         } = *oauth;
         let tenant = token_url
-            .strip_prefix(MICROSOFT_TOKENS.0)
-            .and_then(|rest| rest.strip_suffix(MICROSOFT_TOKENS.1));
+            .strip_prefix(MICROSOFT_TOKEN_URL_PARTS.0)
+            .and_then(|rest| rest.strip_suffix(MICROSOFT_TOKEN_URL_PARTS.1));
         let tenant = tenant.unwrap_or_default().to_owned();
         cluster::MailOauth {
             provider: provider.name().into(),
@@ -105,7 +105,7 @@ fn without_password(server: MailServer) -> cluster::MailServer {
     }
 }
 
-fn read_oauth(
+fn parse_oauth(
     PutOauth {
         provider,
         tenant,
@@ -126,9 +126,9 @@ fn read_oauth(
             .all(|byte| byte.is_ascii_alphanumeric() || b".-".contains(&byte));
     let token_url = match provider {
         _ if !token_url.is_empty() => token_url,
-        OauthProvider::Google => GOOGLE_TOKENS.to_owned(),
+        OauthProvider::Google => GOOGLE_TOKEN_URL.to_owned(),
         OauthProvider::Microsoft if is_tenant => {
-            format!("{}{tenant}{}", MICROSOFT_TOKENS.0, MICROSOFT_TOKENS.1)
+            format!("{}{tenant}{}", MICROSOFT_TOKEN_URL_PARTS.0, MICROSOFT_TOKEN_URL_PARTS.1)
         }
         OauthProvider::Microsoft => {
             return Err(refuse(
@@ -156,7 +156,7 @@ async fn set_mail_server(mut call: Call) -> Result<Response, ApiError> {
         ehlo_name,
         oauth,
     } = call.secret_json().await?;
-    let oauth = oauth.map(read_oauth).transpose()?.map(Box::new);
+    let oauth = oauth.map(parse_oauth).transpose()?.map(Box::new);
     if let Some(secret) = &password
         && oauth
             .as_ref()
@@ -258,7 +258,7 @@ fn stored_mail_server(
 
 async fn send_test_mail(mut call: Call) -> Result<Response, ApiError> {
     let PostMailTest { to, example } = call.json().await?;
-    call.confirm_caller().await?;
+    call.revalidate_caller().await?;
     let server = stored_mail_server(&call).await?;
     let letter = render_example_mail(&call, example.as_deref().unwrap_or("test"))
         .map_err(|advice| ApiError::invalid_field("example", advice))?;
@@ -290,21 +290,21 @@ async fn send_test_mail(mut call: Call) -> Result<Response, ApiError> {
         .await;
     if trial.error.is_none() {
         // The mail was sent, whether or not the log records that.
-        drop(credentials::report(&app, CommandBody::mail(MailTested { server: name })).await);
-    } else if Feature::RefusedTestMails.is_in(app.ports.reads.views().level()) {
-        drop(credentials::report(&app, CommandBody::mail(MailTestRefused { server: name })).await);
+        drop(credentials::submit_as_system(&app, CommandBody::mail(MailTested { server: name })).await);
+    } else if Feature::RefusedTestMails.is_enabled_at(app.ports.reads.views().level()) {
+        drop(credentials::submit_as_system(&app, CommandBody::mail(MailTestRefused { server: name })).await);
     }
     delivery_test_response(&to, &call.app.host_name, trial)
 }
 
 async fn test_webhook(mut call: Call) -> Result<Response, ApiError> {
-    call.confirm_caller().await?;
+    call.revalidate_caller().await?;
     let app = call.app.clone();
     let trial = app.ports.delivery.try_webhook().await;
     let tested = log_format::event::WebhookTested {
         is_accepted: trial.error.is_none(),
     };
-    drop(credentials::report(&app, CommandBody::mail(tested)).await);
+    drop(credentials::submit_as_system(&app, CommandBody::mail(tested)).await);
     delivery_test_response("the webhook", &call.app.host_name, trial)
 }
 
@@ -368,7 +368,7 @@ async fn preview_summary(call: Call) -> Result<Response, ApiError> {
     let found =
         found.map_err(|_| ApiError::new(Code::Internal, "the attacks could not be counted"))?;
     let console = ports.delivery.own_console();
-    mail_preview_response(&Writer::new(&ports.reads.views(), &console).summary(day, &found, now))
+    mail_preview_response(&Writer::new(&ports.reads.views(), &console).summary_mail(day, &found, now))
 }
 
 /// Responds with a mail's subject, text and HTML as JSON.

@@ -11,7 +11,7 @@ use warp::reply::Response;
 use super::call::Call;
 use super::respond;
 use super::route::{Audit, Route};
-use super::users::present;
+use super::users::read_present;
 use crate::auth::{self, totp};
 use crate::authorize::Permission::{Public, SignedIn};
 use crate::credentials;
@@ -26,26 +26,26 @@ pub(super) const ROUTES: &[Route] = &[
         .audited(Audit::Nothing),
     Route::put("/me/totp", |call| Box::pin(enrol(call))).needs(SignedIn),
     Route::post("/me/totp/remove", |call| Box::pin(remove_factor(call))).needs(SignedIn),
-    Route::post("/password", |call| Box::pin(use_link(call)))
+    Route::post("/password", |call| Box::pin(set_password_by_link(call)))
         .needs(Public)
         .audited(Audit::HostLog),
 ];
 
 async fn show(mut call: Call) -> Result<Response, ApiError> {
-    let context = present(&mut call).await?;
+    let context = read_present(&mut call).await?;
     let caller = call.caller()?;
     let now = context.now();
     context.json(&context.view(|views| me(&caller.name, &caller.rights, &views.accounts, now)))
 }
 
 /// The caller, who must be a user in a session.
-fn person(call: &Call) -> Result<User, ApiError> {
-    call.rights()?.require_person()?;
+fn signed_in_user(call: &Call) -> Result<User, ApiError> {
+    call.rights()?.require_not_token()?;
     call.own_user()
 }
 
 async fn change_password(mut call: Call) -> Result<Response, ApiError> {
-    let user = person(&call)?;
+    let user = signed_in_user(&call)?;
     let from = call.request.address();
     let PutPassword { current, password } = call.secret_json().await?;
     credentials::reauthenticate(&call.app, &user, from, "current", current).await?;
@@ -62,7 +62,7 @@ async fn change_password(mut call: Call) -> Result<Response, ApiError> {
     )
 }
 
-async fn use_link(mut call: Call) -> Result<Response, ApiError> {
+async fn set_password_by_link(mut call: Call) -> Result<Response, ApiError> {
     let PostPassword {
         link,
         password,
@@ -71,8 +71,8 @@ async fn use_link(mut call: Call) -> Result<Response, ApiError> {
     let from = call.request.address();
     let app = &call.app;
     let hash = credentials::link_hash(&link);
-    app.auth.admit(from, None)?;
-    credentials::check_host(app).await?;
+    app.auth.admit_attempt(from, None)?;
+    credentials::ensure_can_check_credentials(app).await?;
     let now = app.ports.reads.now();
     let user = app
         .ports
@@ -92,7 +92,7 @@ async fn use_link(mut call: Call) -> Result<Response, ApiError> {
         link: Some(hash),
         factor,
     };
-    let index = credentials::report(app, CommandBody::account(set)).await?;
+    let index = credentials::submit_as_system(app, CommandBody::account(set)).await?;
     respond::json(
         StatusCode::OK,
         &PasswordChosen {
@@ -103,7 +103,7 @@ async fn use_link(mut call: Call) -> Result<Response, ApiError> {
 }
 
 async fn offer_seed(call: Call) -> Result<Response, ApiError> {
-    let user = person(&call)?;
+    let user = signed_in_user(&call)?;
     let seed = auth::generate(&call.app.ports.random)?;
     let offer = TotpOffer {
         secret: totp::seed_text(&seed),
@@ -113,7 +113,7 @@ async fn offer_seed(call: Call) -> Result<Response, ApiError> {
 }
 
 async fn enrol(mut call: Call) -> Result<Response, ApiError> {
-    let user = person(&call)?;
+    let user = signed_in_user(&call)?;
     let from = call.request.address();
     let PutTotp {
         password,
@@ -126,7 +126,7 @@ async fn enrol(mut call: Call) -> Result<Response, ApiError> {
     let seed = totp::read_seed(&secret)
         .ok_or_else(|| ApiError::invalid_field("secret", "send the one that POST /me/totp gave"))?;
     credentials::reauthenticate(&call.app, &user, from, "password", password).await?;
-    let step = totp::step_of(&seed, &code, call.app.ports.reads.now()).ok_or_else(|| {
+    let step = totp::matching_step(&seed, &code, call.app.ports.reads.now()).ok_or_else(|| {
         ApiError::invalid_field(
             "code",
             "it does not match; type the six digits again, and check the phone's clock",
@@ -152,7 +152,7 @@ async fn enrol(mut call: Call) -> Result<Response, ApiError> {
 }
 
 async fn remove_factor(mut call: Call) -> Result<Response, ApiError> {
-    let user = person(&call)?;
+    let user = signed_in_user(&call)?;
     let from = call.request.address();
     let PostTotpRemoval { password } = call.secret_json().await?;
     credentials::reauthenticate(&call.app, &user, from, "password", password).await?;

@@ -19,12 +19,12 @@ use crate::ports::SubmitError;
 
 pub(super) const ROUTES: &[Route] = &[
     Route::get("/join-tokens", |call| Box::pin(list(call))).may(Privilege::HostMembers),
-    Route::post("/join-tokens", |call| Box::pin(issue(call))).may(Privilege::HostMembers),
-    Route::delete("/join-tokens/{token}", |call| Box::pin(revoke(call)))
+    Route::post("/join-tokens", |call| Box::pin(issue_join_token(call))).may(Privilege::HostMembers),
+    Route::delete("/join-tokens/{token}", |call| Box::pin(revoke_join_token(call)))
         .may(Privilege::HostMembers),
-    Route::delete("/hosts/{host}", |call| Box::pin(remove(call))).may(Privilege::HostMembers),
-    Route::post("/authorities", |call| Box::pin(rotate(call))).may(Privilege::HostMembers),
-    Route::delete("/authorities/{authority}", |call| Box::pin(retire(call)))
+    Route::delete("/hosts/{host}", |call| Box::pin(remove_host(call))).may(Privilege::HostMembers),
+    Route::post("/authorities", |call| Box::pin(rotate_authority(call))).may(Privilege::HostMembers),
+    Route::delete("/authorities/{authority}", |call| Box::pin(retire_authority(call)))
         .may(Privilege::HostMembers),
     Route::post("/cluster/transfer", |call| Box::pin(transfer(call)))
         .may(Privilege::HostOperate)
@@ -32,19 +32,19 @@ pub(super) const ROUTES: &[Route] = &[
 ];
 
 async fn list(mut call: Call) -> Result<Response, ApiError> {
-    let context = ReadContext::of(&mut call).await?;
+    let context = ReadContext::begin(&mut call).await?;
     let now = context.now();
     context.json(&context.view(|views| {
         let items: Vec<_> = views
             .join_tokens
-            .open(now)
+            .valid_at(now)
             .map(|(token, open)| join_token(token, open))
             .collect();
         List::whole(items, views.applied(), now)
     }))
 }
 
-async fn issue(mut call: Call) -> Result<Response, ApiError> {
+async fn issue_join_token(mut call: Call) -> Result<Response, ApiError> {
     let wanted: PostJoinToken = call.json().await?;
     let token = parse_token("id", &wanted.id)?;
     let verifier = parse_verifier(&wanted.verifier)?;
@@ -70,20 +70,20 @@ async fn issue(mut call: Call) -> Result<Response, ApiError> {
     respond::written(StatusCode::CREATED, index)
 }
 
-async fn revoke(call: Call) -> Result<Response, ApiError> {
+async fn revoke_join_token(call: Call) -> Result<Response, ApiError> {
     let token = parse_token("token", call.path_value("token"))?;
     let index = call.submit(CommandBody::RevokeJoinToken { token }).await?;
     respond::written(StatusCode::OK, index)
 }
 
-async fn remove(call: Call) -> Result<Response, ApiError> {
+async fn remove_host(call: Call) -> Result<Response, ApiError> {
     let host = parse_host("host", call.path_value("host"))?;
     let index = call.submit(CommandBody::RemoveHost { host }).await?;
     respond::written(StatusCode::OK, index)
 }
 
 /// Has the leader create the cluster's next certificate authority.
-async fn rotate(call: Call) -> Result<Response, ApiError> {
+async fn rotate_authority(call: Call) -> Result<Response, ApiError> {
     let key_hash = call
         .app
         .ports
@@ -109,7 +109,7 @@ async fn rotate(call: Call) -> Result<Response, ApiError> {
     )
 }
 
-async fn retire(call: Call) -> Result<Response, ApiError> {
+async fn retire_authority(call: Call) -> Result<Response, ApiError> {
     let authority = call.path_value("authority");
     let trusted = call.app.ports.reads.cluster().authorities;
     let key_hash = trusted

@@ -12,7 +12,7 @@ use super::route::Route;
 use crate::error::{ApiError, Code};
 
 /// Runs the handler of a route that merges.
-pub(super) async fn answer(route: &Route, mut call: Call) -> Result<Response, ApiError> {
+pub(super) async fn run_with_retries(route: &Route, mut call: Call) -> Result<Response, ApiError> {
     // A caller who sends `If-Match` wants a concurrent change reported, not merged.
     if call
         .request
@@ -27,7 +27,7 @@ pub(super) async fn answer(route: &Route, mut call: Call) -> Result<Response, Ap
     loop {
         // A missing quorum is ignored here: the write that follows reports it.
         call.app.ports.reads.confirm().await;
-        let attempt = call.on_present_state(body.clone());
+        let attempt = call.clone_for_present_state(body.clone());
         match (route.handler)(attempt).await {
             Err(error) if is_edit_conflict(&error) && round < api_types::MAX_CHANGE_ROUNDS => {
                 round += 1

@@ -73,7 +73,7 @@ pub(crate) use self::route::Route;
 #[cfg(test)]
 pub(crate) use self::table::{PREFIX, routes};
 use crate::app::App;
-use crate::authorize::{Permission, authenticate, permit};
+use crate::authorize::{Permission, authenticate, check_permission};
 use crate::error::{ApiError, Code};
 use crate::request::{Body, Connection, Request, RequestId};
 use crate::{console, metrics};
@@ -222,12 +222,12 @@ async fn answer(app: Arc<App>, request: Request) -> Response {
             Code::MethodNotAllowed,
             "files can only be read",
         )
-        .allowing("GET, HEAD".to_owned())),
+        .with_allowed_methods("GET, HEAD".to_owned())),
         Ok(()) if is_metrics => show_metrics(&app, request).await,
         Ok(()) => console::answer(app.console, &request.path, &request.headers),
     };
     let is_problem = result.is_err();
-    let mut response = result.unwrap_or_else(|error| problem(error, &id));
+    let mut response = result.unwrap_or_else(|error| problem_response(error, &id));
     if is_api || is_metrics || is_problem {
         add_api_headers(response.headers_mut());
     }
@@ -247,10 +247,10 @@ fn check_spare_slot(app: &App, request: &Request) -> Result<(), ApiError> {
         return Ok(());
     }
     let advice = "too many connections from this machine are open; close some, or try again";
-    Err(ApiError::new(Code::Busy, advice).retry_soon().closing())
+    Err(ApiError::new(Code::Busy, advice).retry_soon().with_connection_close())
 }
 
-fn problem(error: ApiError, id: &RequestId) -> Response {
+fn problem_response(error: ApiError, id: &RequestId) -> Response {
     tracing::debug!(request_id = %id, code = error.code(), "request refused");
     error.into_response(id.as_str())
 }
@@ -272,7 +272,7 @@ fn add_api_headers(headers: &mut HeaderMap) {
 
 async fn show_metrics(app: &App, mut request: Request) -> Result<Response, ApiError> {
     if let Some(caller) = authenticate(app, Permission::ReadMetrics, &mut request).await? {
-        permit(Permission::ReadMetrics, &caller)?;
+        check_permission(Permission::ReadMetrics, &caller)?;
     }
     Ok(metrics::show(app))
 }

@@ -6,13 +6,13 @@ use log_format::event::{
     AlertMailsChosen, MailChoice, MailChosen, Notifications, NotificationsSet, Privilege,
     WebhookForm,
 };
-use projections::decide::{CommandBody, User, may_get_alerts, plain_email};
+use projections::decide::{CommandBody, User, may_get_alerts, normalise_email};
 use warp::reply::Response;
 
 use super::call::Call;
 use super::respond;
 use super::route::Route;
-use super::users::present;
+use super::users::read_present;
 use crate::authorize::Permission::SignedIn;
 use crate::authorize::no_leader_error;
 use crate::error::ApiError;
@@ -27,7 +27,7 @@ pub(super) const ROUTES: &[Route] = &[
     })
     .needs(SignedIn),
     Route::put("/me/notifications", |call| {
-        Box::pin(choose(call, Call::own_user))
+        Box::pin(set_choice(call, Call::own_user))
     })
     .needs(SignedIn),
     Route::get("/users/{user}/notifications", |call| {
@@ -35,13 +35,13 @@ pub(super) const ROUTES: &[Route] = &[
     })
     .may(Privilege::UserRead),
     Route::put("/users/{user}/notifications", |call| {
-        Box::pin(choose(call, Call::path_user))
+        Box::pin(set_choice(call, Call::path_user))
     })
     .may(Privilege::UserEdit),
 ];
 
 async fn show(mut call: Call) -> Result<Response, ApiError> {
-    let context = present(&mut call).await?;
+    let context = read_present(&mut call).await?;
     let (settings, has_server) = context.view(|views| {
         (
             views.mail.notifications.clone(),
@@ -76,19 +76,19 @@ async fn change(mut call: Call) -> Result<Response, ApiError> {
     let after = Notifications {
         is_enabled: form.enabled.unwrap_or(old.is_enabled),
         recipients: form.recipients.map_or(old.recipients, |new| {
-            new.iter().map(|address| plain_email(address)).collect()
+            new.iter().map(|address| normalise_email(address)).collect()
         }),
         each_attack: form.each_attack.unwrap_or(old.each_attack),
         daily_summary: form.daily_summary.unwrap_or(old.daily_summary),
         daily_minute: form
             .daily_at
             .as_deref()
-            .map_or(Ok(old.daily_minute), minute_of)?,
+            .map_or(Ok(old.daily_minute), parse_minute_of_day)?,
         time_zone: text(form.time_zone, old.time_zone),
         console_url: text(form.console_url, old.console_url),
         webhook_form: form
             .webhook_form
-            .map_or(Ok(old.webhook_form), |new| form_of(new.as_str()))?,
+            .map_or(Ok(old.webhook_form), |new| parse_webhook_form(new.as_str()))?,
     };
     respond::written(
         StatusCode::OK,
@@ -97,7 +97,7 @@ async fn change(mut call: Call) -> Result<Response, ApiError> {
     )
 }
 
-fn minute_of(text: &str) -> Result<u16, ApiError> {
+fn parse_minute_of_day(text: &str) -> Result<u16, ApiError> {
     let below = |digits: &str, end: u16| digits.parse::<u16>().ok().filter(|number| *number < end);
     let parts = text
         .trim()
@@ -116,7 +116,7 @@ fn minute_of(text: &str) -> Result<u16, ApiError> {
         })
 }
 
-fn form_of(name: &str) -> Result<WebhookForm, ApiError> {
+fn parse_webhook_form(name: &str) -> Result<WebhookForm, ApiError> {
     WebhookForm::from_name(name).ok_or_else(|| {
         ApiError::invalid_field(
             "webhook_form",
@@ -126,10 +126,10 @@ fn form_of(name: &str) -> Result<WebhookForm, ApiError> {
 }
 
 /// Finds the user that a request is about.
-type Subject = fn(&Call) -> Result<User, ApiError>;
+type FindUser = fn(&Call) -> Result<User, ApiError>;
 
-async fn show_choice(mut call: Call, find_user: Subject) -> Result<Response, ApiError> {
-    let context = present(&mut call).await?;
+async fn show_choice(mut call: Call, find_user: FindUser) -> Result<Response, ApiError> {
+    let context = read_present(&mut call).await?;
     let user = find_user(&call)?;
     context.json(&context.view(|views| {
         let choice = views.mail.choice_of(&user);
@@ -143,7 +143,7 @@ async fn show_choice(mut call: Call, find_user: Subject) -> Result<Response, Api
             may_choose: views
                 .accounts
                 .rights_of(&user, None)
-                .require_in_own(Privilege::SipRead)
+                .require_for_own_customers(Privilege::SipRead)
                 .is_ok(),
             alerts: may_choose_alerts && views.mail.wants_alerts(&user, &views.compute),
             may_choose_alerts,
@@ -156,7 +156,7 @@ async fn show_choice(mut call: Call, find_user: Subject) -> Result<Response, Api
     }))
 }
 
-async fn choose(mut call: Call, find_user: Subject) -> Result<Response, ApiError> {
+async fn set_choice(mut call: Call, find_user: FindUser) -> Result<Response, ApiError> {
     let user = find_user(&call)?.person();
     let cluster::MailChoice {
         each_attack,

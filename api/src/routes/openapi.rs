@@ -14,5 +14,5 @@ pub(super) const ROUTES: &[Route] =
     &[Route::get("/openapi.json", |call| Box::pin(show(call))).needs(Permission::SignedIn)];
 
 async fn show(_: Call) -> Result<Response, ApiError> {
-    Ok(respond::text_of("application/json", DOCUMENT))
+    Ok(respond::with_body("application/json", DOCUMENT))
 }

@@ -13,7 +13,7 @@ use warp::reply::Response;
 
 use super::call::Call;
 use super::route::Route;
-use super::users::present;
+use super::users::read_present;
 use super::{mail, respond};
 use crate::dto::page;
 use crate::error::{ApiError, Code};
@@ -24,7 +24,7 @@ pub(super) const ROUTES: &[Route] = &[
         .paged()
         .may(Privilege::LogRead),
     Route::post("/outbox/retry", |call| Box::pin(retry(call))).may(Privilege::SettingsEdit),
-    Route::get("/outbox/{message}", |call| Box::pin(letter(call))).may(Privilege::LogRead),
+    Route::get("/outbox/{message}", |call| Box::pin(preview_mail(call))).may(Privilege::LogRead),
 ];
 
 /// The variants are in the order in which the list shows them.
@@ -51,7 +51,7 @@ struct Query {
 }
 
 async fn list(mut call: Call) -> Result<Response, ApiError> {
-    let context = present(&mut call).await?;
+    let context = read_present(&mut call).await?;
     let Query { page, per } = call.query()?;
     let page = page::parse(page, per)?;
     let rights = call.rights()?;
@@ -124,7 +124,7 @@ fn row(views: &ReadModels, channel: Channel, state: State, message: &Message) ->
     }
 }
 
-async fn letter(call: Call) -> Result<Response, ApiError> {
+async fn preview_mail(call: Call) -> Result<Response, ApiError> {
     let ports = call.app.ports.clone();
     let message_id = call.path_value("message").to_owned();
     let found = {

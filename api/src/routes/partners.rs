@@ -33,7 +33,7 @@ struct Query {
 }
 
 async fn list(mut call: Call) -> Result<Response, ApiError> {
-    let context = ReadContext::of(&mut call).await?;
+    let context = ReadContext::begin(&mut call).await?;
     let Query {
         q,
         kind,

@@ -13,7 +13,7 @@ pub(super) fn parse_at(parameter: &'static str, text: &str) -> Result<IndexOrTim
         .ok()
         .map(|index| IndexOrTime::Index(LogIndex::new(index)));
     index
-        .or_else(|| instant(text).map(IndexOrTime::Time))
+        .or_else(|| parse_instant(text).map(IndexOrTime::Time))
         .ok_or_else(|| {
             let advice = format!(
                 "'{text}' is neither the number of an entry nor a time such as 2026-01-02T03:04:05Z"
@@ -23,12 +23,12 @@ pub(super) fn parse_at(parameter: &'static str, text: &str) -> Result<IndexOrTim
 }
 
 /// The instant at which a time begins; for a day, its midnight in UTC.
-pub(super) fn instant(text: &str) -> Option<Timestamp> {
-    projections::times::read(text).ok().map(|span| span.first)
+pub(super) fn parse_instant(text: &str) -> Option<Timestamp> {
+    projections::times::parse(text).ok().map(|span| span.first)
 }
 
 /// Converts the error for the client.
-pub(super) fn problem(error: PastError) -> ApiError {
+pub(super) fn past_error(error: PastError) -> ApiError {
     match error {
         PastError::Ahead { last, now } => {
             let reason = format!(

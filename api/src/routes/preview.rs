@@ -5,7 +5,7 @@ use std::time::Duration;
 use api_types::protection::PutFirewallSettings;
 use http::StatusCode;
 use log_format::event::Privilege;
-use projections::backtest::{Backtest, hosts_and_lists, model_of};
+use projections::backtest::{Backtest, hosts_and_lists, model_from_events};
 use serde::Deserialize;
 use warp::reply::Response;
 
@@ -13,7 +13,7 @@ use super::call::Call;
 use super::route::{Audit, Route};
 use super::settings::check_countries_exist;
 use super::{past, respond};
-use crate::dto::backtest::backtested;
+use crate::dto::backtest::compare_penalties;
 use crate::dto::settings::RequestedSettings;
 use crate::error::ApiError;
 use crate::ports::{Backtested as Judged, IndexOrTime};
@@ -55,9 +55,9 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
     let changes = wanted.changes(&current);
     check_countries_exist(&changes, &current)?;
     let changed_settings = current
-        .after(changes, now)
+        .with_changes(changes, now)
         .map_err(|rejection| ApiError::rejected(&(&rejection).into()))?;
-    let model = model_of(current_hosts_and_lists);
+    let model = model_from_events(current_hosts_and_lists);
     let tests = [
         Backtest::new(model.clone(), current),
         Backtest::new(model, changed_settings),
@@ -66,10 +66,10 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
         tests,
         since,
         until,
-    } = reads.backtest(tests, since).await.map_err(past::problem)?;
+    } = reads.backtest(tests, since).await.map_err(past::past_error)?;
     let [actual, simulated] = &tests;
     let is_registered = |address| reads.has_registered(address);
-    let response = backtested(
+    let response = compare_penalties(
         actual.penalties(),
         simulated,
         since,

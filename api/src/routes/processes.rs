@@ -16,7 +16,7 @@ pub(super) const ROUTES: &[Route] =
 
 async fn list(mut call: Call) -> Result<Response, ApiError> {
     let instead = "this endpoint shows the processes that run now";
-    let context = ReadContext::of_present(&mut call, instead).await?;
+    let context = ReadContext::begin_present_only(&mut call, instead).await?;
     let reads = &call.app.ports.reads;
     let items = reads.processes().into_iter().map(process).collect();
     context.json(&List::whole(items, reads.cluster().applied, context.now()))

@@ -27,7 +27,7 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
         "this endpoint shows the present",
         "`palisade replay --until` prints the hashes of the past",
     );
-    let context = ReadContext::of_present(&mut call, instead).await?;
+    let context = ReadContext::begin_present_only(&mut call, instead).await?;
     let reads = &call.app.ports.reads;
     let views = reads.projections().await.ok_or_else(|| {
         ApiError::new(
@@ -65,12 +65,12 @@ fn projection(view: ProjectionView) -> Projection {
             number,
             folded: folded.get(),
         }),
-        last_rebuild: last_rebuild.map(|(number, end)| ended(number, end)),
+        last_rebuild: last_rebuild.map(|(number, end)| rebuild_ended(number, end)),
         diverged_at: diverged_at.map(|index| index.get()),
     }
 }
 
-fn ended(number: u64, end: RebuildEnd) -> RebuildEnded {
+fn rebuild_ended(number: u64, end: RebuildEnd) -> RebuildEnded {
     let (outcome, index, detail) = match end {
         RebuildEnd::Equal { index } => (RebuildOutcome::Equal, Some(index.get()), String::new()),
         RebuildEnd::Differed { index } => {

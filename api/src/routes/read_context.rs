@@ -4,7 +4,7 @@
 //! |---|---|
 //! | read models | as this host showed them then, without attack data that was erased since |
 //! | state that hosts report (firewall, sensor, progress) | `null` or `unknown`: it is in no log |
-//! | endpoints that show only such state | refused ([`ReadContext::of_present`]) |
+//! | endpoints that show only such state | refused ([`ReadContext::begin_present_only`]) |
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -42,44 +42,44 @@ pub(super) struct ReadContext {
 impl ReadContext {
     /// Removes the consistency parameters from the query, and waits until this host is as up to
     /// date as they demand.
-    pub(super) async fn of(call: &mut Call) -> Result<Self, ApiError> {
-        match consistency::wait(&call.app, &mut call.request).await? {
+    pub(super) async fn begin(call: &mut Call) -> Result<Self, ApiError> {
+        match consistency::wait_for_freshness(&call.app, &mut call.request).await? {
             Some(at) => Self::of_past(&call.app, at).await,
             None => Ok(Self::of_now(&call.app)),
         }
     }
 
-    /// Like [`Self::of`], for reads that say whether an address is blocked. A host that has just
+    /// Like [`Self::begin`], for reads that say whether an address is blocked. A host that has just
     /// started gets a moment to catch up.
-    pub(super) async fn of_settled_host(call: &mut Call) -> Result<Self, ApiError> {
-        match consistency::wait(&call.app, &mut call.request).await? {
+    pub(super) async fn begin_after_catching_up(call: &mut Call) -> Result<Self, ApiError> {
+        match consistency::wait_for_freshness(&call.app, &mut call.request).await? {
             Some(at) => Self::of_past(&call.app, at).await,
             None => {
-                consistency::settle(&call.app).await;
+                consistency::catch_up_after_start(&call.app).await;
                 Ok(Self::of_now(&call.app))
             }
         }
     }
 
-    /// Like [`Self::of`], for reads that cannot show the past. `instead` tells the caller where to
+    /// Like [`Self::begin`], for reads that cannot show the past. `instead` tells the caller where to
     /// find it.
-    pub(super) async fn of_present(
+    pub(super) async fn begin_present_only(
         call: &mut Call,
         instead: impl Into<RefusalText>,
     ) -> Result<Self, ApiError> {
-        match consistency::wait(&call.app, &mut call.request).await? {
+        match consistency::wait_for_freshness(&call.app, &mut call.request).await? {
             Some(_) => Err(ApiError::invalid_parameter("at", instead)),
             None => Ok(Self::of_now(&call.app)),
         }
     }
 
-    /// Like [`Self::of`], for reads of servers, users and alerts. Only the provider sees their
+    /// Like [`Self::begin`], for reads of servers, users and alerts. Only the provider sees their
     /// past, since a customer's name may have belonged to another customer then.
-    pub(super) async fn of_provider(call: &mut Call) -> Result<Self, ApiError> {
-        match call.rights()?.reaches_all() {
-            true => Self::of(call).await,
+    pub(super) async fn begin_with_past_for_provider(call: &mut Call) -> Result<Self, ApiError> {
+        match call.rights()?.has_access_to_all() {
+            true => Self::begin(call).await,
             false => {
-                Self::of_present(
+                Self::begin_present_only(
                     call,
                     "the past of this is shown only for all customers together",
                 )
@@ -89,7 +89,7 @@ impl ReadContext {
     }
 
     async fn of_past(app: &Arc<App>, at: IndexOrTime) -> Result<Self, ApiError> {
-        let past = app.ports.reads.past(at).await.map_err(past::problem)?;
+        let past = app.ports.reads.past(at).await.map_err(past::past_error)?;
         let freshness_headers =
             HeaderMap::from_iter([(LOG_INDEX, HeaderValue::from(past.index.get()))]);
         Ok(Self {
@@ -101,7 +101,7 @@ impl ReadContext {
     }
 
     fn of_now(app: &Arc<App>) -> Self {
-        let (behind, freshness_headers) = consistency::progress(app);
+        let (behind, freshness_headers) = consistency::lag_and_freshness_headers(app);
         Self {
             app: Arc::clone(app),
             past: None,
@@ -122,7 +122,7 @@ impl ReadContext {
         match &self.past {
             Some(past) => ClusterView {
                 cluster: present.cluster,
-                this: present.this,
+                this_host: present.this_host,
                 ..ClusterView::from_log(&past.views)
             },
             None => present,
@@ -141,7 +141,7 @@ impl ReadContext {
     }
 
     /// Fetches live data from hosts. A read of the past gets the default instead.
-    pub(super) async fn live<T: Default>(&self, fetch: impl Future<Output = T>) -> T {
+    pub(super) async fn fetch_unless_past<T: Default>(&self, fetch: impl Future<Output = T>) -> T {
         if self.past.is_some() {
             T::default()
         } else {
@@ -150,7 +150,7 @@ impl ReadContext {
     }
 
     /// The builder of answers about servers.
-    pub(super) fn compute<'a>(&self, views: &'a ReadModels, now: Timestamp) -> ComputeView<'a> {
+    pub(super) fn compute_view<'a>(&self, views: &'a ReadModels, now: Timestamp) -> ComputeView<'a> {
         ComputeView {
             is_past: self.past.is_some(),
             ..ComputeView::new(views, now)
@@ -178,11 +178,11 @@ impl ReadContext {
         cache_key: String,
         search: impl FnOnce(&Self) -> Vec<T> + Send + 'static,
     ) -> impl Future<Output = Result<Arc<Vec<T>>, ApiError>> + Send {
-        self.search_for(Duration::from_secs(1), cache_of, cache_key, search)
+        self.search_with_lifetime(Duration::from_secs(1), cache_of, cache_key, search)
     }
 
     /// Like [`Self::search`], with another lifetime for the cached result.
-    pub(super) async fn search_for<T: Send + Sync + 'static>(
+    pub(super) async fn search_with_lifetime<T: Send + Sync + 'static>(
         self: &Arc<Self>,
         lifetime: Duration,
         cache_of: fn(&App) -> &SearchCache<T>,
@@ -197,7 +197,7 @@ impl ReadContext {
             found.map_err(|_| ApiError::new(Code::Internal, "the list could not be searched"))
         };
         cache_of(&self.app)
-            .get(format!("{past:?} {period} {cache_key}"), found)
+            .get_or_search(format!("{past:?} {period} {cache_key}"), found)
             .await
     }
 
@@ -205,17 +205,17 @@ impl ReadContext {
     /// does not wait.
     pub(super) async fn catch_up(&self, index: Option<LogIndex>) -> Result<(), ApiError> {
         match index {
-            Some(index) if self.past.is_none() => consistency::catch_up(&self.app, index).await,
+            Some(index) if self.past.is_none() => consistency::wait_for_index(&self.app, index).await,
             Some(_) | None => Ok(()),
         }
     }
 
     pub(super) fn json<T: Serialize>(&self, value: &T) -> Result<Response, ApiError> {
-        Ok(self.stamp(respond::json(StatusCode::OK, value)?))
+        Ok(self.add_freshness_headers(respond::json(StatusCode::OK, value)?))
     }
 
     /// Adds the headers that say how fresh the answer is.
-    pub(super) fn stamp(&self, mut response: Response) -> Response {
+    pub(super) fn add_freshness_headers(&self, mut response: Response) -> Response {
         response
             .headers_mut()
             .extend(self.freshness_headers.clone());

@@ -21,7 +21,7 @@ pub(super) fn json<T: Serialize>(status: StatusCode, value: &T) -> Result<Respon
         );
         ApiError::new(Code::Internal, "the answer could not be written")
     })?;
-    let mut response = text_of("application/json", text);
+    let mut response = with_body("application/json", text);
     *response.status_mut() = status;
     Ok(response)
 }
@@ -37,7 +37,7 @@ pub(super) fn written(status: StatusCode, index: LogIndex) -> Result<Response, A
 }
 
 /// A text of this media type.
-pub(super) fn text_of(media_type: &'static str, text: impl Into<Bytes>) -> Response {
+pub(super) fn with_body(media_type: &'static str, text: impl Into<Bytes>) -> Response {
     let text: Bytes = text.into();
     with_type(media_type, Response::new(text.into()))
 }

@@ -7,7 +7,7 @@ use http::StatusCode;
 use log_format::event::{Privilege, Role, RoleDefined, RoleRemoved};
 use projections::decide::{
     AccessQuestion, Accounts, CommandBody, GLOBAL_ROLES, Refused, Rights, SYSTEM, is_built_in,
-    plain_name,
+    normalise_name,
 };
 use serde::Deserialize;
 use warp::reply::Response;
@@ -16,9 +16,9 @@ use super::call::Call;
 use super::read_context::ReadContext;
 use super::respond;
 use super::route::Route;
-use super::users::present;
+use super::users::read_present;
 use crate::authorize::Permission::SignedIn;
-use crate::dto::access_step::explained;
+use crate::dto::access_step::access_explanation;
 use crate::dto::page::List;
 use crate::error::ApiError;
 
@@ -34,9 +34,9 @@ pub(super) const ROUTES: &[Route] = &[
 ];
 
 /// The roles that a caller sees.
-fn visible(accounts: &Accounts, rights: &Rights) -> Vec<access::Role> {
+fn visible_roles(accounts: &Accounts, rights: &Rights) -> Vec<access::Role> {
     let mut holders = BTreeMap::<&String, usize>::new();
-    for user in accounts.users().filter(|user| rights.sees(user)) {
+    for user in accounts.users().filter(|user| rights.may_see_user(user)) {
         *holders.entry(&user.profile.role).or_default() += 1;
     }
     let to_response = |Role {
@@ -55,33 +55,33 @@ fn visible(accounts: &Accounts, rights: &Rights) -> Vec<access::Role> {
     };
     accounts
         .roles()
-        .filter(|role| rights.sees_role(role))
+        .filter(|role| rights.may_see_role(role))
         .cloned()
         .map(to_response)
         .collect()
 }
 
 async fn list(mut call: Call) -> Result<Response, ApiError> {
-    let context = ReadContext::of_provider(&mut call).await?;
+    let context = ReadContext::begin_with_past_for_provider(&mut call).await?;
     let rights = call.rights()?;
     let now = context.now();
     context.json(
-        &context.view(|views| List::whole(visible(&views.accounts, rights), views.applied(), now)),
+        &context.view(|views| List::whole(visible_roles(&views.accounts, rights), views.applied(), now)),
     )
 }
 
 async fn show(mut call: Call) -> Result<Response, ApiError> {
-    let context = ReadContext::of_provider(&mut call).await?;
+    let context = ReadContext::begin_with_past_for_provider(&mut call).await?;
     let rights = call.rights()?;
-    let name = plain_name(call.path_value("role"));
+    let name = normalise_name(call.path_value("role"));
     let found = context
-        .view(|views| visible(&views.accounts, rights))
+        .view(|views| visible_roles(&views.accounts, rights))
         .into_iter()
         .find(|role| role.name == name);
     context.json(&found.ok_or(Refused::NotFound("role", name))?)
 }
 
-fn names(privileges: Vec<access::Privilege>) -> Vec<String> {
+fn privilege_names(privileges: Vec<access::Privilege>) -> Vec<String> {
     privileges
         .into_iter()
         .map(|privilege| privilege.0)
@@ -95,13 +95,13 @@ async fn add(mut call: Call) -> Result<Response, ApiError> {
         privileges,
         needs_second_factor,
     } = call.json().await?;
-    let name = plain_name(&name);
-    let customer = plain_name(customer.as_deref().unwrap_or(SYSTEM));
+    let name = normalise_name(&name);
+    let customer = normalise_name(customer.as_deref().unwrap_or(SYSTEM));
     let defined = RoleDefined {
         role: Role {
             name,
             customer,
-            privileges: names(privileges),
+            privileges: privilege_names(privileges),
             needs_second_factor,
         },
         before: None,
@@ -121,7 +121,7 @@ async fn change(mut call: Call) -> Result<Response, ApiError> {
     let needs_second_factor = needs_second_factor.unwrap_or(before.needs_second_factor);
     let defined = RoleDefined {
         role: Role {
-            privileges: names(privileges),
+            privileges: privilege_names(privileges),
             needs_second_factor,
             ..before.clone()
         },
@@ -153,7 +153,7 @@ struct ExplainQuery {
 }
 
 async fn explain(mut call: Call) -> Result<Response, ApiError> {
-    let context = present(&mut call).await?;
+    let context = read_present(&mut call).await?;
     let ExplainQuery {
         user,
         action,
@@ -176,9 +176,9 @@ async fn explain(mut call: Call) -> Result<Response, ApiError> {
             ),
         )
     })?;
-    let customer = plain_name(target.as_deref().unwrap_or(SYSTEM));
+    let customer = normalise_name(target.as_deref().unwrap_or(SYSTEM));
     if customer != SYSTEM
-        && !(rights.reaches(&customer)
+        && !(rights.has_access_to(&customer)
             && context.view(|views| views.accounts.has_customer(&customer)))
     {
         return Err(Refused::NotFound("customer", customer).into());
@@ -194,5 +194,5 @@ async fn explain(mut call: Call) -> Result<Response, ApiError> {
         customer: &customer,
     };
     let findings = context.view(|views| views.accounts.explain(question, now));
-    context.json(&explained(question, &findings))
+    context.json(&access_explanation(question, &findings))
 }

@@ -9,7 +9,7 @@ use crate::error::ApiError;
 
 /// Whether `entered` is the stored URL, in full or shortened as readers see it. A sealed URL whose
 /// key is lost matches nothing, so that it can be set again.
-pub(super) async fn is_same(
+pub(super) async fn is_same_url(
     app: &App,
     feed: Option<&Text>,
     entered: &Text,
@@ -30,7 +30,7 @@ pub(super) async fn is_same(
 
 /// Shortens a new URL, and returns the command that has to follow the one that sets it. There is
 /// none for a URL that hides nothing, or that the leader will refuse.
-pub(super) async fn seal(
+pub(super) async fn shorten_and_seal(
     app: &App,
     feed: Option<&Text>,
     url: &mut Text,

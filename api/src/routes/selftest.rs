@@ -35,7 +35,7 @@ async fn start(mut call: Call) -> Result<Response, ApiError> {
     let PostSelfTest { host } = call.json().await?;
     respond::json(
         StatusCode::ACCEPTED,
-        &test(&call.app, host, TestStep::Start).await?,
+        &run_test_step(&call.app, host, TestStep::Start).await?,
     )
 }
 
@@ -44,13 +44,13 @@ async fn show(call: Call) -> Result<Response, ApiError> {
     let Query { host } = call.query()?;
     respond::json(
         StatusCode::OK,
-        &test(&call.app, host, TestStep::Show).await?,
+        &run_test_step(&call.app, host, TestStep::Show).await?,
     )
 }
 
-async fn test(app: &App, host: Option<String>, step: TestStep) -> Result<SelfTest, ApiError> {
+async fn run_test_step(app: &App, host: Option<String>, step: TestStep) -> Result<SelfTest, ApiError> {
     let host: Option<HostId> = host.map(|host| parse_host("host", &host)).transpose()?;
-    let host = host.unwrap_or_else(|| app.ports.reads.cluster().this);
+    let host = host.unwrap_or_else(|| app.ports.reads.cluster().this_host);
     let test = app.ports.submit.test_protection(host, step).await;
     test.map(|test| self_test(host, test))
         .map_err(|refusal| ApiError::rejected(&refusal))

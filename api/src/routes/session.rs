@@ -14,7 +14,7 @@ use warp::reply::Response;
 use super::call::Call;
 use super::respond;
 use super::route::{Audit, Route};
-use super::sessions::end_here;
+use super::sessions::end_local_sessions;
 use crate::app::App;
 use crate::auth::{LoginSession, OpenedSession, SignInOrigin};
 use crate::authorize::{Permission, Principal, VerifiedCredential};
@@ -48,21 +48,21 @@ async fn sign_in(mut call: Call) -> Result<Response, ApiError> {
     let address = call.request.address();
     let origin = SignInOrigin {
         address,
-        host: app.ports.reads.cluster().this,
+        host: app.ports.reads.cluster().this_host,
         at: app.ports.reads.now(),
     };
     let opened = match &email {
-        Some(email) => as_user(&app, email, password, code, origin).await,
+        Some(email) => sign_in_as_user(&app, email, password, code, origin).await,
         None => app.auth.sign_in(password, origin).await,
     };
     let OpenedSession {
         cookie,
         key,
         session,
-    } = opened.inspect_err(|error| note_failure(&call, email.as_deref(), origin, error))?;
+    } = opened.inspect_err(|error| record_failed_sign_in(&call, email.as_deref(), origin, error))?;
     match email {
         Some(_) => app.sign_ins().accepted += 1,
-        None => app.sign_ins().accept(session.record.clone()),
+        None => app.sign_ins().record_success(session.record.clone()),
     }
     let credential = Credential {
         kind: session.kind,
@@ -73,15 +73,15 @@ async fn sign_in(mut call: Call) -> Result<Response, ApiError> {
         credential,
         session: Some((key, session)),
     }
-    .admit(&app)?;
+    .into_principal(&app)?;
     with_cookie(
-        respond::json(StatusCode::OK, &describe(&app, &caller))?,
+        respond::json(StatusCode::OK, &describe_session(&app, &caller))?,
         &cookie,
     )
 }
 
 /// Signs a user in. Password and code come in one request, so there is no second step to skip.
-async fn as_user(
+async fn sign_in_as_user(
     app: &App,
     email: &str,
     password: String,
@@ -105,8 +105,8 @@ async fn as_user(
         if is_usual_address { "usual" } else { "other" },
         email.trim()
     );
-    app.auth.admit(origin.address, Some(&account))?;
-    credentials::check_host(app).await?;
+    app.auth.admit_attempt(origin.address, Some(&account))?;
+    credentials::ensure_can_check_credentials(app).await?;
     let user = find();
     let key = credentials::check_password(app, user.as_ref(), password).await?;
     let (user, password) = user.zip(key).ok_or(Refused::WrongPassword)?;
@@ -115,7 +115,7 @@ async fn as_user(
     let factor = credentials::check_factor(app, &user, code).await?;
     let customers = rate_limited_customers(&user.profile.customers);
     // Open the session first: one that the log has and this host lacks is reported as expired.
-    let opened = app.auth.open(
+    let opened = app.auth.open_session(
         CredentialKind::UserSession,
         &user.profile.email,
         customers,
@@ -127,20 +127,20 @@ async fn as_user(
         password,
         factor,
     };
-    let reported = credentials::report(app, CommandBody::account(signed)).await;
-    reported.inspect_err(|_| app.auth.close(|id| id == opened.session.record.session))?;
+    let reported = credentials::submit_as_system(app, CommandBody::account(signed)).await;
+    reported.inspect_err(|_| app.auth.close_sessions(|id| id == opened.session.record.session))?;
     Ok(opened)
 }
 
 /// Records a failed sign-in. The e-mail address is recorded only for a known user, since an unknown
 /// one may be a mistyped password.
-fn note_failure(call: &Call, email: Option<&str>, origin: SignInOrigin, error: &ApiError) {
+fn record_failed_sign_in(call: &Call, email: Option<&str>, origin: SignInOrigin, error: &ApiError) {
     let app = &call.app;
     let SignInOrigin { address, host, at } = origin;
     if error.code() == Code::SecondFactorRequired.text() {
         return;
     }
-    app.sign_ins().fail(host, address, at);
+    app.sign_ins().record_failure(host, address, at);
     let user = email.and_then(|email| {
         app.ports
             .reads
@@ -173,7 +173,7 @@ fn note_failure(call: &Call, email: Option<&str>, origin: SignInOrigin, error: &
 }
 
 async fn show(call: Call) -> Result<Response, ApiError> {
-    respond::json(StatusCode::OK, &describe(&call.app, call.caller()?))
+    respond::json(StatusCode::OK, &describe_session(&call.app, call.caller()?))
 }
 
 async fn sign_out(call: Call) -> Result<Response, ApiError> {
@@ -182,8 +182,8 @@ async fn sign_out(call: Call) -> Result<Response, ApiError> {
     let Some((_, session)) = &call.caller()?.verified_credential.session else {
         return Ok(response);
     };
-    end_here(&call, &[session.record.session], SessionEnd::SignedOut)?;
-    with_cookie(response, &call.app.auth.cookie().clear())
+    end_local_sessions(&call, &[session.record.session], SessionEnd::SignedOut)?;
+    with_cookie(response, &call.app.auth.cookie().clear_cookie_header())
 }
 
 async fn issue_password(call: Call) -> Result<Response, ApiError> {
@@ -195,7 +195,7 @@ async fn issue_password(call: Call) -> Result<Response, ApiError> {
 }
 
 /// Describes the caller's session, also for a caller with a token, who has none.
-fn describe(app: &App, caller: &Principal) -> Session {
+fn describe_session(app: &App, caller: &Principal) -> Session {
     let now = app.ports.reads.now();
     let session = caller
         .verified_credential

@@ -13,7 +13,7 @@ use super::call::Call;
 use super::read_context::ReadContext;
 use super::respond;
 use super::route::Route;
-use crate::auth::LONGEST;
+use crate::auth::MAX_SESSION_AGE;
 use crate::authorize::Permission;
 use crate::dto::page::List;
 use crate::dto::session::open_session;
@@ -31,10 +31,10 @@ pub(super) const ROUTES: &[Route] = &[
 
 async fn list(mut call: Call) -> Result<Response, ApiError> {
     let instead = "this endpoint shows the present; GET /log?kind=SignedIn lists earlier sign-ins";
-    let context = ReadContext::of_present(&mut call, instead).await?;
+    let context = ReadContext::begin_present_only(&mut call, instead).await?;
     let current = current_session(&call)?;
     let now = context.now();
-    let mut open = open(&call)?;
+    let mut open = manageable_sessions(&call)?;
     // A host that is down cannot report that its sessions are over.
     let cluster = context.cluster();
     let is_silent = |id| {
@@ -43,7 +43,7 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
             .iter()
             .any(|host| host.id == id && host.unknown_since.is_some())
     };
-    open.retain(|sign_in| !is_silent(sign_in.host) || now < sign_in.at.after(LONGEST));
+    open.retain(|sign_in| !is_silent(sign_in.host) || now < sign_in.at.after(MAX_SESSION_AGE));
     context.json(&context.view(|views| {
         let items = open
             .iter()
@@ -54,17 +54,17 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
 }
 
 async fn end_others(mut call: Call) -> Result<Response, ApiError> {
-    call.confirm_caller().await?;
+    call.revalidate_caller().await?;
     let current = current_session(&call)?;
-    let mut others = open(&call)?;
+    let mut others = manageable_sessions(&call)?;
     others.retain(|sign_in| Some(sign_in.session) != current);
-    end(call, &others).await
+    end_sessions(call, &others).await
 }
 
 async fn end_one(mut call: Call) -> Result<Response, ApiError> {
-    call.confirm_caller().await?;
+    call.revalidate_caller().await?;
     let text = call.path_value("session");
-    let found = open(&call)?
+    let found = manageable_sessions(&call)?
         .into_iter()
         .find(|sign_in| Some(sign_in.session) == CredentialId::parse(text));
     let found = found.ok_or_else(|| {
@@ -72,13 +72,13 @@ async fn end_one(mut call: Call) -> Result<Response, ApiError> {
         let remedy = "`palisade user sessions` and GET /api/v1/sessions list them";
         ApiError::new(Code::NotFound, RefusalText::advised(fault, remedy))
     })?;
-    end(call, &[found]).await
+    end_sessions(call, &[found]).await
 }
 
 /// Ends the chosen sessions. Those of this host end even without a leader. If others are among
 /// them, all end through the log first, so that a refusal ends none.
-async fn end(call: Call, chosen: &[SignedIn]) -> Result<Response, ApiError> {
-    let this_host = call.app.ports.reads.cluster().this;
+async fn end_sessions(call: Call, chosen: &[SignedIn]) -> Result<Response, ApiError> {
+    let this_host = call.app.ports.reads.cluster().this_host;
     let local_sessions = Vec::from_iter(
         chosen
             .iter()
@@ -86,7 +86,7 @@ async fn end(call: Call, chosen: &[SignedIn]) -> Result<Response, ApiError> {
             .map(|sign_in| sign_in.session),
     );
     if local_sessions.len() < chosen.len() {
-        let write = call.write()?;
+        let write = call.idempotent_write()?;
         for (position, part) in chosen.chunks(MAX_ENDED_AT_ONCE).enumerate() {
             let sessions = part.iter().map(|sign_in| sign_in.session).collect();
             let ended = SessionsEnded {
@@ -101,7 +101,7 @@ async fn end(call: Call, chosen: &[SignedIn]) -> Result<Response, ApiError> {
         }
     }
     // The newest sessions may not be in the log yet.
-    end_here(&call, &local_sessions, SessionEnd::Revoked)?;
+    end_local_sessions(&call, &local_sessions, SessionEnd::Revoked)?;
     respond::json(
         StatusCode::OK,
         &access::SessionsEnded {
@@ -111,7 +111,7 @@ async fn end(call: Call, chosen: &[SignedIn]) -> Result<Response, ApiError> {
 }
 
 /// Ends sessions at this host, and notes that for the log.
-pub(super) fn end_here(
+pub(super) fn end_local_sessions(
     call: &Call,
     sessions: &[CredentialId],
     cause: SessionEnd,
@@ -126,24 +126,24 @@ pub(super) fn end_here(
         call.app
             .sign_ins()
             .push(call.audit_caller()?, CommandBody::EndSessions(ended));
-        call.app.auth.close(|id| sessions.contains(&id));
+        call.app.auth.close_sessions(|id| sessions.contains(&id));
     }
     Ok(())
 }
 
 /// This host's live sessions and those that the log has of other hosts, as far as the caller may
 /// end them. The newest come first.
-fn open(call: &Call) -> Result<Vec<SignedIn>, ApiError> {
+fn manageable_sessions(call: &Call) -> Result<Vec<SignedIn>, ApiError> {
     let app = &call.app;
     let rights = call.rights()?;
-    let this_host = app.ports.reads.cluster().this;
-    let mut open = app.auth.sessions().live(this_host, app.clock());
+    let this_host = app.ports.reads.cluster().this_host;
+    let mut open = app.auth.sessions().live_sessions(this_host, app.clock());
     let views = app.ports.reads.views();
     open.retain(|sign_in| !views.sessions.has_ended(sign_in.session));
     open.extend(
         views
             .sessions
-            .open()
+            .open_sessions()
             .filter(|sign_in| sign_in.host != this_host)
             .cloned(),
     );

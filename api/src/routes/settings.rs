@@ -9,7 +9,7 @@ use http::header::{ETAG, HeaderValue, IF_MATCH};
 use http::{HeaderMap, StatusCode};
 use log_format::event::{GeoProtection, PortRange, Privilege, SettingChange, Text};
 use projections::decide::{CommandBody, NO_TRIAL_NEEDED, RefusalText, Settings};
-use projections::{not_a_country, read_country};
+use projections::{invalid_country_message, parse_country};
 use serde::Deserialize;
 use serde_json::{Map, Value};
 use warp::reply::Response;
@@ -20,7 +20,7 @@ use super::route::Route;
 use super::{harm, respond, sealed_urls};
 use crate::app::App;
 use crate::dto::settings::{
-    RequestedSettings, check_version, firewall_settings, parse_preset, patched,
+    RequestedSettings, check_version, firewall_settings, parse_preset, apply_merge_patch,
 };
 use crate::error::{ApiError, Code};
 use crate::write::IdempotentWrite;
@@ -40,11 +40,11 @@ pub(super) const ROUTES: &[Route] = &[
 ];
 
 async fn show(mut call: Call) -> Result<Response, ApiError> {
-    let context = ReadContext::of(&mut call).await?;
+    let context = ReadContext::begin(&mut call).await?;
     let now = context.now();
     let settings = context
         .view(|views| firewall_settings(views.settings.current(), views.settings.is_chosen(), now));
-    tagged(context.json(&settings)?, settings.version)
+    with_version_etag(context.json(&settings)?, settings.version)
 }
 
 #[derive(Deserialize)]
@@ -62,9 +62,9 @@ async fn change(mut call: Call) -> Result<Response, ApiError> {
     check_version(&put, expected)?;
     let wanted = RequestedSettings::try_from(put)?;
     let app = Arc::clone(&call.app);
-    let write = call.write()?;
+    let write = call.idempotent_write()?;
     submit(&app, &write, expected, |current| {
-        changes(&app, remote, confirm, wanted, current)
+        checked_changes(&app, remote, confirm, wanted, current)
     })
     .await
 }
@@ -76,7 +76,7 @@ async fn patch(mut call: Call) -> Result<Response, ApiError> {
     let remote = call.request.address();
     let patch: Map<String, Value> = call.json().await?;
     let app = Arc::clone(&call.app);
-    let write = call.write()?;
+    let write = call.idempotent_write()?;
     let expected = if call.request.headers.contains_key(IF_MATCH) {
         expected_version(&call.request.headers)?
     } else {
@@ -84,12 +84,12 @@ async fn patch(mut call: Call) -> Result<Response, ApiError> {
     };
     let is_chosen = app.ports.reads.views().settings.is_chosen();
     submit(&app, &write, expected, |current| {
-        let put = patched(
+        let put = apply_merge_patch(
             &firewall_settings(current, is_chosen, app.ports.reads.now()),
             patch,
         )?;
         check_version(&put, expected)?;
-        changes(
+        checked_changes(
             &app,
             remote,
             confirm,
@@ -100,7 +100,7 @@ async fn patch(mut call: Call) -> Result<Response, ApiError> {
     .await
 }
 
-fn changes(
+fn checked_changes(
     app: &App,
     remote: IpAddr,
     confirm: bool,
@@ -110,14 +110,14 @@ fn changes(
     let mut changes = wanted.changes(current);
     check_countries_exist(&changes, current)?;
     let needs_trial = geo_of(&changes)
-        .map(|geo| locks_out(app, remote, confirm, geo))
+        .map(|geo| check_geo_lock_out(app, remote, confirm, geo))
         .transpose();
     let now = app.ports.reads.now();
     let harm = sip_ports_of(&changes)
         .and_then(|ports| harm::of_sip_ports(&app.ports.reads.views(), ports, now));
     if harm::check_with_lock_out(harm, confirm, needs_trial)? == Some(false) {
         for change in changes.iter_mut() {
-            without_trial(change);
+            skip_trial(change);
         }
     }
     Ok(changes)
@@ -127,7 +127,7 @@ async fn change_to_preset(mut call: Call) -> Result<Response, ApiError> {
     let expected = expected_version(&call.request.headers)?;
     let preset = parse_preset(&call.json().await?)?;
     let app = Arc::clone(&call.app);
-    let write = call.write()?;
+    let write = call.idempotent_write()?;
     submit(
         &app,
         &write,
@@ -140,7 +140,7 @@ async fn change_to_preset(mut call: Call) -> Result<Response, ApiError> {
 /// Makes a trial of country blocking permanent, or confirms the default settings.
 async fn confirm(call: Call) -> Result<Response, ApiError> {
     let app = Arc::clone(&call.app);
-    let write = call.write()?;
+    let write = call.idempotent_write()?;
     let version = app.ports.reads.views().settings.current().version;
     let is_chosen = app.ports.reads.views().settings.is_chosen();
     submit(&app, &write, version, |current| {
@@ -156,7 +156,7 @@ async fn confirm(call: Call) -> Result<Response, ApiError> {
 }
 
 /// Makes a choice of countries permanent at once. Used when it locks out no known address.
-fn without_trial(change: &mut SettingChange) {
+fn skip_trial(change: &mut SettingChange) {
     if let SettingChange::Geo(geo) = change {
         *change = SettingChange::GeoTrial {
             geo: geo.clone(),
@@ -194,10 +194,10 @@ pub(super) fn check_countries_exist(
     let mut codes = countries
         .filter(|country| !current.geo.countries.contains(country))
         .map(ToString::to_string);
-    match codes.find(|code| read_country(code).is_none()) {
+    match codes.find(|code| parse_country(code).is_none()) {
         Some(code) => Err(ApiError::invalid_field(
             "geo.countries",
-            not_a_country(&code),
+            invalid_country_message(&code),
         )),
         None => Ok(()),
     }
@@ -206,7 +206,7 @@ pub(super) fn check_countries_exist(
 /// Whether these countries would lock out the caller, other signed-in users, or phones and
 /// carriers. That is an error unless the caller has confirmed it. It is also an error if this host
 /// has no country database.
-fn locks_out(
+fn check_geo_lock_out(
     app: &App,
     remote: IpAddr,
     confirm: bool,
@@ -217,7 +217,7 @@ fn locks_out(
     }
     let reads = &app.ports.reads;
     let cluster = reads.cluster();
-    let this_host = cluster.hosts.iter().find(|host| host.id == cluster.this);
+    let this_host = cluster.hosts.iter().find(|host| host.id == cluster.this_host);
     let status = this_host.and_then(|host| host.status.as_ref());
     if status.is_none_or(|status| status.geo.database.is_none()) {
         let advice = RefusalText::advised(
@@ -229,10 +229,10 @@ fn locks_out(
     let blocked = |address: IpAddr| {
         reads
             .country_of(address)
-            .filter(|country| geo.drops(*country))
+            .filter(|country| geo.blocks_country(*country))
     };
     let country = blocked(remote);
-    let sources = app.auth.sources(app.clock());
+    let sources = app.auth.session_addresses(app.clock());
     let sessions = sources
         .into_iter()
         .filter(|source| *source != remote && blocked(*source).is_some())
@@ -244,7 +244,7 @@ fn locks_out(
             .geo
             .registered
             .into_iter()
-            .filter(|(country, _)| geo.drops(*country));
+            .filter(|(country, _)| geo.blocks_country(*country));
         dropped.fold(0_u32, |sum, (_, count)| sum.saturating_add(count))
     });
     let registered = counts.max().unwrap_or_default();
@@ -298,7 +298,7 @@ async fn submit(
             version: expected,
             log_index: applied.get(),
         };
-        return tagged(respond::json(StatusCode::OK, &unchanged)?, expected);
+        return with_version_etag(respond::json(StatusCode::OK, &unchanged)?, expected);
     }
     let change = CommandBody::ChangeSettings {
         expected_version: expected,
@@ -307,7 +307,7 @@ async fn submit(
     let command = CommandBody::together([change].into_iter().chain(sealing));
     let index = write.submit(&app.ports, command).await?;
     let version = expected.saturating_add(1);
-    tagged(
+    with_version_etag(
         respond::json(
             StatusCode::OK,
             &SettingsChanged {
@@ -328,7 +328,7 @@ async fn seal_webhook(
     let Some(url) = changes.iter_mut().find_map(webhook_of) else {
         return Ok(None);
     };
-    if !sealed_urls::is_same(
+    if !sealed_urls::is_same_url(
         app,
         None,
         url,
@@ -337,7 +337,7 @@ async fn seal_webhook(
     )
     .await
     {
-        return sealed_urls::seal(app, None, url).await;
+        return sealed_urls::shorten_and_seal(app, None, url).await;
     }
     changes.retain(|change| !matches!(change, SettingChange::Webhook(_)));
     Ok(None)
@@ -375,7 +375,7 @@ fn expected_version(headers: &HeaderMap) -> Result<u64, ApiError> {
     })
 }
 
-fn tagged(mut response: Response, version: u64) -> Result<Response, ApiError> {
+fn with_version_etag(mut response: Response, version: u64) -> Result<Response, ApiError> {
     let tag = HeaderValue::from_str(&format!("\"{version}\""));
     let tag = tag.map_err(|_| {
         ApiError::new(

@@ -22,10 +22,10 @@ pub(super) const ROUTES: &[Route] =
 
 async fn show(mut call: Call) -> Result<Response, ApiError> {
     let instead = "this endpoint shows the machine as it is now";
-    let context = ReadContext::of_present(&mut call, instead).await?;
+    let context = ReadContext::begin_present_only(&mut call, instead).await?;
     let MachineView { devices, listeners } = call.app.ports.reads.machine().await;
     let remote = call.request.address();
-    let rules = context.view(|views| views.held(remote, None, context.now()));
+    let rules = context.view(|views| views.rules_for(remote, None, context.now()));
     let exemption = call
         .app
         .ports
@@ -33,9 +33,9 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
         .exemption_of(remote)
         .map(|exemption| exemption.by);
     context.json(&Setup {
-        caller: caller(remote, &rules, &call.request.headers, &devices)
+        caller: blockable_caller_address(remote, &rules, &call.request.headers, &devices)
             .map(|address| address.to_string()),
-        caller_spared: is_spared(&rules, exemption.as_ref()),
+        caller_spared: is_permanently_exempt(&rules, exemption.as_ref()),
         devices: devices.into_iter().map(device).collect(),
         listeners: listeners.into_iter().map(listener).collect(),
     })
@@ -75,7 +75,7 @@ fn listener(
 
 /// The address that a block would lock out; `None` for one of this machine, one that the rules
 /// never block, and a proxy's.
-fn caller(
+fn blockable_caller_address(
     remote: IpAddr,
     rules: &AddressRules,
     headers: &HeaderMap,
@@ -89,7 +89,7 @@ fn caller(
 
 /// Whether an address is exempt from blocks for good. A signed-in caller's exemption ends with the
 /// session.
-fn is_spared(rules: &AddressRules, exemption: Option<&ExemptReason>) -> bool {
+fn is_permanently_exempt(rules: &AddressRules, exemption: Option<&ExemptReason>) -> bool {
     let is_listed = matches!(
         precedence::verdict(rules),
         Verdict::NeverBlocked(_) | Verdict::Allowed { .. }
@@ -114,16 +114,16 @@ mod tests {
             seen_on: Vec::new(),
         };
         assert_eq!(
-            caller(remote, &AddressRules::default(), &headers, &[]),
+            blockable_caller_address(remote, &AddressRules::default(), &headers, &[]),
             Some(remote)
         );
         assert_eq!(
-            caller(remote, &AddressRules::default(), &headers, &[device]),
+            blockable_caller_address(remote, &AddressRules::default(), &headers, &[device]),
             None
         );
         headers.insert("x-forwarded-for", HeaderValue::from_static("192.0.2.1"));
         assert_eq!(
-            caller(remote, &AddressRules::default(), &headers, &[]),
+            blockable_caller_address(remote, &AddressRules::default(), &headers, &[]),
             None
         );
     }
@@ -134,14 +134,14 @@ mod tests {
             allowed: Some(("203.0.113.0/24".parse().unwrap(), None)),
             ..AddressRules::default()
         };
-        assert!(is_spared(&allowed, Some(&ExemptReason::SignIn)));
-        assert!(is_spared(
+        assert!(is_permanently_exempt(&allowed, Some(&ExemptReason::SignIn)));
+        assert!(is_permanently_exempt(
             &AddressRules::default(),
             Some(&ExemptReason::Configuration)
         ));
         assert!(
-            !is_spared(&AddressRules::default(), Some(&ExemptReason::SignIn))
-                && !is_spared(&AddressRules::default(), None)
+            !is_permanently_exempt(&AddressRules::default(), Some(&ExemptReason::SignIn))
+                && !is_permanently_exempt(&AddressRules::default(), None)
         );
     }
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use api_types::protection::{CountryCount, CustomerCount, EndpointCount, RateBucket};
 use log_format::event::{Privilege, Text};
 use projections::decide::Endpoints;
-use projections::read::{Bucket, Dimension, Shared};
+use projections::read::{Bucket, Dimension, GroupValue};
 use serde::{Deserialize, Serialize};
 use warp::reply::Response;
 
@@ -17,7 +17,7 @@ use crate::dto::{page, shown};
 use crate::error::ApiError;
 
 /// The default length of a bucket, in seconds.
-const HOUR: u64 = 3_600;
+const DEFAULT_BUCKET_SECONDS: u64 = 3_600;
 
 pub(super) const ROUTES: &[Route] = &[
     Route::get("/stats/endpoints", |call| Box::pin(endpoints(call)))
@@ -42,7 +42,7 @@ struct Query {
 }
 
 async fn endpoints(call: Call) -> Result<Response, ApiError> {
-    count(call, Dimension::Endpoint, |(shared, attacks), endpoints| {
+    count_attacks_by(call, Dimension::Endpoint, |(shared, attacks), endpoints| {
         let endpoint = shared.endpoint()?;
         let EndpointLabel { name, customer } = EndpointLabel::new(endpoints.of(endpoint));
         Some(EndpointCount {
@@ -56,35 +56,35 @@ async fn endpoints(call: Call) -> Result<Response, ApiError> {
 }
 
 async fn countries(call: Call) -> Result<Response, ApiError> {
-    count(
+    count_attacks_by(
         call,
         Dimension::Country,
         |(shared, attacks), _| match shared {
-            Shared::Country(country) => Some(CountryCount {
+            GroupValue::Country(country) => Some(CountryCount {
                 country: country.map(|country| country.to_string()),
                 attacks,
             }),
-            Shared::Endpoint(_)
-            | Shared::Kind(_)
-            | Shared::Host(_)
-            | Shared::Rule(_)
-            | Shared::UserAgent(_) => None,
+            GroupValue::Endpoint(_)
+            | GroupValue::Kind(_)
+            | GroupValue::Host(_)
+            | GroupValue::Rule(_)
+            | GroupValue::UserAgent(_) => None,
         },
     )
     .await
 }
 
-async fn count<T: Serialize>(
+async fn count_attacks_by<T: Serialize>(
     mut call: Call,
     by: Dimension,
-    show: fn((Shared, usize), &Endpoints) -> Option<T>,
+    show: fn((GroupValue, usize), &Endpoints) -> Option<T>,
 ) -> Result<Response, ApiError> {
-    let context = AttackQuery::context(&mut call).await?;
-    let attacks = AttackQuery::take(&context, &mut call).await?;
+    let context = AttackQuery::begin_read(&mut call).await?;
+    let attacks = AttackQuery::take_from_call(&context, &mut call).await?;
     let Query { page, per } = call.query()?;
     let page = page::parse(page, per)?;
     let counts = attacks
-        .ask(move |log, filter| log.count_by(filter, by, usize::MAX))
+        .search_blocking(move |log, filter| log.count_by(filter, by, usize::MAX))
         .await?;
     let total = counts.len();
     let page_counts = counts.into_iter().skip(page.skip).take(page.take);
@@ -95,17 +95,17 @@ async fn count<T: Serialize>(
 }
 
 async fn customers(mut call: Call) -> Result<Response, ApiError> {
-    let context = AttackQuery::context(&mut call).await?;
-    let attacks = AttackQuery::take(&context, &mut call).await?;
+    let context = AttackQuery::begin_read(&mut call).await?;
+    let attacks = AttackQuery::take_from_call(&context, &mut call).await?;
     let Query { page, per } = call.query()?;
     let page = page::parse(page, per)?;
     let endpoints = attacks.endpoints.clone();
-    let counts = attacks.ask(move |log, filter| {
+    let counts = attacks.search_blocking(move |log, filter| {
         let counts = log
             .count_by(filter, Dimension::Endpoint, usize::MAX)
             .into_iter();
         endpoints
-            .by_customer(counts.filter_map(|(shared, count)| Some((shared.endpoint()?, count))))
+            .sum_by_customer(counts.filter_map(|(shared, count)| Some((shared.endpoint()?, count))))
     });
     let counts = counts.await?;
     let total = counts.len();
@@ -126,15 +126,15 @@ struct RateQuery {
 }
 
 async fn rate(mut call: Call) -> Result<Response, ApiError> {
-    let context = AttackQuery::context(&mut call).await?;
-    let attacks = AttackQuery::take(&context, &mut call).await?;
+    let context = AttackQuery::begin_read(&mut call).await?;
+    let attacks = AttackQuery::take_from_call(&context, &mut call).await?;
     let RateQuery { seconds } = call.query()?;
-    let seconds = seconds.unwrap_or(HOUR);
+    let seconds = seconds.unwrap_or(DEFAULT_BUCKET_SECONDS);
     if seconds == 0 {
         return Err(ApiError::invalid_parameter("seconds", "use 1 or more"));
     }
     let buckets = attacks
-        .ask(move |log, filter| log.rate(filter, Duration::from_secs(seconds)))
+        .search_blocking(move |log, filter| log.count_per_bucket(filter, Duration::from_secs(seconds)))
         .await?;
     let total = buckets.len();
     let show = |Bucket { since, attacks }| RateBucket {

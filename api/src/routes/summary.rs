@@ -13,7 +13,7 @@ pub(super) const ROUTES: &[Route] =
     &[Route::get("/summary", |call| Box::pin(show(call))).may(Privilege::SipRead)];
 
 async fn show(mut call: Call) -> Result<Response, ApiError> {
-    let context = ReadContext::of(&mut call).await?;
+    let context = ReadContext::begin(&mut call).await?;
     let cluster = context.cluster();
     let now = context.now();
     context.json(&context.view(|views| summary(views, &cluster, now)))

@@ -27,7 +27,7 @@ pub(super) fn find(method: &Method, path: &str) -> Result<(&'static Route, PathV
         method
     };
     let path = path.strip_prefix(PREFIX).unwrap_or_default();
-    let candidates = routes().filter(|route| begins_alike(route.path, path));
+    let candidates = routes().filter(|route| has_same_literal_prefix(route.path, path));
     let mut allowed = Vec::new();
     for (route, values) in
         candidates.filter_map(|route| Some((route, path_values(route.path, path)?)))
@@ -45,13 +45,13 @@ pub(super) fn find(method: &Method, path: &str) -> Result<(&'static Route, PathV
     let allowed = allowed.join(", ").replace("GET", "GET, HEAD");
     Err(
         ApiError::new(Code::MethodNotAllowed, format!("this path takes {allowed}"))
-            .allowing(allowed),
+            .with_allowed_methods(allowed),
     )
 }
 
 /// Whether the path agrees with the pattern up to its first brace. This rules out most routes
 /// within two bytes, at a fraction of the cost of splitting both.
-fn begins_alike(pattern: &str, path: &str) -> bool {
+fn has_same_literal_prefix(pattern: &str, path: &str) -> bool {
     let literal = pattern.bytes().take_while(|byte| *byte != b'{');
     literal
         .zip(path.bytes())

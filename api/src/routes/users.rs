@@ -8,7 +8,7 @@ use log_format::event::{
     PasswordLinkIssued, Privilege, Profile, TotpRemoved, UserChanged, UserCreated, UserRemoved,
 };
 use log_format::ids::{LogIndex, UserId};
-use projections::decide::{CommandBody, Refused, User, composed, plain_name};
+use projections::decide::{CommandBody, Refused, User, to_nfc, normalise_name};
 use serde::Deserialize;
 use warp::reply::Response;
 
@@ -47,8 +47,8 @@ pub(super) const ROUTES: &[Route] = &[
 ];
 
 /// Begins a read that cannot show the past.
-pub(super) async fn present(call: &mut Call) -> Result<ReadContext, ApiError> {
-    ReadContext::of_present(
+pub(super) async fn read_present(call: &mut Call) -> Result<ReadContext, ApiError> {
+    ReadContext::begin_present_only(
         call,
         "this endpoint shows the present; GET /audit lists the changes",
     )
@@ -68,7 +68,7 @@ struct Query {
 }
 
 async fn list(mut call: Call) -> Result<Response, ApiError> {
-    let context = ReadContext::of_provider(&mut call).await?;
+    let context = ReadContext::begin_with_past_for_provider(&mut call).await?;
     let Query {
         q,
         customer,
@@ -79,16 +79,16 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
     let rights = call.rights()?;
     let now = context.now();
     let page = page::parse(page, per)?;
-    let search_text = composed(&q.to_lowercase());
-    let [customer, role] = [customer, role].map(|name| name.as_deref().map(plain_name));
+    let search_text = to_nfc(&q.to_lowercase());
+    let [customer, role] = [customer, role].map(|name| name.as_deref().map(normalise_name));
     let matches_query = |user: &&User| {
-        rights.sees(user)
+        rights.may_see_user(user)
             && customer
                 .as_ref()
-                .is_none_or(|name| rights.reaches(name) && user.profile.customers.contains(name))
+                .is_none_or(|name| rights.has_access_to(name) && user.profile.customers.contains(name))
             && role.as_ref().is_none_or(|name| user.profile.role == *name)
-            && (composed(&user.profile.email).contains(&search_text)
-                || composed(&user.person().name.to_lowercase()).contains(&search_text))
+            && (to_nfc(&user.profile.email).contains(&search_text)
+                || to_nfc(&user.person().name.to_lowercase()).contains(&search_text))
     };
     context.json(&context.view(|views| {
         let found: Vec<&User> = views.accounts.users().filter(matches_query).collect();
@@ -98,7 +98,7 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
 }
 
 async fn show(mut call: Call) -> Result<Response, ApiError> {
-    let context = ReadContext::of_provider(&mut call).await?;
+    let context = ReadContext::begin_with_past_for_provider(&mut call).await?;
     let rights = call.rights()?;
     let now = context.now();
     let user = context.view(|views| call.user_in(&views.accounts, call.path_value("user")))?;
@@ -107,9 +107,9 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
 
 async fn add(mut call: Call) -> Result<Response, ApiError> {
     let form: PostUser = call.secret_json().await?;
-    let profile = dto::user::profile(&form, Profile::default())?;
+    let profile = dto::user::updated_profile(&form, Profile::default())?;
     call.set_body_hash(digest(&[format!("{profile:?}").as_bytes()]));
-    let write = call.write()?;
+    let write = call.idempotent_write()?;
     let user = UserId::new(write.id.get());
     let mut created = UserCreated {
         user,
@@ -144,7 +144,7 @@ async fn add(mut call: Call) -> Result<Response, ApiError> {
     let index = write
         .submit(&call.app.ports, CommandBody::account(created))
         .await?;
-    respond::json(StatusCode::CREATED, &written(&call, user, secret, index)?)
+    respond::json(StatusCode::CREATED, &user_written(&call, user, secret, index)?)
 }
 
 async fn change(mut call: Call) -> Result<Response, ApiError> {
@@ -160,11 +160,11 @@ async fn change(mut call: Call) -> Result<Response, ApiError> {
     } = call.path_user()?;
     let changed = UserChanged {
         user,
-        after: Box::new(dto::user::profile(&form.into(), profile.clone())?),
+        after: Box::new(dto::user::updated_profile(&form.into(), profile.clone())?),
         before: Box::new(profile),
     };
     let index = call.submit(CommandBody::account(changed)).await?;
-    respond::json(StatusCode::OK, &written(&call, user, None, index)?)
+    respond::json(StatusCode::OK, &user_written(&call, user, None, index)?)
 }
 
 async fn remove(call: Call) -> Result<Response, ApiError> {
@@ -195,7 +195,7 @@ async fn issue_link(call: Call) -> Result<Response, ApiError> {
         .await?;
     respond::json(
         StatusCode::CREATED,
-        &written(&call, user.id, Some(secret), index)?,
+        &user_written(&call, user.id, Some(secret), index)?,
     )
 }
 
@@ -216,7 +216,7 @@ async fn reset_factor(call: Call) -> Result<Response, ApiError> {
 
 /// The response to a write: the user, and the link for `secret`. The secret is in the URL's
 /// fragment, which a browser sends to no server.
-fn written(
+fn user_written(
     call: &Call,
     id: UserId,
     secret: Option<String>,

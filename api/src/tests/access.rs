@@ -11,8 +11,8 @@ fn path_of(route: &Route) -> String {
     [PREFIX, &route.path.replace("{address}", "192.0.2.1")].concat()
 }
 
-async fn call(client: &Client, route: &Route) -> Answer {
-    let client = client.clone().with("content-type", "application/json");
+async fn call_route(client: &Client, route: &Route) -> Answer {
+    let client = client.clone().with_header("content-type", "application/json");
     client
         .send(route.method.clone(), &path_of(route), "{}")
         .await
@@ -25,24 +25,24 @@ async fn every_other_route_needs_credentials() {
     let anonymous = host.client();
     let strangers = [
         anonymous.clone(),
-        anonymous.clone().with(
+        anonymous.clone().with_header(
             "authorization",
             "Bearer AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA",
         ),
         anonymous
             .clone()
-            .with("authorization", &format!("Basic {}", host.local_token)),
-        anonymous.clone().with(
+            .with_header("authorization", &format!("Basic {}", host.local_token)),
+        anonymous.clone().with_header(
             "cookie",
             "palisade-session=AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA",
         ),
         anonymous
             .clone()
-            .with("cookie", &format!("__Host-session={}", host.local_token)),
+            .with_header("cookie", &format!("__Host-session={}", host.local_token)),
     ];
     for route in routes().filter(|route| route.permission != Permission::Public) {
         for stranger in &strangers {
-            let answer = call(stranger, route).await;
+            let answer = call_route(stranger, route).await;
             assert_eq!(answer.status, StatusCode::UNAUTHORIZED, "{route:?}");
             assert_eq!(answer.code(), "unauthenticated");
         }
@@ -65,7 +65,7 @@ async fn unknown_cookies_ask_the_leader_only_a_few_at_a_time() {
     host.world.stall_reads();
     let client = host
         .client()
-        .with("cookie", &format!("palisade-session={}", "A".repeat(43)));
+        .with_header("cookie", &format!("palisade-session={}", "A".repeat(43)));
     let answers =
         futures_util::future::join_all((0..20).map(|_| client.get("/api/v1/blocks"))).await;
     assert!(
@@ -83,7 +83,7 @@ async fn unknown_cookies_ask_the_leader_only_a_few_at_a_time() {
 #[tokio::test]
 async fn a_wrong_bearer_token_fails_despite_a_valid_cookie() {
     let host = Host::start();
-    let client = host.signed_in().await.with("authorization", "Bearer wrong");
+    let client = host.signed_in().await.with_header("authorization", "Bearer wrong");
     assert_eq!(
         client.get("/api/v1/summary").await.status,
         StatusCode::UNAUTHORIZED
@@ -95,15 +95,15 @@ async fn writes_by_cookie_require_the_csrf_token() {
     let host = Host::start();
     let signed_in = host.signed_in().await;
     let before = host.world.applied();
-    let without_token = signed_in.clone().without("x-csrf-token");
-    let wrong_token = without_token.clone().with(
+    let without_token = signed_in.clone().without_header("x-csrf-token");
+    let wrong_token = without_token.clone().with_header(
         "x-csrf-token",
         "AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA",
     );
     let guarded = routes().filter(|route| route.permission != Permission::Public);
     for route in guarded.filter(|route| !route.method.is_safe()) {
         for client in [&without_token, &wrong_token] {
-            let answer = call(client, route).await;
+            let answer = call_route(client, route).await;
             assert_eq!(
                 (answer.status, answer.code().as_str()),
                 (StatusCode::FORBIDDEN, "cross_site"),
@@ -134,28 +134,28 @@ async fn writes_from_other_sites_are_refused() {
     ] {
         let answer = signed_in
             .clone()
-            .with(name, value)
+            .with_header(name, value)
             .post("/api/v1/blocks", &body)
             .await;
         assert_eq!(answer.code(), "cross_site", "{name}: {value}");
         let answer = host
             .client()
-            .with(name, value)
+            .with_header(name, value)
             .post("/api/v1/session", &json!({ "password": "x" }))
             .await;
         assert_eq!(answer.code(), "cross_site", "signing in, {name}: {value}");
     }
     let twice = signed_in
         .clone()
-        .with("origin", &origin)
-        .with("origin", "https://evil.example");
+        .with_header("origin", &origin)
+        .with_header("origin", "https://evil.example");
     assert_eq!(
         twice.post("/api/v1/blocks", &body).await.code(),
         "cross_site"
     );
     let console = signed_in
-        .with("origin", &origin)
-        .with("sec-fetch-site", "same-origin");
+        .with_header("origin", &origin)
+        .with_header("sec-fetch-site", "same-origin");
     assert_eq!(
         console.post("/api/v1/blocks", &body).await.status,
         StatusCode::CREATED
@@ -172,7 +172,7 @@ async fn only_the_local_command_line_makes_one_time_passwords() {
         (StatusCode::FORBIDDEN, "local_only")
     );
     let older = host.http_server.issue_one_time_password().unwrap();
-    let answer = host.local().send(Method::POST, path, "").await;
+    let answer = host.local_client().send(Method::POST, path, "").await;
     assert_eq!(answer.status, StatusCode::CREATED);
     let newer = answer.json()["password"].as_str().unwrap().to_owned();
     let sign_in = |password: String| {
@@ -293,7 +293,7 @@ async fn a_session_can_be_shown_and_ended() {
         client.get("/api/v1/session").await.code(),
         "unauthenticated"
     );
-    let local = host.local().get("/api/v1/session").await.json();
+    let local = host.local_client().get("/api/v1/session").await.json();
     assert_eq!(
         (&local["name"], &local["csrf_token"]),
         (&json!("local"), &json!(null))
@@ -333,8 +333,8 @@ async fn only_configured_host_names_are_answered() {
         "[2001:db8::1]:8443",
     ] {
         assert_eq!(
-            host.local()
-                .with("host", name)
+            host.local_client()
+                .with_header("host", name)
                 .get("/api/v1/summary")
                 .await
                 .status,
@@ -344,7 +344,7 @@ async fn only_configured_host_names_are_answered() {
     }
     for host in [host, Host::start()] {
         for name in ["evil.example", "pbx.example.evil.example", ""] {
-            let answer = host.local().with("host", name).get("/api/v1/summary").await;
+            let answer = host.local_client().with_header("host", name).get("/api/v1/summary").await;
             assert_eq!(
                 (answer.status, answer.code().as_str()),
                 (StatusCode::MISDIRECTED_REQUEST, "unknown_host")
@@ -352,8 +352,8 @@ async fn only_configured_host_names_are_answered() {
         }
         let twice = host
             .client()
-            .with("host", "localhost")
-            .with("host", "localhost");
+            .with_header("host", "localhost")
+            .with_header("host", "localhost");
         assert_eq!(twice.get("/").await.code(), "unknown_host");
     }
 }
@@ -362,12 +362,12 @@ async fn only_configured_host_names_are_answered() {
 async fn the_local_token_opens_nothing_from_another_machine() {
     let host = Host::start();
     for thief in [
-        host.local().elsewhere(2),
-        host.local().with("x-forwarded-for", "192.0.2.1"),
+        host.local_client().on_machine(2),
+        host.local_client().with_header("x-forwarded-for", "192.0.2.1"),
     ] {
         for route in routes().filter(|route| route.permission != Permission::Public) {
             assert_eq!(
-                call(&thief, route).await.code(),
+                call_route(&thief, route).await.code(),
                 "unauthenticated",
                 "{route:?}"
             );
@@ -376,7 +376,7 @@ async fn the_local_token_opens_nothing_from_another_machine() {
     assert_eq!(
         host.signed_in()
             .await
-            .elsewhere(2)
+            .on_machine(2)
             .get("/api/v1/summary")
             .await
             .status,
@@ -395,9 +395,9 @@ async fn strangers_who_take_every_place_do_not_hold_up_the_command_line() {
     let host = Host::start_with(crate::Transport::PlainOnLoopback, limits, vec![]);
     let mut silent = Vec::new();
     for machine in 2..8 {
-        silent.push(host.client().elsewhere(machine).connect().await);
+        silent.push(host.client().on_machine(machine).connect().await);
     }
-    let answered = tokio::time::timeout(header_time / 60, host.local().get("/metrics")).await;
+    let answered = tokio::time::timeout(header_time / 60, host.local_client().get("/metrics")).await;
     assert!(answered.unwrap().body.contains(
         "
 palisade_api_connections_refused_total 2
@@ -437,20 +437,20 @@ async fn session_sources_are_known_until_sign_out() {
     let host = Host::start();
     let sources = host.http_server.session_sources();
     assert!(
-        host.local()
+        host.local_client()
             .get("/api/v1/summary")
             .await
             .status
             .is_success()
     );
-    assert!(sources.now().is_empty(), "the command line is no session");
+    assert!(sources.addresses().is_empty(), "the command line is no session");
     let client = host.signed_in().await;
     client.get("/api/v1/summary").await;
     assert!(
         sources
-            .now()
+            .addresses()
             .contains(&std::net::IpAddr::from([127, 0, 0, 1]))
     );
     client.delete("/api/v1/session").await;
-    assert!(sources.now().is_empty());
+    assert!(sources.addresses().is_empty());
 }

@@ -13,7 +13,7 @@ use projections::alerts::{AlertKind, AlertTarget, Findings, Tracker, with_server
 use projections::decide::{CommandBody, ComputeCommand, MAX_RESTARTS_WHEN_SILENT, Report, Task};
 use serde_json::{Value, json};
 
-use super::compute::{set_up, work};
+use super::compute::{set_up, run_due_steps};
 use super::host::{Client, Host};
 use super::world::World;
 use crate::dto::compute::{CallRecord, Phone, PhoneList, ServerEndings, ServerName, Service};
@@ -27,7 +27,7 @@ pub(super) struct FakeHealth(pub(super) Arc<World>);
 
 impl Health for FakeHealth {
     fn own_report(&self) -> Arc<HostHealth> {
-        let servers = self.0.views().compute.named("bank1").map(|server| {
+        let servers = self.0.views().compute.server_named("bank1").map(|server| {
             let endings = ServerEndings {
                 count: 2,
                 cause: "exit code 1".to_owned(),
@@ -49,7 +49,7 @@ impl Health for FakeHealth {
                 },
             )
         });
-        let busy = self.0.views().compute.named("busy").map(|server| {
+        let busy = self.0.views().compute.server_named("busy").map(|server| {
             let service = Service {
                 calls: Some(2),
                 ..Service::default()
@@ -129,8 +129,8 @@ impl AlertFixture {
     async fn start() -> Self {
         let host = Host::with_customers().await;
         set_up(&host).await;
-        super::mail::set_up(&host.local()).await;
-        let this = host.world.views().compute.named("pbx1").unwrap().place.host;
+        super::mail::set_up(&host.local_client()).await;
+        let this = host.world.views().compute.server_named("pbx1").unwrap().place.host;
         Self {
             host,
             tracker: Tracker::new(Some(this), Duration::ZERO),
@@ -139,12 +139,12 @@ impl AlertFixture {
 
     /// After some seconds, finds these servers silent and records what follows. Returns the number
     /// of mails so far.
-    fn look(&mut self, seconds: u64, silent: &[&str], is_explained: bool) -> usize {
+    fn advance_and_count_mails(&mut self, seconds: u64, silent: &[&str], is_explained: bool) -> usize {
         let world = &self.host.world;
         let mut findings = Findings::default();
         world.advance(Duration::from_secs(seconds));
         for name in silent {
-            let about = AlertTarget::server(world.views().compute.named(name).unwrap());
+            let about = AlertTarget::server(world.views().compute.server_named(name).unwrap());
             findings.add(
                 about.alert(
                     AlertKind::ServerSilent,
@@ -193,16 +193,16 @@ async fn troubles_that_begin_together_share_one_mail_and_one_when_they_are_over(
     let both_servers = ["pbx1", "bank1"];
     assert_eq!(
         [
-            fixture.look(0, &both_servers, false),
-            fixture.look(600, &both_servers, false)
+            fixture.advance_and_count_mails(0, &both_servers, false),
+            fixture.advance_and_count_mails(600, &both_servers, false)
         ],
         [1, 1]
     );
     assert_eq!(
-        [fixture.look(2, &[], false), fixture.look(2, &[], false)],
+        [fixture.advance_and_count_mails(2, &[], false), fixture.advance_and_count_mails(2, &[], false)],
         [2, 2]
     );
-    let ended = alerts_of(&fixture.host.local(), "server-silent").await;
+    let ended = alerts_of(&fixture.host.local_client(), "server-silent").await;
     assert!(
         ended.len() == 2
             && ended
@@ -214,9 +214,9 @@ async fn troubles_that_begin_together_share_one_mail_and_one_when_they_are_over(
 #[tokio::test]
 async fn the_host_picks_the_alerts_that_a_page_needs() {
     let mut fixture = AlertFixture::start().await;
-    let provider = fixture.host.local();
-    fixture.look(0, &["pbx1", "bank1"], false);
-    fixture.look(600, &["pbx1"], false);
+    let provider = fixture.host.local_client();
+    fixture.advance_and_count_mails(0, &["pbx1", "bank1"], false);
+    fixture.advance_and_count_mails(600, &["pbx1"], false);
     for (query, expected) in [
         ("per=5000", &["pbx1"][..]),
         ("ended=true", &["bank1"]),
@@ -249,7 +249,7 @@ async fn a_trouble_with_a_known_cause_is_mailed_only_if_it_outlasts_that_cause()
     let mut fixture = AlertFixture::start().await;
     let mails = [(0, true), (3_600, true), (60, false), (60, false)];
     assert_eq!(
-        mails.map(|(seconds, is_explained)| fixture.look(seconds, &["pbx1"], is_explained)),
+        mails.map(|(seconds, is_explained)| fixture.advance_and_count_mails(seconds, &["pbx1"], is_explained)),
         [0, 0, 0, 1]
     );
 }
@@ -258,11 +258,11 @@ async fn a_trouble_with_a_known_cause_is_mailed_only_if_it_outlasts_that_cause()
 async fn an_alert_that_flaps_stays_open_until_it_is_calm() {
     let mut fixture = AlertFixture::start().await;
     for _ in 0..50 {
-        fixture.look(10, &["pbx1"], false);
-        fixture.look(10, &[], false);
+        fixture.advance_and_count_mails(10, &["pbx1"], false);
+        fixture.advance_and_count_mails(10, &[], false);
     }
     assert_eq!(
-        [fixture.look(880, &[], false), fixture.look(30, &[], false)],
+        [fixture.advance_and_count_mails(880, &[], false), fixture.advance_and_count_mails(30, &[], false)],
         [9, 10]
     );
 }
@@ -270,8 +270,8 @@ async fn an_alert_that_flaps_stays_open_until_it_is_calm() {
 #[tokio::test]
 async fn a_silence_holds_back_mails_and_an_alert_that_outlasts_it_is_mailed() {
     let mut fixture = AlertFixture::start().await;
-    let provider = fixture.host.local();
-    assert_eq!(fixture.look(0, &["pbx1"], false), 1);
+    let provider = fixture.host.local_client();
+    assert_eq!(fixture.advance_and_count_mails(0, &["pbx1"], false), 1);
     let id = alerts_of(&provider, "server-silent").await[0]["id"]
         .as_str()
         .unwrap()
@@ -299,15 +299,15 @@ async fn a_silence_holds_back_mails_and_an_alert_that_outlasts_it_is_mailed() {
     );
     assert_eq!(
         [
-            fixture.look(60, &[], false),
-            fixture.look(60, &["pbx1"], false)
+            fixture.advance_and_count_mails(60, &[], false),
+            fixture.advance_and_count_mails(60, &["pbx1"], false)
         ],
         [1, 1]
     );
     assert_eq!(
         [
-            fixture.look(7_200, &["pbx1"], false),
-            fixture.look(2, &["pbx1"], false)
+            fixture.advance_and_count_mails(7_200, &["pbx1"], false),
+            fixture.advance_and_count_mails(2, &["pbx1"], false)
         ],
         [2, 2]
     );
@@ -323,11 +323,11 @@ async fn a_silence_holds_back_mails_and_an_alert_that_outlasts_it_is_mailed() {
 #[tokio::test]
 async fn a_customer_sees_the_alerts_and_phones_of_his_own_servers_only() {
     let mut fixture = AlertFixture::start().await;
-    fixture.look(0, &["pbx1", "bank1"], false);
+    fixture.advance_and_count_mails(0, &["pbx1", "bank1"], false);
     let host = &fixture.host;
     let pool_gone_alert = {
         let compute = &host.world.views().compute;
-        let place = &compute.named("pbx1").unwrap().place;
+        let place = &compute.server_named("pbx1").unwrap().place;
         let alert = AlertTarget::pool(place.host, &place.pool).alert(
             AlertKind::PoolGone,
             "the pool is gone",
@@ -389,7 +389,7 @@ async fn calls_require_their_privilege_and_each_reader_is_audited_once() {
     set_up(&host).await;
     let customer = host.user("bo@a.net", "partition-admin", &["bank"]).await;
     let auditor = host.user("au@a.net", "auditor", &["bank"]).await;
-    host.local()
+    host.local_client()
         .patch(
             "/api/v1/calls/settings",
             &json!({ "message_days": 7, "summary_days": 30 }),
@@ -459,7 +459,7 @@ async fn a_servers_output_and_a_command_as_its_check_require_the_right_to_enter_
     let host = Host::with_customers().await;
     set_up(&host).await;
     let role = json!({ "name": "editor", "privileges": ["vps.read", "vps.edit"] });
-    host.local().post("/api/v1/roles", &role).await.ok();
+    host.local_client().post("/api/v1/roles", &role).await.ok();
     let editor = host.user("ed@a.net", "editor", &["bank"]).await;
     let server = editor.get("/api/v1/vps/bank1").await.ok();
     assert_eq!(
@@ -468,12 +468,12 @@ async fn a_servers_output_and_a_command_as_its_check_require_the_right_to_enter_
     );
     assert_eq!(server["service"]["phones"], Value::Null);
     assert_eq!(
-        host.local().get("/api/v1/vps/bank1").await.ok()["endings"]["last_output"][0],
+        host.local_client().get("/api/v1/vps/bank1").await.ok()["endings"]["last_output"][0],
         "a secret"
     );
     assert!(
         !host
-            .local()
+            .local_client()
             .get("/api/v1/vps")
             .await
             .body
@@ -502,7 +502,7 @@ async fn a_silent_server_is_restarted_three_times_a_day_at_most() {
             .observe(CommandBody::compute(ComputeCommand::Report(report)))
     };
     let restarts_after = |reports: usize| {
-        let server = || host.world.views().compute.named("pbx1").unwrap().clone();
+        let server = || host.world.views().compute.server_named("pbx1").unwrap().clone();
         let mut restarts = 0;
         for _ in 0..reports {
             report(Report::Condition {
@@ -522,12 +522,12 @@ async fn a_silent_server_is_restarted_three_times_a_day_at_most() {
                 .tasks()
                 .filter(is_restart)
                 .count();
-            work(&host);
+            run_due_steps(&host);
         }
         restarts
     };
     assert_eq!(restarts_after(1), 0);
-    host.local()
+    host.local_client()
         .patch(
             "/api/v1/vps/pbx1",
             &json!({ "check": "sip", "restart_when_silent": true }),

@@ -41,7 +41,7 @@ async fn a_repeated_request_gets_no_second_secret() {
     let ana = host
         .user("ana@a.net", "viewer", &[])
         .await
-        .with("idempotency-key", "1");
+        .with_header("idempotency-key", "1");
     let first = ana.post(TOKENS, &json!({ "name": "a" })).await.ok();
     let again = ana.post(TOKENS, &json!({ "name": "a" })).await;
     assert_eq!(again.code(), "already_created_secret_not_recoverable");
@@ -56,7 +56,7 @@ async fn a_repeated_request_gets_no_second_secret() {
         .run_once(HostId::new(1))
         .await
         .unwrap();
-    assert!(!host.local().get("/api/v1/log").await.body.contains(token));
+    assert!(!host.local_client().get("/api/v1/log").await.body.contains(token));
 }
 
 #[tokio::test]
@@ -65,7 +65,7 @@ async fn a_token_has_no_customer_that_its_owner_has_lost() {
     let ana = host.user("ana@a.net", "viewer", &["system", "bank"]).await;
     let token = host.token(&ana, json!({ "partitions": ["system"] })).await;
     token.get("/api/v1/blocks").await.ok();
-    host.local()
+    host.local_client()
         .put(
             "/api/v1/users/ana@a.net",
             &json!({ "partitions": ["bank"] }),
@@ -83,9 +83,9 @@ async fn use_and_refusals_are_recorded_with_the_owner_and_a_stale_host_shows_no_
     let token = host
         .token(&ana, json!({ "networks": ["127.0.0.2"] }))
         .await
-        .with("user-agent", "curl/8.1");
+        .with_header("user-agent", "curl/8.1");
     assert_eq!(token.get("/api/v1/blocks").await.code(), "unauthenticated");
-    let token = token.elsewhere(2);
+    let token = token.on_machine(2);
     assert_eq!(
         token.delete("/api/v1/blocks/192.0.2.1").await.code(),
         "forbidden"
@@ -109,7 +109,7 @@ async fn use_and_refusals_are_recorded_with_the_owner_and_a_stale_host_shows_no_
         ],
         ["ana@a.net", "script"]
     );
-    host.world.hear_leader(Duration::from_secs(5));
+    host.world.set_staleness(Duration::from_secs(5));
     for list in [
         "users",
         "roles",

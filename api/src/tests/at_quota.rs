@@ -5,7 +5,7 @@ use http::Method;
 use log_format::event::{Privilege, Resource};
 use serde_json::{Value, json};
 
-use super::compute::work;
+use super::compute::run_due_steps;
 use super::host::Host;
 use super::remotes::{archive, host, manifest_of};
 use crate::ports::Reads;
@@ -94,7 +94,7 @@ const ENTERING_ROUTES: [&str; 11] = [
 
 /// What a customer at the quota gets for a request with this body; `None`: the route only reads, or
 /// is not about servers.
-fn expected(route: &Route) -> Option<(Outcome, Value)> {
+fn expected_outcome(route: &Route) -> Option<(Outcome, Value)> {
     use Outcome::{Free, ProviderOnly, Refused, Stream};
     let resource = route.path.split('/').nth(1).unwrap();
     let empty_body = json!({});
@@ -165,9 +165,9 @@ fn expected(route: &Route) -> Option<(Outcome, Value)> {
 }
 
 /// A customer whose server `bank1` and its snapshot `one` fill all its quotas.
-async fn at_quota() -> Host {
+async fn host_at_quota() -> Host {
     let host = host().await;
-    let local = host.local();
+    let local = host.local_client();
     local
         .patch("/api/v1/networks/LAN", &json!({ "offered_to": ["all"] }))
         .await
@@ -176,14 +176,14 @@ async fn at_quota() -> Host {
         .post("/api/v1/vps/bank1/snapshots", &json!({ "label": "one" }))
         .await
         .ok();
-    work(&host);
+    run_due_steps(&host);
     let mut quota = local.get("/api/v1/partitions/bank").await.ok()["used"].take();
     quota["users"] = json!(9);
     local.patch("/api/v1/partitions/bank", &quota).await.ok();
     host
 }
 
-fn taken(host: &Host) -> [u64; 5] {
+fn resources_used(host: &Host) -> [u64; 5] {
     let views = host.world.views();
     [
         Resource::Servers,
@@ -197,7 +197,7 @@ fn taken(host: &Host) -> [u64; 5] {
 
 #[tokio::test]
 async fn no_route_gives_a_customer_at_his_quota_more() {
-    let mut cases = Vec::from_iter(routes().filter_map(|route| Some((route, expected(route)?))));
+    let mut cases = Vec::from_iter(routes().filter_map(|route| Some((route, expected_outcome(route)?))));
     // Requests that free resources come last, and the server's deletion after them.
     cases.sort_by_key(|(route, (outcome, _))| {
         (
@@ -206,16 +206,16 @@ async fn no_route_gives_a_customer_at_his_quota_more() {
             route.path == "/vps/{vps}",
         )
     });
-    let host = at_quota().await;
+    let host = host_at_quota().await;
     let customer = host
         .user("bo@bank.net", "partition-admin", &["bank"])
         .await
-        .with("content-type", "application/json");
+        .with_header("content-type", "application/json");
     let point = customer.get("/api/v1/backups").await.ok()["items"][0]["id"]
         .as_str()
         .unwrap()
         .to_owned();
-    let quota = taken(&host);
+    let quota = resources_used(&host);
     let export = archive("manifest.json", &manifest_of(&host, "bank1"));
     for (route, (outcome, form)) in cases {
         let values = [
@@ -261,21 +261,21 @@ async fn no_route_gives_a_customer_at_his_quota_more() {
             "{description}"
         );
         assert!(
-            taken(&host)
+            resources_used(&host)
                 .iter()
                 .zip(quota)
                 .all(|(used, limit)| *used <= limit),
             "{description}"
         );
-        work(&host);
+        run_due_steps(&host);
     }
-    assert_eq!(taken(&host), [0; 5], "the walk has reached the deletion");
+    assert_eq!(resources_used(&host), [0; 5], "the walk has reached the deletion");
 }
 
 #[tokio::test]
 async fn the_line_of_a_check_needs_the_right_to_enter() {
     let host = host().await;
-    host.local()
+    host.local_client()
         .patch(
             "/api/v1/vps/bank1",
             &json!({ "check": "command:ping -pWord" }),
@@ -298,7 +298,7 @@ async fn the_line_of_a_check_needs_the_right_to_enter() {
     }
     assert!(
         !host
-            .local()
+            .local_client()
             .get("/api/v1/audit")
             .await
             .body
@@ -321,7 +321,7 @@ async fn neither_customer_nor_provider_can_shrink_a_disk_below_its_data() {
         refused.body
     );
     let refused = host
-        .local()
+        .local_client()
         .patch("/api/v1/vps/bank1", &json!({ "disk_bytes": 1 << 30 }))
         .await;
     assert!(

@@ -23,18 +23,18 @@ const ADA: &str = "ada@example.net";
 #[tokio::test]
 async fn a_search_finds_who_unblocked_an_address() {
     let host = start();
-    let ada = user(&host, ADA, "operator", &[]).await;
+    let ada = client_of_new_user(&host, ADA, "operator", &[]).await;
     host.world.attack("192.0.2.1", b"sipsak", Evidence::Proven);
     host.world.attack("192.0.2.10", b"sipsak", Evidence::Proven);
     host.world.advance(Duration::from_secs(60));
     ada.delete("/api/v1/blocks/192.0.2.1").await;
-    let local = host.local();
+    let local = host.local_client();
     assert_eq!(
-        actions(&local, "q=192.0.2.1").await,
+        audited_actions(&local, "q=192.0.2.1").await,
         ["address.unblock", "address.block"]
     );
     assert_eq!(
-        actions(&local, "q=192.0.2.1&until=2026-01-01T00:00:30Z").await,
+        audited_actions(&local, "q=192.0.2.1&until=2026-01-01T00:00:30Z").await,
         ["address.block"]
     );
     for query in [
@@ -42,7 +42,7 @@ async fn a_search_finds_who_unblocked_an_address() {
         "user=ADA%40example.net",
         "since=2026-01-01T00:00:30Z",
     ] {
-        assert_eq!(actions(&local, query).await, ["address.unblock"], "{query}");
+        assert_eq!(audited_actions(&local, query).await, ["address.unblock"], "{query}");
     }
     let record = &local.get("/api/v1/audit?q=unblock").await.json()["items"][0];
     for (pointer, expected) in [
@@ -60,7 +60,7 @@ async fn a_search_finds_who_unblocked_an_address() {
 #[tokio::test]
 async fn a_reader_sees_only_its_customers_since_they_were_added() {
     let host = start();
-    let local = host.local();
+    let local = host.local_client();
     for name in ["acme", "zeta"] {
         local
             .post("/api/v1/partitions", &json!({ "name": name }))
@@ -76,14 +76,14 @@ async fn a_reader_sees_only_its_customers_since_they_were_added() {
     local
         .post("/api/v1/partitions", &json!({ "name": "acme" }))
         .await;
-    let ada = user(&host, ADA, "auditor", &["acme"]).await;
-    user(&host, "both@example.net", "viewer", &["acme", "zeta"]).await;
-    user(&host, "all@example.net", "viewer", &[]).await;
+    let ada = client_of_new_user(&host, ADA, "auditor", &["acme"]).await;
+    client_of_new_user(&host, "both@example.net", "viewer", &["acme", "zeta"]).await;
+    client_of_new_user(&host, "all@example.net", "viewer", &[]).await;
     local
         .post("/api/v1/blocks", &json!({ "address": "192.0.2.1" }))
         .await;
     assert_eq!(
-        actions(&ada, "").await,
+        audited_actions(&ada, "").await,
         ["token.create", "user.add", "partition.add"]
     );
     assert_eq!(export(&ada, "").await.lines().count(), 3);
@@ -96,8 +96,8 @@ async fn a_reader_sees_only_its_customers_since_they_were_added() {
 #[tokio::test]
 async fn every_format_keeps_text_as_text_and_pseudonyms_hide_it() {
     let host = start();
-    let ada = user(&host, ADA, "operator", &[]).await;
-    let local = host.local();
+    let ada = client_of_new_user(&host, ADA, "operator", &[]).await;
+    let local = host.local_client();
     ada.post(
         "/api/v1/blocks",
         &json!({ "address": "192.0.2.1", "note": "Lovelace suser=eve\\" }),
@@ -129,7 +129,7 @@ async fn every_format_keeps_text_as_text_and_pseudonyms_hide_it() {
             );
         }
     }
-    let hidden = parse(&export(&local, "pseudonymise=true").await);
+    let hidden = parse_json_lines(&export(&local, "pseudonymise=true").await);
     let record_of = |action: &str| {
         hidden
             .iter()
@@ -145,10 +145,10 @@ async fn every_format_keeps_text_as_text_and_pseudonyms_hide_it() {
 #[tokio::test]
 async fn an_export_resumes_follows_and_breaks_with_its_token() {
     let host = start();
-    let ada = user(&host, ADA, "auditor", &[]).await;
+    let ada = client_of_new_user(&host, ADA, "auditor", &[]).await;
     let [first, second] =
         ["192.0.2.1", "192.0.2.2"].map(|source| host.world.attack(source, b"", Evidence::Proven));
-    let resumed = ada.clone().with("last-event-id", &first.to_string());
+    let resumed = ada.clone().with_header("last-event-id", &first.to_string());
     let rest = export(&ada, &format!("q=block&from={second}")).await;
     assert_eq!(
         (rest.lines().count(), &rest),
@@ -169,7 +169,7 @@ async fn an_export_resumes_follows_and_breaks_with_its_token() {
         third.get()
     );
     assert!(
-        host.local()
+        host.local_client()
             .delete(&format!("/api/v1/users/{ADA}"))
             .await
             .status
@@ -182,7 +182,7 @@ async fn an_export_resumes_follows_and_breaks_with_its_token() {
 #[tokio::test]
 async fn retention_hides_older_records_until_it_is_lifted() {
     let host = start();
-    let local = host.local();
+    let local = host.local_client();
     let set = async |body| {
         local
             .put("/api/v1/audit/retention", &body)
@@ -203,7 +203,7 @@ async fn retention_hides_older_records_until_it_is_lifted() {
             days
         );
         assert_eq!(
-            actions(&local, "q=192.0.2.1&since=2020-01-01T00:00:00Z")
+            audited_actions(&local, "q=192.0.2.1&since=2020-01-01T00:00:00Z")
                 .await
                 .len(),
             records
@@ -226,7 +226,7 @@ async fn wrong_parameters_are_refused() {
     ] {
         for path in ["audit", "audit/export"] {
             assert_eq!(
-                host.local()
+                host.local_client()
                     .get(&format!("/api/v1/{path}?{query}"))
                     .await
                     .code(),
@@ -235,7 +235,7 @@ async fn wrong_parameters_are_refused() {
         }
     }
     assert_eq!(
-        export(&host.local(), &format!("from={}", u64::MAX)).await,
+        export(&host.local_client(), &format!("from={}", u64::MAX)).await,
         ""
     );
 }
@@ -247,7 +247,7 @@ async fn a_long_record_is_split_into_syslog_messages_without_loss() {
         .map(|number| json!({ "network": format!("203.0.113.{number}"), "note": format!("ž{number}") }))
         .collect();
     assert!(
-        host.local()
+        host.local_client()
             .post("/api/v1/lists/deny", &json!({ "items": items }))
             .await
             .status
@@ -255,7 +255,7 @@ async fn a_long_record_is_split_into_syslog_messages_without_loss() {
     );
     let found = host
         .world
-        .records(Query::onwards(host.world.applied(), Filter::default()))
+        .records(Query::oldest_first_from(host.world.applied(), Filter::default()))
         .await
         .unwrap();
     let frames = syslog::frames(&found.records[0], LogIndex::new(0), Format::Jsonl, "pbx-a");
@@ -270,7 +270,7 @@ async fn a_long_record_is_split_into_syslog_messages_without_loss() {
                 && message.starts_with("<109>1 2026-01-01T00:00:00"),
             "{message}"
         );
-        parts.extend(parse(
+        parts.extend(parse_json_lines(
             message
                 .split_once(" pbx-a palisade - address.deny - ")
                 .unwrap()
@@ -303,24 +303,24 @@ fn start() -> Host {
 }
 
 /// A client with the token of a new user.
-async fn user(host: &Host, email: &str, role: &str, customers: &[&str]) -> Client {
+async fn client_of_new_user(host: &Host, email: &str, role: &str, customers: &[&str]) -> Client {
     let user = json!({ "email": email, "role": role, "partitions": customers, "first_name": "Ada", "last_name": "Lovelace" });
-    let added = host.local().post("/api/v1/users", &user).await;
+    let added = host.local_client().post("/api/v1/users", &user).await;
     assert!(added.status.is_success(), "{}", added.body);
     let created = host
-        .local()
+        .local_client()
         .post(
             &format!("/api/v1/users/{email}/tokens"),
             &json!({ "name": "=night|shift" }),
         )
         .await;
-    host.client().with(
+    host.client().with_header(
         "authorization",
         &format!("Bearer {}", created.json()["token"].as_str().unwrap()),
     )
 }
 
-async fn actions(client: &Client, query: &str) -> Vec<Value> {
+async fn audited_actions(client: &Client, query: &str) -> Vec<Value> {
     let page = client.get(&format!("/api/v1/audit?{query}")).await.json();
     page["items"]
         .as_array()
@@ -336,7 +336,7 @@ async fn export(client: &Client, query: &str) -> String {
     answer.body
 }
 
-fn parse(file: &str) -> Vec<Value> {
+fn parse_json_lines(file: &str) -> Vec<Value> {
     file.lines()
         .map(|line| serde_json::from_str(line).unwrap())
         .collect()

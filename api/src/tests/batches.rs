@@ -13,7 +13,7 @@ const PATH: &str = "/api/v1/vps-batches";
 
 impl FailoverFixture {
     /// The leader does all that is due, while no host answers anything.
-    fn lead(&self) {
+    fn run_leader(&self) {
         let revision = || self.host.world.views().compute.revision();
         let mut before = None;
         while before.replace(revision()) != Some(revision()) {
@@ -21,15 +21,15 @@ impl FailoverFixture {
         }
     }
 
-    fn finish(&self) {
+    fn run_until_done(&self) {
         for _ in 0..8 {
-            self.lead();
-            self.work();
+            self.run_leader();
+            self.run_due_steps();
         }
     }
 
-    fn observe(&self, name: &str, condition: Condition) {
-        let server = self.host.world.views().compute.named(name).unwrap().clone();
+    fn report_condition(&self, name: &str, condition: Condition) {
+        let server = self.host.world.views().compute.server_named(name).unwrap().clone();
         self.report(
             server.place.host,
             Report::Condition {
@@ -40,13 +40,13 @@ impl FailoverFixture {
         );
     }
 
-    async fn order(&self, form: Value) -> Value {
+    async fn start_batch(&self, form: Value) -> Value {
         self.post("vps-batches", form).await
     }
 
     /// The batch's state, and then each row with the code of its failure.
-    async fn progress(&self, batch: &Value) -> String {
-        self.lead();
+    async fn progress_summary(&self, batch: &Value) -> String {
+        self.run_leader();
         let batch = self
             .get(&format!("vps-batches/{}", batch["id"].as_str().unwrap()))
             .await;
@@ -69,36 +69,36 @@ impl FailoverFixture {
 async fn a_stop_or_a_start_is_done_only_when_the_host_says_so() {
     let fixture = FailoverFixture::start().await;
     let stop = fixture
-        .order(json!({ "action": "stop", "vps": ["slow", "bare", "busy", "slow"] }))
+        .start_batch(json!({ "action": "stop", "vps": ["slow", "bare", "busy", "slow"] }))
         .await;
     assert_eq!([&stop["total"], &stop["waiting"]], [3, 3]);
     assert_eq!(
-        fixture.progress(&stop).await,
+        fixture.progress_summary(&stop).await,
         "running: slow running, bare running, busy running"
     );
-    fixture.observe("slow", Condition::Stopped(None));
-    fixture.observe("bare", Condition::Stopped(None));
+    fixture.report_condition("slow", Condition::Stopped(None));
+    fixture.report_condition("bare", Condition::Stopped(None));
     fixture.post("vps/busy/start", json!({})).await;
     assert_eq!(
-        fixture.progress(&stop).await,
+        fixture.progress_summary(&stop).await,
         "cancelled: busy cancelled, slow done, bare done"
     );
 
     let start = fixture
-        .order(json!({ "action": "start", "vps": ["bank2", "slow", "bare"] }))
+        .start_batch(json!({ "action": "start", "vps": ["bank2", "slow", "bare"] }))
         .await;
-    fixture.lead();
-    fixture.observe(
+    fixture.run_leader();
+    fixture.report_condition(
         "slow",
         Condition::Failed(Problem::new(ProblemCode::EngineFailed, "no init")),
     );
     assert_eq!(
-        fixture.progress(&start).await,
+        fixture.progress_summary(&start).await,
         "running: slow failed engine_failed, bare running, bank2 done"
     );
     fixture.lose_host(1);
     assert_eq!(
-        fixture.progress(&start).await,
+        fixture.progress_summary(&start).await,
         "failed: slow failed engine_failed, bare failed host_inactive, bank2 done"
     );
 }
@@ -106,9 +106,9 @@ async fn a_stop_or_a_start_is_done_only_when_the_host_says_so() {
 #[tokio::test]
 async fn a_later_order_overrules_a_turn_that_waits() {
     let fixture = FailoverFixture::start().await;
-    fixture.observe("off", Condition::Stopped(None));
+    fixture.report_condition("off", Condition::Stopped(None));
     let start = fixture
-        .order(json!({ "action": "start", "vps": ["off", "bare", "slow", "busy", "bank2"] }))
+        .start_batch(json!({ "action": "start", "vps": ["off", "bare", "slow", "busy", "bank2"] }))
         .await;
     for name in ["off", "bare"] {
         fixture.post(&format!("vps/{name}/stop"), json!({})).await;
@@ -117,10 +117,10 @@ async fn a_later_order_overrules_a_turn_that_waits() {
         .post("vps/busy/stop", json!({ "when_idle": true }))
         .await;
     fixture
-        .order(json!({ "action": "stop", "vps": ["slow"] }))
+        .start_batch(json!({ "action": "stop", "vps": ["slow"] }))
         .await;
     assert_eq!(
-        fixture.progress(&start).await,
+        fixture.progress_summary(&start).await,
         "cancelled: off cancelled, bare cancelled, slow cancelled, busy cancelled, bank2 done"
     );
     assert_eq!(fixture.get("vps").await["counts"]["stopped"], 3);
@@ -130,12 +130,12 @@ async fn a_later_order_overrules_a_turn_that_waits() {
 async fn four_servers_move_at_once_and_a_cancelled_batch_leaves_the_rest() {
     let fixture = FailoverFixture::start().await;
     let batch = fixture
-        .order(
+        .start_batch(
             json!({ "action": "move", "when_idle": false, "vps": ["busy", "slow", "bare", "off", "bank2"] }),
         )
         .await;
     assert_eq!(
-        fixture.progress(&batch).await,
+        fixture.progress_summary(&batch).await,
         "running: busy running, slow running, bare running, off running, bank2 waiting"
     );
     fixture
@@ -144,9 +144,9 @@ async fn four_servers_move_at_once_and_a_cancelled_batch_leaves_the_rest() {
             json!({}),
         )
         .await;
-    fixture.finish();
+    fixture.run_until_done();
     assert_eq!(
-        fixture.progress(&batch).await,
+        fixture.progress_summary(&batch).await,
         "cancelled: bank2 cancelled, busy done, slow done, bare done, off done"
     );
     let host_of = |name| {
@@ -155,18 +155,18 @@ async fn four_servers_move_at_once_and_a_cancelled_batch_leaves_the_rest() {
             .world
             .views()
             .compute
-            .named(name)
+            .server_named(name)
             .unwrap()
             .place
             .host
     };
     assert_eq!(["busy", "off", "bank2"].map(host_of), [A, A, B]);
     let again = fixture
-        .order(json!({ "action": "move", "to": "pbx-a", "when_idle": false, "vps": ["busy", "bank2"] }))
+        .start_batch(json!({ "action": "move", "to": "pbx-a", "when_idle": false, "vps": ["busy", "bank2"] }))
         .await;
-    fixture.finish();
+    fixture.run_until_done();
     assert_eq!(
-        fixture.progress(&again).await,
+        fixture.progress_summary(&again).await,
         "completed: busy done, bank2 done"
     );
     assert_eq!(["busy", "bank2"].map(host_of), [A, A]);
@@ -176,9 +176,9 @@ async fn four_servers_move_at_once_and_a_cancelled_batch_leaves_the_rest() {
 async fn a_move_that_waits_for_a_call_holds_up_no_other() {
     let fixture = FailoverFixture::start().await;
     fixture
-        .order(json!({ "action": "move", "vps": ["busy", "slow", "bare", "off", "bank2"] }))
+        .start_batch(json!({ "action": "move", "vps": ["busy", "slow", "bare", "off", "bank2"] }))
         .await;
-    fixture.finish();
+    fixture.run_until_done();
     assert_eq!(
         fixture
             .host
@@ -208,16 +208,16 @@ async fn copies_share_a_run_and_each_server_has_its_own_result() {
     };
     let before = runs();
     let batch = fixture
-        .order(json!({ "action": "replicate", "vps": ["busy", "bank2", "slow", "bare"] }))
+        .start_batch(json!({ "action": "replicate", "vps": ["busy", "bank2", "slow", "bare"] }))
         .await;
     assert_eq!(
-        fixture.progress(&batch).await,
+        fixture.progress_summary(&batch).await,
         "running: bare failed no_job, busy running, bank2 running, slow running"
     );
     fixture.end_step("slow", Err(Problem::new(ProblemCode::Missing, "no volume")));
-    fixture.finish();
+    fixture.run_until_done();
     assert_eq!(
-        fixture.progress(&batch).await,
+        fixture.progress_summary(&batch).await,
         "failed: slow failed missing, bare failed no_job, busy done, bank2 done"
     );
     assert_eq!(runs(), before + 1);
@@ -232,11 +232,11 @@ async fn copies_share_a_run_and_each_server_has_its_own_result() {
         )
         .await;
     let backup = fixture
-        .order(json!({ "action": "backup", "vps": ["busy", "bare"] }))
+        .start_batch(json!({ "action": "backup", "vps": ["busy", "bare"] }))
         .await;
-    fixture.finish();
+    fixture.run_until_done();
     assert_eq!(
-        fixture.progress(&backup).await,
+        fixture.progress_summary(&backup).await,
         "completed: busy done, bare done"
     );
     assert_eq!(fixture.get("vps").await["counts"]["no_backup"], 3);
@@ -268,10 +268,10 @@ async fn a_customer_orders_and_sees_only_what_is_his() {
         );
     }
     let stop = json!({ "action": "stop", "vps": ["bank2"] });
-    let repeating = customer.clone().with("idempotency-key", "once");
+    let repeating = customer.clone().with_header("idempotency-key", "once");
     let batch = repeating.post(PATH, &stop).await.ok();
     assert_eq!(repeating.post(PATH, &stop).await.ok()["id"], batch["id"]);
-    fixture.lead();
+    fixture.run_leader();
     let record = &customer.get("/api/v1/audit").await.ok()["items"][0];
     assert_eq!(
         [&record["action"], &record["actor"]["name"]],
@@ -280,7 +280,7 @@ async fn a_customer_orders_and_sees_only_what_is_his() {
 
     let other = format!(
         "{PATH}/{}",
-        fixture.order(stop.clone()).await["id"].as_str().unwrap()
+        fixture.start_batch(stop.clone()).await["id"].as_str().unwrap()
     );
     assert_eq!(customer.post(PATH, &stop).await.code(), "list_full");
     assert_eq!(
@@ -323,15 +323,15 @@ async fn an_update_keeps_its_arguments_out_of_the_log_and_its_output_from_viewer
         invalid_form[field] = value;
         let refusal = fixture
             .host
-            .local()
+            .local_client()
             .post(PATH, &invalid_form)
             .await
             .json()
             .to_string();
         assert!(refusal.contains(expected), "{refusal}");
     }
-    let batch = fixture.order(form).await;
-    assert_eq!(fixture.progress(&batch).await, "running: bank2 running");
+    let batch = fixture.start_batch(form).await;
+    assert_eq!(fixture.progress_summary(&batch).await, "running: bank2 running");
     let path = format!("{PATH}/{}", batch["id"].as_str().unwrap());
     let response = viewer.get(&path).await.ok();
     assert_eq!(
@@ -342,7 +342,7 @@ async fn an_update_keeps_its_arguments_out_of_the_log_and_its_output_from_viewer
     assert_eq!(
         [
             viewer.get(&output).await.status,
-            fixture.host.local().get(&output).await.status
+            fixture.host.local_client().get(&output).await.status
         ],
         [403, 404]
     );
@@ -358,10 +358,10 @@ async fn an_update_keeps_its_arguments_out_of_the_log_and_its_output_from_viewer
 async fn an_update_of_the_packages_needs_no_command_and_is_named_in_the_audit_log() {
     let fixture = FailoverFixture::start().await;
     let batch = fixture
-        .order(json!({ "action": "update", "vps": ["bank2"], "packages": true }))
+        .start_batch(json!({ "action": "update", "vps": ["bank2"], "packages": true }))
         .await;
     assert_eq!(batch["program"], "apt-get upgrade");
-    assert_eq!(fixture.progress(&batch).await, "running: bank2 running");
+    assert_eq!(fixture.progress_summary(&batch).await, "running: bank2 running");
     assert!(
         fixture
             .get("audit")
@@ -388,27 +388,27 @@ async fn a_turn_has_the_rights_of_its_own_time() {
         .ok();
     customer.delete("/api/v1/me/tokens").await.ok();
     assert_eq!(
-        fixture.progress(&by_token).await,
+        fixture.progress_summary(&by_token).await,
         "cancelled: bank2 cancelled"
     );
     let late = customer.post(PATH, &stop).await.ok();
     fixture
         .host
-        .local()
+        .local_client()
         .patch("/api/v1/vps/bank2", &json!({ "partition": "shop" }))
         .await
         .ok();
     assert_eq!(
-        fixture.progress(&late).await,
+        fixture.progress_summary(&late).await,
         "failed: bank2 failed not_found"
     );
     assert_eq!(fixture.get("vps/bank2").await["wanted"], "running");
     fixture.post("partitions/shop/suspend", json!({})).await;
     let start = fixture
-        .order(json!({ "action": "start", "vps": ["bank2"] }))
+        .start_batch(json!({ "action": "start", "vps": ["bank2"] }))
         .await;
     assert_eq!(
-        fixture.progress(&start).await,
+        fixture.progress_summary(&start).await,
         "failed: bank2 failed partition_suspended"
     );
 }
@@ -440,11 +440,11 @@ async fn wrong_orders_are_refused_and_the_largest_fits_a_request_and_an_event() 
             "cuts no call",
         ),
     ] {
-        let refusal = fixture.refusal("vps-batches", form).await;
+        let refusal = fixture.refusal_detail("vps-batches", form).await;
         assert!(refusal.contains(expected), "{refusal}");
     }
     fixture
-        .order(json!({ "action": "start", "vps": vec![&id; MAX_BATCH_SERVERS] }))
+        .start_batch(json!({ "action": "start", "vps": vec![&id; MAX_BATCH_SERVERS] }))
         .await;
     let order = fixture
         .host
@@ -466,9 +466,9 @@ async fn wrong_orders_are_refused_and_the_largest_fits_a_request_and_an_event() 
     .unwrap();
     for _ in 0..70 {
         fixture
-            .order(json!({ "action": "start", "vps": ["busy"] }))
+            .start_batch(json!({ "action": "start", "vps": ["busy"] }))
             .await;
-        fixture.lead();
+        fixture.run_leader();
     }
     assert_eq!(fixture.get("vps-batches").await["total"], 64);
 }

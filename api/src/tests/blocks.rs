@@ -34,7 +34,7 @@ fn host_with_blocks() -> Host {
     host
 }
 
-fn shown(list: &Value, field: &str) -> Vec<Value> {
+fn column(list: &Value, field: &str) -> Vec<Value> {
     list["items"]
         .as_array()
         .unwrap()
@@ -46,10 +46,10 @@ fn shown(list: &Value, field: &str) -> Vec<Value> {
 #[tokio::test]
 async fn blocks_have_a_country_and_are_found_by_it_and_by_sanction() {
     let host = host_with_blocks();
-    let client = host.local();
+    let client = host.local_client();
     let all = client.get("/api/v1/blocks").await.json();
     assert_eq!(
-        shown(&all, "country"),
+        column(&all, "country"),
         [json!(null), json!("CN"), json!("PL"), json!("PL")]
     );
     for (query, expected) in [
@@ -65,7 +65,7 @@ async fn blocks_have_a_country_and_are_found_by_it_and_by_sanction() {
         ("country=DE", vec![]),
     ] {
         let list = client.get(&format!("/api/v1/blocks?{query}")).await.json();
-        assert_eq!(shown(&list, "address"), expected, "{query}");
+        assert_eq!(column(&list, "address"), expected, "{query}");
     }
     for (query, parameter) in [
         ("country=Poland", "country"),
@@ -92,18 +92,18 @@ async fn a_page_looks_up_the_countries_that_it_shows() {
         host.world
             .attack(&format!("192.0.2.{number}"), b"sipsak", Evidence::Proven);
     }
-    let list = host.local().get("/api/v1/blocks?per=5&page=3").await.json();
+    let list = host.local_client().get("/api/v1/blocks?per=5&page=3").await.json();
     assert_eq!(
         (&list["total"], list["items"].as_array().unwrap().len()),
         (&json!(60), 5)
     );
-    assert_eq!(host.world.located(), 5);
+    assert_eq!(host.world.country_lookups(), 5);
 }
 
 #[tokio::test]
 async fn blocked_addresses_are_counted_by_country() {
     let host = host_with_blocks();
-    let client = host.local();
+    let client = host.local_client();
     let counts = client.get("/api/v1/blocks/countries").await.json();
     let expected = json!([
         { "country": "PL", "addresses": 2 },
@@ -111,7 +111,7 @@ async fn blocked_addresses_are_counted_by_country() {
         { "country": "CN", "addresses": 1 },
     ]);
     assert_eq!((&counts["items"], &counts["total"]), (&expected, &json!(3)));
-    let located = host.world.located();
+    let located = host.world.country_lookups();
     let second = client
         .get("/api/v1/blocks/countries?per=1&page=3")
         .await
@@ -121,7 +121,7 @@ async fn blocked_addresses_are_counted_by_country() {
         json!([{ "country": "CN", "addresses": 1 }])
     );
     assert_eq!(
-        host.world.located(),
+        host.world.country_lookups(),
         located,
         "counted once for each entry of the log"
     );
@@ -135,7 +135,7 @@ async fn blocked_addresses_are_counted_by_country() {
 #[tokio::test]
 async fn several_addresses_are_unblocked_in_one_entry() {
     let host = host_with_blocks();
-    let client = host.local().with("idempotency-key", "several");
+    let client = host.local_client().with_header("idempotency-key", "several");
     let request_body = json!({ "addresses": ["192.0.2.1", "192.0.2.77", "::ffff:203.0.113.9", "198.51.100.0/24"] });
     let answer = client.post("/api/v1/blocks/remove", &request_body).await;
     let expected = json!({ "log_index": host.world.applied().get(), "missing": ["192.0.2.77"] });
@@ -144,7 +144,7 @@ async fn several_addresses_are_unblocked_in_one_entry() {
         (StatusCode::OK, expected.clone())
     );
     assert_eq!(
-        shown(&client.get("/api/v1/blocks").await.json(), "address"),
+        column(&client.get("/api/v1/blocks").await.json(), "address"),
         ["192.0.2.2"]
     );
     host.world.attack("192.0.2.1", b"sipsak", Evidence::Proven);
@@ -157,7 +157,7 @@ async fn several_addresses_are_unblocked_in_one_entry() {
         "a repeated request"
     );
 
-    let client = host.local();
+    let client = host.local_client();
     let not_blocked = json!({ "addresses": ["192.0.2.77"] });
     let answer = client.post("/api/v1/blocks/remove", &not_blocked).await;
     let nothing_unblocked = json!({ "log_index": null, "missing": ["192.0.2.77"] });

@@ -5,12 +5,12 @@ use serde_json::json;
 use super::remotes::host;
 
 const ALL: &str = "/api/v1/certificates";
-const GIVEN: &str = "/api/v1/partitions/bank/certificate-names";
+const ALLOWED_NAMES_PATH: &str = "/api/v1/partitions/bank/certificate-names";
 
 #[tokio::test]
 async fn a_customer_gets_only_given_names_and_only_ten_orders_a_week() {
     let host = host().await;
-    let provider = host.local();
+    let provider = host.local_client();
     let customer = host.user("bo@bank.net", "partition-admin", &["bank"]).await;
     provider
         .put(
@@ -24,7 +24,7 @@ async fn a_customer_gets_only_given_names_and_only_ten_orders_a_week() {
         .await
         .ok();
     provider
-        .put(GIVEN, &json!({ "names": ["*.Bank.example.com"] }))
+        .put(ALLOWED_NAMES_PATH, &json!({ "names": ["*.Bank.example.com"] }))
         .await
         .ok();
     for name in [
@@ -70,7 +70,7 @@ async fn a_customer_gets_only_given_names_and_only_ten_orders_a_week() {
         .await
         .ok();
     provider
-        .put(GIVEN, &json!({ "names": ["2.bank.example.com"] }))
+        .put(ALLOWED_NAMES_PATH, &json!({ "names": ["2.bank.example.com"] }))
         .await
         .ok();
     let list = customer.get(ALL).await.ok();

@@ -19,7 +19,7 @@ use super::host::Host;
 use crate::dto::compute::{ServerWithUsage, transfer_rate};
 use crate::ports::{Engines, GuestSession, Reads};
 
-const SLOW: Rate = Rate {
+const SLOW_RATE: Rate = Rate {
     bytes: 16_000_000,
     millis: 6_720,
     busy_millis: 6_700,
@@ -169,22 +169,22 @@ impl Engines for FixedMetrics {
                 bytes: 25_000_000,
                 millis: 8_000,
                 busy_millis: 8_000,
-                ..SLOW
+                ..SLOW_RATE
             })
         }
         .boxed()
     }
 }
 
-pub(super) fn report(host: &Host, report: Report) {
+pub(super) fn submit_report(host: &Host, report: Report) {
     host.world
         .submit_command(CommandBody::compute(ComputeCommand::Report(report)));
 }
 
 /// Does every step that is due.
-pub(super) fn work(host: &Host) {
+pub(super) fn run_due_steps(host: &Host) {
     loop {
-        report(host, Report::Due);
+        submit_report(host, Report::Due);
         let due = host
             .world
             .views()
@@ -192,7 +192,7 @@ pub(super) fn work(host: &Host) {
             .open_tasks()
             .find_map(|task| Some((task.id, task.step()?)));
         let Some((task, step)) = due else { return };
-        report(
+        submit_report(
             host,
             Report::Step {
                 task,
@@ -214,7 +214,7 @@ pub(super) fn output_of(step: Step) -> Output {
             base,
             fallback: None,
             resumed_from: 0,
-            rate: SLOW,
+            rate: SLOW_RATE,
         })
     } else if step == Step::Unpack {
         Output::Unpacked(1 << 20)
@@ -250,7 +250,7 @@ pub(super) fn capabilities() -> HostCapabilities {
 
 /// `pbx1` in `system` and `bank1` in `bank`, each with a backup.
 pub(super) async fn set_up(host: &Host) {
-    report(
+    submit_report(
         host,
         Report::Capabilities {
             capabilities: Some(capabilities()),
@@ -272,11 +272,11 @@ pub(super) async fn set_up(host: &Host) {
         ),
         ("schedules/nightly/runs", json!({})),
     ] {
-        host.local()
+        host.local_client()
             .post(&format!("/api/v1/{path}"), &form)
             .await
             .ok();
-        work(host);
+        run_due_steps(host);
     }
 }
 
@@ -284,7 +284,7 @@ pub(super) async fn set_up(host: &Host) {
 async fn limits_quotas_and_what_a_filter_drops_are_set_and_shown() {
     let host = Host::with_customers().await;
     set_up(&host).await;
-    let provider = host.local();
+    let provider = host.local_client();
     let tenant = host.user("bo@a.net", "partition-admin", &["bank"]).await;
     let limits = json!({ "disk_bytes": 1_u64 << 36, "swap_bytes": 0, "allowed_addresses": ["10.1.9.0/24", "10.1.0.77"] });
     provider.patch("/api/v1/vps/bank1", &limits).await.ok();
@@ -306,7 +306,7 @@ async fn limits_quotas_and_what_a_filter_drops_are_set_and_shown() {
             .unwrap(),
     )
     .unwrap();
-    report(
+    submit_report(
         &host,
         Report::Filtered(vec![(id, vec![Filtered::Address([10, 1, 0, 78].into())])]),
     );
@@ -372,7 +372,7 @@ async fn a_tenant_sees_and_changes_only_the_servers_of_its_customer() {
             "{list}"
         );
     }
-    let backup = host.local().get("/api/v1/backups?vps=pbx1").await.ok()["items"][0]["id"].clone();
+    let backup = host.local_client().get("/api/v1/backups?vps=pbx1").await.ok()["items"][0]["id"].clone();
     for path in [
         "vps/pbx1/stop".to_owned(),
         format!("points/{}/restore", backup.as_str().unwrap()),
@@ -414,7 +414,7 @@ async fn a_server_shows_its_limit_and_all_nics_and_the_old_members_mean_the_firs
         .submit_command(CommandBody::RaiseLevel(log_format::event::LevelRaised {
             level: log_format::event::LEVEL,
         }));
-    let local = host.local();
+    let local = host.local_client();
     let path = "/api/v1/vps/pbx1";
     local
         .post(
@@ -461,7 +461,7 @@ async fn a_server_shows_its_limit_and_all_nics_and_the_old_members_mean_the_firs
         .post("/api/v1/schedules/nightly/runs", &json!({}))
         .await
         .ok();
-    work(&host);
+    run_due_steps(&host);
     let tasks = local.get("/api/v1/vps-tasks?vps=pbx1").await.ok();
     assert_eq!(
         tasks["items"][0]["addresses"],
@@ -494,7 +494,7 @@ async fn a_server_shows_its_limit_and_all_nics_and_the_old_members_mean_the_firs
 async fn a_run_under_25_mbps_has_the_warning_and_its_cause() {
     let host = Host::with_customers().await;
     set_up(&host).await;
-    let job = host.local().get("/api/v1/schedules/nightly").await.ok();
+    let job = host.local_client().get("/api/v1/schedules/nightly").await.ok();
     let rate = &job["last_run"]["rate"];
     assert_eq!(
         [&rate["warning"], &rate["cause"]],
@@ -516,7 +516,7 @@ async fn a_run_under_25_mbps_has_the_warning_and_its_cause() {
 async fn the_provider_sees_the_past_of_servers_runs_and_users_and_a_customer_does_not() {
     let host = Host::with_customers().await;
     set_up(&host).await;
-    let local = host.local();
+    let local = host.local_client();
     let tenant = host.user("bo@a.net", "partition-admin", &["bank"]).await;
     host.token(&tenant, json!({})).await;
     host.world.advance(std::time::Duration::from_secs(1));
@@ -623,14 +623,14 @@ async fn the_start_time_is_that_of_the_first_run() {
     let host = Host::with_customers().await;
     set_up(&host).await;
     let late = json!({ "name": "late", "dataset": "vault", "every_minutes": 240, "at": "23:15" });
-    host.local().post("/api/v1/schedules", &late).await.ok();
-    host.local()
+    host.local_client().post("/api/v1/schedules", &late).await.ok();
+    host.local_client()
         .patch("/api/v1/schedules/nightly", &json!({ "at": "22:00" }))
         .await
         .ok();
     for (name, first) in [("late", "T23:15"), ("nightly", "T22:00")] {
         let job = host
-            .local()
+            .local_client()
             .get(&format!("/api/v1/schedules/{name}"))
             .await
             .ok();
@@ -646,14 +646,14 @@ async fn the_start_time_is_that_of_the_first_run() {
 async fn a_name_finds_the_backups_of_the_living_server_of_that_name() {
     let host = Host::with_customers().await;
     set_up(&host).await;
-    let successor = host.local().get("/api/v1/vps/bank1").await.ok()["id"].clone();
+    let successor = host.local_client().get("/api/v1/vps/bank1").await.ok()["id"].clone();
     for (old, new) in [("pbx1", "old"), ("bank1", "pbx1")] {
-        host.local()
+        host.local_client()
             .patch(&format!("/api/v1/vps/{old}"), &json!({ "name": new }))
             .await
             .ok();
     }
-    let found = host.local().get("/api/v1/backups?vps=pbx1").await.ok();
+    let found = host.local_client().get("/api/v1/backups?vps=pbx1").await.ok();
     assert!(
         found["total"] == 1 && found["items"][0]["vps"]["id"] == successor,
         "{found}"
@@ -665,7 +665,7 @@ async fn the_first_copy_is_foretold_from_the_link_and_the_data() {
     let host = Host::with_customers().await;
     set_up(&host).await;
     let link = host
-        .local()
+        .local_client()
         .post(
             "/api/v1/links/measure",
             &json!({ "to": "2", "vps": ["pbx1"] }),
@@ -679,7 +679,7 @@ async fn the_first_copy_is_foretold_from_the_link_and_the_data() {
 async fn the_name_of_a_process_stays_text() {
     let host = Host::with_customers().await;
     set_up(&host).await;
-    let server = host.local().get("/api/v1/vps/pbx1").await.ok();
+    let server = host.local_client().get("/api/v1/vps/pbx1").await.ok();
     assert_eq!(server["load"]["processes"][0]["name"], "\\u001b[2Jinit");
 }
 
@@ -687,7 +687,7 @@ async fn the_name_of_a_process_stays_text() {
 async fn a_client_reads_the_answer_of_an_older_or_a_newer_host() {
     let host = Host::with_customers().await;
     set_up(&host).await;
-    let mut answer = host.local().get("/api/v1/vps/pbx1").await.ok();
+    let mut answer = host.local_client().get("/api/v1/vps/pbx1").await.ok();
     let read = |answer: &serde_json::Value| {
         serde_json::from_value::<ServerWithUsage>(answer.clone()).unwrap()
     };

@@ -89,7 +89,7 @@ fn every_code_is_documented_and_every_reference_resolves() {
 #[tokio::test]
 async fn the_document_is_served_unchanged() {
     let host = Host::start();
-    let answer = host.local().get("/api/v1/openapi.json").await;
+    let answer = host.local_client().get("/api/v1/openapi.json").await;
     assert_eq!((answer.status, answer.json()), (StatusCode::OK, document()));
 }
 
@@ -189,7 +189,7 @@ const READS: [(&str, &str); 86] = [
 #[tokio::test]
 async fn answers_have_exactly_the_documented_members() {
     let host = Host::with_customers().await;
-    super::mail::set_up(&host.local()).await;
+    super::mail::set_up(&host.local_client()).await;
     super::compute::set_up(&host).await;
     host.token(
         &host.user("ana@a.net", "viewer", &[]).await,
@@ -204,23 +204,23 @@ async fn answers_have_exactly_the_documented_members() {
             .post(&format!("/api/v1/lists/{list}"), &listed)
             .await
             .json();
-        check(
+        check_against_schema(
             &document(),
             &document()["components"]["schemas"]["Written"],
             &written,
             "POST /lists",
         );
     }
-    super::feeds::follow(&host).await;
-    super::endpoints::name(&client).await;
-    super::partners::report(&host);
+    super::feeds::subscribe_to_failing_feed(&host).await;
+    super::endpoints::name_office_and_rack(&client).await;
+    super::partners::report_known_sources(&host);
     client.delete("/api/v1/partners/192.0.2.33").await.ok();
     let document = document();
     let applied = client
         .post("/api/v1/license/fetch", &json!({ "key": "D14D7D0E" }))
         .await
         .ok();
-    check(
+    check_against_schema(
         &document,
         &document["components"]["schemas"]["LicenseApplied"],
         &applied,
@@ -228,14 +228,14 @@ async fn answers_have_exactly_the_documented_members() {
     );
     for (path, schema) in READS {
         let answer = client.get(&format!("/api/v1{path}")).await.json();
-        check(
+        check_against_schema(
             &document,
             &document["components"]["schemas"][schema],
             &answer,
             path,
         );
     }
-    let file = client.clone().with("content-type", "text/plain");
+    let file = client.clone().with_header("content-type", "text/plain");
     let imported = file
         .send(
             http::Method::POST,
@@ -243,14 +243,14 @@ async fn answers_have_exactly_the_documented_members() {
             "1.2.3\n192.0.2.7",
         )
         .await;
-    check(
+    check_against_schema(
         &document,
         &document["components"]["schemas"]["Imported"],
         &imported.json(),
         "POST /lists/deny/import",
     );
     let problem = client.get("/api/v1/nothing").await.json();
-    check(
+    check_against_schema(
         &document,
         &document["components"]["schemas"]["Problem"],
         &problem,
@@ -260,7 +260,7 @@ async fn answers_have_exactly_the_documented_members() {
         .post("/api/v1/blocks", &json!({ "address": "192.0.2.9" }))
         .await
         .json();
-    check(
+    check_against_schema(
         &document,
         &document["components"]["schemas"]["Blocked"],
         &written,
@@ -271,7 +271,7 @@ async fn answers_have_exactly_the_documented_members() {
         .post("/api/v1/settings/firewall/preview", &settings)
         .await
         .json();
-    check(
+    check_against_schema(
         &document,
         &document["components"]["schemas"]["Backtested"],
         &preview,
@@ -279,7 +279,7 @@ async fn answers_have_exactly_the_documented_members() {
     );
     let batch = json!({ "items": [{ "address": "192.0.2.10" }, { "address": "192.0.2.11" }] });
     let written = client.post("/api/v1/blocks/batch", &batch).await.json();
-    check(
+    check_against_schema(
         &document,
         &document["components"]["schemas"]["BatchBlocked"],
         &written,
@@ -290,7 +290,7 @@ async fn answers_have_exactly_the_documented_members() {
     assert_eq!(*max_items, json!(projections::decide::MAX_BATCH));
     let several = json!({ "addresses": ["192.0.2.10", "192.0.2.77"] });
     let written = client.post("/api/v1/blocks/remove", &several).await.json();
-    check(
+    check_against_schema(
         &document,
         &document["components"]["schemas"]["Unblocked"],
         &written,
@@ -304,7 +304,7 @@ async fn answers_have_exactly_the_documented_members() {
 /// Validates an answer against the schema of this name.
 pub(super) fn check_answer(schema: &str, answer: &Value) {
     let document = document();
-    check(
+    check_against_schema(
         &document,
         &document["components"]["schemas"][schema],
         answer,
@@ -313,9 +313,9 @@ pub(super) fn check_answer(schema: &str, answer: &Value) {
 }
 
 /// Validates a value against the parts of JSON Schema that the document uses.
-fn check(document: &Value, schema: &Value, value: &Value, at: &str) {
+fn check_against_schema(document: &Value, schema: &Value, value: &Value, at: &str) {
     if let Some(reference) = schema["$ref"].as_str() {
-        return check(
+        return check_against_schema(
             document,
             document.pointer(&reference[1..]).unwrap(),
             value,
@@ -326,10 +326,10 @@ fn check(document: &Value, schema: &Value, value: &Value, at: &str) {
         let chosen = choices
             .iter()
             .find(|choice| (choice["type"] == "null") == value.is_null());
-        return check(document, chosen.unwrap(), value, at);
+        return check_against_schema(document, chosen.unwrap(), value, at);
     }
     assert!(
-        types(schema).any(|name| is_a(value, name)),
+        types(schema).any(|name| has_json_type(value, name)),
         "{at}: {value} is not {}",
         schema["type"]
     );
@@ -341,7 +341,7 @@ fn check(document: &Value, schema: &Value, value: &Value, at: &str) {
     }
     if let (Some(items), Some(values)) = (schema.get("items"), value.as_array()) {
         for value in values.iter() {
-            check(document, items, value, &format!("{at}[]"));
+            check_against_schema(document, items, value, &format!("{at}[]"));
         }
     }
     let (Some(properties), Some(members)) = (schema["properties"].as_object(), value.as_object())
@@ -352,7 +352,7 @@ fn check(document: &Value, schema: &Value, value: &Value, at: &str) {
         let known = properties
             .get(name)
             .unwrap_or_else(|| panic!("{at}: {name} is not documented"));
-        check(document, known, value, &format!("{at}.{name}"));
+        check_against_schema(document, known, value, &format!("{at}.{name}"));
     }
     for name in schema["required"]
         .as_array()
@@ -375,7 +375,7 @@ fn types(schema: &Value) -> impl Iterator<Item = &str> {
     )
 }
 
-fn is_a(value: &Value, name: &str) -> bool {
+fn has_json_type(value: &Value, name: &str) -> bool {
     match name {
         "object" => value.is_object(),
         "array" => value.is_array(),

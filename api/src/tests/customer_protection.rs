@@ -9,7 +9,7 @@ use log_format::event::{
 use projections::decide::CommandBody;
 use serde_json::{Value, json};
 
-use super::compute::{set_up, work};
+use super::compute::{set_up, run_due_steps};
 use super::host::{Client, Host};
 use crate::ports::Reads;
 use crate::routes::{PREFIX, routes};
@@ -37,13 +37,13 @@ async fn start() -> (Host, Client) {
     (host, customer)
 }
 
-fn guess(host: &Host, source: &str, server: &str) {
+fn guess_passwords(host: &Host, source: &str, server: &str) {
     host.world.advance(Duration::from_secs(1));
     let victim = host
         .world
         .views()
         .compute
-        .named(server)
+        .server_named(server)
         .unwrap()
         .profile
         .addresses()
@@ -64,7 +64,7 @@ async fn post(client: &Client, path: &str, form: Value) -> Value {
 }
 
 async fn outcome(host: &Host, customer: &str, address: &str) -> Value {
-    host.local()
+    host.local_client()
         .get(&format!("{PREFIX}/partitions/{customer}/ip/{address}"))
         .await
         .ok()["outcome"]
@@ -73,7 +73,7 @@ async fn outcome(host: &Host, customer: &str, address: &str) -> Value {
 
 /// Gives `shop` something of every kind.
 async fn add_neighbour(host: &Host) {
-    let local = host.local();
+    let local = host.local_client();
     for (path, form) in [
         (
             "vps",
@@ -98,7 +98,7 @@ async fn add_neighbour(host: &Host) {
         ),
     ] {
         post(&local, path, form).await;
-        work(host);
+        run_due_steps(host);
     }
     local
         .put(
@@ -116,8 +116,8 @@ async fn add_neighbour(host: &Host) {
         .ok();
     let neighbour = host.user("al@shop.net", "partition-admin", &["shop"]).await;
     host.token(&neighbour, json!({})).await;
-    guess(host, STRANGER, "shop1");
-    guess(host, STRANGER, "pbx1");
+    guess_passwords(host, STRANGER, "shop1");
+    guess_passwords(host, STRANGER, "pbx1");
     post(
         &neighbour,
         "partitions/shop/blocks/remove",
@@ -134,7 +134,7 @@ async fn add_neighbour(host: &Host) {
 }
 
 /// Every path that can be read, with the caller's own objects or with the neighbour's.
-fn readable(customer: &str, server: &str, address: &str) -> Vec<String> {
+fn readable_paths(customer: &str, server: &str, address: &str) -> Vec<String> {
     let reads = routes().filter(|route| {
         route.method.is_safe() && !["/openapi.json", "/events"].contains(&route.path)
     });
@@ -165,7 +165,7 @@ fn without_volatile_members(mut value: Value) -> Value {
 
 async fn all_answers(customer: &Client) -> BTreeMap<String, Value> {
     let mut answers = BTreeMap::new();
-    for path in readable("bank", "bank1", OFFICE) {
+    for path in readable_paths("bank", "bank1", OFFICE) {
         let body = customer.get(&path).await.body;
         answers.insert(
             path,
@@ -178,11 +178,11 @@ async fn all_answers(customer: &Client) -> BTreeMap<String, Value> {
 #[tokio::test]
 async fn no_route_shows_a_customer_anything_of_a_neighbour() {
     let (host, customer) = start().await;
-    host.local()
+    host.local_client()
         .patch("/api/v1/networks/LAN", &json!({ "offered_to": ["bank"] }))
         .await
         .ok();
-    guess(&host, OFFICE, "bank1");
+    guess_passwords(&host, OFFICE, "bank1");
     let before = all_answers(&customer).await;
     assert_eq!(before["/api/v1/attacks"]["total"], 1);
     add_neighbour(&host).await;
@@ -219,8 +219,8 @@ async fn no_route_shows_a_customer_anything_of_a_neighbour() {
     ];
     let token = host.token(&customer, json!({})).await;
     for path in [
-        readable("bank", "bank1", OFFICE),
-        readable("shop", "shop1", STRANGER),
+        readable_paths("bank", "bank1", OFFICE),
+        readable_paths("shop", "shop1", STRANGER),
     ]
     .concat()
     {
@@ -265,7 +265,7 @@ async fn no_route_shows_a_customer_anything_of_a_neighbour() {
 async fn an_unblock_holds_for_one_customer_and_yields_to_the_provider_and_to_new_guesses() {
     let (host, customer) = start().await;
     let unblock = json!({ "addresses": [OFFICE] });
-    guess(&host, OFFICE, "bank1");
+    guess_passwords(&host, OFFICE, "bank1");
     let blocks = customer.get("/api/v1/partitions/bank/blocks").await.ok();
     assert_eq!(
         (
@@ -282,12 +282,12 @@ async fn an_unblock_holds_for_one_customer_and_yields_to_the_provider_and_to_new
         ],
         ["unblocked", "blocked"]
     );
-    let explained = host.local().get(&format!("/api/v1/ip/{OFFICE}")).await.ok();
+    let explained = host.local_client().get(&format!("/api/v1/ip/{OFFICE}")).await.ok();
     assert_eq!(explained["partitions"][0]["outcome"], "unblocked");
 
-    guess(&host, OFFICE, "pbx1");
+    guess_passwords(&host, OFFICE, "pbx1");
     assert_eq!(outcome(&host, "bank", OFFICE).await, "unblocked");
-    guess(&host, OFFICE, "bank1");
+    guess_passwords(&host, OFFICE, "bank1");
     assert_eq!(outcome(&host, "bank", OFFICE).await, "blocked");
 
     post(
@@ -298,7 +298,7 @@ async fn an_unblock_holds_for_one_customer_and_yields_to_the_provider_and_to_new
     .await;
     assert_eq!(outcome(&host, "bank", OFFICE).await, "allowed");
     post(
-        &host.local(),
+        &host.local_client(),
         "lists/deny",
         json!({ "items": [{ "network": OFFICE }] }),
     )
@@ -347,8 +347,8 @@ async fn own_lists_have_bounds_and_ends_and_an_allowed_address_is_not_blocked() 
         json!({ "networks": ["203.0.113.9"] }),
     )
     .await;
-    guess(&host, OFFICE, "bank1");
-    assert_eq!(host.local().get("/api/v1/blocks").await.ok()["total"], 0);
+    guess_passwords(&host, OFFICE, "bank1");
+    assert_eq!(host.local_client().get("/api/v1/blocks").await.ok()["total"], 0);
     assert_eq!(outcome(&host, "bank", "203.0.113.9").await, "denied");
     assert_eq!(outcome(&host, "shop", "203.0.113.9").await, "open");
     host.world.advance(Duration::from_secs(600));
@@ -377,7 +377,7 @@ async fn own_lists_have_bounds_and_ends_and_an_allowed_address_is_not_blocked() 
 #[tokio::test]
 async fn a_server_takes_its_copies_to_another_customer_and_leaves_its_attacks() {
     let (host, customer) = start().await;
-    guess(&host, OFFICE, "bank1");
+    guess_passwords(&host, OFFICE, "bank1");
     host.world.advance(Duration::from_secs(1));
     let successor = host.user("al@shop.net", "viewer", &["shop"]).await;
     let moved = json!({ "partition": "shop" });
@@ -388,7 +388,7 @@ async fn a_server_takes_its_copies_to_another_customer_and_leaves_its_attacks() 
             .status
             .is_client_error()
     );
-    host.local().patch("/api/v1/vps/bank1", &moved).await.ok();
+    host.local_client().patch("/api/v1/vps/bank1", &moved).await.ok();
     for (list, totals) in [("vps", [0, 1]), ("backups", [0, 1]), ("attacks", [0, 0])] {
         let path = format!("/api/v1/{list}");
         assert_eq!(
@@ -400,14 +400,14 @@ async fn a_server_takes_its_copies_to_another_customer_and_leaves_its_attacks() 
             "{list}"
         );
     }
-    guess(&host, STRANGER, "bank1");
+    guess_passwords(&host, STRANGER, "bank1");
     assert_eq!(successor.get("/api/v1/attacks").await.ok()["total"], 1);
 }
 
 #[tokio::test]
 async fn a_customer_is_mailed_about_own_systems_only() {
     let (host, customer) = start().await;
-    super::mail::set_up(&host.local()).await;
+    super::mail::set_up(&host.local_client()).await;
     customer
         .put(
             "/api/v1/me/notifications",
@@ -416,7 +416,7 @@ async fn a_customer_is_mailed_about_own_systems_only() {
         .await
         .ok();
     let mails = async || {
-        host.local()
+        host.local_client()
             .get("/api/v1/outbox")
             .await
             .body
@@ -424,10 +424,10 @@ async fn a_customer_is_mailed_about_own_systems_only() {
             .count()
     };
     let before = mails().await;
-    guess(&host, STRANGER, "pbx1");
+    guess_passwords(&host, STRANGER, "pbx1");
     assert_eq!(mails().await, before);
     for number in 1..=9 {
-        guess(&host, &format!("203.0.{number}.7"), "bank1");
+        guess_passwords(&host, &format!("203.0.{number}.7"), "bank1");
     }
     assert_eq!(mails().await, before + 5);
 }
@@ -440,7 +440,7 @@ async fn a_customer_sees_the_forgotten_lines_and_the_blocks_at_its_own_systems_o
             .world
             .views()
             .compute
-            .named(server)
+            .server_named(server)
             .unwrap()
             .profile
             .addresses()
@@ -477,7 +477,7 @@ async fn a_customer_sees_the_forgotten_lines_and_the_blocks_at_its_own_systems_o
         host.world.observe(CommandBody::Observe(
             KnownSourcesSeen { pairs: vec![pair] }.into(),
         ));
-        guess(&host, OFFICE, server);
+        guess_passwords(&host, OFFICE, server);
     }
     let lines = customer
         .get("/api/v1/partitions/bank/forgotten-lines")
@@ -492,7 +492,7 @@ async fn a_customer_sees_the_forgotten_lines_and_the_blocks_at_its_own_systems_o
         (&blocks["total"], &blocks["items"][0]["system"]),
         (&json!(1), &lines["items"][0]["system"])
     );
-    let all = host.local().get("/api/v1/blocks").await.ok();
+    let all = host.local_client().get("/api/v1/blocks").await.ok();
     assert_eq!(
         (&all["total"], &all["items"][0]["scope"]),
         (&json!(2), &json!("around-phones"))

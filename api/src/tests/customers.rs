@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::compute::{set_up, work};
+use super::compute::{set_up, run_due_steps};
 use super::host::Host;
 use super::people::PASSWORD;
 
@@ -13,7 +13,7 @@ async fn start() -> Host {
 }
 
 async fn read(host: &Host, path: &str) -> Value {
-    host.local().get(&format!("/api/v1/{path}")).await.ok()
+    host.local_client().get(&format!("/api/v1/{path}")).await.ok()
 }
 
 #[tokio::test]
@@ -25,7 +25,7 @@ async fn a_new_customer_is_made_whole_or_not_at_all_and_once() {
         json!({ "name": "Acme", "quota": { "servers": 2 }, "admin": admin, "server": server })
     };
     let refused = host
-        .local()
+        .local_client()
         .post("/api/v1/partitions", &order("astrisk"))
         .await;
     assert!(
@@ -42,7 +42,7 @@ async fn a_new_customer_is_made_whole_or_not_at_all_and_once() {
         .contains("acme")
     );
 
-    let script = host.local().with("idempotency-key", "order-1042");
+    let script = host.local_client().with_header("idempotency-key", "order-1042");
     let answer = script.post("/api/v1/partitions", &order("asterisk")).await;
     assert_eq!(answer.header("location"), "/api/v1/partitions/acme");
     let added = answer.ok();
@@ -69,13 +69,13 @@ async fn a_new_customer_is_made_whole_or_not_at_all_and_once() {
     assert_eq!(read(&host, "vps?partition=acme").await["total"], 1);
     assert_eq!(read(&host, "partitions/acme").await["quota"]["servers"], 2);
 
-    work(&host);
-    host.local()
+    run_due_steps(&host);
+    host.local_client()
         .delete("/api/v1/partitions/acme?contents=true")
         .await
         .ok();
     for _ in 0..12 {
-        work(&host);
+        run_due_steps(&host);
     }
     script.post("/api/v1/partitions", &order("asterisk")).await;
     assert!(
@@ -96,7 +96,7 @@ async fn a_customer_uses_only_a_network_that_is_offered() {
             .status
             .is_client_error()
     );
-    host.local()
+    host.local_client()
         .patch("/api/v1/networks/LAN", &json!({ "offered_to": ["all"] }))
         .await
         .ok();
@@ -114,7 +114,7 @@ async fn a_customer_uses_only_a_network_that_is_offered() {
     );
     let answer = customer.post("/api/v1/vps", &form).await;
     assert_eq!(answer.ok()["state"], "running");
-    work(&host);
+    run_due_steps(&host);
     assert_eq!(
         customer.get(answer.header("location")).await.ok()["state"],
         "completed"
@@ -125,7 +125,7 @@ async fn a_customer_uses_only_a_network_that_is_offered() {
 #[tokio::test]
 async fn a_suspension_shuts_out_users_and_tokens_and_resuming_starts_what_ran() {
     let host = start().await;
-    let local = host.local();
+    let local = host.local_client();
     local
         .post(
             "/api/v1/vps",
@@ -133,7 +133,7 @@ async fn a_suspension_shuts_out_users_and_tokens_and_resuming_starts_what_ran() 
         )
         .await
         .ok();
-    work(&host);
+    run_due_steps(&host);
     let customer = host.user("bo@bank.net", "partition-admin", &["bank"]).await;
     let user_of_both = host.user("it@a.net", "viewer", &["bank", "shop"]).await;
     let token = host.token(&customer, json!({})).await;
@@ -141,7 +141,7 @@ async fn a_suspension_shuts_out_users_and_tokens_and_resuming_starts_what_ran() 
         ["bank1", "spare"].map(|name| {
             crate::ports::Reads::views(&*host.world)
                 .compute
-                .named(name)
+                .server_named(name)
                 .unwrap()
                 .is_on
         })
@@ -188,7 +188,7 @@ async fn a_suspension_shuts_out_users_and_tokens_and_resuming_starts_what_ran() 
 #[tokio::test]
 async fn a_removal_takes_what_it_has_named_and_can_be_undone_unless_it_purges() {
     let host = start().await;
-    let local = host.local();
+    let local = host.local_client();
     host.user("bo@bank.net", "partition-admin", &["bank"]).await;
     host.user("it@a.net", "viewer", &["bank", "shop"]).await;
     let network = json!({ "name": "own", "range": "10.2.0.0/24", "partition": "bank" });
@@ -213,7 +213,7 @@ async fn a_removal_takes_what_it_has_named_and_can_be_undone_unless_it_purges() 
     );
     // Each report of a host moves the removal on by one step.
     for _ in 0..12 {
-        work(&host);
+        run_due_steps(&host);
     }
     assert_eq!(local.get("/api/v1/partitions/bank").await.status, 404);
     assert_eq!(
@@ -226,7 +226,7 @@ async fn a_removal_takes_what_it_has_named_and_can_be_undone_unless_it_purges() 
         .await
         .ok();
     for _ in 0..12 {
-        work(&host);
+        run_due_steps(&host);
     }
     assert_eq!(read(&host, "partitions/bank").await["contents"], contents);
 
@@ -235,7 +235,7 @@ async fn a_removal_takes_what_it_has_named_and_can_be_undone_unless_it_purges() 
         .await
         .ok();
     for _ in 0..12 {
-        work(&host);
+        run_due_steps(&host);
     }
     for list in ["deleted-vps", "removed-partitions"] {
         assert_eq!(read(&host, list).await["total"], 0, "{list}");
@@ -255,7 +255,7 @@ async fn a_customer_sees_and_brings_back_only_his_own_deleted_servers() {
     let owner = host.user("bo@bank.net", "partition-admin", &["bank"]).await;
     let other = host.user("al@shop.net", "partition-admin", &["shop"]).await;
     let started = owner.delete("/api/v1/vps/bank1").await;
-    work(&host);
+    run_due_steps(&host);
     let deleted_server = owner.get("/api/v1/deleted-vps").await.ok()["items"][0].take();
     assert_eq!(
         owner.get(started.header("location")).await.ok()["kept_until"],
@@ -272,7 +272,7 @@ async fn a_customer_sees_and_brings_back_only_his_own_deleted_servers() {
     assert_eq!(other.delete("/api/v1/deleted-vps/bank1").await.status, 404);
 
     let set_quota = async |servers: u32| {
-        host.local()
+        host.local_client()
             .patch("/api/v1/partitions/bank", &json!({ "servers": servers }))
             .await
             .ok();
@@ -293,7 +293,7 @@ async fn a_customer_sees_and_brings_back_only_his_own_deleted_servers() {
         )
         .await
         .ok();
-    work(&host);
+    run_due_steps(&host);
     assert_eq!(
         owner.get("/api/v1/vps/back").await.ok()["id"],
         deleted_server["id"]

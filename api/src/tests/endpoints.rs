@@ -12,7 +12,7 @@ const OFFICE: &str = "/api/v1/endpoints/10.1.35.18";
 const RACK: &str = "/api/v1/endpoints/10.1.35.0%2F24";
 
 /// Names the attacked system of [`super::world::World::attack`], and the network around it.
-pub(super) async fn name(client: &Client) {
+pub(super) async fn name_office_and_rack(client: &Client) {
     for (path, name, customer) in [(OFFICE, " Office ", "City Bank"), (RACK, "=Rack 35", "")] {
         let named = client
             .put(path, &json!({ "name": name, "customer": customer }))
@@ -31,7 +31,7 @@ async fn items(client: &Client, path: &str) -> Vec<Value> {
 async fn systems_can_be_named_found_renamed_and_unnamed() {
     let host = Host::start();
     let client = host.signed_in().await;
-    name(&client).await;
+    name_office_and_rack(&client).await;
     host.world.advance(Duration::from_secs(1)); // No entry is of the future.
     let index = host.world.applied().get();
     let mut rack = items(&client, "endpoints").await.remove(0);
@@ -132,7 +132,7 @@ async fn an_attack_has_the_name_of_its_victim_wherever_it_is_shown() {
     };
     let unnamed = items(&client, "attacks").await;
     assert_eq!(victim_labels(&unnamed[0]), (Value::Null, Value::Null));
-    name(&client).await;
+    name_office_and_rack(&client).await;
 
     let office = (json!("Office"), json!("City Bank"));
     assert_eq!(victim_labels(&items(&client, "attacks").await[0]), office);
@@ -178,7 +178,7 @@ async fn attacks_are_counted_and_searched_by_name_and_customer() {
         [json!({ "customer": null, "attacks": 2 })],
         "no system has a name yet"
     );
-    name(&client).await;
+    name_office_and_rack(&client).await;
     assert_eq!(
         items(&client, "stats/endpoints").await,
         [

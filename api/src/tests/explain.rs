@@ -16,7 +16,7 @@ use super::host::Host;
 use super::world::REGISTERED;
 
 async fn explained(host: &Host, address: &str) -> Value {
-    let answer = host.local().get(&format!("/api/v1/ip/{address}")).await;
+    let answer = host.local_client().get(&format!("/api/v1/ip/{address}")).await;
     assert_eq!(answer.status, StatusCode::OK);
     answer.json()
 }
@@ -152,18 +152,18 @@ async fn a_spoofing_note_is_shown() {
 async fn invalid_addresses_and_ports_are_refused() {
     let host = Host::start();
     assert_eq!(
-        host.local().get("/api/v1/ip/nobody").await.code(),
+        host.local_client().get("/api/v1/ip/nobody").await.code(),
         "invalid_field"
     );
     assert_eq!(
-        host.local()
+        host.local_client()
             .get("/api/v1/ip/192.0.2.1?port=70000")
             .await
             .code(),
         "invalid_parameter"
     );
     assert_eq!(
-        host.local().get("/api/v1/ip/192.0.2.1?when=1").await.code(),
+        host.local_client().get("/api/v1/ip/192.0.2.1?when=1").await.code(),
         "invalid_parameter"
     );
 }
@@ -171,13 +171,13 @@ async fn invalid_addresses_and_ports_are_refused() {
 #[tokio::test]
 async fn a_restarted_host_catches_up_first_or_says_how_far_it_is_behind() {
     let host = Host::start();
-    host.world.lack(12, false);
+    host.world.fall_behind(12, false);
     for path in [
         "/api/v1/ip/203.0.113.7",
         "/api/v1/blocks",
         "/api/v1/settings/firewall",
     ] {
-        let answer = host.local().get(path).await;
+        let answer = host.local_client().get(path).await;
         assert_eq!(
             (answer.status, answer.header("x-behind")),
             (StatusCode::OK, "12"),
@@ -190,7 +190,7 @@ async fn a_restarted_host_catches_up_first_or_says_how_far_it_is_behind() {
         };
         assert_eq!(answer.json()["behind"]["entries"], expected, "{path}");
     }
-    host.world.lack(12, true);
+    host.world.fall_behind(12, true);
     let answer = explained(&host, "203.0.113.7").await;
     assert_eq!(
         answer["behind"],
@@ -198,7 +198,7 @@ async fn a_restarted_host_catches_up_first_or_says_how_far_it_is_behind() {
         "the read waited for the rest"
     );
     assert_eq!(
-        host.local().get("/api/v1/blocks").await.header("x-behind"),
+        host.local_client().get("/api/v1/blocks").await.header("x-behind"),
         ""
     );
 }
@@ -207,23 +207,23 @@ async fn a_restarted_host_catches_up_first_or_says_how_far_it_is_behind() {
 async fn a_host_that_lost_its_leader_is_behind_until_it_has_caught_up() {
     let host = Host::start();
     assert_eq!(
-        host.local().get("/api/v1/blocks").await.header("x-behind"),
+        host.local_client().get("/api/v1/blocks").await.header("x-behind"),
         ""
     );
-    host.world.hear_leader(Duration::from_secs(9));
+    host.world.set_staleness(Duration::from_secs(9));
     assert_eq!(
-        host.local().get("/api/v1/blocks").await.header("x-behind"),
+        host.local_client().get("/api/v1/blocks").await.header("x-behind"),
         "unknown"
     );
-    host.world.hear_leader(Duration::ZERO);
-    host.world.lack(12, false);
+    host.world.set_staleness(Duration::ZERO);
+    host.world.fall_behind(12, false);
     assert_eq!(
-        host.local().get("/api/v1/blocks").await.header("x-behind"),
+        host.local_client().get("/api/v1/blocks").await.header("x-behind"),
         "12"
     );
-    host.world.lack(12, true);
+    host.world.fall_behind(12, true);
     assert_eq!(
-        host.local().get("/api/v1/blocks").await.header("x-behind"),
+        host.local_client().get("/api/v1/blocks").await.header("x-behind"),
         ""
     );
 }

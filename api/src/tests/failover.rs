@@ -21,7 +21,7 @@ use crate::ports::Reads;
 pub(super) const A: HostId = HostId::new(1);
 pub(super) const B: HostId = HostId::new(2);
 const MAX_STEPS: usize = 500;
-const UNPLUGS: LeasePolicy = LeasePolicy {
+const UNPLUGGING_POLICY: LeasePolicy = LeasePolicy {
     seconds: 20,
     unplugs: true,
     absence: None,
@@ -48,7 +48,7 @@ impl FailoverFixture {
                     lease_seconds: 20,
                 },
             );
-            fixture.set_policy(host, UNPLUGS);
+            fixture.set_policy(host, UNPLUGGING_POLICY);
         }
         let server = |name: &str, priority: u32| json!({ "name": name, "host": "pbx-b", "priority": priority });
         let job = |name: &str, servers: Value, failover: &str| json!({ "name": name, "to": "pbx-a", "every_minutes": 1_440, "vps": servers, "failover": failover });
@@ -74,7 +74,7 @@ impl FailoverFixture {
             ("schedules/daily/runs", json!({})),
         ] {
             fixture.post(path, form).await;
-            fixture.work();
+            fixture.run_due_steps();
         }
         fixture
     }
@@ -97,7 +97,7 @@ impl FailoverFixture {
     }
 
     /// The hosts that answer do every step that is due, but end no wait for calls.
-    pub(super) fn work(&self) {
+    pub(super) fn run_due_steps(&self) {
         for _ in 0..MAX_STEPS {
             let task_count = || self.host.world.views().compute.tasks().count();
             let before = task_count();
@@ -153,7 +153,7 @@ impl FailoverFixture {
             let compute = &self.host.world.views().compute;
             let task = compute
                 .open_tasks()
-                .find(|task| task.server() == compute.named(name).map(|server| server.id))
+                .find(|task| task.server() == compute.server_named(name).map(|server| server.id))
                 .unwrap();
             (task.host(), task.id, task.step().unwrap())
         };
@@ -181,13 +181,13 @@ impl FailoverFixture {
     }
 
     fn fail_over(&self, name: &str) {
-        let id = self.host.world.views().compute.named(name).unwrap().id;
+        let id = self.host.world.views().compute.server_named(name).unwrap().id;
         self.report(A, Report::FailOver(id));
     }
 
     /// The leader finds that the leases have ended, and the takeovers complete.
     fn end_leases(&self) {
-        self.work();
+        self.run_due_steps();
         let waiting = Vec::from_iter(
             self.host
                 .world
@@ -199,16 +199,16 @@ impl FailoverFixture {
         for task in waiting {
             self.report(A, Report::Lapsed(task));
         }
-        self.work();
+        self.run_due_steps();
     }
 
     /// After some seconds, the leader records the alerts. Returns the number of mails so far.
-    pub(super) fn look(&mut self, seconds: u64) -> usize {
+    pub(super) fn advance_and_count_mails(&mut self, seconds: u64) -> usize {
         let world = &self.host.world;
         world.advance(Duration::from_secs(seconds));
         let cluster = world.cluster();
         let now = world.now();
-        let findings = projections::alerts::findings(&world.views(), &cluster, now);
+        let findings = projections::alerts::shared_findings(&world.views(), &cluster, now);
         let changes = self
             .tracker
             .changes(&findings, &world.views().mail.alerts, now);
@@ -230,21 +230,21 @@ impl FailoverFixture {
     }
 
     pub(super) async fn get(&self, path: &str) -> Value {
-        self.host.local().get(&format!("/api/v1/{path}")).await.ok()
+        self.host.local_client().get(&format!("/api/v1/{path}")).await.ok()
     }
 
     pub(super) async fn post(&self, path: &str, form: Value) -> Value {
         self.host
-            .local()
+            .local_client()
             .post(&format!("/api/v1/{path}"), &form)
             .await
             .ok()
     }
 
-    pub(super) async fn refusal(&self, path: &str, form: Value) -> String {
+    pub(super) async fn refusal_detail(&self, path: &str, form: Value) -> String {
         let answer = self
             .host
-            .local()
+            .local_client()
             .post(&format!("/api/v1/{path}"), &form)
             .await;
         assert!(answer.status.is_client_error(), "{path}: {}", answer.body);
@@ -260,7 +260,7 @@ impl FailoverFixture {
     }
 
     pub(super) async fn alert(&self, kind: &str) -> Value {
-        alert_for(&self.host.local(), kind).await
+        alert_for(&self.host.local_client(), kind).await
     }
 }
 
@@ -295,7 +295,7 @@ async fn a_job_keeps_its_failover_settings_until_they_are_changed() {
     let change = async |form: Value| {
         fixture
             .host
-            .local()
+            .local_client()
             .patch("/api/v1/schedules/fast", &form)
             .await
             .ok();
@@ -332,7 +332,7 @@ async fn a_job_keeps_its_failover_settings_until_they_are_changed() {
     ] {
         form["name"] = json!("new");
         form["every_minutes"] = json!(60);
-        let refusal = fixture.refusal("schedules", form).await;
+        let refusal = fixture.refusal_detail("schedules", form).await;
         assert!(refusal.contains(expected), "{refusal}");
     }
 }
@@ -342,7 +342,7 @@ async fn a_customer_may_lower_a_priority_but_not_raise_it() {
     let fixture = FailoverFixture::start().await;
     fixture
         .host
-        .local()
+        .local_client()
         .patch("/api/v1/vps/bank2", &json!({ "priority": 7 }))
         .await
         .ok();
@@ -387,7 +387,7 @@ async fn a_task_that_waits_for_calls_shows_them_and_whether_its_deadline_came_fi
     );
     fixture.end_step("slow", Ok(Output::Done));
     fixture.host.world.advance(Duration::from_secs(61));
-    fixture.work();
+    fixture.run_due_steps();
     for (started, is_overdue) in [(counted, true), (unknown, false)] {
         let task = fixture.task(&started).await;
         assert_eq!(
@@ -397,27 +397,27 @@ async fn a_task_that_waits_for_calls_shows_them_and_whether_its_deadline_came_fi
     }
     let stopped = fixture
         .host
-        .local()
+        .local_client()
         .post("/api/v1/vps/off/stop", &json!({ "when_idle": true }))
         .await;
     assert_eq!(stopped.status, StatusCode::OK);
     let needless = json!({ "when_idle": false, "deadline_seconds": 5 });
     assert!(
         fixture
-            .refusal("vps/slow/restart", needless)
+            .refusal_detail("vps/slow/restart", needless)
             .await
             .contains("when_idle")
     );
     let late = json!({ "to": "pbx-a", "when_idle": true, "deadline_seconds": 90_000 });
     assert!(
         fixture
-            .refusal("vps/slow/move", late)
+            .refusal_detail("vps/slow/move", late)
             .await
             .contains("86400")
     );
     let without_body = fixture
         .host
-        .local()
+        .local_client()
         .send(Method::POST, "/api/v1/vps/slow/restart", "")
         .await;
     assert_eq!(without_body.status, StatusCode::ACCEPTED);
@@ -432,10 +432,10 @@ async fn a_restart_and_a_move_of_a_server_that_never_has_a_gap_wait_for_half_an_
     ] {
         let fixture = FailoverFixture::start().await;
         let waiting = fixture.post(path, form.clone()).await;
-        fixture.work();
+        fixture.run_due_steps();
         assert_eq!(fixture.task(&waiting).await["idle"]["calls"], 2, "{path}");
         fixture.host.world.advance(Duration::from_secs(1_801));
-        fixture.work();
+        fixture.run_due_steps();
         let task = fixture.task(&waiting).await;
         assert_eq!(
             json!([task["state"], task["overdue"]]),
@@ -446,7 +446,7 @@ async fn a_restart_and_a_move_of_a_server_that_never_has_a_gap_wait_for_half_an_
         let fixture = FailoverFixture::start().await;
         form["when_idle"] = json!(false);
         let at_once = fixture.post(path, form).await;
-        fixture.work();
+        fixture.run_due_steps();
         assert_eq!(fixture.task(&at_once).await["state"], "completed", "{path}");
     }
 }
@@ -458,13 +458,13 @@ async fn a_whole_host_is_taken_over_by_priority_and_failed_back() {
     fixture.fail_over("busy");
     assert!(
         fixture
-            .refusal("hosts/pbx-b/takeover", json!({ "to": "pbx-b" }))
+            .refusal_detail("hosts/pbx-b/takeover", json!({ "to": "pbx-b" }))
             .await
             .contains("another one")
     );
     assert!(
         fixture
-            .refusal("hosts/nowhere/takeover", json!({}))
+            .refusal_detail("hosts/nowhere/takeover", json!({}))
             .await
             .contains("'nowhere' is no host")
     );
@@ -572,9 +572,9 @@ async fn a_drain_shows_the_calls_that_it_waits_for_and_alerts_if_a_move_fails() 
         "busy",
         Err(Problem::new(ProblemCode::Invalid, "no such bridge")),
     );
-    fixture.work();
-    fixture.look(0);
-    fixture.look(30);
+    fixture.run_due_steps();
+    fixture.advance_and_count_mails(0);
+    fixture.advance_and_count_mails(30);
     let stuck = fixture.alert("drain-stuck").await;
     assert!(
         text(&stuck["text"]).contains("busy (its move failed: host pbx-a cannot run busy"),
@@ -582,9 +582,9 @@ async fn a_drain_shows_the_calls_that_it_waits_for_and_alerts_if_a_move_fails() 
     );
 
     fixture.post("hosts/pbx-b/drain", json!({})).await;
-    fixture.work();
+    fixture.run_due_steps();
     fixture.end_step("slow", Ok(Output::Done));
-    fixture.work();
+    fixture.run_due_steps();
     let host_servers = fixture.get("hosts/pbx-b/servers").await;
     check_answer("HostServers", &host_servers);
     let row = |row: &Value| json!([row["name"], row["state"], row["to"], row["calls"]]);
@@ -612,13 +612,13 @@ async fn a_drain_shows_the_calls_that_it_waits_for_and_alerts_if_a_move_fails() 
 #[tokio::test]
 async fn one_mail_says_what_becomes_of_each_server_of_a_dead_host() {
     let mut fixture = FailoverFixture::start().await;
-    fixture.look(0);
-    fixture.look(60);
-    super::mail::set_up(&fixture.host.local()).await;
+    fixture.advance_and_count_mails(0);
+    fixture.advance_and_count_mails(60);
+    super::mail::set_up(&fixture.host.local_client()).await;
     fixture.post("schedules/fast/runs", json!({})).await;
     fixture.report(A, Report::Due);
     fixture.lose_host(30);
-    assert_eq!(fixture.look(0), 1);
+    assert_eq!(fixture.advance_and_count_mails(0), 1);
     let alert = fixture.alert("host-inactive").await;
     let fates = "pbx-b does not answer: busy (recovery point 1 min 29 s old), bank2 (recovery point 1 min 29 s old) \
                  fail over to pbx-a automatically; slow (recovery point 1 min 29 s old) waits for a manual takeover; \
@@ -641,13 +641,13 @@ async fn one_mail_says_what_becomes_of_each_server_of_a_dead_host() {
         "{alert}"
     );
 
-    let mails = fixture.look(2);
+    let mails = fixture.advance_and_count_mails(2);
     for name in ["busy", "bank2"] {
         fixture.fail_over(name);
     }
     fixture.end_leases();
     assert_eq!(
-        [2, 100, 100, 3_600].map(|seconds| fixture.look(seconds)),
+        [2, 100, 100, 3_600].map(|seconds| fixture.advance_and_count_mails(seconds)),
         [mails; 4]
     );
     let alert = fixture.alert("host-inactive").await;
@@ -666,15 +666,15 @@ async fn a_failover_that_is_held_says_why_in_the_same_mail() {
     let mut fixture = FailoverFixture::start().await;
     fixture
         .host
-        .local()
+        .local_client()
         .patch("/api/v1/schedules/fast", &json!({ "max_age_seconds": 60 }))
         .await
         .ok();
-    fixture.look(0);
-    fixture.look(60);
-    super::mail::set_up(&fixture.host.local()).await;
+    fixture.advance_and_count_mails(0);
+    fixture.advance_and_count_mails(60);
+    super::mail::set_up(&fixture.host.local_client()).await;
     fixture.lose_host(600);
-    assert_eq!([fixture.look(0), fixture.look(2)], [1, 1]);
+    assert_eq!([fixture.advance_and_count_mails(0), fixture.advance_and_count_mails(2)], [1, 1]);
     let alert = fixture.alert("failover-held").await;
     assert!(
         text(&alert["text"]).contains("busy, bank2 (its recovery point was 10 min"),
@@ -687,7 +687,7 @@ async fn a_failover_that_is_held_says_why_in_the_same_mail() {
 
     fixture
         .host
-        .local()
+        .local_client()
         .patch(
             "/api/v1/schedules/fast",
             &json!({ "max_age_seconds": null }),
@@ -722,7 +722,7 @@ async fn a_host_that_has_stopped_in_order_shows_its_long_lease_everywhere() {
         B,
         LeasePolicy {
             absence: Some(LeaseAbsence::Stopped(3_600)),
-            ..UNPLUGS
+            ..UNPLUGGING_POLICY
         },
     );
     fixture.lose_host(0);
@@ -760,8 +760,8 @@ async fn the_alert_about_an_engine_service_outlasts_the_failover_of_its_servers(
             lease_seconds: 20,
         },
     );
-    fixture.look(0);
-    fixture.look(20);
+    fixture.advance_and_count_mails(0);
+    fixture.advance_and_count_mails(20);
     let alert = fixture.alert("engines-down").await;
     assert!(
         text(&alert["text"]).contains("so its replicated servers are self-fenced: busy"),

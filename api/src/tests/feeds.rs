@@ -8,16 +8,16 @@ use log_format::event::{
     RuleMode, Sealed, SharedFile, Text, UrlSealed,
 };
 use log_format::ids::SecretId;
-use projections::decide::{CommandBody, Expiry, ListItem, clear_url, keys_of_urls};
+use projections::decide::{CommandBody, Expiry, ListItem, first_unsealed_url, keys_of_urls};
 use serde_json::json;
 
 use super::host::{Answer, Host};
 use crate::ports::Reads;
 
 /// Subscribes to a feed whose first download succeeds and whose next one fails.
-pub(super) async fn follow(host: &Host) {
+pub(super) async fn subscribe_to_failing_feed(host: &Host) {
     let wanted = json!({ "name": "neighbours", "url": "https://a.example/list" });
-    let answer = host.local().post("/api/v1/feeds", &wanted).await;
+    let answer = host.local_client().post("/api/v1/feeds", &wanted).await;
     assert_eq!(answer.status, StatusCode::CREATED, "{}", answer.body);
     let feed = Text::new(b"neighbours");
     let file = SharedFile {
@@ -43,8 +43,8 @@ pub(super) async fn follow(host: &Host) {
 #[tokio::test]
 async fn a_feed_can_be_followed_refreshed_and_removed() {
     let host = Host::start();
-    follow(&host).await;
-    let client = host.local();
+    subscribe_to_failing_feed(&host).await;
+    let client = host.local_client();
     let feeds = client.get("/api/v1/feeds").await.json();
     let feed = &feeds["items"][0];
     assert_eq!(
@@ -113,12 +113,12 @@ const CHAT: &str = "https://chat.example.net/hooks/T0KEN";
 const SHORTENED: &str = "https://chat.example.net/***";
 
 async fn set_webhook(host: &Host, url: &str) -> Answer {
-    host.local()
+    host.local_client()
         .patch("/api/v1/settings/firewall", &json!({ "webhook": url }))
         .await
 }
 
-fn keys(host: &Host) -> BTreeSet<SecretId> {
+fn sealed_url_keys(host: &Host) -> BTreeSet<SecretId> {
     let views = host.world.views();
     keys_of_urls(views.settings.current(), &views.feeds)
 }
@@ -126,7 +126,7 @@ fn keys(host: &Host) -> BTreeSet<SecretId> {
 #[tokio::test]
 async fn a_new_url_is_sealed_and_stays_until_another_is_given() {
     let host = Host::start();
-    let client = host.local();
+    let client = host.local_client();
     let feed = |url: &str| json!({ "name": "drop", "url": url });
     set_webhook(&host, CHAT).await.ok();
     let webhook_entry = host.world.last_entry();
@@ -139,7 +139,7 @@ async fn a_new_url_is_sealed_and_stays_until_another_is_given() {
             "{text}"
         );
     }
-    let first = keys(&host);
+    let first = sealed_url_keys(&host);
     assert_eq!(first.len(), 2);
 
     for same in [CHAT, SHORTENED] {
@@ -150,7 +150,7 @@ async fn a_new_url_is_sealed_and_stays_until_another_is_given() {
         .post("/api/v1/feeds/drop/refresh", &json!({}))
         .await
         .ok();
-    assert_eq!(keys(&host), first);
+    assert_eq!(sealed_url_keys(&host), first);
     assert_eq!(
         client.get("/api/v1/settings/firewall").await.ok()["webhook"],
         SHORTENED
@@ -159,13 +159,13 @@ async fn a_new_url_is_sealed_and_stays_until_another_is_given() {
     set_webhook(&host, "https://chat.example.net/hooks/OTHER")
         .await
         .ok();
-    assert_eq!(keys(&host).difference(&first).count(), 1);
+    assert_eq!(sealed_url_keys(&host).difference(&first).count(), 1);
     set_webhook(&host, "").await.ok();
     client
         .send(Method::DELETE, "/api/v1/feeds/drop", "")
         .await
         .ok();
-    assert_eq!(keys(&host), BTreeSet::new());
+    assert_eq!(sealed_url_keys(&host), BTreeSet::new());
     for refused in [
         set_webhook(&host, SHORTENED).await,
         client.post("/api/v1/feeds", &feed(SHORTENED)).await,
@@ -203,12 +203,12 @@ async fn an_older_url_is_hidden_at_once_and_its_sealing_changes_nothing_else() {
     };
     host.world
         .submit_command(CommandBody::Feed(FeedEvent::Refreshed(refreshed)));
-    let before = host.local().get("/api/v1/feeds").await.ok();
+    let before = host.local_client().get("/api/v1/feeds").await.ok();
     assert_eq!(before["items"][0]["url"], SHORTENED);
 
     let still_clear = || {
         let views = host.world.views();
-        clear_url(views.settings.current(), &views.feeds)
+        first_unsealed_url(views.settings.current(), &views.feeds)
     };
     let seal = |shortened: &str, key: u8| {
         host.world.submit_command(CommandBody::SealUrl(UrlSealed {
@@ -230,9 +230,9 @@ async fn an_older_url_is_hidden_at_once_and_its_sealing_changes_nothing_else() {
     seal(SHORTENED, 2);
     seal(SHORTENED, 3);
     assert_eq!(still_clear(), None);
-    assert_eq!(keys(&host), [SecretId::new([2; 16])].into());
+    assert_eq!(sealed_url_keys(&host), [SecretId::new([2; 16])].into());
     assert_eq!(
-        host.local().get("/api/v1/feeds").await.ok()["items"],
+        host.local_client().get("/api/v1/feeds").await.ok()["items"],
         before["items"]
     );
 }
@@ -240,7 +240,7 @@ async fn an_older_url_is_hidden_at_once_and_its_sealing_changes_nothing_else() {
 #[tokio::test]
 async fn an_address_shows_the_feeds_that_list_it() {
     let host = Host::start();
-    let answer = host.local().get("/api/v1/ip/198.18.7.7").await.json();
+    let answer = host.local_client().get("/api/v1/ip/198.18.7.7").await.json();
     assert_eq!(
         (&answer["decision"], &answer["step"]),
         (&json!("denied"), &json!("feeds"))
@@ -287,7 +287,7 @@ async fn only_proven_attackers_are_published_and_only_to_subscribers() {
     let tag = published.header("etag").to_owned();
     let again = host
         .client()
-        .with("if-none-match", &tag)
+        .with_header("if-none-match", &tag)
         .get("/api/v1/feed.txt")
         .await;
     assert_eq!(
@@ -297,7 +297,7 @@ async fn only_proven_attackers_are_published_and_only_to_subscribers() {
     host.world.attack("203.0.113.10", b"x", Evidence::Proven);
     let more = host
         .client()
-        .with("if-none-match", &tag)
+        .with_header("if-none-match", &tag)
         .get("/api/v1/feed.txt")
         .await;
     assert_eq!(
@@ -315,7 +315,7 @@ async fn only_proven_attackers_are_published_and_only_to_subscribers() {
         "unauthenticated"
     );
     assert_eq!(
-        closed.local().get("/api/v1/feed.txt").await.status,
+        closed.local_client().get("/api/v1/feed.txt").await.status,
         StatusCode::OK
     );
 }

@@ -9,7 +9,7 @@ use super::contract::check_answer;
 use super::failover::{A, B, FailoverFixture};
 use crate::ports::Reads;
 
-fn probe(fixture: &FailoverFixture, host: HostId, filter: Option<BridgeFilter>) {
+fn report_probed_path(fixture: &FailoverFixture, host: HostId, filter: Option<BridgeFilter>) {
     let gateway = Some(Mac([2, 0, 0, 0, 0, 9]));
     let peers = vec![(if host == A { B } else { A }, true)];
     let path = GuestPath {
@@ -43,9 +43,9 @@ async fn on_one_switch() -> FailoverFixture {
     fixture
 }
 
-fn arm(fixture: &FailoverFixture) {
+fn arm_gateway_fence(fixture: &FailoverFixture) {
     for host in [A, B] {
-        probe(fixture, host, None);
+        report_probed_path(fixture, host, None);
     }
     fixture.report(A, Report::Due);
     let stages = {
@@ -79,7 +79,7 @@ async fn a_network_and_its_servers_show_their_fence_and_a_person_changes_it() {
         json!(["majority", "untested"])
     );
     assert_eq!(fence_of(&fixture, "bare").await, json!([null, null]));
-    arm(&fixture);
+    arm_gateway_fence(&fixture);
     let network = lan(&fixture).await;
     assert_eq!(
         json!([network["fence"], network["paths"][0]["reached"]]),
@@ -91,7 +91,7 @@ async fn a_network_and_its_servers_show_their_fence_and_a_person_changes_it() {
         json!([])
     );
 
-    let client = fixture.host.local();
+    let client = fixture.host.local_client();
     let refused = client
         .patch("/api/v1/networks/LAN", &json!({ "fence": "router" }))
         .await;
@@ -111,7 +111,7 @@ async fn a_network_and_its_servers_show_their_fence_and_a_person_changes_it() {
         "palisade network set LAN --fence gateway"
     );
 
-    probe(&fixture, A, Some(BridgeFilter::Docker));
+    report_probed_path(&fixture, A, Some(BridgeFilter::Docker));
     let path = &lan(&fixture).await["paths"][0];
     assert_eq!(
         json!([path["reached"], path["cause"]]),
@@ -122,9 +122,9 @@ async fn a_network_and_its_servers_show_their_fence_and_a_person_changes_it() {
 #[tokio::test]
 async fn a_server_of_a_silent_host_is_shown_as_its_standby_finds_it() {
     let fixture = on_one_switch().await;
-    arm(&fixture);
+    arm_gateway_fence(&fixture);
     fixture.lose_host(1);
-    let id = fixture.host.world.views().compute.named("busy").unwrap().id;
+    let id = fixture.host.world.views().compute.server_named("busy").unwrap().id;
     for (answer, state, expected_start) in [
         (None, "unknown", Some("nobody knows yet")),
         (Some(true), "running", None),

@@ -15,7 +15,7 @@ async fn an_uploaded_database_is_selected_and_attributed() {
     );
     let file = client
         .clone()
-        .with("content-type", "application/octet-stream");
+        .with_header("content-type", "application/octet-stream");
     let chosen = file
         .send(Method::POST, "/api/v1/geo/database", "a database")
         .await;

@@ -3,7 +3,7 @@
 use http::{Method, StatusCode};
 use serde_json::{Value, json};
 
-use super::compute::{set_up, work};
+use super::compute::{set_up, run_due_steps};
 use super::contract::{document, operations};
 use super::host::Host;
 use crate::routes::{PREFIX, routes};
@@ -33,8 +33,8 @@ async fn every_list_takes_as_of_and_every_write_a_tag_and_a_key() {
     let client = host
         .signed_in()
         .await
-        .with("content-type", "application/json")
-        .with("if-match", "\"99999\"");
+        .with_header("content-type", "application/json")
+        .with_header("if-match", "\"99999\"");
     let mut failures = Vec::new();
     for (method, path, operation) in operations(&document) {
         let has_parameter =
@@ -54,7 +54,7 @@ async fn every_list_takes_as_of_and_every_write_a_tag_and_a_key() {
         if has_parameter("page") && !path.ends_with("/phones") {
             assert!(has_parameter("as_of"), "{path}");
             let answer = host
-                .local()
+                .local_client()
                 .get(&format!("{request_path}?as_of={}", host.world.applied()))
                 .await;
             let lacks_object = request_path.contains('{') || path.starts_with("/me/");
@@ -193,7 +193,7 @@ async fn of_two_edits_of_the_same_reading_the_second_is_refused() {
     let host = Host::with_customers().await;
     set_up(&host).await;
     host.user("bo@a.net", "viewer", &["bank"]).await;
-    let local = host.local().with("content-type", "application/json");
+    let local = host.local_client().with_header("content-type", "application/json");
     local
         .post(
             "/api/v1/roles",
@@ -206,7 +206,7 @@ async fn of_two_edits_of_the_same_reading_the_second_is_refused() {
         let read = async || {
             local
                 .clone()
-                .with("if-match", local.get("/api/v1/vps").await.header("etag"))
+                .with_header("if-match", local.get("/api/v1/vps").await.header("etag"))
         };
         let path = format!("{PREFIX}/{path}");
         let editor = read().await;
@@ -234,11 +234,11 @@ async fn of_two_edits_of_the_same_reading_the_second_is_refused() {
 async fn a_server_that_is_removed_between_two_pages_hides_no_other() {
     let host = Host::with_customers().await;
     set_up(&host).await;
-    let local = host.local();
+    let local = host.local_client();
     let first = local.get("/api/v1/vps?per=1").await.ok();
     let name = first["items"][0]["name"].as_str().unwrap();
     local.delete(&format!("/api/v1/vps/{name}")).await.ok();
-    work(&host);
+    run_due_steps(&host);
     let second = local
         .get(&format!(
             "/api/v1/vps?per=1&page=2&as_of={}",

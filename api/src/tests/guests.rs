@@ -9,20 +9,20 @@ use serde_json::{Value, json};
 use tokio_tungstenite::WebSocketStream;
 use tokio_tungstenite::tungstenite::protocol::{Message, Role};
 
-use super::compute::{set_up, work};
+use super::compute::{set_up, run_due_steps};
 use super::host::{Client, Host};
 
 type Socket = WebSocketStream<TokioIo<Upgraded>>;
 
 /// Opens a terminal and types into it. The error is the status of a refusal.
-async fn terminal(client: &Client, server: &str, first: Value) -> Result<Socket, u16> {
+async fn open_terminal(client: &Client, server: &str, first: Value) -> Result<Socket, u16> {
     let client = client
         .clone()
-        .with("connection", "upgrade")
-        .with("upgrade", "websocket");
+        .with_header("connection", "upgrade")
+        .with_header("upgrade", "websocket");
     let client = client
-        .with("sec-websocket-version", "13")
-        .with("sec-websocket-key", "dGhlIHNhbXBsZSBub25jZQ==");
+        .with_header("sec-websocket-version", "13")
+        .with_header("sec-websocket-key", "dGhlIHNhbXBsZSBub25jZQ==");
     let response = client
         .open(Method::GET, &format!("/api/v1/vps/{server}/exec"), "")
         .await;
@@ -42,7 +42,7 @@ async fn terminal(client: &Client, server: &str, first: Value) -> Result<Socket,
 }
 
 /// The next message, with its kind as a digit.
-async fn next(socket: &mut Socket) -> String {
+async fn next_message(socket: &mut Socket) -> String {
     let bytes = socket.next().await.unwrap().unwrap().into_data();
     format!("{} {}", bytes[0], String::from_utf8_lossy(&bytes[1..]))
 }
@@ -59,10 +59,10 @@ async fn a_customer_enters_only_its_own_servers_and_their_backups() {
     let customer = host.user("bo@a.net", "partition-admin", &["bank"]).await;
     let operator = host.user("op@a.net", "partition-operator", &["bank"]).await;
     let read_only = host.token(&customer, json!({ "read_only": true })).await;
-    let foreign_page = customer.clone().with("origin", "https://other.example");
+    let foreign_page = customer.clone().with_header("origin", "https://other.example");
     let backup = async |server: &str| {
         let found = host
-            .local()
+            .local_client()
             .get(&format!("/api/v1/backups?vps={server}"))
             .await
             .ok();
@@ -76,7 +76,7 @@ async fn a_customer_enters_only_its_own_servers_and_their_backups() {
         (&foreign_page, "bank1", Some(403)),
     ] {
         assert_eq!(
-            terminal(client, server, json!({})).await.err(),
+            open_terminal(client, server, json!({})).await.err(),
             refusal,
             "{server}"
         );
@@ -114,7 +114,7 @@ async fn a_customer_enters_only_its_own_servers_and_their_backups() {
 
     let own_backup = backup("bank1").await;
     customer.delete("/api/v1/vps/bank1").await.ok();
-    work(&host);
+    run_due_steps(&host);
     let file = customer
         .get(&format!(
             "/api/v1/vps/bank1/files?path=/%22%0A%3Cb%3E&from={own_backup}"
@@ -137,8 +137,8 @@ async fn a_terminal_ends_with_its_session_or_token_and_its_arguments_are_in_no_r
     let token = host.token(&customer, json!({})).await;
     for (client, ending) in [(&token, "me/tokens"), (&customer, "session")] {
         let command = json!({ "command": ["mysql", "-phunter2"], "env": ["A=hunter2"] });
-        let mut socket = terminal(client, "bank1", command).await.unwrap();
-        assert_eq!(next(&mut socket).await, "0 typed");
+        let mut socket = open_terminal(client, "bank1", command).await.unwrap();
+        assert_eq!(next_message(&mut socket).await, "0 typed");
         assert!(
             customer
                 .delete(&format!("/api/v1/{ending}"))
@@ -147,7 +147,7 @@ async fn a_terminal_ends_with_its_session_or_token_and_its_arguments_are_in_no_r
                 .is_success()
         );
         assert!(
-            next(&mut socket)
+            next_message(&mut socket)
                 .await
                 .starts_with("5 unauthenticated your session or token has ended")
         );
@@ -174,11 +174,11 @@ async fn a_terminal_ends_with_its_session_or_token_and_its_arguments_are_in_no_r
 #[tokio::test]
 async fn a_first_message_that_is_no_command_gets_an_example() {
     let host = with_servers().await;
-    let mut socket = terminal(&host.local(), "pbx1", json!({ "command": "ls" }))
+    let mut socket = open_terminal(&host.local_client(), "pbx1", json!({ "command": "ls" }))
         .await
         .unwrap();
     assert!(
-        next(&mut socket)
+        next_message(&mut socket)
             .await
             .ends_with(r#"such as {"command": ["ls", "/"]}"#)
     );
@@ -187,7 +187,7 @@ async fn a_first_message_that_is_no_command_gets_an_example() {
 #[tokio::test]
 async fn a_customer_sees_and_uses_only_the_images_that_are_offered_to_it() {
     let host = with_servers().await;
-    let provider = host.local();
+    let provider = host.local_client();
     let customer = host.user("bo@a.net", "partition-admin", &["bank"]).await;
     for (name, offered_to) in [("own", json!([])), ("shared", json!(["bank", "shop"]))] {
         provider
@@ -197,7 +197,7 @@ async fn a_customer_sees_and_uses_only_the_images_that_are_offered_to_it() {
             )
             .await
             .ok();
-        work(&host);
+        run_due_steps(&host);
     }
     let images = customer.get("/api/v1/images").await.ok()["items"].clone();
     assert_eq!(
@@ -235,7 +235,7 @@ async fn each_telephone_system_gets_passwords_of_its_own_which_only_its_creation
     let mut passwords = Vec::new();
     for name in ["one", "two"] {
         let created = host
-            .local()
+            .local_client()
             .post(
                 "/api/v1/vps",
                 &json!({ "name": name, "template": "asterisk" }),
@@ -255,7 +255,7 @@ async fn each_telephone_system_gets_passwords_of_its_own_which_only_its_creation
     }
     assert_eq!(std::collections::BTreeSet::from_iter(&passwords).len(), 4);
     for path in ["vps/one", "vps-tasks", "audit", "log"] {
-        let answer = host.local().get(&format!("/api/v1/{path}")).await;
+        let answer = host.local_client().get(&format!("/api/v1/{path}")).await;
         assert!(
             answer.status.is_success()
                 && passwords

@@ -9,7 +9,7 @@ use super::failover::FailoverFixture;
 use super::host::Host;
 
 /// Lets accounts work from 192.0.2.`source` at a server.
-async fn work_from(fixture: &FailoverFixture, source: u8, server: &str, accounts: u8) {
+async fn register_accounts_from(fixture: &FailoverFixture, source: u8, server: &str, accounts: u8) {
     let system = fixture.get(&format!("vps/{server}")).await["address"]
         .as_str()
         .unwrap()
@@ -29,8 +29,8 @@ async fn work_from(fixture: &FailoverFixture, source: u8, server: &str, accounts
 }
 
 /// The harm that the host describes when it refuses a request.
-async fn harm(host: &Host, path: &str, form: Value) -> String {
-    let refused = host.local().post(&format!("/api/v1/{path}"), &form).await;
+async fn refused_harm(host: &Host, path: &str, form: Value) -> String {
+    let refused = host.local_client().post(&format!("/api/v1/{path}"), &form).await;
     assert_eq!(
         (refused.status, refused.code().as_str()),
         (StatusCode::CONFLICT, "would_harm"),
@@ -42,25 +42,25 @@ async fn harm(host: &Host, path: &str, form: Value) -> String {
 #[tokio::test]
 async fn an_office_or_a_trunk_is_cut_off_only_with_a_confirmation() {
     let host = Host::start();
-    super::partners::report(&host);
-    let office = harm(&host, "blocks", json!({ "address": "192.0.2.31" })).await;
+    super::partners::report_known_sources(&host);
+    let office = refused_harm(&host, "blocks", json!({ "address": "192.0.2.31" })).await;
     assert_eq!(
         office,
         "that would cut off 9 or more working phones at 192.0.2.31, emergency calls included"
     );
     let batch = json!({ "items": [{ "address": "192.0.2.66" }, { "address": "192.0.2.32" }] });
     assert!(
-        harm(&host, "blocks/batch", batch)
+        refused_harm(&host, "blocks/batch", batch)
             .await
             .contains("a trunk at 192.0.2.32")
     );
     let entries = json!({ "items": [{ "network": "192.0.2.33" }] });
     assert!(
-        harm(&host, "lists/deny", entries.clone())
+        refused_harm(&host, "lists/deny", entries.clone())
             .await
             .contains("a trunk at 192.0.2.33")
     );
-    let local = host.local();
+    let local = host.local_client();
     assert_eq!(
         local
             .put("/api/v1/lists/deny/192.0.2.31", &json!({}))
@@ -104,16 +104,16 @@ async fn an_office_or_a_trunk_is_cut_off_only_with_a_confirmation() {
 #[tokio::test]
 async fn one_account_is_blocked_at_once_by_its_address_but_not_among_others() {
     let fixture = FailoverFixture::start().await;
-    work_from(&fixture, 31, "bank2", 1).await;
+    register_accounts_from(&fixture, 31, "bank2", 1).await;
     let pasted = json!({ "items": [{ "network": "192.0.2.31" }, { "network": "192.0.2.66" }] });
     assert!(
-        harm(&fixture.host, "lists/deny", pasted)
+        refused_harm(&fixture.host, "lists/deny", pasted)
             .await
             .contains("1 working phone at 192.0.2.31")
     );
     let items = json!([{ "address": "192.0.2.31" }, { "address": "192.0.2.66", "confirm": true }]);
     assert!(
-        harm(&fixture.host, "blocks/batch", json!({ "items": items }))
+        refused_harm(&fixture.host, "blocks/batch", json!({ "items": items }))
             .await
             .contains("1 working phone")
     );
@@ -125,7 +125,7 @@ async fn one_account_is_blocked_at_once_by_its_address_but_not_among_others() {
 #[tokio::test]
 async fn calls_are_kept_for_less_time_only_with_a_confirmation() {
     let host = Host::start();
-    let local = host.local();
+    let local = host.local_client();
     let path = "/api/v1/calls/settings";
     local
         .patch(path, &json!({ "message_days": 10, "summary_days": 40 }))
@@ -164,8 +164,8 @@ async fn calls_are_kept_for_less_time_only_with_a_confirmation() {
 #[tokio::test]
 async fn a_customer_hears_of_his_own_offices_only_and_his_networks_spare_them() {
     let fixture = FailoverFixture::start().await;
-    work_from(&fixture, 31, "bank2", 2).await;
-    work_from(&fixture, 32, "busy", 2).await;
+    register_accounts_from(&fixture, 31, "bank2", 2).await;
+    register_accounts_from(&fixture, 32, "busy", 2).await;
     let path = "partitions/bank/lists/deny";
     let denial = |network: &str| json!({ "networks": [network] });
     let outcome = async |address: &str| {
@@ -178,7 +178,7 @@ async fn a_customer_hears_of_his_own_offices_only_and_his_networks_spare_them() 
     );
     fixture.post(path, denial("192.0.2.32")).await;
     assert!(
-        harm(&fixture.host, path, denial("192.0.2.31"))
+        refused_harm(&fixture.host, path, denial("192.0.2.31"))
             .await
             .contains("2 working phones")
     );
@@ -191,9 +191,9 @@ async fn a_customer_hears_of_his_own_offices_only_and_his_networks_spare_them() 
 #[tokio::test]
 async fn a_suspension_names_the_phones_that_lose_emergency_calls() {
     let fixture = FailoverFixture::start().await;
-    work_from(&fixture, 31, "bank2", 3).await;
+    register_accounts_from(&fixture, 31, "bank2", 3).await;
     fixture.post("partitions/shop/suspend", json!({})).await;
-    let description = harm(&fixture.host, "partitions/bank/suspend", json!({})).await;
+    let description = refused_harm(&fixture.host, "partitions/bank/suspend", json!({})).await;
     assert_eq!(
         description,
         "that would cut off 3 working phones of bank2, emergency calls included"
@@ -209,8 +209,8 @@ async fn a_suspension_names_the_phones_that_lose_emergency_calls() {
 #[tokio::test]
 async fn sip_ports_that_leave_out_those_in_use_require_a_confirmation() {
     let host = Host::start();
-    super::partners::report(&host);
-    let local = host.local();
+    super::partners::report_known_sources(&host);
+    let local = host.local_client();
     let path = "/api/v1/settings/firewall";
     let ports = |first: u16, last: u16| json!({ "sip_ports": [{ "first": first, "last": last }] });
     local.patch(path, &ports(5060, 5080)).await.ok();
@@ -237,9 +237,9 @@ async fn a_failback_of_a_host_names_the_servers_that_were_moved_on_purpose() {
             json!({ "to": "pbx-a", "when_idle": false }),
         )
         .await;
-    fixture.work();
+    fixture.run_due_steps();
     assert!(
-        harm(&fixture.host, "hosts/pbx-b/failback", json!({}))
+        refused_harm(&fixture.host, "hosts/pbx-b/failback", json!({}))
             .await
             .contains("also move bare back")
     );
@@ -255,19 +255,19 @@ async fn a_lower_retention_counts_the_backups_that_it_erases() {
     let dataset =
         json!({ "name": "cloud", "restic": "/srv/restic", "keep_last": 3, "with_state": false });
     fixture.post("datasets", dataset).await;
-    fixture.work();
+    fixture.run_due_steps();
     let job =
         json!({ "name": "nightly", "dataset": "cloud", "every_minutes": 1_440, "vps": ["bare"] });
     fixture.post("schedules", job).await;
-    fixture.work();
+    fixture.run_due_steps();
     for _ in 0..5 {
         fixture.post("schedules/nightly/runs", json!({})).await;
-        fixture.work();
+        fixture.run_due_steps();
     }
-    let local = fixture.host.local();
+    let local = fixture.host.local_client();
     let path = "/api/v1/datasets/cloud";
     local.patch(path, &json!({ "keep_last": 4 })).await.ok();
-    fixture.work();
+    fixture.run_due_steps();
     let refused = local.patch(path, &json!({ "keep_last": 1 })).await;
     assert_eq!(refused.json()["harm"], "that would erase 2 backups of bare");
     local

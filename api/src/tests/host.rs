@@ -92,9 +92,9 @@ impl Host {
     }
 
     /// A client with this host's local token.
-    pub(super) fn local(&self) -> Client {
+    pub(super) fn local_client(&self) -> Client {
         self.client()
-            .with("authorization", &format!("Bearer {}", self.local_token))
+            .with_header("authorization", &format!("Bearer {}", self.local_token))
     }
 
     /// A client that has signed in, with cookie and token.
@@ -116,8 +116,8 @@ impl Host {
             .to_owned();
         let token = answer.json()["csrf_token"].as_str().unwrap().to_owned();
         self.client()
-            .with("cookie", &cookie)
-            .with("x-csrf-token", &token)
+            .with_header("cookie", &cookie)
+            .with_header("x-csrf-token", &token)
     }
 }
 
@@ -163,13 +163,13 @@ impl Answer {
 }
 
 impl Client {
-    pub(super) fn with(mut self, name: &str, value: &str) -> Self {
+    pub(super) fn with_header(mut self, name: &str, value: &str) -> Self {
         self.headers.push((name.to_owned(), value.to_owned()));
         self
     }
 
     /// The same client on another machine, numbered from 2.
-    pub(super) fn elsewhere(self, machine: u8) -> Self {
+    pub(super) fn on_machine(self, machine: u8) -> Self {
         Self {
             source: Ipv4Addr::new(127, 0, 0, machine),
             ..self
@@ -186,7 +186,7 @@ impl Client {
         socket.connect(self.address).await.unwrap()
     }
 
-    pub(super) fn without(mut self, name: &str) -> Self {
+    pub(super) fn without_header(mut self, name: &str) -> Self {
         self.headers.retain(|(header_name, _)| header_name != name);
         self
     }
@@ -201,21 +201,21 @@ impl Client {
 
     pub(super) async fn post(&self, path: &str, body: &Value) -> Answer {
         self.clone()
-            .with("content-type", "application/json")
+            .with_header("content-type", "application/json")
             .send(Method::POST, path, &body.to_string())
             .await
     }
 
     pub(super) async fn put(&self, path: &str, body: &Value) -> Answer {
         self.clone()
-            .with("content-type", "application/json")
+            .with_header("content-type", "application/json")
             .send(Method::PUT, path, &body.to_string())
             .await
     }
 
     pub(super) async fn patch(&self, path: &str, body: &Value) -> Answer {
         self.clone()
-            .with("content-type", "application/json")
+            .with_header("content-type", "application/json")
             .send(Method::PATCH, path, &body.to_string())
             .await
     }

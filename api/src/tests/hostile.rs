@@ -30,7 +30,7 @@ async fn read_to_end(stream: &mut TcpStream) -> String {
     String::from_utf8_lossy(&read).into_owned()
 }
 
-fn impatient() -> Host {
+fn host_with_short_timeouts() -> Host {
     let limits = Limits {
         header_time: Duration::from_millis(100),
         body_time: Duration::from_millis(100),
@@ -41,7 +41,7 @@ fn impatient() -> Host {
 
 #[tokio::test]
 async fn silent_and_slow_connections_are_closed() {
-    let host = impatient();
+    let host = host_with_short_timeouts();
     assert_eq!(exchange(&host, b"").await, "", "silent");
     assert_eq!(
         exchange(&host, b"GET / HTTP/1.1\r\nHost: localhost\r\nX-A: ").await,
@@ -64,7 +64,7 @@ async fn silent_and_slow_connections_are_closed() {
 
 #[tokio::test]
 async fn a_body_that_never_arrives_times_out() {
-    let host = impatient();
+    let host = host_with_short_timeouts();
     let head =
         "POST /api/v1/session HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\n";
     let answer = exchange(
@@ -131,14 +131,14 @@ async fn compressed_and_other_bodies_are_refused() {
     assert_eq!(plain.code(), "unsupported_media_type");
     let form = host
         .client()
-        .with("content-type", "text/plain; x=application/json");
+        .with_header("content-type", "text/plain; x=application/json");
     assert_eq!(
         form.send(Method::POST, path, "{}").await.code(),
         "unsupported_media_type"
     );
     let packed = host
         .client()
-        .with("content-encoding", "gzip")
+        .with_header("content-encoding", "gzip")
         .post(path, &json!({ "password": "x" }))
         .await;
     assert_eq!(packed.code(), "unsupported_media_type");
@@ -162,7 +162,7 @@ async fn http_2_is_refused() {
 #[tokio::test]
 async fn unknown_paths_and_methods_are_told_apart() {
     let host = Host::start();
-    let client = host.local();
+    let client = host.local_client();
     for path in [
         "/api",
         "/api/",
@@ -196,7 +196,7 @@ async fn unknown_paths_and_methods_are_told_apart() {
 #[tokio::test]
 async fn unreadable_queries_and_bodies_are_explained() {
     let host = Host::start();
-    let client = host.local();
+    let client = host.local_client();
     for query in [
         "page=0",
         "per=0",
@@ -240,7 +240,7 @@ async fn unreadable_queries_and_bodies_are_explained() {
         (answer.status, answer.json()["field"].as_str()),
         (StatusCode::UNPROCESSABLE_ENTITY, Some("address"))
     );
-    let keyed = client.with("idempotency-key", "two words");
+    let keyed = client.with_header("idempotency-key", "two words");
     assert_eq!(
         keyed
             .post("/api/v1/blocks", &json!({ "address": "192.0.2.1" }))
@@ -258,8 +258,8 @@ async fn head_answers_as_get_does_without_a_body() {
         "/api/v1/events",
         "/api/v1/attacks/export",
     ] {
-        let head = host.local().send(Method::HEAD, path, "").await;
-        let get = host.local().open(Method::GET, path, "").await;
+        let head = host.local_client().send(Method::HEAD, path, "").await;
+        let get = host.local_client().open(Method::GET, path, "").await;
         assert_eq!(
             (head.status, head.body.as_str()),
             (StatusCode::OK, ""),
@@ -292,7 +292,7 @@ fn host_with_few_slots() -> Host {
 #[tokio::test]
 async fn one_address_cannot_take_every_connection() {
     let host = host_with_few_slots();
-    let stranger = host.client().elsewhere(2);
+    let stranger = host.client().on_machine(2);
     let _open_connections = [stranger.connect().await, stranger.connect().await];
     assert!(
         stranger.connect().await.read_u8().await.is_err(),
@@ -300,7 +300,7 @@ async fn one_address_cannot_take_every_connection() {
     );
     assert_eq!(
         host.client()
-            .elsewhere(3)
+            .on_machine(3)
             .get("/api/v1/summary")
             .await
             .status,
@@ -319,7 +319,7 @@ async fn a_proxy_on_this_machine_does_not_lock_out_the_command_line() {
         connections[2].read_u8().await.is_err(),
         "the oldest silent one makes room"
     );
-    let metrics = host.local().get("/metrics").await.body;
+    let metrics = host.local_client().get("/metrics").await.body;
     assert!(
         metrics.contains("\npalisade_api_connections_refused_total 2\n"),
         "{metrics}"
@@ -334,11 +334,11 @@ async fn a_proxy_on_this_machine_does_not_lock_out_the_command_line() {
 #[tokio::test]
 async fn the_server_stops_with_open_streams() {
     let host = Host::start();
-    let stream = host.local().open(Method::GET, "/api/v1/events", "").await;
+    let stream = host.local_client().open(Method::GET, "/api/v1/events", "").await;
     host.stop.send(true).unwrap();
     let (ended, ()) = tokio::join!(
         http_body_util::BodyExt::collect(stream.into_body()),
-        host.http_server.finished()
+        host.http_server.join()
     );
     assert!(ended.is_ok(), "the stream was ended, not cut");
 }
@@ -369,7 +369,7 @@ mod tls {
 
     use super::*;
 
-    fn secure(limits: Limits) -> (Host, TlsConnector) {
+    fn tls_host_and_connector(limits: Limits) -> (Host, TlsConnector) {
         let generated = rcgen::generate_simple_self_signed(vec!["pbx.example".to_owned()]).unwrap();
         let transport = Transport::Tls {
             certificates_pem: generated.cert.pem().into_bytes(),
@@ -389,7 +389,7 @@ mod tls {
 
     #[tokio::test]
     async fn a_session_over_tls_has_the_guarded_cookie() {
-        let (host, connector) = secure(Limits::default());
+        let (host, connector) = tls_host_and_connector(Limits::default());
         let password =
             json!({ "password": host.http_server.issue_one_time_password().unwrap() }).to_string();
         let stream = TcpStream::connect(host.http_server.address())
@@ -427,7 +427,7 @@ mod tls {
 
     #[tokio::test]
     async fn who_does_not_speak_tls_is_closed() {
-        let (host, _) = secure(Limits {
+        let (host, _) = tls_host_and_connector(Limits {
             handshake_time: Duration::from_millis(100),
             ..Limits::default()
         });

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use super::host::{Answer, Client, Host};
 
 async fn import(client: &Client, path: &str, kind: &str, file: &str) -> Answer {
-    let client = client.clone().with("content-type", kind);
+    let client = client.clone().with_header("content-type", kind);
     client
         .send(Method::POST, &format!("/api/v1/lists/{path}"), file)
         .await
@@ -128,29 +128,29 @@ async fn an_export_can_be_imported_by_another_cluster() {
         { "network": "2001:db8::/32", "note": "a, \"b\" # c" },
         { "network": "198.51.100.7" },
     ] });
-    one.local().post("/api/v1/lists/deny", &items).await;
-    let file = export(&one.local(), "deny/export?format=csv").await;
+    one.local_client().post("/api/v1/lists/deny", &items).await;
+    let file = export(&one.local_client(), "deny/export?format=csv").await;
     assert!(
         file.starts_with("network,expires,note\n192.0.2.0/24,") && file.contains(",\"'=HYPERLINK"),
         "{file}"
     );
     let taken = import(
-        &other.local(),
+        &other.local_client(),
         "deny/import?dry_run=false",
         "text/csv; charset=utf-8",
         &file,
     )
     .await;
     assert_eq!(counts(&taken)["new"], 3);
-    assert_eq!(export(&other.local(), "deny/export?format=csv").await, file);
-    let again = import(&one.local(), "deny/import?dry_run=true", "text/csv", &file).await;
+    assert_eq!(export(&other.local_client(), "deny/export?format=csv").await, file);
+    let again = import(&one.local_client(), "deny/import?dry_run=true", "text/csv", &file).await;
     assert_eq!(counts(&again), json!({ "lines": 4, "unchanged": 3 }));
 }
 
 #[tokio::test]
 async fn private_networks_and_hosts_with_a_prefix_require_a_confirmation() {
     let host = Host::start();
-    let client = host.local();
+    let client = host.local_client();
     let file = "10.0.0.0/8\n203.0.113.7/24\n192.0.2.4 - 192.0.2.9\n";
     let unconfirmed = import(&client, "deny/import?dry_run=false", "text/plain", file).await;
     assert_eq!(
@@ -191,7 +191,7 @@ async fn private_networks_and_hosts_with_a_prefix_require_a_confirmation() {
 #[tokio::test]
 async fn no_note_keeps_an_address_from_the_list() {
     let host = Host::start();
-    let client = host.local();
+    let client = host.local_client();
     let long = "ж".repeat(256);
     let file =
         format!("note;ip\n{long};192.0.2.1\n{long}ж;192.0.2.2\n\"👩\u{200d}🔧\ta\nb\";192.0.2.3\n");
@@ -213,7 +213,7 @@ async fn no_note_keeps_an_address_from_the_list() {
 #[tokio::test]
 async fn a_repeated_import_takes_effect_once() {
     let host = Host::start();
-    let client = host.local().with("idempotency-key", "key-1");
+    let client = host.local_client().with_header("idempotency-key", "key-1");
     let entry_count = 2 * MAX_LISTED + 10;
     let file: String = (0..entry_count)
         .map(|number| format!("10.{}.{}.0/24\n", number / 256, number % 256))
@@ -236,7 +236,7 @@ async fn a_repeated_import_takes_effect_once() {
         entry_count - 1
     );
     import(
-        &host.local(),
+        &host.local_client(),
         "allow/import?dry_run=false",
         "text/plain",
         &file,
@@ -251,7 +251,7 @@ async fn a_repeated_import_takes_effect_once() {
 #[tokio::test]
 async fn oversized_files_are_refused_with_a_reason() {
     let host = Host::start();
-    let client = host.local();
+    let client = host.local_client();
     let path = "allow/import?dry_run=false";
     let number = |number: usize| {
         format!(
@@ -293,7 +293,7 @@ async fn oversized_files_are_refused_with_a_reason() {
     );
     let huge = import(&client, path, "text/plain", &"1".repeat(1_000_000)).await;
     assert_eq!(counts(&huge), json!({ "lines": 1, "invalid": 1 }));
-    let packed = client.clone().with("content-encoding", "gzip");
+    let packed = client.clone().with_header("content-encoding", "gzip");
     let packed = import(&packed, path, "text/plain", "192.0.2.1\n").await;
     assert_eq!(packed.status, StatusCode::UNSUPPORTED_MEDIA_TYPE);
 }
@@ -316,18 +316,18 @@ async fn the_default_export_and_its_import_keep_ends_and_notes() {
                 { "network": "192.0.2.0/24", "note": note, "seconds": seconds[0] },
                 { "network": "198.51.100.7", "note": note, "seconds": seconds[1] },
             ] });
-            one.local().post("/api/v1/lists/deny", &items).await.ok();
-            let file = export(&one.local(), "deny/export").await;
+            one.local_client().post("/api/v1/lists/deny", &items).await.ok();
+            let file = export(&one.local_client(), "deny/export").await;
             import(
-                &other.local(),
+                &other.local_client(),
                 "deny/import?dry_run=false",
                 "text/plain",
                 &file,
             )
             .await;
-            let whole = export(&one.local(), "deny/export?format=csv").await;
+            let whole = export(&one.local_client(), "deny/export?format=csv").await;
             assert_eq!(
-                export(&other.local(), "deny/export?format=csv").await,
+                export(&other.local_client(), "deny/export?format=csv").await,
                 whole,
                 "{file}"
             );
@@ -338,7 +338,7 @@ async fn the_default_export_and_its_import_keep_ends_and_notes() {
 #[tokio::test]
 async fn adding_an_entry_or_a_feed_again_erases_nothing() {
     let host = Host::start();
-    let client = host.local();
+    let client = host.local_client();
     for note in ["the old trunk", ""] {
         let items = json!({ "items": [{ "network": "192.0.2.0/24", "note": note }] });
         client.post("/api/v1/lists/allow", &items).await.ok();

@@ -22,7 +22,7 @@ async fn a_licence_is_applied_audited_and_removed() {
     let host = Host::with_customers().await;
     let client = host.user("ana@a.net", "administrator", &[]).await;
     assert_eq!(client.get(PATH).await.ok()["license"], Value::Null);
-    let body = json!({ "file": file("D14D7D0E", START) });
+    let body = json!({ "file": signed_license_file("D14D7D0E", START) });
     let applied = client.put(PATH, &body).await.ok();
     let current = client.get(PATH).await.ok();
     assert_eq!(
@@ -66,8 +66,8 @@ async fn a_licence_is_applied_audited_and_removed() {
 #[tokio::test]
 async fn the_state_follows_the_clock() {
     let host = Host::start();
-    host.local()
-        .put(PATH, &json!({ "file": file("D14D7D0E", START) }))
+    host.local_client()
+        .put(PATH, &json!({ "file": signed_license_file("D14D7D0E", START) }))
         .await
         .ok();
     for (days, state) in [
@@ -77,19 +77,19 @@ async fn the_state_follows_the_clock() {
         (14, "expired"),
     ] {
         host.world.advance(DAY * days);
-        assert_eq!(host.local().get(PATH).await.ok()["license"]["state"], state);
+        assert_eq!(host.local_client().get(PATH).await.ok()["license"]["state"], state);
     }
 }
 
 #[tokio::test]
 async fn each_refusal_has_its_code_and_writes_nothing() {
     let host = Host::start();
-    let client = host.local();
+    let client = host.local_client();
     assert_eq!(client.post(FETCH, &json!({})).await.code(), "no_license");
-    let good = file("D14D7D0E", START);
+    let good = signed_license_file("D14D7D0E", START);
     client.put(PATH, &json!({ "file": good })).await.ok();
     let before = host.world.applied();
-    let older = file("D14D7D0E", START.before(DAY));
+    let older = signed_license_file("D14D7D0E", START.before(DAY));
     for (body, status, code) in [
         (json!({ "file": "hello" }), 422, "invalid_field"),
         (json!({ "file": good, "key": "../x" }), 422, "invalid_field"),
@@ -133,19 +133,19 @@ async fn each_refusal_has_its_code_and_writes_nothing() {
 }
 
 /// The licence server of the tests: the key chooses its answer.
-pub(super) fn served(key: &str) -> Result<Vec<u8>, LicenseFetchError> {
+pub(super) fn license_server_answer(key: &str) -> Result<Vec<u8>, LicenseFetchError> {
     match key {
         "00000001" => Err(LicenseFetchError::NoServer),
         "00000002" => Err(LicenseFetchError::Failed(
             "the licence server does not answer".to_owned(),
         )),
         "00000003" => Ok(b"<html>".to_vec()),
-        _ => Ok(file("D14D7D0E", START).into_bytes()),
+        _ => Ok(signed_license_file("D14D7D0E", START).into_bytes()),
     }
 }
 
 /// A licence for four hosts that ends 40 days after the tests' start.
-pub(super) fn file(key: &str, issued_at: Timestamp) -> String {
+pub(super) fn signed_license_file(key: &str, issued_at: Timestamp) -> String {
     let authority = Ed25519KeyPair::from_seed_unchecked(&[1; 32]).unwrap();
     let terms = LicenseTerms {
         key: key.to_owned(),

@@ -153,7 +153,7 @@ async fn several_entries_are_removed_together_or_not_at_all() {
 #[tokio::test]
 async fn an_entry_shows_which_entry_of_the_other_list_overrides_it() {
     let host = Host::start();
-    let client = host.local();
+    let client = host.local_client();
     add(
         &client,
         "deny",
@@ -188,7 +188,7 @@ async fn an_entry_shows_which_entry_of_the_other_list_overrides_it() {
 #[tokio::test]
 async fn denying_your_own_address_needs_confirmation() {
     let host = Host::start();
-    let client = host.local();
+    let client = host.local_client();
     for (network, status, code) in [
         (
             "10.0.0.0/7",

@@ -118,7 +118,7 @@ async fn events_arrive_as_they_are_applied() {
         (&json!("45.143.9.131"), Some(index.to_string()))
     );
 
-    let settings = client.clone().with("if-match", "\"0\"");
+    let settings = client.clone().with_header("if-match", "\"0\"");
     let mut wanted = client.get("/api/v1/settings/firewall").await.json();
     wanted["mode"] = json!("watch");
     settings.put("/api/v1/settings/firewall", &wanted).await;
@@ -135,7 +135,7 @@ async fn an_attack_has_the_present_name_of_its_victim() {
     let client = host.signed_in().await;
     let mut reader = Reader::open(&client, "?topics=attack,settings").await;
     reader.expect("hello").await;
-    super::endpoints::name(&client).await;
+    super::endpoints::name_office_and_rack(&client).await;
     for _ in 0..2 {
         reader.expect("settings").await; // The console loads the names again.
     }
@@ -152,7 +152,7 @@ async fn a_stream_resumes_after_the_last_id() {
     let host = Host::start();
     let first = host.world.attack("192.0.2.1", b"sipsak", Evidence::Proven);
     let second = host.world.attack("192.0.2.2", b"sipsak", Evidence::Proven);
-    let client = host.local().with("last-event-id", &first.to_string());
+    let client = host.local_client().with_header("last-event-id", &first.to_string());
     let mut reader = Reader::open(&client, "?topics=block").await;
     reader.expect("hello").await;
     let block = reader.expect("block").await;
@@ -176,7 +176,7 @@ async fn a_client_that_resumes_gets_every_message_once() {
         host.world
             .attack(&format!("192.0.2.{number}"), b"sipsak", Evidence::Proven);
     }
-    host.local()
+    host.local_client()
         .delete("/api/v1/blocks/192.0.2.2?allow_seconds=60")
         .await;
     let whole = read_from(&host, &start, 8).await;
@@ -201,7 +201,7 @@ async fn a_client_that_resumes_gets_every_message_once() {
 
 async fn read_from(host: &Host, id: &str, count: usize) -> Vec<Message> {
     let mut reader =
-        Reader::open(&host.local().with("last-event-id", id), EVENT_TOPICS_QUERY).await;
+        Reader::open(&host.local_client().with_header("last-event-id", id), EVENT_TOPICS_QUERY).await;
     reader.expect("hello").await;
     let mut messages = Vec::new();
     while messages.len() < count {
@@ -218,7 +218,7 @@ async fn a_long_gap_is_filled_in_order() {
         host.world
             .attack(&format!("198.51.100.{number}"), b"sipsak", Evidence::Proven);
     }
-    let client = host.local().with("last-event-id", &start.to_string());
+    let client = host.local_client().with_header("last-event-id", &start.to_string());
     let mut reader = Reader::open(&client, "?topics=attack").await;
     reader.expect("hello").await;
     for number in 0..200 {
@@ -237,7 +237,7 @@ async fn an_unknown_id_leads_to_a_resync() {
     host.world.forget_log();
     for id in [seen.to_string(), "999999".to_owned(), "abc".to_owned()] {
         let mut reader =
-            Reader::open(&host.local().with("last-event-id", &id), EVENT_TOPICS_QUERY).await;
+            Reader::open(&host.local_client().with_header("last-event-id", &id), EVENT_TOPICS_QUERY).await;
         reader.expect("hello").await;
         let resync = reader.expect("resync").await;
         let applied = host.world.applied().get();
@@ -256,7 +256,7 @@ async fn silent_streams_get_comments_that_advance_the_id() {
         ..Limits::default()
     };
     let host = Host::start_with(Transport::PlainOnLoopback, limits, vec![]);
-    let mut reader = Reader::open(&host.local(), "?topics=settings").await;
+    let mut reader = Reader::open(&host.local_client(), "?topics=settings").await;
     reader.expect("hello").await;
     let applied = host.world.applied().get();
     assert_eq!(
@@ -280,11 +280,11 @@ async fn the_state_of_hosts_arrives_at_once_and_on_changes() {
         ..Limits::default()
     };
     let host = Host::start_with(Transport::PlainOnLoopback, limits, vec![]);
-    let mut reader = Reader::open(&host.local(), "?topics=hosts").await;
+    let mut reader = Reader::open(&host.local_client(), "?topics=hosts").await;
     reader.expect("hello").await;
     let hosts = reader.expect("hosts").await;
     assert_eq!(hosts.id, None);
-    assert_eq!(hosts.data, host.local().get("/api/v1/hosts").await.json());
+    assert_eq!(hosts.data, host.local_client().get("/api/v1/hosts").await.json());
     host.world.enforce(1, host.world.applied());
     assert_eq!(
         reader.expect("hosts").await.data["items"][0]["enforced"],
@@ -328,7 +328,7 @@ async fn streams_are_limited_for_each_session_and_host() {
         "too_many_streams",
         "the host has three"
     );
-    let _of_command_line = Reader::open(&host.local(), EVENT_TOPICS_QUERY).await;
+    let _of_command_line = Reader::open(&host.local_client(), EVENT_TOPICS_QUERY).await;
     drop(second);
     // A slot is free as soon as the server has noticed that its reader is gone.
     while one.open(Method::GET, "/api/v1/events", "").await.status() != StatusCode::OK {

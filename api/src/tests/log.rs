@@ -26,7 +26,7 @@ async fn an_entry_has_a_sentence_and_its_fields() {
     let host = Host::start();
     host.world
         .attack("192.0.2.1", b"sipsak\x1b[2J", Evidence::Proven);
-    let found = entries(&host.local(), "?per=1").await;
+    let found = entries(&host.local_client(), "?per=1").await;
     let entry = &found["items"][0];
     assert_eq!(entry["host"], json!({ "id": "1", "name": "pbx-a" }));
     assert_eq!(
@@ -52,7 +52,7 @@ async fn pages_continue_in_both_orders() {
         host.world
             .attack(&format!("192.0.2.{number}"), b"sipsak", Evidence::Proven);
     }
-    let client = host.local();
+    let client = host.local_client();
     let last = host.world.applied().get();
     for (sort, parameter) in [("-index", "until"), ("index", "since")] {
         let mut seen = Vec::new();
@@ -83,7 +83,7 @@ async fn entries_are_found_by_kind_source_host_and_command() {
         .world
         .attack("198.51.100.1", b"sipsak", Evidence::Unproven)
         .get();
-    let client = host.local();
+    let client = host.local_client();
     let command = entries(&client, "?per=1").await["items"][0]["command"]
         .as_str()
         .unwrap()
@@ -118,9 +118,9 @@ async fn entries_are_found_by_kind_source_host_and_command() {
 #[tokio::test]
 async fn the_secret_of_a_token_is_never_shown() {
     let host = Host::start();
-    let client = host.local();
+    let client = host.local_client();
     let issued = client
-        .post("/api/v1/join-tokens", &super::membership::token('a', 900))
+        .post("/api/v1/join-tokens", &super::membership::join_token_form('a', 900))
         .await;
     assert_eq!(issued.status, StatusCode::CREATED, "{}", issued.body);
     let found = entries(&client, "?kind=JoinTokenIssued").await;

@@ -26,15 +26,15 @@ impl Delivery for FakeDelivery {
     }
 
     fn try_mail(&self, _: MailServer, _: String, _: RenderedMail) -> BoxFuture<DeliveryTest> {
-        Box::pin(async { offline() })
+        Box::pin(async { offline_delivery_test() })
     }
 
     fn try_webhook(&self) -> BoxFuture<DeliveryTest> {
-        Box::pin(async { offline() })
+        Box::pin(async { offline_delivery_test() })
     }
 }
 
-fn offline() -> DeliveryTest {
+fn offline_delivery_test() -> DeliveryTest {
     DeliveryTest {
         dialogue: Vec::new(),
         error: Some("offline".to_owned()),
@@ -42,17 +42,17 @@ fn offline() -> DeliveryTest {
 }
 
 async fn put(client: &Client, path: &str, body: &Value) -> Answer {
-    let client = client.clone().with("content-type", "application/json");
+    let client = client.clone().with_header("content-type", "application/json");
     client
         .send(Method::PUT, &format!("/api/v1{path}"), &body.to_string())
         .await
 }
 
-fn server() -> Value {
+fn mail_server_form() -> Value {
     json!({ "host": "Mail.Example.net", "port": 465, "encryption": "tls", "user": "pbx", "from": "pbx@example.net" })
 }
 
-fn with(mut body: Value, key: &str, value: Value) -> Value {
+fn with_member(mut body: Value, key: &str, value: Value) -> Value {
     body[key] = value;
     body
 }
@@ -62,7 +62,7 @@ pub(super) async fn set_up(client: &Client) {
     put(
         client,
         "/mail/server",
-        &with(server(), "password", json!("canary-4711")),
+        &with_member(mail_server_form(), "password", json!("canary-4711")),
     )
     .await
     .ok();
@@ -78,10 +78,10 @@ pub(super) async fn set_up(client: &Client) {
 #[tokio::test]
 async fn the_password_can_be_set_and_neither_read_nor_sent_elsewhere() {
     let host = Host::with_customers().await;
-    set_up(&host.local()).await;
+    set_up(&host.local_client()).await;
     for path in ["/mail/server", "/log", "/audit"] {
         let body = host
-            .local()
+            .local_client()
             .get(&format!("/api/v1{path}"))
             .await
             .ok()
@@ -92,14 +92,14 @@ async fn the_password_can_be_set_and_neither_read_nor_sent_elsewhere() {
         );
     }
     put(
-        &host.local(),
+        &host.local_client(),
         "/mail/server",
-        &with(server(), "from", json!("other@example.net")),
+        &with_member(mail_server_form(), "from", json!("other@example.net")),
     )
     .await
     .ok();
     assert_eq!(
-        host.local().get("/api/v1/mail/server").await.ok()["server"]["has_password"],
+        host.local_client().get("/api/v1/mail/server").await.ok()["server"]["has_password"],
         true
     );
     for (key, value) in [
@@ -107,14 +107,14 @@ async fn the_password_can_be_set_and_neither_read_nor_sent_elsewhere() {
         ("port", json!(2465)),
         ("encryption", json!("none")),
     ] {
-        let refused = put(&host.local(), "/mail/server", &with(server(), key, value)).await;
+        let refused = put(&host.local_client(), "/mail/server", &with_member(mail_server_form(), key, value)).await;
         assert_eq!(
             (refused.status, &refused.json()["field"]),
             (StatusCode::UNPROCESSABLE_ENTITY, &json!("password"))
         );
     }
     let records = host
-        .local()
+        .local_client()
         .get("/api/v1/audit?q=mail.set-server")
         .await
         .ok();
@@ -129,26 +129,26 @@ async fn the_password_can_be_set_and_neither_read_nor_sent_elsewhere() {
 #[tokio::test]
 async fn wrong_values_are_quoted_with_a_right_form() {
     let host = Host::with_customers().await;
-    let server = with(server(), "password", json!("secret"));
+    let server = with_member(mail_server_form(), "password", json!("secret"));
     for (path, body, expected) in [
         (
             "/mail/server",
-            with(server.clone(), "host", json!("smtp://a.net")),
+            with_member(server.clone(), "host", json!("smtp://a.net")),
             "'smtp://a.net' is not a name",
         ),
         (
             "/mail/server",
-            with(server.clone(), "from", json!("a@b\r\nBcc: c@d")),
+            with_member(server.clone(), "from", json!("a@b\r\nBcc: c@d")),
             "is not an e-mail address",
         ),
         (
             "/mail/server",
-            with(server.clone(), "encryption", json!("ssl")),
+            with_member(server.clone(), "encryption", json!("ssl")),
             "'ssl' is not tls, starttls or none",
         ),
         (
             "/mail/server",
-            with(server, "user", json!("")),
+            with_member(server, "user", json!("")),
             "give user and password, or neither",
         ),
         (
@@ -172,7 +172,7 @@ async fn wrong_values_are_quoted_with_a_right_form() {
             "is not the address of a console",
         ),
     ] {
-        let refused = put(&host.local(), path, &body).await;
+        let refused = put(&host.local_client(), path, &body).await;
         assert!(
             refused.status == 422 && refused.body.contains(expected),
             "{body}: {}",
@@ -185,7 +185,7 @@ async fn wrong_values_are_quoted_with_a_right_form() {
 async fn only_the_privilege_for_mail_moves_the_links() {
     let host = Host::with_customers().await;
     let role = json!({ "name": "tuner", "privileges": ["sip.read", "settings.edit"] });
-    host.local().post("/api/v1/roles", &role).await.ok();
+    host.local_client().post("/api/v1/roles", &role).await.ok();
     let tuner = host.user("ana@a.net", "tuner", &["system"]).await;
     let mut settings = tuner.get("/api/v1/notifications").await.ok();
     settings["daily_at"] = json!("6:30");
@@ -228,16 +228,16 @@ async fn an_attack_goes_to_recipients_and_to_users_who_want_it_and_may_know() {
     put(&tenant, "/me/notifications", &request_body(true))
         .await
         .ok();
-    set_up(&host.local()).await;
+    set_up(&host.local_client()).await;
     put(
-        &host.local(),
+        &host.local_client(),
         "/notifications",
         &json!({ "recipients": ["noc@a.net", "ben@a.net"] }),
     )
     .await
     .ok();
     host.world.attack("192.0.2.1", b"sipsak", Evidence::Proven);
-    let outbox = host.local().get("/api/v1/outbox").await.ok();
+    let outbox = host.local_client().get("/api/v1/outbox").await.ok();
     let to: Vec<&Value> = outbox["items"]
         .as_array()
         .unwrap()
@@ -248,7 +248,7 @@ async fn an_attack_goes_to_recipients_and_to_users_who_want_it_and_may_know() {
         (json!(to), &outbox["mail"]["waiting"]),
         (json!(["noc@a.net", "ana@a.net"]), &json!(2))
     );
-    let summary = host.local().get("/api/v1/mail/summaries/today").await.ok();
+    let summary = host.local_client().get("/api/v1/mail/summaries/today").await.ok();
     assert!(
         summary["text"].as_str().unwrap().contains("192.0.2.1 "),
         "{summary}"
@@ -259,7 +259,7 @@ async fn an_attack_goes_to_recipients_and_to_users_who_want_it_and_may_know() {
 async fn log_in_details_require_a_server_and_the_users_own_link() {
     let host = Host::with_customers().await;
     let added = host
-        .local()
+        .local_client()
         .post(
             "/api/v1/users",
             &json!({ "email": "ana@a.net", "role": "viewer" }),
@@ -269,20 +269,20 @@ async fn log_in_details_require_a_server_and_the_users_own_link() {
     let path = "/api/v1/users/ana@a.net/login-mail";
     let link = json!({ "link": added["link"]["path"] });
     assert_eq!(
-        host.local().post(path, &link).await.json()["code"],
+        host.local_client().post(path, &link).await.json()["code"],
         "no_mail_server"
     );
-    set_up(&host.local()).await;
+    set_up(&host.local_client()).await;
     assert_eq!(
-        host.local()
+        host.local_client()
             .post(path, &json!({ "link": "/set-password#other" }))
             .await
             .status,
         422
     );
-    host.local().post(path, &link).await.ok();
+    host.local_client().post(path, &link).await.ok();
     assert_eq!(
-        host.local().get("/api/v1/outbox").await.ok()["items"][0]["kind"],
+        host.local_client().get("/api/v1/outbox").await.ok()["items"][0]["kind"],
         "login-details"
     );
 }
@@ -292,7 +292,7 @@ async fn every_example_can_be_looked_at_without_a_server() {
     let host = Host::start();
     for name in EXAMPLES {
         let letter = host
-            .local()
+            .local_client()
             .get(&format!("/api/v1/mail/examples/{name}"))
             .await
             .ok();
@@ -305,7 +305,7 @@ async fn every_example_can_be_looked_at_without_a_server() {
         );
     }
     assert!(
-        host.local()
+        host.local_client()
             .get("/api/v1/mail/examples/spam")
             .await
             .body

@@ -15,72 +15,72 @@ const ROLES: [(char, &str); 7] = [
     ('V', "viewer"),
     ('n', "nothing"),
 ];
-const ALL: &str = "AOPpUVn";
-const VIEW: &str = "AOPpUV";
-const OPERATE: &str = "AOPp";
+const ALL_ROLES: &str = "AOPpUVn";
+const VIEWING_ROLES: &str = "AOPpUV";
+const OPERATING_ROLES: &str = "AOPp";
 
 /// The roles that may call a route, and whether its object is in the customer `system`. This is
 /// written apart from the route table on purpose: a new resource must be named in both.
-fn expected(route: &Route) -> (&'static str, bool) {
+fn allowed_roles_and_scope(route: &Route) -> (&'static str, bool) {
     let is_read = route.method == Method::GET;
     let by_method = |read, write| if is_read { read } else { write };
     let has_object = route.path.contains('{');
     match route.path.split('/').nth(1).unwrap() {
-        "session" | "sessions" | "password" | "me" | "openapi.json" | "access" => (ALL, false),
+        "session" | "sessions" | "password" | "me" | "openapi.json" | "access" => (ALL_ROLES, false),
         "one-time-passwords" => ("", false),
-        "alerts" => (by_method(ALL, OPERATE), !is_read),
-        "phones" | "vps-names" | "outages" | "log" | "events" => (VIEW, false),
+        "alerts" => (by_method(ALL_ROLES, OPERATING_ROLES), !is_read),
+        "phones" | "vps-names" | "outages" | "log" | "events" => (VIEWING_ROLES, false),
         // The action in the body says which further privilege a batch needs: see `batches.rs`.
-        "vps-batches" => (if enters_a_server(route) { "AP" } else { VIEW }, false),
+        "vps-batches" => (if enters_a_server(route) { "AP" } else { VIEWING_ROLES }, false),
         "calls" if route.path.ends_with("/settings") || route.path.ends_with("/home") => {
-            (by_method(VIEW, "A"), true)
+            (by_method(VIEWING_ROLES, "A"), true)
         }
-        "acme" => (by_method(VIEW, "A"), true),
-        "certificates" => (by_method(VIEW, "AP"), false),
-        "calls" => (OPERATE, false),
-        "partitions" if route.path.ends_with("/calls") => (by_method(VIEW, "AP"), false),
+        "acme" => (by_method(VIEWING_ROLES, "A"), true),
+        "certificates" => (by_method(VIEWING_ROLES, "AP"), false),
+        "calls" => (OPERATING_ROLES, false),
+        "partitions" if route.path.ends_with("/calls") => (by_method(VIEWING_ROLES, "AP"), false),
         _ if route.path.contains("/tokens") => ("AP", has_object),
         "users" => (by_method("APU", "AP"), has_object),
-        "roles" => (by_method(ALL, "AP"), false),
-        "partitions" if is_customer_protection_route(route) => (by_method(VIEW, OPERATE), false),
-        "attacks" | "stats" | "usage" => (by_method(VIEW, "A"), !is_read),
-        "partitions" if is_read && has_object => (VIEW, false),
-        "partitions" => (by_method(ALL, "A"), !is_read),
+        "roles" => (by_method(ALL_ROLES, "AP"), false),
+        "partitions" if is_customer_protection_route(route) => (by_method(VIEWING_ROLES, OPERATING_ROLES), false),
+        "attacks" | "stats" | "usage" => (by_method(VIEWING_ROLES, "A"), !is_read),
+        "partitions" if is_read && has_object => (VIEWING_ROLES, false),
+        "partitions" => (by_method(ALL_ROLES, "A"), !is_read),
         "audit" => (by_method("APU", "A"), !is_read),
         "vps" | "points" if enters_a_server(route) => ("AP", false),
         "vps-imports" => ("AP", false),
-        "deleted-vps" => (by_method(VIEW, "AP"), false),
+        "deleted-vps" => (by_method(VIEWING_ROLES, "AP"), false),
         "removed-partitions" => ("A", true),
         "vps" if route.path.contains("forwards") => ("A", true),
         "storage" if route.path.contains("/holdings") => ("A", true),
         "sites" if route.path.ends_with("/drill") => ("AP", false),
-        "sites" | "site-invitations" => (by_method(VIEW, "A"), true),
+        "sites" | "site-invitations" => (by_method(VIEWING_ROLES, "A"), true),
         "vps" | "vps-tasks" | "templates" | "backups" | "points" | "networks" | "images"
             if is_read =>
         {
-            (VIEW, false)
+            (VIEWING_ROLES, false)
         }
         "vps" | "vps-tasks" | "points" => match route.path.rsplit('/').next().unwrap() {
-            "start" | "stop" | "restart" | "cancel" => (OPERATE, false),
+            "start" | "stop" | "restart" | "cancel" => (OPERATING_ROLES, false),
             "move" | "failback" | "takeover" | "drill" | "replicate" | "backup" | "{point}" => {
                 ("A", true)
             }
             _ => ("AP", false),
         },
         "networks" | "storage" | "capacity" | "schedules" | "links" | "datasets" | "images" => {
-            (by_method(VIEW, "A"), true)
+            (by_method(VIEWING_ROLES, "A"), true)
         }
         "license" | "readiness" | "balance" | "overview" | "host-usage" => {
-            (by_method(VIEW, "A"), true)
+            (by_method(VIEWING_ROLES, "A"), true)
         }
-        "tunnels" => (by_method(VIEW, "A"), true),
+        "tunnels" => (by_method(VIEWING_ROLES, "A"), true),
         "setup" | "join-tokens" | "authorities" => ("A", true),
         "blocks" | "lists" | "partners" | "cluster" | "projections" | "selftest" => {
-            (by_method(VIEW, OPERATE), true)
+            (by_method(VIEWING_ROLES, OPERATING_ROLES), true)
         }
         "summary" | "endpoints" | "ip" | "feeds" | "feed.txt" | "hosts" | "tasks" | "processes"
         | "settings" | "geo" | "mail" | "notifications" | "outbox" | "webhook" => {
-            (by_method(VIEW, "A"), true)
+            (by_method(VIEWING_ROLES, "A"), true)
         }
         other => panic!("say who may call /{other}"),
     }
@@ -119,9 +119,9 @@ async fn path_of(host: &Host, route: &Route) -> String {
     if path.contains("{user}") || path.contains("/tokens/{token}") {
         let email = format!("{}@a.net", host.world.applied());
         let form = json!({ "email": email, "role": "viewer", "partitions": ["system"] });
-        host.local().post("/api/v1/users", &form).await.ok();
+        host.local_client().post("/api/v1/users", &form).await.ok();
         let token = host
-            .local()
+            .local_client()
             .post(
                 &format!("/api/v1/users/{email}/tokens"),
                 &json!({ "name": "a" }),
@@ -144,8 +144,8 @@ enum Via {
 }
 
 /// The expected status: 403, 404, or `None` if the caller is admitted.
-fn refusal(route: &Route, role: char, customer: &str, via: Via) -> Option<u16> {
-    let (roles, is_in_system) = expected(route);
+fn expected_refusal(route: &Route, role: char, customer: &str, via: Via) -> Option<u16> {
+    let (roles, is_in_system) = allowed_roles_and_scope(route);
     let path = route.path;
     let is_public = route.method == Method::POST && ["/session", "/password"].contains(&path);
     let makes_credentials = path.contains("totp")
@@ -231,8 +231,8 @@ fn refusal(route: &Route, role: char, customer: &str, via: Via) -> Option<u16> {
     }
 }
 
-async fn walk(host: &Host, client: Client, role: char, customer: &str, via: Via) {
-    let client = client.with("content-type", "application/json");
+async fn check_every_route(host: &Host, client: Client, role: char, customer: &str, via: Via) {
+    let client = client.with_header("content-type", "application/json");
     // Last comes the request that ends the caller's own credential.
     let own_credential = if via == Via::Session {
         "/session"
@@ -252,7 +252,7 @@ async fn walk(host: &Host, client: Client, role: char, customer: &str, via: Via)
         let refused = Some(status).filter(|status| matches!(status, 401 | 403 | 404 | 500..));
         assert_eq!(
             refused,
-            refusal(route, role, customer, via),
+            expected_refusal(route, role, customer, via),
             "{role} in {customer}, {via:?}: {} {path}",
             route.method
         );
@@ -268,7 +268,7 @@ async fn every_route_admits_exactly_its_roles_within_their_customers() {
     for (role, name) in ROLES {
         for customer in ["system", "bank"] {
             let host = Host::with_customers().await;
-            host.local()
+            host.local_client()
                 .post(
                     "/api/v1/roles",
                     &json!({ "name": "nothing", "privileges": [] }),
@@ -284,7 +284,7 @@ async fn every_route_admits_exactly_its_roles_within_their_customers() {
                         json!({ "partitions": [customer], "read_only": via == Via::ReadOnlyToken });
                     client = host.token(&client, restrictions).await;
                 }
-                walk(&host, client, role, customer, via).await;
+                check_every_route(&host, client, role, customer, via).await;
             }
         }
     }

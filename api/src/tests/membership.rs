@@ -7,7 +7,7 @@ use serde_json::json;
 use super::host::Host;
 use super::world::START;
 
-pub(super) fn token(id: char, seconds: u64) -> serde_json::Value {
+pub(super) fn join_token_form(id: char, seconds: u64) -> serde_json::Value {
     let id = id.to_string().repeat(32);
     let verifier = "0f".repeat(32);
     json!({ "id": id, "verifier": verifier, "role": "sensor-only", "seconds": seconds })
@@ -17,7 +17,7 @@ pub(super) fn token(id: char, seconds: u64) -> serde_json::Value {
 async fn a_token_can_be_issued_listed_and_revoked() {
     let host = Host::start();
     let client = host.signed_in().await;
-    let issued = client.post("/api/v1/join-tokens", &token('a', 900)).await;
+    let issued = client.post("/api/v1/join-tokens", &join_token_form('a', 900)).await;
     assert_eq!(issued.status, StatusCode::CREATED);
     let listed = client.get("/api/v1/join-tokens").await.json();
     assert_eq!(listed["items"][0]["id"], "a".repeat(32));
@@ -36,11 +36,11 @@ async fn a_token_can_be_issued_listed_and_revoked() {
 async fn invalid_fields_are_named() {
     let host = Host::start();
     let client = host.signed_in().await;
-    let mut short_verifier = token('a', 900);
+    let mut short_verifier = join_token_form('a', 900);
     short_verifier["verifier"] = json!("0f");
     for (body, field) in [
-        (token('x', 900), "id"),
-        (token('a', 901), "seconds"),
+        (join_token_form('x', 900), "id"),
+        (join_token_form('a', 901), "seconds"),
         (short_verifier, "verifier"),
     ] {
         let refused = client.post("/api/v1/join-tokens", &body).await;

@@ -10,7 +10,7 @@ async fn the_metrics_token_only_reads_metrics() {
     let host = Host::start();
     let monitoring = host
         .client()
-        .with("authorization", &format!("Bearer {METRICS_TOKEN}"));
+        .with_header("authorization", &format!("Bearer {METRICS_TOKEN}"));
     let answer = monitoring.get("/metrics").await;
     assert_eq!(answer.status, StatusCode::OK);
     assert_eq!(
@@ -26,7 +26,7 @@ async fn the_metrics_token_only_reads_metrics() {
         monitoring.send(Method::POST, "/metrics", "").await.status,
         StatusCode::METHOD_NOT_ALLOWED
     );
-    for other in [host.local(), host.signed_in().await] {
+    for other in [host.local_client(), host.signed_in().await] {
         assert_eq!(
             other.get("/metrics").await.status,
             StatusCode::OK,
@@ -35,7 +35,7 @@ async fn the_metrics_token_only_reads_metrics() {
     }
     for stranger in [
         host.client(),
-        host.client().with("authorization", "Bearer wrong"),
+        host.client().with_header("authorization", "Bearer wrong"),
     ] {
         assert_eq!(stranger.get("/metrics").await.code(), "unauthenticated");
     }
@@ -44,7 +44,7 @@ async fn the_metrics_token_only_reads_metrics() {
 #[tokio::test]
 async fn metrics_have_the_hosts_counters() {
     let host = Host::start();
-    let text = host.local().get("/metrics").await.body;
+    let text = host.local_client().get("/metrics").await.body;
     for line in [
         "palisade_sensor_packets_total 12",
         "palisade_rule_verdicts_total{rule=\"sweep\"} 2",

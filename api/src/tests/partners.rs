@@ -13,7 +13,7 @@ use crate::ports::Reads;
 
 /// A proxy at 192.0.2.31, a trunk at .32 and a partner at .33. The proxy also has a phone at a
 /// second system.
-pub(super) fn report(host: &Host) {
+pub(super) fn report_known_sources(host: &Host) {
     let pair = |source: u8, system: u8, accounts| KnownSource {
         source: [192, 0, 2, source].into(),
         system: [10, 1, 35, system].into(),
@@ -44,8 +44,8 @@ pub(super) fn report(host: &Host) {
 async fn known_source_is_listed_with_its_reason_searched_and_paged() {
     let host = Host::with_customers().await;
     let client = host.signed_in().await;
-    super::endpoints::name(&client).await;
-    report(&host);
+    super::endpoints::name_office_and_rack(&client).await;
+    report_known_sources(&host);
     let proxy = &get(&client, "partners").await["items"][0];
     assert_eq!(proxy["system_name"], "Office");
     assert_eq!(
@@ -71,19 +71,19 @@ async fn known_source_is_listed_with_its_reason_searched_and_paged() {
         client.get("/api/v1/partners?kind=friend").await.code(),
         "invalid_parameter"
     );
-    says(
+    assert_explanation_contains(
         &client,
         "192.0.2.31",
         "It is a known source at 2 telephone systems.",
     )
     .await;
-    says(
+    assert_explanation_contains(
         &client,
         "192.0.2.32",
         "It is a known source at 10.1.35.18 (a trunk whose calls the system answers).",
     )
     .await;
-    says(
+    assert_explanation_contains(
         &client,
         "10.1.35.18",
         "It belongs to the telephone system \"Office\".",
@@ -95,18 +95,18 @@ async fn known_source_is_listed_with_its_reason_searched_and_paged() {
 async fn a_removed_partner_stays_removed_and_the_audit_log_has_it() {
     let host = Host::with_customers().await;
     let client = host.signed_in().await;
-    report(&host);
+    report_known_sources(&host);
     client
         .delete("/api/v1/partners/::ffff:192.0.2.33")
         .await
         .ok();
-    report(&host);
+    report_known_sources(&host);
     let list = get(&client, "partners?q=192.0.2.33").await;
     assert_eq!(
         (&list["total"], &list["items"][0]["removed_by"]),
         (&json!(1), &json!("administrator"))
     );
-    says(
+    assert_explanation_contains(
         &client,
         "192.0.2.33",
         "it cannot become a business partner until 2026-01-31",
@@ -147,7 +147,7 @@ async fn guessing_among_working_phones_is_explained() {
         country: None,
     };
     host.world.observe(CommandBody::Observe(attack.into()));
-    says(
+    assert_explanation_contains(
         &client,
         "192.0.2.31",
         "Nothing was blocked: the packets may be forged",
@@ -169,14 +169,14 @@ async fn a_virtual_server_is_named_and_blocked_only_with_confirm() {
         .world
         .views()
         .compute
-        .named("pbx1")
+        .server_named("pbx1")
         .unwrap()
         .profile
         .nics[0]
         .addresses[0]
         .address
         .to_string();
-    says(
+    assert_explanation_contains(
         &client,
         &address,
         "It is the address of this cluster's virtual server \"pbx1\".",
@@ -184,7 +184,7 @@ async fn a_virtual_server_is_named_and_blocked_only_with_confirm() {
     .await;
     let enclosing_network = json!({ "items": [{ "network": "10.1.0.0/23" }] });
     let block = json!({ "address": address });
-    let file = client.clone().with("content-type", "text/plain");
+    let file = client.clone().with_header("content-type", "text/plain");
     for refused in [
         client.post("/api/v1/blocks", &block).await,
         client
@@ -239,7 +239,7 @@ async fn get(client: &Client, path: &str) -> Value {
     client.get(&format!("/api/v1/{path}")).await.ok()
 }
 
-async fn says(client: &Client, address: &str, part: &str) {
+async fn assert_explanation_contains(client: &Client, address: &str, part: &str) {
     let explained = get(client, &format!("ip/{address}")).await;
     assert!(
         explained["sentence"].as_str().unwrap().contains(part),
@@ -251,9 +251,9 @@ async fn says(client: &Client, address: &str, part: &str) {
 #[tokio::test]
 async fn an_import_leaves_known_sources_out_even_if_it_is_confirmed() {
     let host = Host::start();
-    report(&host);
+    report_known_sources(&host);
     let client = host.signed_in().await;
-    let file = client.clone().with("content-type", "text/plain");
+    let file = client.clone().with_header("content-type", "text/plain");
     let path = "/api/v1/lists/deny/import?dry_run=false&confirm=true";
     let imported = file
         .send(
@@ -266,7 +266,7 @@ async fn an_import_leaves_known_sources_out_even_if_it_is_confirmed() {
     assert_eq!([&imported["new"], &imported["never_block"]], [2, 2]);
     let now = host.world.now();
     let drops = |last: u8| {
-        let entries = host.world.views().held([192, 0, 2, last].into(), None, now);
+        let entries = host.world.views().rules_for([192, 0, 2, last].into(), None, now);
         projections::decide::precedence::verdict(&entries).drops()
     };
     assert_eq!(

@@ -12,7 +12,7 @@ use super::host::{Client, Host};
 use super::world::{START, administrator};
 
 /// Every path that can show the past.
-const SHOWN: [&str; 19] = [
+const PATHS_WITH_HISTORY: [&str; 19] = [
     "summary",
     "blocks?sort=address",
     "blocks/countries",
@@ -35,7 +35,7 @@ const SHOWN: [&str; 19] = [
 ];
 
 /// An answer without the state that hosts report, which is not in the log.
-async fn shown(client: &Client, path: &str, at: &str) -> Value {
+async fn logged_state_at(client: &Client, path: &str, at: &str) -> Value {
     let join = if path.contains('?') { '&' } else { '?' };
     let at = if at.is_empty() {
         String::new()
@@ -45,11 +45,11 @@ async fn shown(client: &Client, path: &str, at: &str) -> Value {
     let answer = client.get(&format!("/api/v1/{path}{at}")).await;
     assert_eq!(answer.status, StatusCode::OK, "{path}{at}: {}", answer.body);
     let mut answer = answer.json();
-    forget(&mut answer);
+    remove_reported_state(&mut answer);
     answer
 }
 
-fn forget(value: &mut Value) {
+fn remove_reported_state(value: &mut Value) {
     /// The only members of a host that come from the log.
     const LOGGED_HOST_MEMBERS: [&str; 3] = ["id", "name", "status"];
     match value {
@@ -63,12 +63,12 @@ fn forget(value: &mut Value) {
             };
             members.retain(|name, _| !is_soft(name));
             for value in members.values_mut() {
-                forget(value);
+                remove_reported_state(value);
             }
         }
         Value::Array(items) => {
             for value in items.iter_mut() {
-                forget(value);
+                remove_reported_state(value);
             }
         }
         Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {}
@@ -78,7 +78,7 @@ fn forget(value: &mut Value) {
 #[tokio::test]
 async fn reads_of_the_past_equal_the_answers_of_that_time() {
     let host = Host::start();
-    let client = host.local();
+    let client = host.local_client();
     for number in 1..=3 {
         host.world
             .attack(&format!("192.0.2.{number}"), b"sipsak", Evidence::Proven);
@@ -92,8 +92,8 @@ async fn reads_of_the_past_equal_the_answers_of_that_time() {
     host.world.advance(Duration::from_secs(60));
     let index = host.world.applied().to_string();
     let mut earlier = Vec::new();
-    for path in SHOWN {
-        earlier.push(shown(&client, path, "").await);
+    for path in PATHS_WITH_HISTORY {
+        earlier.push(logged_state_at(&client, path, "").await);
     }
     let time = earlier[0]["now"].as_str().unwrap().to_owned();
 
@@ -115,8 +115,8 @@ async fn reads_of_the_past_equal_the_answers_of_that_time() {
         .to_owned();
     let put = client
         .clone()
-        .with("if-match", &tag)
-        .with("content-type", "application/json");
+        .with_header("if-match", &tag)
+        .with_header("content-type", "application/json");
     let changed = put
         .send(
             http::Method::PUT,
@@ -126,10 +126,10 @@ async fn reads_of_the_past_equal_the_answers_of_that_time() {
         .await;
     assert_eq!(changed.status, StatusCode::OK, "{}", changed.body);
     client
-        .post("/api/v1/join-tokens", &super::membership::token('a', 900))
+        .post("/api/v1/join-tokens", &super::membership::join_token_form('a', 900))
         .await;
-    super::feeds::follow(&host).await;
-    super::endpoints::name(&client).await;
+    super::feeds::subscribe_to_failing_feed(&host).await;
+    super::endpoints::name_office_and_rack(&client).await;
     let file = SharedFile {
         digest: FileDigest::new([7; 32]),
         size: 700,
@@ -146,18 +146,18 @@ async fn reads_of_the_past_equal_the_answers_of_that_time() {
     });
     host.world.advance(Duration::from_secs(600));
 
-    for (path, earlier) in SHOWN.into_iter().zip(&earlier) {
+    for (path, earlier) in PATHS_WITH_HISTORY.into_iter().zip(&earlier) {
         assert_eq!(
-            shown(&client, path, &time).await,
+            logged_state_at(&client, path, &time).await,
             *earlier,
             "{path} at that time"
         );
         assert_ne!(
-            shown(&client, path, "").await,
+            logged_state_at(&client, path, "").await,
             *earlier,
             "{path} is another now, or the test shows nothing"
         );
-        let mut by_index = shown(&client, path, &index).await;
+        let mut by_index = logged_state_at(&client, path, &index).await;
         // The time of an entry is when it was accepted, a little earlier.
         if let Some(now) = by_index.get_mut("now") {
             *now = earlier["now"].clone();
@@ -205,7 +205,7 @@ async fn reads_of_the_past_equal_the_answers_of_that_time() {
 #[tokio::test]
 async fn invalid_times_are_refused_with_the_valid_range() {
     let host = Host::start();
-    let client = host.local();
+    let client = host.local_client();
     for (query, expected) in [
         ("blocks?at=99", "this host has applied entry 2"),
         (

@@ -58,7 +58,7 @@ impl Host {
         self.world
             .submit_command(CommandBody::RaiseLevel(LevelRaised { level: LEVEL }));
         for name in ["bank", "shop"] {
-            self.local()
+            self.local_client()
                 .post("/api/v1/partitions", &json!({ "name": name }))
                 .await
                 .ok();
@@ -70,7 +70,7 @@ impl Host {
     pub(super) async fn user(&self, email: &str, role: &str, customers: &[&str]) -> Client {
         let form =
             json!({ "email": email, "role": role, "partitions": customers, "password": PASSWORD });
-        self.local().post("/api/v1/users", &form).await.ok();
+        self.local_client().post("/api/v1/users", &form).await.ok();
         self.session_of(&self.sign_in(email, PASSWORD, None).await)
     }
 
@@ -86,8 +86,8 @@ impl Host {
     pub(super) fn session_of(&self, answer: &Answer) -> Client {
         let client = self
             .client()
-            .with("x-csrf-token", answer.ok()["csrf_token"].as_str().unwrap());
-        client.with(
+            .with_header("x-csrf-token", answer.ok()["csrf_token"].as_str().unwrap());
+        client.with_header(
             "cookie",
             answer.header("set-cookie").split(';').next().unwrap(),
         )
@@ -96,14 +96,14 @@ impl Host {
     /// A client with a token that the command line made for a user, who need not sign in.
     pub(super) async fn token_of(&self, email: &str) -> Client {
         let created = self
-            .local()
+            .local_client()
             .post(
                 &format!("/api/v1/users/{email}/tokens"),
                 &json!({ "name": "script" }),
             )
             .await
             .ok();
-        self.client().with(
+        self.client().with_header(
             "authorization",
             &format!("Bearer {}", created["token"].as_str().unwrap()),
         )
@@ -113,7 +113,7 @@ impl Host {
     pub(super) async fn token(&self, owner: &Client, mut restrictions: Value) -> Client {
         restrictions["name"] = json!("script");
         let created = owner.post("/api/v1/me/tokens", &restrictions).await.ok();
-        self.client().with(
+        self.client().with_header(
             "authorization",
             &format!("Bearer {}", created["token"].as_str().unwrap()),
         )

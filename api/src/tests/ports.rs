@@ -45,7 +45,7 @@ async fn a_customer_sees_what_strangers_reach_and_restricts_it() {
     let server = customer.get("/api/v1/vps/bank1").await.ok();
     assert_eq!(server["ports"], json!({ "rules": rules, "others": "open" }));
     assert!(
-        host.local()
+        host.local_client()
             .get("/api/v1/audit")
             .await
             .body
@@ -65,7 +65,7 @@ async fn a_customer_sees_what_strangers_reach_and_restricts_it() {
 #[tokio::test]
 async fn closing_a_port_names_the_users_that_lose_it_and_no_others() {
     let host = host().await;
-    let local = host.local();
+    let local = host.local_client();
     local.patch(PORTS, &json!({ "close": ["3306"] })).await.ok();
     let request_body = json!({ "open": ["22"], "from": ["198.51.100.0/24"], "others": "closed" });
     let refused = local.patch(PORTS, &request_body).await;
@@ -87,7 +87,7 @@ async fn closing_a_port_names_the_users_that_lose_it_and_no_others() {
 #[tokio::test]
 async fn a_user_with_a_phone_keeps_a_port_that_is_opened_to_phones() {
     let host = host().await;
-    let local = host.local();
+    let local = host.local_client();
     let request_body = json!({ "open": ["443"], "from": ["phones"] });
     assert_eq!(local.patch(PORTS, &request_body).await.code(), "would_harm");
     let system = local.get("/api/v1/vps/bank1").await.ok()["address"]
@@ -113,7 +113,7 @@ async fn a_user_with_a_phone_keeps_a_port_that_is_opened_to_phones() {
 async fn unknown_users_are_shown_as_unknown_and_are_shut_out_only_with_a_confirmation() {
     let fixture = FailoverFixture::start().await;
     fixture.lose_host(1);
-    let local = fixture.host.local();
+    let local = fixture.host.local_client();
     assert_eq!(fixture.get("vps/bare/ports").await["visits"], Value::Null);
     let closing = json!({ "others": "closed" });
     assert!(
@@ -150,7 +150,7 @@ async fn wrong_ports_and_sources_are_refused_also_with_a_confirmation() {
         ),
     ] {
         let refused = host
-            .local()
+            .local_client()
             .patch(&format!("{PORTS}?confirm=true"), &form)
             .await;
         assert!(
@@ -159,5 +159,5 @@ async fn wrong_ports_and_sources_are_refused_also_with_a_confirmation() {
             refused.body
         );
     }
-    assert_eq!(host.local().get(PORTS).await.ok()["rules"], json!([]));
+    assert_eq!(host.local_client().get(PORTS).await.ok()["rules"], json!([]));
 }

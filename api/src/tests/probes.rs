@@ -4,13 +4,13 @@ use log_format::event::BridgeState;
 use projections::decide::Report;
 use serde_json::json;
 
-use super::compute::{capabilities, report, work};
+use super::compute::{capabilities, submit_report, run_due_steps};
 use super::host::Host;
 use crate::ports::Reads;
 
-async fn on_a_switch(name: &str) -> Host {
+async fn host_with_bridged_network(name: &str) -> Host {
     let host = Host::with_customers().await;
-    report(
+    submit_report(
         &host,
         Report::Capabilities {
             capabilities: Some(capabilities()),
@@ -18,9 +18,9 @@ async fn on_a_switch(name: &str) -> Host {
         },
     );
     let form = json!({ "name": name, "range": "10.9.0.0/24", "bridge": "br0" });
-    host.local().post("/api/v1/networks", &form).await.ok();
+    host.local_client().post("/api/v1/networks", &form).await.ok();
     let network = host.world.views().compute.network(name).unwrap().clone();
-    report(&host, Report::Bridges(vec![(network, BridgeState::Other)]));
+    submit_report(&host, Report::Bridges(vec![(network, BridgeState::Other)]));
     host
 }
 
@@ -28,7 +28,7 @@ fn has_address(host: &Host, server: &str, last: u8) -> bool {
     host.world
         .views()
         .compute
-        .named(server)
+        .server_named(server)
         .unwrap()
         .profile
         .has_address([10, 9, 0, last].into())
@@ -36,24 +36,24 @@ fn has_address(host: &Host, server: &str, last: u8) -> bool {
 
 #[tokio::test]
 async fn addresses_that_answer_are_skipped_or_refused() {
-    let host = on_a_switch("BUSY").await;
-    host.local()
+    let host = host_with_bridged_network("BUSY").await;
+    host.local_client()
         .post("/api/v1/vps", &json!({ "name": "pbx1" }))
         .await
         .ok();
-    work(&host);
+    run_due_steps(&host);
     assert!(has_address(&host, "pbx1", 31));
 
     let customer =
         json!({ "name": "acme", "server": { "template": "busybox", "network": "BUSY" } });
-    host.local()
+    host.local_client()
         .post("/api/v1/partitions", &customer)
         .await
         .ok();
     assert!(has_address(&host, "acme-pbx", 32));
 
     let refused = host
-        .local()
+        .local_client()
         .post(
             "/api/v1/vps/pbx1/addresses",
             &json!({ "address": "10.9.0.20" }),
@@ -64,8 +64,8 @@ async fn addresses_that_answer_are_skipped_or_refused() {
 
 #[tokio::test]
 async fn a_host_that_cannot_probe_holds_no_server_up() {
-    let host = on_a_switch("DEAF").await;
-    host.local()
+    let host = host_with_bridged_network("DEAF").await;
+    host.local_client()
         .post("/api/v1/vps", &json!({ "name": "pbx1" }))
         .await
         .ok();

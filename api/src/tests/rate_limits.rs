@@ -23,10 +23,10 @@ async fn more_users_give_a_customer_no_more_streams() {
     {
         let email = format!("{number}@a.net");
         let form = json!({ "email": email, "role": "auditor", "partitions": [customer] });
-        host.local().post("/api/v1/users", &form).await.ok();
+        host.local_client().post("/api/v1/users", &form).await.ok();
         clients.push(host.token_of(&email).await);
     }
-    clients.push(host.local());
+    clients.push(host.local_client());
     let mut streams = Vec::new();
     for client in clients {
         streams.push(
@@ -46,7 +46,7 @@ async fn a_customer_mails_a_stranger_five_times_and_the_provider_is_not_held_up(
     let host = Host::with_customers().await;
     let ana = host.user("ana@a.net", "partition-admin", &["bank"]).await;
     host.user("ben@a.net", "viewer", &["bank"]).await;
-    super::mail::set_up(&host.local()).await;
+    super::mail::set_up(&host.local_client()).await;
     let mails_until_refused = async |email: &str| {
         for count in 0..100 {
             let answer = ana
@@ -71,7 +71,7 @@ async fn a_customer_mails_a_stranger_five_times_and_the_provider_is_not_held_up(
         4,
         "the change of address was the first"
     );
-    host.local()
+    host.local_client()
         .post("/api/v1/users/stranger@b.net/login-mail", &json!({}))
         .await
         .ok();

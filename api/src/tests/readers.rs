@@ -21,18 +21,18 @@ use crate::incidents;
 use crate::ports::{AuditLog, Reads, Tail};
 
 /// Encloses the name of the text's location in a marker.
-const EDGE: &str = "zq";
+const MARKER_DELIMITER: &str = "zq";
 /// The customers in the samples.
 const CUSTOMERS: [&[u8]; 3] = [b"bank", b"city-bank", b"acme"];
 const REASON: &str = "PartitionSuspended.reason";
 
 /// The locations of the planted markers, by name.
-struct Planted(BTreeMap<String, TextLocation>);
+struct PlantedMarkers(BTreeMap<String, TextLocation>);
 
 #[tokio::test]
 async fn every_way_out_has_only_the_texts_that_are_marked_for_its_reader() {
     let host = Host::with_customers().await;
-    super::mail::set_up(&host.local()).await;
+    super::mail::set_up(&host.local_client()).await;
     let mut readers = Vec::new();
     for (role, customer, audience) in [
         ("administrator", None, Audience::Administrator),
@@ -49,12 +49,12 @@ async fn every_way_out_has_only_the_texts_that_are_marked_for_its_reader() {
             audience,
         ));
     }
-    host.local()
+    host.local_client()
         .post("/api/v1/users/viewer@a.net/login-mail", &json!({}))
         .await
         .ok();
     let before = host.world.applied();
-    let planted = Planted::in_log_of(&host);
+    let planted = PlantedMarkers::in_log_of(&host);
     let last = host.world.store(
         QuotasSet {
             customer: "bank".to_owned(),
@@ -97,7 +97,7 @@ async fn every_way_out_has_only_the_texts_that_are_marked_for_its_reader() {
     }
     let found = host
         .world
-        .records(Query::onwards(before, Filter::default()))
+        .records(Query::oldest_first_from(before, Filter::default()))
         .await
         .unwrap();
     let frames = found
@@ -106,12 +106,12 @@ async fn every_way_out_has_only_the_texts_that_are_marked_for_its_reader() {
         .map(|record| syslog::frames(record, last, Format::Jsonl, "a"));
     planted.check(Audience::Viewer, "syslog", &String::from_iter(frames));
     for audience in [Audience::Customer, Audience::Viewer] {
-        planted.check(audience, "mails", &messages(&host, before, audience));
+        planted.check(audience, "mails", &rendered_messages(&host, before, audience));
     }
 
     // As a control, an output that hides nothing must show the markers.
     let views = host.world.views().clone();
-    let unfiltered = stored(&host, before)
+    let unfiltered = entries_after(&host, before)
         .into_iter()
         .map(|(index, entry)| crate::entry(index, &entry, &views));
     let unfiltered = json!(Vec::from_iter(unfiltered)).to_string();
@@ -142,7 +142,7 @@ fn every_text_of_an_event_has_a_mark() {
     );
 }
 
-impl Planted {
+impl PlantedMarkers {
     /// Stores each sample twice: once it keeps its customer, so that the customer gets to see it.
     fn in_log_of(host: &Host) -> Self {
         let mut all = BTreeMap::new();
@@ -163,7 +163,7 @@ impl Planted {
     }
 
     fn found_in<'a>(&'a self, text: &'a str) -> impl Iterator<Item = TextLocation> + 'a {
-        text.split(EDGE)
+        text.split(MARKER_DELIMITER)
             .filter_map(|name| self.0.get(name).copied())
     }
 
@@ -226,7 +226,7 @@ fn plant(mut event: Event, keeps_customer: bool) -> (Event, BTreeSet<TextLocatio
         if keeps_customer && CUSTOMERS.contains(&text) {
             return Some("bank".to_owned());
         }
-        Some(format!("fetch https://a.example/{EDGE}{place}{EDGE}"))
+        Some(format!("fetch https://a.example/{MARKER_DELIMITER}{place}{MARKER_DELIMITER}"))
     });
     assert!(
         !matches!(event, Event::Erased(_)),
@@ -263,7 +263,7 @@ async fn stream(client: &Client, audience: Audience, after: LogIndex, last: LogI
             "entry,attack,block,release,denied,allowed,settings"
         }
     };
-    let client = client.clone().with("last-event-id", &after.to_string());
+    let client = client.clone().with_header("last-event-id", &after.to_string());
     let mut body = client
         .open(Method::GET, &format!("/api/v1/events?topics={topics}"), "")
         .await
@@ -280,7 +280,7 @@ async fn stream(client: &Client, audience: Audience, after: LogIndex, last: LogI
     }
 }
 
-fn stored(host: &Host, after: LogIndex) -> Vec<(LogIndex, Arc<Envelope>)> {
+fn entries_after(host: &Host, after: LogIndex) -> Vec<(LogIndex, Arc<Envelope>)> {
     let Tail::Entries { entries, .. } = host.world.events_after(after, usize::MAX) else {
         panic!()
     };
@@ -288,9 +288,9 @@ fn stored(host: &Host, after: LogIndex) -> Vec<(LogIndex, Arc<Envelope>)> {
 }
 
 /// The mails and the webhook's messages, also about alerts, that each entry could cause.
-fn messages(host: &Host, after: LogIndex, audience: Audience) -> String {
+fn rendered_messages(host: &Host, after: LogIndex, audience: Audience) -> String {
     let cluster = host.world.cluster();
-    let entries = stored(host, after);
+    let entries = entries_after(host, after);
     let views = host.world.views();
     let mut message = views
         .mail

@@ -20,7 +20,7 @@ async fn a_blocked_address_shows_reason_end_and_hosts() {
         .attack("45.143.9.131", b"friendly-scanner", Evidence::Proven);
     host.world.enforce(1, index);
     host.world.enforce(2, index);
-    let list = host.local().get("/api/v1/blocks").await.json();
+    let list = host.local_client().get("/api/v1/blocks").await.json();
     assert_eq!(
         (&list["total"], &list["as_of"]),
         (&json!(1), &json!(index.get()))
@@ -55,7 +55,7 @@ async fn blocks_are_found_sorted_and_paged() {
     }
     host.world
         .attack("203.0.113.9", b"Friendly-Scanner 1.0", Evidence::Proven);
-    let client = host.local();
+    let client = host.local_client();
     for (query, total, first) in [
         ("", 6, "203.0.113.9"),
         ("?sort=since", 6, "192.0.2.1"),
@@ -84,7 +84,7 @@ async fn an_expired_block_disappears_before_its_release_event() {
     host.world
         .attack("45.143.9.131", b"sipsak", Evidence::Proven);
     host.world.advance(Duration::from_secs(7_200));
-    assert_eq!(host.local().get("/api/v1/blocks").await.json()["total"], 0);
+    assert_eq!(host.local_client().get("/api/v1/blocks").await.json()["total"], 0);
 }
 
 #[tokio::test]
@@ -100,7 +100,7 @@ async fn pages_do_not_shift_when_blocks_are_added() {
         host.world
             .attack(&format!("192.0.2.{number}"), b"sipsak", Evidence::Proven);
     }
-    let client = host.local();
+    let client = host.local_client();
     for (list, field) in [("attacks", "source"), ("blocks", "address")] {
         let page = |query: &str| {
             let path = format!("/api/v1/{list}?as_of={seen}&per=3&{query}");
@@ -136,7 +136,7 @@ async fn an_attack_shows_its_evidence_and_host() {
     let index = host
         .world
         .attack("45.143.9.131", b"friendly-scanner", Evidence::Unproven);
-    let list = host.local().get("/api/v1/attacks").await.json();
+    let list = host.local_client().get("/api/v1/attacks").await.json();
     let mut attack = list["items"][0].clone();
     attack["accepted_at"].take();
     assert_eq!(
@@ -165,7 +165,7 @@ async fn attacks_can_be_searched_by_text_field_and_time() {
     }
     host.world
         .attack("203.0.113.9", b"Elite", Evidence::Unproven);
-    let client = host.local();
+    let client = host.local_client();
     for (query, total, first) in [
         ("sort=at", 5, json!("192.0.2.1")),
         ("sort=at&page=2&per=2", 5, json!("192.0.2.3")),
@@ -207,7 +207,7 @@ async fn attacks_are_counted_by_source_endpoint_country_and_time() {
         host.world.attack(source, b"sipsak", Evidence::Proven);
         host.world.advance(Duration::from_secs(3_600));
     }
-    let client = host.local();
+    let client = host.local_client();
     let sources = client.get("/api/v1/attacks/sources?per=1").await.json();
     let first = &sources["items"][0];
     assert_eq!(
@@ -261,7 +261,7 @@ async fn an_export_equals_the_search_and_has_no_formulas() {
             Evidence::Proven,
         );
     }
-    let client = host.local();
+    let client = host.local_client();
     let csv = client
         .get("/api/v1/attacks/export?q=calc&sort=at")
         .await
@@ -305,7 +305,7 @@ async fn hostile_text_is_escaped_and_cut() {
         Evidence::Proven,
     );
     for (path, field) in [("attacks", "user_agent"), ("blocks", "user_agent")] {
-        let answer = host.local().get(&format!("/api/v1/{path}")).await;
+        let answer = host.local_client().get(&format!("/api/v1/{path}")).await;
         assert_eq!(answer.header("content-type"), "application/json");
         assert_eq!(answer.header("x-content-type-options"), "nosniff");
         let text = answer.json()["items"][0][field]
@@ -330,7 +330,7 @@ async fn the_summary_counts() {
     host.world.attack("192.0.2.1", b"sipsak", Evidence::Proven);
     host.world
         .attack("192.0.2.2", b"sipsak", Evidence::Unproven);
-    let summary = host.local().get("/api/v1/summary").await.json();
+    let summary = host.local_client().get("/api/v1/summary").await.json();
     assert_eq!(summary["mode"], "block");
     assert_eq!(
         summary["attacks"],
@@ -355,7 +355,7 @@ async fn the_summary_counts() {
 #[tokio::test]
 async fn hosts_and_cluster_show_reported_state() {
     let host = Host::start();
-    let client = host.local();
+    let client = host.local_client();
     let hosts = client.get("/api/v1/hosts").await.json();
     assert_eq!(hosts["total"], 2);
     assert_eq!(
@@ -408,7 +408,7 @@ fn a_silent_host_is_not_listed_as_enforcing() {
 async fn a_read_waits_for_min_index() {
     let host = Host::start();
     let next = host.world.applied().next();
-    let client = host.local();
+    let client = host.local_client();
     let path = format!("/api/v1/blocks?min_index={next}");
     let (answer, _) = tokio::join!(client.get(&path), async {
         tokio::task::yield_now().await;
@@ -427,7 +427,7 @@ async fn a_read_for_min_index_times_out() {
         ..crate::Limits::default()
     };
     let host = Host::start_with(crate::Transport::PlainOnLoopback, limits, vec![]);
-    let answer = host.local().get("/api/v1/attacks?min_index=99").await;
+    let answer = host.local_client().get("/api/v1/attacks?min_index=99").await;
     assert_eq!(
         (answer.status, answer.code().as_str()),
         (StatusCode::SERVICE_UNAVAILABLE, "not_caught_up")
@@ -449,7 +449,7 @@ async fn every_read_has_freshness_headers() {
         "settings/firewall",
     ] {
         let answer = host
-            .local()
+            .local_client()
             .get(&format!("/api/v1/{path}?consistency=linearizable"))
             .await;
         assert_eq!(answer.status, StatusCode::OK, "{path}");
@@ -464,7 +464,7 @@ async fn a_linearizable_read_is_refused_without_a_quorum() {
     host.world
         .fail(crate::ports::SubmitError::NoLeader { hint: None });
     let answer = host
-        .local()
+        .local_client()
         .get("/api/v1/blocks?consistency=linearizable")
         .await;
     assert_eq!(
@@ -472,14 +472,14 @@ async fn a_linearizable_read_is_refused_without_a_quorum() {
         (StatusCode::SERVICE_UNAVAILABLE, "not_confirmed")
     );
     assert_eq!(
-        host.local()
+        host.local_client()
             .get("/api/v1/blocks?consistency=local")
             .await
             .status,
         StatusCode::OK
     );
     let answer = host
-        .local()
+        .local_client()
         .get("/api/v1/blocks?consistency=eventual")
         .await;
     assert_eq!(

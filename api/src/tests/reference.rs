@@ -11,20 +11,20 @@ use log_format::event::Capacity;
 use projections::decide::Report;
 use serde_json::Value;
 
-use super::compute::{report, set_up};
+use super::compute::{submit_report, set_up};
 use super::contract::operations;
 use super::host::Host;
 use crate::openapi::document;
 
 const PAGES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/reference");
 /// The generated part of a page follows the comment that ends with this.
-const MARK: &str = "make reference -->\n";
+const GENERATED_PART_MARKER: &str = "make reference -->\n";
 /// Most reads take these parameters, so the page explains them once.
 const COMMON_READ_PARAMETERS: [&str; 3] = ["MinIndex", "Consistency", "At"];
 
 #[test]
 fn the_page_lists_every_route() {
-    check_page("api.md", &routes(&document()));
+    check_page("api.md", &routes_table(&document()));
 }
 
 #[tokio::test]
@@ -32,7 +32,7 @@ async fn the_page_lists_every_metric() {
     let host = Host::with_customers().await;
     set_up(&host).await;
     // A host has the metrics of pools only after it has reported its capacity.
-    report(
+    submit_report(
         &host,
         Report::Capacity(Capacity {
             memory_bytes: 1 << 34,
@@ -40,21 +40,21 @@ async fn the_page_lists_every_metric() {
             ..Capacity::default()
         }),
     );
-    let exposition = host.local().get("/metrics").await.body;
+    let exposition = host.local_client().get("/metrics").await.body;
     assert!(
         exposition.contains("# HELP palisade_pool_size_bytes "),
         "{exposition}"
     );
-    check_page("metrics.md", &metrics(&exposition));
+    check_page("metrics.md", &metrics_table(&exposition));
 }
 
 /// Compares the generated part of a page, or writes it if `UPDATE_GOLDEN` is set.
 fn check_page(name: &str, generated: &str) {
     let path = format!("{PAGES}/{name}");
     let page = std::fs::read_to_string(&path).unwrap();
-    let (introduction, written) = page.split_once(MARK).unwrap();
+    let (introduction, written) = page.split_once(GENERATED_PART_MARKER).unwrap();
     if std::env::var_os("UPDATE_GOLDEN").is_some() {
-        return std::fs::write(path, format!("{introduction}{MARK}{generated}")).unwrap();
+        return std::fs::write(path, format!("{introduction}{GENERATED_PART_MARKER}{generated}")).unwrap();
     }
     assert!(
         written == generated,
@@ -63,7 +63,7 @@ fn check_page(name: &str, generated: &str) {
 }
 
 /// A table of the `HELP` and `TYPE` lines, which come in pairs.
-fn metrics(exposition: &str) -> String {
+fn metrics_table(exposition: &str) -> String {
     let helps = exposition
         .lines()
         .filter_map(|line| line.strip_prefix("# HELP ")?.split_once(' '));
@@ -81,7 +81,7 @@ fn metrics(exposition: &str) -> String {
     )
 }
 
-fn routes(document: &Value) -> String {
+fn routes_table(document: &Value) -> String {
     let mut operations = operations(document);
     operations.sort_by(|left, right| left.1.cmp(&right.1));
     let row = |(method, path, operation): &(String, String, &Value)| {

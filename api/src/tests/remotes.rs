@@ -14,7 +14,7 @@ use projections::decide::{CommandBody, Pairing, Report};
 use projections::plan::manifests::Manifests;
 use serde_json::{Value, json};
 
-use super::compute::{FixedMetrics, report, set_up, work};
+use super::compute::{FixedMetrics, submit_report, set_up, run_due_steps};
 use super::contract::check_answer;
 use super::host::{Answer, Client, Host};
 use crate::ports::{DraftInvitation, PointAtSite, Reads, Remotes, SiteInventory};
@@ -23,17 +23,17 @@ use crate::ports::{DraftInvitation, PointAtSite, Reads, Remotes, SiteInventory};
 pub(super) const INVITATION: &str = "S1.valid";
 pub(super) const SECRET_HASH: [u8; 32] = [5; 32];
 /// The server of which the pool `second` has data, without a manifest.
-const HELD: ServerId = ServerId::new([0xab; 16]);
+const ADOPTABLE_SERVER: ServerId = ServerId::new([0xab; 16]);
 
 fn answer<T: Send + 'static>(result: Result<T, Problem>) -> BoxFuture<'static, Result<T, Problem>> {
     ready(result).boxed()
 }
 
-fn silence() -> Problem {
+fn unreachable_problem() -> Problem {
     Problem::new(ProblemCode::TargetUnreachable, "it does not answer")
 }
 
-fn key() -> Sealed {
+fn sealed_key() -> Sealed {
     Sealed {
         key: SecretId::new([9; 16]),
         bytes: Vec::new(),
@@ -56,7 +56,7 @@ impl Remotes for FixedMetrics {
         answer(Ok(DraftInvitation {
             text: "S1.secret".to_owned(),
             id,
-            key: key(),
+            key: sealed_key(),
             secret_hash: SECRET_HASH,
         }))
     }
@@ -72,11 +72,11 @@ impl Remotes for FixedMetrics {
             (invitation == INVITATION)
                 .then(|| Pairing {
                     id,
-                    key: key(),
+                    key: sealed_key(),
                     pin: [3; 32],
                     address,
                 })
-                .ok_or_else(silence),
+                .ok_or_else(unreachable_problem),
         )
     }
 
@@ -85,7 +85,7 @@ impl Remotes for FixedMetrics {
         let name = "\u{1b}[2Jpbx".to_owned();
         let at = Timestamp::ZERO;
         let points = vec![PointAtSite {
-            server: HELD,
+            server: ADOPTABLE_SERVER,
             name,
             id,
             taken_at: at,
@@ -99,12 +99,12 @@ impl Remotes for FixedMetrics {
                     used_bytes: 7,
                     points,
                 })
-                .ok_or_else(silence),
+                .ok_or_else(unreachable_problem),
         )
     }
 
     fn refresh_site(&self, site: String) -> BoxFuture<'_, Result<(), Problem>> {
-        answer((site == "offsite").then_some(()).ok_or_else(silence))
+        answer((site == "offsite").then_some(()).ok_or_else(unreachable_problem))
     }
 
     fn measure_site(&self, site: String) -> BoxFuture<'_, Result<Rate, Problem>> {
@@ -114,7 +114,7 @@ impl Remotes for FixedMetrics {
             busy_millis: 8_000,
             limiter: Limiter::Link,
         };
-        answer((site == "offsite").then_some(rate).ok_or_else(silence))
+        answer((site == "offsite").then_some(rate).ok_or_else(unreachable_problem))
     }
 
     fn register_acme(
@@ -135,7 +135,7 @@ impl Remotes for FixedMetrics {
     }
 
     fn repository_access(&self, _: String) -> BoxFuture<'_, Result<RepositoryAccess, Problem>> {
-        answer(Err(silence()))
+        answer(Err(unreachable_problem()))
     }
 
     fn stored_servers(
@@ -150,7 +150,7 @@ impl Remotes for FixedMetrics {
         let copies = [Some(RecoveryPointId::new([6; 16])), None].map(copy).into();
         let host_name = Some("Old.example.com\n".to_owned());
         let stored = StoredServer {
-            server: HELD,
+            server: ADOPTABLE_SERVER,
             engine: EngineKind::Lxc,
             epoch: Epoch::new(3),
             copies,
@@ -172,14 +172,14 @@ pub(super) async fn host() -> Host {
 }
 
 /// The status and the code of a refusal.
-pub(super) fn refusal(answer: &Answer) -> String {
+pub(super) fn status_and_code(answer: &Answer) -> String {
     format!("{} {}", answer.status.as_u16(), answer.code())
 }
 
 pub(super) fn alerts_of_kind(host: &Host, kind: &str) -> usize {
     let cluster = Reads::cluster(&*host.world);
     let now = host.world.now();
-    let findings = projections::alerts::findings(&host.world.views(), &cluster, now);
+    let findings = projections::alerts::shared_findings(&host.world.views(), &cluster, now);
     findings
         .found
         .iter()
@@ -193,7 +193,7 @@ pub(super) fn manifest_of(host: &Host, name: &str) -> Value {
         compute,
         cluster: FixedMetrics.cluster(),
     }
-    .of_server(compute.named(name).unwrap());
+    .of_server(compute.server_named(name).unwrap());
     json!(manifest)
 }
 
@@ -220,7 +220,7 @@ async fn only_a_caller_who_may_enter_a_server_exports_it_or_its_backups() {
     let viewer = host.user("cy@a.net", "viewer", &[]).await;
     for (name, status) in [("bank1", StatusCode::OK), ("pbx1", StatusCode::NOT_FOUND)] {
         let backups = host
-            .local()
+            .local_client()
             .get(&format!("/api/v1/backups?vps={name}"))
             .await
             .ok();
@@ -271,8 +271,8 @@ async fn a_file_that_is_no_export_is_refused_with_the_reason_and_changes_nothing
             "has more than",
         ),
     ] {
-        let refused = import(&host.local(), "name=new", &file).await;
-        assert_eq!(refusal(&refused), "422 invalid_field");
+        let refused = import(&host.local_client(), "name=new", &file).await;
+        assert_eq!(status_and_code(&refused), "422 invalid_field");
         assert!(
             refused.json()["detail"].as_str().unwrap().contains(reason),
             "{}",
@@ -280,13 +280,13 @@ async fn a_file_that_is_no_export_is_refused_with_the_reason_and_changes_nothing
         );
     }
     assert_eq!(
-        refusal(&import(&host.local(), "", &complete).await),
+        status_and_code(&import(&host.local_client(), "", &complete).await),
         "409 already_exists"
     );
     assert_eq!(
-        refusal(
+        status_and_code(
             &import(
-                &host.local(),
+                &host.local_client(),
                 "name=new&isolated=true&network=LAN",
                 &complete
             )
@@ -302,7 +302,7 @@ async fn only_a_server_that_has_moved_in_takes_a_second_pass() {
     let host = host().await;
     let root = archive("etc/hosts", &json!({}));
     let before = host.world.applied();
-    let local = host.local();
+    let local = host.local_client();
     assert!(import(&local, "", &root).await.body.contains("--as pbx1"));
     for method in [Method::GET, Method::PUT] {
         let refused = local.send(method, "/api/v1/vps/pbx1/import", &root).await;
@@ -367,16 +367,16 @@ async fn an_import_belongs_to_its_caller_and_takes_no_address_that_is_in_use() {
             .await
             .ok(),
     );
-    import(&host.local(), "name=pbx2&start=false", &file)
+    import(&host.local_client(), "name=pbx2&start=false", &file)
         .await
         .ok();
-    work(&host);
+    run_due_steps(&host);
     let server = tenant.get("/api/v1/vps/bank2").await.ok();
     assert_eq!(
         json!([server["partition"], server["address"], server["wanted"]]),
         json!(["bank", null, "running"])
     );
-    let copy = host.local().get("/api/v1/vps/pbx2").await.ok();
+    let copy = host.local_client().get("/api/v1/vps/pbx2").await.ok();
     assert_eq!([&copy["address"], &copy["wanted"]], ["10.1.0.4", "stopped"]);
     assert_ne!(copy["mac"], "02:00:00:00:00:07");
 }
@@ -384,7 +384,7 @@ async fn an_import_belongs_to_its_caller_and_takes_no_address_that_is_in_use() {
 #[tokio::test]
 async fn a_pool_without_manifests_is_adopted_with_what_its_caller_says_and_only_once() {
     let host = host().await;
-    let local = host.local();
+    let local = host.local_client();
     let list = "/api/v1/storage/pools/second/holdings";
     let known = local
         .post(
@@ -413,7 +413,7 @@ async fn a_pool_without_manifests_is_adopted_with_what_its_caller_says_and_only_
         ]),
         json!(["old", false])
     );
-    let path = format!("{list}/{HELD}");
+    let path = format!("{list}/{ADOPTABLE_SERVER}");
     let form = json!({ "name": "pbx9", "network": "LAN", "memory_bytes": 1 << 30 });
     let tenant = host.user("bo@a.net", "partition-admin", &["bank"]).await;
     assert_eq!(
@@ -434,14 +434,14 @@ async fn a_pool_without_manifests_is_adopted_with_what_its_caller_says_and_only_
     let server = local.get("/api/v1/vps/pbx9").await.ok();
     assert_eq!(
         json!([server["id"], server["network"], server["memory_bytes"]]),
-        json!([HELD.to_string(), "LAN", 1 << 30])
+        json!([ADOPTABLE_SERVER.to_string(), "LAN", 1 << 30])
     );
 }
 
 #[tokio::test]
 async fn the_secrets_of_a_repository_are_in_no_later_answer_and_tenants_do_not_see_it() {
     let host = host().await;
-    let local = host.local();
+    let local = host.local_client();
     let tenant = host.user("bo@a.net", "partition-admin", &["bank"]).await;
     let form = json!({ "name": "cloud", "restic": "s3:https://s3.example.com/b", "variables": { "KEY": "k3y-of-s3" } });
     assert_eq!(
@@ -450,7 +450,7 @@ async fn the_secrets_of_a_repository_are_in_no_later_answer_and_tenants_do_not_s
     );
     let added = local.post("/api/v1/datasets", &form).await.ok();
     check_answer("DatasetWritten", &added);
-    work(&host);
+    run_due_steps(&host);
     let changed = local
         .patch(
             "/api/v1/datasets/cloud",
@@ -498,7 +498,7 @@ async fn the_secrets_of_a_repository_are_in_no_later_answer_and_tenants_do_not_s
     assert_eq!(alerts_of_kind(&host, "repository-failing"), 0);
     let task = host.world.views().compute.open_tasks().next().unwrap().id;
     let result = Err(Problem::new(ProblemCode::Invalid, "wrong password"));
-    report(
+    submit_report(
         &host,
         Report::Step {
             task,
@@ -513,7 +513,7 @@ async fn the_secrets_of_a_repository_are_in_no_later_answer_and_tenants_do_not_s
 #[tokio::test]
 async fn a_chosen_retention_stays_as_it_is_and_the_state_can_be_left_out() {
     let host = host().await;
-    let local = host.local();
+    let local = host.local_client();
     for form in [
         json!({ "name": "a", "keep_last": 65_535 }),
         json!({ "name": "a", "keep_last": 65, "keep_recent": true }),
@@ -543,7 +543,7 @@ async fn a_chosen_retention_stays_as_it_is_and_the_state_can_be_left_out() {
         ),
         (json!({ "keep_weekly": 2 }), json!([true, 7, 3, 2, false])),
     ] {
-        work(&host);
+        run_due_steps(&host);
         local.patch("/api/v1/datasets/cloud", &change).await.ok();
         let all = local.get("/api/v1/datasets").await.ok();
         let cloud = &all["items"][0];
@@ -568,7 +568,7 @@ async fn wrong_settings_of_a_repository_are_refused_without_quoting_a_secret() {
         json!({ "name": "a", "restic": "/srv/restic", "password": " s3cret" }),
         json!({ "name": "a", "restic": "/srv/restic", "variables": { "s3cret/+": "" } }),
     ] {
-        let refused = host.local().post("/api/v1/datasets", &form).await;
+        let refused = host.local_client().post("/api/v1/datasets", &form).await;
         assert!(
             refused.status.as_u16() == 422 && !refused.body.contains("s3cret"),
             "{form}: {}",
@@ -576,21 +576,21 @@ async fn wrong_settings_of_a_repository_are_refused_without_quoting_a_secret() {
         );
     }
     let of_pool = host
-        .local()
+        .local_client()
         .patch("/api/v1/datasets/vault", &json!({ "password": "s3cret" }))
         .await;
-    assert_eq!(refusal(&of_pool), "409 no_repository");
+    assert_eq!(status_and_code(&of_pool), "409 no_repository");
 }
 
 #[tokio::test]
 async fn a_dataset_in_a_pool_gets_another_retention_and_keeps_its_pool() {
     let host = host().await;
-    let local = host.local();
+    let local = host.local_client();
     let path = "/api/v1/datasets/vault";
     let moved = local
         .patch(path, &json!({ "keep_weekly": 9, "pool": "other" }))
         .await;
-    assert_eq!(refusal(&moved), "409 target_fixed");
+    assert_eq!(status_and_code(&moved), "409 target_fixed");
     local.patch(path, &json!({ "keep_monthly": 11 })).await.ok();
     let vault = &local.get("/api/v1/datasets").await.ok()["items"][0];
     assert_eq!(vault["keep_monthly"], 11);

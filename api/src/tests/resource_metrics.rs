@@ -102,7 +102,7 @@ async fn a_customer_sees_only_the_history_of_own_servers_and_no_host() {
         .world
         .views()
         .compute
-        .named("bank1")
+        .server_named("bank1")
         .unwrap()
         .profile
         .customer
@@ -135,7 +135,7 @@ async fn a_customer_sees_only_the_history_of_own_servers_and_no_host() {
             StatusCode::NOT_FOUND,
             "{path}"
         );
-        host.local().get(path).await.ok();
+        host.local_client().get(path).await.ok();
     }
     assert_eq!(
         customer
@@ -150,7 +150,7 @@ async fn a_customer_sees_only_the_history_of_own_servers_and_no_host() {
 async fn an_unknown_figure_has_no_series() {
     let host = Host::with_customers().await;
     set_up(&host).await;
-    let text = host.local().get("/metrics").await.body;
+    let text = host.local_client().get("/metrics").await.body;
     let values = |start: &str| {
         let series = text.lines().filter(|line| line.starts_with(start));
         Vec::from_iter(series.map(|line| line.rsplit(' ').next().unwrap()))

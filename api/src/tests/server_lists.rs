@@ -33,7 +33,7 @@ fn assert_has(found: &Value, wanted: &Value) {
 impl FailoverFixture {
     async fn describe_bank(&self, form: Value) {
         self.host
-            .local()
+            .local_client()
             .patch("/api/v1/partitions/bank", &form)
             .await
             .ok();
@@ -60,7 +60,7 @@ async fn servers_are_searched_filtered_sorted_and_counted() {
         json!({ "name": "bank1", "host": "pbx-a", "partition": "bank", "memory_bytes": 1_u64 << 32 }),
     )
     .await;
-    fixture.work();
+    fixture.run_due_steps();
     let by_address = format!("q={}", fixture.address_of("slow").await);
     for (query, names) in [
         ("", "bank1 bank2 bare busy off slow"),
@@ -106,7 +106,7 @@ async fn servers_are_searched_filtered_sorted_and_counted() {
         assert_eq!(
             fixture
                 .host
-                .local()
+                .local_client()
                 .get(&format!("/api/v1/vps?{query}"))
                 .await
                 .code(),
@@ -174,7 +174,7 @@ async fn overview_hosts_and_customers_agree_before_and_after_a_host_dies() {
     assert_eq!(hosts["items"][1]["pools"][0]["free_bytes"], 7_u64 << 30);
 
     fixture.lose_host(1);
-    fixture.look(1);
+    fixture.advance_and_count_mails(1);
     assert_eq!(fixture.get("overview").await["customers_down"], 1);
     assert_has(
         &fixture.get("host-usage").await["items"][1],
@@ -274,7 +274,7 @@ async fn a_customer_has_texts_and_never_sees_the_note() {
         ("note", "x".repeat(300) + "\u{202e}"),
     ] {
         let detail = fixture
-            .refusal("partitions", json!({ "name": "City Bank", field: text }))
+            .refusal_detail("partitions", json!({ "name": "City Bank", field: text }))
             .await;
         assert!(detail.starts_with(field), "{detail}");
     }
@@ -292,7 +292,7 @@ async fn a_customer_has_texts_and_never_sees_the_note() {
     }
     fixture
         .host
-        .local()
+        .local_client()
         .delete("/api/v1/partitions/city-bank")
         .await
         .ok();
@@ -310,7 +310,7 @@ async fn jobs_tasks_systems_and_blocks_are_filtered_by_the_host() {
     let fixture = FailoverFixture::start().await;
     fixture
         .host
-        .local()
+        .local_client()
         .put("/api/v1/endpoints/192.0.2.9", &json!({ "name": "outside" }))
         .await
         .ok();
@@ -373,7 +373,7 @@ async fn jobs_tasks_systems_and_blocks_are_filtered_by_the_host() {
 #[tokio::test]
 async fn toll_fraud_is_an_alert_without_a_second_mail_until_it_is_dismissed() {
     let mut fixture = FailoverFixture::start().await;
-    super::mail::set_up(&fixture.host.local()).await;
+    super::mail::set_up(&fixture.host.local_client()).await;
     let noted = NoteObserved {
         kind: NoteKind::RuleObserved,
         source: [192, 0, 2, 33].into(),
@@ -387,12 +387,12 @@ async fn toll_fraud_is_an_alert_without_a_second_mail_until_it_is_dismissed() {
         count: 10,
         line: Text::default(),
     };
-    let mails = fixture.look(0);
+    let mails = fixture.advance_and_count_mails(0);
     fixture
         .host
         .world
         .observe(CommandBody::Observe(noted.clone().into()));
-    assert_eq!(fixture.look(1), mails + 1);
+    assert_eq!(fixture.advance_and_count_mails(1), mails + 1);
     let alert = fixture.alert("toll-fraud").await;
     assert_has(
         &alert,
@@ -424,7 +424,7 @@ async fn toll_fraud_is_an_alert_without_a_second_mail_until_it_is_dismissed() {
             json!({}),
         )
         .await;
-    fixture.look(7_200);
+    fixture.advance_and_count_mails(7_200);
     assert_eq!(fixture.get("vps?alert=toll-fraud").await["total"], 0);
     fixture
         .host

@@ -19,7 +19,7 @@ fn next_code(host: &Host, seed: &totp::Seed) -> String {
 }
 
 /// Sets up a second factor; returns the seed and the recovery codes.
-async fn enrol(host: &Host, client: &Client) -> (totp::Seed, Value) {
+async fn enrol_second_factor(host: &Host, client: &Client) -> (totp::Seed, Value) {
     let offer = client.post("/api/v1/me/totp", &json!({})).await.ok();
     assert!(
         offer["uri"]
@@ -36,7 +36,7 @@ async fn enrol(host: &Host, client: &Client) -> (totp::Seed, Value) {
     )
 }
 
-fn through(written: &Value, password: &str) -> Value {
+fn password_link_form(written: &Value, password: &str) -> Value {
     json!({ "link": written["link"]["path"].as_str().unwrap().split_once('#').unwrap().1, "password": password })
 }
 
@@ -48,14 +48,14 @@ async fn unknown_invited_and_suspended_users_get_the_answer_of_a_wrong_password(
         json!({ "email": "2@a.net", "role": "viewer", "password": PASSWORD, "status": "suspended" }),
         json!({ "email": "3@a.net", "role": "viewer" }),
     ] {
-        host.local().post("/api/v1/users", &form).await.ok();
+        host.local_client().post("/api/v1/users", &form).await.ok();
     }
     let mut answers = Vec::new();
     for number in 1..=4 {
         let form = json!({ "email": format!("{number}@a.net"), "password": PASSWORD });
         let mut answer = host
             .client()
-            .elsewhere(number)
+            .on_machine(number)
             .post("/api/v1/session", &form)
             .await
             .json();
@@ -73,12 +73,12 @@ async fn unknown_invited_and_suspended_users_get_the_answer_of_a_wrong_password(
 async fn a_link_works_once_and_in_time_and_a_new_password_ends_other_sessions() {
     let host = Host::with_customers().await;
     let invited = host
-        .local()
+        .local_client()
         .post("/api/v1/users", &json!({ "email": ANA, "role": "viewer" }))
         .await
         .ok();
     let anonymous = host.client();
-    let form = through(&invited, PASSWORD);
+    let form = password_link_form(&invited, PASSWORD);
     assert_eq!(
         anonymous.post("/api/v1/password", &form).await.ok()["email"],
         ANA
@@ -88,14 +88,14 @@ async fn a_link_works_once_and_in_time_and_a_new_password_ends_other_sessions() 
         "link_void"
     );
     let reset = host
-        .local()
+        .local_client()
         .post("/api/v1/users/ana@a.net/password-link", &json!({}))
         .await
         .ok();
     host.world.advance(Duration::from_secs(15 * 60));
     assert_eq!(
         anonymous
-            .post("/api/v1/password", &through(&reset, PASSWORD))
+            .post("/api/v1/password", &password_link_form(&reset, PASSWORD))
             .await
             .code(),
         "link_void"
@@ -123,7 +123,7 @@ async fn a_link_works_once_and_in_time_and_a_new_password_ends_other_sessions() 
 #[tokio::test]
 async fn a_code_works_once_and_after_eight_wrong_ones_only_a_recovery_code_does() {
     let host = Host::with_customers().await;
-    let (seed, recovery) = enrol(&host, &host.user(ANA, "viewer", &[]).await).await;
+    let (seed, recovery) = enrol_second_factor(&host, &host.user(ANA, "viewer", &[]).await).await;
     let without_code = host.sign_in(ANA, PASSWORD, None).await;
     assert_eq!(
         (
@@ -136,7 +136,7 @@ async fn a_code_works_once_and_after_eight_wrong_ones_only_a_recovery_code_does(
     for status in [200, 401] {
         assert_eq!(
             host.client()
-                .with("idempotency-key", "1")
+                .with_header("idempotency-key", "1")
                 .post("/api/v1/session", &form)
                 .await
                 .status,
@@ -161,18 +161,18 @@ async fn a_code_works_once_and_after_eight_wrong_ones_only_a_recovery_code_does(
         assert_eq!(host.sign_in(ANA, PASSWORD, code).await.status, status);
     }
     let reset = host
-        .local()
+        .local_client()
         .post("/api/v1/users/ana@a.net/password-link", &json!({}))
         .await
         .ok();
     assert_eq!(
         host.client()
-            .post("/api/v1/password", &through(&reset, PASSWORD))
+            .post("/api/v1/password", &password_link_form(&reset, PASSWORD))
             .await
             .code(),
         "second_factor_required"
     );
-    host.local()
+    host.local_client()
         .delete("/api/v1/users/ana@a.net/totp")
         .await
         .ok();
@@ -184,7 +184,7 @@ async fn a_role_that_needs_a_second_factor_opens_nothing_before_it() {
     let host = Host::with_customers().await;
     let role =
         json!({ "name": "careful", "privileges": ["sip.read"], "needs_second_factor": true });
-    host.local().post("/api/v1/roles", &role).await.ok();
+    host.local_client().post("/api/v1/roles", &role).await.ok();
     let ana = host.user(ANA, "careful", &["system"]).await;
     assert_eq!(
         ana.get("/api/v1/blocks").await.code(),
@@ -196,7 +196,7 @@ async fn a_role_that_needs_a_second_factor_opens_nothing_before_it() {
             .code(),
         "forbidden"
     );
-    enrol(&host, &ana).await;
+    enrol_second_factor(&host, &ana).await;
     ana.get("/api/v1/blocks").await.ok();
 }
 
@@ -204,11 +204,11 @@ async fn a_role_that_needs_a_second_factor_opens_nothing_before_it() {
 async fn a_link_does_not_survive_a_promotion() {
     let host = Host::with_customers().await;
     let invited = host
-        .local()
+        .local_client()
         .post("/api/v1/users", &json!({ "email": ANA, "role": "viewer" }))
         .await
         .ok();
-    host.local()
+    host.local_client()
         .put(
             "/api/v1/users/ana@a.net",
             &json!({ "role": "administrator" }),
@@ -217,7 +217,7 @@ async fn a_link_does_not_survive_a_promotion() {
         .ok();
     assert_eq!(
         host.client()
-            .post("/api/v1/password", &through(&invited, PASSWORD))
+            .post("/api/v1/password", &password_link_form(&invited, PASSWORD))
             .await
             .code(),
         "link_void"
@@ -227,7 +227,7 @@ async fn a_link_does_not_survive_a_promotion() {
 #[tokio::test]
 async fn a_user_who_needs_a_second_factor_finds_no_way_to_work_without_one() {
     let host = Host::with_customers().await;
-    let local = host.local();
+    let local = host.local_client();
     let own_path = "/api/v1/users/ana@a.net";
     let ana = host.user(ANA, "partition-admin", &["bank"]).await;
     let token = host.token(&ana, json!({})).await;
@@ -243,7 +243,7 @@ async fn a_user_who_needs_a_second_factor_finds_no_way_to_work_without_one() {
         .await
         .ok();
     local.put(own_path, &json!({ "role": "strict" })).await.ok();
-    enrol(&host, &ana).await;
+    enrol_second_factor(&host, &ana).await;
     for client in [&ana, &token] {
         let relaxed = json!({ "privileges": privileges, "needs_second_factor": false });
         for answer in [

@@ -9,10 +9,10 @@ use log_format::ids::{HostId, RecoveryPointId, ServerId};
 use projections::decide::{CommandBody, ComputeCommand, FoundRecoveryPoint, RemoteReport};
 use serde_json::{Value, json};
 
-use super::compute::work;
+use super::compute::run_due_steps;
 use super::contract::check_answer;
 use super::host::Host;
-use super::remotes::{INVITATION, SECRET_HASH, alerts_of_kind, host, refusal};
+use super::remotes::{INVITATION, SECRET_HASH, alerts_of_kind, host, status_and_code};
 use crate::ports::Reads;
 
 const SOURCE: &str = "/api/v1/sites/main";
@@ -26,19 +26,19 @@ fn report(host: &Host, report: RemoteReport) {
 }
 
 /// A site of the source `main`, which has sent a server with the name and addresses of its `pbx1`.
-async fn site() -> Host {
+async fn host_as_target_site() -> Host {
     let host = host().await;
     let site = || "main".to_owned();
     let form = json!({ "name": "main", "quota_bytes": 1 << 30 });
     check_answer(
         "SiteInvitation",
         &host
-            .local()
+            .local_client()
             .post("/api/v1/site-invitations", &form)
             .await
             .ok(),
     );
-    assert_eq!(host.local().get(SOURCE).await.ok()["state"], "invited");
+    assert_eq!(host.local_client().get(SOURCE).await.ok()["state"], "invited");
     report(
         &host,
         RemoteReport::Paired {
@@ -51,7 +51,7 @@ async fn site() -> Host {
         .world
         .views()
         .compute
-        .named("pbx1")
+        .server_named("pbx1")
         .unwrap()
         .profile
         .clone();
@@ -88,7 +88,7 @@ async fn site() -> Host {
 }
 
 /// A source whose job `geo` copies `pbx1` to the site `offsite`.
-async fn source() -> Host {
+async fn host_as_source_site() -> Host {
     let host = host().await;
     for (path, form) in [
         (
@@ -101,12 +101,12 @@ async fn source() -> Host {
         ),
         ("schedules/geo/runs", json!({})),
     ] {
-        host.local()
+        host.local_client()
             .post(&format!("/api/v1/{path}"), &form)
             .await
             .ok();
     }
-    work(&host);
+    run_due_steps(&host);
     host
 }
 
@@ -121,13 +121,13 @@ fn report_answer(host: &Host, taken_over: Result<Vec<ServerId>, Problem>) {
     );
 }
 
-fn everything() -> Value {
+fn full_takeover_form() -> Value {
     json!({ "all": true, "source_is_off": true })
 }
 
 #[tokio::test]
 async fn a_tenant_neither_sees_nor_uses_a_site() {
-    let host = site().await;
+    let host = host_as_target_site().await;
     let tenant = host.user("bo@a.net", "partition-admin", &["bank"]).await;
     let before = host.world.applied();
     assert!(!tenant.get("/api/v1/sites").await.body.contains("main"));
@@ -143,7 +143,7 @@ async fn a_tenant_neither_sees_nor_uses_a_site() {
             .post(&format!("{SOURCE}/drill"), &json!({ "all": true }))
             .await,
         tenant
-            .post(&format!("{SOURCE}/takeover"), &everything())
+            .post(&format!("{SOURCE}/takeover"), &full_takeover_form())
             .await,
         tenant
             .post(&format!("{SOURCE}/failback"), &json!({ "all": true }))
@@ -169,8 +169,8 @@ async fn a_tenant_neither_sees_nor_uses_a_site() {
 
 #[tokio::test]
 async fn a_takeover_needs_a_confirmation_and_a_mapped_network_and_says_what_it_has_changed() {
-    let host = site().await;
-    let local = host.local();
+    let host = host_as_target_site().await;
+    let local = host.local_client();
     let path = format!("{SOURCE}/takeover");
     for (form, expected) in [
         (json!({ "all": true }), "422 invalid_field"),
@@ -188,10 +188,10 @@ async fn a_takeover_needs_a_confirmation_and_a_mapped_network_and_says_what_it_h
             "409 network_missing",
         ),
     ] {
-        assert_eq!(refusal(&local.post(&path, &form).await), expected, "{form}");
+        assert_eq!(status_and_code(&local.post(&path, &form).await), expected, "{form}");
     }
     assert_eq!(
-        local.post(&path, &everything()).await.ok()["skipped"][0]["code"],
+        local.post(&path, &full_takeover_form()).await.ok()["skipped"][0]["code"],
         "network_missing"
     );
     assert_eq!(
@@ -199,7 +199,7 @@ async fn a_takeover_needs_a_confirmation_and_a_mapped_network_and_says_what_it_h
         json!([{ "network": "LAN", "to": null }])
     );
     assert_eq!(
-        refusal(
+        status_and_code(
             &local
                 .post(&format!("{SOURCE}/failback"), &json!({ "all": true }))
                 .await
@@ -218,7 +218,7 @@ async fn a_takeover_needs_a_confirmation_and_a_mapped_network_and_says_what_it_h
         .put(&format!("{SOURCE}/networks/LAN"), &json!({ "to": "DR" }))
         .await
         .ok();
-    let started = local.post(&path, &everything()).await.ok();
+    let started = local.post(&path, &full_takeover_form()).await.ok();
     check_answer("SiteTasksStarted", &started);
     let change = &started["changes"][0];
     assert_eq!(
@@ -226,10 +226,10 @@ async fn a_takeover_needs_a_confirmation_and_a_mapped_network_and_says_what_it_h
         json!(["pbx1", ["10.1.0.2"]])
     );
     assert_eq!(
-        local.post(&path, &everything()).await.ok()["tasks"][0]["id"],
+        local.post(&path, &full_takeover_form()).await.ok()["tasks"][0]["id"],
         started["tasks"][0]["id"]
     );
-    work(&host);
+    run_due_steps(&host);
     let server = local.get("/api/v1/vps/pbx1-main").await.ok();
     assert_eq!(
         [&server["address"], &server["from_site"]],
@@ -243,15 +243,15 @@ async fn a_takeover_needs_a_confirmation_and_a_mapped_network_and_says_what_it_h
 
 #[tokio::test]
 async fn a_site_lists_and_drills_the_points_of_a_source_and_keeps_them_after_the_pairing() {
-    let host = site().await;
-    let local = host.local();
+    let host = host_as_target_site().await;
+    let local = host.local_client();
     check_answer("SiteList", &local.get("/api/v1/sites").await.ok());
     let drill = local
         .post(&format!("{SOURCE}/drill"), &json!({ "vps": ["pbx1"] }))
         .await
         .ok();
     assert_eq!(drill["tasks"][0]["kind"], "drill");
-    work(&host);
+    run_due_steps(&host);
     local.patch(SOURCE, &json!({ "quota_bytes": 0 })).await.ok();
     let points = local.get(&format!("{SOURCE}/points")).await.ok();
     check_answer("SitePoints", &points);
@@ -287,8 +287,8 @@ async fn a_site_lists_and_drills_the_points_of_a_source_and_keeps_them_after_the
 
 #[tokio::test]
 async fn a_job_to_a_site_has_a_measured_link_takes_clones_and_has_no_failover() {
-    let host = source().await;
-    let local = host.local();
+    let host = host_as_source_site().await;
+    let local = host.local_client();
     let link = local
         .post("/api/v1/links/measure", &json!({ "to_site": "offsite" }))
         .await
@@ -298,7 +298,7 @@ async fn a_job_to_a_site_has_a_measured_link_takes_clones_and_has_no_failover() 
         ["offsite", "Replication transfer rate low."]
     );
     assert_eq!(
-        refusal(
+        status_and_code(
             &local
                 .patch("/api/v1/schedules/geo", &json!({ "failover": "automatic" }))
                 .await
@@ -321,12 +321,12 @@ async fn a_job_to_a_site_has_a_measured_link_takes_clones_and_has_no_failover() 
         )
         .await
         .ok();
-    work(&host);
+    run_due_steps(&host);
     assert_eq!(
         local.get("/api/v1/vps/pbx2").await.ok()["recovery"]["copied_to_sites"],
         json!(["offsite"])
     );
-    assert_eq!(refusal(&local.delete(TARGET).await), "409 still_in_use");
+    assert_eq!(status_and_code(&local.delete(TARGET).await), "409 still_in_use");
     let points = local.get(&format!("{TARGET}/points")).await.ok();
     assert_eq!(
         points["items"][0]["vps"]["name"], "\\u001b[2Jpbx",
@@ -336,8 +336,8 @@ async fn a_job_to_a_site_has_a_measured_link_takes_clones_and_has_no_failover() 
 
 #[tokio::test]
 async fn a_source_learns_of_a_silent_site_and_of_a_takeover_and_fails_back() {
-    let host = source().await;
-    let local = host.local();
+    let host = host_as_source_site().await;
+    let local = host.local_client();
     let all = json!({ "all": true });
     let alerts = || ["site-unreachable", "site-took-over"].map(|kind| alerts_of_kind(&host, kind));
     assert_eq!(alerts(), [0, 0]);
@@ -346,9 +346,9 @@ async fn a_source_learns_of_a_silent_site_and_of_a_takeover_and_fails_back() {
         json!([])
     );
     assert_eq!(
-        refusal(
+        status_and_code(
             &local
-                .post(&format!("{TARGET}/takeover"), &everything())
+                .post(&format!("{TARGET}/takeover"), &full_takeover_form())
                 .await
         ),
         "409 wrong_side"
@@ -367,7 +367,7 @@ async fn a_source_learns_of_a_silent_site_and_of_a_takeover_and_fails_back() {
     );
     assert_eq!(alerts(), [1, 0]);
 
-    let id = host.world.views().compute.named("pbx1").unwrap().id;
+    let id = host.world.views().compute.server_named("pbx1").unwrap().id;
     report_answer(&host, Ok(vec![id]));
     assert_eq!(alerts(), [0, 1]);
     assert_eq!(
@@ -384,7 +384,7 @@ async fn a_source_learns_of_a_silent_site_and_of_a_takeover_and_fails_back() {
 
 #[tokio::test]
 async fn a_pairing_that_fails_adds_nothing_and_no_record_has_an_invitation() {
-    let host = site().await;
+    let host = host_as_target_site().await;
     for (name, invitation, expected) in [
         ("far", "S1.secret", "502 site_unreachable"),
         ("Far away", INVITATION, "422 invalid_field"),
@@ -392,15 +392,15 @@ async fn a_pairing_that_fails_adds_nothing_and_no_record_has_an_invitation() {
     ] {
         let form = json!({ "name": name, "invitation": invitation });
         assert_eq!(
-            refusal(&host.local().post("/api/v1/sites", &form).await),
+            status_and_code(&host.local_client().post("/api/v1/sites", &form).await),
             expected
         );
     }
-    assert_eq!(host.local().get("/api/v1/sites").await.ok()["total"], 1);
+    assert_eq!(host.local_client().get("/api/v1/sites").await.ok()["total"], 1);
     for path in ["sites", "audit", "log"] {
         assert!(
             !host
-                .local()
+                .local_client()
                 .get(&format!("/api/v1/{path}"))
                 .await
                 .ok()

@@ -5,7 +5,7 @@ use log_format::event::Condition;
 use projections::decide::Report;
 use serde_json::{Value, json};
 
-use super::compute::report;
+use super::compute::submit_report;
 use super::remotes::host;
 use crate::ports::Reads;
 
@@ -14,8 +14,8 @@ const CALL: &str = "/api/v1/vps/bank1/test-call";
 #[tokio::test]
 async fn a_customer_calls_his_own_server_and_no_answer_shows_the_password() {
     let host = host().await;
-    let server = host.world.views().compute.named("bank1").unwrap().clone();
-    report(
+    let server = host.world.views().compute.server_named("bank1").unwrap().clone();
+    submit_report(
         &host,
         Report::Condition {
             server: server.id,
@@ -40,7 +40,7 @@ async fn a_customer_calls_his_own_server_and_no_answer_shows_the_password() {
         ),
         (&json!("199"), &json!(12))
     );
-    let audit = host.local().get("/api/v1/audit").await.body;
+    let audit = host.local_client().get("/api/v1/audit").await.body;
     assert!(
         audit.contains("\"vps.test-call\"") && audit.contains("\"vps.set-test-call\""),
         "{audit}"

@@ -14,7 +14,7 @@ async fn a_customers_administrator_grants_and_takes_over_nothing_beyond_its_own_
     let ana = host.user("ana@a.net", "Partition Admin", &["bank"]).await;
     let strong = json!({ "name": "strong", "privileges": ["host.members"], "partition": "bank" });
     assert_eq!(ana.post("/api/v1/roles", &strong).await.code(), "forbidden");
-    host.local().post("/api/v1/roles", &strong).await.ok();
+    host.local_client().post("/api/v1/roles", &strong).await.ok();
     for (role, customers, code) in [
         ("administrator", json!(["bank"]), "forbidden"),
         ("strong", json!(["bank"]), "forbidden"),
@@ -83,7 +83,7 @@ async fn suspension_ends_sessions_and_tokens_in_its_own_entry_and_for_good() {
     assert_eq!(stream.status(), 200);
     for (status, signs_in) in [("suspended", 401), ("active", 200)] {
         let before = host.world.applied();
-        host.local()
+        host.local_client()
             .put("/api/v1/users/ANA@a.net", &json!({ "status": status }))
             .await
             .ok();
@@ -109,7 +109,7 @@ async fn the_last_active_administrator_stays() {
         json!({ "role": "viewer" }),
     ] {
         assert_eq!(
-            host.local().put(path, &change).await.code(),
+            host.local_client().put(path, &change).await.code(),
             "last_administrator"
         );
     }
@@ -124,7 +124,7 @@ async fn the_last_active_administrator_stays() {
 #[tokio::test]
 async fn a_changed_role_applies_at_once_and_nothing_in_use_is_removed() {
     let host = Host::with_customers().await;
-    let local = host.local();
+    let local = host.local_client();
     let block = json!({ "address": "192.0.2.1" });
     local
         .post(
@@ -143,7 +143,7 @@ async fn a_changed_role_applies_at_once_and_nothing_in_use_is_removed() {
             .contains("shop")
     );
     assert!(
-        host.http_server.session_sources().now().is_empty(),
+        host.http_server.session_sources().addresses().is_empty(),
         "the firewall does not spare this user"
     );
     local
@@ -188,18 +188,18 @@ async fn a_user_is_added_once_and_wrong_fields_are_named() {
         let mut invalid_form = form.clone();
         invalid_form[field] = value;
         assert_eq!(
-            host.local()
+            host.local_client()
                 .post("/api/v1/users", &invalid_form)
                 .await
                 .json()["field"],
             field
         );
     }
-    let repeating = host.local().with("idempotency-key", "1");
+    let repeating = host.local_client().with_header("idempotency-key", "1");
     let first = repeating.post("/api/v1/users", &form).await.ok();
     assert_eq!(repeating.post("/api/v1/users", &form).await.ok(), first);
     assert_eq!(
-        host.local().post("/api/v1/users", &form).await.code(),
+        host.local_client().post("/api/v1/users", &form).await.code(),
         "already_exists"
     );
 }
@@ -207,7 +207,7 @@ async fn a_user_is_added_once_and_wrong_fields_are_named() {
 #[tokio::test]
 async fn an_address_is_one_user_in_either_unicode_form_also_if_it_was_stored_decomposed() {
     let host = Host::with_customers().await;
-    let local = host.local();
+    let local = host.local_client();
     let stored = "jo\u{308}rg@a.net";
     let profile = Profile {
         email: stored.to_owned(),
@@ -247,7 +247,7 @@ async fn an_address_is_one_user_in_either_unicode_form_also_if_it_was_stored_dec
 async fn a_customer_is_found_by_the_name_with_which_it_was_added() {
     let host = Host::with_customers().await;
     super::compute::set_up(&host).await;
-    let local = host.local();
+    let local = host.local_client();
     local
         .post("/api/v1/partitions", &json!({ "name": "City Bank" }))
         .await
@@ -276,7 +276,7 @@ async fn each_step_of_an_explanation_has_a_code_and_the_values_of_its_sentence()
     let id = created["id"].as_str().unwrap();
     let path =
         format!("/api/v1/access/explain?user=ana@a.net&action=host.edit&target=bank&token={id}");
-    let answer = host.local().get(&path).await.ok();
+    let answer = host.local_client().get(&path).await.ok();
     super::contract::check_answer("AccessExplained", &answer);
     let steps = answer["steps"].as_array().unwrap().iter();
     let actual =

@@ -3,20 +3,20 @@
 use log_format::event::{Event, Kind, NetworkPolicy, NetworkPolicySet, PacketsFiltered, QuotasSet};
 use serde_json::json;
 
-use super::compute::{set_up, work};
+use super::compute::{set_up, run_due_steps};
 use super::host::Host;
 use crate::ports::Reads;
 use crate::routes::{PREFIX, routes};
 use crate::visibility::Viewer;
 
 /// The protected systems of every customer, a stream without an end, and a text with examples.
-const LEFT_OUT: [&str; 3] = ["/endpoints", "/events", "/openapi.json"];
+const SKIPPED_PATHS: [&str; 3] = ["/endpoints", "/events", "/openapi.json"];
 
 #[tokio::test]
 async fn no_route_shows_a_reader_of_system_the_people_or_servers_of_a_customer() {
     let host = Host::with_customers().await;
     set_up(&host).await;
-    super::mail::set_up(&host.local()).await;
+    super::mail::set_up(&host.local_client()).await;
     let viewer = host.user("noc@a.net", "viewer", &["system"]).await;
     let customer = host.user("bo@bank.net", "partition-admin", &["bank"]).await;
     host.token(&customer, json!({})).await;
@@ -32,7 +32,7 @@ async fn no_route_shows_a_reader_of_system_the_people_or_servers_of_a_customer()
             json!({ "name": "own", "dataset": "vault", "every_minutes": 240, "partition": "bank" }),
         ),
     ] {
-        host.local()
+        host.local_client()
             .post(&format!("/api/v1/{path}"), &form)
             .await
             .ok();
@@ -40,7 +40,7 @@ async fn no_route_shows_a_reader_of_system_the_people_or_servers_of_a_customer()
     let lists = routes().filter(|route| route.method.is_safe() && !route.path.contains('{'));
     let lists = lists
         .map(|route| route.path)
-        .filter(|path| !LEFT_OUT.contains(path));
+        .filter(|path| !SKIPPED_PATHS.contains(path));
     for path in lists.chain(["/log?per=200", "/schedules/own", "/schedules/nightly"]) {
         let body = viewer.get(&format!("{PREFIX}{path}")).await.body;
         assert!(!body.contains("bank"), "{path}: {body}");
@@ -56,7 +56,7 @@ async fn no_route_shows_a_reader_of_system_the_people_or_servers_of_a_customer()
             "{path}"
         );
         assert!(
-            host.local().get(&path).await.body.contains("bank"),
+            host.local_client().get(&path).await.body.contains("bank"),
             "{path}"
         );
     }
@@ -69,7 +69,7 @@ async fn no_route_shows_a_reader_of_system_the_people_or_servers_of_a_customer()
             .contains("the outbox has no mail")
     );
     assert!(
-        host.local()
+        host.local_client()
             .get("/api/v1/outbox/1")
             .await
             .body
@@ -81,7 +81,7 @@ async fn no_route_shows_a_reader_of_system_the_people_or_servers_of_a_customer()
 async fn quotas_filtered_packets_and_neighbours_are_shown_only_within_their_customer() {
     let host = Host::with_customers().await;
     set_up(&host).await;
-    host.local()
+    host.local_client()
         .post(
             "/api/v1/users",
             &json!({ "email": "noc@a.net", "role": "viewer", "partitions": ["system"] }),
@@ -139,7 +139,7 @@ async fn quotas_filtered_packets_and_neighbours_are_shown_only_within_their_cust
 async fn a_new_customer_sees_no_task_of_a_removed_one_of_its_name() {
     let host = Host::with_customers().await;
     set_up(&host).await;
-    let local = host.local();
+    let local = host.local_client();
     let created = local
         .post(
             "/api/v1/vps",
@@ -147,9 +147,9 @@ async fn a_new_customer_sees_no_task_of_a_removed_one_of_its_name() {
         )
         .await
         .ok();
-    work(&host);
+    run_due_steps(&host);
     local.delete("/api/v1/vps/secret").await.ok();
-    work(&host);
+    run_due_steps(&host);
     local.delete("/api/v1/partitions/shop").await.ok();
     local
         .post("/api/v1/partitions", &json!({ "name": "shop" }))
@@ -184,7 +184,7 @@ async fn a_new_customer_sees_no_task_of_a_removed_one_of_its_name() {
 #[expect(clippy::disallowed_methods, reason = "reads golden files")]
 async fn no_kind_of_event_shows_a_customer_anything_of_another() {
     let host = Host::with_customers().await;
-    host.local()
+    host.local_client()
         .post("/api/v1/partitions", &json!({ "name": "city-bank" }))
         .await
         .ok();
@@ -204,7 +204,7 @@ async fn no_kind_of_event_shows_a_customer_anything_of_another() {
             rights: &rights,
             views: &views,
         }
-        .entry(views.applied(), entry, &Default::default(), false)
+        .visible_entry(views.applied(), entry, &Default::default(), false)
     };
     let mut visible_kinds = 0;
     for kind in Kind::ALL {

@@ -44,14 +44,14 @@ const BYTES: &str = "application/octet-stream";
     clippy::disallowed_methods,
     reason = "reads the document and the requests"
 )]
-fn read(path: &str) -> Value {
+fn read_json(path: &str) -> Value {
     serde_json::from_str(&std::fs::read_to_string(path).unwrap()).unwrap()
 }
 
 #[tokio::test]
 async fn no_route_changes_anything_when_one_member_is_refused() {
-    let document = read("golden/openapi.json");
-    let mut rows = read("src/tests/walk.json");
+    let document = read_json("golden/openapi.json");
+    let mut rows = read_json("src/tests/walk.json");
     let rows = rows.as_object_mut().unwrap();
     let mut faults = Vec::new();
     for (path, operations) in document["paths"].as_object().unwrap() {
@@ -66,8 +66,8 @@ async fn no_route_changes_anything_when_one_member_is_refused() {
                 continue;
             };
             let (media_type, schema) = match row.get("file") {
-                Some(_) if content.contains_key(BYTES) => (BYTES, query_of(&document, operation)),
-                Some(_) => ("text/plain", query_of(&document, operation)),
+                Some(_) if content.contains_key(BYTES) => (BYTES, query_schema(&document, operation)),
+                Some(_) => ("text/plain", query_schema(&document, operation)),
                 None => (JSON, content[JSON]["schema"].clone()),
             };
             let route = Route {
@@ -103,7 +103,7 @@ impl Route<'_> {
     async fn walk(&self, document: &Value, schema: &Value) -> Result<(), String> {
         let mut fixture = RouteFixture::of(self.row).await?;
         let mut refusals = 0;
-        for members in spoiled(document, schema, &self.row["good"]) {
+        for members in invalid_variants(document, schema, &self.row["good"]) {
             let before = fixture.site.host.world.applied();
             let answer = self.send(&fixture, &members).await;
             let changes = changes_since(&fixture.site.host, before);
@@ -123,10 +123,10 @@ impl Route<'_> {
         if refusals == 0 {
             return Err("it refuses nothing".to_owned());
         }
-        self.prove_good(&fixture).await
+        self.check_good_request(&fixture).await
     }
 
-    async fn prove_good(&self, fixture: &RouteFixture) -> Result<(), String> {
+    async fn check_good_request(&self, fixture: &RouteFixture) -> Result<(), String> {
         let before = fixture.site.host.world.applied();
         let answer = self.send(fixture, &self.row["good"]).await;
         let is_as_expected = match self.row["refused"].as_str() {
@@ -151,9 +151,9 @@ impl Route<'_> {
 
     async fn send(&self, fixture: &RouteFixture, members: &Value) -> Answer {
         let path = self.row["path"].as_str().unwrap_or(self.path);
-        let mut client = fixture.caller.clone().with("content-type", self.media_type);
+        let mut client = fixture.caller.clone().with_header("content-type", self.media_type);
         if let Some(tag) = self.row["if_match"].as_str() {
-            client = client.with("if-match", tag);
+            client = client.with_header("if-match", tag);
         }
         match self.row["file"].as_str() {
             Some(name) => {
@@ -168,7 +168,7 @@ impl Route<'_> {
                         &client,
                         self.method,
                         path,
-                        fixture.filled(&members.to_string()).into_bytes(),
+                        fixture.fill_placeholders(&members.to_string()).into_bytes(),
                     )
                     .await
             }
@@ -188,7 +188,7 @@ impl RouteFixture {
         let site = FailoverFixture::start().await;
         let caller = match row["caller"].as_str() {
             Some("user") => site.host.user("ana@a.net", "administrator", &[]).await,
-            _ => site.host.local(),
+            _ => site.host.local_client(),
         };
         let mut fixture = Self {
             site,
@@ -212,10 +212,10 @@ impl RouteFixture {
             Value::Null => (JSON, Vec::new()),
             Value::String(name) => (BYTES, self.file_named(name)),
             form @ (Value::Bool(_) | Value::Number(_) | Value::Array(_) | Value::Object(_)) => {
-                (JSON, self.filled(&form.to_string()).into_bytes())
+                (JSON, self.fill_placeholders(&form.to_string()).into_bytes())
             }
         };
-        let client = self.caller.clone().with("content-type", media_type);
+        let client = self.caller.clone().with_header("content-type", media_type);
         let answer = self
             .send(
                 &client,
@@ -228,7 +228,7 @@ impl RouteFixture {
             return Err(format!("{step} got {}", answer.body));
         }
         self.last_answer = serde_json::from_str(&answer.body).unwrap_or_default();
-        self.site.work();
+        self.site.run_due_steps();
         Ok(())
     }
 
@@ -238,7 +238,7 @@ impl RouteFixture {
         match name {
             "pbx-b is lost" => self.site.lose_host(60),
             "alerts are raised" => {
-                let findings = projections::alerts::findings(
+                let findings = projections::alerts::shared_findings(
                     &world.views(),
                     &Reads::cluster(&**world),
                     world.now(),
@@ -252,7 +252,7 @@ impl RouteFixture {
                 );
             }
             "a licence is issued" => {
-                self.last_answer = json!({ "file": super::license::file("D14D7D0E", START) })
+                self.last_answer = json!({ "file": super::license::signed_license_file("D14D7D0E", START) })
             }
             "an app shows a code" => {
                 let offer = self.caller.post("/api/v1/me/totp", &json!({})).await.ok();
@@ -272,8 +272,8 @@ impl RouteFixture {
             }
             "main sends a server" => self.receive_server(),
             "offsite takes bare over" => {
-                let taken_over = Ok(vec![world.views().compute.named("bare").unwrap().id]);
-                self.learn(RemoteReport::SiteAnswered {
+                let taken_over = Ok(vec![world.views().compute.server_named("bare").unwrap().id]);
+                self.submit_remote_report(RemoteReport::SiteAnswered {
                     site: "offsite".to_owned(),
                     reported: Vec::new(),
                     taken_over,
@@ -287,12 +287,12 @@ impl RouteFixture {
     fn receive_server(&self) {
         let site = || "main".to_owned();
         let world = &self.site.host.world;
-        self.learn(RemoteReport::Paired {
+        self.submit_remote_report(RemoteReport::Paired {
             site: site(),
             secret_hash: SECRET_HASH,
             pin: [8; 32],
         });
-        let spec = world.views().compute.named("bare").unwrap().profile.clone();
+        let spec = world.views().compute.server_named("bare").unwrap().profile.clone();
         let copy = Box::new(FoundRecoveryPoint {
             server: ServerId::new([0xcd; 16]),
             point: RecoveryPointId::new([0xef; 16]),
@@ -301,13 +301,13 @@ impl RouteFixture {
             spec,
             bytes: Some(1 << 20),
         });
-        self.learn(RemoteReport::Offered {
+        self.submit_remote_report(RemoteReport::Offered {
             site: site(),
             copy: copy.clone(),
             store: StoreKind::Btrfs,
             keep: 2,
         });
-        self.learn(RemoteReport::Received {
+        self.submit_remote_report(RemoteReport::Received {
             site: site(),
             copy,
             answers_sip: false,
@@ -315,7 +315,7 @@ impl RouteFixture {
         });
     }
 
-    fn learn(&self, report: RemoteReport) {
+    fn submit_remote_report(&self, report: RemoteReport) {
         self.site.host.world.submit_as(
             A,
             CommandBody::compute(ComputeCommand::RemoteReport(report)),
@@ -338,7 +338,7 @@ impl RouteFixture {
     }
 
     /// Replaces each `<<POINTER>>`. For a link, only its secret is inserted.
-    fn filled(&self, text: &str) -> String {
+    fn fill_placeholders(&self, text: &str) -> String {
         let Some((start, rest)) = text.split_once("<<") else {
             return text.to_owned();
         };
@@ -349,14 +349,14 @@ impl RouteFixture {
             .and_then(Value::as_str)
             .unwrap_or(pointer);
         let quoted = json!(found.trim_start_matches("/set-password#")).to_string();
-        format!("{start}{}{}", quoted.trim_matches('"'), self.filled(end))
+        format!("{start}{}{}", quoted.trim_matches('"'), self.fill_placeholders(end))
     }
 
     async fn send(&self, client: &Client, method: &str, path: &str, body: Vec<u8>) -> Answer {
         client
             .send(
                 method.parse::<Method>().unwrap(),
-                &format!("{PREFIX}{}", self.filled(path)),
+                &format!("{PREFIX}{}", self.fill_placeholders(path)),
                 body,
             )
             .await
@@ -365,8 +365,8 @@ impl RouteFixture {
 
 /// Variants of the good value with one mistake each, for every member of the schema. A mistake has
 /// the right type where possible, so that a rule refuses it and not the parser.
-fn spoiled(document: &Value, schema: &Value, good: &Value) -> Vec<Value> {
-    let schema = resolved(document, schema);
+fn invalid_variants(document: &Value, schema: &Value, good: &Value) -> Vec<Value> {
+    let schema = resolve_schema(document, schema);
     if let Some(members) = schema["properties"].as_object() {
         let with = |name: &str, bad: Value| {
             let mut object = good.as_object().cloned().unwrap_or_default();
@@ -376,7 +376,7 @@ fn spoiled(document: &Value, schema: &Value, good: &Value) -> Vec<Value> {
         let mut variants = vec![with("no_such_member", json!(1))];
         for (name, member) in members {
             variants.extend(
-                spoiled(document, member, &good[name])
+                invalid_variants(document, member, &good[name])
                     .into_iter()
                     .map(|bad| with(name, bad)),
             );
@@ -388,7 +388,7 @@ fn spoiled(document: &Value, schema: &Value, good: &Value) -> Vec<Value> {
         Some("array") => {
             let items = good.as_array().cloned().unwrap_or_default();
             let after_the_good = |bad| Value::Array([items.clone(), vec![bad]].concat());
-            spoiled(document, &schema["items"], &good[0])
+            invalid_variants(document, &schema["items"], &good[0])
                 .into_iter()
                 .map(after_the_good)
                 .collect()
@@ -397,9 +397,9 @@ fn spoiled(document: &Value, schema: &Value, good: &Value) -> Vec<Value> {
     }
 }
 
-fn resolved<'a>(document: &'a Value, schema: &'a Value) -> &'a Value {
+fn resolve_schema<'a>(document: &'a Value, schema: &'a Value) -> &'a Value {
     if let Some(reference) = schema["$ref"].as_str() {
-        return resolved(
+        return resolve_schema(
             document,
             document.pointer(reference.trim_start_matches('#')).unwrap(),
         );
@@ -412,16 +412,16 @@ fn resolved<'a>(document: &'a Value, schema: &'a Value) -> &'a Value {
         .into_iter()
         .flatten()
         .find(|choice| choice["type"] != "null");
-    chosen.map_or(schema, |choice| resolved(document, choice))
+    chosen.map_or(schema, |choice| resolve_schema(document, choice))
 }
 
 /// The parameters in an operation's query, as the schema of an object.
-fn query_of(document: &Value, operation: &Value) -> Value {
+fn query_schema(document: &Value, operation: &Value) -> Value {
     let all = operation["parameters"]
         .as_array()
         .unwrap()
         .iter()
-        .map(|parameter| resolved(document, parameter));
+        .map(|parameter| resolve_schema(document, parameter));
     let in_query = all.filter(|parameter| parameter["in"] == "query");
     let member = |parameter: &Value| {
         (

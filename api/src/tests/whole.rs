@@ -11,7 +11,7 @@ use super::remotes::host;
 use crate::routes::PREFIX;
 
 /// The events that a host writes about requests and their callers, whatever the outcome.
-const RECORDS: [Kind; 5] = [
+const BOOKKEEPING_KINDS: [Kind; 5] = [
     Kind::RequestNoted,
     Kind::ApiTokensUsed,
     Kind::SessionsUsed,
@@ -42,7 +42,7 @@ async fn a_change_that_is_overtaken_by_one_of_another_member_holds_too() {
         ),
     ];
     for (method, path, first, second) in changes {
-        let host = cluster().await;
+        let host = host_with_bank_user().await;
         let path = format!("{PREFIX}/{path}");
         host.world.hold_next_change();
         let (first_answer, second_answer) = tokio::join!(
@@ -51,7 +51,7 @@ async fn a_change_that_is_overtaken_by_one_of_another_member_holds_too() {
         );
         first_answer.ok();
         second_answer.ok();
-        let current = host.local().get(&path).await.ok();
+        let current = host.local_client().get(&path).await.ok();
         for (name, value) in [first, second]
             .iter()
             .flat_map(|change| change.as_object().unwrap())
@@ -63,8 +63,8 @@ async fn a_change_that_is_overtaken_by_one_of_another_member_holds_too() {
 
 #[tokio::test]
 async fn the_settings_of_a_handover_are_decided_before_it() {
-    let host = cluster().await;
-    host.local()
+    let host = host_with_bank_user().await;
+    host.local_client()
         .patch(
             "/api/v1/partitions/shop",
             &json!({ "memory_bytes": 300 << 20 }),
@@ -74,13 +74,13 @@ async fn the_settings_of_a_handover_are_decided_before_it() {
     let handover = |memory: u64| json!({ "memory_bytes": memory << 20, "partition": "shop" });
     let before = host.world.applied();
     let refused = host
-        .local()
+        .local_client()
         .patch("/api/v1/vps/bank1", &handover(301))
         .await;
     assert!(refused.status.is_client_error(), "{}", refused.body);
     assert_eq!(changes_since(&host, before), []);
     let former_owner = host.user("al@bank.net", "partition-admin", &["bank"]).await;
-    host.local()
+    host.local_client()
         .patch("/api/v1/vps/bank1", &handover(300))
         .await
         .ok();
@@ -88,7 +88,7 @@ async fn the_settings_of_a_handover_are_decided_before_it() {
         let body = former_owner.get(&format!("/api/v1/{path}")).await.body;
         assert!(!body.contains("shop"), "{body}");
     }
-    let server = host.local().get("/api/v1/vps/bank1").await.ok();
+    let server = host.local_client().get("/api/v1/vps/bank1").await.ok();
     assert_eq!(
         (&server["partition"], &server["memory_bytes"]),
         (&json!("shop"), &json!(300 << 20))
@@ -97,7 +97,7 @@ async fn the_settings_of_a_handover_are_decided_before_it() {
 
 #[tokio::test]
 async fn a_part_needs_the_rights_that_it_needs_alone() {
-    let host = cluster().await;
+    let host = host_with_bank_user().await;
     let customer = host.user("al@bank.net", "partition-admin", &["bank"]).await;
     let before = host.world.applied();
     let change = json!({ "grace_seconds": 77, "partition": "shop" });
@@ -117,15 +117,15 @@ fn one_change_travels_as_the_command_that_it_is() {
     assert_eq!(CommandBody::together([change.clone()]), change);
 }
 
-async fn cluster() -> Host {
+async fn host_with_bank_user() -> Host {
     let host = host().await;
     let user = json!({ "email": "bo@bank.net", "role": "viewer", "partitions": ["bank"] });
-    host.local().post("/api/v1/users", &user).await.ok();
+    host.local_client().post("/api/v1/users", &user).await.ok();
     host
 }
 
 async fn send(host: &Host, method: &str, path: &str, body: &Value) -> Answer {
-    let client = host.local().with("content-type", "application/json");
+    let client = host.local_client().with_header("content-type", "application/json");
     client
         .send(method.parse::<Method>().unwrap(), path, body.to_string())
         .await
@@ -133,6 +133,6 @@ async fn send(host: &Host, method: &str, path: &str, body: &Value) -> Answer {
 
 pub(super) fn changes_since(host: &Host, before: LogIndex) -> Vec<Kind> {
     let mut kinds = host.world.kinds_since(before);
-    kinds.retain(|kind| !RECORDS.contains(kind));
+    kinds.retain(|kind| !BOOKKEEPING_KINDS.contains(kind));
     kinds
 }

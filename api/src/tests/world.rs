@@ -288,12 +288,12 @@ impl World {
 
     /// Simulates a host that has just started and lacks `entries` entries. If `does_catch_up`, it
     /// gets them when a request waits for them.
-    pub(super) fn lack(&self, entries: u64, does_catch_up: bool) {
+    pub(super) fn fall_behind(&self, entries: u64, does_catch_up: bool) {
         self.state().lacks = (entries, does_catch_up);
     }
 
     /// Sets the time since this host last heard from the leader.
-    pub(super) fn hear_leader(&self, ago: Duration) {
+    pub(super) fn set_staleness(&self, ago: Duration) {
         self.state().staleness = ago;
     }
 
@@ -321,7 +321,7 @@ impl World {
     }
 
     /// How many countries were looked up.
-    pub(super) fn located(&self) -> usize {
+    pub(super) fn country_lookups(&self) -> usize {
         self.located.load(Ordering::Relaxed)
     }
 
@@ -394,7 +394,7 @@ impl Submit for World {
         &self,
         key: String,
     ) -> BoxFuture<'_, Result<Vec<u8>, crate::ports::LicenseFetchError>> {
-        std::future::ready(super::license::served(&key)).boxed()
+        std::future::ready(super::license::license_server_answer(&key)).boxed()
     }
 
     fn prepare_geo_database(
@@ -525,7 +525,7 @@ impl Reads for World {
             !is_after(query.until, entry)
                 && !is_after(query.at, entry)
                 && !is_before(query.since, entry)
-                && query.filter.fits(&entry.1)
+                && query.filter.matches(&entry.1)
         });
         let mut fitting: Vec<_> = fitting
             .map(|(index, envelope)| (*index, Envelope::clone(envelope)))
@@ -533,8 +533,8 @@ impl Reads for World {
         if query.order == SortOrder::Descending {
             fitting.reverse();
         }
-        let next = fitting.get(query.most).map(|(index, _)| *index);
-        fitting.truncate(query.most);
+        let next = fitting.get(query.limit).map(|(index, _)| *index);
+        fitting.truncate(query.limit);
         std::future::ready(Ok(EntriesFound {
             entries: fitting,
             next,
@@ -577,7 +577,7 @@ impl Reads for World {
         protocol: log_format::event::Protocol,
         ports: log_format::event::PortRange,
     ) -> Option<u16> {
-        (protocol.name() == "tcp" && ports.has(8443)).then_some(8443)
+        (protocol.name() == "tcp" && ports.contains(8443)).then_some(8443)
     }
 
     /// Other loopback addresses stand for other machines.
@@ -594,7 +594,7 @@ impl Reads for World {
         let enforced = self.state().enforced;
         let (lacks, _) = self.state().lacks;
         let staleness = self.state().staleness;
-        let leader = host(
+        let leader = host_view(
             1,
             "pbx-a",
             Role::Leader,
@@ -610,7 +610,7 @@ impl Reads for World {
                 .get(HostId::new(id))
                 .and_then(|row| row.exclusion.clone())
         };
-        let other = host(
+        let other = host_view(
             2,
             "pbx-b",
             Role::Follower,
@@ -621,7 +621,7 @@ impl Reads for World {
         ClusterView {
             is_from_log: false,
             cluster: ClusterId::new([0xab; 16]),
-            this: HostId::new(1),
+            this_host: HostId::new(1),
             leader: Some(HostId::new(1)),
             term: Term::new(3),
             commit: applied,
@@ -800,7 +800,7 @@ impl Reads for World {
             ],
             tables: vec![TableCounters {
                 name: "sources".to_owned(),
-                held: 7,
+                entries: 7,
                 capacity: 8,
             }],
             drop_delays: DropDelays {
@@ -808,7 +808,7 @@ impl Reads for World {
                     (Duration::from_millis(1), 3),
                     (Duration::from_millis(10), 2),
                 ],
-                longer: 1,
+                overflow_count: 1,
                 sum: Duration::from_millis(1_500),
             },
             ..MonitoringCounters::default()
@@ -843,7 +843,7 @@ impl Reads for World {
     }
 }
 
-fn host(
+fn host_view(
     id: u64,
     name: &str,
     role: Role,
@@ -898,13 +898,13 @@ fn host(
             ..HostStatus::default()
         }),
         clock_offset_ms: Some(-2),
-        tests: [tested()].into(),
+        tests: [failed_system_test()].into(),
         exclusion: None,
     }
 }
 
 /// A telephone system that passed an earlier test and failed the last one.
-fn tested() -> (SocketAddr, SystemTest) {
+fn failed_system_test() -> (SocketAddr, SystemTest) {
     let at = Timestamp::from_seconds(1_768_435_200);
     let passed = Some(Timestamp::from_seconds(1_768_348_800));
     let tester = HostId::new(2);

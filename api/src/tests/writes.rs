@@ -46,7 +46,7 @@ async fn a_manual_block_has_name_and_note() {
         (&json!(null), &json!(0), &json!(null))
     );
     assert_eq!(
-        host.local()
+        host.local_client()
             .delete("/api/v1/blocks/203.0.113.9")
             .await
             .status,
@@ -58,7 +58,7 @@ async fn a_manual_block_has_name_and_note() {
 #[tokio::test]
 async fn the_same_idempotency_key_takes_effect_once() {
     let host = Host::start();
-    let client = host.local().with("idempotency-key", "key-1");
+    let client = host.local_client().with_header("idempotency-key", "key-1");
     let first = block(&client, json!({ "address": "192.0.2.1" })).await;
     let applied = host.world.applied();
     let again = block(&client, json!({ "address": "192.0.2.1" })).await;
@@ -67,7 +67,7 @@ async fn the_same_idempotency_key_takes_effect_once() {
         (StatusCode::CREATED, first.json())
     );
     assert_eq!(host.world.applied(), applied, "nothing new was written");
-    let quoted = host.local().with("idempotency-key", "\"key-1\"");
+    let quoted = host.local_client().with_header("idempotency-key", "\"key-1\"");
     assert_eq!(
         block(&quoted, json!({ "address": "192.0.2.1" }))
             .await
@@ -80,7 +80,7 @@ async fn the_same_idempotency_key_takes_effect_once() {
         (422, "idempotency_key_reused")
     );
     assert_eq!(host.world.applied(), applied);
-    let second = host.local().with("idempotency-key", "key-2");
+    let second = host.local_client().with_header("idempotency-key", "key-2");
     assert_eq!(
         block(&second, json!({ "address": "192.0.2.1", "seconds": 60 }))
             .await
@@ -94,7 +94,7 @@ async fn the_same_idempotency_key_takes_effect_once() {
         "a refused request leaves its key free"
     );
     let unkeyed = block(
-        &host.local(),
+        &host.local_client(),
         json!({ "address": "192.0.2.1", "seconds": 60 }),
     )
     .await;
@@ -107,7 +107,7 @@ async fn the_same_idempotency_key_takes_effect_once() {
 #[tokio::test]
 async fn a_batch_is_blocked_together_and_names_a_refused_item() {
     let host = Host::start();
-    let client = host.local().with("idempotency-key", "key-1");
+    let client = host.local_client().with_header("idempotency-key", "key-1");
     let batch = |items: Value| json!({ "items": items });
     let posted = batch(
         json!([{ "address": "192.0.2.1", "note": "one" }, { "address": "192.0.2.2", "seconds": 60 }]),
@@ -130,7 +130,7 @@ async fn a_batch_is_blocked_together_and_names_a_refused_item() {
             (&json!(address), &first.json()["block_ids"][position])
         );
     }
-    let client = host.local();
+    let client = host.local_client();
     for (items, status, code, field) in [
         (
             json!([{ "address": "192.0.2.3" }, { "address": "192.0.2" }]),
@@ -181,7 +181,7 @@ async fn a_batch_is_blocked_together_and_names_a_refused_item() {
 #[tokio::test]
 async fn refusals_have_the_rules_code_and_text() {
     let host = Host::start();
-    let client = host.local();
+    let client = host.local_client();
     for (answer, status, code) in [
         (
             client.delete("/api/v1/blocks/192.0.2.1").await,
@@ -229,7 +229,7 @@ async fn refusals_have_the_rules_code_and_text() {
 #[tokio::test]
 async fn blocking_your_own_exempt_address_is_refused_without_asking_to_confirm() {
     let host = Host::start();
-    let client = host.local();
+    let client = host.local_client();
     for body in [
         json!({ "address": "127.0.0.1" }),
         json!({ "address": "::ffff:127.0.0.1", "confirm": true }),
@@ -255,7 +255,7 @@ async fn an_unblocked_address_can_be_allowed_temporarily() {
     let host = Host::start();
     host.world
         .attack("2001:db8::5", b"sipsak", Evidence::Proven);
-    let client = host.local();
+    let client = host.local_client();
     let answer = client
         .delete("/api/v1/blocks/2001%3Adb8%3A%3A5?allow_seconds=600")
         .await;
@@ -290,7 +290,7 @@ async fn an_unblocked_address_can_be_allowed_temporarily() {
 #[tokio::test]
 async fn outages_say_what_to_do() {
     let host = Host::start();
-    let client = host.local();
+    let client = host.local_client();
     for (error, code) in [
         (
             SubmitError::NoLeader {
@@ -337,7 +337,7 @@ async fn settings_only_change_from_the_current_version() {
         assert_eq!(
             client
                 .clone()
-                .with("if-match", tag)
+                .with_header("if-match", tag)
                 .put(SETTINGS, &wanted)
                 .await
                 .code(),
@@ -347,8 +347,8 @@ async fn settings_only_change_from_the_current_version() {
     }
     let keyed = client
         .clone()
-        .with("if-match", "\"0\"")
-        .with("idempotency-key", "key-1");
+        .with_header("if-match", "\"0\"")
+        .with_header("idempotency-key", "key-1");
     let first = keyed.put(SETTINGS, &wanted).await;
     assert_eq!(
         (first.status, first.header("etag")),
@@ -366,15 +366,15 @@ async fn settings_only_change_from_the_current_version() {
     );
     let late = client
         .clone()
-        .with("if-match", "\"0\"")
-        .with("idempotency-key", "another")
+        .with_header("if-match", "\"0\"")
+        .with_header("idempotency-key", "another")
         .put(SETTINGS, &wanted)
         .await;
     assert_eq!(
         (late.status, late.code().as_str()),
         (StatusCode::PRECONDITION_FAILED, "changed_meanwhile")
     );
-    let early = client.clone().with("if-match", "\"9\"");
+    let early = client.clone().with_header("if-match", "\"9\"");
     wanted["version"] = json!(9);
     assert_eq!(early.put(SETTINGS, &wanted).await.code(), "not_caught_up");
     let now = client.get(SETTINGS).await.json();
@@ -384,7 +384,7 @@ async fn settings_only_change_from_the_current_version() {
     );
     let same = client
         .clone()
-        .with("if-match", "\"1\"")
+        .with_header("if-match", "\"1\"")
         .put(SETTINGS, &now)
         .await;
     assert_eq!(
@@ -402,14 +402,14 @@ async fn presets_and_single_rules_can_be_changed() {
     assert_eq!(client.get(SETTINGS).await.json()["preset"], "standard");
     let unknown = client
         .clone()
-        .with("if-match", "\"0\"")
+        .with_header("if-match", "\"0\"")
         .put(&preset, &json!({ "preset": "strict" }))
         .await;
     assert_eq!(unknown.code(), "invalid_field");
     let body = json!({ "preset": "sipprot-compat" });
     let chosen = client
         .clone()
-        .with("if-match", "\"0\"")
+        .with_header("if-match", "\"0\"")
         .put(&preset, &body)
         .await;
     assert_eq!(
@@ -428,7 +428,7 @@ async fn presets_and_single_rules_can_be_changed() {
     now["rules"] = json!({ "sweep": "off" });
     let changed = client
         .clone()
-        .with("if-match", "\"1\"")
+        .with_header("if-match", "\"1\"")
         .put(SETTINGS, &now)
         .await;
     assert_eq!(changed.status, StatusCode::OK);
@@ -446,7 +446,7 @@ async fn presets_and_single_rules_can_be_changed() {
 #[tokio::test]
 async fn invalid_settings_name_their_field() {
     let host = Host::start();
-    let client = host.local().with("if-match", "\"0\"");
+    let client = host.local_client().with_header("if-match", "\"0\"");
     let current = client.get(SETTINGS).await.json();
     for (field, value, rejection) in [
         ("sip_ports", json!([]), "empty_list"),
@@ -493,7 +493,7 @@ async fn countries_that_lock_out_known_addresses_require_two_confirmations() {
         wanted.as_object_mut().unwrap().remove("version");
         wanted
     };
-    let at_version = |version: u64| client.clone().with("if-match", &format!("\"{version}\""));
+    let at_version = |version: u64| client.clone().with_header("if-match", &format!("\"{version}\""));
 
     let refused = at_version(0)
         .put(SETTINGS, &with(true, "deny", json!(["DE", "PL"])))
@@ -596,8 +596,8 @@ async fn countries_that_lock_out_known_addresses_require_two_confirmations() {
 async fn a_patch_changes_only_what_it_names() {
     let host = Host::start();
     let client = host
-        .local()
-        .with("content-type", "application/merge-patch+json");
+        .local_client()
+        .with_header("content-type", "application/merge-patch+json");
     let patch = async |client: &Client, body: Value| {
         client
             .send(http::Method::PATCH, SETTINGS, &body.to_string())
@@ -632,7 +632,7 @@ async fn a_patch_changes_only_what_it_names() {
             "{invalid_patch}"
         );
     }
-    let late = client.clone().with("if-match", "\"0\"");
+    let late = client.clone().with_header("if-match", "\"0\"");
     assert_eq!(
         patch(&late, json!({ "mode": "watch" })).await.code(),
         "changed_meanwhile"
@@ -643,7 +643,7 @@ async fn a_patch_changes_only_what_it_names() {
 #[tokio::test]
 async fn a_patch_without_a_version_is_applied_after_changes_that_overtake_it() {
     let host = Host::start();
-    let client = host.local().with("content-type", "application/json");
+    let client = host.local_client().with_header("content-type", "application/json");
     let other = |expected_version| CommandBody::ChangeSettings {
         expected_version,
         changes: vec![SettingChange::FeedQuorum(2)],
@@ -667,7 +667,7 @@ async fn a_patch_without_a_version_is_applied_after_changes_that_overtake_it() {
 
     host.world.overtake_with([other(3)]);
     assert_eq!(
-        patch(&client.clone().with("if-match", "\"3\""), 6)
+        patch(&client.clone().with_header("if-match", "\"3\""), 6)
             .await
             .code(),
         "changed_meanwhile"

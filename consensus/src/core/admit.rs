@@ -58,7 +58,7 @@ pub(super) fn check(core: &Core, from: HostId, message: &Message) -> Result<(), 
                 .ok_or(Inadmissible::NotDurable)
         }
         MessageType::MsgSnapshot => {
-            require_well_formed(has_term(message) && snapshot::is_sound(message))
+            require_well_formed(has_term(message) && snapshot::is_valid_snapshot(message))
         }
         MessageType::MsgAppendResponse
         | MessageType::MsgRequestVote

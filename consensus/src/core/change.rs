@@ -26,11 +26,11 @@ impl Core {
             Ok(at) => Effect::Proposed { ticket, at },
             Err(reason) => Effect::Refused { ticket, reason },
         });
-        self.settle(effects);
+        self.process_raft_output(effects);
     }
 
     fn change_refusal(&self, change: Change) -> Option<Refusal> {
-        if let Some(reason) = self.refusal() {
+        if let Some(reason) = self.proposal_refusal() {
             return Some(reason);
         }
         if self.node.raft.has_pending_conf() {
@@ -79,7 +79,7 @@ impl Core {
 
     /// Drops the log up to `base` and keeps `snapshot` in its place. Ignores a snapshot that does
     /// not match the log.
-    pub(super) fn retire(&mut self, base: LogPosition, snapshot: SnapshotPoint) {
+    pub(super) fn drop_log_prefix(&mut self, base: LogPosition, snapshot: SnapshotPoint) {
         let log = self.node.store();
         // After a fetched snapshot, chapters are compared one by one. Until they reach the
         // beginning of the log, the log is based on a newer snapshot than this one.
@@ -101,7 +101,7 @@ impl Core {
                 "ignored a snapshot that does not fit the log");
             return;
         }
-        self.node.mut_store().retire(base, snapshot);
+        self.node.mut_store().drop_prefix(base, snapshot);
     }
 
     /// Whether raft would replace the log with this snapshot. If so, all chapters in the snapshot's
@@ -119,7 +119,7 @@ impl Core {
     }
 
     /// Holds a snapshot message back until its chapters are fetched.
-    pub(super) fn park(&mut self, from: HostId, mut message: Message, effects: &mut Vec<Effect>) {
+    pub(super) fn park_snapshot(&mut self, from: HostId, mut message: Message, effects: &mut Vec<Effect>) {
         self.add_self_as_learner(&mut message);
         match self.parked.park(message) {
             Parking::New(SnapshotPoint {
@@ -147,13 +147,13 @@ impl Core {
         }
     }
 
-    pub(super) fn fetched(&mut self, index: LogIndex, effects: &mut Vec<Effect>) {
+    pub(super) fn install_fetched_snapshot(&mut self, index: LogIndex, effects: &mut Vec<Effect>) {
         let Some(message) = self.parked.take(index) else {
             return;
         };
         if let Err(error) = self.node.step(message) {
             tracing::debug!(%index, %error, "raft ignored a snapshot");
         }
-        self.settle_role(effects);
+        self.process_role_change(effects);
     }
 }

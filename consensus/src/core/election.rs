@@ -27,40 +27,40 @@ impl ElectionClock {
             min,
             max,
         };
-        clock.draw();
+        clock.draw_timeout();
         clock
     }
 
     /// Overwrites raft's timeout with the seeded one. Call this after everything that may have
     /// changed raft's state.
-    pub(super) fn pin(&mut self, raft: &mut Raft<Log>) {
+    pub(super) fn override_timeout(&mut self, raft: &mut Raft<Log>) {
         let current_state = (raft.term, raft.soft_state());
         if self.seen != current_state {
             self.seen = current_state;
-            self.draw();
+            self.draw_timeout();
         }
         if raft.randomized_election_timeout() != self.timeout {
             raft.set_randomized_election_timeout(self.timeout);
         }
     }
 
-    /// Calls [`Self::pin`], after choosing a new timeout if the last one has expired. Call this
+    /// Calls [`Self::override_timeout`], after choosing a new timeout if the last one has expired. Call this
     /// after a tick.
-    pub(super) fn pin_after_tick(&mut self, raft: &mut Raft<Log>) {
+    pub(super) fn override_timeout_after_tick(&mut self, raft: &mut Raft<Log>) {
         // A lost election changes neither term nor role. Without a new timeout, two hosts could
         // collide forever.
         if raft.state != StateRole::Leader && raft.election_elapsed == 0 {
-            self.draw();
+            self.draw_timeout();
         }
-        self.pin(raft);
+        self.override_timeout(raft);
     }
 
-    /// Whether term, role or leader changed since [`Self::pin`].
+    /// Whether term, role or leader changed since [`Self::override_timeout`].
     pub(super) fn role_changed(&self, raft: &Raft<Log>) -> bool {
         self.seen != (raft.term, raft.soft_state())
     }
 
-    fn draw(&mut self) {
+    fn draw_timeout(&mut self) {
         let span = (self.max - self.min).max(1) as u64;
         let drawn = self.random.next() % span;
         self.timeout = self.min + usize::try_from(drawn).unwrap_or(0);
@@ -104,7 +104,7 @@ mod tests {
             let first_ones = (1..=31).map(|host| {
                 let mut clock = ElectionClock::new(SplitMix64::of(seed(host), host).next(), 10, 20);
                 let mut draw = || {
-                    clock.draw();
+                    clock.draw_timeout();
                     clock.timeout
                 };
                 (0..8).map(|_| draw()).collect()

@@ -130,7 +130,7 @@ impl Log {
 
     /// Forgets the entries at or before `base`, which `snapshot` covers. The caller has checked
     /// both against the log.
-    pub(super) fn retire(&mut self, base: LogPosition, snapshot: SnapshotPoint) {
+    pub(super) fn drop_prefix(&mut self, base: LogPosition, snapshot: SnapshotPoint) {
         self.snapshot = Some(snapshot);
         if base.index <= self.base.index {
             return;
@@ -142,7 +142,7 @@ impl Log {
             .is_some_and(|cached| cached.entry.index <= base.index.get())
         {
             if let Some(cached) = self.tail.pop_front() {
-                self.tail_bytes -= cost(&cached.entry);
+                self.tail_bytes -= memory_cost(&cached.entry);
                 self.start += 1;
             }
         }
@@ -166,10 +166,10 @@ impl Log {
                 self.start = first.index;
                 break;
             };
-            self.tail_bytes -= cost(&cached.entry);
+            self.tail_bytes -= memory_cost(&cached.entry);
         }
         for entry in entries {
-            self.tail_bytes += cost(entry);
+            self.tail_bytes += memory_cost(entry);
             self.tail.push_back(Cached {
                 entry: entry.clone(),
                 request,
@@ -189,7 +189,7 @@ impl Log {
             let Some(cached) = self.tail.pop_front_if(|cached| cached.request <= persisted) else {
                 return;
             };
-            self.tail_bytes -= cost(&cached.entry);
+            self.tail_bytes -= memory_cost(&cached.entry);
             self.start += 1;
         }
     }
@@ -213,14 +213,14 @@ impl Log {
             let complete = found.len() as u64 == disk_until - from;
             let mut entries: Vec<Entry> = found.drain(..).map(entry::to_raft).collect();
             if complete && entries.iter().all(|entry| budget.admit(entry)) {
-                entries.extend(self.cached(disk_until, until, &mut budget));
+                entries.extend(self.read_tail(disk_until, until, &mut budget));
             }
             return Ok(entries);
         }
-        Ok(self.cached(from, until, &mut budget).collect())
+        Ok(self.read_tail(from, until, &mut budget).collect())
     }
 
-    fn cached<'a>(
+    fn read_tail<'a>(
         &'a self,
         from: u64,
         until: u64,
@@ -258,7 +258,7 @@ impl Storage for Log {
         if self.end() < high {
             return Err(raft::Error::Store(StorageError::Unavailable));
         }
-        let max_size = max_size.into().map_or(usize::MAX, clamp);
+        let max_size = max_size.into().map_or(usize::MAX, saturating_usize);
         self.read(low, high, max_size)
             .map_err(|source| raft::Error::Store(StorageError::Other(Box::new(source))))
     }
@@ -323,11 +323,11 @@ impl EntryBudget {
     }
 }
 
-fn cost(entry: &Entry) -> usize {
+fn memory_cost(entry: &Entry) -> usize {
     entry.data.len() + ENTRY_OVERHEAD
 }
 
-fn clamp(size: u64) -> usize {
+fn saturating_usize(size: u64) -> usize {
     usize::try_from(size).unwrap_or(usize::MAX)
 }
 

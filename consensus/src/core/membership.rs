@@ -134,16 +134,16 @@ pub enum Step {
 pub fn next_step(desired: &Desired, input: &PlannerInput<'_>) -> Option<Step> {
     let planner = Planner { desired, input };
     planner
-        .leave_without_vote()
+        .hand_over_if_not_voter()
         .or_else(|| planner.remove_learner())
-        .or_else(|| planner.add())
+        .or_else(|| planner.add_learner())
         .or_else(|| planner.retire_unwanted_voter())
         .or_else(|| planner.demote_surplus())
         .or_else(|| planner.promote())
 }
 
 /// How many hosts should have a vote if `capable` hosts are eligible for one.
-pub const fn voters_of(capable: usize) -> usize {
+pub const fn voter_count_for(capable: usize) -> usize {
     match capable {
         0 => 0,
         capable => capable - (capable + 1) % 2,
@@ -169,15 +169,15 @@ impl Planner<'_> {
         if log_format::planted::is_on("even_votes") {
             return capable.count();
         }
-        voters_of(capable.count())
+        voter_count_for(capable.count())
     }
 
     /// A leader steps down if an entry of the previous leader took its vote and is committed.
-    fn leave_without_vote(&self) -> Option<Step> {
+    fn hand_over_if_not_voter(&self) -> Option<Step> {
         if self.input.members.voters.contains(&self.input.leader) {
             return None;
         }
-        self.hand_over()
+        self.transfer_leadership()
     }
 
     fn remove_learner(&self) -> Option<Step> {
@@ -186,7 +186,7 @@ impl Planner<'_> {
         Some(Step::Change(Change::Remove(*unwanted)))
     }
 
-    fn add(&self) -> Option<Step> {
+    fn add_learner(&self) -> Option<Step> {
         let ConfState { voters, learners } = self.input.members;
         let is_new = |host: &&HostId| !voters.contains(host) && !learners.contains(host);
         let new = self.desired.keys().find(is_new)?;
@@ -215,9 +215,9 @@ impl Planner<'_> {
         });
         let first = *unwanted.first()?;
         if first == self.input.leader {
-            return self.hand_over();
+            return self.transfer_leadership();
         }
-        if !self.can_do_without(first) {
+        if !self.has_majority_without(first) {
             return Some(self.step_to_free_vote_of(first));
         }
         Some(Step::Change(match self.desired.contains_key(&first) {
@@ -228,20 +228,20 @@ impl Planner<'_> {
 
     /// Whether a majority of these hosts responds. If not, they could commit nothing as the only
     /// voters.
-    fn can_decide(&self, voters: &[HostId]) -> bool {
+    fn has_responding_majority(&self, voters: &[HostId]) -> bool {
         let PlannerInput {
             leader, successors, ..
         } = self.input;
-        let candidates = self.candidates();
+        let candidates = self.promotable_learners();
         let is_responding = |host: &&HostId| {
             *host == leader || successors.contains(host) || candidates.contains(host)
         };
         voters.len() < 2 * voters.iter().filter(is_responding).count()
     }
 
-    fn can_do_without(&self, host: HostId) -> bool {
+    fn has_majority_without(&self, host: HostId) -> bool {
         let voters = self.input.members.voters.iter().copied();
-        self.can_decide(&voters.filter(|voter| *voter != host).collect::<Vec<_>>())
+        self.has_responding_majority(&voters.filter(|voter| *voter != host).collect::<Vec<_>>())
     }
 
     /// The step to take if `host` must lose its vote but the majority needs it: give a vote to
@@ -265,18 +265,18 @@ impl Planner<'_> {
                 .chain([candidate])
                 .collect::<Vec<_>>()
         };
-        match self.candidates().first() {
-            Some(candidate) if self.can_decide(&voters_with(*candidate)) => {
+        match self.promotable_learners().first() {
+            Some(candidate) if self.has_responding_majority(&voters_with(*candidate)) => {
                 Step::Change(Change::Promote(*candidate))
             }
-            Some(_) | None if self.can_do_without(*silent) => Step::Change(Change::Demote(*silent)),
+            Some(_) | None if self.has_majority_without(*silent) => Step::Change(Change::Demote(*silent)),
             Some(_) | None => Step::Wait,
         }
     }
 
     /// The step to take if the leader must lose its vote: transfer leadership to a remaining voter
     /// that can lead. If there is none, another host must become a voter first.
-    fn hand_over(&self) -> Option<Step> {
+    fn transfer_leadership(&self) -> Option<Step> {
         let PlannerInput {
             members,
             active,
@@ -296,7 +296,7 @@ impl Planner<'_> {
             // The silent voter will respond again soon, or become inactive.
             return Some(Step::Wait);
         }
-        self.candidates()
+        self.promotable_learners()
             .first()
             .map(|host| Step::Change(Change::Promote(*host)))
     }
@@ -318,7 +318,7 @@ impl Planner<'_> {
     /// promoted only if a second can follow.
     fn promote(&self) -> Option<Step> {
         let voters = self.input.members.voters.len();
-        let candidates = self.candidates();
+        let candidates = self.promotable_learners();
         let needed = if voters.is_multiple_of(2) { 1 } else { 2 };
         if candidates.len() < needed {
             return None;
@@ -328,7 +328,7 @@ impl Planner<'_> {
     }
 
     /// Learners that may get a vote now.
-    fn candidates(&self) -> Vec<HostId> {
+    fn promotable_learners(&self) -> Vec<HostId> {
         let PlannerInput {
             members,
             caught_up,

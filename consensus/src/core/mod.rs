@@ -105,12 +105,12 @@ impl Core {
         let max = raft.max_election_tick();
         let progress = Progress::new(restored.hard_state);
         let log = Log::new(log, restored, config.max_tail_bytes);
-        let changes = changes_past(&log, progress.committed())?;
+        let changes = membership_changes_after(&log, progress.committed())?;
         let mut node = RawNode::new(&raft, log, &drain::logger())
             .map_err(|source| CoreError::Start { source })?;
         let mut seeds = SplitMix64::of(election_seed, config.host.get());
         let mut election = ElectionClock::new(seeds.next(), min, max);
-        election.pin(&mut node.raft);
+        election.override_timeout(&mut node.raft);
         Ok(Self {
             node,
             host: config.host,
@@ -148,25 +148,25 @@ impl Core {
                 Input::Peer { from, message } => self.step(from, *message, effects),
                 Input::Propose(proposal) => proposals.push(proposal),
                 Input::Read { ticket } => reads.push(ticket),
-                Input::Persisted { number } => self.persisted(number),
+                Input::Persisted { number } => self.on_persisted(number),
                 Input::Unreachable { host } => self.node.report_unreachable(host.get()),
                 Input::Transfer { to } => self.transfer(to),
                 Input::Campaign => self.campaign(),
                 Input::ChangeMembers { ticket, change } => {
                     self.change_members(ticket, change, effects)
                 }
-                Input::Retired { base, snapshot } => self.retire(base, snapshot),
-                Input::Fetched { index } => self.fetched(index, effects),
+                Input::Retired { base, snapshot } => self.drop_log_prefix(base, snapshot),
+                Input::Fetched { index } => self.install_fetched_snapshot(index, effects),
                 Input::FetchFailed { index } => drop(self.parked.take(index)),
             }
         }
         if self.halted {
             return;
         }
-        self.settle_role(effects);
+        self.process_role_change(effects);
         self.propose(proposals, effects);
         self.read(reads, effects);
-        self.settle(effects);
+        self.process_raft_output(effects);
     }
 
     /// Committed entries in `from..until` in order: as many as fit in `max_bytes`, but at least
@@ -223,8 +223,8 @@ impl Core {
             last: LogIndex::new(raft.raft_log.last_index()),
             voters: conf.voters,
             learners: conf.learners,
-            progress: self.followers(),
-            answering: self.answering(),
+            progress: self.follower_progress(),
+            answering: self.answering_hosts(),
         }
     }
 
@@ -238,7 +238,7 @@ impl Core {
         }
     }
 
-    fn followers(&self) -> Vec<(HostId, LogIndex)> {
+    fn follower_progress(&self) -> Vec<(HostId, LogIndex)> {
         if !self.leads() {
             return Vec::new();
         }
@@ -253,7 +253,7 @@ impl Core {
 
     /// The hosts that have answered recently. Raft resets this list after each quorum check, and
     /// the hosts respond again within a heartbeat.
-    fn answering(&self) -> Vec<HostId> {
+    fn answering_hosts(&self) -> Vec<HostId> {
         let progress = self
             .node
             .raft
@@ -277,22 +277,22 @@ impl Core {
             self.node
                 .report_snapshot(host.get(), SnapshotStatus::Failure);
         }
-        if self.votes_alone() && self.node.raft.state == StateRole::Follower {
+        if self.is_only_voter() && self.node.raft.state == StateRole::Follower {
             // No other host could lead, so there is no reason to wait.
             self.campaign();
         }
-        self.note_stall();
+        self.hand_over_if_disk_stalls();
         // A host whose own log is not durable yet could not stand for election. While its disk is
         // behind, its election timeout does not advance.
         if self.leads() || self.progress.entries_durable() {
             self.node.tick();
-            self.election.pin_after_tick(&mut self.node.raft);
+            self.election.override_timeout_after_tick(&mut self.node.raft);
         }
-        self.settle_role(effects);
+        self.process_role_change(effects);
     }
 
     /// Whether this host is the only voter.
-    fn votes_alone(&self) -> bool {
+    fn is_only_voter(&self) -> bool {
         let members = self.node.raft.prs().conf().to_conf_state();
         members.voters == [self.host.get()] && members.voters_outgoing.is_empty()
     }
@@ -318,13 +318,13 @@ impl Core {
             return;
         }
         if kind == MessageType::MsgSnapshot && self.must_fetch(&message) {
-            self.park(from, message, effects);
+            self.park_snapshot(from, message, effects);
             return;
         }
         if let Err(error) = self.node.step(message) {
             tracing::debug!(%from, ?kind, %error, "raft ignored a peer message");
         }
-        self.settle_role(effects);
+        self.process_role_change(effects);
     }
 
     /// Transfers leadership if this host is the leader. On another host, raft would forward the
@@ -343,7 +343,7 @@ impl Core {
         }
     }
 
-    fn persisted(&mut self, number: u64) {
+    fn on_persisted(&mut self, number: u64) {
         let number = self.progress.persisted(number);
         self.node.on_persist_ready(number);
         self.node.mut_store().evict(number);
@@ -355,8 +355,8 @@ impl Core {
             return;
         }
         // Once a proposal is refused as busy, later ones are refused too, which keeps their order.
-        let mut refusal_for_all = self.refusal();
-        let mut free_bytes = self.uncommitted_room();
+        let mut refusal_for_all = self.proposal_refusal();
+        let mut free_bytes = self.free_uncommitted_bytes();
         let mut tickets = Vec::new();
         let mut entries = Vec::new();
         for Proposal { ticket, data } in proposals {
@@ -416,7 +416,7 @@ impl Core {
 
     /// Why this host cannot accept proposals now; `None` if it can. A follower must refuse, because
     /// raft would forward the proposal and the proposer would lose track of it.
-    fn refusal(&self) -> Option<Refusal> {
+    fn proposal_refusal(&self) -> Option<Refusal> {
         let raft = &self.node.raft;
         if !self.leads() || raft.prs().get(self.host.get()).is_none() {
             let hint = entry::host(raft.leader_id).filter(|leader| *leader != self.host);
@@ -426,7 +426,7 @@ impl Core {
         Some(Refusal::Transferring { to })
     }
 
-    fn uncommitted_room(&self) -> usize {
+    fn free_uncommitted_bytes(&self) -> usize {
         self.max_uncommitted
             .saturating_sub(self.node.raft.uncommitted_size())
     }
@@ -450,7 +450,7 @@ impl Core {
             );
             return;
         }
-        self.reads.sent(tickets, self.read_ticks);
+        self.reads.record_sent(tickets, self.read_ticks);
     }
 
     /// Counts the accepted reads in all their stages: waiting, answered, or on their way to the
@@ -462,15 +462,15 @@ impl Core {
 
     /// Processes raft's output as soon as its role has changed, so that the output of one role
     /// never leaves under the rules of another.
-    fn settle_role(&mut self, effects: &mut Vec<Effect>) {
+    fn process_role_change(&mut self, effects: &mut Vec<Effect>) {
         if self.election.role_changed(&self.node.raft) {
-            self.settle(effects);
+            self.process_raft_output(effects);
         }
     }
 
     /// Processes all pending output of raft, and reports changes of leadership.
-    fn settle(&mut self, effects: &mut Vec<Effect>) {
-        self.note_proven();
+    fn process_raft_output(&mut self, effects: &mut Vec<Effect>) {
+        self.commit_proven_entries();
         if self.election.role_changed(&self.node.raft) {
             let dropped = self.reads.drop_all();
             effects.extend(
@@ -479,19 +479,19 @@ impl Core {
                     .map(|ticket| Effect::ReadDropped { ticket }),
             );
         }
-        self.election.pin(&mut self.node.raft);
-        self.note_lost(effects);
-        ready::walk(self, effects);
-        self.note_lost(effects);
-        self.note_ready(effects);
+        self.election.override_timeout(&mut self.node.raft);
+        self.update_leadership(effects);
+        ready::process_all_ready(self, effects);
+        self.update_leadership(effects);
+        self.report_leader_ready(effects);
     }
 
     /// Informs raft about entries that the log proves to be committed.
-    fn note_proven(&mut self) {
+    fn commit_proven_entries(&mut self) {
         let log = &mut self.node.raft.raft_log;
         if let Some(index) = self
             .changes
-            .proven()
+            .proven_commit_index()
             .filter(|index| *index <= log.last_index())
         {
             log.commit_to(index);
@@ -500,7 +500,7 @@ impl Core {
 
     /// Updates `leadership`, and emits [`Effect::LeaderLost`] if a leadership of this host has
     /// ended.
-    fn note_lost(&mut self, effects: &mut Vec<Effect>) {
+    fn update_leadership(&mut self, effects: &mut Vec<Effect>) {
         let current_term = self.leads().then(|| Term::new(self.node.raft.term));
         let previous_term = match self.leadership {
             Leadership::None => None,
@@ -519,7 +519,7 @@ impl Core {
     }
 
     /// Emits [`Effect::LeaderReady`] once an entry of this leader's own term is committed.
-    fn note_ready(&mut self, effects: &mut Vec<Effect>) {
+    fn report_leader_ready(&mut self, effects: &mut Vec<Effect>) {
         let Leadership::Elected { term } = self.leadership else {
             return;
         };
@@ -547,7 +547,7 @@ impl Core {
 }
 
 /// Finds the membership changes in the log after the index `committed`.
-fn changes_past(log: &Log, committed: LogIndex) -> Result<Changes, CoreError> {
+fn membership_changes_after(log: &Log, committed: LogIndex) -> Result<Changes, CoreError> {
     /// Maximum number of bytes in one read.
     const MAX_READ_BYTES: usize = 1 << 20;
     let mut changes = Changes::default();
@@ -563,7 +563,7 @@ fn changes_past(log: &Log, committed: LogIndex) -> Result<Changes, CoreError> {
             })?;
         let Some(last) = entries.last() else { break };
         from = LogIndex::new(last.index).next();
-        changes.appended(&entries);
+        changes.on_appended(&entries);
     }
     Ok(changes)
 }

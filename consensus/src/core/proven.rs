@@ -22,7 +22,7 @@ pub(super) struct Changes(VecDeque<u64>);
 impl Changes {
     /// Records the membership changes among new entries, which overwrite the log from the first
     /// one's index on.
-    pub(super) fn appended(&mut self, entries: &[Entry]) {
+    pub(super) fn on_appended(&mut self, entries: &[Entry]) {
         let Some(first) = entries.first() else { return };
         while self
             .0
@@ -36,12 +36,12 @@ impl Changes {
     }
 
     /// Forgets the changes up to this index, which are now committed.
-    pub(super) fn committed(&mut self, upto: u64) {
+    pub(super) fn on_committed(&mut self, upto: u64) {
         while self.0.pop_front_if(|change| *change <= upto).is_some() {}
     }
 
     /// The index up to which later entries prove the log to be committed.
-    pub(super) fn proven(&self) -> Option<u64> {
+    pub(super) fn proven_commit_index(&self) -> Option<u64> {
         self.0.iter().rev().nth(1).copied()
     }
 }
@@ -62,15 +62,15 @@ mod tests {
     fn a_later_change_proves_the_earlier_one() {
         use EntryType::{EntryConfChange as Change, EntryNormal as Normal};
         let mut changes = Changes::default();
-        changes.appended(&[entry(5, Normal), entry(6, Change), entry(7, Normal)]);
-        assert_eq!(changes.proven(), None);
-        changes.appended(&[entry(8, Change), entry(9, Normal)]);
-        assert_eq!(changes.proven(), Some(6));
-        changes.appended(&[entry(8, Normal)]);
-        assert_eq!(changes.proven(), None);
-        changes.appended(&[entry(9, Change), entry(10, Change)]);
-        assert_eq!(changes.proven(), Some(9));
-        changes.committed(9);
-        assert_eq!(changes.proven(), None);
+        changes.on_appended(&[entry(5, Normal), entry(6, Change), entry(7, Normal)]);
+        assert_eq!(changes.proven_commit_index(), None);
+        changes.on_appended(&[entry(8, Change), entry(9, Normal)]);
+        assert_eq!(changes.proven_commit_index(), Some(6));
+        changes.on_appended(&[entry(8, Normal)]);
+        assert_eq!(changes.proven_commit_index(), None);
+        changes.on_appended(&[entry(9, Change), entry(10, Change)]);
+        assert_eq!(changes.proven_commit_index(), Some(9));
+        changes.on_committed(9);
+        assert_eq!(changes.proven_commit_index(), None);
     }
 }

@@ -48,7 +48,7 @@ impl Reads {
     }
 
     /// Records the batch that was sent with [`Self::next_context`].
-    pub(super) fn sent(&mut self, tickets: Vec<Ticket>, ticks_left: usize) {
+    pub(super) fn record_sent(&mut self, tickets: Vec<Ticket>, ticks_left: usize) {
         self.waiting.insert(
             self.next,
             Batch {
@@ -60,7 +60,7 @@ impl Reads {
     }
 
     /// The tickets of the batch with this context; empty if it is not ours or has expired.
-    pub(super) fn answered(&mut self, context: &[u8]) -> Vec<Ticket> {
+    pub(super) fn take_answered(&mut self, context: &[u8]) -> Vec<Ticket> {
         context
             .strip_prefix(&self.prefix)
             .and_then(|rest| rest.try_into().ok())

@@ -102,25 +102,25 @@ impl Progress {
 }
 
 /// Processes all output of raft.
-pub(super) fn walk(core: &mut Core, effects: &mut Vec<Effect>) {
+pub(super) fn process_all_ready(core: &mut Core, effects: &mut Vec<Effect>) {
     while core.node.has_ready() {
-        step(core, effects);
+        process_one_ready(core, effects);
     }
 }
 
-fn step(core: &mut Core, effects: &mut Vec<Effect>) {
+fn process_one_ready(core: &mut Core, effects: &mut Vec<Effect>) {
     let mut ready = core.node.ready();
     let number = ready.number();
     // 1. A leader's messages leave at once, in parallel with its own write.
     let messages = ready.take_messages();
-    core.outstanding.note(&messages);
+    core.outstanding.start_timeouts(&messages);
     effects.extend(send_all(messages));
     // 2. A snapshot. Its chapters were fetched before raft received it, so only the log restarts.
     let reset = reset(core, &ready, effects);
     // 3. New entries become readable before raft continues.
     let entries = ready.take_entries();
     core.node.mut_store().append(&entries, number);
-    core.changes.appended(&entries);
+    core.changes.on_appended(&entries);
     // 4. Committed entries. Membership changes are applied here. The driver reads all other entries
     //    and only gets their last index.
     let conf_state = commit(core, &ready.take_committed_entries(), effects);
@@ -128,7 +128,7 @@ fn step(core: &mut Core, effects: &mut Vec<Effect>) {
     // 5. Reads that a quorum has confirmed.
     for state in ready.take_read_states() {
         let index = LogIndex::new(state.index);
-        let tickets = core.reads.answered(&state.request_ctx);
+        let tickets = core.reads.take_answered(&state.request_ctx);
         effects.extend(
             tickets
                 .into_iter()
@@ -138,7 +138,7 @@ fn step(core: &mut Core, effects: &mut Vec<Effect>) {
     // 6. The request for the writer, with the messages that leave once it is durable.
     let request = PersistRequest {
         reset,
-        ..request(core, &mut ready, entries, conf_state)
+        ..build_persist_request(core, &mut ready, entries, conf_state)
     };
     submit(core, request, effects);
     // 7. Raft continues while the write is in progress.
@@ -149,7 +149,7 @@ fn step(core: &mut Core, effects: &mut Vec<Effect>) {
     }
     // 9. For raft, applied means committed. Projections have their own cursors.
     advance_applied(core);
-    core.note_proven();
+    core.commit_proven_entries();
 }
 
 /// Advances raft's applied index to the commit index. Raft asserts that applied entries are
@@ -191,11 +191,11 @@ fn commit(core: &mut Core, committed: &[Entry], effects: &mut Vec<Effect>) -> Op
         false => upto,
     };
     core.progress.committed = upto;
-    core.changes.committed(upto.get());
+    core.changes.on_committed(upto.get());
     effects.push(Effect::Committed { upto });
     let mut newest = None;
     for entry in committed {
-        if let Some(conf_state) = apply(core, entry) {
+        if let Some(conf_state) = apply_membership_change(core, entry) {
             let index = LogIndex::new(entry.index);
             effects.push(Effect::MembersChanged {
                 index,
@@ -219,7 +219,7 @@ fn step_down_without_vote(core: &mut Core) {
     }
 }
 
-fn apply(core: &mut Core, entry: &Entry) -> Option<ConfState> {
+fn apply_membership_change(core: &mut Core, entry: &Entry) -> Option<ConfState> {
     let applied = match entry.entry_type {
         EntryType::EntryNormal => return None,
         EntryType::EntryConfChange => ConfChange::parse_from_carllerche_bytes(&entry.data)
@@ -239,7 +239,7 @@ fn apply(core: &mut Core, entry: &Entry) -> Option<ConfState> {
     }
 }
 
-fn request(
+fn build_persist_request(
     core: &mut Core,
     ready: &mut Ready,
     entries: Vec<Entry>,

@@ -71,7 +71,7 @@ impl SnapshotPoint {
 
 /// Whether a correct leader could have sent this snapshot. A valid snapshot never has a joint
 /// configuration, because members change one at a time.
-pub(super) fn is_sound(message: &Message) -> bool {
+pub(super) fn is_valid_snapshot(message: &Message) -> bool {
     let snapshot = message.get_snapshot();
     let metadata = snapshot.get_metadata();
     let members = snapshot.get_metadata().get_conf_state();
@@ -128,7 +128,7 @@ pub(super) struct Outstanding(BTreeMap<HostId, usize>);
 
 impl Outstanding {
     /// Starts the timeout for each snapshot among these outgoing messages.
-    pub(super) fn note(&mut self, messages: &[Message]) {
+    pub(super) fn start_timeouts(&mut self, messages: &[Message]) {
         let snapshots = messages
             .iter()
             .filter(|message| message.msg_type == MessageType::MsgSnapshot);

@@ -20,7 +20,7 @@ pub(super) struct Stall {
 
 impl Core {
     /// Counts one tick of waiting for the disk.
-    pub(super) fn note_stall(&mut self) {
+    pub(super) fn hand_over_if_disk_stalls(&mut self) {
         let written = self.progress.durable();
         if !self.leads() || self.progress.entries_durable() || self.stall.written != written {
             self.stall = Stall {

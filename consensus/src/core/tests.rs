@@ -35,7 +35,7 @@ fn every_host_reads_every_committed_entry_in_order() {
         cluster.settle();
     }
     for id in [1, 2, 3].map(host) {
-        assert_eq!(cluster.data(id), [b"one", b"two", b"six"]);
+        assert_eq!(cluster.committed_data(id), [b"one", b"two", b"six"]);
     }
 }
 
@@ -45,7 +45,7 @@ fn a_single_host_commits_alone() {
     cluster.ticks(25);
     cluster.propose(host(1), &[b"alone"]);
     cluster.settle();
-    assert_eq!(cluster.data(host(1)), [b"alone"]);
+    assert_eq!(cluster.committed_data(host(1)), [b"alone"]);
 }
 
 #[test]
@@ -54,7 +54,7 @@ fn a_single_voter_leads_without_an_election_timeout() {
     cluster.ticks(1);
     cluster.propose(host(1), &[b"at once"]);
     cluster.settle();
-    assert_eq!(cluster.data(host(1)), [b"at once"]);
+    assert_eq!(cluster.committed_data(host(1)), [b"at once"]);
     let mut three = Cluster::new(3, 3);
     three.ticks(1);
     assert!(
@@ -77,10 +77,10 @@ fn proposals_of_one_turn_share_one_message_for_each_follower() {
     assert_eq!(appends.count(), 2);
     assert_eq!(cluster.hosts[&host(1)].requests.len(), 1);
     cluster.settle();
-    assert_eq!(cluster.data(host(3)).len(), 500);
+    assert_eq!(cluster.committed_data(host(3)).len(), 500);
     // Each follower gets one append with the entries, then one with the commit index.
-    assert_eq!(cluster.count(MessageType::MsgAppend), 4);
-    let positions = proposed(&cluster, host(1));
+    assert_eq!(cluster.delivered_count(MessageType::MsgAppend), 4);
+    let positions = proposals_accepted(&cluster, host(1));
     assert_eq!(
         positions
             .iter()
@@ -106,9 +106,9 @@ fn a_returning_follower_catches_up_in_few_messages() {
     cluster.cut.clear();
     cluster.delivered.clear();
     cluster.ticks(4);
-    assert_eq!(cluster.data(host(3)).len(), 488);
+    assert_eq!(cluster.committed_data(host(3)).len(), 488);
     assert!(
-        cluster.count(MessageType::MsgAppend) <= 8,
+        cluster.delivered_count(MessageType::MsgAppend) <= 8,
         "{:?}",
         cluster.delivered
     );
@@ -125,8 +125,8 @@ fn a_follower_catches_up_from_disk_when_memory_is_short() {
     }
     cluster.cut.clear();
     cluster.ticks(4);
-    assert_eq!(cluster.data(host(3)), cluster.data(host(1)));
-    assert_eq!(cluster.data(host(3)).len(), 300);
+    assert_eq!(cluster.committed_data(host(3)), cluster.committed_data(host(1)));
+    assert_eq!(cluster.committed_data(host(3)).len(), 300);
 }
 
 #[test]
@@ -136,7 +136,7 @@ fn no_acknowledged_entry_is_lost_when_all_hosts_lose_power() {
         cluster.propose(host(1), &[&[count]]);
         cluster.settle();
     }
-    let before = cluster.data(host(1));
+    let before = cluster.committed_data(host(1));
     assert_eq!(before.len(), 50);
     for id in 1..=3 {
         cluster.crash(host(id), id);
@@ -146,8 +146,8 @@ fn no_acknowledged_entry_is_lost_when_all_hosts_lose_power() {
     cluster.propose(leader, &[b"after"]);
     cluster.settle();
     for id in [1, 2, 3].map(host) {
-        assert_eq!(cluster.data(id)[..50], before);
-        assert_eq!(cluster.data(id)[50..], [b"after"]);
+        assert_eq!(cluster.committed_data(id)[..50], before);
+        assert_eq!(cluster.committed_data(id)[50..], [b"after"]);
     }
 }
 
@@ -218,7 +218,7 @@ fn the_election_timeout_waits_for_a_slow_disk() {
 fn a_leader_is_ready_after_the_entry_of_its_own_term() {
     let cluster = Cluster::led_by_first(3);
     let effects: Vec<_> = cluster
-        .told(host(1))
+        .effects(host(1))
         .iter()
         .map(|effect| format!("{effect:?}"))
         .collect();
@@ -237,7 +237,7 @@ fn the_term_shows_which_entries_of_a_lost_leader_were_committed() {
     cluster.cut.insert(host(1));
     cluster.propose(host(1), &[b"lost"]);
     cluster.settle();
-    let (_, position) = proposed(&cluster, host(1))[0];
+    let (_, position) = proposals_accepted(&cluster, host(1))[0];
     assert_eq!(
         position,
         LogPosition {
@@ -250,7 +250,7 @@ fn the_term_shows_which_entries_of_a_lost_leader_were_committed() {
     cluster.settle();
     cluster.cut.clear();
     cluster.ticks(6);
-    let effects = cluster.told(host(1));
+    let effects = cluster.effects(host(1));
     let leader_lost_at = effects
         .iter()
         .position(|effect| matches!(effect, Effect::LeaderLost { term } if *term == Term::new(1)));
@@ -266,7 +266,7 @@ fn the_term_shows_which_entries_of_a_lost_leader_were_committed() {
         .entries(position.index, position.index.next(), 1)
         .unwrap();
     assert_ne!(entries[0].term, position.term);
-    assert_eq!(cluster.data(host(1)), [b"kept"]);
+    assert_eq!(cluster.committed_data(host(1)), [b"kept"]);
 }
 
 #[test]
@@ -275,7 +275,7 @@ fn lost_leadership_is_reported_before_the_next_leaders_commits() {
     cluster.cut = [2, 3].map(host).into();
     cluster.propose(host(1), &[b"in doubt"]);
     cluster.settle();
-    let effects_before = cluster.told(host(1)).len();
+    let effects_before = cluster.effects(host(1)).len();
     // One message both ends the leadership and moves the commit index.
     let message = Box::new(Message {
         msg_type: MessageType::MsgHeartbeat,
@@ -292,7 +292,7 @@ fn lost_leadership_is_reported_before_the_next_leaders_commits() {
             message,
         },
     );
-    let effects = &cluster.told(host(1))[effects_before..];
+    let effects = &cluster.effects(host(1))[effects_before..];
     assert!(
         matches!(
             effects,
@@ -309,7 +309,7 @@ fn a_leader_without_a_quorum_steps_down() {
     cluster.ticks(25);
     let is_leader_lost = |effect: &&Effect| matches!(effect, Effect::LeaderLost { .. });
     assert_eq!(
-        cluster.told(host(1)).iter().filter(is_leader_lost).count(),
+        cluster.effects(host(1)).iter().filter(is_leader_lost).count(),
         1
     );
     assert_ne!(cluster.status(host(1)).role, Role::Leader);
@@ -331,7 +331,7 @@ fn a_returning_host_does_not_unseat_the_leader() {
     );
     let is_leader_lost = |effect: &&Effect| matches!(effect, Effect::LeaderLost { .. });
     assert_eq!(
-        cluster.told(host(1)).iter().find(is_leader_lost).map(drop),
+        cluster.effects(host(1)).iter().find(is_leader_lost).map(drop),
         None
     );
 }
@@ -362,7 +362,7 @@ fn a_follower_refuses_proposals_and_names_the_leader() {
     let tickets = cluster.propose(host(2), &[b"x"]);
     let hint = Some(host(1));
     assert_eq!(
-        refused(&cluster, host(2)),
+        refusals(&cluster, host(2)),
         [(tickets[0], Refusal::NotLeader { hint })]
     );
     assert!(cluster.network.is_empty(), "nothing is forwarded");
@@ -373,7 +373,7 @@ fn proposals_without_a_leader_are_refused() {
     let mut cluster = Cluster::new(3, 1);
     let tickets = cluster.propose(host(2), &[b"x"]);
     assert_eq!(
-        refused(&cluster, host(2)),
+        refusals(&cluster, host(2)),
         [(tickets[0], Refusal::NotLeader { hint: None })]
     );
 }
@@ -389,17 +389,17 @@ fn proposals_over_the_uncommitted_limit_are_refused_as_busy() {
     );
     let in_order = [(tickets[2], Refusal::Busy), (tickets[3], Refusal::Busy)];
     assert_eq!(
-        refused(&cluster, host(1)),
+        refusals(&cluster, host(1)),
         in_order,
         "what would fit overtakes nothing"
     );
-    assert_eq!(proposed(&cluster, host(1)).len(), 2);
+    assert_eq!(proposals_accepted(&cluster, host(1)).len(), 2);
     cluster.cut.clear();
     cluster.ticks(4);
     cluster.propose(host(1), &[&[5; 290_000]]);
     cluster.settle();
     assert_eq!(
-        cluster.data(host(2)).len(),
+        cluster.committed_data(host(2)).len(),
         3,
         "room comes back with the commit"
     );
@@ -414,7 +414,7 @@ fn empty_and_oversized_proposals_are_refused() {
         (tickets[0], Refusal::Size { bytes: 0 }),
         (tickets[1], Refusal::Size { bytes: large.len() }),
     ];
-    assert_eq!(refused(&cluster, host(1)), expected);
+    assert_eq!(refusals(&cluster, host(1)), expected);
 }
 
 #[test]
@@ -423,7 +423,7 @@ fn proposals_during_a_transfer_are_refused() {
     cluster.input(host(1), Input::Transfer { to: host(2) });
     let tickets = cluster.propose(host(1), &[b"x"]);
     assert_eq!(
-        refused(&cluster, host(1)),
+        refusals(&cluster, host(1)),
         [(tickets[0], Refusal::Transferring { to: host(2) })]
     );
     cluster.settle();
@@ -441,12 +441,12 @@ fn a_read_returns_an_index_that_covers_all_acknowledged_entries() {
         cluster.inputs(id, tickets.map(|ticket| Input::Read { ticket }).into());
         cluster.settle();
         assert_eq!(
-            reads(&cluster, id),
+            read_answers(&cluster, id),
             tickets.map(|ticket| (ticket, Some(index(2))))
         );
         let expected_requests = usize::from(id != host(1));
         assert_eq!(
-            cluster.count(MessageType::MsgReadIndex),
+            cluster.delivered_count(MessageType::MsgReadIndex),
             expected_requests,
             "one question for both"
         );
@@ -463,7 +463,7 @@ fn reads_that_raft_drops_silently_are_answered() {
             ticket: Ticket::new(1),
         },
     );
-    assert_eq!(reads(&cluster, host(1)), [(Ticket::new(1), None)]);
+    assert_eq!(read_answers(&cluster, host(1)), [(Ticket::new(1), None)]);
     // The host leads, but no entry of its term is committed.
     let mut cluster = Cluster::new(3, 1);
     cluster.hosts.get_mut(&host(1)).unwrap().writes = true;
@@ -481,7 +481,7 @@ fn reads_that_raft_drops_silently_are_answered() {
             ticket: Ticket::new(2),
         },
     );
-    assert_eq!(reads(&cluster, host(1)), [(Ticket::new(2), None)]);
+    assert_eq!(read_answers(&cluster, host(1)), [(Ticket::new(2), None)]);
 }
 
 #[test]
@@ -495,9 +495,9 @@ fn an_unanswered_read_is_dropped() {
         },
     );
     cluster.ticks(9);
-    assert_eq!(reads(&cluster, host(2)), []);
+    assert_eq!(read_answers(&cluster, host(2)), []);
     cluster.tick();
-    assert_eq!(reads(&cluster, host(2)), [(Ticket::new(9), None)]);
+    assert_eq!(read_answers(&cluster, host(2)), [(Ticket::new(9), None)]);
 }
 
 #[test]
@@ -525,7 +525,7 @@ fn an_answer_to_a_read_before_a_restart_is_ignored() {
     );
     cluster.deliver(first_request);
     cluster.settle();
-    assert_eq!(reads(&cluster, host(2)), []);
+    assert_eq!(read_answers(&cluster, host(2)), []);
 }
 
 #[test]
@@ -566,16 +566,16 @@ fn a_voter_with_a_wiped_disk_halts() {
         acknowledged: index(2),
         last: index(0),
     };
-    assert!(matches!(cluster.told(host(2)), [Effect::Halt(found)] if *found == halt));
+    assert!(matches!(cluster.effects(host(2)), [Effect::Halt(found)] if *found == halt));
     cluster.ticks(50);
     assert_eq!(
-        cluster.told(host(2)).len(),
+        cluster.effects(host(2)).len(),
         1,
         "there are no further effects"
     );
     cluster.propose(host(1), &[b"the others go on"]);
     cluster.settle();
-    assert_eq!(cluster.data(host(3)).len(), 2);
+    assert_eq!(cluster.committed_data(host(3)).len(), 2);
 }
 
 #[test]
@@ -704,7 +704,7 @@ fn large_appends_are_split() {
             }
         }
     }
-    assert_eq!(cluster.data(host(3)).len(), 40);
+    assert_eq!(cluster.committed_data(host(3)).len(), 40);
     assert!(
         500_000 < largest && largest <= split::MAX_APPEND_BYTES,
         "{largest}"
@@ -717,11 +717,11 @@ fn a_lost_append_is_sent_again() {
     cluster.cut.insert(host(3));
     cluster.propose(host(1), &[b"x"]);
     cluster.settle();
-    assert!(cluster.data(host(3)).is_empty());
+    assert!(cluster.committed_data(host(3)).is_empty());
     cluster.cut.clear();
     cluster.input(host(1), Input::Unreachable { host: host(3) });
     cluster.ticks(4);
-    assert_eq!(cluster.data(host(3)), [b"x"]);
+    assert_eq!(cluster.committed_data(host(3)), [b"x"]);
 }
 
 #[test]
@@ -732,7 +732,7 @@ fn a_new_member_gets_all_entries_and_membership_survives_a_crash() {
     cluster.add(host(4), &ConfState::new([1, 2, 3].map(host), []));
     change_membership(&mut cluster, Change::AddLearner(host(4)));
     cluster.ticks(6);
-    assert_eq!(cluster.data(host(4)), [b"early"]);
+    assert_eq!(cluster.committed_data(host(4)), [b"early"]);
     assert_eq!(cluster.status(host(4)).role, Role::Learner);
     change_membership(&mut cluster, Change::Promote(host(4)));
     cluster.ticks(6);
@@ -746,7 +746,7 @@ fn a_new_member_gets_all_entries_and_membership_survives_a_crash() {
     let leader = cluster.leader().unwrap();
     cluster.propose(leader, &[b"late"]);
     cluster.settle();
-    assert_eq!(cluster.data(host(4)), [b"early".as_slice(), b"late"]);
+    assert_eq!(cluster.committed_data(host(4)), [b"early".as_slice(), b"late"]);
 }
 
 #[test]
@@ -824,8 +824,8 @@ fn change_membership(cluster: &mut Cluster, change: Change) -> Ticket {
     ticket
 }
 
-fn proposed(cluster: &Cluster, id: HostId) -> Vec<(Ticket, LogPosition)> {
-    told(cluster, id, |effect| {
+fn proposals_accepted(cluster: &Cluster, id: HostId) -> Vec<(Ticket, LogPosition)> {
+    filter_effects(cluster, id, |effect| {
         let Effect::Proposed { ticket, at } = effect else {
             return None;
         };
@@ -833,8 +833,8 @@ fn proposed(cluster: &Cluster, id: HostId) -> Vec<(Ticket, LogPosition)> {
     })
 }
 
-fn refused(cluster: &Cluster, id: HostId) -> Vec<(Ticket, Refusal)> {
-    told(cluster, id, |effect| {
+fn refusals(cluster: &Cluster, id: HostId) -> Vec<(Ticket, Refusal)> {
+    filter_effects(cluster, id, |effect| {
         let Effect::Refused { ticket, reason } = effect else {
             return None;
         };
@@ -843,8 +843,8 @@ fn refused(cluster: &Cluster, id: HostId) -> Vec<(Ticket, Refusal)> {
 }
 
 /// The answered reads, each with its index; `None` for a read that was dropped.
-fn reads(cluster: &Cluster, id: HostId) -> Vec<(Ticket, Option<LogIndex>)> {
-    told(cluster, id, |effect| {
+fn read_answers(cluster: &Cluster, id: HostId) -> Vec<(Ticket, Option<LogIndex>)> {
+    filter_effects(cluster, id, |effect| {
         if let Effect::ReadDropped { ticket } = effect {
             return Some((*ticket, None));
         }
@@ -855,6 +855,6 @@ fn reads(cluster: &Cluster, id: HostId) -> Vec<(Ticket, Option<LogIndex>)> {
     })
 }
 
-fn told<T>(cluster: &Cluster, id: HostId, extract: impl Fn(&Effect) -> Option<T>) -> Vec<T> {
-    cluster.told(id).iter().filter_map(extract).collect()
+fn filter_effects<T>(cluster: &Cluster, id: HostId, extract: impl Fn(&Effect) -> Option<T>) -> Vec<T> {
+    cluster.effects(id).iter().filter_map(extract).collect()
 }

@@ -33,9 +33,9 @@ use crate::core::entry;
 /// Maximum size of a response, except for a single larger entry.
 pub const MAX_PART: usize = 1 << 20;
 /// Maximum time from the connection to the accepted greeting.
-const CONNECT_TIME: Duration = Duration::from_secs(5);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// Maximum time for a response.
-const ANSWER_TIME: Duration = Duration::from_secs(30);
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The reason with which every version refuses a request that it does not know.
 const EMPTY_REQUEST: &str = "an empty request";
@@ -132,7 +132,7 @@ impl BulkClient {
                 .connect(name, stream)
                 .await
         };
-        let connected = timeout(CONNECT_TIME, connecting)
+        let connected = timeout(CONNECT_TIMEOUT, connecting)
             .await
             .map_err(|_| BulkError::Broken { host })?;
         let stream = connected.map_err(|source| BulkError::Connect {
@@ -151,7 +151,7 @@ impl BulkClient {
             return Err(BulkError::Broken { host });
         }
         let mut client = Self { stream, host };
-        timeout(CONNECT_TIME, client.greet(identity))
+        timeout(CONNECT_TIMEOUT, client.greet(identity))
             .await
             .map_err(|_| BulkError::Broken { host })??;
         Ok(client)
@@ -168,16 +168,16 @@ impl BulkClient {
         request.until = until.get();
         let mut wire = peer::BulkRequest::new();
         wire.set_entries(request);
-        let Some(peer::BulkResponse_oneof_body::entries(found)) = self.ask(wire).await? else {
-            return Err(self.broken());
+        let Some(peer::BulkResponse_oneof_body::entries(found)) = self.request(wire).await? else {
+            return Err(self.broken_error());
         };
         let mut expected = from;
         let mut entries = Vec::with_capacity(found.entry.len());
         for bytes in &found.entry {
             let entry =
-                eraftpb::Entry::parse_from_carllerche_bytes(bytes).map_err(|_| self.broken())?;
+                eraftpb::Entry::parse_from_carllerche_bytes(bytes).map_err(|_| self.broken_error())?;
             if entry.index != expected.get() || until <= expected {
-                return Err(self.broken());
+                return Err(self.broken_error());
             }
             expected = expected.next();
             entries.push(entry::from_raft(entry));
@@ -198,11 +198,11 @@ impl BulkClient {
         request.name = name.to_owned();
         let mut wire = peer::BulkRequest::new();
         wire.set_file(request);
-        match self.ask(wire).await? {
+        match self.request(wire).await? {
             Some(peer::BulkResponse_oneof_body::part(peer::FilePart { data, length, .. })) => {
                 Ok(FilePart { data, length })
             }
-            Some(_) | None => Err(self.broken()),
+            Some(_) | None => Err(self.broken_error()),
         }
     }
 
@@ -210,9 +210,9 @@ impl BulkClient {
     pub async fn owner(&mut self, request: Bytes) -> Result<Bytes, BulkError> {
         let mut wire = peer::BulkRequest::new();
         wire.set_owner(request);
-        match self.ask(wire).await? {
+        match self.request(wire).await? {
             Some(peer::BulkResponse_oneof_body::owner(answer)) => Ok(answer),
-            Some(_) | None => Err(self.broken()),
+            Some(_) | None => Err(self.broken_error()),
         }
     }
 
@@ -220,9 +220,9 @@ impl BulkClient {
     pub async fn into_stream(mut self) -> Result<RawStream, BulkError> {
         let mut wire = peer::BulkRequest::new();
         wire.set_stream(true);
-        match self.ask(wire).await {
+        match self.request(wire).await {
             Ok(Some(peer::BulkResponse_oneof_body::stream(_))) => Ok(RawStream(self.stream.into())),
-            Ok(Some(_) | None) => Err(self.broken()),
+            Ok(Some(_) | None) => Err(self.broken_error()),
             Err(BulkError::Refused { host, reason }) if reason == EMPTY_REQUEST => {
                 Err(BulkError::Refused {
                     host,
@@ -242,7 +242,7 @@ impl BulkClient {
             build: String::new(),
             channel: Channel::Bulk,
         };
-        let hello = frame::encode_hello(&hello).ok_or_else(|| self.broken())?;
+        let hello = frame::encode_hello(&hello).ok_or_else(|| self.broken_error())?;
         self.write(&hello).await?;
         match frame::read(&mut self.stream, MAX_HELLO).await {
             Ok(Frame::Hello(_)) => Ok(()),
@@ -254,20 +254,20 @@ impl BulkClient {
                 | Frame::IncarnationMismatch
                 | Frame::Twin(_),
             )
-            | Err(_) => Err(self.broken()),
+            | Err(_) => Err(self.broken_error()),
         }
     }
 
-    async fn ask(
+    async fn request(
         &mut self,
         request: peer::BulkRequest,
     ) -> Result<Option<peer::BulkResponse_oneof_body>, BulkError> {
         let request =
-            frame::encode_extra(&Extra::BulkRequest(request)).ok_or_else(|| self.broken())?;
+            frame::encode_extra(&Extra::BulkRequest(request)).ok_or_else(|| self.broken_error())?;
         self.write(&request).await?;
-        let answer = timeout(ANSWER_TIME, frame::read(&mut self.stream, MAX_FRAME)).await;
+        let answer = timeout(ANSWER_TIMEOUT, frame::read(&mut self.stream, MAX_FRAME)).await;
         let Ok(Ok(Frame::Extra(Extra::BulkResponse(response)))) = answer else {
-            return Err(self.broken());
+            return Err(self.broken_error());
         };
         match response.body {
             Some(peer::BulkResponse_oneof_body::refusal(reason)) => Err(BulkError::Refused {
@@ -288,22 +288,22 @@ impl BulkClient {
             .map_err(|_| BulkError::Broken { host: self.host })
     }
 
-    fn broken(&self) -> BulkError {
+    fn broken_error(&self) -> BulkError {
         BulkError::Broken { host: self.host }
     }
 }
 
 /// Answers one request. May block.
-pub(super) fn answer(source: &dyn BulkSource, from: HostId, request: peer::BulkRequest) -> Extra {
+pub(super) fn answer_request(source: &dyn BulkSource, from: HostId, request: peer::BulkRequest) -> Extra {
     let mut response = peer::BulkResponse::new();
-    match respond(source, from, request) {
+    match response_body(source, from, request) {
         Ok(body) => response.body = Some(body),
         Err(reason) => response.set_refusal(reason),
     }
     Extra::BulkResponse(response)
 }
 
-fn respond(
+fn response_body(
     source: &dyn BulkSource,
     from: HostId,
     request: peer::BulkRequest,

@@ -22,7 +22,7 @@ pub(super) const MAX_HELLO: usize = 1 << 10;
 /// The only protocol version so far.
 pub(super) const PROTOCOL: u32 = 1;
 
-const HEADER: usize = 6;
+const HEADER_BYTES: usize = 6;
 
 /// Type of a frame. The numbers must never change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -252,13 +252,13 @@ pub(super) fn encode(message: &PeerMessage) -> Option<Bytes> {
         PeerMessage::Raft(message) => {
             let mut raft = peer::Raft::new();
             raft.message = message.write_to_bytes().ok()?.into();
-            frame(Kind::Raft, &raft)
+            encode_frame(Kind::Raft, &raft)
         }
         PeerMessage::Ping { sent_at, status } => {
             let mut ping = peer::Ping::new();
             ping.sent_at = sent_at.nanos();
             ping.status = status.clone();
-            frame(Kind::Ping, &ping)
+            encode_frame(Kind::Ping, &ping)
         }
         PeerMessage::Pong {
             echo_sent_at,
@@ -267,19 +267,19 @@ pub(super) fn encode(message: &PeerMessage) -> Option<Bytes> {
             let mut pong = peer::Pong::new();
             pong.echo_sent_at = echo_sent_at.nanos();
             pong.received_at = received_at.nanos();
-            frame(Kind::Pong, &pong)
+            encode_frame(Kind::Pong, &pong)
         }
         PeerMessage::Forward { ticket, payload } => {
             let mut forward = peer::Forward::new();
             forward.ticket = *ticket;
             forward.payload = payload.clone();
-            frame(Kind::Forward, &forward)
+            encode_frame(Kind::Forward, &forward)
         }
         PeerMessage::Forwarded { ticket, outcome } => {
             let mut forwarded = peer::Forwarded::new();
             forwarded.ticket = *ticket;
             forwarded.outcome = outcome.clone();
-            frame(Kind::Forwarded, &forwarded)
+            encode_frame(Kind::Forwarded, &forwarded)
         }
     }
 }
@@ -309,35 +309,35 @@ pub(super) fn encode_hello(hello: &Hello) -> Option<Bytes> {
         Channel::Raft => peer::Channel::RAFT,
         Channel::Bulk => peer::Channel::BULK,
     };
-    frame(Kind::Hello, &wire)
+    encode_frame(Kind::Hello, &wire)
 }
 
 pub(super) fn encode_extra(extra: &Extra) -> Option<Bytes> {
     match extra {
-        Extra::BulkRequest(request) => frame(Kind::BulkRequest, request),
-        Extra::BulkResponse(response) => frame(Kind::BulkResponse, response),
-        Extra::Join(join) => frame(Kind::Join, join),
-        Extra::Renew(renew) => frame(Kind::Renew, renew),
-        Extra::Certified(certified) => frame(Kind::Certified, certified),
+        Extra::BulkRequest(request) => encode_frame(Kind::BulkRequest, request),
+        Extra::BulkResponse(response) => encode_frame(Kind::BulkResponse, response),
+        Extra::Join(join) => encode_frame(Kind::Join, join),
+        Extra::Renew(renew) => encode_frame(Kind::Renew, renew),
+        Extra::Certified(certified) => encode_frame(Kind::Certified, certified),
     }
 }
 
 pub(super) fn encode_idle() -> Option<Bytes> {
-    frame(Kind::Idle, &peer::Idle::new())
+    encode_frame(Kind::Idle, &peer::Idle::new())
 }
 
-pub(super) fn encode_further(addresses: &[SocketAddr]) -> Option<Bytes> {
+pub(super) fn encode_fallback_addresses(addresses: &[SocketAddr]) -> Option<Bytes> {
     let mut idle = peer::Idle::new();
     idle.mut_further().address = addresses.iter().map(ToString::to_string).collect();
-    frame(Kind::Idle, &idle)
+    encode_frame(Kind::Idle, &idle)
 }
 
 pub(super) fn encode_removed() -> Option<Bytes> {
-    frame(Kind::Removed, &peer::Removed::new())
+    encode_frame(Kind::Removed, &peer::Removed::new())
 }
 
 pub(super) fn encode_incarnation_mismatch() -> Option<Bytes> {
-    frame(Kind::IncarnationMismatch, &peer::IncarnationMismatch::new())
+    encode_frame(Kind::IncarnationMismatch, &peer::IncarnationMismatch::new())
 }
 
 pub(super) fn encode_twin(sign: TwinSign) -> Option<Bytes> {
@@ -346,15 +346,15 @@ pub(super) fn encode_twin(sign: TwinSign) -> Option<Bytes> {
         TwinSign::KnownAt(address) => wire.known_at = address.to_string(),
         TwinSign::ConnectedFrom(address) => wire.connected_from = address.to_string(),
     }
-    frame(Kind::Twin, &wire)
+    encode_frame(Kind::Twin, &wire)
 }
 
-fn frame(kind: Kind, message: &impl protobuf::Message) -> Option<Bytes> {
+fn encode_frame(kind: Kind, message: &impl protobuf::Message) -> Option<Bytes> {
     let length = usize::try_from(message.compute_size()).ok()?;
     if length > MAX_FRAME {
         return None;
     }
-    let mut bytes = BytesMut::with_capacity(HEADER + length).writer();
+    let mut bytes = BytesMut::with_capacity(HEADER_BYTES + length).writer();
     bytes.get_mut().put_u32_le(u32::try_from(length).ok()?);
     bytes.get_mut().put_u8(kind as u8);
     bytes.get_mut().put_u8(0);

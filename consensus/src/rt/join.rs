@@ -50,8 +50,8 @@ const CONNECT_TIME: Duration = Duration::from_secs(5);
 /// Maximum time for the response. A leader must be found and an entry committed.
 pub(super) const ANSWER_TIME: Duration = Duration::from_secs(30);
 /// Reason for refusing a certificate to a removed host.
-const REMOVED: &str = "the host does not belong to the cluster any more";
-const EXPORTER: &[u8] = b"EXPORTER-palisade-join-1";
+const REMOVED_REASON: &str = "the host does not belong to the cluster any more";
+const EXPORTER_LABEL: &[u8] = b"EXPORTER-palisade-join-1";
 const VERSION: &str = "J1";
 
 /// A token that lets one host join once.
@@ -325,8 +325,8 @@ pub async fn join_from(
 ) -> Result<Certified, JoinError> {
     let connected = connect(tls::pinned_client(token.authority)?, source, address).await;
     let mut stream = connected.map_err(JoinError::explained_to_joiner)?;
-    let signed_bytes = text(
-        &exporter(stream.get_ref().1, address)?,
+    let signed_bytes = bytes_to_sign(
+        &require_tls_secret(stream.get_ref().1, address)?,
         &[&token.id, &key.public_key(), &details],
     );
     let mut request = peer::Join::new();
@@ -336,7 +336,7 @@ pub async fn join_from(
     request.key_signature = key.sign(&signed_bytes)?;
     let proof = token.key().ok_or(JoinError::Key)?.sign(&signed_bytes);
     request.token_signature = Bytes::copy_from_slice(proof.as_ref());
-    ask(&mut stream, &Extra::Join(request), address).await
+    send_request(&mut stream, &Extra::Join(request), address).await
 }
 
 /// Asks the host at `address` to renew this member's certificate.
@@ -349,14 +349,14 @@ pub async fn renew(
 ) -> Result<Certified, JoinError> {
     let setup = TlsSetup::new(tls, cluster, host)?;
     let mut stream = connect((*setup.renew_client).clone(), None, address).await?;
-    let signed_bytes = text(
-        &exporter(stream.get_ref().1, address)?,
+    let signed_bytes = bytes_to_sign(
+        &require_tls_secret(stream.get_ref().1, address)?,
         &[&key.public_key()],
     );
     let mut request = peer::Renew::new();
     request.public_key = key.public_key();
     request.key_signature = key.sign(&signed_bytes)?;
-    ask(&mut stream, &Extra::Renew(request), address).await
+    send_request(&mut stream, &Extra::Renew(request), address).await
 }
 
 async fn connect(
@@ -385,7 +385,7 @@ async fn connect(
     connected.map_err(|source| JoinError::Connect { address, source })
 }
 
-async fn ask(
+async fn send_request(
     stream: &mut TlsStream<TcpStream>,
     request: &Extra,
     address: SocketAddr,
@@ -403,7 +403,7 @@ async fn ask(
     {
         Frame::Extra(Extra::Certified(answer)) => from_wire(answer).ok_or_else(broken),
         Frame::Removed => Ok(Certified::Refused {
-            reason: REMOVED.to_owned(),
+            reason: REMOVED_REASON.to_owned(),
         }),
         Frame::Extra(_)
         | Frame::Hello(_)
@@ -414,22 +414,22 @@ async fn ask(
     }
 }
 
-fn exporter<D>(
+fn require_tls_secret<D>(
     connection: &rustls::ConnectionCommon<D>,
     address: SocketAddr,
 ) -> Result<[u8; 32], JoinError> {
-    export(connection).ok_or(JoinError::Broken { address })
+    export_tls_secret(connection).ok_or(JoinError::Broken { address })
 }
 
 /// Exports a secret from the TLS session, which only the two ends of this connection know.
-pub(super) fn export<D>(connection: &rustls::ConnectionCommon<D>) -> Option<[u8; 32]> {
+pub(super) fn export_tls_secret<D>(connection: &rustls::ConnectionCommon<D>) -> Option<[u8; 32]> {
     connection
-        .export_keying_material([0; 32], EXPORTER, None)
+        .export_keying_material([0; 32], EXPORTER_LABEL, None)
         .ok()
 }
 
 /// Builds the bytes to sign: a label, the exported TLS secret, and each part with its length.
-fn text(exporter: &[u8; 32], parts: &[&[u8]]) -> Vec<u8> {
+fn bytes_to_sign(exporter: &[u8; 32], parts: &[&[u8]]) -> Vec<u8> {
     let mut text = b"palisade join 1\0".to_vec();
     text.extend_from_slice(exporter);
     for part in parts {
@@ -446,7 +446,7 @@ pub(super) fn check_join(
     source: IpAddr,
 ) -> Option<JoinRequest> {
     let token = request.token_id.as_ref().try_into().ok()?;
-    let text = text(
+    let text = bytes_to_sign(
         exporter,
         &[&request.token_id, &request.public_key, &request.details],
     );
@@ -462,7 +462,7 @@ pub(super) fn check_join(
 
 /// Returns the public key of a renewal request, if the sender has proved that it owns the key.
 pub(super) fn check_renewal(request: peer::Renew, exporter: &[u8; 32]) -> Option<Bytes> {
-    let text = text(exporter, &[&request.public_key]);
+    let text = bytes_to_sign(exporter, &[&request.public_key]);
     proves_key_ownership(&request.public_key, &text, &request.key_signature)
         .then_some(request.public_key)
 }

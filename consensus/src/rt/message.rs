@@ -42,7 +42,7 @@ pub enum PeerMessage {
 
 impl PeerMessage {
     /// Whether only a leader or a candidate sends this kind of message.
-    pub fn needs_a_vote(&self) -> bool {
+    pub fn is_sent_only_by_voters(&self) -> bool {
         use MessageType::{MsgAppendResponse, MsgHeartbeatResponse, MsgReadIndex};
         match self {
             Self::Raft(message) => !matches!(
@@ -56,7 +56,7 @@ impl PeerMessage {
 
     /// Whether this message supersedes an earlier one to the same host: the earlier one only
     /// announces a commit, and this one appends at the same position.
-    pub fn covers(&self, earlier: &Self) -> bool {
+    pub fn supersedes(&self, earlier: &Self) -> bool {
         let (Self::Raft(later), Self::Raft(earlier)) = (self, earlier) else {
             return false;
         };

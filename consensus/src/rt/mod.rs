@@ -50,7 +50,7 @@ mod proto {
 }
 
 /// Formats an error and all its causes as one line.
-fn chain(error: &(dyn std::error::Error + 'static)) -> String {
+fn format_error_chain(error: &(dyn std::error::Error + 'static)) -> String {
     let sources = std::iter::successors(Some(error), |error| error.source());
     sources
         .map(ToString::to_string)

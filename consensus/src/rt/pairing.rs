@@ -44,7 +44,7 @@ impl PairingKey {
         key_hash(&CertificateDer::from(self.certificate.as_slice())).ok()
     }
 
-    fn parts(&self) -> (Vec<CertificateDer<'static>>, PrivateKeyDer<'static>) {
+    fn chain_and_key(&self) -> (Vec<CertificateDer<'static>>, PrivateKeyDer<'static>) {
         (
             vec![self.certificate.clone().into()],
             PrivateKeyDer::Pkcs8(self.key.clone().into()),
@@ -83,7 +83,7 @@ pub async fn connect(
     key: &PairingKey,
     pin: [u8; 32],
 ) -> io::Result<RawStream> {
-    let (chain, key) = key.parts();
+    let (chain, key) = key.chain_and_key();
     let mut config = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()))
         .with_protocol_versions(&[&rustls::version::TLS13])
         .map_err(io::Error::other)?
@@ -115,7 +115,7 @@ pub(super) async fn accept(
         .server_name()
         .and_then(|name| PairingId::parse(name.strip_suffix(NAME_SUFFIX)?));
     let pairing = pairing.ok_or_else(unknown)?;
-    let (chain, key) = handler.key(pairing).await.ok_or_else(unknown)?.parts();
+    let (chain, key) = handler.key(pairing).await.ok_or_else(unknown)?.chain_and_key();
     let config = ServerConfig::builder_with_provider(Arc::new(ring::default_provider()))
         .with_protocol_versions(&[&rustls::version::TLS13])
         .map_err(io::Error::other)?

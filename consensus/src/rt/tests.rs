@@ -34,12 +34,12 @@ const TICK: Duration = Duration::from_millis(20);
 #[tokio::test(flavor = "multi_thread")]
 async fn three_hosts_agree_and_a_returning_one_catches_up() {
     let mut cluster = Cluster::start().await;
-    cluster.write(0..300).await;
+    cluster.commit_numbers(0..300).await;
     let stopped_host = cluster.follower().await;
     cluster.stop(stopped_host).await;
-    cluster.write(300..500).await;
+    cluster.commit_numbers(300..500).await;
     cluster.start_host(stopped_host);
-    cluster.write(0..500).await;
+    cluster.commit_numbers(0..500).await;
     for host in [1, 2, 3].map(HostId::new) {
         cluster.stop(host).await;
     }
@@ -48,10 +48,10 @@ async fn three_hosts_agree_and_a_returning_one_catches_up() {
 #[tokio::test(flavor = "multi_thread")]
 async fn another_host_replaces_a_lost_leader() {
     let mut cluster = Cluster::start().await;
-    cluster.write(0..50).await;
+    cluster.commit_numbers(0..50).await;
     let leader = cluster.leader().await;
     cluster.stop(leader).await;
-    cluster.write(50..60).await;
+    cluster.commit_numbers(50..60).await;
     assert_ne!(cluster.leader().await, leader);
 }
 
@@ -114,20 +114,20 @@ impl Cluster {
         for (host, listener) in listeners {
             let members = ConfState::new(hosts, []);
             let disk = Arc::clone(&cluster.disks[&host]);
-            let wal = Wal::create(disk, Path::new("/data"), setup(host), members.clone()).unwrap();
-            cluster.run(host, listener, wal, Restored::empty(members));
+            let wal = Wal::create(disk, Path::new("/data"), wal_setup(host), members.clone()).unwrap();
+            cluster.spawn_host(host, listener, wal, Restored::empty(members));
         }
         cluster
     }
 
     fn start_host(&mut self, host: HostId) {
         let disk = Arc::clone(&self.disks[&host]);
-        let (wal, recovered) = Wal::open(disk, Path::new("/data"), setup(host)).unwrap();
+        let (wal, recovered) = Wal::open(disk, Path::new("/data"), wal_setup(host)).unwrap();
         let listener = TcpListener::bind(self.addresses[&host]).unwrap();
-        self.run(host, listener, wal, Restored::from(recovered));
+        self.spawn_host(host, listener, wal, Restored::from(recovered));
     }
 
-    fn run(
+    fn spawn_host(
         &mut self,
         host: HostId,
         listener: TcpListener,
@@ -239,7 +239,7 @@ impl Cluster {
     }
 
     /// Proposes the numbers until every running host has read them all, in the same order.
-    async fn write(&mut self, numbers: Range<u32>) {
+    async fn commit_numbers(&mut self, numbers: Range<u32>) {
         let began = Instant::now();
         loop {
             assert!(began.elapsed() < DEADLINE);
@@ -247,7 +247,7 @@ impl Cluster {
             let Some(running) = self.running.get_mut(&leader) else {
                 continue;
             };
-            let missing = missing(&running.read.borrow(), &numbers);
+            let missing = missing_numbers(&running.read.borrow(), &numbers);
             if missing.is_empty() {
                 break;
             }
@@ -284,7 +284,7 @@ impl Running {
 
     /// Returns once the numbers have been read.
     async fn read(&mut self, numbers: &Range<u32>) {
-        let complete = self.read.wait_for(|read| missing(read, numbers).is_empty());
+        let complete = self.read.wait_for(|read| missing_numbers(read, numbers).is_empty());
         complete.await.unwrap();
     }
 }
@@ -364,7 +364,7 @@ impl Driver {
     }
 }
 
-fn missing(read: &[Vec<u8>], numbers: &Range<u32>) -> Vec<u32> {
+fn missing_numbers(read: &[Vec<u8>], numbers: &Range<u32>) -> Vec<u32> {
     let read: BTreeSet<_> = read.iter().map(Vec::as_slice).collect();
     let is_missing = |number: &u32| !read.contains(number.to_be_bytes().as_slice());
     numbers.clone().filter(is_missing).collect()
@@ -396,7 +396,7 @@ fn identity(host: HostId) -> WalIdentity {
     }
 }
 
-fn setup(host: HostId) -> WalSetup {
+fn wal_setup(host: HostId) -> WalSetup {
     let mut nonce = host.get() << 32;
     WalSetup {
         identity: identity(host),

@@ -166,7 +166,7 @@ impl TlsSetup {
         host: HostId,
     ) -> Result<Self, TlsSetupError> {
         let provider = Arc::new(ring::default_provider());
-        let chain = certificates(&tls.cert_pem, "certificate")?;
+        let chain = parse_certificates(&tls.cert_pem, "certificate")?;
         let certified_host = chain.first().ok_or(IdentityError::Unreadable);
         let certified_host = certified_host.and_then(|certificate| host_of(certificate, cluster));
         let certified_host = certified_host.map_err(|source| TlsSetupError::OwnCertificate { source })?;
@@ -210,7 +210,7 @@ impl TlsSetup {
             Ok(Arc::new(without_resumption(config, alpn)))
         };
         let mut long_chain = chain.clone();
-        long_chain.extend(certificates(&tls.ca_pem, "authority")?);
+        long_chain.extend(parse_certificates(&tls.ca_pem, "authority")?);
         Ok(Self {
             client: Arc::new(client),
             renew_client: Arc::new(renew_client),
@@ -275,26 +275,26 @@ pub fn key_hash(certificate: &CertificateDer<'_>) -> Result<[u8; 32], IdentityEr
 
 /// The key hashes of all CA certificates in `ca_pem`, in order; see [`key_hash`].
 pub fn authority_hashes(ca_pem: &[u8]) -> Result<Vec<[u8; 32]>, TlsSetupError> {
-    let authorities = certificates(ca_pem, "authority")?;
+    let authorities = parse_certificates(ca_pem, "authority")?;
     let hashes = authorities.iter().map(key_hash).collect::<Result<_, _>>();
     hashes.map_err(|source| TlsSetupError::OwnCertificate { source })
 }
 
 /// The [`key_hash`] of the CA in `ca_pem` that directly signed the first certificate in `cert_pem`,
 /// if there is one. That certificate must be valid at the time `at`.
-pub fn authority_of(
+pub fn signing_authority_hash(
     cert_pem: &[u8],
     ca_pem: &[u8],
     at: UnixTime,
 ) -> Result<Option<[u8; 32]>, TlsSetupError> {
     let algorithms = ring::default_provider().signature_verification_algorithms;
-    let certificate = certificates(cert_pem, "certificate")?;
+    let certificate = parse_certificates(cert_pem, "certificate")?;
     let certificate = certificate.first().ok_or(TlsSetupError::Missing {
         what: "certificate",
     })?;
     let certificate = EndEntityCert::try_from(certificate)
         .map_err(|source| TlsSetupError::Authority { source })?;
-    for authority in certificates(ca_pem, "authority")? {
+    for authority in parse_certificates(ca_pem, "authority")? {
         let anchor = anchor_from_trusted_cert(&authority)
             .map_err(|source| TlsSetupError::Authority { source })?;
         let usage = KeyUsage::server_auth();
@@ -329,7 +329,7 @@ pub(super) fn pem(label: &str, der: &[u8]) -> String {
 
 /// The key hash of the first CA certificate in `ca_pem`; see [`key_hash`].
 pub fn authority_hash(ca_pem: &[u8]) -> Result<[u8; 32], TlsSetupError> {
-    let authorities = certificates(ca_pem, "authority")?;
+    let authorities = parse_certificates(ca_pem, "authority")?;
     let first = authorities
         .first()
         .ok_or(TlsSetupError::Missing { what: "authority" })?;
@@ -355,9 +355,9 @@ impl ServerCertVerifier for PinnedVerifier {
     ) -> Result<ServerCertVerified, TlsError> {
         let is_pinned = |certificate: &&CertificateDer<'_>| key_hash(certificate) == Ok(self.pin);
         let authority = intermediates.iter().find(is_pinned);
-        let authority = authority.ok_or_else(|| refused(IdentityError::OtherAuthority))?;
-        let anchor = anchor_from_trusted_cert(authority).map_err(refused)?;
-        let parsed = EndEntityCert::try_from(end_entity).map_err(refused)?;
+        let authority = authority.ok_or_else(|| certificate_error(IdentityError::OtherAuthority))?;
+        let anchor = anchor_from_trusted_cert(authority).map_err(certificate_error)?;
+        let parsed = EndEntityCert::try_from(end_entity).map_err(certificate_error)?;
         let usage = KeyUsage::server_auth();
         parsed
             .verify_for_usage(
@@ -369,17 +369,17 @@ impl ServerCertVerifier for PinnedVerifier {
                 None,
                 None,
             )
-            .map_err(refused)?;
+            .map_err(certificate_error)?;
         match parsed.valid_uri_names().filter_map(parse_uri).count() {
             1 => Ok(ServerCertVerified::assertion()),
-            count => Err(refused(IdentityError::Names { count })),
+            count => Err(certificate_error(IdentityError::Names { count })),
         }
     }
 
     signature_checks!();
 }
 
-fn certificates(
+fn parse_certificates(
     pem: &[u8],
     what: &'static str,
 ) -> Result<Vec<CertificateDer<'static>>, TlsSetupError> {
@@ -408,7 +408,7 @@ impl ClusterVerifier {
         cluster: ClusterId,
         provider: &CryptoProvider,
     ) -> Result<Self, TlsSetupError> {
-        let authorities = certificates(ca_pem, "authority")?
+        let authorities = parse_certificates(ca_pem, "authority")?
             .iter()
             .map(|certificate| {
                 anchor_from_trusted_cert(certificate).map(|anchor| anchor.to_owned())
@@ -431,7 +431,7 @@ impl ClusterVerifier {
         now: UnixTime,
         usage: KeyUsage,
     ) -> Result<(), TlsError> {
-        let parsed = EndEntityCert::try_from(certificate).map_err(refused)?;
+        let parsed = EndEntityCert::try_from(certificate).map_err(certificate_error)?;
         parsed
             .verify_for_usage(
                 self.algorithms.all,
@@ -442,14 +442,14 @@ impl ClusterVerifier {
                 None,
                 None,
             )
-            .map_err(refused)?;
+            .map_err(certificate_error)?;
         host_of(certificate, self.cluster)
             .map(|_| ())
-            .map_err(refused)
+            .map_err(certificate_error)
     }
 }
 
-fn refused(error: impl std::error::Error + Send + Sync + 'static) -> TlsError {
+fn certificate_error(error: impl std::error::Error + Send + Sync + 'static) -> TlsError {
     TlsError::InvalidCertificate(CertificateError::Other(OtherError(Arc::new(error))))
 }
 

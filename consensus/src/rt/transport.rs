@@ -31,7 +31,7 @@ use tokio::task::{JoinHandle, JoinSet};
 pub use self::datagrams::{MAX_DATAGRAM, TakeDatagrams};
 use self::link::Link;
 use self::paths::Listeners;
-pub use self::paths::{AlternateAddresses, MAX_FURTHER, Paths, is_routable};
+pub use self::paths::{AlternateAddresses, MAX_FALLBACK_ADDRESSES, Paths, is_routable};
 use self::slots::{Origin, Slots};
 use super::bulk::BulkSource;
 use super::join::JoinHandler;
@@ -327,14 +327,14 @@ impl Shared {
     }
 
     /// The members with a lower id, which this host dials.
-    fn older_peers(&self) -> Vec<HostId> {
+    fn peers_to_dial(&self) -> Vec<HostId> {
         let peers = self.peers.borrow();
         let lower_ids = peers.keys().filter(|peer| **peer < self.identity.host);
         lower_ids.copied().collect()
     }
 
     /// The members that should dial this host and are not connected.
-    fn missing_peers(&self) -> Vec<(HostId, SocketAddr)> {
+    fn peers_that_should_dial_us(&self) -> Vec<(HostId, SocketAddr)> {
         let links = self.lock_links();
         let peers = self.peers.borrow();
         let higher_ids = peers.iter().filter(|(peer, _)| self.identity.host < **peer);
@@ -350,10 +350,10 @@ impl Shared {
         let peers = self.peers.borrow();
         let paths = &self.services.paths;
         let is_fallback_address = |(host, announced): (&HostId, &Vec<SocketAddr>)| {
-            announced.iter().any(has_this_ip) && paths.usable(*host, &peers).iter().any(has_this_ip)
+            announced.iter().any(has_this_ip) && paths.usable_fallback_addresses(*host, &peers).iter().any(has_this_ip)
         };
         let is_member = peers.values().any(|peer| has_this_ip(&peer.address))
-            || paths.further().iter().any(is_fallback_address);
+            || paths.fallback_addresses().iter().any(is_fallback_address);
         if is_member {
             Origin::Member
         } else {
@@ -371,7 +371,7 @@ impl Shared {
             .flat_map(|known| paths.guesses(host, known));
         configured
             .into_iter()
-            .chain(paths.usable(host, &peers))
+            .chain(paths.usable_fallback_addresses(host, &peers))
             .chain(guesses)
             .collect()
     }
@@ -381,7 +381,7 @@ impl Shared {
         let mut known_hosts: BTreeSet<HostId> = self.peers.borrow().keys().copied().collect();
         // A host that has just joined may be connected before it is a known member.
         known_hosts.extend(self.lock_links().keys());
-        self.services.paths.keep(|host| known_hosts.contains(&host));
+        self.services.paths.retain_hosts(|host| known_hosts.contains(&host));
     }
 
     /// Whether this host knows that the other one was removed.
@@ -393,23 +393,23 @@ impl Shared {
     }
 
     /// Whether the other host is a known member.
-    fn knows(&self, host: HostId) -> bool {
+    fn is_known_member(&self, host: HostId) -> bool {
         self.peers.borrow().contains_key(&host)
     }
 
     /// Whether this host accepts the other one: a member, or one that may have joined since the
     /// last membership update. Otherwise a host that was offline could not learn of new members
     /// from a leader that joined meanwhile.
-    fn is_member(&self, host: HostId) -> bool {
-        self.is_among(&self.peers.borrow(), host)
+    fn is_member_or_may_be_new(&self, host: HostId) -> bool {
+        self.is_accepted_given(&self.peers.borrow(), host)
     }
 
     /// Whether the log has an incarnation of the host that differs from `presented`.
     fn has_other_incarnation(&self, host: HostId, presented: Incarnation) -> bool {
-        is_another(&self.peers.borrow(), host, presented)
+        has_other_incarnation_in(&self.peers.borrow(), host, presented)
     }
 
-    fn is_among(&self, peers: &Peers, host: HostId) -> bool {
+    fn is_accepted_given(&self, peers: &Peers, host: HostId) -> bool {
         let may_be_new = || {
             self.services
                 .join_handler
@@ -464,7 +464,7 @@ fn bind_datagrams(address: SocketAddr) -> Option<UdpSocket> {
         .ok()
 }
 
-fn is_another(peers: &Peers, host: HostId, presented: Incarnation) -> bool {
+fn has_other_incarnation_in(peers: &Peers, host: HostId, presented: Incarnation) -> bool {
     let known = peers.get(&host).and_then(|peer| peer.incarnation);
     known.is_some_and(|known| known != presented)
 }
@@ -492,7 +492,7 @@ async fn supervise(
     let paths = &shared.services.paths;
     let mut further_listeners = Listeners::default();
     let mut offered = paths.offered.subscribe();
-    further_listeners.follow(paths, main_address);
+    further_listeners.update_from(paths, main_address);
     let mut peers = shared.peers.clone();
     let mut tasks = JoinSet::new();
     let mut dialled = BTreeSet::new();
@@ -505,7 +505,7 @@ async fn supervise(
         tasks.spawn(datagrams::receive(Arc::clone(&shared), socket, handler));
     }
     loop {
-        for peer in shared.older_peers() {
+        for peer in shared.peers_to_dial() {
             if dialled.insert(peer) {
                 tasks.spawn(dial::keep_connected(Arc::clone(&shared), peer));
             }
@@ -514,7 +514,7 @@ async fn supervise(
             () = shared.stopped() => break,
             changed = peers.changed() => if changed.is_err() { break } else { continue },
             Ok(()) = offered.changed() => {
-                further_listeners.follow(paths, main_address);
+                further_listeners.update_from(paths, main_address);
                 shared.forget_removed();
                 continue;
             }

@@ -196,7 +196,7 @@ where
 
     fn run_or_abort(self) {
         if let Err(error) = self.run() {
-            let reason = crate::rt::chain(&error);
+            let reason = crate::rt::format_error_chain(&error);
             tracing::error!(%reason, "cannot write the log; ending the process");
             std::process::abort();
         }
@@ -204,7 +204,7 @@ where
 
     /// Writes until the driver drops its handle.
     fn run(mut self) -> Result<(), WriterError> {
-        while let Some(first) = self.wait()? {
+        while let Some(first) = self.wait_for_request()? {
             let gathered = self.gather(first);
             self.write(gathered)?;
         }
@@ -212,7 +212,7 @@ where
     }
 
     /// Waits for a request and does maintenance meanwhile; `None` once there will be no more.
-    fn wait(&mut self) -> Result<Option<PersistRequest>, WriterError> {
+    fn wait_for_request(&mut self) -> Result<Option<PersistRequest>, WriterError> {
         if let Some(request) = self.held.take() {
             return Ok(Some(request));
         }
@@ -240,7 +240,7 @@ where
         while !gathered.is_full()
             && let Ok(request) = self.requests.try_recv()
         {
-            if !gathered.takes(&request) {
+            if !gathered.can_add(&request) {
                 self.held = Some(request);
                 break;
             }
@@ -256,18 +256,18 @@ where
         // The number is stored before the messages are sent, so that it is up to date when an
         // answer to one of them arrives.
         self.durable.number.fetch_max(number, Ordering::Release);
-        self.note_written();
+        self.publish_commit_and_request_spare();
         for (to, message) in messages {
             (self.output)(to, message);
         }
         (self.wake)();
-        self.retire()
+        self.remove_retired_files()
     }
 
-    fn retire(&mut self) -> Result<(), WriterError> {
+    fn remove_retired_files(&mut self) -> Result<(), WriterError> {
         let erased = LogIndex::new(self.durable.leave_behind.load(Ordering::Acquire));
         self.wal
-            .leave_behind(erased)
+            .start_new_file_after(erased)
             .map_err(|source| WriterError::Retire {
                 below: erased,
                 source,
@@ -284,17 +284,17 @@ where
             .map_err(|source| WriterError::Retire { below, source })?;
         if files != 0 {
             tracing::info!(%below, files, "log files retired");
-            self.spares.want();
+            self.spares.request_spare();
         }
         Ok(())
     }
 
-    fn note_written(&mut self) {
+    fn publish_commit_and_request_spare(&mut self) {
         let commit = self.wal.durable_hard_state().commit;
         self.durable.commit.store(commit.get(), Ordering::Release);
         let file = self.wal.current_file();
         if std::mem::replace(&mut self.file, file) != file {
-            self.spares.want();
+            self.spares.request_spare();
         }
     }
 
@@ -307,7 +307,7 @@ where
             return Ok(());
         }
         write_hard_state(&mut self.wal, self.hard_state)?;
-        self.note_written();
+        self.publish_commit_and_request_spare();
         Ok(())
     }
 }

@@ -7,7 +7,7 @@ use super::part::{Part, class_index};
 use super::sidecar::Sidecar;
 use super::split::Split;
 use super::stream::{FrameWriter, disk_error};
-use super::{ChapterError, SEAL, make_directory, new_name, replace};
+use super::{ChapterError, SEAL, make_directory, temporary_path, replace_atomically};
 use crate::disk::{Disk, DiskError, DiskFile};
 use crate::entry::{ConfState, LogEntry, LogPosition};
 use crate::ids::{ChapterNumber, ClusterId, LogIndex};
@@ -36,8 +36,8 @@ pub fn build<D: Disk, E: Error + Send + Sync + 'static>(
     plan: &ChapterPlan,
     entries: impl Iterator<Item = Result<LogEntry, E>>,
 ) -> Result<Seal, ChapterError> {
-    if let Some(seal) = super::seal(disk, data, plan.chapter)? {
-        return if plan.is_of(&seal) {
+    if let Some(seal) = super::read_seal(disk, data, plan.chapter)? {
+        return if plan.matches_seal(&seal) {
             Ok(seal)
         } else {
             Err(ChapterError::Other {
@@ -58,16 +58,16 @@ pub fn build<D: Disk, E: Error + Send + Sync + 'static>(
     let (seal, sidecar) = writer.finish(plan)?;
     for part in Part::ALL {
         let name = part.file_name();
-        disk.rename(&new_name(&directory, name), &directory.join(name))?;
+        disk.rename(&temporary_path(&directory, name), &directory.join(name))?;
     }
     disk.sync_dir(&directory)?;
     sidecar.write(disk, &directory)?;
-    replace(disk, &directory, SEAL, &seal.encode())?;
+    replace_atomically(disk, &directory, SEAL, &seal.encode())?;
     Ok(seal)
 }
 
 impl ChapterPlan {
-    fn is_of(&self, seal: &Seal) -> bool {
+    fn matches_seal(&self, seal: &Seal) -> bool {
         (self.cluster, self.first, self.last) == (seal.cluster, seal.first.index, seal.last.index)
             && (self.previous, &self.members) == (seal.previous, &seal.members)
     }
@@ -138,7 +138,7 @@ impl<'a, F: DiskFile> Writer<'a, F> {
             subtrees: _,
         } = split;
         self.entries
-            .push(record, merkle::leaf([record.as_slice()]))?;
+            .push(record, merkle::leaf_hash([record.as_slice()]))?;
         let events = Split::events(record).unwrap_or_default();
         for (event, payload) in events.iter().zip(payloads) {
             let (Some(payload), Some(class)) =

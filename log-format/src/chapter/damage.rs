@@ -5,7 +5,7 @@ use std::path::Path;
 use super::part::Part;
 use super::reader::open_part;
 use super::sidecar::Sidecar;
-use super::{ChapterError, SEAL, directory_of, install, is_there};
+use super::{ChapterError, SEAL, directory_of, install, file_exists};
 use crate::disk::{self, Disk};
 use crate::event::Class;
 use crate::ids::ChapterNumber;
@@ -22,7 +22,7 @@ pub struct ChapterDamage {
 
 /// Compares the files of a sealed chapter with the checksums noted when they were written. It runs
 /// at the disk's read speed. `None` if nothing is wrong.
-pub fn damage<D: Disk>(
+pub fn find_damage<D: Disk>(
     disk: &D,
     data: &Path,
     seal: &Seal,
@@ -67,7 +67,7 @@ pub fn rebuild_sidecar<D: Disk>(
     let directory = directory_of(data, seal.chapter);
     for part in Part::ALL {
         // A missing file would be recorded as erased in the new sidecar.
-        if !is_there(disk, &directory.join(part.file_name()))? {
+        if !file_exists(disk, &directory.join(part.file_name()))? {
             return Ok(false);
         }
     }
@@ -99,5 +99,5 @@ pub fn is_noted_erased<D: Disk>(disk: &D, data: &Path, chapter: ChapterNumber) -
 /// Whether another host has erased a part of its chapter, according to its file
 /// [`FILES`](super::FILES).
 pub fn is_erased_in_sidecar(sidecar_bytes: &[u8], part: Part) -> bool {
-    Sidecar::of(sidecar_bytes).is_some_and(|sidecar| part.is_erasable() && sidecar.is_erased(part))
+    Sidecar::from_peer_bytes(sidecar_bytes).is_some_and(|sidecar| part.is_erasable() && sidecar.is_erased(part))
 }

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use super::part::Part;
 use super::sidecar::Sidecar;
-use super::{ChapterError, directory_of, is_there};
+use super::{ChapterError, directory_of, file_exists};
 use crate::disk::Disk;
 use crate::event::Class;
 use crate::ids::ChapterNumber;
@@ -52,14 +52,14 @@ fn erase_one<D: Disk>(
     let directory = directory_of(data, chapter);
     let path = directory.join(part.file_name());
     let mut sidecar = match Sidecar::read(disk, &directory, chapter) {
-        Err(ChapterError::Missing { .. }) if super::seal(disk, data, chapter)?.is_none() => {
+        Err(ChapterError::Missing { .. }) if super::read_seal(disk, data, chapter)?.is_none() => {
             return Ok(Erasure::NotSealed);
         }
         // The chapter is erased once its files are here.
         Err(ChapterError::Missing { .. }) => return Ok(Erasure::Before),
         read => read?,
     };
-    let file_exists = is_there(disk, &path)?;
+    let file_exists = file_exists(disk, &path)?;
     if sidecar.is_erased(part) && !file_exists {
         return Ok(Erasure::Before);
     }

@@ -10,9 +10,9 @@ use std::path::Path;
 use super::part::Part;
 use super::reader::ChapterReader;
 use super::sidecar::Sidecar;
-use super::stream::{FrameReader, sum};
+use super::stream::{FrameReader, compute_file_sum};
 use super::{
-    ChapterError, FILES, SEAL, directory_of, is_there, make_directory, new_name, replace, verify,
+    ChapterError, FILES, SEAL, directory_of, file_exists, make_directory, temporary_path, replace_atomically, verify,
 };
 use crate::disk::{self, Access, Disk, DiskFile};
 use crate::ids::ChapterNumber;
@@ -26,7 +26,7 @@ pub fn begin_staging<D: Disk>(
     part: Part,
 ) -> Result<D::File, ChapterError> {
     let directory = make_directory(disk, data, chapter)?;
-    let path = new_name(&directory, part.file_name());
+    let path = temporary_path(&directory, part.file_name());
     disk::remove_if_there(disk, &path)?;
     Ok(disk.create(&path)?)
 }
@@ -40,29 +40,29 @@ pub fn unstage<D: Disk>(
 ) -> Result<(), ChapterError> {
     disk::remove_if_there(
         disk,
-        &new_name(&directory_of(data, chapter), part.file_name()),
+        &temporary_path(&directory_of(data, chapter), part.file_name()),
     )?;
     Ok(())
 }
 
 /// Stores a chapter's seal alone. Its files are fetched later, since a saved state covers it.
-pub fn await_files<D: Disk>(disk: &D, data: &Path, seal: &Seal) -> Result<(), ChapterError> {
+pub fn store_seal_only<D: Disk>(disk: &D, data: &Path, seal: &Seal) -> Result<(), ChapterError> {
     let directory = make_directory(disk, data, seal.chapter)?;
     // Files that an interrupted attempt at sealing has left are no part of the chapter.
     for name in super::file_names().filter(|name| *name != SEAL) {
         disk::remove_if_there(disk, &directory.join(name))?;
     }
-    Ok(replace(disk, &directory, SEAL, &seal.encode())?)
+    Ok(replace_atomically(disk, &directory, SEAL, &seal.encode())?)
 }
 
 /// Whether a chapter has only its seal, and no files yet.
-pub fn is_awaited<D: Disk>(
+pub fn has_only_seal<D: Disk>(
     disk: &D,
     data: &Path,
     chapter: ChapterNumber,
 ) -> Result<bool, ChapterError> {
     let directory = directory_of(data, chapter);
-    Ok(!is_there(disk, &directory.join(FILES))? && is_there(disk, &directory.join(SEAL))?)
+    Ok(!file_exists(disk, &directory.join(FILES))? && file_exists(disk, &directory.join(SEAL))?)
 }
 
 /// Builds the chapter of a seal from downloaded files, and from local ones where nothing was
@@ -91,13 +91,13 @@ pub fn install<D: Disk>(
         let is_erased = part.is_erasable() && old_sidecar.is_erased(part);
         if is_erased {
             // The other host still had data that is erased here.
-            disk::remove_if_there(disk, &new_name(&directory, part.file_name()))?;
+            disk::remove_if_there(disk, &temporary_path(&directory, part.file_name()))?;
         }
-        let found = find(disk, &directory, part)?;
+        let found = find_staged_or_local(disk, &directory, part)?;
         let usable = if is_erased { None } else { found };
         match usable {
             Some((file, source)) => {
-                sidecar.set(part, sum(&file)?);
+                sidecar.set(part, compute_file_sum(&file)?);
                 if source == FileSource::Staged {
                     staged.push(part);
                 }
@@ -112,10 +112,10 @@ pub fn install<D: Disk>(
             }
         }
     }
-    verify::compare(&mut ChapterReader::<D>::over(seal, files)?)?;
+    verify::verify_reader(&mut ChapterReader::<D>::from_files(seal, files)?)?;
     for part in staged {
         let name = part.file_name();
-        let new = new_name(&directory, name);
+        let new = temporary_path(&directory, name);
         #[cfg(bug = "fetched_not_synced")]
         if crate::planted::is_on("fetched_not_synced") {
             disk.rename(&new, &directory.join(name))?;
@@ -126,7 +126,7 @@ pub fn install<D: Disk>(
     }
     disk.sync_dir(&directory)?;
     sidecar.write(disk, &directory)?;
-    Ok(replace(disk, &directory, SEAL, &seal.encode())?)
+    Ok(replace_atomically(disk, &directory, SEAL, &seal.encode())?)
 }
 
 /// Where a file comes from.
@@ -137,17 +137,17 @@ enum FileSource {
 }
 
 /// Finds the downloaded file, or else the local one.
-fn find<D: Disk>(
+fn find_staged_or_local<D: Disk>(
     disk: &D,
     directory: &Path,
     part: Part,
 ) -> Result<Option<(D::File, FileSource)>, ChapterError> {
     let name = part.file_name();
     for (path, source) in [
-        (new_name(directory, name), FileSource::Staged),
+        (temporary_path(directory, name), FileSource::Staged),
         (directory.join(name), FileSource::Here),
     ] {
-        if is_there(disk, &path)? {
+        if file_exists(disk, &path)? {
             return Ok(Some((disk.open(&path, Access::Read)?, source)));
         }
     }

@@ -21,7 +21,7 @@ impl Part {
     ];
 
     /// The part's position in [`Part::ALL`].
-    pub const fn place(self) -> usize {
+    pub const fn index(self) -> usize {
         match self {
             Self::Entries => 0,
             Self::Class(class) => class_index(class) + 1,

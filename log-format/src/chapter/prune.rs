@@ -7,8 +7,8 @@ use std::path::Path;
 use super::part::Part;
 use super::sidecar::Sidecar;
 use super::split::{EventPart, Split};
-use super::stream::{FrameWriter, disk_error, sum};
-use super::{ChapterError, ChapterReader, directory_of, is_awaited, is_there, new_name};
+use super::stream::{FrameWriter, disk_error, compute_file_sum};
+use super::{ChapterError, ChapterReader, directory_of, has_only_seal, file_exists, temporary_path};
 use crate::codec;
 use crate::disk::{Access, Disk, DiskFile};
 use crate::event::Class;
@@ -22,7 +22,7 @@ const CONTROL: Part = Part::Class(Class::Control);
 /// crash has interrupted. A damaged chapter is skipped, and reported at the end.
 pub fn prune<D: Disk>(disk: &D, data: &Path, upto: ChapterNumber) -> Result<(), ChapterError> {
     let mut damage = None;
-    for seal in super::seals(disk, data)?
+    for seal in super::read_seals(disk, data)?
         .iter()
         .take_while(|seal| seal.chapter <= upto)
     {
@@ -35,12 +35,12 @@ pub fn prune<D: Disk>(disk: &D, data: &Path, upto: ChapterNumber) -> Result<(), 
 }
 
 fn prune_one<D: Disk>(disk: &D, data: &Path, seal: &Seal) -> Result<(), ChapterError> {
-    if is_awaited(disk, data, seal.chapter)? {
+    if has_only_seal(disk, data, seal.chapter)? {
         return Ok(());
     }
     let directory = directory_of(data, seal.chapter);
     let mut sidecar = Sidecar::read(disk, &directory, seal.chapter)?;
-    let new = new_name(&directory, CONTROL.file_name());
+    let new = temporary_path(&directory, CONTROL.file_name());
     if !sidecar.is_erased(CONTROL) {
         let mut reader = ChapterReader::open_without_attacks(disk, data, seal)?;
         let mut writer = Pruner {
@@ -51,11 +51,11 @@ fn prune_one<D: Disk>(disk: &D, data: &Path, seal: &Seal) -> Result<(), ChapterE
         while let Some(split) = reader.next_split()? {
             writer.push(&split).map_err(failed)?;
         }
-        writer.end_run().map_err(failed)?;
+        writer.flush_erased_run().map_err(failed)?;
         let (summary, written) = writer.file.finish().map_err(failed)?;
         if seal
             .parts
-            .get(CONTROL.place())
+            .get(CONTROL.index())
             .is_none_or(|sealed| sealed.root != summary.root)
         {
             let what = "what it holds is not what was sealed".to_owned();
@@ -71,7 +71,7 @@ fn prune_one<D: Disk>(disk: &D, data: &Path, seal: &Seal) -> Result<(), ChapterE
         sidecar.write(disk, &directory)?;
     }
     // A download may have the same name.
-    if is_there(disk, &new)? && sum(&disk.open(&new, Access::Read)?)? == sidecar.sum(CONTROL) {
+    if file_exists(disk, &new)? && compute_file_sum(&disk.open(&new, Access::Read)?)? == sidecar.sum(CONTROL) {
         disk.rename(&new, &directory.join(CONTROL.file_name()))?;
         disk.sync_dir(&directory)?;
     }
@@ -100,7 +100,7 @@ impl<F: DiskFile> Pruner<F> {
                     });
                 }
                 Some(payload) => {
-                    self.end_run()?;
+                    self.flush_erased_run()?;
                     self.file.push(payload, event.leaf(payload))?;
                 }
                 None => {
@@ -131,7 +131,7 @@ impl<F: DiskFile> Pruner<F> {
         self.run.push(subtree);
     }
 
-    fn end_run(&mut self) -> std::io::Result<()> {
+    fn flush_erased_run(&mut self) -> std::io::Result<()> {
         self.run
             .drain(..)
             .try_for_each(|subtree| self.file.push_subtree(subtree))

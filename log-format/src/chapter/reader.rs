@@ -5,8 +5,8 @@ use std::path::Path;
 use super::part::{Part, class_index};
 use super::sidecar::Sidecar;
 use super::split::Split;
-use super::stream::{Frame, FrameReader, sum};
-use super::{ChapterError, directory_of, new_name};
+use super::stream::{Frame, FrameReader, compute_file_sum};
+use super::{ChapterError, directory_of, temporary_path};
 use crate::disk::{Access, Disk, DiskFile};
 use crate::entry::LogEntry;
 use crate::event::{Class, Kind};
@@ -34,7 +34,7 @@ impl<D: Disk> ChapterReader<D> {
             Part::ALL.map(|part| open_part::<D>(disk, &directory, seal, part, &sidecar));
         Ok(Self {
             sidecar: Some(sidecar),
-            ..Self::over(seal, [entries?, audit?, control?, attack?])?
+            ..Self::from_files(seal, [entries?, audit?, control?, attack?])?
         })
     }
 
@@ -44,11 +44,11 @@ impl<D: Disk> ChapterReader<D> {
         let sidecar = Sidecar::read(disk, &directory, seal.chapter)?;
         let open = |part| open_part::<D>(disk, &directory, seal, part, &sidecar);
         let [entries, audit, control, _] = Part::ALL;
-        Self::over(seal, [open(entries)?, open(audit)?, open(control)?, None])
+        Self::from_files(seal, [open(entries)?, open(audit)?, open(control)?, None])
     }
 
     /// Reads these files, in the order of [`Part::ALL`], as the chapter of this seal.
-    pub(super) fn over(
+    pub(super) fn from_files(
         seal: &Seal,
         [entries, classes @ ..]: [Option<FrameReader<D::File>>; 4],
     ) -> Result<Self, ChapterError> {
@@ -142,7 +142,7 @@ impl<D: Disk> ChapterReader<D> {
         let Some(split) = self.next_split()? else {
             return Ok(None);
         };
-        match split.entry() {
+        match split.join() {
             Some(entry) => Ok(Some(entry)),
             None => Err(self.entries.damaged("a record and its payloads do not fit")),
         }
@@ -178,7 +178,7 @@ pub(super) fn open_part<D: Disk>(
     let may_await_rename = |error: &ChapterError| error.is_damage() && sidecar.is_erased(part);
     match opened {
         Err(error) if may_await_rename(&error) => {
-            open(&new_name(directory, part.file_name())).or(Err(error))
+            open(&temporary_path(directory, part.file_name())).or(Err(error))
         }
         opened => opened,
     }
@@ -206,7 +206,7 @@ fn open_file<D: Disk>(
     let expected = sidecar.sum(part);
     let read_error = |error| ChapterError::of_read(chapter, name, error);
     let is_damaged =
-        file.length()? != expected.length || sum(&file).map_err(read_error)? != expected;
+        file.length()? != expected.length || compute_file_sum(&file).map_err(read_error)? != expected;
     #[cfg(bug = "damaged_chapter_passes")]
     let is_damaged = is_damaged && !crate::planted::is_on("damaged_chapter_passes");
     if is_damaged {
@@ -217,6 +217,6 @@ fn open_file<D: Disk>(
             what,
         });
     }
-    let summary = seal.parts.get(part.place()).copied().unwrap_or_default();
+    let summary = seal.parts.get(part.index()).copied().unwrap_or_default();
     FrameReader::new(file, chapter, part, summary)
 }

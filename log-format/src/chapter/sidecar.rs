@@ -5,7 +5,7 @@ use std::path::Path;
 
 use super::part::Part;
 use super::stream::FileSum;
-use super::{ChapterError, FILES, replace, small_file};
+use super::{ChapterError, FILES, replace_atomically, read_small_file};
 use crate::bytes::Fields;
 use crate::disk::{Disk, DiskError};
 use crate::ids::ChapterNumber;
@@ -24,13 +24,13 @@ pub(super) struct Sidecar {
 
 impl Sidecar {
     pub(super) fn set(&mut self, part: Part, sum: FileSum) {
-        if let Some(slot) = self.sums.get_mut(part.place()) {
+        if let Some(slot) = self.sums.get_mut(part.index()) {
             *slot = sum;
         }
     }
 
     pub(super) fn sum(&self, part: Part) -> FileSum {
-        self.sums.get(part.place()).copied().unwrap_or_default()
+        self.sums.get(part.index()).copied().unwrap_or_default()
     }
 
     pub(super) fn is_erased(&self, part: Part) -> bool {
@@ -73,16 +73,16 @@ impl Sidecar {
                 sha256: fields.array()?,
             };
         }
-        (fields.left() == 0).then_some((format, Self { sums, erased }))
+        (fields.remaining() == 0).then_some((format, Self { sums, erased }))
     }
 
     /// Reads another host's file; `None` if it is damaged or a newer version wrote it.
-    pub(super) fn of(bytes: &[u8]) -> Option<Self> {
+    pub(super) fn from_peer_bytes(bytes: &[u8]) -> Option<Self> {
         Self::decode(bytes).and_then(|(format, sidecar)| (format == FORMAT).then_some(sidecar))
     }
 
     pub(super) fn write<D: Disk>(&self, disk: &D, directory: &Path) -> Result<(), DiskError> {
-        replace(disk, directory, FILES, &self.encode())
+        replace_atomically(disk, directory, FILES, &self.encode())
     }
 
     /// Reads the file of a chapter, which must have one.
@@ -91,7 +91,7 @@ impl Sidecar {
         directory: &Path,
         chapter: ChapterNumber,
     ) -> Result<Self, ChapterError> {
-        let bytes = match small_file(disk, &directory.join(FILES), LENGTH) {
+        let bytes = match read_small_file(disk, &directory.join(FILES), LENGTH) {
             Ok(bytes) => bytes.unwrap_or_default(),
             Err(error) if error.is_missing() => {
                 return Err(ChapterError::Missing {
@@ -121,5 +121,5 @@ impl Sidecar {
 }
 
 fn bit(part: Part) -> u16 {
-    1 << part.place()
+    1 << part.index()
 }

@@ -17,9 +17,9 @@ use crate::time::Timestamp;
 const RECORD_HEADER: usize = 17;
 /// Bytes of an event before its salt: kind, schema, class and time.
 const EVENT_HEADER: usize = 13;
-const SALT: usize = 16;
+const SALT_BYTES: usize = 16;
 /// Offset of the acceptance time in an envelope.
-const ACCEPTED_AT: usize = 38;
+const ACCEPTED_AT_OFFSET: usize = 38;
 /// Offset of the event count in an envelope.
 const COUNT_OFFSET: usize = 46;
 
@@ -71,7 +71,7 @@ impl EventPart<'_> {
     /// The event's leaf in its class's Merkle tree. `payload` includes the salt, if there is one.
     pub fn leaf(&self, payload: &[u8]) -> Hash {
         let (kind_schema_class, observed_at) = self.header.split_at_checked(5).unwrap_or_default();
-        merkle::leaf([
+        merkle::leaf_hash([
             self.index.get().to_le_bytes().as_slice(),
             &self.ordinal.to_le_bytes(),
             kind_schema_class,
@@ -124,7 +124,7 @@ impl Split {
     }
 
     /// Joins the entry again, with erased events in place of missing payloads.
-    pub fn entry(&self) -> Option<LogEntry> {
+    pub fn join(&self) -> Option<LogEntry> {
         let mut fields = Fields::new(&self.record);
         let kind = match fields.u8()? {
             ENTRY => EntryKind::Normal,
@@ -134,9 +134,9 @@ impl Split {
         };
         let index = LogIndex::new(fields.u64()?);
         let term = Term::new(fields.u64()?);
-        let rest = fields.slice(fields.left())?;
+        let rest = fields.slice(fields.remaining())?;
         let data = match kind {
-            EntryKind::Normal if !rest.is_empty() => self.envelope(rest)?,
+            EntryKind::Normal if !rest.is_empty() => self.join_envelope(rest)?,
             EntryKind::Normal | EntryKind::ConfChange | EntryKind::ConfChangeV2 => rest.to_vec(),
         };
         Some(LogEntry {
@@ -147,12 +147,12 @@ impl Split {
         })
     }
 
-    fn envelope(&self, rest: &[u8]) -> Option<Vec<u8>> {
+    fn join_envelope(&self, rest: &[u8]) -> Option<Vec<u8>> {
         let (header, events) = rest.split_at_checked(HEADER_LENGTH)?;
         let mut data = header.to_vec();
         for (event, payload) in events.chunks(EVENT_HEADER).zip(&self.payloads) {
             let class = Class::from_code(*event.get(4)?)?;
-            let salt = if class.is_erasable() { SALT } else { 0 };
+            let salt = if class.is_erasable() { SALT_BYTES } else { 0 };
             match payload {
                 Some(payload) => {
                     let (salt, payload) = payload.split_at_checked(salt)?;
@@ -195,7 +195,7 @@ impl Split {
     /// The acceptance time of a record's command; `None` if it has no command.
     pub(super) fn accepted_at(record: &[u8]) -> Option<Timestamp> {
         let envelope = envelope_of(record)?;
-        let bytes = envelope.get(ACCEPTED_AT..COUNT_OFFSET)?.try_into().ok()?;
+        let bytes = envelope.get(ACCEPTED_AT_OFFSET..COUNT_OFFSET)?.try_into().ok()?;
         Some(Timestamp::from_nanos(u64::from_le_bytes(bytes)))
     }
 
@@ -264,7 +264,7 @@ fn split_envelope(
         let class =
             Class::from_code(class).ok_or(SplitError::Envelope("it has an unknown class"))?;
         let salt = if class.is_erasable() {
-            fields.slice(SALT).ok_or(truncated)?
+            fields.slice(SALT_BYTES).ok_or(truncated)?
         } else {
             &[]
         };
@@ -277,7 +277,7 @@ fn split_envelope(
             [salt, fields.slice(length).ok_or(truncated)?].concat(),
         ));
     }
-    if fields.left() == 0 {
+    if fields.remaining() == 0 {
         Ok(())
     } else {
         Err(SplitError::Envelope("bytes are left over"))

@@ -7,7 +7,7 @@ use sha2::{Digest, Sha256};
 use zstd::stream::{read, write};
 
 use super::part::Part;
-use super::{ChapterError, new_name};
+use super::{ChapterError, temporary_path};
 use crate::disk::{self, Disk, DiskError, DiskFile};
 use crate::event::Class;
 use crate::ids::ChapterNumber;
@@ -23,10 +23,10 @@ const LEVEL: i32 = 1;
 const BUFFER: usize = 1 << 16;
 /// The largest window of a file that a host decompresses, as a power of two. Level 1 uses smaller
 /// ones.
-const WINDOW: u32 = 23;
+const MAX_WINDOW_LOG: u32 = 23;
 
 /// The marker that replaces a frame's length before a subtree of erased events.
-const SUBTREE: u32 = u32::MAX;
+const SUBTREE_MARKER: u32 = u32::MAX;
 
 /// One item of a chapter's file.
 pub(super) enum Frame {
@@ -95,7 +95,7 @@ impl<F: DiskFile> FrameWriter<F> {
         directory: &Path,
         part: Part,
     ) -> Result<Self, DiskError> {
-        let path = new_name(directory, part.file_name());
+        let path = temporary_path(directory, part.file_name());
         disk::remove_if_there(disk, &path)?;
         let encoder =
             Sink::compress(disk.create(&path)?, 0).map_err(|error| disk_error(error, &path))?;
@@ -118,7 +118,7 @@ impl<F: DiskFile> FrameWriter<F> {
     /// Writes a subtree in place of its events.
     pub(super) fn push_subtree(&mut self, subtree: Subtree) -> io::Result<()> {
         self.encoder
-            .write_all(&[&SUBTREE.to_le_bytes()[..], &[subtree.height], &subtree.root].concat())?;
+            .write_all(&[&SUBTREE_MARKER.to_le_bytes()[..], &[subtree.height], &subtree.root].concat())?;
         self.tree.push_subtree(subtree);
         Ok(())
     }
@@ -190,7 +190,7 @@ impl<F: DiskFile> Source<F> {
             },
         );
         let mut decoder = read::Decoder::with_buffer(source)?;
-        decoder.window_log_max(WINDOW)?;
+        decoder.window_log_max(MAX_WINDOW_LOG)?;
         Ok(decoder)
     }
 }
@@ -211,7 +211,7 @@ impl<F: DiskFile> Read for Source<F> {
 }
 
 /// Length and hash of a file.
-pub(super) fn sum<F: DiskFile>(file: &F) -> Result<FileSum, DiskError> {
+pub(super) fn compute_file_sum<F: DiskFile>(file: &F) -> Result<FileSum, DiskError> {
     let length = file.length()?;
     let mut hash = Sha256::new();
     let mut buffer = vec![0; BUFFER];
@@ -253,7 +253,7 @@ impl<F: DiskFile> FrameReader<F> {
         part: Part,
         expected: PartSummary,
     ) -> Result<Self, ChapterError> {
-        let decoder = Source::unpack(file, 0).map_err(|error| damage(error, chapter, part))?;
+        let decoder = Source::unpack(file, 0).map_err(|error| read_error(error, chapter, part))?;
         Ok(Self {
             decoder,
             chapter,
@@ -275,10 +275,10 @@ impl<F: DiskFile> FrameReader<F> {
             return Ok(Some(Frame::Erased(None)));
         }
         let mut length = [0; 4];
-        self.fill(&mut length)?;
-        if length == SUBTREE.to_le_bytes() && self.part == Part::Class(Class::Control) {
+        self.read_exact(&mut length)?;
+        if length == SUBTREE_MARKER.to_le_bytes() && self.part == Part::Class(Class::Control) {
             return self
-                .subtree()
+                .read_subtree()
                 .map(|subtree| Some(Frame::Erased(Some(subtree))));
         }
         let length = usize::try_from(u32::from_le_bytes(length)).unwrap_or(usize::MAX);
@@ -287,14 +287,14 @@ impl<F: DiskFile> FrameReader<F> {
             return Err(self.damaged("a frame is longer than the seal says"));
         }
         let mut frame = vec![0; length];
-        self.fill(&mut frame)?;
+        self.read_exact(&mut frame)?;
         self.frames += 1;
         Ok(Some(Frame::Whole(frame)))
     }
 
-    fn subtree(&mut self) -> Result<Subtree, ChapterError> {
+    fn read_subtree(&mut self) -> Result<Subtree, ChapterError> {
         let mut bytes = [0; 33];
-        self.fill(&mut bytes)?;
+        self.read_exact(&mut bytes)?;
         let [height, root @ ..] = bytes;
         let subtree = Subtree { height, root };
         self.erased_until = self.frames.saturating_add(subtree.leaves());
@@ -306,17 +306,17 @@ impl<F: DiskFile> FrameReader<F> {
         Ok(subtree)
     }
 
-    fn fill(&mut self, bytes: &mut [u8]) -> Result<(), ChapterError> {
+    fn read_exact(&mut self, bytes: &mut [u8]) -> Result<(), ChapterError> {
         self.decoder
             .read_exact(bytes)
-            .map_err(|error| damage(error, self.chapter, self.part))
+            .map_err(|error| read_error(error, self.chapter, self.part))
     }
 
     fn check_end(&mut self) -> Result<(), ChapterError> {
         let extra_bytes = self
             .decoder
             .read(&mut [0])
-            .map_err(|error| damage(error, self.chapter, self.part))?;
+            .map_err(|error| read_error(error, self.chapter, self.part))?;
         if extra_bytes == 0 && (self.raw == self.expected.raw || self.erased_until != 0) {
             return Ok(());
         }
@@ -332,7 +332,7 @@ impl<F: DiskFile> FrameReader<F> {
     }
 }
 
-fn damage(error: io::Error, chapter: ChapterNumber, part: Part) -> ChapterError {
+fn read_error(error: io::Error, chapter: ChapterNumber, part: Part) -> ChapterError {
     match error.downcast::<DiskError>() {
         Ok(error) => error.into(),
         Err(error) => {

@@ -5,7 +5,7 @@ use std::path::Path;
 use super::part::{Part, class_index};
 use super::reader::ChapterReader;
 use super::split::Split;
-use super::{ChapterError, directory_of, is_there};
+use super::{ChapterError, directory_of, file_exists};
 use crate::disk::Disk;
 use crate::event::Class;
 use crate::merkle::{self, Tree};
@@ -30,10 +30,10 @@ pub fn verify<D: Disk>(
     seal: &Seal,
 ) -> Result<VerifiedChapter, ChapterError> {
     let mut reader = ChapterReader::open(disk, data, seal)?;
-    let counts = compare(&mut reader)?;
+    let counts = verify_reader(&mut reader)?;
     let attack = Part::Class(Class::Attack);
     let path = directory_of(data, seal.chapter).join(attack.file_name());
-    if reader.is_erased(Class::Attack) && is_there(disk, &path)? {
+    if reader.is_erased(Class::Attack) && file_exists(disk, &path)? {
         let what = "it is noted as erased and is still there; the next start removes it".to_owned();
         return Err(ChapterError::Damaged {
             chapter: seal.chapter,
@@ -45,7 +45,7 @@ pub fn verify<D: Disk>(
 }
 
 /// Verifies a chapter that is already open.
-pub(super) fn compare<D: Disk>(
+pub(super) fn verify_reader<D: Disk>(
     reader: &mut ChapterReader<D>,
 ) -> Result<VerifiedChapter, ChapterError> {
     let seal = reader.seal().clone();
@@ -65,7 +65,7 @@ pub(super) fn compare<D: Disk>(
             subtrees,
         } = &split;
         counts.is_pruned |= !subtrees.is_empty();
-        entries.push(merkle::leaf([record.as_slice()]));
+        entries.push(merkle::leaf_hash([record.as_slice()]));
         counts.entries += 1;
         let parts = Split::events(record).unwrap_or_default();
         for (event, payload) in parts.iter().zip(payloads) {

@@ -50,7 +50,7 @@ pub(crate) fn read(payload: &[u8]) -> Option<AttackObserved> {
             _ => return None,
         },
     };
-    (fields.left() == 0).then_some(attack)
+    (fields.remaining() == 0).then_some(attack)
 }
 
 #[inline]

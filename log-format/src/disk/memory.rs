@@ -152,7 +152,7 @@ impl MemoryDisk {
     #[must_use]
     pub fn fork(&self) -> Self {
         let mut state = self.state().clone();
-        state.end_life();
+        state.invalidate_handles();
         state.forget_unnamed();
         state.sync_hook = None;
         Self {
@@ -165,7 +165,7 @@ impl MemoryDisk {
     pub fn crash(&self, seed: u64) {
         let mut random = SplitMix64(seed);
         let mut state = self.state();
-        state.end_life();
+        state.invalidate_handles();
         for inode in state.inodes.values_mut() {
             inode.crash(&mut random);
         }
@@ -176,7 +176,7 @@ impl MemoryDisk {
     /// invalid.
     pub fn kill(&self) {
         let mut state = self.state();
-        state.end_life();
+        state.invalidate_handles();
         state.forget_unnamed();
     }
 
@@ -267,9 +267,9 @@ impl MemoryDisk {
     }
 
     /// Starts an operation: returns the state, unless a fault is due.
-    fn begin(&self, operation: Operation, path: &Path) -> Result<MutexGuard<'_, State>, DiskError> {
+    fn begin_operation(&self, operation: Operation, path: &Path) -> Result<MutexGuard<'_, State>, DiskError> {
         let mut state = self.state();
-        match state.due(operation) {
+        match state.take_due_fault(operation) {
             Some(kind) => Err(DiskError::new(operation, path, kind.into())),
             None => Ok(state),
         }
@@ -278,7 +278,7 @@ impl MemoryDisk {
 
 impl State {
     /// Counts down the faults of this operation and takes one that is due.
-    fn due(&mut self, operation: Operation) -> Option<io::ErrorKind> {
+    fn take_due_fault(&mut self, operation: Operation) -> Option<io::ErrorKind> {
         match self.power {
             Some(0) => return Some(io::ErrorKind::BrokenPipe),
             Some(left) if operation.is_change() => self.power = Some(left - 1),
@@ -297,7 +297,7 @@ impl State {
         due.map(|index| self.faults.remove(index).kind)
     }
 
-    fn end_life(&mut self) {
+    fn invalidate_handles(&mut self) {
         self.life += 1;
         self.power = None;
         self.locks.clear();
@@ -333,7 +333,7 @@ impl State {
 
     fn crash_names(&mut self, random: &mut SplitMix64) {
         let waiting = u64::try_from(self.unsynced_names.len()).unwrap_or(u64::MAX);
-        let kept_count = if random.coin() {
+        let kept_count = if random.coin_flip() {
             0
         } else {
             random.below(waiting + 1)
@@ -439,12 +439,12 @@ impl Inode {
             self.durable.resize(self.seen.len(), 0);
         }
         for sector in pending {
-            self.keep(sector);
+            self.persist_sector(sector);
         }
     }
 
     /// Makes one sector durable, and extends the durable file as needed.
-    fn keep(&mut self, sector: usize) {
+    fn persist_sector(&mut self, sector: usize) {
         let start = sector * SECTOR;
         let end = self.seen.len().min(start + SECTOR);
         if self.durable.len() < end {
@@ -459,8 +459,8 @@ impl Inode {
 
     fn crash(&mut self, random: &mut SplitMix64) {
         for sector in std::mem::take(&mut self.pending) {
-            if random.coin() {
-                self.keep(sector);
+            if random.coin_flip() {
+                self.persist_sector(sector);
             }
         }
         self.seen.clone_from(&self.durable);
@@ -472,7 +472,7 @@ impl Disk for MemoryDisk {
     type Lock = MemoryLock;
 
     fn create_dir(&self, path: &Path) -> Result<(), DiskError> {
-        let mut state = self.begin(Operation::CreateDir, path)?;
+        let mut state = self.begin_operation(Operation::CreateDir, path)?;
         state
             .directories
             .extend(path.ancestors().map(Path::to_owned));
@@ -480,7 +480,7 @@ impl Disk for MemoryDisk {
     }
 
     fn create(&self, path: &Path) -> Result<MemoryFile, DiskError> {
-        let mut state = self.begin(Operation::Create, path)?;
+        let mut state = self.begin_operation(Operation::Create, path)?;
         let refused =
             |kind: io::ErrorKind| Err(DiskError::new(Operation::Create, path, kind.into()));
         if state.names.contains_key(path) {
@@ -504,7 +504,7 @@ impl Disk for MemoryDisk {
     }
 
     fn open(&self, path: &Path, access: Access) -> Result<MemoryFile, DiskError> {
-        let mut state = self.begin(Operation::Open, path)?;
+        let mut state = self.begin_operation(Operation::Open, path)?;
         match state.names.get(path).copied() {
             Some(inode) => Ok(self.file(&mut state, path, inode, access)),
             None => Err(missing(Operation::Open, path)),
@@ -512,7 +512,7 @@ impl Disk for MemoryDisk {
     }
 
     fn rename(&self, from: &Path, to: &Path) -> Result<(), DiskError> {
-        let mut state = self.begin(Operation::Rename, from)?;
+        let mut state = self.begin_operation(Operation::Rename, from)?;
         let (Some(inode), Some(directory)) = (state.names.get(from).copied(), to.parent()) else {
             return Err(missing(Operation::Rename, from));
         };
@@ -525,7 +525,7 @@ impl Disk for MemoryDisk {
     }
 
     fn remove(&self, path: &Path) -> Result<(), DiskError> {
-        let mut state = self.begin(Operation::Remove, path)?;
+        let mut state = self.begin_operation(Operation::Remove, path)?;
         if !state.names.contains_key(path) {
             return Err(missing(Operation::Remove, path));
         }
@@ -541,7 +541,7 @@ impl Disk for MemoryDisk {
     }
 
     fn sync_dir(&self, path: &Path) -> Result<(), DiskError> {
-        let mut state = self.begin(Operation::SyncDir, path)?;
+        let mut state = self.begin_operation(Operation::SyncDir, path)?;
         let waiting = std::mem::take(&mut state.unsynced_names);
         let mut lost = Vec::new();
         for change in waiting {
@@ -559,7 +559,7 @@ impl Disk for MemoryDisk {
     }
 
     fn list(&self, path: &Path) -> Result<Vec<String>, DiskError> {
-        let state = self.begin(Operation::List, path)?;
+        let state = self.begin_operation(Operation::List, path)?;
         if !state.directories.contains(path) {
             return Err(missing(Operation::List, path));
         }
@@ -573,7 +573,7 @@ impl Disk for MemoryDisk {
     }
 
     fn space(&self, path: &Path) -> Result<Space, DiskError> {
-        let state = self.begin(Operation::FreeSpace, path)?;
+        let state = self.begin_operation(Operation::FreeSpace, path)?;
         Ok(Space {
             free: state.capacity.saturating_sub(state.used()),
             total: state.capacity,
@@ -581,7 +581,7 @@ impl Disk for MemoryDisk {
     }
 
     fn lock(&self, path: &Path) -> Result<MemoryLock, DiskError> {
-        let mut state = self.begin(Operation::Lock, path)?;
+        let mut state = self.begin_operation(Operation::Lock, path)?;
         if !state.locks.insert(path.to_owned()) {
             let refused = io::ErrorKind::WouldBlock.into();
             return Err(DiskError::new(Operation::Lock, path, refused));
@@ -646,7 +646,7 @@ impl MemoryFile {
         if state.life != self.life {
             return Err(refused(io::ErrorKind::BrokenPipe));
         }
-        if let Some(kind) = state.due(operation) {
+        if let Some(kind) = state.take_due_fault(operation) {
             // The kernel marks the pages of a failed sync as clean: they stay visible and are never
             // written again.
             let is_failed_sync = operation == Operation::SyncData && state.power != Some(0);
@@ -673,7 +673,7 @@ impl DiskFile for MemoryFile {
                 .get(start..end)
                 .ok_or(io::ErrorKind::UnexpectedEof)?;
             buffer.copy_from_slice(bytes);
-            state.defects.read(self.inode, start, buffer)
+            state.defects.apply_to_read(self.inode, start, buffer)
         })
     }
 
@@ -695,7 +695,7 @@ impl DiskFile for MemoryFile {
                 return Err(io::ErrorKind::StorageFull);
             }
             inode.write(start, bytes);
-            state.defects.written(self.inode, start, bytes.len());
+            state.defects.clear_rewritten(self.inode, start, bytes.len());
             state.writes += 1;
             Ok(())
         })
@@ -744,7 +744,7 @@ impl SplitMix64 {
         mixed ^ (mixed >> 31)
     }
 
-    fn coin(&mut self) -> bool {
+    fn coin_flip(&mut self) -> bool {
         self.next() >> 63 == 1
     }
 

@@ -44,7 +44,7 @@ pub struct StdLock {
 }
 
 /// Adds operation and path to the system's error.
-fn named<T>(operation: Operation, path: &Path, result: io::Result<T>) -> Result<T, DiskError> {
+fn with_context<T>(operation: Operation, path: &Path, result: io::Result<T>) -> Result<T, DiskError> {
     result.map_err(|source| DiskError::new(operation, path, source))
 }
 
@@ -54,7 +54,7 @@ pub const NO_LINK: i32 = OFlags::NOFOLLOW.bits().cast_signed();
 
 /// Gives a file that root creates to the owner of its directory, so that a host can continue
 /// without root. The file must have been created by this process, or opened with [`NO_LINK`].
-pub fn leave_to_owner(file: &File, path: &Path) -> io::Result<()> {
+pub fn chown_to_directory_owner(file: &File, path: &Path) -> io::Result<()> {
     let parent = path
         .parent()
         .filter(|parent| !parent.as_os_str().is_empty())
@@ -82,7 +82,7 @@ fn create_dirs(path: &Path) -> io::Result<()> {
         Err(error) if error.kind() == io::ErrorKind::AlreadyExists && path.is_dir() => Ok(()),
         created => {
             created?;
-            leave_to_owner(
+            chown_to_directory_owner(
                 &OpenOptions::new()
                     .read(true)
                     .custom_flags(NO_LINK)
@@ -98,7 +98,7 @@ impl Disk for StdDisk {
     type Lock = StdLock;
 
     fn create_dir(&self, path: &Path) -> Result<(), DiskError> {
-        named(Operation::CreateDir, path, create_dirs(path))
+        with_context(Operation::CreateDir, path, create_dirs(path))
     }
 
     fn create(&self, path: &Path) -> Result<StdFile, DiskError> {
@@ -108,8 +108,8 @@ impl Disk for StdDisk {
             .create_new(true)
             .mode(FILE_MODE)
             .open(path);
-        let created = created.and_then(|file| leave_to_owner(&file, path).map(|()| file));
-        let file = named(Operation::Create, path, created)?;
+        let created = created.and_then(|file| chown_to_directory_owner(&file, path).map(|()| file));
+        let file = with_context(Operation::Create, path, created)?;
         let path = path.to_owned();
         Ok(StdFile { file, path })
     }
@@ -117,28 +117,28 @@ impl Disk for StdDisk {
     fn open(&self, path: &Path, access: Access) -> Result<StdFile, DiskError> {
         let write = access == Access::ReadWrite;
         let opened = OpenOptions::new().read(true).write(write).open(path);
-        let file = named(Operation::Open, path, opened)?;
+        let file = with_context(Operation::Open, path, opened)?;
         let path = path.to_owned();
         Ok(StdFile { file, path })
     }
 
     fn rename(&self, from: &Path, to: &Path) -> Result<(), DiskError> {
-        named(Operation::Rename, from, fs::rename(from, to))
+        with_context(Operation::Rename, from, fs::rename(from, to))
     }
 
     fn remove(&self, path: &Path) -> Result<(), DiskError> {
-        named(Operation::Remove, path, fs::remove_file(path))
+        with_context(Operation::Remove, path, fs::remove_file(path))
     }
 
     fn sync_dir(&self, path: &Path) -> Result<(), DiskError> {
         let synced = File::open(path).and_then(|directory| directory.sync_all());
-        named(Operation::SyncDir, path, synced)
+        with_context(Operation::SyncDir, path, synced)
     }
 
     fn list(&self, path: &Path) -> Result<Vec<String>, DiskError> {
         let mut names = Vec::new();
-        for entry in named(Operation::List, path, fs::read_dir(path))? {
-            let entry = named(Operation::List, path, entry)?;
+        for entry in with_context(Operation::List, path, fs::read_dir(path))? {
+            let entry = with_context(Operation::List, path, entry)?;
             names.extend(entry.file_name().into_string().ok());
         }
         names.sort();
@@ -147,7 +147,7 @@ impl Disk for StdDisk {
 
     fn space(&self, path: &Path) -> Result<Space, DiskError> {
         let result = rustix::fs::statvfs(path).map_err(io::Error::from);
-        let stats = named(Operation::FreeSpace, path, result)?;
+        let stats = with_context(Operation::FreeSpace, path, result)?;
         let bytes = |blocks: u64| blocks.saturating_mul(stats.f_frsize);
         Ok(Space {
             free: bytes(stats.f_bavail),
@@ -164,13 +164,13 @@ impl Disk for StdDisk {
             .mode(FILE_MODE)
             .custom_flags(NO_LINK);
         let opened = options.open(path);
-        let opened = opened.and_then(|file| leave_to_owner(&file, path).map(|()| file));
-        let file = named(Operation::Lock, path, opened)?;
+        let opened = opened.and_then(|file| chown_to_directory_owner(&file, path).map(|()| file));
+        let file = with_context(Operation::Lock, path, opened)?;
         let locked = file.try_lock().map_err(|refused| match refused {
             TryLockError::WouldBlock => io::Error::from(io::ErrorKind::WouldBlock),
             TryLockError::Error(error) => error,
         });
-        named(Operation::Lock, path, locked)?;
+        with_context(Operation::Lock, path, locked)?;
         Ok(StdLock { _file: file })
     }
 }
@@ -178,12 +178,12 @@ impl Disk for StdDisk {
 impl DiskFile for StdFile {
     fn read_at(&self, offset: u64, buffer: &mut [u8]) -> Result<(), DiskError> {
         let read = self.file.read_exact_at(buffer, offset);
-        named(Operation::Read, &self.path, read)
+        with_context(Operation::Read, &self.path, read)
     }
 
     fn write_at(&self, offset: u64, bytes: &[u8]) -> Result<(), DiskError> {
         let written = self.file.write_all_at(bytes, offset);
-        named(Operation::Write, &self.path, written)
+        with_context(Operation::Write, &self.path, written)
     }
 
     /// Bypasses the page cache where the file system can: a log file is zeroed once and written
@@ -199,28 +199,28 @@ impl DiskFile for StdFile {
             Ok(())
         };
         let original_flags = fcntl_getfl(&self.file).map_err(io::Error::from);
-        let original_flags = named(Operation::Write, &self.path, original_flags)?;
+        let original_flags = with_context(Operation::Write, &self.path, original_flags)?;
         let is_direct = fcntl_setfl(&self.file, original_flags | OFlags::DIRECT).is_ok();
         let direct: io::Result<()> = write();
         if is_direct {
             let restored = fcntl_setfl(&self.file, original_flags).map_err(io::Error::from);
-            named(Operation::Write, &self.path, restored)?;
+            with_context(Operation::Write, &self.path, restored)?;
         }
         let done = match direct {
             // A file system that accepts `O_DIRECT` may still require another alignment.
             Err(error) if is_direct && error.kind() == io::ErrorKind::InvalidInput => write(),
             done => done,
         };
-        named(Operation::Write, &self.path, done)
+        with_context(Operation::Write, &self.path, done)
     }
 
     fn sync_data(&self) -> Result<(), DiskError> {
-        named(Operation::SyncData, &self.path, self.file.sync_data())
+        with_context(Operation::SyncData, &self.path, self.file.sync_data())
     }
 
     fn length(&self) -> Result<u64, DiskError> {
         let length = self.file.metadata().map(|metadata| metadata.len());
-        named(Operation::Length, &self.path, length)
+        with_context(Operation::Length, &self.path, length)
     }
 }
 

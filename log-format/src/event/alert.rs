@@ -33,6 +33,7 @@ named! {
         /// A pool of a host.
         Pool = "pool",
         /// A replication job or a backup job.
+        #[serde(rename = "Job")]
         Schedule = "job",
         /// A blocklist that the cluster follows.
         Feed = "feed",

@@ -30,7 +30,7 @@ impl ApiTokenId {
     }
 
     /// The inverse of [`Self::credential`].
-    pub fn of(credential: CredentialId) -> Self {
+    pub fn from_credential(credential: CredentialId) -> Self {
         Self(credential.get().first_chunk().copied().unwrap_or_default())
     }
 }

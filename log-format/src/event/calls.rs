@@ -30,7 +30,7 @@ impl CallRetention {
 
     /// Caps this retention at `limit`, and keeps no message for longer than its summary.
     #[must_use]
-    pub fn within(self, limit: Self) -> Self {
+    pub fn capped_at(self, limit: Self) -> Self {
         let summary_days = self.summary_days.min(limit.summary_days);
         Self {
             message_days: self.message_days.min(limit.message_days).min(summary_days),

@@ -112,7 +112,7 @@ impl CertificateIssued {
     /// The new renewal time if the CA suggests this window; `None` if the time stays. The serial
     /// number spreads renewals over the window. A suggestion is ignored if it would delay the
     /// renewal by more than half of the time between the planned renewal and the expiry.
-    pub fn renewal_in(&self, window: &std::ops::Range<Timestamp>) -> Option<Timestamp> {
+    pub fn renewal_time_within(&self, window: &std::ops::Range<Timestamp>) -> Option<Timestamp> {
         let position_in_256ths = self
             .serial
             .get(self.serial.len().saturating_sub(2)..)

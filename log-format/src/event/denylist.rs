@@ -166,7 +166,7 @@ impl AddressDenied {
         } = self;
         out.word("network", network);
         reason.list_fields(out);
-        list_end(*until, out);
+        list_expiry(*until, out);
     }
 }
 
@@ -224,7 +224,7 @@ impl AddressAllowed {
             note,
         } = self;
         out.word("network", network);
-        list_end(*until, out);
+        list_expiry(*until, out);
         out.actor(by);
         out.text("note", note);
     }
@@ -265,7 +265,7 @@ impl AddressDelisted {
 }
 
 /// Adds a list entry's expiry to the fields. An entry without one stays until it is removed.
-fn list_end(until: Option<Timestamp>, out: &mut Fields) {
+fn list_expiry(until: Option<Timestamp>, out: &mut Fields) {
     match until {
         Some(until) => out.word("until", until),
         None => out.word("until", "removed"),

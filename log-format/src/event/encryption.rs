@@ -21,6 +21,7 @@ named! {
 named! {
     /// Why a host cannot encrypt.
     #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+    #[serde(rename = "EncryptionLack")]
     pub enum EncryptionObstacle {
         /// The kernel has no WireGuard.
         Kernel = "kernel",

@@ -44,7 +44,7 @@ impl StoreKind {
     }
 
     /// The store that keeps a server in a pool of this kind, and so the format of its snapshots.
-    pub const fn inner(self, engine: EngineKind) -> Self {
+    pub const fn snapshot_store(self, engine: EngineKind) -> Self {
         match (self, engine) {
             (Self::Rbd, EngineKind::Lxc) => Self::Btrfs,
             (Self::Rbd, EngineKind::Qemu) => Self::Qcow2,

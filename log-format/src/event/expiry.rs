@@ -80,7 +80,7 @@ impl Event {
     }
 
     /// Whether the event is erased although the state depends on it.
-    pub fn is_lost(&self) -> bool {
+    pub fn is_erased_but_needed(&self) -> bool {
         matches!(self, Self::Erased(kind) if !kind.class().is_erasable())
     }
 }

@@ -114,7 +114,7 @@ impl InboundPorts {
     pub fn rule_of(&self, protocol: Protocol, port: u16) -> Option<&PortRule> {
         self.rules
             .iter()
-            .find(|rule| rule.protocol == protocol && rule.ports.has(port))
+            .find(|rule| rule.protocol == protocol && rule.ports.contains(port))
     }
 
     /// The sources that a port is open to; empty: the port is closed.

@@ -59,7 +59,7 @@ impl KnownSource {
     /// The highest count of accounts: it means this many or more.
     pub const MAX_ACCOUNTS: u8 = 8;
     /// How long a report is valid. Sensors repeat it every 12 hours, so one repeat may be lost.
-    pub const LASTS: Duration = Duration::from_secs(25 * 3_600);
+    pub const VALID_FOR: Duration = Duration::from_secs(25 * 3_600);
 }
 
 /// The working phones that a block with [`Scope::AroundPhones`](super::Scope::AroundPhones) lets

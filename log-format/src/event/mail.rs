@@ -77,7 +77,7 @@ impl MailServer {
         );
     }
 
-    fn list_sign_in(server: Option<&Self>, out: &mut Fields) {
+    fn list_schema_2_fields(server: Option<&Self>, out: &mut Fields) {
         let oauth = server.and_then(|server| server.oauth.as_ref());
         out.string("ehlo_name", server.map_or("", |server| &server.ehlo_name));
         out.word("oauth", oauth.map_or("", |oauth| oauth.provider.name()));
@@ -112,7 +112,7 @@ impl MailServerSet {
         let list_server = |server: &Option<MailServer>, out: &mut Fields| {
             MailServer::list_fields(server.as_ref(), out);
             if has_schema_2_fields {
-                MailServer::list_sign_in(server.as_ref(), out);
+                MailServer::list_schema_2_fields(server.as_ref(), out);
             }
         };
         list_server(after, out);

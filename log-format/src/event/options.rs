@@ -19,6 +19,7 @@ macro_rules! server_options {
     ($( $(#[$about:meta])* $variant:ident($value:ty) = $name:ident, level $level:literal; )+) => {
         /// An option of a server, with its value.
         #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+        #[serde(rename = "VpsOption")]
         pub enum ServerOption {
             $( $(#[$about])* $variant($value), )+
         }
@@ -285,14 +286,14 @@ impl Cpus {
     }
 
     /// The number of processors as a decimal number, such as 1.5, for JSON.
-    pub fn number(self) -> f64 {
+    pub fn to_decimal(self) -> f64 {
         f64::from(self.0) / 100.0
     }
 }
 
 impl Display for Cpus {
     fn fmt(&self, out: &mut Formatter<'_>) -> fmt::Result {
-        self.number().fmt(out)
+        self.to_decimal().fmt(out)
     }
 }
 

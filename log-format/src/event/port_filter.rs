@@ -161,13 +161,13 @@ impl Filtered {
     }
 
     /// The address or the port, for the kinds that have one.
-    pub fn value(self) -> Option<String> {
+    pub fn address_or_port(self) -> Option<String> {
         match self {
             Self::Mac(mac) => Some(mac.to_string()),
             Self::Address(address) | Self::ClosedNetwork(address) => Some(address.to_string()),
             Self::PeerPort(port) | Self::ConsolePort(port) => Some(port.to_string()),
             Self::Host(address, port) | Self::PrivateNetwork(address, port) => {
-                Some(ReachRule::of(address, port).to_string())
+                Some(ReachRule::for_address_and_port(address, port).to_string())
             }
             Self::DhcpAnswer | Self::RouterAdvertisement | Self::OtherProtocol => None,
         }
@@ -188,7 +188,7 @@ impl PacketsFiltered {
 
     pub(super) fn list_fields(&self, out: &mut Fields) {
         self.subject.list_fields(out);
-        let describe = |packet: &Filtered| match packet.value() {
+        let describe = |packet: &Filtered| match packet.address_or_port() {
             Some(value) => format!("{}/{value}", packet.name()),
             None => packet.name().to_owned(),
         };

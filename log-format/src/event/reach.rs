@@ -47,7 +47,7 @@ impl ReachRule {
     pub const MAX: usize = 64;
 
     /// The rule for one port of an address; for all its ports if `port` is 0.
-    pub fn of(address: IpAddr, port: u16) -> Self {
+    pub fn for_address_and_port(address: IpAddr, port: u16) -> Self {
         let ports = if port == 0 {
             OpenPorts::All
         } else {
@@ -61,7 +61,7 @@ impl ReachRule {
 
     /// Whether the rule can open a host. A range for an office's phones must not open the hosts in
     /// it.
-    pub fn leads_to_hosts(self) -> bool {
+    pub fn can_open_hosts(self) -> bool {
         match self.target {
             OpenTarget::Hosts => true,
             OpenTarget::Private => false,
@@ -70,7 +70,7 @@ impl ReachRule {
     }
 
     /// Whether the rule can open a machine that is not a host.
-    pub fn leads_to_others(self) -> bool {
+    pub fn can_open_other_machines(self) -> bool {
         self.target != OpenTarget::Hosts
     }
 
@@ -90,7 +90,7 @@ impl Display for ReachRule {
         let target = match self.target {
             OpenTarget::Hosts => "hosts".to_owned(),
             OpenTarget::Private => "private".to_owned(),
-            OpenTarget::Range(range) if self.leads_to_hosts() => range.addr().to_string(),
+            OpenTarget::Range(range) if self.can_open_hosts() => range.addr().to_string(),
             OpenTarget::Range(range) => range.to_string(),
         };
         let bracketed_target = if target.contains(':') {

@@ -29,7 +29,7 @@ impl NetworkRouting {
     /// The kernel's device group of the bridges with a tunnel, and of the tunnel between the hosts.
     pub const DEVICE_GROUP: u32 = 7_100;
     /// The UDP port of the tunnels.
-    pub const PORT: u16 = 4_789;
+    pub const TUNNEL_PORT: u16 = 4_789;
 }
 
 /// The routing of a network's addresses has changed.

@@ -167,7 +167,7 @@ impl Defaults {
     /// The minutes between two copies in a new cluster.
     pub const COPY_MINUTES: u16 = 5;
     /// The defaults of a new cluster.
-    pub const SAFE: Self = Self {
+    pub const NEW_CLUSTER: Self = Self {
         copy_minutes: Some(Self::COPY_MINUTES),
         failover: FailoverMode::Automatic,
         backup: BackupTarget::Default,

@@ -115,17 +115,17 @@ impl Retention {
 
     /// The value of `last` that keeps all backups of two days, and at least the `newest` ones. An
     /// older host reads it as a large count, and so removes nothing.
-    pub fn recent_and(newest: u8) -> u16 {
+    pub fn encode_recent_and_newest(newest: u8) -> u16 {
         Self::RECENT - u16::from(newest)
     }
 
     /// Whether all backups of two days stay.
     pub fn keeps_recent(self) -> bool {
-        self.last >= Self::recent_and(u8::MAX)
+        self.last >= Self::encode_recent_and_newest(u8::MAX)
     }
 
     /// How many of the newest backups stay, whatever their age.
-    pub fn newest(self) -> u16 {
+    pub fn newest_kept(self) -> u16 {
         if self.keeps_recent() {
             Self::RECENT - self.last
         } else {
@@ -167,7 +167,7 @@ impl DatasetDefined {
         if retention.keeps_recent() {
             out.word("keep_recent", true);
         }
-        out.word("keep_last", retention.newest());
+        out.word("keep_last", retention.newest_kept());
         out.word("keep_daily", retention.daily);
         out.word("keep_weekly", retention.weekly);
         out.word("keep_monthly", retention.monthly);

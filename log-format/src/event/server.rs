@@ -195,9 +195,9 @@ impl ServerChanged {
             before,
             is_live,
         } = self;
-        after.list_fields_beside(before, out);
+        after.list_fields_aligned_with(before, out);
         out.word("state", "before");
-        before.list_fields_beside(after, out);
+        before.list_fields_aligned_with(after, out);
         out.word("id", server);
         out.word("live", is_live);
     }

@@ -136,7 +136,7 @@ impl PhonesBack {
     pub const MAX_OFFICES: usize = 8;
     /// How long after a start phones are awaited: the longest registration interval of a template,
     /// and one retry.
-    pub const WAIT: Duration = Duration::from_secs(145);
+    pub const MAX_WAIT: Duration = Duration::from_secs(145);
 
     /// Such as `412 of 420 phones are back`.
     pub fn headline(&self) -> String {

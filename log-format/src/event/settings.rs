@@ -265,7 +265,7 @@ named! {
 
 impl GeoProtection {
     /// Whether addresses of this country are blocked.
-    pub fn drops(&self, country: Country) -> bool {
+    pub fn blocks_country(&self, country: Country) -> bool {
         let is_listed = self.countries.contains(&country);
         self.is_on && (is_listed == (self.policy == GeoPolicy::Deny))
     }
@@ -305,7 +305,7 @@ impl RuleMode {
     /// - [`Rule::NotSip`]: browsers, monitors and crawlers speak HTTP to any port.
     /// - [`Rule::TlsSessions`]: load balancers open empty TLS sessions as health checks.
     /// - [`Rule::AccountFraud`]: the calls may be real, and enforcing it ends the usual ones too.
-    pub const fn standard(rule: Rule) -> Self {
+    pub const fn default_for(rule: Rule) -> Self {
         if matches!(rule, Rule::AccountFraud) {
             Self::StopNew
         } else if matches!(rule, Rule::NotSip | Rule::TlsSessions) {
@@ -316,7 +316,7 @@ impl RuleMode {
     }
 
     /// Whether a rule can have this mode.
-    pub const fn fits(self, rule: Rule) -> bool {
+    pub const fn is_allowed_for(self, rule: Rule) -> bool {
         !matches!(self, Self::StopNew) || matches!(rule, Rule::AccountFraud)
     }
 }
@@ -339,7 +339,7 @@ impl PortRange {
     }
 
     /// Whether the range has this port.
-    pub const fn has(self, port: u16) -> bool {
+    pub const fn contains(self, port: u16) -> bool {
         self.first <= port && port <= self.last
     }
 

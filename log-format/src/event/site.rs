@@ -61,7 +61,7 @@ impl Site {
     }
 
     /// Turns a server's id at the source into its id at the site, and back.
-    pub fn other_id(&self, server: ServerId) -> ServerId {
+    pub fn translate_server_id(&self, server: ServerId) -> ServerId {
         let mixed = u128::from_be_bytes(server.get()) ^ u128::from_be_bytes(self.id.get());
         ServerId::new(mixed.to_be_bytes())
     }

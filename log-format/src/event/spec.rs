@@ -132,12 +132,12 @@ impl ServerSpec {
     }
 
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        self.list_fields_beside(self, out);
+        self.list_fields_aligned_with(self, out);
     }
 
     /// Lists the fields of `self`, including optional ones that only `other` uses, because the
     /// audit log compares the two lists by position.
-    pub(super) fn list_fields_beside(&self, other: &Self, out: &mut Fields) {
+    pub(super) fn list_fields_aligned_with(&self, other: &Self, out: &mut Fields) {
         let primary = self.addresses().next();
         out.string("vps", &self.name);
         out.string("partition", &self.customer);

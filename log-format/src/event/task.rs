@@ -593,7 +593,7 @@ pub enum LeftoverKind {
 
 impl LeftoverKind {
     /// The snapshot in which the volume's data is kept for a user to inspect.
-    pub const fn kept_as(self) -> Option<RecoveryPointId> {
+    pub const fn rescue_snapshot(self) -> Option<RecoveryPointId> {
         match self {
             Self::Diverged(_, point) => Some(point),
             Self::Image(_, point) => point,

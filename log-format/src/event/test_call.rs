@@ -36,12 +36,12 @@ pub struct TestAccount {
 
 impl TestAccount {
     /// Whether a text is valid as an account in a SIP header.
-    pub fn is_name(text: &str) -> bool {
+    pub fn is_valid_name(text: &str) -> bool {
         text.splitn(2, '@').all(|part| is_word(part, b"._+-"))
     }
 
     /// Whether a text can be dialled.
-    pub fn is_number(text: &str) -> bool {
+    pub fn is_valid_number(text: &str) -> bool {
         is_word(text, b"._+-*#")
     }
 }
@@ -125,7 +125,7 @@ pub struct TestCall {
 
 impl TestCall {
     /// Whether the caller has heard its echo.
-    pub const fn works(&self) -> bool {
+    pub const fn has_succeeded(&self) -> bool {
         self.fault.is_none()
     }
 

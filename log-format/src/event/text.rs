@@ -52,7 +52,7 @@ impl Text {
 
     /// Escapes the text like [`Text::visible`], but keeps the joiners that scripts and emoji need.
     pub fn as_note(&self) -> String {
-        self.escaped(|character| is_deceptive(character) && !is_joiner(character))
+        self.escape_where(|character| is_deceptive(character) && !is_joiner(character))
     }
 
     /// The bytes as received.
@@ -68,10 +68,10 @@ impl Text {
     /// and those that change the direction or width of text become visible escapes such as
     /// `\u202e`.
     pub fn visible(&self) -> String {
-        self.escaped(is_deceptive)
+        self.escape_where(is_deceptive)
     }
 
-    fn escaped(&self, is_escaped: impl Fn(char) -> bool) -> String {
+    fn escape_where(&self, is_escaped: impl Fn(char) -> bool) -> String {
         let mut output = String::with_capacity(self.0.len());
         for character in String::from_utf8_lossy(&self.0).chars() {
             if is_escaped(character) {

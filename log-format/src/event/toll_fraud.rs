@@ -118,7 +118,7 @@ impl TollStop {
     pub const MAX: usize = 256;
 
     /// Whether the lists are within their limits and sorted.
-    pub fn is_sound(&self) -> bool {
+    pub fn is_valid(&self) -> bool {
         let mut lists = [&self.burst].into_iter().chain(&self.spared);
         lists.all(|list| list.len() <= Self::MAX && list.is_sorted())
             && TrunkPrefixes::are_valid(&self.leads)

@@ -32,7 +32,7 @@ pub struct Usage {
 impl Usage {
     /// The sum of one server's usage in two periods.
     #[must_use]
-    pub fn and(self, other: Self) -> Self {
+    pub fn combined_with(self, other: Self) -> Self {
         Self {
             running_millis: self.running_millis.saturating_add(other.running_millis),
             cpu_micros: self.cpu_micros.saturating_add(other.cpu_micros),

@@ -94,7 +94,7 @@ pub enum Feature {
 
 impl Feature {
     /// Whether a log of this level has the feature.
-    pub fn is_in(self, level: Level) -> bool {
+    pub fn is_enabled_at(self, level: Level) -> bool {
         let first_level = match self {
             Self::LiveMemory | Self::LiveNat => 9,
             Self::PointAfterMove

@@ -1,5 +1,6 @@
 //! The mark of each text of an event, which says who may read it. A text that is in none of these
-//! lists is hidden from all readers, and a test reports it.
+//! lists is hidden from all readers, and a test reports it. Types and members have the names that
+//! serde gives them, so one with `#[serde(rename)]` is listed by that name.
 //!
 //! A mark does not make an event visible: the reader's rights decide first which events are
 //! returned.
@@ -45,6 +46,18 @@ const FOR_CUSTOMERS: &[&str] = &[
     "CertificateRevoked.names",
     "CertificateRevoked.problem",
     "CertificateRevoked.serial",
+    "CustomerCountriesSet.partition",
+    "CustomerCreated.partition",
+    "CustomerDelisted.partition",
+    "CustomerKept.partition",
+    "CustomerListed.note",
+    "CustomerListed.partition",
+    "CustomerPurged.former",
+    "CustomerRemoved.partition",
+    "CustomerResumed.partition",
+    "CustomerSuspended.partition",
+    "CustomerUnblocked.partition",
+    "CustomerUndeleted.partition",
     "DefaultsFollowed.schedule",
     "Destination.Dataset",
     "Destination.Site",
@@ -86,22 +99,10 @@ const FOR_CUSTOMERS: &[&str] = &[
     "NoteObserved.account",
     "NoteObserved.line",
     "NoteObserved.user_agent",
-    "PartitionCountriesSet.partition",
-    "PartitionCreated.partition",
-    "PartitionDelisted.partition",
     "PartitionDescribed.contact",
     "PartitionDescribed.display_name",
     "PartitionDescribed.partition",
-    "PartitionKept.partition",
-    "PartitionListed.note",
-    "PartitionListed.partition",
-    "PartitionPurged.former",
-    "PartitionRemoved.partition",
-    "PartitionResumed.partition",
-    "PartitionSuspended.partition",
     "PartitionTollsSet.partition",
-    "PartitionUnblocked.partition",
-    "PartitionUndeleted.partition",
     "Person.email",
     "Person.name",
     "Person.partitions",
@@ -129,6 +130,8 @@ const FOR_CUSTOMERS: &[&str] = &[
     "Schedule.time_zone",
     "ScheduleRemoved.schedule",
     "Selection.Partition",
+    "ServerLocationSet.site",
+    "ServerMoved.mac_held_by",
     "SettingsAtSource.customer",
     "SettingsAtSource.name",
     "Site.name",
@@ -151,7 +154,6 @@ const FOR_CUSTOMERS: &[&str] = &[
     "TurnState.Refused",
     "UnblockEnded.partition",
     "UpdateCommand.program",
-    "VpsMoved.mac_held_by",
     "VpsNetwork.name",
     "VpsNetwork.partition",
     "VpsOption.Iso",
@@ -160,7 +162,6 @@ const FOR_CUSTOMERS: &[&str] = &[
     "VpsSpec.name",
     "VpsSpec.origin",
     "VpsSpec.partition",
-    "WhereaboutsSet.site",
 ];
 
 /// The provider's machines and notes, and whatever may name another customer.
@@ -181,6 +182,7 @@ const FOR_VIEWERS: &[&str] = &[
     "CertificateFailed.hook_problem",
     "CertificateIssued.directory",
     "CertificateNoted.directory",
+    "CustomerSuspended.reason",
     "Dataset.name",
     "DatasetRemoved.name",
     "DenyReason.Manual.note",
@@ -223,7 +225,6 @@ const FOR_VIEWERS: &[&str] = &[
     "Notifications.time_zone",
     "Output.Fenced",
     "PartitionDescribed.note",
-    "PartitionSuspended.reason",
     "PathProbed.network",
     "Pool.location",
     "Pool.name",
@@ -284,7 +285,7 @@ const QUOTING_URLS: &[&str] = &[
 ];
 
 /// The alert about a feed repeats the reason of the failed request.
-const ALERTS: &[&str] = &["Alert.text"];
+const ALERT_TEXTS: &[&str] = &["Alert.text"];
 
 /// The marks, keyed by the names of a text's location: owner, variant and field. Without a variant,
 /// the field comes second and the third name is empty.
@@ -295,7 +296,7 @@ static MARKS: LazyLock<BTreeMap<[&str; 3], Mark>> = LazyLock::new(|| {
         (FOR_ADMINISTRATORS, Mark::For(Audience::Administrator)),
         (SECRET_URLS, Mark::SecretUrl),
         (QUOTING_URLS, Mark::QuotesUrls(Audience::Viewer)),
-        (ALERTS, Mark::QuotesUrls(Audience::Customer)),
+        (ALERT_TEXTS, Mark::QuotesUrls(Audience::Customer)),
     ];
     let mut marks = BTreeMap::new();
     for (places, mark) in lists {

@@ -57,7 +57,7 @@ impl<'a, T> Rewriting<'a, T> {
         }
     }
 
-    fn at(self, owner: &'static str, variant: &'static str) -> Self {
+    fn with_location(self, owner: &'static str, variant: &'static str) -> Self {
         Self {
             place: TextLocation {
                 owner,
@@ -69,7 +69,7 @@ impl<'a, T> Rewriting<'a, T> {
     }
 
     /// Begins a value of several parts.
-    fn begin<U, E>(self, begin: impl FnOnce(T) -> Result<U, E>) -> Result<Rewriting<'a, U>, E> {
+    fn begin_compound<U, E>(self, begin: impl FnOnce(T) -> Result<U, E>) -> Result<Rewriting<'a, U>, E> {
         Ok(Rewriting {
             inner: begin(self.inner)?,
             place: self.place,
@@ -163,17 +163,17 @@ impl<'a, S: Serializer> Serializer for Rewriting<'a, S> {
         variant: &'static str,
         value: &T,
     ) -> Result<S::Ok, S::Error> {
-        let value = self.around(value).at(name, variant);
+        let value = self.around(value).with_location(name, variant);
         self.inner
             .serialize_newtype_variant(name, index, variant, &value)
     }
 
     fn serialize_seq(self, length: Option<usize>) -> Result<Self::SerializeSeq, S::Error> {
-        self.begin(|inner| inner.serialize_seq(length))
+        self.begin_compound(|inner| inner.serialize_seq(length))
     }
 
     fn serialize_tuple(self, length: usize) -> Result<Self::SerializeTuple, S::Error> {
-        self.begin(|inner| inner.serialize_tuple(length))
+        self.begin_compound(|inner| inner.serialize_tuple(length))
     }
 
     fn serialize_tuple_struct(
@@ -181,7 +181,7 @@ impl<'a, S: Serializer> Serializer for Rewriting<'a, S> {
         name: &'static str,
         length: usize,
     ) -> Result<Self::SerializeTupleStruct, S::Error> {
-        self.begin(|inner| inner.serialize_tuple_struct(name, length))
+        self.begin_compound(|inner| inner.serialize_tuple_struct(name, length))
     }
 
     fn serialize_tuple_variant(
@@ -191,12 +191,12 @@ impl<'a, S: Serializer> Serializer for Rewriting<'a, S> {
         variant: &'static str,
         length: usize,
     ) -> Result<Self::SerializeTupleVariant, S::Error> {
-        self.at(name, variant)
-            .begin(|inner| inner.serialize_tuple_variant(name, index, variant, length))
+        self.with_location(name, variant)
+            .begin_compound(|inner| inner.serialize_tuple_variant(name, index, variant, length))
     }
 
     fn serialize_map(self, length: Option<usize>) -> Result<Self::SerializeMap, S::Error> {
-        self.begin(|inner| inner.serialize_map(length))
+        self.begin_compound(|inner| inner.serialize_map(length))
     }
 
     fn serialize_struct(
@@ -204,8 +204,8 @@ impl<'a, S: Serializer> Serializer for Rewriting<'a, S> {
         name: &'static str,
         length: usize,
     ) -> Result<Self::SerializeStruct, S::Error> {
-        self.at(name, "")
-            .begin(|inner| inner.serialize_struct(name, length))
+        self.with_location(name, "")
+            .begin_compound(|inner| inner.serialize_struct(name, length))
     }
 
     fn serialize_struct_variant(
@@ -215,8 +215,8 @@ impl<'a, S: Serializer> Serializer for Rewriting<'a, S> {
         variant: &'static str,
         length: usize,
     ) -> Result<Self::SerializeStructVariant, S::Error> {
-        self.at(name, variant)
-            .begin(|inner| inner.serialize_struct_variant(name, index, variant, length))
+        self.with_location(name, variant)
+            .begin_compound(|inner| inner.serialize_struct_variant(name, index, variant, length))
     }
 }
 

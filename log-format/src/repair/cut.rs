@@ -61,7 +61,7 @@ pub fn accept_tail_loss<D: Disk>(
         Ending::Clean | Ending::Torn(_) => return Err(RepairError::Sound),
         Ending::Corrupt(damage) | Ending::Suspect(damage) => damage.as_ref().clone(),
     };
-    let lost = Lost::behind(disk, &directory, &walk)?;
+    let lost = Lost::measure_after_damage(disk, &directory, &walk)?;
     let mut copies = move_later_files(disk, &directory, walk.tail.header.sequence)?;
     copies.extend(cut_tail(disk, &directory, &walk)?);
     let last = walk.index.last();
@@ -84,34 +84,34 @@ struct Lost {
 }
 
 impl Lost {
-    fn behind<D: Disk>(
+    fn measure_after_damage<D: Disk>(
         disk: &D,
         directory: &Path,
         walk: &Walk<D::File>,
     ) -> Result<Self, DiskError> {
         let mut lost = Self::default();
         let tail = &walk.tail;
-        lost.count(&*tail.file, tail.offset)?;
+        lost.add_file(&*tail.file, tail.offset)?;
         let files = names::log_files(disk, directory)?;
         for sequence in files
             .into_iter()
             .filter(|sequence| tail.header.sequence < *sequence)
         {
             let file = disk.open(&names::log_file(directory, sequence), Access::Read)?;
-            lost.count(&file, wal::BLOCK_BYTES)?;
+            lost.add_file(&file, wal::BLOCK_BYTES)?;
         }
         Ok(lost)
     }
 
     /// Counts a file's bytes from offset `from` on, and reads the intact headers there.
-    fn count<F: DiskFile>(&mut self, file: &F, from: u64) -> Result<(), DiskError> {
+    fn add_file<F: DiskFile>(&mut self, file: &F, from: u64) -> Result<(), DiskError> {
         let end = end_of_nonzero_blocks(file, from)?;
         self.bytes = self.bytes.saturating_add(end.saturating_sub(from));
         let mut sector = vec![0; SECTOR];
         let mut offset = from;
         while offset < end {
             file.read_at(offset, &mut sector)?;
-            if let Some(header) = BatchHeader::read(&sector).filter(|header| header.entries() > 0) {
+            if let Some(header) = BatchHeader::read(&sector).filter(|header| header.entry_count() > 0) {
                 self.upto = self.upto.max(header.last);
             }
             offset = offset.saturating_add(wal::BLOCK_BYTES);
@@ -133,7 +133,7 @@ fn move_later_files<D: Disk>(
         .rev()
         .take_while(|sequence| last < *sequence)
     {
-        let copy = free_name(disk, directory, sequence)?;
+        let copy = unused_copy_path(disk, directory, sequence)?;
         disk.rename(&names::log_file(directory, sequence), &copy)?;
         disk.sync_dir(directory)?;
         copies.push(copy);
@@ -152,7 +152,7 @@ fn cut_tail<D: Disk>(
     if end <= tail.offset {
         return Ok(None);
     }
-    let copy = free_name(disk, directory, tail.header.sequence)?;
+    let copy = unused_copy_path(disk, directory, tail.header.sequence)?;
     let file = disk.create(&copy)?;
     let mut offset = tail.offset;
     while offset < end {
@@ -189,7 +189,7 @@ fn end_of_nonzero_blocks<F: DiskFile>(file: &F, from: u64) -> Result<u64, DiskEr
 }
 
 /// An unused name for data cut from a file.
-fn free_name<D: Disk>(
+fn unused_copy_path<D: Disk>(
     disk: &D,
     directory: &Path,
     sequence: WalSequence,

@@ -9,7 +9,7 @@ use crate::wal::walk::Tail;
 use crate::wal::{BLOCK, BLOCK_BYTES, ConfState, WalIdentity, Walk, names};
 
 /// Restores a batch header's 80 bytes from its damaged sector.
-pub(super) fn batch_header<F: DiskFile>(
+pub(super) fn restore_batch_header<F: DiskFile>(
     tail: &Tail<F>,
     sector: &[u8],
 ) -> Result<Option<Vec<u8>>, DiskError> {
@@ -23,7 +23,7 @@ pub(super) fn batch_header<F: DiskFile>(
             && header.padded_bytes() <= bytes_left
             && header.flags == 0
     };
-    let variants = one_byte_changed(bytes, bytes.len());
+    let variants = single_byte_variants(bytes, bytes.len());
     let candidates: Vec<(Vec<u8>, BatchHeader)> = variants
         .filter_map(|bytes| Some((BatchHeader::read(&bytes).filter(fits)?, bytes)))
         .map(|(header, bytes)| (bytes, header))
@@ -44,7 +44,7 @@ pub(super) fn batch_header<F: DiskFile>(
 }
 
 /// Restores a file's first block. `walk` covers the files before it, if there are any.
-pub(super) fn file_header<D: Disk>(
+pub(super) fn restore_file_header<D: Disk>(
     disk: &D,
     damage: &Damage,
     identity: &WalIdentity,
@@ -70,14 +70,14 @@ pub(super) fn file_header<D: Disk>(
         let has_nonce = first_batch.as_ref().is_none_or(|first_batch| {
             first_batch.number != header.first_batch || first_batch.nonce == header.nonce
         });
-        is_own && has_nonce && walk.is_none_or(|walk| follows(walk, header))
+        is_own && has_nonce && walk.is_none_or(|walk| can_follow(walk, header))
     };
     let front = block.get(..max_header_length()).unwrap_or(block);
     let claimed_length = FileHeader::claimed_length(front);
     let derived_header = walk.and_then(|walk| derive_header(walk, block, first_batch, file_bytes));
-    let unchanged = FileHeader::read_front(front).ok();
-    let one_byte_variants = one_byte_changed(front, claimed_length.max(12))
-        .filter_map(|bytes| FileHeader::read_front(&bytes).ok());
+    let unchanged = FileHeader::read_ignoring_padding(front).ok();
+    let one_byte_variants = single_byte_variants(front, claimed_length.max(12))
+        .filter_map(|bytes| FileHeader::read_ignoring_padding(&bytes).ok());
     let mut candidates = unchanged
         .into_iter()
         .chain(derived_header)
@@ -86,7 +86,7 @@ pub(super) fn file_header<D: Disk>(
 }
 
 /// Whether a file with this header can follow the files before it, as they were without the damage.
-fn follows<F>(walk: &Walk<F>, header: &FileHeader) -> bool {
+fn can_follow<F>(walk: &Walk<F>, header: &FileHeader) -> bool {
     match header.first_batch.cmp(&walk.tail.next) {
         std::cmp::Ordering::Less => false,
         std::cmp::Ordering::Equal => header.previous_crc == walk.tail.last_crc,
@@ -127,7 +127,7 @@ fn max_header_length() -> usize {
 }
 
 /// All variants with one of the first bytes changed.
-fn one_byte_changed(bytes: &[u8], prefix_length: usize) -> impl Iterator<Item = Vec<u8>> + '_ {
+fn single_byte_variants(bytes: &[u8], prefix_length: usize) -> impl Iterator<Item = Vec<u8>> + '_ {
     let positions = 0..prefix_length.min(bytes.len());
     positions.flat_map(move |position| {
         (1..=u8::MAX).filter_map(move |xor_mask| {

@@ -33,7 +33,7 @@ impl<D: Disk> Spool<D> {
             return Err(SpoolError::Options(setup.options));
         }
         let directory = data.join(DIRECTORY);
-        let spares = prepare(&disk, data, &directory, wal_options).map_err(disk_error)?;
+        let spares = prepare_directory(&disk, data, &directory, wal_options).map_err(disk_error)?;
         let mut spool = Self {
             disk,
             directory,
@@ -53,7 +53,7 @@ impl<D: Disk> Spool<D> {
         let numbers = names::log_files(&*spool.disk, &spool.directory).map_err(disk_error)?;
         let mut unusable = Vec::new();
         for number in numbers {
-            spool.adopt(number, &mut found, &mut unusable)?;
+            spool.load_file(number, &mut found, &mut unusable)?;
         }
         if spool.record_loss_at_end().map_err(disk_error)? {
             unusable
@@ -68,7 +68,7 @@ impl<D: Disk> Spool<D> {
     }
 
     /// Reads a file of an earlier run.
-    fn adopt(
+    fn load_file(
         &mut self,
         number: WalSequence,
         found: &mut SpoolFound,
@@ -100,10 +100,10 @@ impl<D: Disk> Spool<D> {
                 found: Box::new(header.identity),
             });
         }
-        self.read(Segment::new(file, header), &path, found)
+        self.scan_segment(Segment::new(file, header), &path, found)
     }
 
-    fn read(
+    fn scan_segment(
         &mut self,
         mut segment: Segment<D::File>,
         path: &Path,
@@ -120,7 +120,7 @@ impl<D: Disk> Spool<D> {
                     last_batch_offset = batch_offset;
                     found.records += records.len() as u64;
                     for numbered in records.iter() {
-                        segment.count(numbered);
+                        segment.count_record(numbered);
                     }
                 }
                 Step::Damage { offset, detail } => {
@@ -133,7 +133,7 @@ impl<D: Disk> Spool<D> {
                 Step::End(end) => break end,
             }
         };
-        self.next_batch = scan.due();
+        self.next_batch = scan.next_batch_number();
         let offset = scan.offset();
         match end {
             SegmentEnd::Clean => self.place = Some(AppendPosition { offset }),
@@ -161,7 +161,7 @@ impl<D: Disk> Spool<D> {
         }
         // The data just read may be only in memory: written by a process that was killed before its
         // sync, or whose sync failed.
-        match wal::write_again(&*segment.file, last_batch_offset, offset) {
+        match wal::rewrite_last_batch(&*segment.file, last_batch_offset, offset) {
             Err(error) if error.operation == Operation::Read => {} // The damage shows at the next start.
             written => written.map_err(disk_error)?,
         }
@@ -187,7 +187,7 @@ impl<D: Disk> Spool<D> {
         let skipped = self.last.ordinal.saturating_add(UNKNOWN_LOSS);
         self.last.ordinal = skipped.max(self.setup.given_upto.get());
         self.last.sequence = self.last.sequence.max(self.setup.given_upto);
-        match self.mark_end() {
+        match self.write_end_marker() {
             Err(error) if error.is_full() => Ok(false),
             marked => marked.map(|()| true),
         }
@@ -195,7 +195,7 @@ impl<D: Disk> Spool<D> {
 }
 
 /// Creates the directory and removes unfinished files of a crash.
-fn prepare<D: Disk>(
+fn prepare_directory<D: Disk>(
     disk: &Arc<D>,
     data: &Path,
     directory: &Path,

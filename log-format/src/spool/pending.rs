@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use super::record::Numbered;
-use super::segment::{Mark, SegmentScan, Step, before};
+use super::segment::{Mark, SegmentScan, Step, mark_before_file};
 use super::{SpoolDropped, SpoolItem, UNKNOWN_LOSS};
 use crate::disk::{DiskError, DiskFile};
 use crate::ids::OriginSequence;
@@ -42,7 +42,7 @@ impl<F: DiskFile> Pending<F> {
     }
 
     /// Reads on until there is an item to return, or nothing is left.
-    fn read(&mut self) -> Result<(), DiskError> {
+    fn fill_items(&mut self) -> Result<(), DiskError> {
         while self.items.is_empty() && !self.is_over {
             let Some(scan) = &mut self.scan else {
                 self.next_file()?;
@@ -51,7 +51,7 @@ impl<F: DiskFile> Pending<F> {
             match scan.step()? {
                 Step::Records(records) => {
                     for numbered in records {
-                        self.take(numbered);
+                        self.queue_record(numbered);
                     }
                 }
                 Step::Damage { .. } => {}
@@ -72,7 +72,7 @@ impl<F: DiskFile> Pending<F> {
         };
         if self.seen.is_none() {
             // Records before the oldest file are acknowledged, or lost and uncounted.
-            let before = before(&header);
+            let before = mark_before_file(&header);
             if self.from <= before.sequence {
                 let dropped = SpoolDropped {
                     from: self.from,
@@ -87,7 +87,7 @@ impl<F: DiskFile> Pending<F> {
         Ok(())
     }
 
-    fn take(&mut self, numbered: Numbered) {
+    fn queue_record(&mut self, numbered: Numbered) {
         let Numbered { record, ordinal } = numbered;
         let mark = Mark {
             sequence: record.sequence,
@@ -130,7 +130,7 @@ impl<F: DiskFile> Iterator for Pending<F> {
     type Item = Result<SpoolItem, DiskError>;
 
     fn next(&mut self) -> Option<Self::Item> {
-        if let Err(error) = self.read() {
+        if let Err(error) = self.fill_items() {
             self.is_over = true;
             return Some(Err(error));
         }

@@ -67,17 +67,17 @@ pub(super) fn encode(bytes: &mut Vec<u8>, records: &[Numbered]) -> BatchHeader {
             bytes: payload,
         } = record;
         let numbers = [sequence.get(), *ordinal, observed_at.nanos()];
-        push(bytes, priority.code(), numbers, payload);
+        push_record(bytes, priority.code(), numbers, payload);
     }
     if batch::needs_filler(bytes) {
-        push(bytes, FILLER, [0; 3], &FILLER_BYTES);
+        push_record(bytes, FILLER, [0; 3], &FILLER_BYTES);
         header.count = header.count.saturating_add(1);
     }
-    batch::finish(bytes, &mut header);
+    batch::pad_and_checksum(bytes, &mut header);
     header
 }
 
-fn push(bytes: &mut Vec<u8>, kind: u8, numbers: [u64; 3], payload: &[u8]) {
+fn push_record(bytes: &mut Vec<u8>, kind: u8, numbers: [u64; 3], payload: &[u8]) {
     bytes.extend(
         u32::try_from(payload.len())
             .unwrap_or(u32::MAX)
@@ -118,7 +118,7 @@ pub(super) fn decode(header: &BatchHeader, body: &[u8]) -> Option<Vec<Numbered>>
             ordinal,
         });
     }
-    (fields.left() == 0).then_some(records)
+    (fields.remaining() == 0).then_some(records)
 }
 
 impl Priority {

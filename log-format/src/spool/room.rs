@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::record::{self, Numbered};
 use super::segment::{self, Segment, SegmentScan, Step};
 use super::{
-    Priority, REWRITTEN_SUFFIX, SPOOL_MAGIC, Spool, SpoolDropped, SpoolError, SpoolOptions, split,
+    Priority, REWRITTEN_SUFFIX, SPOOL_MAGIC, Spool, SpoolDropped, SpoolError, SpoolOptions, split_first_batch,
 };
 use crate::disk::{Disk, DiskError, DiskFile};
 use crate::ids::BatchNumber;
@@ -32,7 +32,7 @@ impl<D: Disk> Spool<D> {
                 });
             };
             if segment_index + 1 == self.segments.len() {
-                self.mark_end()
+                self.write_end_marker()
                     .map_err(|source| self.handle_write_error(source))?;
             }
             dropped.extend(self.drop_observations(segment_index)?);
@@ -42,7 +42,7 @@ impl<D: Disk> Spool<D> {
 
     /// Begins an empty file that records the spool's progress. The newest records are lost or about
     /// to be dropped, and their existence must be known even after a crash.
-    pub(super) fn mark_end(&mut self) -> Result<(), DiskError> {
+    pub(super) fn write_end_marker(&mut self) -> Result<(), DiskError> {
         #[cfg(bug = "spool_end_forgotten")]
         if crate::planted::is_on("spool_end_forgotten") {
             return Ok(());
@@ -84,7 +84,7 @@ impl<D: Disk> Spool<D> {
             }
             (None, None) => {}
         }
-        Ok(segment::runs(&observations))
+        Ok(segment::dropped_runs(&observations))
     }
 
     /// Converts a write error. On a full disk nothing has changed, and the spool continues; after
@@ -109,10 +109,10 @@ impl<D: Disk> Spool<D> {
         let mut rest = records;
         while !rest.is_empty() {
             let bytes_of = |numbered: &Numbered| record::record_bytes(&numbered.record);
-            let (batch, remaining) = split(rest, self.batch_limit(), bytes_of);
+            let (batch, remaining) = split_first_batch(rest, self.batch_limit(), bytes_of);
             rest = remaining;
             let mut header = record::encode(&mut bytes, batch);
-            batch::seal(&mut bytes, &mut header, old.header.nonce, number);
+            batch::write_header(&mut bytes, &mut header, old.header.nonce, number);
             contents.append(&mut bytes);
             number = BatchNumber::new(number.get().saturating_add(1));
         }
@@ -124,7 +124,7 @@ impl<D: Disk> Spool<D> {
         let file = self.write_atomically(&header, &contents)?;
         let mut segment = Segment::new(Arc::new(file), header);
         for numbered in records.iter() {
-            segment.count(numbered);
+            segment.count_record(numbered);
         }
         Ok(segment)
     }

@@ -34,7 +34,7 @@ pub(super) struct Segment<F> {
 impl<F> Segment<F> {
     pub(super) fn new(file: Arc<F>, header: FileHeader) -> Self {
         Self {
-            last: before(&header),
+            last: mark_before_file(&header),
             file,
             header,
             actions: 0,
@@ -42,7 +42,7 @@ impl<F> Segment<F> {
         }
     }
 
-    pub(super) fn count(&mut self, numbered: &Numbered) {
+    pub(super) fn count_record(&mut self, numbered: &Numbered) {
         match numbered.record.priority {
             Priority::Action => self.actions += 1,
             Priority::Observation => self.observations += 1,
@@ -56,7 +56,7 @@ impl<F> Segment<F> {
 
 /// The last record before a file. The spool keeps its sequence and its ordinal in the header's
 /// `base`, as index and term.
-pub(super) fn before(header: &FileHeader) -> Mark {
+pub(super) fn mark_before_file(header: &FileHeader) -> Mark {
     Mark {
         sequence: OriginSequence::new(header.base.index.get()),
         ordinal: header.base.term.get(),
@@ -150,7 +150,7 @@ impl<F: DiskFile> SegmentScan<F> {
     }
 
     /// The number of the next batch.
-    pub(super) fn due(&self) -> crate::ids::BatchNumber {
+    pub(super) fn next_batch_number(&self) -> crate::ids::BatchNumber {
         self.scan.due
     }
 
@@ -206,7 +206,7 @@ impl<F: DiskFile> SegmentScan<F> {
 }
 
 /// Runs of records that are dropped together.
-pub(super) fn runs(records: &[Numbered]) -> Vec<SpoolDropped> {
+pub(super) fn dropped_runs(records: &[Numbered]) -> Vec<SpoolDropped> {
     let mut runs: Vec<SpoolDropped> = Vec::new();
     let mut next_ordinal = None;
     for Numbered { record, ordinal } in records {

@@ -90,7 +90,7 @@ impl BatchHeader {
             <= 1
     }
 
-    fn push(&self, bytes: &mut Vec<u8>) {
+    fn append_to(&self, bytes: &mut Vec<u8>) {
         let Self {
             body_length,
             nonce,
@@ -131,7 +131,7 @@ impl BatchHeader {
     }
 
     /// The number of entries among the records.
-    pub(crate) fn entries(&self) -> u64 {
+    pub(crate) fn entry_count(&self) -> u64 {
         match self.first.get() {
             0 => 0,
             first => self.last.get().saturating_sub(first).saturating_add(1),
@@ -157,7 +157,7 @@ pub(crate) fn batch_bytes(batch: &Batch<'_>) -> usize {
 }
 
 /// The number of zero sectors.
-pub(crate) fn zero_sectors(bytes: &[u8]) -> u64 {
+pub(crate) fn count_zero_sectors(bytes: &[u8]) -> u64 {
     let count = bytes
         .chunks(SECTOR)
         .filter(|sector| all_zero(sector))
@@ -165,7 +165,7 @@ pub(crate) fn zero_sectors(bytes: &[u8]) -> u64 {
     u64::try_from(count).unwrap_or(u64::MAX)
 }
 
-/// Encodes a batch, padding included, into the cleared buffer, which still needs its [`seal`]. The
+/// Encodes a batch, padding included, into the cleared buffer, which still needs its [`write_header`]. The
 /// same batch gives the same bytes. The batch must not be larger than [`MAX_BATCH`].
 pub(crate) fn encode(bytes: &mut Vec<u8>, batch: &Batch<'_>) -> BatchHeader {
     let mut header = header_of(batch);
@@ -182,18 +182,18 @@ pub(crate) fn encode(bytes: &mut Vec<u8>, batch: &Batch<'_>) -> BatchHeader {
         record::push_filler(bytes);
         header.count = header.count.saturating_add(1);
     }
-    finish(bytes, &mut header);
+    pad_and_checksum(bytes, &mut header);
     header
 }
 
 /// Pads a complete batch and fills in the header fields that follow from its bytes.
-pub(crate) fn finish(bytes: &mut Vec<u8>, header: &mut BatchHeader) {
+pub(crate) fn pad_and_checksum(bytes: &mut Vec<u8>, header: &mut BatchHeader) {
     let body = bytes.get(BATCH_HEADER..).unwrap_or_default();
     header.body_length = u32::try_from(body.len()).unwrap_or(u32::MAX);
     header.body_crc = crc32c::crc32c(body);
     bytes.resize(bytes.len().next_multiple_of(BLOCK), 0);
     // The header's own sector is never zero.
-    let zero_count = zero_sectors(bytes.get(SECTOR..).unwrap_or_default());
+    let zero_count = count_zero_sectors(bytes.get(SECTOR..).unwrap_or_default());
     header.zero_sectors = u16::try_from(zero_count).unwrap_or(u16::MAX);
 }
 
@@ -211,14 +211,14 @@ pub(crate) fn needs_filler(bytes: &[u8]) -> bool {
 }
 
 /// Writes the header of an encoded batch, once its file and number are known.
-pub(crate) fn seal(bytes: &mut [u8], header: &mut BatchHeader, nonce: u64, number: BatchNumber) {
+pub(crate) fn write_header(bytes: &mut [u8], header: &mut BatchHeader, nonce: u64, number: BatchNumber) {
     header.nonce = nonce;
     header.number = number;
     let mut sealed = Vec::with_capacity(BATCH_HEADER);
-    header.push(&mut sealed);
+    header.append_to(&mut sealed);
     header.header_crc = crc32c::crc32c(sealed.get(..HEADER_CRC_AT).unwrap_or_default());
     sealed.clear();
-    header.push(&mut sealed);
+    header.append_to(&mut sealed);
     if let Some(header_bytes) = bytes.get_mut(..BATCH_HEADER) {
         header_bytes.copy_from_slice(&sealed);
     }

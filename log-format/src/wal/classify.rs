@@ -25,10 +25,10 @@ impl Label {
 /// Reads the envelope's frame, not its payloads: unknown kinds and schemas have a class too. The
 /// same bytes give the same label, which repairs rely on.
 pub(crate) fn label(data: &[u8]) -> Label {
-    scan(data).unwrap_or(Label::NONE)
+    try_label(data).unwrap_or(Label::NONE)
 }
 
-fn scan(data: &[u8]) -> Option<Label> {
+fn try_label(data: &[u8]) -> Option<Label> {
     let mut fields = Fields::new(data);
     let version = fields.u8()?;
     if version != envelope::VERSION {
@@ -41,7 +41,7 @@ fn scan(data: &[u8]) -> Option<Label> {
     for _ in 0..count {
         let _kind_and_schema = fields.u32()?;
         let class = Class::from_code(fields.u8()?)?;
-        classes |= bit(class);
+        classes |= class_bit(class);
         let _observed_at = fields.u64()?;
         if class.is_erasable() {
             let _salt = fields.array::<16>()?;
@@ -50,10 +50,10 @@ fn scan(data: &[u8]) -> Option<Label> {
         fields.slice(length)?;
     }
     let schema = u16::from(version);
-    (fields.left() == 0).then_some(Label { classes, schema })
+    (fields.remaining() == 0).then_some(Label { classes, schema })
 }
 
-const fn bit(class: Class) -> u8 {
+const fn class_bit(class: Class) -> u8 {
     match class {
         Class::Audit => 1,
         Class::Control => 2,

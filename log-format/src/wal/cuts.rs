@@ -8,7 +8,7 @@ use crate::disk::{Access, Disk, DiskError, DiskFile, Operation, SECTOR};
 use crate::ids::LogIndex;
 
 /// Deletes the copies that hold no entry above an index, and returns how many.
-pub(super) fn forget<D: Disk>(
+pub(super) fn delete_copies_upto<D: Disk>(
     disk: &D,
     directory: &Path,
     upto: LogIndex,
@@ -42,7 +42,7 @@ fn last_entry_in_headers<F: DiskFile>(file: &F) -> Result<LogIndex, DiskError> {
             Err(error) if error.operation == Operation::Read => {}
             read => {
                 read?;
-                let header = BatchHeader::read(&sector).filter(|header| header.entries() > 0);
+                let header = BatchHeader::read(&sector).filter(|header| header.entry_count() > 0);
                 last = last.max(header.map_or(LogIndex::default(), |header| header.last));
             }
         }

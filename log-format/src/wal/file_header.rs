@@ -96,7 +96,7 @@ impl FileHeader {
 
     /// Reads the first block of a file with this magic.
     pub(crate) fn read_as(block: &[u8], magic: [u8; 8]) -> Result<Self, HeaderError> {
-        let header = Self::read_front_as(block, magic)?;
+        let header = Self::read_ignoring_padding_as(block, magic)?;
         let used = FIXED_BYTES + record::conf_state_bytes(&header.conf_state);
         let rest = block.get(used..).unwrap_or_default();
         if all_zero(rest) {
@@ -107,18 +107,18 @@ impl FileHeader {
     }
 
     /// Reads a header and ignores the bytes after its checksum.
-    pub(crate) fn read_front(block: &[u8]) -> Result<Self, HeaderError> {
-        Self::read_front_as(block, FILE_MAGIC)
+    pub(crate) fn read_ignoring_padding(block: &[u8]) -> Result<Self, HeaderError> {
+        Self::read_ignoring_padding_as(block, FILE_MAGIC)
     }
 
-    fn read_front_as(block: &[u8], magic: [u8; 8]) -> Result<Self, HeaderError> {
+    fn read_ignoring_padding_as(block: &[u8], magic: [u8; 8]) -> Result<Self, HeaderError> {
         let mut fields = Fields::new(block);
         if fields.array() != Some(magic) {
             return Err(HeaderError::Damaged);
         }
         let format = fields.u16().ok_or(HeaderError::Damaged)?;
         let length = usize::from(fields.u16().ok_or(HeaderError::Damaged)?);
-        let (checked, crc) = checked(block, length).ok_or(HeaderError::Damaged)?;
+        let (checked, crc) = split_checksum(block, length).ok_or(HeaderError::Damaged)?;
         if crc32c::crc32c(checked) != crc {
             return Err(HeaderError::Damaged);
         }
@@ -186,7 +186,7 @@ impl FileHeader {
 }
 
 /// Splits a block into the part that the checksum covers, and the checksum.
-fn checked(block: &[u8], header_length: usize) -> Option<(&[u8], u32)> {
+fn split_checksum(block: &[u8], header_length: usize) -> Option<(&[u8], u32)> {
     let (checked, rest) = block.split_at_checked(header_length.checked_sub(4)?)?;
     Some((checked, Fields::new(rest).u32()?))
 }

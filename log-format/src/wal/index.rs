@@ -87,7 +87,7 @@ impl<F> Index<F> {
     /// The oldest file, if the log can do without it. Its entries are below an index or replaced by
     /// a snapshot, it is not the last one, and a later file has a batch, so that the hard state is
     /// kept. That need not be the next file, which may be empty after a crash.
-    pub(crate) fn retirable(&self, limits: &RetireLimits) -> Option<WalSequence> {
+    pub(crate) fn retirable_file(&self, limits: &RetireLimits) -> Option<WalSequence> {
         let mut files = self.files.iter();
         let (oldest, _) = files.next()?;
         let (second_sequence, second_file) = files.next()?;
@@ -98,7 +98,7 @@ impl<F> Index<F> {
     }
 
     /// The oldest file's handle.
-    pub(crate) fn oldest(&self) -> Option<Arc<F>> {
+    pub(crate) fn oldest_file(&self) -> Option<Arc<F>> {
         self.files
             .values()
             .next()
@@ -106,7 +106,7 @@ impl<F> Index<F> {
     }
 
     /// Forgets the oldest file; the log then begins after the base of the next one.
-    pub(crate) fn retire(&mut self) {
+    pub(crate) fn retire_oldest_file(&mut self) {
         let Some((oldest, _)) = self.files.pop_first() else {
             return;
         };
@@ -149,7 +149,7 @@ impl<F> Index<F> {
 
     /// Adds a batch's entries, which may replace others from their first index on.
     pub(crate) fn add(&mut self, mut span: Span, terms: &[(LogIndex, Term)]) {
-        self.cut(span.first);
+        self.truncate_from(span.first);
         self.last = span.last;
         if span.first <= self.base.index {
             self.rebase(span.last, terms);
@@ -159,7 +159,7 @@ impl<F> Index<F> {
             return;
         }
         self.spans.push(span);
-        for (first, term) in from(span.first, terms) {
+        for (first, term) in term_runs_from(span.first, terms) {
             if self.terms.values().next_back() != Some(&term) {
                 self.terms.insert(first, term);
             }
@@ -170,13 +170,13 @@ impl<F> Index<F> {
     /// begins after the last replaced entry that the batch has.
     fn rebase(&mut self, last: LogIndex, terms: &[(LogIndex, Term)]) {
         let index = self.base.index.min(last);
-        let term = from(index, terms)
+        let term = term_runs_from(index, terms)
             .next()
             .map_or(self.base.term, |(_, term)| term);
         self.base = LogPosition { term, index };
     }
 
-    fn cut(&mut self, from: LogIndex) {
+    fn truncate_from(&mut self, from: LogIndex) {
         while self.spans.last().is_some_and(|span| from <= span.first) {
             self.spans.pop();
         }
@@ -222,7 +222,7 @@ impl<F> Index<F> {
 }
 
 /// The runs of terms from an index on; the index is in the first run or later.
-fn from(
+fn term_runs_from(
     index: LogIndex,
     terms: &[(LogIndex, Term)],
 ) -> impl Iterator<Item = (LogIndex, Term)> + '_ {
@@ -237,16 +237,16 @@ fn from(
 
 /// The first index of each run of one term in a batch about to be written.
 pub(crate) fn runs_of_batch(batch: &Batch<'_>) -> Vec<(LogIndex, Term)> {
-    runs(batch.entries.iter().map(|entry| (entry.index, entry.term)))
+    term_runs(batch.entries.iter().map(|entry| (entry.index, entry.term)))
 }
 
 /// The first index of each run of one term in a batch that was read.
 pub(crate) fn runs_of_contents(contents: &Contents<'_>) -> Vec<(LogIndex, Term)> {
     let position = |entry: &EntryView<'_>| (entry.index, entry.term);
-    runs(contents.entries.iter().map(position))
+    term_runs(contents.entries.iter().map(position))
 }
 
-fn runs(positions: impl Iterator<Item = (LogIndex, Term)>) -> Vec<(LogIndex, Term)> {
+fn term_runs(positions: impl Iterator<Item = (LogIndex, Term)>) -> Vec<(LogIndex, Term)> {
     let mut runs: Vec<(LogIndex, Term)> = positions.collect();
     runs.dedup_by_key(|(_, term)| *term);
     runs

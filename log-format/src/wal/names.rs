@@ -19,7 +19,7 @@ const LOG_SUFFIX: &str = ".wal";
 const CUT_SUFFIX: &str = ".cut";
 const SPARE_PREFIX: &str = "spare-";
 const READY_SUFFIX: &str = ".zero";
-const MAKING_SUFFIX: &str = ".new";
+const UNFINISHED_SUFFIX: &str = ".new";
 
 pub(crate) fn lock_file(data: &Path) -> PathBuf {
     data.join(LOCK)
@@ -44,7 +44,7 @@ pub(crate) fn is_cut_file(name: &str) -> bool {
         .strip_suffix(CUT_SUFFIX)
         .and_then(|name| name.rsplit_once('.'));
     copy.is_some_and(|(file, copy)| {
-        copy.parse::<u32>().is_ok() && file.strip_suffix(LOG_SUFFIX).and_then(number).is_some()
+        copy.parse::<u32>().is_ok() && file.strip_suffix(LOG_SUFFIX).and_then(parse_number).is_some()
     })
 }
 
@@ -53,7 +53,7 @@ pub(crate) fn ready_spare(directory: &Path, number: u64) -> PathBuf {
 }
 
 pub(crate) fn unfinished_spare(directory: &Path, number: u64) -> PathBuf {
-    directory.join(format!("{SPARE_PREFIX}{number:016x}{MAKING_SUFFIX}"))
+    directory.join(format!("{SPARE_PREFIX}{number:016x}{UNFINISHED_SUFFIX}"))
 }
 
 /// The log files of a directory, oldest first. A directory that is missing has none.
@@ -68,7 +68,7 @@ pub(crate) fn log_files<D: Disk>(
     };
     let numbers = names
         .iter()
-        .filter_map(|name| number(name.strip_suffix(LOG_SUFFIX)?));
+        .filter_map(|name| parse_number(name.strip_suffix(LOG_SUFFIX)?));
     let mut files: Vec<WalSequence> = numbers.map(WalSequence::new).collect();
     files.sort_unstable();
     Ok(files)
@@ -84,18 +84,18 @@ pub(crate) enum Spare {
 /// The spare files of a directory.
 pub(crate) fn spares<D: Disk>(disk: &D, directory: &Path) -> Result<Vec<Spare>, DiskError> {
     let names = disk.list(directory)?;
-    Ok(names.iter().filter_map(|name| spare(name)).collect())
+    Ok(names.iter().filter_map(|name| parse_spare(name)).collect())
 }
 
-fn spare(name: &str) -> Option<Spare> {
+fn parse_spare(name: &str) -> Option<Spare> {
     let name = name.strip_prefix(SPARE_PREFIX)?;
-    let ready = name.strip_suffix(READY_SUFFIX).and_then(number);
-    let making = name.strip_suffix(MAKING_SUFFIX).and_then(number);
+    let ready = name.strip_suffix(READY_SUFFIX).and_then(parse_number);
+    let making = name.strip_suffix(UNFINISHED_SUFFIX).and_then(parse_number);
     ready.map(Spare::Ready).or(making.map(Spare::Making))
 }
 
 /// Reads sixteen lower-case hexadecimal digits.
-fn number(digits: &str) -> Option<u64> {
+fn parse_number(digits: &str) -> Option<u64> {
     let number = u64::from_str_radix(digits, 16).ok()?;
     (format!("{number:016x}") == digits).then_some(number)
 }

@@ -63,7 +63,7 @@ impl<D: Disk> WalReader<D> {
         let mut bytes = 0_u64;
         let mut next = from;
         while next < until {
-            let (span, body) = self.batch_with(next)?;
+            let (span, body) = self.read_batch_containing(next)?;
             let batch = span.header.number;
             let contents = record::read_body(&span.header, &body)
                 .map_err(|source| ReadError::Content { batch, source })?;
@@ -89,7 +89,7 @@ impl<D: Disk> WalReader<D> {
     }
 
     /// Reads the records of the batch that holds this entry.
-    fn batch_with(&self, index: LogIndex) -> Result<(Span, Vec<u8>), ReadError> {
+    fn read_batch_containing(&self, index: LogIndex) -> Result<(Span, Vec<u8>), ReadError> {
         let (span, file) = self.locate(index)?;
         let Span { header, offset, .. } = span;
         let mut body = vec![0; header.body_bytes()];

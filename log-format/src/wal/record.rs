@@ -170,7 +170,7 @@ pub(crate) fn read_body<'a>(
     body: &'a [u8],
 ) -> Result<Contents<'a>, ContentError> {
     let max_records = u32::try_from(body.len() / RECORD_HEADER).unwrap_or(u32::MAX);
-    if max_records < header.count || u64::from(header.count) < header.entries() {
+    if max_records < header.count || u64::from(header.count) < header.entry_count() {
         return Err(ContentError::Count);
     }
     let mut fields = Fields::new(body);
@@ -197,7 +197,7 @@ pub(crate) fn read_body<'a>(
         }
     }
     let entries_read = u64::try_from(entries.len()).unwrap_or(u64::MAX);
-    if entries_read != header.entries() || fields.left() != 0 {
+    if entries_read != header.entry_count() || fields.remaining() != 0 {
         return Err(ContentError::Count);
     }
     Ok(Contents {

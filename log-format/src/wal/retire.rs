@@ -16,7 +16,7 @@ use super::batch;
 use super::index::RetireLimits;
 use super::{
     AppendError, Batch, ConfState, Current, Durability, HardState, Health, LogPosition, Wal, cuts,
-    name_file, names, spares,
+    rename_into_place, names, spares,
 };
 use crate::disk::{Disk, DiskError, DiskFile};
 use crate::ids::{BatchNumber, LogIndex};
@@ -56,11 +56,11 @@ impl<D: Disk> Wal<D> {
     /// Starts a new file if the current one has entries up to an index. Only whole files can be
     /// retired, so this separates entries that will be erased from later ones. Copies of data that
     /// was cut off are deleted too. After an error the log is poisoned.
-    pub fn leave_behind(&mut self, index: LogIndex) -> Result<(), AppendError> {
+    pub fn start_new_file_after(&mut self, index: LogIndex) -> Result<(), AppendError> {
         self.refuse_poisoned()?;
         if self.left_behind < index {
             self.left_behind = index;
-            let deleted = cuts::forget(&*self.disk, &self.directory, index);
+            let deleted = cuts::delete_copies_upto(&*self.disk, &self.directory, index);
             self.poison_on_error(deleted)?;
         }
         if index <= self.current.base || self.index_mut().last().index <= self.current.base {
@@ -70,7 +70,7 @@ impl<D: Disk> Wal<D> {
         if crate::planted::is_on("nothing_left_behind") {
             return Ok(());
         }
-        let result = self.roll(self.current.file_bytes).and_then(|()| {
+        let result = self.roll_to_new_file(self.current.file_bytes).and_then(|()| {
             let hard_state = self.hard_state;
             let hard_state_only = Batch {
                 hard_state,
@@ -78,13 +78,13 @@ impl<D: Disk> Wal<D> {
                 conf_state: None,
                 durability: Durability::Sync,
             };
-            self.write(&hard_state_only).map(drop)
+            self.write_batch(&hard_state_only).map(drop)
         });
         self.poison_on_error(result)
     }
 
     /// Retires files of a log that a snapshot replaced before a crash.
-    pub(super) fn drop_replaced(&mut self) -> Result<(), DiskError> {
+    pub(super) fn retire_replaced_files(&mut self) -> Result<(), DiskError> {
         self.retire_files(LogIndex::default()).map(drop)
     }
 
@@ -111,13 +111,13 @@ impl<D: Disk> Wal<D> {
         let mut files = 0;
         loop {
             let index = self.index_mut();
-            let (Some(oldest), Some(file)) = (index.retirable(&limits), index.oldest()) else {
+            let (Some(oldest), Some(file)) = (index.retirable_file(&limits), index.oldest_file()) else {
                 return Ok(files);
             };
             drop(index);
             spares::lock(&self.spares).recycle(&names::log_file(&self.directory, oldest), file)?;
             self.disk.sync_dir(&self.directory)?;
-            self.index_mut().retire();
+            self.index_mut().retire_oldest_file();
             files += 1;
         }
     }
@@ -164,12 +164,12 @@ impl<D: Disk> Wal<D> {
             durability: Durability::Sync,
         };
         let mut batch_header = batch::encode(&mut self.buffer, &hard_state_only);
-        batch::seal(&mut self.buffer, &mut batch_header, header.nonce, number);
+        batch::write_header(&mut self.buffer, &mut batch_header, header.nonce, number);
         blank.file.write_at(0, &header.encode())?;
         blank.file.sync_data()?;
         blank.file.write_at(super::BLOCK_BYTES, &self.buffer)?;
         blank.file.sync_data()?;
-        let file = name_file(&*self.disk, &self.directory, blank, header.sequence)?;
+        let file = rename_into_place(&*self.disk, &self.directory, blank, header.sequence)?;
         let mut index = self.index_mut();
         index.restart(position, header.sequence);
         index.add_file(&header, Arc::clone(&file));
@@ -183,6 +183,6 @@ impl<D: Disk> Wal<D> {
         self.current.last_crc = batch_header.header_crc;
         self.hard_state = hard_state;
         self.conf_state.clone_from(conf_state);
-        self.drop_replaced()
+        self.retire_replaced_files()
     }
 }

@@ -125,19 +125,19 @@ impl<D: Disk> Spares<D> {
             next: 1,
         };
         for found in names::spares(&*spares.disk, directory)? {
-            spares.adopt(found)?;
+            spares.keep_or_delete(found)?;
         }
         Ok(spares)
     }
 
-    fn adopt(&mut self, found: Spare) -> Result<(), DiskError> {
+    fn keep_or_delete(&mut self, found: Spare) -> Result<(), DiskError> {
         let (number, path) = match found {
             Spare::Ready(number) => (number, names::ready_spare(&self.directory, number)),
             Spare::Making(number) => (number, names::unfinished_spare(&self.directory, number)),
         };
         self.next = self.next.max(number.saturating_add(1));
         let is_ready = matches!(found, Spare::Ready(_)) && self.ready.len() < SPARE_COUNT;
-        if is_ready && let Some(bytes) = self.blank_bytes(&path)? {
+        if is_ready && let Some(bytes) = self.length_if_blank(&path)? {
             self.grow_to(bytes);
             self.ready.push_back((path, bytes));
             return Ok(());
@@ -147,7 +147,7 @@ impl<D: Disk> Spares<D> {
 
     /// The length of a spare file that is usable and still zero. Only its first block may have been
     /// written since: a header, by a process that ended before the rename.
-    fn blank_bytes(&self, path: &Path) -> Result<Option<u64>, DiskError> {
+    fn length_if_blank(&self, path: &Path) -> Result<Option<u64>, DiskError> {
         let file = self.disk.open(path, Access::Read)?;
         let bytes = file.length()?;
         let sizes = self.options.first_file_bytes()..=self.options.file_bytes;
@@ -172,10 +172,10 @@ impl<D: Disk> Spares<D> {
         }
         let spare = match self.making.take() {
             Some(spare) => spare,
-            None => self.begin()?,
+            None => self.begin_spare()?,
         };
         let path = spare.path.clone();
-        match self.advance(spare) {
+        match self.zero_next_chunk(spare) {
             Ok(()) => Ok(SpareProgress::Working),
             Err(error) => {
                 // Frees space on a full disk; a leftover name is removed at the next start.
@@ -206,7 +206,7 @@ impl<D: Disk> Spares<D> {
 
     /// Frees space on a disk that is nearly full: deletes files that wait to be zeroed, and keeps
     /// the ready ones.
-    pub(crate) fn shrink(&mut self) -> Result<SpareProgress, DiskError> {
+    pub(crate) fn delete_unfinished(&mut self) -> Result<SpareProgress, DiskError> {
         if self.making.is_none() && self.retired.is_empty() {
             return Ok(SpareProgress::Ready);
         }
@@ -228,7 +228,7 @@ impl<D: Disk> Spares<D> {
     }
 
     /// A retired file without readers.
-    fn unread(&mut self) -> Option<SpareInProgress<D::File>> {
+    fn take_unused_retired(&mut self) -> Option<SpareInProgress<D::File>> {
         let Retired {
             file,
             number,
@@ -262,8 +262,8 @@ impl<D: Disk> Spares<D> {
         number
     }
 
-    fn begin(&mut self) -> Result<SpareInProgress<D::File>, DiskError> {
-        if let Some(spare) = self.unread() {
+    fn begin_spare(&mut self) -> Result<SpareInProgress<D::File>, DiskError> {
+        if let Some(spare) = self.take_unused_retired() {
             return Ok(spare);
         }
         let number = self.take_number();
@@ -278,7 +278,7 @@ impl<D: Disk> Spares<D> {
         })
     }
 
-    fn advance(&mut self, mut spare: SpareInProgress<D::File>) -> Result<(), DiskError> {
+    fn zero_next_chunk(&mut self, mut spare: SpareInProgress<D::File>) -> Result<(), DiskError> {
         let chunk_bytes = spare.bytes.saturating_sub(spare.zeroed).min(STEP_BYTES);
         spare
             .file
@@ -301,7 +301,7 @@ impl<D: Disk> Spares<D> {
     pub(crate) fn take(&mut self) -> Result<Blank<D::File>, DiskError> {
         while self.ready.is_empty() {
             match self.step() {
-                Err(error) if error.is_full() && (self.spend_reserve()? || self.halve()?) => {}
+                Err(error) if error.is_full() && (self.spend_reserve()? || self.halve_spare_size()?) => {}
                 step => drop(step?),
             }
         }
@@ -311,7 +311,7 @@ impl<D: Disk> Spares<D> {
     }
 
     /// Halves the size of later spares; `false` if it is the smallest already.
-    fn halve(&mut self) -> Result<bool, DiskError> {
+    fn halve_spare_size(&mut self) -> Result<bool, DiskError> {
         let half = (self.file_bytes / 2)
             .next_multiple_of(BLOCK_BYTES)
             .max(self.options.first_file_bytes());

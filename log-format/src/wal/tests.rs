@@ -297,7 +297,7 @@ fn a_batch_never_ends_in_a_sector_with_a_single_bit() {
             durability: Durability::Sync,
         };
         let mut header = batch::encode(&mut bytes, &batch);
-        batch::seal(&mut bytes, &mut header, 1, BatchNumber::new(1));
+        batch::write_header(&mut bytes, &mut header, 1, BatchNumber::new(1));
         assert_eq!(header.count, count);
         let body = &bytes[80..80 + header.body_bytes()];
         let contents = record::read_body(&header, body).unwrap();

@@ -85,7 +85,7 @@ fn open<D: Disk>(
     let path = names::log_file(directory, sequence);
     let file = Arc::new(disk.open(&path, access)?);
     let header = match FileHeader::read(&FileScan::header_block(&file)?) {
-        Ok(header) => check(header, sequence, file.length()?),
+        Ok(header) => check_header(header, sequence, file.length()?),
         Err(HeaderError::Damaged) => Err(Evidence::FileHeader),
         Err(HeaderError::Version(format)) => {
             let what = format!("log format {format}");
@@ -100,7 +100,7 @@ fn open<D: Disk>(
     })
 }
 
-fn check(header: FileHeader, sequence: WalSequence, length: u64) -> Result<FileHeader, Evidence> {
+fn check_header(header: FileHeader, sequence: WalSequence, length: u64) -> Result<FileHeader, Evidence> {
     if header.sequence != sequence {
         let found = header.sequence;
         return Err(Evidence::FileNumber { found });
@@ -154,8 +154,8 @@ impl<F: DiskFile> Walk<F> {
         let expected = WalSequence::new(self.tail.header.sequence.get().saturating_add(1));
         let header = match opened.header {
             Ok(header) if opened.sequence == expected => header,
-            Ok(_) => return self.corrupt(opened.path, Evidence::MissingFile { expected }),
-            Err(evidence) => return self.corrupt(opened.path, evidence),
+            Ok(_) => return self.mark_file_corrupt(opened.path, Evidence::MissingFile { expected }),
+            Err(evidence) => return self.mark_file_corrupt(opened.path, evidence),
         };
         if header.identity != self.identity {
             return Err(RecoverError::WrongIdentity {
@@ -171,14 +171,14 @@ impl<F: DiskFile> Walk<F> {
         if header.previous_crc != self.tail.last_crc {
             let found = header.previous_crc.into();
             let expected = self.tail.last_crc.into();
-            return self.corrupt(opened.path, Evidence::Chain { found, expected });
+            return self.mark_file_corrupt(opened.path, Evidence::Chain { found, expected });
         }
         if self.ending != Ending::Clean {
             let start = self.tail.offset;
             let end = self.tail.header.file_bytes;
-            self.note_stray(start, end.saturating_sub(start));
+            self.record_stray(start, end.saturating_sub(start));
         }
-        self.enter(opened.file, opened.path, header);
+        self.switch_to_file(opened.file, opened.path, header);
         self.read_file()
     }
 
@@ -204,28 +204,28 @@ impl<F: DiskFile> Walk<F> {
                 }
                 Ending::Clean => None,
             };
-            let mut damage = self.damage(Evidence::LaterFile { file, batch });
+            let mut damage = self.damage_at_tail(Evidence::LaterFile { file, batch });
             damage.entries = entries;
             self.ending = Ending::Corrupt(Box::new(damage));
         } else {
             let found = batch.get();
             let expected = self.tail.next.get();
-            let mut damage = self.damage(Evidence::Chain { found, expected });
+            let mut damage = self.damage_at_tail(Evidence::Chain { found, expected });
             damage.file = path;
             damage.offset = 0;
             self.ending = Ending::Corrupt(Box::new(damage));
         }
     }
 
-    fn corrupt(&mut self, file: PathBuf, evidence: Evidence) -> Result<(), RecoverError> {
-        let mut damage = self.damage(evidence);
+    fn mark_file_corrupt(&mut self, file: PathBuf, evidence: Evidence) -> Result<(), RecoverError> {
+        let mut damage = self.damage_at_tail(evidence);
         damage.file = file;
         damage.offset = 0;
         self.ending = Ending::Corrupt(Box::new(damage));
         Ok(())
     }
 
-    fn enter(&mut self, file: Arc<F>, path: PathBuf, header: FileHeader) {
+    fn switch_to_file(&mut self, file: Arc<F>, path: PathBuf, header: FileHeader) {
         if header.base != self.index.last() {
             self.index.restart(header.base, header.sequence);
         }
@@ -249,23 +249,23 @@ impl<F: DiskFile> Walk<F> {
                 Scanned::Batch { offset, header } => {
                     let body = scan.body(offset, &header)?;
                     let contents = record::read_body(&header, body);
-                    if !self.take(offset, &header, contents) {
+                    if !self.add_batch(offset, &header, contents) {
                         return Ok(());
                     }
                     if let Some((start, length)) = scan.bad_padding(offset, &header)? {
-                        self.note_stray(start, length);
+                        self.record_stray(start, length);
                     }
                     self.tail.last = offset;
                     self.tail.offset = scan.offset;
                     self.tail.next = scan.due;
                     self.tail.last_crc = header.header_crc;
                 }
-                Scanned::End(end) => return self.end(end),
+                Scanned::End(end) => return self.record_ending(end),
             }
         }
     }
 
-    fn note_stray(&mut self, offset: u64, length: u64) {
+    fn record_stray(&mut self, offset: u64, length: u64) {
         if self.strays.len() < MAX_STRAYS {
             let stray = Stray {
                 file: self.tail.path.clone(),
@@ -277,7 +277,7 @@ impl<F: DiskFile> Walk<F> {
     }
 
     /// Adds a sound batch; false if its contents are invalid, which ends the walk.
-    fn take(
+    fn add_batch(
         &mut self,
         offset: u64,
         header: &BatchHeader,
@@ -319,16 +319,16 @@ impl<F: DiskFile> Walk<F> {
     }
 
     fn reject_contents(&mut self, header: &BatchHeader, evidence: Evidence) -> bool {
-        let mut damage = self.damage(evidence);
-        damage.entries = range(header);
+        let mut damage = self.damage_at_tail(evidence);
+        damage.entries = entry_range(header);
         self.ending = Ending::Corrupt(Box::new(damage));
         false
     }
 
-    fn end(&mut self, end: FileEnd) -> Result<(), RecoverError> {
+    fn record_ending(&mut self, end: FileEnd) -> Result<(), RecoverError> {
         let damage = |evidence, header: Option<BatchHeader>| {
-            let mut damage = self.damage(evidence);
-            damage.entries = header.as_ref().and_then(range);
+            let mut damage = self.damage_at_tail(evidence);
+            damage.entries = header.as_ref().and_then(entry_range);
             Box::new(damage)
         };
         self.ending = match end {
@@ -346,7 +346,7 @@ impl<F: DiskFile> Walk<F> {
     }
 
     /// Damage at the place of the next batch.
-    fn damage(&self, evidence: Evidence) -> Damage {
+    fn damage_at_tail(&self, evidence: Evidence) -> Damage {
         Damage {
             file: self.tail.path.clone(),
             offset: self.tail.offset,
@@ -357,6 +357,6 @@ impl<F: DiskFile> Walk<F> {
     }
 }
 
-fn range(header: &BatchHeader) -> Option<(LogIndex, LogIndex)> {
-    (header.entries() > 0).then_some((header.first, header.last))
+fn entry_range(header: &BatchHeader) -> Option<(LogIndex, LogIndex)> {
+    (header.entry_count() > 0).then_some((header.first, header.last))
 }

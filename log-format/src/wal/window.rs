@@ -31,7 +31,7 @@ impl<F: DiskFile> Window<F> {
     }
 
     /// Bytes at an offset, fewer at the end of the file.
-    pub(crate) fn at(&mut self, offset: u64, length: usize) -> Result<&[u8], DiskError> {
+    pub(crate) fn bytes_at(&mut self, offset: u64, length: usize) -> Result<&[u8], DiskError> {
         let end = offset.saturating_add(length as u64).min(self.length);
         let buffered_end = self.start.saturating_add(self.bytes.len() as u64);
         if offset < self.start || buffered_end < end {
@@ -44,17 +44,17 @@ impl<F: DiskFile> Window<F> {
 
     fn load(&mut self, offset: u64, end: u64) -> Result<(), DiskError> {
         let read_ahead_end = end.max(offset.saturating_add(READ_AHEAD)).min(self.length);
-        let result = self.read(offset, read_ahead_end);
+        let result = self.fill(offset, read_ahead_end);
         // An unreadable sector affects only the reads that need it.
         if result.is_err() && end < read_ahead_end {
-            self.read(offset, end)
+            self.fill(offset, end)
         } else {
             result
         }
     }
 
     /// Fills the window. After an error it holds nothing.
-    fn read(&mut self, offset: u64, end: u64) -> Result<(), DiskError> {
+    fn fill(&mut self, offset: u64, end: u64) -> Result<(), DiskError> {
         let size = usize::try_from(end.saturating_sub(offset)).unwrap_or(usize::MAX);
         self.start = offset;
         self.bytes.clear();

@@ -91,10 +91,10 @@ fn recorded() -> impl Strategy<Value = Recorded> {
 fn event() -> impl Strategy<Value = Event> {
     let samples = events::events().into_iter().chain(events::later_events());
     let samples: Vec<Event> = samples.map(|(_, event)| event).collect();
-    prop_oneof![prop::sample::select(samples), observed(), auth_failures()]
+    prop_oneof![prop::sample::select(samples), attack_observed(), auth_failures()]
 }
 
-fn observed() -> impl Strategy<Value = Event> {
+fn attack_observed() -> impl Strategy<Value = Event> {
     let ends = (address(), any::<u16>(), address(), any::<u16>());
     let verdict = (
         prop::sample::select(AttackKind::ALL.to_vec()),

@@ -28,7 +28,7 @@ type Table = Vec<Vec<String>>;
 
 #[test]
 fn the_constants_are_those_of_the_code() {
-    let page = Page::read();
+    let page = FormatPage::read();
     let table = page.table("Constants", "Constant");
     let documented: BTreeMap<&str, u64> = table
         .iter()
@@ -60,7 +60,7 @@ fn the_constants_are_those_of_the_code() {
 
 #[test]
 fn the_kinds_and_classes_are_those_of_the_code() {
-    let page = Page::read();
+    let page = FormatPage::read();
     let kinds = page.table("Envelope", "Kind");
     let expected: Table = Kind::ALL
         .iter()
@@ -85,7 +85,7 @@ fn the_kinds_and_classes_are_those_of_the_code() {
 fn the_file_header_is_where_the_page_says() {
     let bytes = golden("wal-1-fifth");
     let members = 4 + 3 * 8;
-    let field = Page::read().fields("File header", "m", members);
+    let field = FormatPage::read().fields("File header", "m", members);
     let number = |name| field.number(&bytes, name);
     assert_eq!(field.bytes(&bytes, "magic"), b"ELOGWAL\0");
     assert_eq!(
@@ -112,7 +112,7 @@ fn the_file_header_is_where_the_page_says() {
     );
     assert_eq!(number("created at"), 1_767_323_045_678_901_234);
     assert_eq!(number("file bytes"), bytes.len() as u64);
-    let (checksum, end) = field.place("checksum");
+    let (checksum, end) = field.byte_range("checksum");
     assert_eq!(
         number("checksum"),
         u64::from(crc32c::crc32c(&bytes[..checksum]))
@@ -121,21 +121,21 @@ fn the_file_header_is_where_the_page_says() {
     assert!(bytes[end..4_096].iter().all(|byte| *byte == 0));
 
     let list = field.bytes(&bytes, "members");
-    let field = Page::read().fields("Members", "", 0);
+    let field = FormatPage::read().fields("Members", "", 0);
     assert_eq!(
         (field.number(list, "voters"), field.number(list, "learners")),
         (3, 0)
     );
-    assert_eq!(field.place("hosts").0, 4);
+    assert_eq!(field.byte_range("hosts").0, 4);
     assert_eq!(list[4..12], 1_u64.to_le_bytes());
 }
 
 #[test]
 fn batches_and_records_are_where_the_page_says() {
     let file = golden("wal-1-fifth");
-    let header = Page::read().fields("Batch", "", 0);
-    let record = Page::read().fields("Record", "", 0);
-    let kinds: BTreeMap<String, u64> = Page::read()
+    let header = FormatPage::read().fields("Batch", "", 0);
+    let record = FormatPage::read().fields("Record", "", 0);
+    let kinds: BTreeMap<String, u64> = FormatPage::read()
         .table("Record", "Record kind")
         .into_iter()
         .map(|row| (row[0].clone(), row[1].parse().expect("a code")))
@@ -175,7 +175,7 @@ fn batches_and_records_are_where_the_page_says() {
             .count();
         assert_eq!(number("zero sectors"), zero as u64);
         let body = &batch[80..80 + usize::try_from(number("body length")).expect("small")];
-        assert_eq!(header.place("records").0, 80);
+        assert_eq!(header.byte_range("records").0, 80);
         assert_eq!(number("body checksum"), u64::from(crc32c::crc32c(body)));
         assert_eq!(
             number("header checksum"),
@@ -188,7 +188,7 @@ fn batches_and_records_are_where_the_page_says() {
                 (kinds[kind], index)
             );
             let length = usize::try_from(record.number(rest, "length")).expect("small");
-            let payload = record.place("payload").0;
+            let payload = record.byte_range("payload").0;
             let is_envelope = index == 2;
             let label = (
                 record.number(rest, "classes"),
@@ -207,7 +207,7 @@ fn batches_and_records_are_where_the_page_says() {
 #[test]
 fn a_spool_is_as_the_page_says() {
     let file = spool_file();
-    let page = Page::read();
+    let page = FormatPage::read();
     let header = page.fields("File header", "m", 4);
     assert_eq!(header.bytes(&file, "magic"), b"ELOGSPL\0");
     let number = |name| header.number(&file, name);
@@ -244,8 +244,8 @@ fn a_spool_is_as_the_page_says() {
         assert_eq!((number("kind"), number("reserved")), (kinds[kind], 0));
         assert_eq!((number("sequence"), number("ordinal")), (sequence, ordinal));
         assert_eq!(number("observed at"), sequence * 1_000_000_000);
-        let end = record.place("payload").0 + usize::try_from(number("length")).expect("small");
-        assert_eq!(&rest[record.place("payload").0..end], kind.as_bytes());
+        let end = record.byte_range("payload").0 + usize::try_from(number("length")).expect("small");
+        assert_eq!(&rest[record.byte_range("payload").0..end], kind.as_bytes());
         rest = &rest[end..];
     }
     assert!(rest.is_empty());
@@ -291,7 +291,7 @@ fn spool_file() -> Vec<u8> {
 #[test]
 fn the_envelope_is_where_the_page_says() {
     let bytes = golden("envelope-1-fifth");
-    let page = Page::read();
+    let page = FormatPage::read();
     let header = page.fields("Envelope", "", 0);
     assert_eq!(
         (
@@ -307,7 +307,7 @@ fn the_envelope_is_where_the_page_says() {
         header.number(&bytes, "accepted at"),
         1_767_323_047_678_901_234
     );
-    let mut rest = &bytes[header.place("count").1..];
+    let mut rest = &bytes[header.byte_range("count").1..];
     for _ in 0..header.number(&bytes, "count") {
         let salt = if rest[4] == 3 { 16 } else { 0 };
         let event = page.nth_fields("Envelope", 1, "s", salt);
@@ -315,7 +315,7 @@ fn the_envelope_is_where_the_page_says() {
         assert_eq!(event.number(rest, "class"), u64::from(kind.class().code()));
         assert_eq!(event.number(rest, "observed at"), 1_767_323_046_678_901_234);
         assert!(event.bytes(rest, "salt").iter().all(|byte| *byte == 0x5a));
-        let start = event.place("payload").0;
+        let start = event.byte_range("payload").0;
         let end = start + usize::try_from(event.number(rest, "length")).expect("small");
         let golden = golden(&format!("{}-{}", kind.name(), event.number(rest, "schema")));
         assert_eq!(rest[start..end], golden);
@@ -328,7 +328,7 @@ fn the_envelope_is_where_the_page_says() {
 fn the_seal_is_where_the_page_says() {
     let bytes = golden("chapter-1-fourth-seal");
     let members = 4 + 4 * 8;
-    let page = Page::read();
+    let page = FormatPage::read();
     let field = page.fields("Seal", "m", members);
     let number = |name| field.number(&bytes, name);
     assert_eq!(field.bytes(&bytes, "magic"), b"ELOGSEAL");
@@ -352,9 +352,9 @@ fn the_seal_is_where_the_page_says() {
     );
     assert_eq!(field.bytes(&bytes, "previous"), [0; 32]);
     assert!(number("first accepted") < number("last accepted"));
-    let (hash, end) = field.place("hash");
+    let (hash, end) = field.byte_range("hash");
     assert_eq!(bytes[hash..end], sha2::Sha256::digest(&bytes[..hash])[..]);
-    let (checksum, end) = field.place("checksum");
+    let (checksum, end) = field.byte_range("checksum");
     assert_eq!(
         number("checksum"),
         u64::from(crc32c::crc32c(&bytes[..checksum]))
@@ -385,7 +385,7 @@ fn the_seal_is_where_the_page_says() {
 #[test]
 fn the_trees_are_those_of_the_page() {
     let seal = golden("chapter-1-fourth-seal");
-    let page = Page::read();
+    let page = FormatPage::read();
     let parts = page
         .fields("Seal", "m", 4 + 4 * 8)
         .bytes(&seal, "parts")
@@ -397,7 +397,7 @@ fn the_trees_are_those_of_the_page() {
     let mut trees = [const { Vec::new() }; 4];
     let mut payloads = ["audit", "control", "attack"].map(|name| frames(name).into_iter());
     for entry in frames("entries") {
-        trees[0].push(merkle::leaf([entry.as_slice()]));
+        trees[0].push(merkle::leaf_hash([entry.as_slice()]));
         if entry[0] != 1 || entry.len() == 17 {
             continue;
         }
@@ -419,7 +419,7 @@ fn the_trees_are_those_of_the_page() {
             let whole = leaf.concat();
             assert_eq!(field.bytes(&whole, "accepted at"), accepted_at);
             assert_eq!(field.number(&whole, "class"), class as u64);
-            trees[class].push(merkle::leaf(leaf));
+            trees[class].push(merkle::leaf_hash(leaf));
         }
     }
     for (leaves, root) in trees.into_iter().zip(roots) {
@@ -440,19 +440,19 @@ fn frames(name: &str) -> Vec<Vec<u8>> {
     let mut rest = raw.as_slice();
     let mut frames = Vec::new();
     while !rest.is_empty() {
-        let length = u32::from_le_bytes(skip(&mut rest, 4).try_into().expect("four bytes"));
-        frames.push(skip(&mut rest, length as usize).to_vec());
+        let length = u32::from_le_bytes(take_bytes(&mut rest, 4).try_into().expect("four bytes"));
+        frames.push(take_bytes(&mut rest, length as usize).to_vec());
     }
     frames
 }
 
 #[test]
 fn every_golden_payload_can_be_taken_apart_by_the_page() {
-    let page = Page::read();
+    let page = FormatPage::read();
     let payloads = payloads();
     let seen: BTreeSet<_> = payloads
         .iter()
-        .flat_map(|payload| page.take_apart(payload).into_keys())
+        .flat_map(|payload| page.parse_payload(payload).into_keys())
         .collect();
     assert!(payloads.len() >= Kind::ALL.len());
     let unseen: Vec<_> = page.variants().difference(&seen).cloned().collect();
@@ -499,17 +499,17 @@ fn payloads() -> Vec<Payload> {
 }
 
 /// Variants by name, each with its choice and the bytes from its number to the payload's end.
-type Seen = BTreeMap<String, (String, usize)>;
+type SeenVariants = BTreeMap<String, (String, usize)>;
 
 /// The page's tables, by the heading above them.
-struct Page {
+struct FormatPage {
     sections: BTreeMap<String, Vec<Table>>,
 }
 
 /// Fields of one table by name, with their offset and size.
 struct Fields(BTreeMap<String, (usize, usize)>);
 
-impl Page {
+impl FormatPage {
     fn read() -> Self {
         let text = fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("FORMAT.md"))
             .expect("the page");
@@ -582,7 +582,7 @@ impl Page {
         Fields(fields.collect())
     }
 
-    fn take_apart(
+    fn parse_payload(
         &self,
         Payload {
             name,
@@ -590,15 +590,15 @@ impl Page {
             schema,
             bytes,
         }: &Payload,
-    ) -> Seen {
+    ) -> SeenVariants {
         let older = if *schema == kind.schema() {
             String::new()
         } else {
             format!(", schema {schema}")
         };
         let mut rest = bytes.as_slice();
-        let mut seen = Seen::new();
-        self.take(&format!("{}{older}", kind.name()), &mut rest, &mut seen);
+        let mut seen = SeenVariants::new();
+        self.consume_value(&format!("{}{older}", kind.name()), &mut rest, &mut seen);
         assert!(
             rest.is_empty(),
             "{name}: {} bytes are not on the page",
@@ -608,42 +608,42 @@ impl Page {
     }
 
     /// Takes a value of this type off the front.
-    fn take(&self, name: &str, rest: &mut &[u8], seen: &mut Seen) {
+    fn consume_value(&self, name: &str, rest: &mut &[u8], seen: &mut SeenVariants) {
         if let Some(item) = name.strip_prefix("list of ") {
-            for _ in 0..varint(rest, 8) {
-                self.take(item, rest, seen);
+            for _ in 0..take_varint(rest, 8) {
+                self.consume_value(item, rest, seen);
             }
         } else if let Some(item) = name.strip_prefix("optional ") {
-            if flag(rest) {
-                self.take(item, rest, seen);
+            if take_flag(rest) {
+                self.consume_value(item, rest, seen);
             }
         } else if let Some(count) = name.strip_suffix(" bytes") {
-            skip(rest, count.parse().expect("a count"));
+            take_bytes(rest, count.parse().expect("a count"));
         } else {
             match name {
-                "bool" => drop(flag(rest)),
-                "u8" => drop(skip(rest, 1)),
-                "u16" => drop(varint(rest, 2)),
-                "u32" | "i32" => drop(varint(rest, 4)),
-                "u64" => drop(varint(rest, 8)),
-                name => self.take_section(name, rest, seen),
+                "bool" => drop(take_flag(rest)),
+                "u8" => drop(take_bytes(rest, 1)),
+                "u16" => drop(take_varint(rest, 2)),
+                "u32" | "i32" => drop(take_varint(rest, 4)),
+                "u64" => drop(take_varint(rest, 8)),
+                name => self.consume_section(name, rest, seen),
             }
         }
     }
 
-    fn take_section(&self, name: &str, rest: &mut &[u8], seen: &mut Seen) {
+    fn consume_section(&self, name: &str, rest: &mut &[u8], seen: &mut SeenVariants) {
         let table = &self
             .sections
             .get(name)
             .unwrap_or_else(|| panic!("{name} is not on the page"))[0];
         if table[0][0] == "Field" {
             for row in table[2..].iter() {
-                self.take(&row[1], rest, seen);
+                self.consume_value(&row[1], rest, seen);
             }
             return;
         }
         let bytes_left = rest.len();
-        let number = varint(rest, 4).to_string();
+        let number = take_varint(rest, 4).to_string();
         let row = table[2..].iter().find(|row| row[0] == number);
         let row = row.unwrap_or_else(|| panic!("{name} has no variant {number}"));
         seen.insert(format!("{name} {}", row[1]), (name.to_owned(), bytes_left));
@@ -654,7 +654,7 @@ impl Page {
             .map(|field| field.trim().replace("; schema", ", schema"))
             .filter(|field| !field.is_empty())
         {
-            self.take(&field, rest, seen);
+            self.consume_value(&field, rest, seen);
         }
     }
 
@@ -676,13 +676,13 @@ impl Page {
 
 impl Fields {
     /// Where a field begins and ends.
-    fn place(&self, name: &str) -> (usize, usize) {
+    fn byte_range(&self, name: &str) -> (usize, usize) {
         let (offset, size) = self.0[name];
         (offset, offset + size)
     }
 
     fn bytes<'a>(&self, bytes: &'a [u8], name: &str) -> &'a [u8] {
-        let (start, end) = self.place(name);
+        let (start, end) = self.byte_range(name);
         &bytes[start..end]
     }
 
@@ -694,14 +694,14 @@ impl Fields {
     }
 }
 
-fn skip<'a>(left: &mut &'a [u8], count: usize) -> &'a [u8] {
+fn take_bytes<'a>(left: &mut &'a [u8], count: usize) -> &'a [u8] {
     let (taken, rest) = left.split_at(count);
     *left = rest;
     taken
 }
 
-fn flag(rest: &mut &[u8]) -> bool {
-    match skip(rest, 1) {
+fn take_flag(rest: &mut &[u8]) -> bool {
+    match take_bytes(rest, 1) {
         [0] => false,
         [1] => true,
         other => panic!("{other:?} is not a flag"),
@@ -709,8 +709,8 @@ fn flag(rest: &mut &[u8]) -> bool {
 }
 
 /// A number of at most this many bytes, in the shortest form.
-fn varint(rest: &mut &[u8], max_bytes: usize) -> u64 {
-    let first = skip(rest, 1)[0];
+fn take_varint(rest: &mut &[u8], max_bytes: usize) -> u64 {
+    let first = take_bytes(rest, 1)[0];
     let (size, min_value) = match first {
         251 => (2, 251),
         252 => (4, 1 << 16),
@@ -719,7 +719,7 @@ fn varint(rest: &mut &[u8], max_bytes: usize) -> u64 {
     };
     assert!(size <= max_bytes);
     let mut number = [0; 8];
-    number[..size].copy_from_slice(skip(rest, size));
+    number[..size].copy_from_slice(take_bytes(rest, size));
     let number = u64::from_le_bytes(number);
     assert!(min_value <= number, "{number} has a shorter form");
     number

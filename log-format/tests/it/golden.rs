@@ -19,10 +19,10 @@ use log_format::{render, verify};
 
 use crate::samples::{self, Sample};
 
-const CHANGED: &str = "differs: bytes once written must decode for ever, so a golden file is never edited. \
+const CHANGED_MESSAGE: &str = "differs: bytes once written must decode for ever, so a golden file is never edited. \
     A changed event is a new schema number (Kind::schema), with its old struct kept; \
     a changed envelope or log is a new version of it";
-const ABSENT: &str = "is missing: run `UPDATE_GOLDEN=1 cargo test -p log-format every_sample`, which \
+const ABSENT_MESSAGE: &str = "is missing: run `UPDATE_GOLDEN=1 cargo test -p log-format every_sample`, which \
     only adds files, and commit it";
 
 #[test]
@@ -33,10 +33,10 @@ fn every_sample_encodes_to_its_golden_bytes_and_text() {
     for sample in samples::all() {
         let name = &sample.name;
         let bytes =
-            fs::read(path(name, "bin")).unwrap_or_else(|_| panic!("golden/{name}.bin {ABSENT}"));
-        assert!(bytes == sample.bytes, "golden/{name}.bin {CHANGED}");
+            fs::read(path(name, "bin")).unwrap_or_else(|_| panic!("golden/{name}.bin {ABSENT_MESSAGE}"));
+        assert!(bytes == sample.bytes, "golden/{name}.bin {CHANGED_MESSAGE}");
         let text = fs::read_to_string(path(name, "txt"))
-            .unwrap_or_else(|_| panic!("golden/{name}.txt {ABSENT}"));
+            .unwrap_or_else(|_| panic!("golden/{name}.txt {ABSENT_MESSAGE}"));
         assert_eq!(
             text, sample.text,
             "golden/{name}.txt differs from what its bytes are shown as"
@@ -55,7 +55,7 @@ fn add_missing_files() {
     for (name, contents) in samples::all()
         .into_iter()
         .flat_map(files_of)
-        .chain(samples::compressed())
+        .chain(samples::compressed_chapter_files())
     {
         let path = folder().join(name);
         if !path.exists() {
@@ -75,7 +75,7 @@ fn every_kind_has_a_golden_file_of_every_schema() {
         };
         for schema in (1..=kind.schema()).filter(is_read) {
             let name = format!("{}-{schema}", kind.name());
-            assert!(path(&name, "bin").exists(), "golden/{name}.bin {ABSENT}");
+            assert!(path(&name, "bin").exists(), "golden/{name}.bin {ABSENT_MESSAGE}");
         }
     }
 }
@@ -83,7 +83,7 @@ fn every_kind_has_a_golden_file_of_every_schema() {
 #[test]
 fn every_golden_payload_decodes_whatever_its_schema() {
     let mut decoded = 0;
-    for name in names() {
+    for name in golden_names() {
         let Some((kind, schema)) = kind_and_schema(&name) else {
             let is_whole = ["envelope-1", "wal-1", "chapter-1"]
                 .iter()
@@ -110,8 +110,8 @@ fn the_golden_envelope_decodes() {
     let written = [
         ("envelope-1-fourth", samples::envelope()),
         ("envelope-1-fifth", samples::envelope()),
-        ("envelope-1-erased-third", samples::erased()),
-        ("envelope-1-erased-fourth", samples::erased()),
+        ("envelope-1-erased-third", samples::erased_envelope()),
+        ("envelope-1-erased-fourth", samples::erased_envelope()),
     ];
     for (name, expected) in written {
         let bytes = fs::read(path(name, "bin")).unwrap();
@@ -136,11 +136,11 @@ fn open_golden_log(bytes: &[u8]) {
     let file = disk.create(Path::new(samples::LOG_FILE)).expect("a file");
     file.write_at(0, bytes).expect("write the log");
     assert_eq!(
-        samples::describe(&disk),
+        samples::describe_log(&disk),
         fs::read_to_string(path("wal-1-fifth", "txt")).expect("the golden log is sound")
     );
     assert!(
-        verify::verify(&disk, Path::new(samples::DATA), &|_, _, _| false)
+        verify::verify(&disk, Path::new(samples::DATA_DIR), &|_, _, _| false)
             .expect("the golden log is sound")
             .is_sound()
     );
@@ -153,7 +153,7 @@ fn open_golden_log(bytes: &[u8]) {
             created_at: Timestamp::ZERO,
         }),
     };
-    let (wal, recovered) = Wal::open(Arc::new(disk), Path::new(samples::DATA), setup)
+    let (wal, recovered) = Wal::open(Arc::new(disk), Path::new(samples::DATA_DIR), setup)
         .expect("the golden log is sound");
     assert_eq!(recovered.ended, TailEnd::Clean);
     assert_eq!(recovered.conf_state.learners.len(), 1);
@@ -162,8 +162,8 @@ fn open_golden_log(bytes: &[u8]) {
 
 #[test]
 fn the_golden_chapter_is_read_byte_for_byte() {
-    for (name, _) in samples::compressed() {
-        assert!(folder().join(&name).exists(), "golden/{name} {ABSENT}");
+    for (name, _) in samples::compressed_chapter_files() {
+        assert!(folder().join(&name).exists(), "golden/{name} {ABSENT_MESSAGE}");
     }
     assert_eq!(
         golden_chapter("chapter-1-fourth"),
@@ -183,7 +183,7 @@ fn a_chapter_of_older_schemas_decodes() {
 
 fn golden_chapter(name: &str) -> Vec<LogEntry> {
     let disk = MemoryDisk::new();
-    let data = Path::new(samples::DATA);
+    let data = Path::new(samples::DATA_DIR);
     let seal =
         Seal::decode(&fs::read(path(&format!("{name}-seal"), "bin")).expect("a golden seal"))
             .expect("a seal");
@@ -209,7 +209,7 @@ fn path(name: &str, extension: &str) -> PathBuf {
 }
 
 /// The names of all files with bytes.
-fn names() -> Vec<String> {
+fn golden_names() -> Vec<String> {
     let files = fs::read_dir(folder()).expect("the golden folder");
     let paths = files.map(|file| file.expect("a golden file").path());
     let bytes = paths.filter(|path| path.extension().is_some_and(|extension| extension == "bin"));

@@ -35,7 +35,7 @@ struct Host {
 #[test]
 fn retired_entries_come_from_chapters_and_the_rest_from_the_log() {
     let mut host = Host::with_entries();
-    let seal = host.seal(None, 12);
+    let seal = host.build_chapter(None, 12);
     assert!(host.wal.retire(seal.last.index.next()).unwrap() > 0);
     let history = host.history();
     assert!(history.wal().first_index() > LogIndex::new(1));
@@ -78,7 +78,7 @@ fn behind_a_chapter_that_the_log_has_the_next_chapter_is_believed_and_not_the_lo
             ..*entry
         });
     }
-    let first = behind.seal(None, 8);
+    let first = behind.build_chapter(None, 8);
     let plan = ChapterPlan {
         last: LogIndex::new(20),
         ..samples::chapter::plan(Some(&first))
@@ -86,7 +86,7 @@ fn behind_a_chapter_that_the_log_has_the_next_chapter_is_believed_and_not_the_lo
     let entries = ahead.history();
     chapter::build(
         &*behind.disk,
-        data(),
+        data_dir(),
         &plan,
         entries.iter(plan.first, plan.last.next()),
     )
@@ -102,9 +102,9 @@ fn behind_a_chapter_that_the_log_has_the_next_chapter_is_believed_and_not_the_lo
 #[test]
 fn missing_entries_are_a_problem() {
     let mut host = Host::with_entries();
-    let seal = host.seal(None, 12);
+    let seal = host.build_chapter(None, 12);
     host.wal.retire(seal.last.index.next()).unwrap();
-    let file = chapter::directory_of(data(), seal.chapter).join("seal");
+    let file = chapter::directory_of(data_dir(), seal.chapter).join("seal");
     host.disk.remove(&file).unwrap();
     let report = host.verify();
     assert!(
@@ -117,15 +117,15 @@ fn missing_entries_are_a_problem() {
 #[test]
 fn a_seal_that_the_log_does_not_say_and_a_false_witness_are_problems() {
     let mut host = Host::with_entries();
-    let seal = host.seal(None, 12);
+    let seal = host.build_chapter(None, 12);
     let chapter = seal.chapter;
     let hash = seal.hash();
     let one = HostId::new(1);
-    host.record(Event::Host(HostEvent::KeyAnnounced(HostKeyAnnounced {
+    host.append_event(Event::Host(HostEvent::KeyAnnounced(HostKeyAnnounced {
         host: one,
         key: [7; 32],
     })));
-    host.record(Event::Chapter(ChapterEvent::Sealed(ChapterSealed {
+    host.append_event(Event::Chapter(ChapterEvent::Sealed(ChapterSealed {
         chapter,
         seal: hash,
     })));
@@ -134,18 +134,18 @@ fn a_seal_that_the_log_does_not_say_and_a_false_witness_are_problems() {
         host: one,
         signature,
     };
-    host.record(Event::Chapter(ChapterEvent::Witnessed(witnessed(
-        signature(&[7; 32], &hash),
+    host.append_event(Event::Chapter(ChapterEvent::Witnessed(witnessed(
+        fake_signature(&[7; 32], &hash),
     ))));
     let report = host.verify();
     assert!(report.is_sound(), "{:?}", report.problems);
     assert_eq!(report.witnessed, 1);
 
-    host.record(Event::Chapter(ChapterEvent::Witnessed(witnessed(vec![
+    host.append_event(Event::Chapter(ChapterEvent::Witnessed(witnessed(vec![
         0;
         64
     ]))));
-    host.record(Event::Chapter(ChapterEvent::Sealed(ChapterSealed {
+    host.append_event(Event::Chapter(ChapterEvent::Sealed(ChapterSealed {
         chapter,
         seal: [0; 32],
     })));
@@ -162,23 +162,23 @@ fn a_seal_that_the_log_does_not_say_and_a_false_witness_are_problems() {
 #[test]
 fn erased_events_disappear_for_open_readers_and_exhausted_readers_hold_no_file() {
     let mut host = Host::with_entries();
-    let seal = host.seal(None, 12);
+    let seal = host.build_chapter(None, 12);
     host.wal.retire(seal.last.index.next()).unwrap();
     let read = |history: &History<MemoryDisk>, from: u64, until: u64| {
         history
             .entries(LogIndex::new(from), LogIndex::new(until), u64::MAX)
             .unwrap()
     };
-    let attack = chapter::directory_of(data(), seal.chapter).join("attack.zst");
+    let attack = chapter::directory_of(data_dir(), seal.chapter).join("attack.zst");
     let length = host.disk.contents(&attack).unwrap().len() as u64;
-    let free = || host.disk.space(data()).unwrap().free;
+    let free = || host.disk.space(data_dir()).unwrap().free;
     // One reader stops in the middle of the chapter, the other at its end.
     let middle = host.history();
     let end = host.history();
     assert_eq!(read(&middle, 1, 2), host.written[..1]);
     assert_eq!(read(&end, 1, 13), host.written[..12]);
     let before = free();
-    chapter::erase(&*host.disk, data(), seal.chapter).unwrap();
+    chapter::erase(&*host.disk, data_dir(), seal.chapter).unwrap();
     let erased = read(&host.history(), 2, 13);
     assert_ne!(erased, host.written[1..12]);
     assert_eq!(read(&middle, 2, 13), erased);
@@ -188,12 +188,12 @@ fn erased_events_disappear_for_open_readers_and_exhausted_readers_hold_no_file()
 #[test]
 fn one_damaged_chapter_keeps_no_other_from_being_erased() {
     let host = Host::with_entries();
-    let one = host.seal(None, 6);
-    let two = host.seal(Some(&one), 12);
+    let one = host.build_chapter(None, 6);
+    let two = host.build_chapter(Some(&one), 12);
     let [files, attack] = [(&one, "files"), (&two, "attack.zst")]
-        .map(|(seal, name)| chapter::directory_of(data(), seal.chapter).join(name));
+        .map(|(seal, name)| chapter::directory_of(data_dir(), seal.chapter).join(name));
     assert!(host.disk.flip_bit(&files, 100));
-    let error = chapter::erase(&*host.disk, data(), two.chapter).unwrap_err();
+    let error = chapter::erase(&*host.disk, data_dir(), two.chapter).unwrap_err();
     assert!(error.is_damage(), "{error}");
     assert!(host.disk.contents(&attack).is_none());
 }
@@ -201,12 +201,12 @@ fn one_damaged_chapter_keeps_no_other_from_being_erased() {
 #[test]
 fn chapters_are_erased_as_the_log_says() {
     let mut host = Host::with_entries();
-    let one = host.seal(None, 6);
-    let two = host.seal(Some(&one), 12);
+    let one = host.build_chapter(None, 6);
+    let two = host.build_chapter(Some(&one), 12);
     let problems = host.verify().problems;
     assert!(problems.is_empty(), "{problems:?}");
     // The log has no order to erase the chapter.
-    chapter::erase(&*host.disk, data(), one.chapter).unwrap();
+    chapter::erase(&*host.disk, data_dir(), one.chapter).unwrap();
     let problems = host.verify().problems;
     assert!(
         matches!(problems[..], [Problem::ErasedUnordered { chapter }] if chapter == one.chapter),
@@ -218,13 +218,13 @@ fn chapters_are_erased_as_the_log_says() {
         last: two.last.index,
         by: Actor::System,
     };
-    host.record(Event::Chapter(ChapterEvent::Erased(cut)));
+    host.append_event(Event::Chapter(ChapterEvent::Erased(cut)));
     let problems = host.verify().problems;
     assert!(
         matches!(problems[..], [Problem::NotErased { chapter }] if chapter == two.chapter),
         "{problems:?}"
     );
-    chapter::erase(&*host.disk, data(), two.chapter).unwrap();
+    chapter::erase(&*host.disk, data_dir(), two.chapter).unwrap();
     let problems = host.verify().problems;
     assert!(problems.is_empty(), "{problems:?}");
 }
@@ -234,7 +234,7 @@ fn with_old_routine() -> (Host, Seal) {
     let mut host = Host::new();
     for number in 1..=40_u64 {
         let host_id = HostId::new(number);
-        host.record(match number {
+        host.append_event(match number {
             3 | 4 | 30 => HostKeyAnnounced {
                 host: host_id,
                 key: [7; 32],
@@ -247,15 +247,15 @@ fn with_old_routine() -> (Host, Seal) {
             .into(),
         });
     }
-    let seal = host.seal(None, 40);
+    let seal = host.build_chapter(None, 40);
     (host, seal)
 }
 
 #[test]
 fn old_routine_is_erased_on_order_alone_and_the_seal_still_verifies() {
     let (mut host, seal) = with_old_routine();
-    chapter::erase(&*host.disk, data(), seal.chapter).unwrap();
-    host.record(
+    chapter::erase(&*host.disk, data_dir(), seal.chapter).unwrap();
+    host.append_event(
         RetentionCut {
             chapter: seal.chapter,
             last: seal.last.index,
@@ -263,21 +263,21 @@ fn old_routine_is_erased_on_order_alone_and_the_seal_still_verifies() {
         }
         .into(),
     );
-    chapter::prune(&*host.disk, data(), seal.chapter).unwrap();
+    chapter::prune(&*host.disk, data_dir(), seal.chapter).unwrap();
     let problems = host.verify().problems;
     assert!(
         matches!(problems[..], [Problem::ErasedUnordered { .. }]),
         "{problems:?}"
     );
-    host.record(OldEventsExpire { by: Actor::System }.into());
+    host.append_event(OldEventsExpire { by: Actor::System }.into());
     assert!(host.verify().is_sound());
-    let entries = chapter::ChapterReader::open(&*host.disk, data(), &seal)
+    let entries = chapter::ChapterReader::open(&*host.disk, data_dir(), &seal)
         .unwrap()
         .map(Result::unwrap);
     let stays = |entry: &LogEntry| {
         !verify::decode(entry).unwrap().unwrap().events[0]
             .event
-            .is_lost()
+            .is_erased_but_needed()
     };
     assert_eq!(
         Vec::from_iter(entries.filter(stays).map(|entry| entry.index.get())),
@@ -297,11 +297,11 @@ fn a_failure_anywhere_in_erasing_old_routine_leaves_a_sound_chapter() {
             after,
             kind: ErrorKind::Other,
         });
-        chapter::prune(&*host.disk, data(), seal.chapter).unwrap_err();
-        chapter::verify(&*host.disk, data(), &seal).unwrap();
-        chapter::prune(&*host.disk, data(), seal.chapter).unwrap();
+        chapter::prune(&*host.disk, data_dir(), seal.chapter).unwrap_err();
+        chapter::verify(&*host.disk, data_dir(), &seal).unwrap();
+        chapter::prune(&*host.disk, data_dir(), seal.chapter).unwrap();
         assert_eq!(
-            chapter::verify(&*host.disk, data(), &seal).unwrap().erased,
+            chapter::verify(&*host.disk, data_dir(), &seal).unwrap().erased,
             37,
             "{operation:?} {after}"
         );
@@ -315,7 +315,7 @@ fn a_contact_expires_from_level_17_on_and_only_its_length_stays() {
         ..CustomerDescribed::default()
     };
     let stored = |level| {
-        let events = Recorded::all(
+        let events = Recorded::from_events(
             vec![described.clone().into()],
             Level::new(level),
             Timestamp::ZERO,
@@ -370,22 +370,22 @@ fn no_changed_or_cut_file_passes_for_another_saved_state() {
     };
     state::write(
         &disk,
-        data(),
+        data_dir(),
         &header,
         frames.iter().chain([&attacks]).cloned().map(Ok),
     )
     .unwrap();
-    state::install(&disk, data(), name).unwrap();
-    let bytes = disk.contents(&name.path(data())).unwrap();
+    state::install(&disk, data_dir(), name).unwrap();
+    let bytes = disk.contents(&name.path(data_dir())).unwrap();
     let read = |bytes: &[u8]| {
-        state::stage(&disk, data())
+        state::create_staged(&disk, data_dir())
             .unwrap()
             .write_at(0, bytes)
             .unwrap();
-        let mut reader = Reader::staged(&disk, data(), name).ok()?;
+        let mut reader = Reader::open_staged(&disk, data_dir(), name).ok()?;
         Some((
-            reader.hashed().ok()?,
-            reader.frame().ok()?,
+            reader.read_hashed_frames().ok()?,
+            reader.read_frame().ok()?,
             reader.finish().ok()?,
         ))
     };
@@ -402,7 +402,7 @@ fn no_changed_or_cut_file_passes_for_another_saved_state() {
 #[test]
 fn a_problem_that_disappears_on_the_second_look_is_no_damage() {
     let host = Host::with_entries();
-    host.seal(None, 4);
+    host.build_chapter(None, 4);
     // Simulates a running host: one operation fails once.
     for operation in [Operation::Open, Operation::Read] {
         for after in 0..30 {
@@ -433,7 +433,7 @@ impl Host {
                 created_at: Timestamp::ZERO,
             }),
         };
-        let wal = Wal::create(Arc::clone(&disk), data(), setup, members()).unwrap();
+        let wal = Wal::create(Arc::clone(&disk), data_dir(), setup, members()).unwrap();
         Self {
             disk,
             wal,
@@ -475,7 +475,7 @@ impl Host {
         self.written.push(entry);
     }
 
-    fn record(&mut self, event: Event) {
+    fn append_event(&mut self, event: Event) {
         let mut envelope = samples::envelope();
         let salt = Salt::default();
         envelope.events = vec![Recorded {
@@ -494,10 +494,10 @@ impl Host {
     }
 
     fn history(&self) -> History<MemoryDisk> {
-        History::new(Arc::clone(&self.disk), data(), self.wal.reader())
+        History::new(Arc::clone(&self.disk), data_dir(), self.wal.reader())
     }
 
-    fn seal(&self, before: Option<&Seal>, last: u64) -> Seal {
+    fn build_chapter(&self, before: Option<&Seal>, last: u64) -> Seal {
         let plan = ChapterPlan {
             last: LogIndex::new(last),
             ..samples::chapter::plan(before)
@@ -505,7 +505,7 @@ impl Host {
         let entries = self.history();
         chapter::build(
             &*self.disk,
-            data(),
+            data_dir(),
             &plan,
             entries.iter(plan.first, plan.last.next()),
         )
@@ -513,13 +513,13 @@ impl Host {
     }
 
     fn verify(&self) -> verify::Report {
-        let check = |key: &[u8; 32], seal: &[u8; 32], signed: &[u8]| signature(key, seal) == signed;
-        verify::verify(&*self.disk, data(), &check).unwrap()
+        let check = |key: &[u8; 32], seal: &[u8; 32], signed: &[u8]| fake_signature(key, seal) == signed;
+        verify::verify(&*self.disk, data_dir(), &check).unwrap()
     }
 }
 
 /// A fake signature: signing is not tested here.
-fn signature(key: &[u8; 32], seal: &[u8; 32]) -> Vec<u8> {
+fn fake_signature(key: &[u8; 32], seal: &[u8; 32]) -> Vec<u8> {
     [*key, *seal].concat()
 }
 
@@ -547,6 +547,6 @@ fn members() -> ConfState {
     ConfState::new([1, 2, 3].map(HostId::new), [])
 }
 
-fn data() -> &'static Path {
-    Path::new(samples::DATA)
+fn data_dir() -> &'static Path {
+    Path::new(samples::DATA_DIR)
 }

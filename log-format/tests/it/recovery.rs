@@ -57,7 +57,7 @@ proptest! {
         disk.crash(seed);
 
         let (mut wal, recovered) = open(&disk, blocks).expect("a power cut is not damage");
-        let found = found(&wal, &recovered);
+        let found = recovered_model(&wal, &recovered);
         if appended {
             prop_assert_eq!(&found, &after);
         } else if found != before {
@@ -70,7 +70,7 @@ proptest! {
         disk.crash(seed ^ 1);
         let (wal, recovered) = open(&disk, blocks).expect("a power cut is not damage");
         prop_assert_eq!(recovered.ended, TailEnd::Clean);
-        prop_assert_eq!(self::found(&wal, &recovered), model);
+        prop_assert_eq!(self::recovered_model(&wal, &recovered), model);
     }
 
     #[test]
@@ -93,7 +93,7 @@ proptest! {
             Err(RecoverError::Missing { .. }) if !made => create(&disk, blocks).expect("create the log"),
             Err(error) => panic!("{error}"),
         };
-        let mut model = empty();
+        let mut model = empty_model();
         for step in &steps {
             prop_assert!(append(&mut wal, &mut model, step));
         }
@@ -106,7 +106,7 @@ proptest! {
         drop(open(&disk, blocks));
         disk.crash(seed);
         let (wal, recovered) = open(&disk, blocks).expect("a power cut is not damage");
-        let found = found(&wal, &recovered);
+        let found = recovered_model(&wal, &recovered);
         prop_assert!(found == model || (!is_whole && found == torn));
     }
 
@@ -120,7 +120,7 @@ proptest! {
     ) {
         let disk = Arc::new(MemoryDisk::new());
         let mut wal = create(&disk, blocks).expect("create the log");
-        let mut model = empty();
+        let mut model = empty_model();
         for step in &steps {
             prop_assert!(append(&mut wal, &mut model, step));
             let below = LogIndex::new(model.hard_state.commit.get().saturating_sub(margin));
@@ -231,7 +231,7 @@ fn check_damaged(disk: &Arc<MemoryDisk>, blocks: u64, model: &Model) -> Result<(
         .map(|path| disk.contents(path))
         .collect();
     match open(disk, blocks) {
-        Ok((wal, recovered)) => prop_assert_eq!(&found(&wal, &recovered), model),
+        Ok((wal, recovered)) => prop_assert_eq!(&recovered_model(&wal, &recovered), model),
         Err(RecoverError::Corrupt(_) | RecoverError::Suspect(_)) => {
             let after: Vec<_> = log_files(disk)
                 .iter()
@@ -261,7 +261,7 @@ fn step() -> impl Strategy<Value = Step> {
     )
 }
 
-fn empty() -> Model {
+fn empty_model() -> Model {
     Model {
         entries: Vec::new(),
         hard_state: HardState::default(),
@@ -277,7 +277,7 @@ fn members(learner: u64) -> ConfState {
 fn log_with_steps(steps: &[Step], blocks: u64) -> (Arc<MemoryDisk>, Wal<MemoryDisk>, Model) {
     let disk = Arc::new(MemoryDisk::new());
     let mut wal = create(&disk, blocks).expect("create the log");
-    let mut model = empty();
+    let mut model = empty_model();
     for step in steps {
         assert!(append(&mut wal, &mut model, step));
     }
@@ -383,7 +383,7 @@ fn entry(index: u64, term: Term, length: usize, zeros: usize) -> LogEntry {
     }
 }
 
-fn found(wal: &Wal<MemoryDisk>, recovered: &Recovered) -> Model {
+fn recovered_model(wal: &Wal<MemoryDisk>, recovered: &Recovered) -> Model {
     let reader = wal.reader();
     let until = reader.last().index.next();
     let entries = reader

@@ -70,11 +70,11 @@ fn several_damaged_batches_and_headers_are_repaired_one_after_another() {
     }
     let mut repairs = 0;
     while let Some(order) = log.find() {
-        log.apply(&order).expect("repair the log");
+        log.repair_from_peer(&order).expect("repair the log");
         repairs += 1;
     }
     assert!(log.files.len() * 2 <= repairs, "{repairs} repairs");
-    log.check_whole();
+    log.assert_fully_restored();
 }
 
 #[test]
@@ -94,7 +94,7 @@ fn members_are_repaired_from_a_list_that_is_handed_in() {
         (None, Members::Possible, 1)
     );
     let apply = |members: &[ConfState]| {
-        repair::apply(&*log.disk, data(), &identity(), &order, &[], members)
+        repair::apply(&*log.disk, data_dir(), &identity(), &order, &[], members)
     };
     assert!(matches!(apply(&[]), Err(RepairError::NotReproduced { .. })));
     assert!(matches!(
@@ -102,7 +102,7 @@ fn members_are_repaired_from_a_list_that_is_handed_in() {
         Err(RepairError::NotReproduced { .. })
     ));
     apply(&[members(8), members(9)]).expect("repair the log");
-    log.check_whole();
+    log.assert_fully_restored();
 }
 
 #[test]
@@ -117,7 +117,7 @@ fn other_entries_are_refused_and_nothing_is_written() {
         .entries(LogIndex::new(3), LogIndex::new(4), u64::MAX)
         .expect("the peer's entries");
     let apply = |order: &RepairRequest, entries: &[LogEntry]| {
-        repair::apply(&*log.disk, data(), &identity(), order, entries, &[])
+        repair::apply(&*log.disk, data_dir(), &identity(), order, entries, &[])
     };
     let mut other = good.clone();
     other[0].data[5] ^= 1;
@@ -144,7 +144,7 @@ fn other_entries_are_refused_and_nothing_is_written() {
         apply(&order, &good),
         Err(RepairError::Stale { .. })
     ));
-    log.check_whole();
+    log.assert_fully_restored();
 }
 
 #[test]
@@ -153,7 +153,7 @@ fn an_unproven_repair_is_refused_with_a_reason() {
     // Of a header sector nothing is left, and later batches show that it was there.
     let (file, at) = log.find_batch(|bytes| bytes[48..56] == 3_u64.to_le_bytes());
     log.disk.overwrite(&file, at, &[0; 512]);
-    let refused = repair::find(&*log.disk, data(), &identity())
+    let refused = repair::next_repair(&*log.disk, data_dir(), &identity())
         .expect_err("no order")
         .to_string();
     assert!(
@@ -166,7 +166,7 @@ fn an_unproven_repair_is_refused_with_a_reason() {
     let log = Log::new();
     log.disk.overwrite(&log.files[0], 90, &[0xaa, 0xbb]);
     assert!(matches!(
-        repair::find(&*log.disk, data(), &identity()),
+        repair::next_repair(&*log.disk, data_dir(), &identity()),
         Err(RecoverError::Corrupt(_))
     ));
     // A later file's header is known from the files before it, except when it was made.
@@ -174,8 +174,8 @@ fn an_unproven_repair_is_refused_with_a_reason() {
     log.disk.overwrite(&log.files[1], 0, &[0xaa; 96]);
     let order = log.find().expect("an order");
     assert_eq!(order.need, RepairInput::Nothing);
-    log.apply(&order).expect("repair the log");
-    log.check_whole();
+    log.repair_from_peer(&order).expect("repair the log");
+    log.assert_fully_restored();
 }
 
 #[test]
@@ -185,11 +185,11 @@ fn a_log_of_another_host_is_not_repaired() {
         host: HostId::new(9),
         ..identity()
     };
-    let found = repair::find(&*log.disk, data(), &other);
+    let found = repair::next_repair(&*log.disk, data_dir(), &other);
     assert!(matches!(found, Err(RecoverError::WrongIdentity { .. })));
     log.disk.flip_bit(&log.files[0], 8 * 60);
     assert!(matches!(
-        repair::find(&*log.disk, data(), &other),
+        repair::next_repair(&*log.disk, data_dir(), &other),
         Err(RecoverError::Corrupt(_))
     ));
 }
@@ -200,7 +200,7 @@ fn a_damaged_tail_is_cut_off_on_order_and_kept_beside() {
     let (file, at) = log.find_batch(|bytes| bytes[48..56] == 3_u64.to_le_bytes());
     log.disk.flip_bit(&file, (at + 300) * 8);
     let before = log.disk.contents(&file).expect("a log file");
-    let loss = repair::accept_tail_loss(&*log.disk, data(), &identity()).expect("cut the log");
+    let loss = repair::accept_tail_loss(&*log.disk, data_dir(), &identity()).expect("cut the log");
     assert_eq!(
         (loss.last.index, loss.commit),
         (LogIndex::new(2), LogIndex::new(2))
@@ -230,12 +230,12 @@ fn a_damaged_tail_is_cut_off_on_order_and_kept_beside() {
     );
     // The copy stays until all entries that it names are erased.
     let is_there = |copy: &PathBuf| log.disk.contents(copy).is_some();
-    wal.leave_behind(LogIndex::new(2)).expect("leave behind");
+    wal.start_new_file_after(LogIndex::new(2)).expect("leave behind");
     assert!(is_there(cut));
-    wal.leave_behind(loss.lost_upto).expect("leave behind");
+    wal.start_new_file_after(loss.lost_upto).expect("leave behind");
     assert!(!loss.copies.iter().any(is_there));
     drop(wal);
-    let again = repair::accept_tail_loss(&*log.disk, data(), &identity());
+    let again = repair::accept_tail_loss(&*log.disk, data_dir(), &identity());
     assert!(matches!(again, Err(RepairError::Sound)));
 }
 
@@ -248,15 +248,15 @@ fn a_power_cut_while_a_tail_is_cut_off_leaves_the_damage_or_the_truncated_log() 
         for seed in 0..6 {
             let disk = Arc::new(log.disk.fork());
             disk.fail_after_changes(changes);
-            let is_done = repair::accept_tail_loss(&*disk, data(), &identity()).is_ok();
+            let is_done = repair::accept_tail_loss(&*disk, data_dir(), &identity()).is_ok();
             disk.crash(seed);
             if !is_done {
-                match repair::accept_tail_loss(&*disk, data(), &identity()) {
+                match repair::accept_tail_loss(&*disk, data_dir(), &identity()) {
                     Ok(_) | Err(RepairError::Sound) => {}
                     Err(error) => panic!("{changes} changes, seed {seed}: {error}"),
                 }
             }
-            let (_, recovered) = Wal::open(disk, data(), setup()).expect("open the log");
+            let (_, recovered) = Wal::open(disk, data_dir(), setup()).expect("open the log");
             assert_eq!(
                 recovered.last.index,
                 LogIndex::new(2),
@@ -280,13 +280,13 @@ fn a_power_cut_during_a_repair_leaves_a_log_that_can_be_repaired() {
         };
         let order = log.find().expect("an order");
         log.disk.fail_after_changes(1);
-        log.apply(&order).expect_err("no power");
+        log.repair_from_peer(&order).expect_err("no power");
         log.disk.crash(seed);
         log.disk = Arc::new(log.disk.fork());
         while let Some(order) = log.find() {
-            log.apply(&order).expect("repair the log");
+            log.repair_from_peer(&order).expect("repair the log");
         }
-        log.check_whole();
+        log.assert_fully_restored();
     }
 }
 
@@ -309,7 +309,7 @@ impl Log {
     fn new() -> Self {
         let disk = Arc::new(MemoryDisk::new());
         let mut wal =
-            Wal::create(Arc::clone(&disk), data(), setup(), members(7)).expect("create the log");
+            Wal::create(Arc::clone(&disk), data_dir(), setup(), members(7)).expect("create the log");
         write(&mut wal, 1, &[1, 2], Some(&members(7)), 0);
         write(&mut wal, 1, &[], None, 2); // Nothing but a commit index.
         write(&mut wal, 2, &[], Some(&members(9)), 2); // Nothing but members, which no file begins with.
@@ -320,7 +320,7 @@ impl Log {
         write(&mut wal, 3, &[11, 12], None, 10);
         write(&mut wal, 3, &[], None, 12);
         drop(wal);
-        let (wal, _) = Wal::open(Arc::clone(&disk), data(), setup()).expect("open the log");
+        let (wal, _) = Wal::open(Arc::clone(&disk), data_dir(), setup()).expect("open the log");
         drop(wal);
         let names = disk.list(Path::new("/data/wal")).expect("list the log");
         let files: Vec<PathBuf> = names
@@ -349,17 +349,17 @@ impl Log {
             assert!(self.disk.flip_bit(file, byte * 8 + bit));
         }
         let mut repairs = 0;
-        while let Some(order) = repair::find(&*self.disk, data(), &identity())
+        while let Some(order) = repair::next_repair(&*self.disk, data_dir(), &identity())
             .unwrap_or_else(|error| panic!("{case}: {error}"))
         {
             assert!(self.open().is_err(), "{case}: opened unrepaired");
-            self.apply(&order)
+            self.repair_from_peer(&order)
                 .unwrap_or_else(|error| panic!("{case}: {error}"));
             repairs += 1;
             assert!(repairs < 3, "{case}: no end of repairs");
         }
         let report =
-            verify::verify(&*self.disk, data(), &|_, _, _| false).expect("look at the log");
+            verify::verify(&*self.disk, data_dir(), &|_, _, _| false).expect("look at the log");
         let (wal, recovered) = self
             .open()
             .unwrap_or_else(|error| panic!("{case}: {error}"));
@@ -377,16 +377,16 @@ impl Log {
             other => panic!("{case}: {other:?}"),
         };
         drop(wal);
-        self.check_bytes(&case);
+        self.assert_same_bytes(&case);
         outcome
     }
 
     fn find(&self) -> Option<RepairRequest> {
-        repair::find(&*self.disk, data(), &identity()).expect("an order or none")
+        repair::next_repair(&*self.disk, data_dir(), &identity()).expect("an order or none")
     }
 
     /// Repairs with what the peer has.
-    fn apply(&self, order: &RepairRequest) -> Result<(), RepairError> {
+    fn repair_from_peer(&self, order: &RepairRequest) -> Result<(), RepairError> {
         let entries = match order.need {
             RepairInput::Records(need) => need.entries.map_or(Vec::new(), |(first, last)| {
                 self.peer
@@ -397,7 +397,7 @@ impl Log {
         };
         repair::apply(
             &*self.disk,
-            data(),
+            data_dir(),
             &identity(),
             order,
             &entries,
@@ -406,10 +406,10 @@ impl Log {
     }
 
     fn open(&self) -> Result<(Wal<MemoryDisk>, Recovered), RecoverError> {
-        Wal::open(Arc::clone(&self.disk), data(), setup())
+        Wal::open(Arc::clone(&self.disk), data_dir(), setup())
     }
 
-    fn check_bytes(&self, case: &str) {
+    fn assert_same_bytes(&self, case: &str) {
         for (file, expected) in self.files.iter().zip(&self.contents) {
             assert!(
                 self.disk.contents(file).as_ref() == Some(expected),
@@ -419,9 +419,9 @@ impl Log {
         }
     }
 
-    fn check_whole(&self) {
+    fn assert_fully_restored(&self) {
         let (wal, recovered) = self.open().expect("open the log");
-        self.check_bytes("after repair");
+        self.assert_same_bytes("after repair");
         assert_eq!(
             (recovered.ended, recovered.last.index),
             (TailEnd::Clean, LogIndex::new(LAST))
@@ -450,7 +450,7 @@ impl Log {
 /// The same entries in other batches, as another host has them.
 fn peer() -> WalReader<MemoryDisk> {
     let disk = Arc::new(MemoryDisk::new());
-    let mut wal = Wal::create(disk, data(), setup(), members(7)).expect("create the log");
+    let mut wal = Wal::create(disk, data_dir(), setup(), members(7)).expect("create the log");
     for index in 1..=LAST {
         write(&mut wal, entry(index).term.get(), &[index], None, index - 1);
     }
@@ -519,7 +519,7 @@ fn members(learner: u64) -> ConfState {
     ConfState::new([1, 2, 3].map(HostId::new), [HostId::new(learner)])
 }
 
-fn data() -> &'static Path {
+fn data_dir() -> &'static Path {
     Path::new(DATA)
 }
 

@@ -16,21 +16,21 @@ use log_format::time::Timestamp;
 use log_format::wal::{FileStamp, WalIdentity};
 use proptest::prelude::*;
 
-const DATA: &str = "/data";
+const DATA_DIR: &str = "/data";
 const BLOCK: u64 = 4_096;
 const OPTIONS: SpoolOptions = SpoolOptions {
     file_bytes: 4 * BLOCK,
     bound_bytes: 400 * BLOCK,
 };
 /// A spool that is soon full.
-const SMALL: SpoolOptions = SpoolOptions {
+const SMALL_OPTIONS: SpoolOptions = SpoolOptions {
     bound_bytes: 24 * BLOCK,
     ..OPTIONS
 };
 
 #[test]
 fn spooled_records_come_back_in_order_after_a_power_cut() {
-    let (disk, mut spool) = fresh();
+    let (disk, mut spool) = empty_spool();
     let records: Vec<_> = (1..=9)
         .map(|sequence| record(sequence, 900, sequence % 3 == 0))
         .collect();
@@ -63,7 +63,7 @@ fn spooled_records_come_back_in_order_after_a_power_cut() {
 
 #[test]
 fn a_group_costs_one_sync() {
-    let (disk, mut spool) = fresh();
+    let (disk, mut spool) = empty_spool();
     spool.append(&[record(1, 10, true)]).unwrap();
     let syncs = disk.syncs();
     let writes = disk.writes();
@@ -76,7 +76,7 @@ fn a_group_costs_one_sync() {
 
 #[test]
 fn acknowledged_files_are_deleted_while_readers_keep_them() {
-    let (disk, mut spool) = fresh();
+    let (disk, mut spool) = empty_spool();
     for sequence in 1..=6 {
         spool.append(&[record(sequence, 5_000, false)]).unwrap();
     }
@@ -100,7 +100,7 @@ fn acknowledged_files_are_deleted_while_readers_keep_them() {
 
 #[test]
 fn a_full_spool_drops_the_oldest_observations_and_never_an_action() {
-    let (disk, mut spool) = fresh_with(SMALL);
+    let (disk, mut spool) = empty_spool_with(SMALL_OPTIONS);
     let mut dropped = Vec::new();
     for sequence in 1..=30 {
         dropped.extend(
@@ -108,7 +108,7 @@ fn a_full_spool_drops_the_oldest_observations_and_never_an_action() {
                 .append(&[record(sequence, 3_000, sequence % 4 == 1)])
                 .unwrap(),
         );
-        assert!(spool.bytes() <= SMALL.bound_bytes);
+        assert!(spool.bytes() <= SMALL_OPTIONS.bound_bytes);
     }
     let dropped_count: u64 = dropped.iter().map(|dropped| dropped.count.unwrap()).sum();
     let found = items(&spool, 1);
@@ -123,7 +123,7 @@ fn a_full_spool_drops_the_oldest_observations_and_never_an_action() {
     check_gaps(&found, 1, 30);
     drop(spool);
     disk.crash(3);
-    assert_eq!(items(&open_with(&disk, SMALL).0, 1), found);
+    assert_eq!(items(&open_with(&disk, SMALL_OPTIONS).0, 1), found);
 }
 
 #[test]
@@ -135,7 +135,7 @@ fn a_full_spool_reports_dropped_observations_after_any_power_cut() {
     };
     let mut is_over = false;
     for changes in 0_u64.. {
-        let (disk, mut spool) = fresh_with(options);
+        let (disk, mut spool) = empty_spool_with(options);
         // Two files of actions, and one whose last records are observations.
         spool.append(&[record(1, 9_000, true)]).unwrap();
         spool.append(&[record(2, 9_000, true)]).unwrap();
@@ -165,7 +165,7 @@ fn a_full_spool_reports_dropped_observations_after_any_power_cut() {
 
 #[test]
 fn actions_alone_may_fill_a_spool_and_then_nothing_is_written() {
-    let (disk, mut spool) = fresh_with(SMALL);
+    let (disk, mut spool) = empty_spool_with(SMALL_OPTIONS);
     let mut sequence = 0;
     let error = loop {
         sequence += 1;
@@ -184,14 +184,14 @@ fn actions_alone_may_fill_a_spool_and_then_nothing_is_written() {
     spool.append(&[record(sequence, 5_000, true)]).unwrap();
     drop(spool);
     assert_eq!(
-        kept_sequences(&items(&open_with(&disk, SMALL).0, 2)),
+        kept_sequences(&items(&open_with(&disk, SMALL_OPTIONS).0, 2)),
         (2..=sequence).collect::<Vec<_>>()
     );
 }
 
 #[test]
 fn invalid_records_are_refused_before_anything_is_written() {
-    let (disk, mut spool) = fresh();
+    let (disk, mut spool) = empty_spool();
     spool.append(&[record(5, 10, false)]).unwrap();
     let writes = disk.writes();
     let order = spool.append(&[record(5, 10, false)]).unwrap_err();
@@ -210,21 +210,21 @@ fn invalid_records_are_refused_before_anything_is_written() {
     };
     let opened = Spool::open(
         Arc::clone(&disk),
-        Path::new(DATA),
+        Path::new(DATA_DIR),
         SpoolSetup { options, ..setup() },
     );
     assert!(matches!(opened, Err(SpoolError::Options(_))));
     let mut other = setup();
     other.identity.host = HostId::new(9);
     assert!(matches!(
-        Spool::open(disk, Path::new(DATA), other),
+        Spool::open(disk, Path::new(DATA_DIR), other),
         Err(SpoolError::WrongIdentity { .. })
     ));
 }
 
 #[test]
 fn a_failed_write_poisons_and_a_full_disk_does_not() {
-    let (disk, mut spool) = fresh();
+    let (disk, mut spool) = empty_spool();
     spool.append(&[record(1, 10_000, false)]).unwrap();
     disk.inject(Fault {
         operation: Operation::Create,
@@ -257,15 +257,15 @@ fn a_failed_write_poisons_and_a_full_disk_does_not() {
 
 #[test]
 fn a_full_disk_costs_neither_the_log_its_reserve_nor_the_spool_a_record() {
-    let (disk, mut spool) = fresh_with(SMALL);
+    let (disk, mut spool) = empty_spool_with(SMALL_OPTIONS);
     let reserve = disk
         .create(Path::new("/data/reserve"))
         .expect("make the reserve");
     reserve.write_at(0, &[1; 4_096]).expect("write the reserve");
-    disk.sync_dir(Path::new(DATA)).expect("sync the directory");
+    disk.sync_dir(Path::new(DATA_DIR)).expect("sync the directory");
     // At its bound, with actions that must be rewritten, and no byte left on the disk.
     let mut next = 1;
-    while spool.bytes() < SMALL.bound_bytes {
+    while spool.bytes() < SMALL_OPTIONS.bound_bytes {
         spool.append(&[record(next, 3_000, next % 3 == 0)]).unwrap();
         next += 1;
     }
@@ -286,7 +286,7 @@ fn a_full_disk_costs_neither_the_log_its_reserve_nor_the_spool_a_record() {
     assert_eq!(kept_sequences(&items(&spool, 1)), before);
     assert!(disk.contents(Path::new("/data/reserve")).is_some());
     drop(spool);
-    let (mut spool, found) = open_with(&disk, SMALL);
+    let (mut spool, found) = open_with(&disk, SMALL_OPTIONS);
     assert_eq!(found.damage, []);
     assert!(matches!(
         spool.append(&[record(1_000, 3_000, true)]),
@@ -304,10 +304,10 @@ fn on_a_disk_that_is_low_no_file_is_begun_and_none_is_kept_for_later() {
         low_percent: 0,
     };
     let disk = Arc::new(MemoryDisk::with_capacity(1 << 30));
-    disk.create_dir(Path::new(DATA)).unwrap();
+    disk.create_dir(Path::new(DATA_DIR)).unwrap();
     let (mut spool, _) = Spool::open(
         Arc::clone(&disk),
-        Path::new(DATA),
+        Path::new(DATA_DIR),
         SpoolSetup { limits, ..setup() },
     )
     .unwrap();
@@ -317,7 +317,7 @@ fn on_a_disk_that_is_low_no_file_is_begun_and_none_is_kept_for_later() {
     spool.acknowledge(OriginSequence::new(2)).unwrap();
     disk.set_capacity(108 * BLOCK - 1);
     let used = || {
-        disk.space(Path::new(DATA))
+        disk.space(Path::new(DATA_DIR))
             .map(|space| space.total - space.free)
             .unwrap()
     };
@@ -340,7 +340,7 @@ fn on_a_disk_that_is_low_no_file_is_begun_and_none_is_kept_for_later() {
 
 #[test]
 fn opening_the_spool_makes_a_batch_durable_whose_sync_failed() {
-    let (disk, mut spool) = fresh();
+    let (disk, mut spool) = empty_spool();
     spool.append(&[record(1, 1_000, true)]).unwrap();
     disk.inject(Fault {
         operation: Operation::SyncData,
@@ -361,7 +361,7 @@ fn opening_the_spool_makes_a_batch_durable_whose_sync_failed() {
 
 #[test]
 fn a_header_that_cannot_be_read_is_read_by_a_later_start_until_its_loss_is_known() {
-    let (disk, mut spool) = fresh();
+    let (disk, mut spool) = empty_spool();
     for sequence in 1..=3 {
         spool.append(&[record(sequence, 5_000, true)]).unwrap();
     }
@@ -402,7 +402,7 @@ fn a_loss_is_reported_even_after_an_earlier_loss_of_unknown_size() {
             given_upto: OriginSequence::new(number(start, 0)),
             ..setup()
         };
-        Spool::open(Arc::clone(disk), Path::new(DATA), setup)
+        Spool::open(Arc::clone(disk), Path::new(DATA_DIR), setup)
             .unwrap()
             .0
     };
@@ -410,7 +410,7 @@ fn a_loss_is_reported_even_after_an_earlier_loss_of_unknown_size() {
         assert!(disk.inject_defect(&files(disk)[file], sector, defect));
     };
     let disk = Arc::new(MemoryDisk::new());
-    disk.create_dir(Path::new(DATA)).unwrap();
+    disk.create_dir(Path::new(DATA_DIR)).unwrap();
     start(&disk, 1)
         .append(&[record(number(1, 1), 10, true)])
         .unwrap();
@@ -445,7 +445,7 @@ fn a_loss_is_reported_even_after_an_earlier_loss_of_unknown_size() {
 fn a_lost_batch_is_reported_even_if_the_next_header_is_damaged_too() {
     // A bit of its magic, nonce, number, checksum.
     for byte in [1, 10, 17, 77] {
-        let (disk, mut spool) = fresh();
+        let (disk, mut spool) = empty_spool();
         for sequence in 1..=3 {
             spool.append(&[record(sequence, 10, true)]).unwrap();
         }
@@ -464,7 +464,7 @@ fn a_lost_batch_is_reported_even_if_the_next_header_is_damaged_too() {
 
 #[test]
 fn files_of_a_newer_version_are_refused_and_kept() {
-    let (disk, mut spool) = fresh();
+    let (disk, mut spool) = empty_spool();
     spool.append(&[record(1, 10, true)]).unwrap();
     drop(spool);
     let file = &files(&disk)[0];
@@ -476,7 +476,7 @@ fn files_of_a_newer_version_are_refused_and_kept() {
     let crc = crc32c::crc32c(&newer[..end]);
     newer[end..end + 4].copy_from_slice(&crc.to_le_bytes());
     disk.overwrite(file, 0, &newer);
-    let opened = Spool::open(Arc::clone(&disk), Path::new(DATA), setup());
+    let opened = Spool::open(Arc::clone(&disk), Path::new(DATA_DIR), setup());
     assert!(
         matches!(opened, Err(SpoolError::Version { .. })),
         "{:?}",
@@ -487,7 +487,7 @@ fn files_of_a_newer_version_are_refused_and_kept() {
 
 #[test]
 fn every_damaged_byte_costs_only_the_records_it_touches_and_says_so() {
-    let (disk, mut spool) = fresh();
+    let (disk, mut spool) = empty_spool();
     for group in 0..6 {
         let records: Vec<_> = (1..=4)
             .map(|n| record(group * 4 + n, 700, n == 2))
@@ -548,12 +548,12 @@ fn every_damaged_byte_costs_only_the_records_it_touches_and_says_so() {
 proptest! {
     #[test]
     fn a_power_cut_loses_nothing_that_was_spooled(
-        groups in prop::collection::vec(group(), 1..10),
-        in_flight in group(),
+        groups in prop::collection::vec(group_strategy(), 1..10),
+        in_flight in group_strategy(),
         changes in 0_u64..40,
         seed: u64,
     ) {
-        let (disk, mut spool) = fresh_with(SMALL);
+        let (disk, mut spool) = empty_spool_with(SMALL_OPTIONS);
         let mut next = 1;
         for group in &groups {
             append(&mut spool, group, &mut next)?;
@@ -561,12 +561,12 @@ proptest! {
         let acknowledged = spool.last().get();
         let before = items(&spool, 1);
         disk.fail_after_changes(changes);
-        let last = numbered(&in_flight, &mut next);
+        let last = numbered_records(&in_flight, &mut next);
         let is_done = spool.append(&last).is_ok();
         drop(spool);
         disk.crash(seed);
 
-        let (mut spool, found) = open_with(&disk, SMALL);
+        let (mut spool, found) = open_with(&disk, SMALL_OPTIONS);
         prop_assert_eq!(found.damage, []);
         let reached = spool.last().get();
         prop_assert!(acknowledged <= reached && reached < next);
@@ -574,7 +574,7 @@ proptest! {
         let after = items(&spool, 1);
         check_records(&after);
         check_gaps(&after, 1, reached + 1);
-        prop_assert!(actions(&after).starts_with(&actions(&before)));
+        prop_assert!(action_sequences(&after).starts_with(&action_sequences(&before)));
         // What is missing besides was dropped from the oldest end on, and its number is known
         // unless it is the very oldest.
         let gaps = gaps(&after);
@@ -590,21 +590,21 @@ proptest! {
         spool.append(std::slice::from_ref(&more)).expect("append");
         drop(spool);
         disk.crash(seed ^ 1);
-        let (spool, _) = open_with(&disk, SMALL);
+        let (spool, _) = open_with(&disk, SMALL_OPTIONS);
         prop_assert_eq!(items(&spool, reached + 1), [SpoolItem::Record(more)]);
     }
 
     #[test]
     fn a_power_cut_while_files_are_forgotten_brings_back_acknowledged_records_at_most(
-        groups in prop::collection::vec(group(), 4..10),
+        groups in prop::collection::vec(group_strategy(), 4..10),
         share in 0_u64..100,
         changes in 0_u64..12,
         seed: u64,
     ) {
-        let (disk, mut spool) = fresh();
+        let (disk, mut spool) = empty_spool();
         let mut next = 1;
         for group in &groups {
-            spool.append(&numbered(group, &mut next)).expect("append");
+            spool.append(&numbered_records(group, &mut next)).expect("append");
         }
         let upto = (next - 1) * share / 100;
         let expected = items(&spool, upto + 1);
@@ -625,7 +625,7 @@ fn append(
     group: &[(usize, bool)],
     next: &mut u64,
 ) -> Result<(), TestCaseError> {
-    match spool.append(&numbered(group, next)) {
+    match spool.append(&numbered_records(group, next)) {
         Ok(_) => {}
         Err(SpoolError::Full { .. }) => *next = spool.last().get() + 1,
         Err(error) => prop_assert!(false, "{}", error),
@@ -633,7 +633,7 @@ fn append(
     Ok(())
 }
 
-fn actions(items: &[SpoolItem]) -> Vec<u64> {
+fn action_sequences(items: &[SpoolItem]) -> Vec<u64> {
     let is_action = |record: &&SpoolRecord| record.priority == Priority::Action;
     records(items)
         .into_iter()
@@ -643,12 +643,12 @@ fn actions(items: &[SpoolItem]) -> Vec<u64> {
 }
 
 /// Lengths of records, and whether each is an action.
-fn group() -> impl Strategy<Value = Vec<(usize, bool)>> {
+fn group_strategy() -> impl Strategy<Value = Vec<(usize, bool)>> {
     let length = prop_oneof![0_usize..600, 600_usize..4_000];
     prop::collection::vec((length, prop::bool::weighted(0.2)), 1..6)
 }
 
-fn numbered(group: &[(usize, bool)], next: &mut u64) -> Vec<SpoolRecord> {
+fn numbered_records(group: &[(usize, bool)], next: &mut u64) -> Vec<SpoolRecord> {
     group
         .iter()
         .map(|(length, is_action)| {
@@ -750,13 +750,13 @@ fn files(disk: &MemoryDisk) -> Vec<PathBuf> {
         .collect()
 }
 
-fn fresh() -> (Arc<MemoryDisk>, Spool<MemoryDisk>) {
-    fresh_with(OPTIONS)
+fn empty_spool() -> (Arc<MemoryDisk>, Spool<MemoryDisk>) {
+    empty_spool_with(OPTIONS)
 }
 
-fn fresh_with(options: SpoolOptions) -> (Arc<MemoryDisk>, Spool<MemoryDisk>) {
+fn empty_spool_with(options: SpoolOptions) -> (Arc<MemoryDisk>, Spool<MemoryDisk>) {
     let disk = Arc::new(MemoryDisk::new());
-    disk.create_dir(Path::new(DATA))
+    disk.create_dir(Path::new(DATA_DIR))
         .expect("make the directory");
     let (spool, found) = open_with(&disk, options);
     assert_eq!(found, SpoolFound::default());
@@ -769,7 +769,7 @@ fn open(disk: &Arc<MemoryDisk>) -> (Spool<MemoryDisk>, SpoolFound) {
 
 fn open_with(disk: &Arc<MemoryDisk>, options: SpoolOptions) -> (Spool<MemoryDisk>, SpoolFound) {
     let setup = SpoolSetup { options, ..setup() };
-    Spool::open(Arc::clone(disk), Path::new(DATA), setup).expect("open the spool")
+    Spool::open(Arc::clone(disk), Path::new(DATA_DIR), setup).expect("open the spool")
 }
 
 fn setup() -> SpoolSetup {

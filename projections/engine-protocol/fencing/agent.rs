@@ -26,14 +26,14 @@ use self::probing::{Gateway, PROBE_INTERVAL, Probe};
 use self::sip_checks::{ServerStatus, SipChecks};
 use self::source_side::SourceSide;
 use self::standby_side::{AnsweredBy, StandbySide};
-pub use self::standby_side::{CLAIM_INTERVAL, CLAIMS_LAST, SILENCE_LASTS};
+pub use self::standby_side::{CLAIM_INTERVAL, MIN_CLAIM_DURATION, MIN_SILENCE};
 use super::budget::{AGENT_SHARE, ArpBudget};
 use super::{Findings, LeaseGate, Orders, SipTarget, WatchedServer};
 
 /// How often a gateway that has stopped answering is probed while servers depend on it.
 const URGENT_INTERVAL: Duration = Duration::from_millis(200);
 /// How often a gateway is probed while a failover or a lease's reopening depends on every answer.
-const CLOSE_INTERVAL: Duration = Duration::from_millis(400);
+const FREQUENT_INTERVAL: Duration = Duration::from_millis(400);
 /// The number of probes in the ARP budget that go to servers before any goes to a gateway.
 const SERVERS_FIRST: usize = 2;
 /// The maximum share of the budget for servers, so that a gateway's probe never waits long.
@@ -138,24 +138,24 @@ pub struct Agent {
     /// The budget for all probes, and the smaller one for the probes of servers.
     budget: ArpBudget,
     server_budget: ArpBudget,
-    agent_part: AgentPart,
+    next_part: AgentPart,
 }
 
 impl Agent {
     /// Applies new orders, which must name only networks whose probe port exists.
-    pub fn order(&mut self, orders: &Orders, now: Duration) {
+    pub fn apply_orders(&mut self, orders: &Orders, now: Duration) {
         self.host = orders.host;
         let mut old_probes = std::mem::take(&mut self.probes);
         for network in &orders.networks {
             let existing = old_probes
                 .remove(&network.name)
-                .filter(|existing| existing.fits(network));
+                .filter(|existing| existing.is_valid_for(network));
             let mut probe = existing.unwrap_or_else(|| Probe::new(network, now));
             probe.order(network, now);
             self.probes.insert(network.name.clone(), probe);
         }
         self.standby_side.order(&orders.watched, now);
-        self.sip_checks.order(&orders.sip_targets);
+        self.sip_checks.set_targets(&orders.sip_targets);
     }
 
     /// Does what is due, and returns the latest time for the next call.
@@ -177,14 +177,14 @@ impl Agent {
         self.source_side
             .tick(local_servers, gateway_of, now, actions);
         let is_claiming = self.standby_side.tick(gateway_of, now, actions);
-        let status_of = |target: &SipTarget| match gateway_of(&target.network).is_reached(now) {
+        let status_of = |target: &SipTarget| match gateway_of(&target.network).is_reachable(now) {
             true => self.standby_side.status_of(target),
             false => ServerStatus::Undisturbed,
         };
         self.sip_checks.tick(status_of, now, actions);
-        self.ask_servers(local_servers, SERVERS_FIRST, now, actions);
-        self.ask_gateways(local_servers, now, actions);
-        self.ask_servers(local_servers, SERVERS_AT_MOST, now, actions);
+        self.probe_servers(local_servers, SERVERS_FIRST, now, actions);
+        self.probe_gateways(local_servers, now, actions);
+        self.probe_servers(local_servers, SERVERS_AT_MOST, now, actions);
         now + if is_claiming {
             CLAIM_INTERVAL
         } else {
@@ -192,7 +192,7 @@ impl Agent {
         }
     }
 
-    fn ask_servers(
+    fn probe_servers(
         &mut self,
         local_servers: &[LocalServer],
         limit: usize,
@@ -205,8 +205,8 @@ impl Agent {
             else {
                 return;
             };
-            self.budget.book(AGENT_SHARE, now);
-            self.server_budget.book(limit, now);
+            self.budget.reserve(AGENT_SHARE, now);
+            self.server_budget.reserve(limit, now);
             actions.push(probe_action);
         }
     }
@@ -216,19 +216,19 @@ impl Agent {
         local_servers: &[LocalServer],
         now: Duration,
     ) -> Option<AgentAction> {
-        let agent_part = self.agent_part;
-        self.agent_part = agent_part.next();
+        let agent_part = self.next_part;
+        self.next_part = agent_part.next();
         match agent_part {
             AgentPart::StandbySide => self
                 .standby_side
-                .ask(|server| self.sip_checks.has_fallen_silent(server, now), now),
-            AgentPart::SourceSide => self.source_side.ask(local_servers, now),
-            AgentPart::SipChecks => self.sip_checks.ask(now),
+                .next_probe(|server| self.sip_checks.has_fallen_silent(server, now), now),
+            AgentPart::SourceSide => self.source_side.next_duplicate_probe(local_servers, now),
+            AgentPart::SipChecks => self.sip_checks.begin_due_round(now),
         }
     }
 
     /// Probes the gateways that are due, starting with those that have waited longest.
-    fn ask_gateways(
+    fn probe_gateways(
         &mut self,
         local_servers: &[LocalServer],
         now: Duration,
@@ -253,16 +253,16 @@ impl Agent {
         {
             let has_servers = networks_with_servers.contains(probe.network.name.as_str());
             let is_urgent = urgent_networks.contains(probe.network.name.as_str());
-            let interval = if has_servers && !probe.gateway.is_reached(now) {
+            let interval = if has_servers && !probe.gateway.is_reachable(now) {
                 URGENT_INTERVAL
             } else if is_urgent {
-                CLOSE_INTERVAL
+                FREQUENT_INTERVAL
             } else {
                 PROBE_INTERVAL
             };
             let waited = probe
                 .gateway
-                .asked_at
+                .probed_at
                 .map_or(Duration::MAX, |at| now.saturating_sub(at));
             let is_needed = has_servers || is_urgent || probe.gateway.is_undecided();
             if interval <= waited {
@@ -276,13 +276,13 @@ impl Agent {
         while self.budget.has_room(AGENT_SHARE, now)
             && let Some((_, probe)) = due.pop()
         {
-            self.budget.book(AGENT_SHARE, now);
-            actions.push(probe.ask_gateway(now));
+            self.budget.reserve(AGENT_SHARE, now);
+            actions.push(probe.probe_gateway(now));
         }
     }
 
     /// Handles a frame from the named network. The caller has verified a notice's signature.
-    pub fn hear(
+    pub fn handle_frame(
         &mut self,
         network_name: &str,
         frame: &Frame,
@@ -301,19 +301,19 @@ impl Agent {
             // The bridge floods the host's own broadcasts to the probe port, too.
             Frame::Notice(NoticeKind::Beacon, host, _) | Frame::Doubt(host)
                 if *host == self.host => {}
-            Frame::Notice(NoticeKind::Beacon, host, _) => probe.hear_beacon(*host, now),
-            Frame::Doubt(host) => probe.hear_doubt(*host),
+            Frame::Notice(NoticeKind::Beacon, host, _) => probe.record_beacon(*host, now),
+            Frame::Doubt(host) => probe.record_doubt(*host),
             Frame::Reply {
                 doubters,
                 reaches_gateway,
             } => {
                 if doubters.contains(&self.host) {
-                    probe.hear_reply(*reaches_gateway, now);
+                    probe.record_reply(*reaches_gateway, now);
                 }
             }
-            Frame::Loop => probe.hear_loop(now),
+            Frame::Loop => probe.record_looped_packet(now),
             Frame::Has(address, mac) if *address == probe.network.gateway => {
-                let Some(asked_at) = probe.hear_gateway(*mac, now) else {
+                let Some(asked_at) = probe.record_gateway_answer(*mac, now) else {
                     return;
                 };
                 // The lease counts from the probe, so a late answer gives no extra time.
@@ -348,7 +348,7 @@ impl Agent {
                         .find(|(server, _)| *server == local.server)
                         .map(|named| named.1)
                 };
-                let is_reached = probe.gateway.is_reached(now);
+                let is_reached = probe.gateway.is_reachable(now);
                 let handle_and_is_present = |local: &&LocalServer| {
                     *host == self.host
                         && named(local).is_some_and(|epoch| {
@@ -372,8 +372,8 @@ impl Agent {
     }
 
     /// Records that a server has answered an [`AgentAction::AskSip`].
-    pub fn hear_sip(&mut self, server: ServerId, now: Duration) {
-        if let Some(target) = self.sip_checks.answered(server, now) {
+    pub fn record_sip_answer(&mut self, server: ServerId, now: Duration) {
+        if let Some(target) = self.sip_checks.record_answer(server, now) {
             let is_match = |watched: &WatchedServer| {
                 watched.server == server && watched.holder == target.holder
             };
@@ -391,7 +391,7 @@ impl Agent {
     }
 
     /// Records that a packet has come through the gateway of the named network.
-    pub fn hear_traffic(&mut self, name: &str, now: Duration) {
+    pub fn record_traffic(&mut self, name: &str, now: Duration) {
         if let Some(probe) = self.probes.get_mut(name) {
             probe.hear_traffic(now);
         }
@@ -404,10 +404,10 @@ impl Agent {
             ..Findings::default()
         };
         for (name, probe) in &self.probes {
-            let Some(path) = probe.path(now) else {
+            let Some(path) = probe.guest_path(now) else {
                 continue;
             };
-            if path.gateway.is_none() && probe.is_outvoted(now) {
+            if path.gateway.is_none() && probe.has_other_signs_of_uplink(now) {
                 findings.outvoted.push(name.clone());
             }
             findings.paths.push((name.clone(), path));

@@ -28,7 +28,7 @@ impl ArpBudget {
     }
 
     /// Reserves budget for a frame, and returns when the frame may be sent.
-    pub fn book(&mut self, limit: usize, now: Duration) -> Duration {
+    pub fn reserve(&mut self, limit: usize, now: Duration) -> Duration {
         let free_at = self.next_free_at(limit, now);
         self.0.retain(|at| now < *at + WINDOW);
         self.0.push_back(free_at);

@@ -12,7 +12,7 @@ use crate::read::Hosting;
 /// A longer headline is replaced by the title of the alert's kind.
 const MAX_HEADLINE_WORDS: usize = 16;
 /// The alerts about a host whose servers may have to move to another one.
-const OUTAGES: [AlertKind; 7] = [
+const HOST_OUTAGE_KINDS: [AlertKind; 7] = [
     AlertKind::HostInactive,
     AlertKind::EnginesDown,
     AlertKind::HostStalled,
@@ -94,8 +94,8 @@ pub struct Affected<'a> {
 }
 
 /// The servers that an alert affects, in the order of their failover outcomes.
-pub fn affected<'a>(hosting: Hosting<'_>, alert: &'a Alert, is_open: bool) -> Vec<Affected<'a>> {
-    let host = if is_open && AlertKind::of(alert).is_some_and(|kind| OUTAGES.contains(&kind)) {
+pub fn affected_servers<'a>(hosting: Hosting<'_>, alert: &'a Alert, is_open: bool) -> Vec<Affected<'a>> {
+    let host = if is_open && AlertKind::of(alert).is_some_and(|kind| HOST_OUTAGE_KINDS.contains(&kind)) {
         alert.host
     } else {
         None
@@ -104,7 +104,7 @@ pub fn affected<'a>(hosting: Hosting<'_>, alert: &'a Alert, is_open: bool) -> Ve
         let existing_server = host.and(hosting.compute.server(server.id));
         let (outcome, point) = existing_server
             .zip(host)
-            .map(|(server, host)| outcome_of(hosting, server, host))
+            .map(|(server, host)| failover_outcome(hosting, server, host))
             .unzip();
         let outage_since = existing_server
             .and_then(|server| hosting.compute.outage_of(server))
@@ -114,7 +114,7 @@ pub fn affected<'a>(hosting: Hosting<'_>, alert: &'a Alert, is_open: bool) -> Ve
             .unanswered_since(server.id)
             .map_or(outage_since, |silent| silent.max(outage_since));
         let hold = existing_server
-            .and_then(|server| hosting.compute.failover_of(server, hosting.now)?.err());
+            .and_then(|server| hosting.compute.failover_decision(server, hosting.now)?.err());
         Affected {
             server,
             outcome,
@@ -162,7 +162,7 @@ pub fn headline(alert: &Alert, rows: &[Affected<'_>]) -> String {
 
 /// The failover outcome of a server of this host, with the recovery point from which it would
 /// start.
-pub(super) fn outcome_of<'a>(
+pub(super) fn failover_outcome<'a>(
     hosting: Hosting<'a>,
     server: &'a Server,
     host: HostId,
@@ -195,12 +195,12 @@ pub(super) fn outcome_of<'a>(
     let outage = compute.outage_of(server).map(|(outage, _)| outage);
     let is_leased = compute.is_leased(server) && compute.has_lease(server);
     match (
-        compute.failover_of(server, hosting.now),
+        compute.failover_decision(server, hosting.now),
         outage,
         compute.best_recovery(server),
     ) {
         (_, None, _) if compute.is_answering(server.id) => (FailoverOutcome::StaysPluggedIn, None),
-        (_, Some(OutageReason::Host), _) if hosting.may_run_on(server) => {
+        (_, Some(OutageReason::Host), _) if hosting.may_still_be_running(server) => {
             (FailoverOutcome::Unknown, None)
         }
         (Some(Ok(recovery)), Some(OutageReason::Uplink), _) => {

@@ -5,7 +5,7 @@ use log_format::outcomes::{AudioOutcomes, Outcome};
 
 use super::{AlertKind, AlertTarget, Findings};
 
-pub(super) fn of_server(target: &AlertTarget, outcomes: &AudioOutcomes, findings: &mut Findings) {
+pub(super) fn find_server_alerts(target: &AlertTarget, outcomes: &AudioOutcomes, findings: &mut Findings) {
     let remedy = format!(
         "`palisade server calls {} --bad` has the calls and the evidence",
         target.subject.name
@@ -23,13 +23,13 @@ pub(super) fn of_server(target: &AlertTarget, outcomes: &AudioOutcomes, findings
             "the network of an office",
         ),
     ] {
-        find(target, kind, outcome, side, &remedy, findings);
+        add_finding(target, kind, outcome, side, &remedy, findings);
     }
 }
 
-pub(super) fn of_uplink(target: &AlertTarget, outcome: &Outcome<u32>, findings: &mut Findings) {
+pub(super) fn find_uplink_alert(target: &AlertTarget, outcome: &Outcome<u32>, findings: &mut Findings) {
     let remedy = "look at the host's interface, its switch and its provider; `palisade calls list --bad` has the calls";
-    find(
+    add_finding(
         target,
         AlertKind::AudioUplink,
         outcome,
@@ -39,7 +39,7 @@ pub(super) fn of_uplink(target: &AlertTarget, outcome: &Outcome<u32>, findings: 
     );
 }
 
-fn find(
+fn add_finding(
     target: &AlertTarget,
     kind: AlertKind,
     outcome: &Outcome<u32>,

@@ -11,7 +11,7 @@ use crate::read::{Hosting, moment};
 /// How long a renewal may be queued before it counts as failing.
 const TIME_FOR_RENEWAL: Duration = Duration::from_secs(86_400);
 
-pub(super) fn find(hosting: Hosting<'_>, findings: &mut Findings) {
+pub(super) fn find_alerts(hosting: Hosting<'_>, findings: &mut Findings) {
     let is_needed = |certificate: &Certificate<'_>| {
         certificate
             .server
@@ -28,7 +28,7 @@ pub(super) fn find(hosting: Hosting<'_>, findings: &mut Findings) {
             )
         };
         match (
-            not_issued(hosting, certificate, name, target),
+            issuance_alert(hosting, certificate, name, target),
             certificate
                 .installed()
                 .map(|certificate_installed| &certificate_installed.problem),
@@ -56,7 +56,7 @@ pub(super) fn find(hosting: Hosting<'_>, findings: &mut Findings) {
     }
 }
 
-fn not_issued(
+fn issuance_alert(
     hosting: Hosting<'_>,
     certificate: Certificate<'_>,
     name: &str,
@@ -89,7 +89,7 @@ fn not_issued(
         true if failure.is_some_and(CertificateFailed::is_rate_limited) => format!(
             "a rate limit of the CA holds the order until {}, and renewals go first; ask the CA for a higher \
              limit, or name another with `palisade certificate acme`",
-            moment(certificate.next_order())
+            moment(certificate.next_order_at())
         ),
         true => {
             format!(

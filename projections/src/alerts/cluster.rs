@@ -23,7 +23,7 @@ impl ClusterView {
     /// host may be the one that is cut off.
     pub fn no_leader_alert(&self) -> Option<Alert> {
         let alert = no_leader(self)?;
-        let this_host = self.hosts.iter().find(|host| host.id == self.this)?;
+        let this_host = self.hosts.iter().find(|host| host.id == self.this_host)?;
         let missing = self
             .hosts
             .iter()
@@ -41,7 +41,7 @@ impl ClusterView {
     }
 }
 
-pub(super) fn troubles(views: &ReadModels, now: Timestamp) -> Vec<Alert> {
+pub(super) fn cluster_alerts(views: &ReadModels, now: Timestamp) -> Vec<Alert> {
     let target = AlertTarget::cluster();
     let settings = views.settings.current();
     let watch_only_alert = (settings.mode == EnforcementMode::Watch).then(|| {
@@ -62,12 +62,12 @@ pub(super) fn troubles(views: &ReadModels, now: Timestamp) -> Vec<Alert> {
     let feeds = views
         .feeds
         .iter()
-        .filter_map(|(name, subscribed_feed)| feed(name, subscribed_feed, now));
+        .filter_map(|(name, subscribed_feed)| feed_alert(name, subscribed_feed, now));
     [
         watch_only_alert,
         trial_alert,
         unsent_messages_alert(views),
-        license(views, now),
+        license_alert(views, now),
     ]
     .into_iter()
     .flatten()
@@ -77,7 +77,7 @@ pub(super) fn troubles(views: &ReadModels, now: Timestamp) -> Vec<Alert> {
             .mail
             .alerts
             .rate_limited(now)
-            .map(|customer| rate_limited(customer)),
+            .map(|customer| rate_limit_alert(customer)),
     )
     .collect()
 }
@@ -93,7 +93,7 @@ fn unsent_messages_alert(views: &ReadModels) -> Option<Alert> {
             Channel::Mail => "mails wait, since the mail server takes none",
             Channel::Webhook => "messages wait, since the webhook takes none",
         };
-        if queue.held_up() != 0 {
+        if queue.held_up_count() != 0 {
             troubles.push(trouble.to_owned());
         }
     }
@@ -109,7 +109,7 @@ fn unsent_messages_alert(views: &ReadModels) -> Option<Alert> {
     })
 }
 
-fn rate_limited(customer: &str) -> Alert {
+fn rate_limit_alert(customer: &str) -> Alert {
     let text = format!(
         "the servers of {customer} have caused {ALERT_MAILS_PER_CUSTOMER} mails within an hour; further alerts about \
          them are sent when that hour is over"
@@ -122,7 +122,7 @@ fn rate_limited(customer: &str) -> Alert {
     )
 }
 
-fn license(views: &ReadModels, now: Timestamp) -> Option<Alert> {
+fn license_alert(views: &ReadModels, now: Timestamp) -> Option<Alert> {
     let license = views.license.current()?;
     let state = license.state(now.max(views.last_accepted_at()));
     let verb = if state == LicenseState::Expiring {
@@ -139,15 +139,15 @@ fn license(views: &ReadModels, now: Timestamp) -> Option<Alert> {
         .then(|| AlertTarget::cluster().alert(AlertKind::License, &text, remedy))
 }
 
-fn feed(name: &Text, feed: &Feed, now: Timestamp) -> Option<Alert> {
+fn feed_alert(name: &Text, feed: &Feed, now: Timestamp) -> Option<Alert> {
     let (trouble, since) = match (&feed.failure, &feed.file) {
         _ if feed.mode == RuleMode::Off => return None,
         (Some((since, reason)), _) => (
             log_format::readers::without_secrets(&reason.visible()),
             *since,
         ),
-        (None, Some(file)) if feed.live(now).is_none() => {
-            ("its last file has expired".to_owned(), feed.until(file))
+        (None, Some(file)) if feed.valid_file(now).is_none() => {
+            ("its last file has expired".to_owned(), feed.expiry_of(file))
         }
         (None, _) => return None,
     };

@@ -12,7 +12,7 @@ use log_format::event::{
 use log_format::ids::{HostId, ServerId};
 use log_format::time::Timestamp;
 
-use super::is_working;
+use super::is_host_working;
 use super::servers::has_pool_fault;
 use crate::cluster_view::ClusterView;
 use crate::read::{Hosting, site_of};
@@ -20,7 +20,7 @@ use crate::read::{Hosting, site_of};
 /// How long a new server may be without any copy, so that there is time to set a job up.
 const TIME_FOR_A_FIRST_COPY: Duration = DAY;
 /// How long after a host's return a failed copy is still attributed to that host's outage.
-const AFTERMATH: Duration = Duration::from_secs(60);
+const OUTAGE_GRACE_PERIOD: Duration = Duration::from_secs(60);
 
 pub(super) fn find(
     hosting: Hosting<'_>,
@@ -97,14 +97,14 @@ pub(super) fn find(
     let unseen_points = hosting
         .compute
         .points()
-        .filter(|point| hosting.compute.is_unseen(point));
+        .filter(|point| hosting.compute.is_unexamined(point));
     let newest = BTreeMap::from_iter(unseen_points.map(|point| (point.server, point)));
     findings.found.extend(
         newest
             .into_values()
-            .map(|point| left_behind(hosting, point)),
+            .map(|point| left_behind_alert(hosting, point)),
     );
-    findings.found.extend(orphans(hosting));
+    findings.found.extend(orphaned_images_alert(hosting));
     let is_selected = |server: &Server| only_servers.is_none_or(|ids| ids.contains(&server.id));
     for server in hosting
         .compute
@@ -117,7 +117,7 @@ pub(super) fn find(
 
 /// The alert about the newest data that a server has left behind, for example on its former host
 /// after a takeover. The server may have been deleted since.
-fn left_behind(hosting: Hosting<'_>, point: &RecoveryPoint) -> Alert {
+fn left_behind_alert(hosting: Hosting<'_>, point: &RecoveryPoint) -> Alert {
     let subject = hosting.compute.subject_of(point);
     let id = format!("{:.8}", point.id.to_string());
     let name = &subject.name;
@@ -153,7 +153,7 @@ fn left_behind(hosting: Hosting<'_>, point: &RecoveryPoint) -> Alert {
 }
 
 /// The one alert about all images in shared pools that no host has any more.
-fn orphans(hosting: Hosting<'_>) -> Option<Alert> {
+fn orphaned_images_alert(hosting: Hosting<'_>) -> Option<Alert> {
     let orphans = hosting.compute.orphans();
     let pools = Vec::from_iter(BTreeSet::from_iter(
         orphans.iter().map(|(_, place)| place.pool.as_str()),
@@ -200,11 +200,11 @@ fn awaits_copy_after_takeover(hosting: Hosting<'_>, server: &Server) -> bool {
         && !hosting
             .compute
             .replicas(server)
-            .any(|point| is_working(hosting, point.place.host))
+            .any(|point| is_host_working(hosting, point.place.host))
 }
 
 /// The host that gets a job's copies of a server.
-fn target_of(hosting: Hosting<'_>, plan: &ScheduleState, server: &Server) -> Option<HostId> {
+fn copy_target_host(hosting: Hosting<'_>, plan: &ScheduleState, server: &Server) -> Option<HostId> {
     match &plan.schedule.destination {
         Destination::Host(..) | Destination::AnyHost(_) => hosting.compute.copy_host(plan, server),
         Destination::Site(..) => None,
@@ -229,7 +229,7 @@ fn add_failed_run_alert(
         plan.failing
             .iter()
             .filter_map(|id| hosting.compute.server(*id))
-            .filter(|server| hosting.compute.copies(plan, server) && !is_at_site(hosting, server))
+            .filter(|server| hosting.compute.schedule_copies(plan, server) && !is_at_site(hosting, server))
     };
     if failing_servers().next().is_none() {
         return;
@@ -248,13 +248,13 @@ fn add_failed_run_alert(
         }
     });
     let is_unavailable = |host: HostId| {
-        !is_working(hosting, host)
+        !is_host_working(hosting, host)
             || hosting.compute.is_away(host)
             || cluster
                 .hosts
                 .iter()
                 .any(|host_view| host_view.id == host && host_view.unknown_since.is_some())
-            || failure.is_some_and(|(at, _)| was_away(hosting, host, at))
+            || failure.is_some_and(|(at, _)| was_down_at(hosting, host, at))
     };
     // The failure was on a host that the server has left since, or at a target that was replaced.
     let is_outdated = |server: &Server| {
@@ -276,7 +276,7 @@ fn add_failed_run_alert(
             })
     };
     let is_explained = failing_servers().all(|server| {
-        target_of(hosting, plan, server).is_some_and(is_unavailable)
+        copy_target_host(hosting, plan, server).is_some_and(is_unavailable)
             || has_silent_site(hosting, plan)
             || is_unavailable(server.place.host)
             || has_pool_fault(hosting, &server.place)
@@ -287,14 +287,14 @@ fn add_failed_run_alert(
 }
 
 /// Whether an ended alert shows that a host or its engine service was down at this time.
-fn was_away(hosting: Hosting<'_>, host: HostId, at: Timestamp) -> bool {
+fn was_down_at(hosting: Hosting<'_>, host: HostId, at: Timestamp) -> bool {
     let mut ended = hosting
         .views
         .mail
         .alerts
         .ended()
         .rev()
-        .take_while(|(_, end)| at <= end.after(AFTERMATH));
+        .take_while(|(_, end)| at <= end.after(OUTAGE_GRACE_PERIOD));
     ended.any(|(alert, _)| {
         matches!(
             AlertKind::of(alert),
@@ -312,14 +312,14 @@ fn find_for_server(hosting: Hosting<'_>, server: &Server, findings: &mut Finding
     let is_job_blocked = |plan: &ScheduleState| {
         plan.failing.contains(&server.id)
             || has_silent_site(hosting, plan)
-            || target_of(hosting, plan, server).is_some_and(|host| !is_working(hosting, host))
+            || copy_target_host(hosting, plan, server).is_some_and(|host| !is_host_working(hosting, host))
     };
-    let is_explained = !is_working(hosting, server.place.host)
+    let is_explained = !is_host_working(hosting, server.place.host)
         || awaits_copy_after_takeover(hosting, server)
         || hosting
             .compute
             .plans_of(server)
-            .filter(|plan| hosting.compute.copies(plan, server))
+            .filter(|plan| hosting.compute.schedule_copies(plan, server))
             .any(is_job_blocked);
     let gap = hosting.compute.protection_gap(server);
     if let Some(test_gap @ ProtectionGap::RestoreTestFailed(..)) =
@@ -376,13 +376,13 @@ fn site_with_late_copy<'a>(hosting: Hosting<'a>, server: &Server) -> Option<&'a 
     hosting
         .compute
         .plans_of(server)
-        .filter(|plan| hosting.compute.copies(plan, server))
+        .filter(|plan| hosting.compute.schedule_copies(plan, server))
         .find_map(|plan| {
             let site = site_of(plan)?;
             hosting
                 .is_late(
                     hosting.compute.last_sent_to(site, server.id)?,
-                    plan.goal(server, hosting.now),
+                    plan.max_fresh_age(server, hosting.now),
                 )
                 .then_some(site)
         })

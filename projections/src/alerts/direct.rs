@@ -15,11 +15,11 @@ use crate::decide::{Channel, MAX_DEFERRAL};
 
 /// The minimum and maximum delay before the alert about a missing leader. An election takes less
 /// than the minimum, and a restart of all hosts less than the maximum.
-const NO_LEADER_PATIENCE: (Duration, Duration) = (Duration::from_secs(10), Duration::from_secs(90));
+const NO_LEADER_DELAY_RANGE: (Duration, Duration) = (Duration::from_secs(10), Duration::from_secs(90));
 /// How long the other hosts stay ready to send an alert that is due, in case its sender has died.
-const STANDBY: Duration = Duration::from_secs(30);
+const BACKUP_SENDER_DELAY: Duration = Duration::from_secs(30);
 /// How long a problem must be gone before its alert ends.
-const CALM: Duration = Duration::from_secs(3);
+const MIN_TIME_GONE: Duration = Duration::from_secs(3);
 /// The longest pause between two attempts; pauses double up to it.
 const MAX_RETRY_DELAY: Duration = Duration::from_secs(300);
 /// The maximum number of attempts for one message. Together they take about a day.
@@ -69,7 +69,7 @@ pub struct DirectAlerts {
     /// The time since which each problem has been found in every poll.
     found: BTreeMap<String, Timestamp>,
     /// The time since which the problem of each open alert has been gone.
-    gone: BTreeMap<String, Timestamp>,
+    gone_since: BTreeMap<String, Timestamp>,
     /// The pause that the webhook has asked for.
     deferral: Range<Timestamp>,
 }
@@ -78,12 +78,12 @@ impl DirectAlerts {
     /// `set_up_patience` is how long a configuration problem must last before it becomes an alert.
     pub fn new(outbox: DirectOutbox, set_up_patience: Duration) -> Self {
         let deferral = Timestamp::ZERO..Timestamp::ZERO;
-        let patience = set_up_patience.clamp(NO_LEADER_PATIENCE.0, NO_LEADER_PATIENCE.1);
+        let patience = set_up_patience.clamp(NO_LEADER_DELAY_RANGE.0, NO_LEADER_DELAY_RANGE.1);
         Self {
             outbox,
             patience,
             found: BTreeMap::new(),
-            gone: BTreeMap::new(),
+            gone_since: BTreeMap::new(),
             deferral,
         }
     }
@@ -102,7 +102,7 @@ impl DirectAlerts {
             let extra_delay = if findings.is_sender {
                 Duration::ZERO
             } else {
-                STANDBY
+                BACKUP_SENDER_DELAY
             };
             let is_due = self.patience + extra_delay <= now.since(since);
             // An alert waits until mail or a webhook is set up.
@@ -128,7 +128,7 @@ impl DirectAlerts {
         self.outbox
             .ended
             .retain(|(_, at)| now.since(*at) < FLAPPING.1);
-        let previous_times = std::mem::take(&mut self.gone);
+        let previous_times = std::mem::take(&mut self.gone_since);
         let is_gone = |id: &&String| !self.found.contains_key(*id);
         for id in Vec::from_iter(self.outbox.open.keys().filter(is_gone).cloned()) {
             let since = previous_times.get(&id).copied().unwrap_or(now);
@@ -142,10 +142,10 @@ impl DirectAlerts {
                 < if FLAPPING.0 <= recent_ends {
                     CALM_AFTER_FLAPPING
                 } else {
-                    CALM
+                    MIN_TIME_GONE
                 }
             {
-                self.gone.insert(id, since);
+                self.gone_since.insert(id, since);
             } else if let Some((alert, addressees)) = self.outbox.open.remove(&id) {
                 self.outbox.queue(&alert, &addressees, true, now);
                 self.outbox.ended.push((id, now));
@@ -155,7 +155,7 @@ impl DirectAlerts {
 
     /// The messages for the next attempt: one for the webhook, or all that share one mail. The
     /// beginning of an alert is sent only while its problem persists.
-    pub fn next(&self, channel: Channel, now: Timestamp) -> Vec<DirectMessage> {
+    pub fn next_messages(&self, channel: Channel, now: Timestamp) -> Vec<DirectMessage> {
         if channel == Channel::Webhook && self.deferral.contains(&now) {
             return Vec::new();
         }
@@ -181,8 +181,8 @@ impl DirectAlerts {
         self.deferral = now..now.after(pause.min(MAX_DEFERRAL));
     }
 
-    /// Records the result of an attempt for the messages that [`Self::next`] has returned.
-    pub fn record(
+    /// Records the result of an attempt for the messages that [`Self::next_messages`] has returned.
+    pub fn record_attempt(
         &mut self,
         attempted: &[DirectMessage],
         failure: Option<FailureScope>,
@@ -268,8 +268,8 @@ mod tests {
                 self.seconds += 1;
                 let now = Timestamp::from_seconds(self.seconds);
                 self.alerts.update(&self.findings, now);
-                let attempted = self.alerts.next(Channel::Mail, now);
-                self.alerts.record(&attempted, self.failure, now);
+                let attempted = self.alerts.next_messages(Channel::Mail, now);
+                self.alerts.record_attempt(&attempted, self.failure, now);
                 String::from_iter(
                     attempted
                         .iter()
@@ -359,7 +359,7 @@ mod tests {
             assert_eq!(host.run(&no_leader(), 100), ["+"]);
             let due = |seconds| {
                 host.alerts
-                    .next(Channel::Webhook, Timestamp::from_seconds(seconds))
+                    .next_messages(Channel::Webhook, Timestamp::from_seconds(seconds))
                     .len()
             };
             assert_eq!([due(waited_seconds), due(waited_seconds + 1)], [0, 1]);

@@ -14,7 +14,7 @@ const KINDS: [AlertKind; 5] = [
     AlertKind::PoolUnscrubbed,
 ];
 
-pub(super) fn find(
+pub(super) fn find_alerts(
     hosting: Hosting<'_>,
     place: &PoolRef,
     liveness: &PoolLiveness,

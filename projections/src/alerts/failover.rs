@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::affected::{FailoverOutcome, outcome_of};
+use super::affected::{FailoverOutcome, failover_outcome};
 use super::{AlertKind, AlertTarget, Findings, with_error, with_servers};
 use crate::decide::{Dependence, FailoverHold, Server, Task};
 use crate::plan::lapses::FAULT_SETTLES;
@@ -13,7 +13,7 @@ use log_format::event::{Alert, TaskKind, TaskOutcome};
 use log_format::ids::HostId;
 use log_format::time::{Timestamp, format_seconds};
 
-use crate::read::{Hosting, has_left};
+use crate::read::{Hosting, is_former_host};
 
 /// The maximum number of servers that are named for one outcome.
 const MAX_NAMED: usize = 8;
@@ -37,14 +37,14 @@ pub(super) fn with_outcomes(
         .filter(|server| server.is_on);
     let servers = Vec::from_iter(
         running_servers
-            .chain(taken_over(hosting, &alert, host))
+            .chain(taken_over_servers(hosting, &alert, host))
             .take(Alert::MAX_SERVERS),
     );
     let mut outcomes: BTreeMap<(FailoverOutcome, bool), Vec<String>> = BTreeMap::new();
     let mut needs_force = false;
     let mut may_need_person = false;
     for server in &servers {
-        let (outcome, point) = outcome_of(hosting, server, host);
+        let (outcome, point) = failover_outcome(hosting, server, host);
         let since = hosting.compute.unanswered_since(server.id).unwrap_or(since);
         let age = point.map(|point| format_seconds(since.since(point.taken_at).as_secs()));
         let age = age
@@ -105,7 +105,7 @@ pub(super) fn with_outcomes(
 
 /// The servers that have been taken over since a host went down. The recorded alert remembers them
 /// for longer than the state keeps their tasks.
-pub(super) fn taken_over<'a>(
+pub(super) fn taken_over_servers<'a>(
     hosting: Hosting<'a>,
     alert: &Alert,
     host: HostId,
@@ -135,7 +135,7 @@ pub(super) fn taken_over<'a>(
     BTreeSet::from_iter(ids)
         .into_iter()
         .filter_map(move |id| hosting.compute.server(id))
-        .filter(move |server| has_left(server, host))
+        .filter(move |server| is_former_host(server, host))
 }
 
 fn outcome_text(
@@ -225,7 +225,7 @@ pub(super) fn find(hosting: Hosting<'_>, findings: &mut Findings) {
         findings.found.extend(
             held_failover_alert(hosting, host)
                 .into_iter()
-                .chain(stuck_drain(hosting, host)),
+                .chain(stuck_drain_alert(hosting, host)),
         );
     }
 }
@@ -261,7 +261,7 @@ fn held_failover_alert(hosting: Hosting<'_>, host: HostId) -> Option<Alert> {
     let holds = servers.filter_map(|server| {
         Some((
             server,
-            hosting.compute.failover_of(server, hosting.now)?.err()?,
+            hosting.compute.failover_decision(server, hosting.now)?.err()?,
         ))
     });
     // A server without a lease runs on if only Palisade or its engine service has stopped.
@@ -306,7 +306,7 @@ fn still_needed_alert(hosting: Hosting<'_>, host: HostId, name: &str) -> Option<
 
 /// The alert about a drain that cannot finish. A drained host that is down has its own alert
 /// instead, since none of its servers can move.
-fn stuck_drain(hosting: Hosting<'_>, host: HostId) -> Option<Alert> {
+fn stuck_drain_alert(hosting: Hosting<'_>, host: HostId) -> Option<Alert> {
     hosting
         .compute
         .drain_of(host)

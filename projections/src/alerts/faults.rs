@@ -3,7 +3,7 @@
 use log_format::event::{Alert, HostFault};
 use log_format::ids::HostId;
 
-use super::failover::{taken_over, with_outcomes};
+use super::failover::{taken_over_servers, with_outcomes};
 use super::{AlertKind, AlertTarget, Findings, with_servers};
 use crate::read::Hosting;
 
@@ -18,13 +18,13 @@ pub(super) fn find(hosting: Hosting<'_>, findings: &mut Findings) {
             // The alert about the host or its engine service covers a stall.
             findings.undecided.insert(target.id(AlertKind::HostStalled));
         } else {
-            findings.found.extend(stalled(hosting, &target, host));
+            findings.found.extend(stalled_alert(hosting, &target, host));
         }
-        findings.found.extend(uplinks(hosting, &target, host));
+        findings.found.extend(uplink_alert(hosting, &target, host));
     }
 }
 
-fn stalled(hosting: Hosting<'_>, target: &AlertTarget, host: HostId) -> Option<Alert> {
+fn stalled_alert(hosting: Hosting<'_>, target: &AlertTarget, host: HostId) -> Option<Alert> {
     let since = hosting.compute.fault_since(host, &HostFault::Stalled)?;
     let text = format!(
         "{} has stalled; it answers, but cannot write its log or renew its leases",
@@ -42,7 +42,7 @@ fn stalled(hosting: Hosting<'_>, target: &AlertTarget, host: HostId) -> Option<A
     })
 }
 
-fn uplinks(hosting: Hosting<'_>, target: &AlertTarget, host: HostId) -> Option<Alert> {
+fn uplink_alert(hosting: Hosting<'_>, target: &AlertTarget, host: HostId) -> Option<Alert> {
     let lost_networks = hosting
         .compute
         .faults_of(host)
@@ -81,6 +81,6 @@ fn uplinks(hosting: Hosting<'_>, target: &AlertTarget, host: HostId) -> Option<A
                 .lost_uplink(host, &server.profile.nics)
                 .is_some()
     });
-    let moved_servers = taken_over(hosting, &alert, host);
+    let moved_servers = taken_over_servers(hosting, &alert, host);
     Some(with_servers(alert, cut_off.chain(moved_servers)))
 }

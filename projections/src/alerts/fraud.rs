@@ -9,14 +9,14 @@ use log_format::event::{Alert, NoteObserved, SubjectKind};
 use log_format::time::Timestamp;
 
 use super::{AlertKind, AlertTarget, Findings};
-use crate::alert_kinds::FRAUD_LASTS;
+use crate::alert_kinds::FRAUD_ALERT_DURATION;
 use crate::decide::{Server, TollGap};
 use crate::incidents::{fraud_calls, fraud_origin, is_account_fraud};
 use crate::read::{Hosting, ReadModels};
 
 /// The maximum number of systems with this alert. Those with the newest calls are kept.
 const MAX_SYSTEMS: usize = 256;
-const AFTERWARDS: &str = "change the password or close the hole, and tell the carrier";
+const FOLLOW_UP_ADVICE: &str = "change the password or close the hole, and tell the carrier";
 
 /// The sensors' notes about toll fraud from the last day, the newest first.
 fn recent_fraud_notes(
@@ -26,7 +26,7 @@ fn recent_fraud_notes(
     let recent = views
         .notes
         .newest_first(now)
-        .take_while(move |row| now.since(row.at) < FRAUD_LASTS);
+        .take_while(move |row| now.since(row.at) < FRAUD_ALERT_DURATION);
     recent
         .filter(|row| is_account_fraud(&row.noted))
         .map(|row| (row.at, &row.noted))
@@ -44,17 +44,17 @@ pub fn is_fraud_source(
 }
 
 /// A sentence on the origin of the calls, to append to an open alert about toll fraud.
-pub fn origin_of_fraud(hosting: Hosting<'_>, alert: &Alert) -> Option<String> {
+pub fn fraud_origin_text(hosting: Hosting<'_>, alert: &Alert) -> Option<String> {
     (AlertKind::of(alert) == Some(AlertKind::TollFraud)).then_some(())?;
     let is_about_alert = |(at, note): &(_, &NoteObserved)| {
-        subject(hosting, *at, note).0.id(AlertKind::TollFraud) == alert.id
+        alert_target_and_server(hosting, *at, note).0.id(AlertKind::TollFraud) == alert.id
     };
     recent_fraud_notes(hosting.views, hosting.now)
         .find(is_about_alert)
         .map(|(_, note)| format!("; begun by {}", fraud_origin(note)))
 }
 
-fn subject<'a>(
+fn alert_target_and_server<'a>(
     hosting: Hosting<'a>,
     at: Timestamp,
     note: &NoteObserved,
@@ -83,7 +83,7 @@ fn subject<'a>(
         )
     };
     let server = if has_same_holder {
-        hosting.compute.sender_of(victim)
+        hosting.compute.server_sending_from(victim)
     } else {
         None
     };
@@ -96,16 +96,16 @@ pub(super) fn find(hosting: Hosting<'_>, findings: &mut Findings) {
     let newest = recent_fraud_notes(hosting.views, hosting.now)
         .filter(|(_, note)| victims.insert(note.victim));
     for (at, note) in newest.take(MAX_SYSTEMS) {
-        let (target, server) = subject(hosting, at, note);
+        let (target, server) = alert_target_and_server(hosting, at, note);
         let name = target.name();
         let outcome = server
-            .map(|server| outcome(hosting, server))
+            .map(|server| stopped_calls_text(hosting, server))
             .unwrap_or_default();
         let text = format!("{name}: {}{outcome}", fraud_calls(note));
         let remedy = match server {
-            Some(server) => remedy(hosting, server, name),
+            Some(server) => fraud_remedy(hosting, server, name),
             None => {
-                format!("if the calls are not legitimate, end them at the system, {AFTERWARDS}")
+                format!("if the calls are not legitimate, end them at the system, {FOLLOW_UP_ADVICE}")
             }
         };
         let alert = Alert {
@@ -123,14 +123,14 @@ pub(super) fn find(hosting: Hosting<'_>, findings: &mut Findings) {
             |_: &Alert| alerts.contains_key(&AlertTarget::server(server).id(AlertKind::TollFraud));
         findings
             .found
-            .extend(calls_stopped(server).filter(|alert| !has_fraud_alert(alert)));
-        findings.found.extend(numbers_unreadable(hosting, server));
+            .extend(calls_stopped_alert(server).filter(|alert| !has_fraud_alert(alert)));
+        findings.found.extend(numbers_unreadable_alert(hosting, server));
     }
     findings.found.extend(alerts.into_values());
 }
 
 /// A sentence on which calls of a server are stopped, or why none are, to append to the alert.
-fn outcome(hosting: Hosting<'_>, server: &Server) -> String {
+fn stopped_calls_text(hosting: Hosting<'_>, server: &Server) -> String {
     if server.profile.is_home_only() {
         return "; it may now make only domestic calls".to_owned();
     }
@@ -149,10 +149,10 @@ fn outcome(hosting: Hosting<'_>, server: &Server) -> String {
     }
 }
 
-fn remedy(hosting: Hosting<'_>, server: &Server, name: &str) -> String {
+fn fraud_remedy(hosting: Hosting<'_>, server: &Server, name: &str) -> String {
     let if_legitimate = format!("if the calls are legitimate, run `palisade calls allow {name}`");
     if server.profile.is_home_only() {
-        return format!("{AFTERWARDS}; only then let it call abroad again; {if_legitimate}");
+        return format!("{FOLLOW_UP_ADVICE}; only then let it call abroad again; {if_legitimate}");
     }
     let home = if hosting.compute.home_country(server).is_some() {
         ""
@@ -161,17 +161,17 @@ fn remedy(hosting: Hosting<'_>, server: &Server, name: &str) -> String {
     };
     let restrict = format!("`palisade server set {name} --trunks home{home}`");
     if server.profile.toll_stop().is_some() {
-        format!("{if_legitimate}; otherwise {AFTERWARDS}; {restrict} stops all foreign calls")
+        format!("{if_legitimate}; otherwise {FOLLOW_UP_ADVICE}; {restrict} stops all foreign calls")
     } else {
         format!(
-            "run {restrict}, which still allows domestic and emergency calls; then {AFTERWARDS}"
+            "run {restrict}, which still allows domestic and emergency calls; then {FOLLOW_UP_ADVICE}"
         )
     }
 }
 
 /// The alert about closed destinations. They stay closed after the alert about fraud has ended, and
 /// must not be forgotten.
-fn calls_stopped(server: &Server) -> Option<Alert> {
+fn calls_stopped_alert(server: &Server) -> Option<Alert> {
     let stop = server.profile.toll_stop()?;
     let target = AlertTarget::server(server);
     let name = target.name();
@@ -183,7 +183,7 @@ fn calls_stopped(server: &Server) -> Option<Alert> {
     Some(target.alert(AlertKind::CallsStopped, &text, &remedy))
 }
 
-fn numbers_unreadable(hosting: Hosting<'_>, server: &Server) -> Option<Alert> {
+fn numbers_unreadable_alert(hosting: Hosting<'_>, server: &Server) -> Option<Alert> {
     let dialling = hosting
         .compute
         .dialling(server.id)

@@ -1,7 +1,7 @@
 //! The problems of hosts: hosts that do not answer, and faults that hosts report about themselves.
 
 use super::{AlertKind, AlertTarget, Findings, with_servers};
-use crate::alert_kinds::TEST_AGAIN;
+use crate::alert_kinds::SELF_TEST_REMEDY;
 use crate::decide::{HostState, Server};
 use crate::host_status::{DiskState, FirewallMode, GeoStatus, HostStatus};
 use crate::read::moment;
@@ -59,9 +59,9 @@ pub(super) fn find(hosting: Hosting<'_>, cluster: &ClusterView, findings: &mut F
             findings.explained.insert(target.id(AlertKind::NotDropping));
         }
         let troubles = [
-            firewall(&target, status),
-            sensor(&target, status),
-            countries(&target, &status.geo, hosting.now),
+            firewall_alert(&target, status),
+            sensor_alert(&target, status),
+            country_database_alert(&target, &status.geo, hosting.now),
         ];
         let is_witness = hosting.views.hosts.is_witness(host.id);
         // A sensor's alert about the same host has the same id, and says more.
@@ -79,12 +79,12 @@ pub(super) fn find(hosting: Hosting<'_>, cluster: &ClusterView, findings: &mut F
         findings
             .found
             .extend(engines_down_alert(hosting, &target, host.id));
-        disk(&target, status, findings);
+        find_disk_alerts(&target, status, findings);
     }
 }
 
 /// Alerts about the hosts that do not answer this one, but that the log still lists as active.
-pub(super) fn unheard<'a>(
+pub(super) fn unrecorded_host_down_alerts<'a>(
     hosting: Hosting<'a>,
     cluster: &'a ClusterView,
 ) -> impl Iterator<Item = Alert> {
@@ -150,7 +150,7 @@ fn host_down_alert(hosting: Hosting<'_>, host: &HostView, since: Timestamp) -> A
                 Some(until) if !running_servers().any(|server| hosting.has_fallen_silent(server)) => {
                     let servers = Vec::from_iter(running_servers());
                     return alert(
-                        &format!("{text}; {}", runs_on_until(hosting, &servers, until)),
+                        &format!("{text}; {}", servers_run_until_text(hosting, &servers, until)),
                         start_remedy,
                     );
                 }
@@ -171,7 +171,7 @@ fn host_down_alert(hosting: Hosting<'_>, host: &HostView, since: Timestamp) -> A
     }
 }
 
-fn runs_on_until(
+fn servers_run_until_text(
     Hosting { compute, .. }: Hosting<'_>,
     servers: &[&Server],
     end: Timestamp,
@@ -250,7 +250,7 @@ fn engines_down_alert(hosting: Hosting<'_>, target: &AlertTarget, host: HostId) 
     Some(alert).filter(|alert| !alert.servers.is_empty())
 }
 
-fn disk(target: &AlertTarget, status: &HostStatus, findings: &mut Findings) {
+fn find_disk_alerts(target: &AlertTarget, status: &HostStatus, findings: &mut Findings) {
     let name = target.name();
     let remedy = "make room on the disk of its data directory, or shorten the log's retention";
     if status.disk == DiskState::Low {
@@ -271,7 +271,7 @@ fn disk(target: &AlertTarget, status: &HostStatus, findings: &mut Findings) {
     }
 }
 
-fn firewall(target: &AlertTarget, status: &HostStatus) -> Option<Alert> {
+fn firewall_alert(target: &AlertTarget, status: &HostStatus) -> Option<Alert> {
     let (kind, text) = match status.firewall.mode {
         FirewallMode::Enforcing => return None,
         FirewallMode::Failing => (
@@ -292,7 +292,7 @@ fn firewall(target: &AlertTarget, status: &HostStatus) -> Option<Alert> {
     Some(target.alert(kind, &text, "see `palisade doctor`"))
 }
 
-fn sensor(target: &AlertTarget, status: &HostStatus) -> Option<Alert> {
+fn sensor_alert(target: &AlertTarget, status: &HostStatus) -> Option<Alert> {
     let text = format!("{}: no sensor runs, so attacks are not seen", target.name());
     let remedy = "name the devices on which SIP arrives in sensor.devices of palisade.toml, and restart the \
                   service; `palisade doctor` shows other causes";
@@ -300,7 +300,7 @@ fn sensor(target: &AlertTarget, status: &HostStatus) -> Option<Alert> {
         .then(|| target.alert(AlertKind::NoSensor, &text, remedy))
 }
 
-fn countries(target: &AlertTarget, geo: &GeoStatus, now: Timestamp) -> Option<Alert> {
+fn country_database_alert(target: &AlertTarget, geo: &GeoStatus, now: Timestamp) -> Option<Alert> {
     let trouble = match geo.database {
         None => "no country database".to_owned(),
         Some(_) if !geo.problem.is_empty() => geo.problem.clone(),
@@ -348,7 +348,7 @@ fn self_test_alerts(
             target.alert(
                 kind,
                 &format!("{}: {}", target.name(), troubles.join(", ")),
-                TEST_AGAIN,
+                SELF_TEST_REMEDY,
             )
         })
 }

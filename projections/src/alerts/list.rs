@@ -10,7 +10,7 @@ use log_format::event::Alert;
 use log_format::ids::ServerId;
 use log_format::time::Timestamp;
 
-use super::own::{FailingBackgroundTask, failing_background_tasks};
+use super::own::{FailingBackgroundTask, background_task_alerts};
 use super::{
     AlertKind, Findings, certificates, cluster, copies, failover, faults, fencing, fraud, hosts,
     readiness, remotes, responsible_host, routes, servers,
@@ -20,7 +20,7 @@ use crate::decide::HostState;
 use crate::read::{Hosting, ReadModels};
 
 /// The problems that every host can see. The leader turns them into alerts.
-pub fn findings(views: &ReadModels, cluster: &ClusterView, now: Timestamp) -> Findings {
+pub fn shared_findings(views: &ReadModels, cluster: &ClusterView, now: Timestamp) -> Findings {
     findings_about(views, cluster, None, now)
 }
 
@@ -32,7 +32,7 @@ fn findings_about(
 ) -> Findings {
     let hosting = Hosting::new(views, now);
     let mut findings = Findings::default();
-    findings.found.extend(cluster::troubles(views, now));
+    findings.found.extend(cluster::cluster_alerts(views, now));
     hosts::find(hosting, cluster, &mut findings);
     failover::find(hosting, &mut findings);
     servers::find(hosting, &mut findings);
@@ -46,7 +46,7 @@ fn findings_about(
     super::test_calls::find(hosting, &mut findings);
     routes::find(hosting, &mut findings);
     super::reachability::find(hosting, &mut findings);
-    certificates::find(hosting, &mut findings);
+    certificates::find_alerts(hosting, &mut findings);
     if only_servers.is_none() {
         readiness::find(hosting, cluster, &mut findings);
     }
@@ -65,18 +65,18 @@ pub fn is_orphan(views: &ReadModels, alert: &Alert) -> bool {
 }
 
 /// The open alerts, the most severe first. An alert with an unknown start has the time zero.
-pub fn open(
+pub fn open_alerts(
     views: &ReadModels,
     cluster: &ClusterView,
     background_tasks: &[FailingBackgroundTask],
     now: Timestamp,
 ) -> Vec<Alert> {
-    open_about(views, cluster, background_tasks, None, now)
+    open_alerts_about(views, cluster, background_tasks, None, now)
 }
 
 /// All open alerts. Passing `only_servers` is faster, but the result is then complete only for
 /// hosts, pools and the given servers.
-pub fn open_about(
+pub fn open_alerts_about(
     views: &ReadModels,
     cluster: &ClusterView,
     background_tasks: &[FailingBackgroundTask],
@@ -87,8 +87,8 @@ pub fn open_about(
     let log = &views.mail.alerts;
     let mut alerts = findings_about(views, cluster, only_servers, now).found;
     alerts.extend(cluster::no_leader(cluster));
-    alerts.extend(hosts::unheard(hosting, cluster));
-    alerts.extend(failing_background_tasks(cluster, background_tasks));
+    alerts.extend(hosts::unrecorded_host_down_alerts(hosting, cluster));
+    alerts.extend(background_task_alerts(cluster, background_tasks));
     for alert in &mut alerts {
         alert.since = log
             .get(&alert.id)
@@ -105,13 +105,13 @@ pub fn open_about(
     );
     let mut ids = BTreeSet::new();
     alerts.retain(|alert| ids.insert(alert.id.clone()));
-    alerts.sort_by_cached_key(|alert| (AlertKind::rank(alert), alert.subject.name.clone()));
+    alerts.sort_by_cached_key(|alert| (AlertKind::sort_key(alert), alert.subject.name.clone()));
     alerts
 }
 
 /// The open alerts in the log, the most severe first. A view of the past has only these.
-pub fn recorded(views: &ReadModels) -> Vec<Alert> {
+pub fn recorded_alerts(views: &ReadModels) -> Vec<Alert> {
     let mut alerts = Vec::from_iter(views.mail.alerts.open().map(|open| open.alert.clone()));
-    alerts.sort_by_cached_key(|alert| (AlertKind::rank(alert), alert.subject.name.clone()));
+    alerts.sort_by_cached_key(|alert| (AlertKind::sort_key(alert), alert.subject.name.clone()));
     alerts
 }

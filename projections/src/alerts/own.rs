@@ -29,7 +29,7 @@ const MIN_FREE_BYTES: u64 = 4 << 20;
 /// The alert about the cluster's CA begins this many days before the CA expires.
 const AUTHORITY_NOTICE_DAYS: u32 = 365;
 /// The kinds of alerts that mean that a server is out of service.
-const OUTAGES: [AlertKind; 3] = [
+const OUTAGE_KINDS: [AlertKind; 3] = [
     AlertKind::ServerSilent,
     AlertKind::ServerPaused,
     AlertKind::ServerKeepsEnding,
@@ -48,7 +48,7 @@ pub struct OwnFacts {
     /// Whether audio arrives well through the host's uplink.
     pub uplink_audio: Outcome<u32>,
     /// When the newest CA that the host trusts expires.
-    pub authority_ends: Option<Timestamp>,
+    pub authority_expires_at: Option<Timestamp>,
     /// The machines outside the cluster that answer for addresses of its servers.
     pub foreign_machines: BTreeMap<IpAddr, Mac>,
 }
@@ -68,9 +68,9 @@ pub struct ServerFacts {
     pub condition: Option<ServerCondition>,
     pub pause: Option<PauseReason>,
     /// The cause of the server's last exit.
-    pub last_ending: String,
+    pub last_exit_cause: String,
     /// Whether the server has passed a health check since it last failed one.
-    pub is_proven: bool,
+    pub has_passed_check: bool,
     /// The state of the server's port, and its usage of its limits.
     pub gauges: Gauges,
     pub memory_kills: Option<MemoryKills>,
@@ -81,7 +81,7 @@ pub struct ServerFacts {
 /// What a host has seen of a named telephone system.
 #[derive(Debug, Clone)]
 pub struct SystemFacts {
-    pub about: AlertTarget,
+    pub target: AlertTarget,
     pub phones: PhoneFacts,
 }
 
@@ -128,14 +128,14 @@ impl OffNetwork {
 }
 
 /// Why a server is off the network, according to the log and to the host's view of its port.
-pub fn off_network(
+pub fn off_network_cause(
     compute: &Compute,
     server: &Server,
     connection: Option<Connection>,
 ) -> Option<OffNetwork> {
     let may_be_connected = || {
         compute
-            .answer_of(server.id)
+            .probe_answer_of(server.id)
             .map_or(compute.is_kept_by_gateway(server), |entry| entry.0)
     };
     let has_no_lease = compute.down_since(server.place.host).is_some()
@@ -151,7 +151,7 @@ pub fn off_network(
             let uplink = compute
                 .lost_uplink(server.place.host, &server.profile.nics)
                 .map(|_| OffNetwork::UplinkDown);
-            uplink.or_else(|| compute.unreachable(server).map(|_| OffNetwork::NotRouted))?
+            uplink.or_else(|| compute.unreachable_address(server).map(|_| OffNetwork::NotRouted))?
         }
     };
     (compute.state_of(server) == ServerPhase::Running).then_some(cause)
@@ -159,17 +159,17 @@ pub fn off_network(
 
 /// The problems that only this host can see. An open alert that it cannot judge now stays open.
 pub fn own_findings(hosting: Hosting<'_>, cluster: &ClusterView, facts: &OwnFacts) -> Findings {
-    let this_host = cluster.this;
+    let this_host = cluster.this_host;
     let mut findings = Findings::default();
     findings
         .found
-        .extend(failing_background_tasks(cluster, &facts.background_tasks));
+        .extend(background_task_alerts(cluster, &facts.background_tasks));
     findings.found.extend(
         facts
-            .authority_ends
-            .and_then(|ends| authority(hosting, cluster, ends)),
+            .authority_expires_at
+            .and_then(|ends| authority_expiry_alert(hosting, cluster, ends)),
     );
-    audio::of_uplink(
+    audio::find_uplink_alert(
         &AlertTarget::host(this_host, &hosting.host_name(this_host)),
         &facts.uplink_audio,
         &mut findings,
@@ -184,7 +184,7 @@ pub fn own_findings(hosting: Hosting<'_>, cluster: &ClusterView, facts: &OwnFact
                 .fault
                 .map(|fault| pool_fault_alert(hosting, &place, fault)),
         );
-        disks::find(hosting, &place, liveness, &mut findings);
+        disks::find_alerts(hosting, &place, liveness, &mut findings);
     }
     for server_facts in &facts.servers {
         let Some(server) = hosting.compute.server(server_facts.id) else {
@@ -201,10 +201,10 @@ pub fn own_findings(hosting: Hosting<'_>, cluster: &ClusterView, facts: &OwnFact
         );
         findings
             .found
-            .extend(address_conflict(server, &facts.foreign_machines));
+            .extend(address_conflict_alert(server, &facts.foreign_machines));
     }
     for SystemFacts {
-        about: target,
+        target,
         phones,
     } in &facts.systems
     {
@@ -213,9 +213,9 @@ pub fn own_findings(hosting: Hosting<'_>, cluster: &ClusterView, facts: &OwnFact
         phones::find(
             System {
                 about: target,
-                listing,
+                listing_hint: listing,
                 advice,
-                is_out: false,
+                is_out_of_service: false,
             },
             phones,
             &mut findings,
@@ -232,7 +232,7 @@ pub fn own_findings(hosting: Hosting<'_>, cluster: &ClusterView, facts: &OwnFact
     findings
 }
 
-fn address_conflict(server: &Server, foreign_machines: &BTreeMap<IpAddr, Mac>) -> Option<Alert> {
+fn address_conflict_alert(server: &Server, foreign_machines: &BTreeMap<IpAddr, Mac>) -> Option<Alert> {
     let (address, mac) = server
         .profile
         .addresses()
@@ -248,12 +248,12 @@ fn address_conflict(server: &Server, foreign_machines: &BTreeMap<IpAddr, Mac>) -
 }
 
 /// All hosts trust the same CA, so only the first host that answers reports its expiry.
-fn authority(hosting: Hosting<'_>, cluster: &ClusterView, expires_at: Timestamp) -> Option<Alert> {
+fn authority_expiry_alert(hosting: Hosting<'_>, cluster: &ClusterView, expires_at: Timestamp) -> Option<Alert> {
     let first_host = cluster
         .hosts
         .iter()
         .find(|host| host.unknown_since.is_none())
-        .filter(|host| host.id == cluster.this)?;
+        .filter(|host| host.id == cluster.this_host)?;
     let text = format!(
         "the cluster's CA expires on {:.10}; its hosts then cannot talk to each other",
         expires_at.to_string()
@@ -307,7 +307,7 @@ fn lacks_facts_about(
                 && facts
                     .systems
                     .iter()
-                    .all(|system| system.about.subject.id != alert.subject.id)
+                    .all(|system| system.target.subject.id != alert.subject.id)
         }
         SubjectKind::Cluster | SubjectKind::Host | SubjectKind::Schedule | SubjectKind::Feed => {
             false
@@ -316,14 +316,14 @@ fn lacks_facts_about(
 }
 
 /// The alerts about this host's failing background tasks.
-pub(super) fn failing_background_tasks(
+pub(super) fn background_task_alerts(
     cluster: &ClusterView,
     background_tasks: &[FailingBackgroundTask],
 ) -> Vec<Alert> {
     let name = cluster
         .hosts
         .iter()
-        .find(|host| host.id == cluster.this)
+        .find(|host| host.id == cluster.this_host)
         .map_or("", |host| &host.name);
     // Feeds, countries and the outbox have alerts of their own, and a single host has no peer that
     // could test it.
@@ -338,7 +338,7 @@ pub(super) fn failing_background_tasks(
     let text = Some(Vec::from_iter(failing).join("; ")).filter(|text| !text.is_empty());
     let remedy = "the page Health shows the host's tasks";
     let alert = |text| {
-        AlertTarget::host(cluster.this, name).alert(
+        AlertTarget::host(cluster.this_host, name).alert(
             AlertKind::BackgroundTaskFailing,
             &format!("{name}: {text}"),
             remedy,
@@ -395,18 +395,18 @@ fn find_for_server(
     let target = AlertTarget::server(server);
     let name = &server.profile.name;
     let check = hosting.compute.required_check(server);
-    let offline_cause = off_network(hosting.compute, server, facts.gauges.connection);
-    if facts.condition != Some(ServerCondition::Running) || (check.is_some() && !facts.is_proven) {
+    let offline_cause = off_network_cause(hosting.compute, server, facts.gauges.connection);
+    if facts.condition != Some(ServerCondition::Running) || (check.is_some() && !facts.has_passed_check) {
         // An outage is over once the server serves, not when it merely starts again or fails in
         // another way.
         findings
             .undecided
-            .extend(OUTAGES.map(|kind| target.id(kind)));
+            .extend(OUTAGE_KINDS.map(|kind| target.id(kind)));
     }
-    let outage = outage(&target, server, facts, check.as_ref());
+    let outage = outage_alert(&target, server, facts, check.as_ref());
     // A server that has failed a health check is about to get a more specific alert.
     let is_out_of_service = outage.is_some()
-        || (check.is_some() && !facts.is_proven)
+        || (check.is_some() && !facts.has_passed_check)
         || offline_cause.is_some()
         || facts.condition != Some(ServerCondition::Running)
         || hosting.compute.state_of(server) != ServerPhase::Running;
@@ -445,23 +445,23 @@ fn find_for_server(
     find_snapshot_problems(&target, facts, findings);
     find_port_problems(&target, facts.gauges, findings);
     find_guest_problems(hosting, &target, facts, findings);
-    audio::of_server(&target, &facts.audio, findings);
+    audio::find_server_alerts(&target, &facts.audio, findings);
     find_limit_problems(hosting, server, &target, facts.gauges, findings);
     let listing = &format!("`palisade server phones {name}` lists the phones");
     let advice = &format!("`palisade server logs {name}` shows its output");
     phones::find(
         System {
             about: &target,
-            listing,
+            listing_hint: listing,
             advice,
-            is_out: is_out_of_service,
+            is_out_of_service,
         },
         &facts.phones,
         findings,
     );
 }
 
-fn outage(
+fn outage_alert(
     target: &AlertTarget,
     server: &Server,
     facts: &ServerFacts,
@@ -502,7 +502,7 @@ fn outage(
         }
         ServerCondition::KeepsEnding => target.alert(
             AlertKind::ServerKeepsEnding,
-            &format!("{name} keeps crashing: {}", facts.last_ending),
+            &format!("{name} keeps crashing: {}", facts.last_exit_cause),
             &format!(
                 "{output}; if it lacks memory, run `palisade server set {name} --memory SIZE`; if an \
                  upgrade inside has broken it, run `palisade server rollback {name} SNAPSHOT`"
@@ -663,7 +663,7 @@ fn find_limit_problems(
     add_limit_alerts(
         gauges
             .processes
-            .map(|measured| (measured, measured.reaches(AT_LIMIT_PERCENT))),
+            .map(|measured| (measured, measured.is_at_least_percent(AT_LIMIT_PERCENT))),
         texts,
         &remedy,
     );

@@ -19,7 +19,7 @@ const RETURN_AFTER_BLOCK: Duration = Duration::from_secs(300);
 
 /// The party whose fault keeps phones from working.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Side {
+pub enum FaultySide {
     System,
     Carrier,
     /// An office with its phones.
@@ -28,7 +28,7 @@ pub enum Side {
     Block,
 }
 
-impl Side {
+impl FaultySide {
     /// The name in the API.
     pub const fn name(self) -> &'static str {
         match self {
@@ -46,15 +46,15 @@ pub struct PhoneFacts {
     /// The results of the system's registrations and calls.
     pub outcomes: Outcomes,
     /// Whether the kernel passes the packets of its phones.
-    pub passage: Outcome<()>,
+    pub packets_pass: Outcome<()>,
     /// Whether the phones that were registered before the last start have returned in time.
-    pub back: Outcome<PhonesBack>,
+    pub phones_back: Outcome<PhonesBack>,
 }
 
 impl PhoneFacts {
     /// Phones that Palisade has dropped need some minutes to register again. Until then their
     /// absence says nothing about their office.
-    pub fn excuse_blocked_offices(&mut self, target: &AlertTarget, log: &Alerts, now: Timestamp) {
+    pub fn ignore_offices_gone_after_block(&mut self, target: &AlertTarget, log: &Alerts, now: Timestamp) {
         if self.outcomes.offices.failure().is_some() {
             let id = target.id(AlertKind::PhonesBlocked);
             let mut recent = log
@@ -68,7 +68,7 @@ impl PhoneFacts {
     }
 
     /// Judges how many phones have returned. `uptime` is `None` if the server does not run.
-    pub fn judge_return(
+    pub fn outcome_of_return(
         count: Option<&PhonesBack>,
         uptime: Option<Duration>,
     ) -> Outcome<PhonesBack> {
@@ -81,7 +81,7 @@ impl PhoneFacts {
         };
         match (count.filter(is_missed), uptime) {
             (None, Some(_)) => Outcome::Works,
-            (Some(count), Some(uptime)) if uptime >= PhonesBack::WAIT => {
+            (Some(count), Some(uptime)) if uptime >= PhonesBack::MAX_WAIT => {
                 Outcome::Fails(count.clone())
             }
             (Some(_), _) | (None, None) => Outcome::Unknown,
@@ -89,7 +89,7 @@ impl PhoneFacts {
     }
 
     /// The sides at fault, without those whose problem follows from another's.
-    pub fn sides(&self) -> Vec<Side> {
+    pub fn sides_at_fault(&self) -> Vec<FaultySide> {
         let Outcomes {
             responses,
             registrations,
@@ -98,7 +98,7 @@ impl PhoneFacts {
             trunks,
             offices,
         } = &self.outcomes;
-        let is_blocked = self.passage.failure().is_some();
+        let is_blocked = self.packets_pass.failure().is_some();
         // A blocked phone gets no response either, and a system relays its carrier's refusals.
         let is_unresponsive = responses.failure().is_some() && !is_blocked;
         let refuses_phones = is_unresponsive || registrations.failure().is_some();
@@ -109,16 +109,16 @@ impl PhoneFacts {
             .failure()
             .is_some_and(|status| !has_other_cause || matches!(status, 401 | 403 | 407 | 488));
         let sides = [
-            (Side::System, refuses_phones || fails_calls),
+            (FaultySide::System, refuses_phones || fails_calls),
             (
-                Side::Carrier,
+                FaultySide::Carrier,
                 carriers.failure().or(trunks.failure()).is_some() && !is_unresponsive,
             ),
             (
-                Side::Office,
+                FaultySide::Office,
                 offices.failure().is_some() && !refuses_phones && !is_blocked,
             ),
-            (Side::Block, is_blocked),
+            (FaultySide::Block, is_blocked),
         ];
         sides
             .into_iter()
@@ -132,19 +132,19 @@ impl PhoneFacts {
 pub(super) struct System<'a> {
     pub(super) about: &'a AlertTarget,
     /// The hint in a remedy that says where the system's phones are listed.
-    pub(super) listing: &'a str,
+    pub(super) listing_hint: &'a str,
     /// The hint in a remedy that says where to investigate the system's own faults.
     pub(super) advice: &'a str,
     /// Whether the system is out of service, which explains every other problem.
-    pub(super) is_out: bool,
+    pub(super) is_out_of_service: bool,
 }
 
 pub(super) fn find(system: System<'_>, facts: &PhoneFacts, findings: &mut Findings) {
     let System {
         about,
-        listing,
+        listing_hint: listing,
         advice,
-        is_out,
+        is_out_of_service: is_out,
     } = system;
     let Outcomes {
         responses,
@@ -155,31 +155,31 @@ pub(super) fn find(system: System<'_>, facts: &PhoneFacts, findings: &mut Findin
         offices,
     } = &facts.outcomes;
     let name = about.name();
-    let sides = facts.sides();
+    let sides = facts.sides_at_fault();
     let mut add_finding = |kind, side, outcome: Outcome<String>, remedy: &str| match outcome {
         Outcome::Works => {}
-        Outcome::Fails(text) if side == Side::Block || (sides.contains(&side) && !is_out) => {
+        Outcome::Fails(text) if side == FaultySide::Block || (sides.contains(&side) && !is_out) => {
             findings.found.push(about.alert(kind, &text, remedy));
         }
         // A failure that another problem causes leaves this alert undecided, however long it lasts.
         Outcome::Fails(_) | Outcome::Unknown => drop(findings.undecided.insert(about.id(kind))),
     };
-    let text = describe_failure(&facts.passage, |()| {
+    let text = describe_failure(&facts.packets_pass, |()| {
         format!("{name}: an address from which its phones work is blocked")
     });
     let remedy = format!(
         "{listing}, and `palisade explain ADDRESS` says why; run `palisade unblock ADDRESS`, or take it off its list"
     );
-    add_finding(AlertKind::PhonesBlocked, Side::Block, text, &remedy);
+    add_finding(AlertKind::PhonesBlocked, FaultySide::Block, text, &remedy);
     let text = describe_failure(responses, |()| format!("{name} does not answer its phones"));
-    let text = if sides.contains(&Side::Block) {
+    let text = if sides.contains(&FaultySide::Block) {
         Outcome::Unknown
     } else {
         text
     };
     add_finding(
         AlertKind::SystemSilent,
-        Side::System,
+        FaultySide::System,
         text,
         &format!("check its own firewall, fail2ban and routes; {advice}"),
     );
@@ -188,7 +188,7 @@ pub(super) fn find(system: System<'_>, facts: &PhoneFacts, findings: &mut Findin
     });
     add_finding(
         AlertKind::RegistrationsFailing,
-        Side::System,
+        FaultySide::System,
         text,
         &format!("check its database and its accounts; {advice}"),
     );
@@ -205,31 +205,31 @@ pub(super) fn find(system: System<'_>, facts: &PhoneFacts, findings: &mut Findin
     );
     add_finding(
         AlertKind::CallsFailing,
-        Side::System,
+        FaultySide::System,
         text,
         &format!("{remedy}; {advice}"),
     );
     let text = describe_failure(trunks, |failures| {
         format!(
             "{name}: a trunk does not register: {}",
-            describe(failures, "it")
+            describe_carrier_failures(failures, "it")
         )
     });
     add_finding(
         AlertKind::TrunkUnregistered,
-        Side::Carrier,
+        FaultySide::Carrier,
         text,
         "check the trunk's account and password, or ask the carrier",
     );
     let text = describe_failure(carriers, |failures| {
         format!(
             "{name}: a carrier fails: {}",
-            describe(failures, "its calls")
+            describe_carrier_failures(failures, "its calls")
         )
     });
     add_finding(
         AlertKind::CarrierFailing,
-        Side::Carrier,
+        FaultySide::Carrier,
         text,
         "check the credit and the account at the carrier, or ask there",
     );
@@ -245,11 +245,11 @@ pub(super) fn find(system: System<'_>, facts: &PhoneFacts, findings: &mut Findin
     });
     add_finding(
         AlertKind::PhonesGone,
-        Side::Office,
+        FaultySide::Office,
         text,
         &format!("{listing}; ask whether their office has power and internet"),
     );
-    find_not_back(system, facts, findings);
+    find_phones_not_back(system, facts, findings);
 }
 
 /// The most likely reason why a system refuses a carrier's calls with this status, and the remedy.
@@ -280,21 +280,21 @@ const fn cause_of_refusal(status: u16) -> Option<(&'static str, &'static str)> {
     })
 }
 
-fn find_not_back(
+fn find_phones_not_back(
     System {
         about,
-        listing,
-        is_out,
+        listing_hint: listing,
+        is_out_of_service: is_out,
         ..
     }: System<'_>,
     facts: &PhoneFacts,
     findings: &mut Findings,
 ) {
-    match &facts.back {
+    match &facts.phones_back {
         Outcome::Works => {}
         // Any other problem with the system's phones gives a more specific alert.
         Outcome::Fails(count)
-            if !is_out && facts.sides().iter().all(|side| *side == Side::Carrier) =>
+            if !is_out && facts.sides_at_fault().iter().all(|side| *side == FaultySide::Carrier) =>
         {
             let text = format!("{}: since its start only {count}", about.name());
             let remedy =
@@ -322,7 +322,7 @@ fn describe_failure<Failure>(
     }
 }
 
-fn describe(failures: &[CarrierFailure], refused: &str) -> String {
+fn describe_carrier_failures(failures: &[CarrierFailure], refused: &str) -> String {
     let describe_one =
         |CarrierFailure { carrier, how }: &CarrierFailure| match (carrier.visible(), how) {
             (carrier, CarrierFault::Refuses(status)) => {

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use log_format::event::Alert;
 
-use super::{AlertKind, AlertTarget, Findings, is_working};
+use super::{AlertKind, AlertTarget, Findings, is_host_working};
 use crate::cluster_view::ClusterView;
 use crate::decide::Server;
 use crate::read::{Hosting, counted};
@@ -15,7 +15,7 @@ use crate::readiness::{Gap, GapKind, Readiness};
 const TIME_FOR_FIRST_COPIES: Duration = Duration::from_secs(15 * 60);
 const SEE_READINESS: &str = "`palisade readiness` names the servers, and the command for each gap";
 
-const fn kind_of(gap: GapKind) -> Option<AlertKind> {
+const fn alert_kind_of(gap: GapKind) -> Option<AlertKind> {
     Some(match gap {
         GapKind::NoOtherHost
         | GapKind::PoolNotShared
@@ -71,7 +71,7 @@ pub(super) fn find(hosting: Hosting<'_>, cluster: &ClusterView, findings: &mut F
         .any(|host| {
             !hosting.is_active(host)
                 || (compute.servers().any(|server| server.place.host == host)
-                    && !is_working(hosting, host))
+                    && !is_host_working(hosting, host))
         });
     for kind in [
         AlertKind::WouldNotSurvive,
@@ -82,12 +82,12 @@ pub(super) fn find(hosting: Hosting<'_>, cluster: &ClusterView, findings: &mut F
         AlertKind::Misplaced,
     ] {
         let gaps_of_kind =
-            Vec::from_iter(gaps.iter().filter(|gap| kind_of(gap.kind) == Some(kind)));
+            Vec::from_iter(gaps.iter().filter(|gap| alert_kind_of(gap.kind) == Some(kind)));
         if is_host_out && kind != AlertKind::AlertsReachNobody {
             // The alert about the host covers these gaps, which cannot be judged without that host.
             findings.undecided.insert(target.id(kind));
         } else if has_defaults || kind == AlertKind::WouldNotSurvive {
-            findings.found.extend(alert(hosting, kind, &gaps_of_kind));
+            findings.found.extend(gaps_alert(hosting, kind, &gaps_of_kind));
         }
     }
 }
@@ -122,7 +122,7 @@ fn has_own_alert(hosting: Hosting<'_>, gap: GapKind, server: &Server) -> bool {
 
 /// The alert names no server, since the affected servers change while it is open and no customer
 /// can fix the problem.
-fn alert(hosting: Hosting<'_>, kind: AlertKind, gaps: &[&Gap<'_>]) -> Option<Alert> {
+fn gaps_alert(hosting: Hosting<'_>, kind: AlertKind, gaps: &[&Gap<'_>]) -> Option<Alert> {
     let first = gaps.first()?;
     let describe = |gap: &&Gap<'_>| match gap.servers.len() {
         0 => gap.kind.reason().to_owned(),

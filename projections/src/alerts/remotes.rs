@@ -9,7 +9,7 @@ use engine_protocol::LimitUsage;
 use log_format::event::{Alert, Integrity, SubjectKind};
 use log_format::time::format_seconds;
 
-use super::is_working;
+use super::is_host_working;
 use crate::read::Hosting;
 
 /// Twice the longest interval of a job, plus two hours for the transfer.
@@ -22,27 +22,27 @@ pub(super) fn find(hosting: Hosting<'_>, findings: &mut Findings) {
     for state in hosting.compute.sites() {
         let name = &state.site.name;
         let target = AlertTarget::named(SubjectKind::Cluster, &format!("site/{name}"), name);
-        findings.found.extend(unreachable(state, &target));
-        findings.found.extend(took_over(hosting, name, &target));
-        quota(hosting, state, &target, findings);
-        if let Some((alert, policy)) = late_source(hosting, state, &target).zip(state.site.policy())
+        findings.found.extend(site_unreachable_alert(state, &target));
+        findings.found.extend(site_took_over_alert(hosting, name, &target));
+        find_quota_alerts(hosting, state, &target, findings);
+        if let Some((alert, policy)) = late_source_alert(hosting, state, &target).zip(state.site.policy())
         {
-            findings.add(alert, !is_working(hosting, policy.host));
+            findings.add(alert, !is_host_working(hosting, policy.host));
         }
     }
     for (name, state) in hosting.compute.repositories() {
-        let Some(alert) = failing(hosting, name, state) else {
+        let Some(alert) = repository_alert(hosting, name, state) else {
             continue;
         };
         let is_explained = hosting
             .compute
             .dataset(name)
-            .is_some_and(|dataset| !is_working(hosting, dataset.place.host));
+            .is_some_and(|dataset| !is_host_working(hosting, dataset.place.host));
         findings.add(alert, is_explained);
     }
 }
 
-fn failing(hosting: Hosting<'_>, name: &str, state: &RepositoryState) -> Option<Alert> {
+fn repository_alert(hosting: Hosting<'_>, name: &str, state: &RepositoryState) -> Option<Alert> {
     let target = AlertTarget::named(SubjectKind::Cluster, &format!("dataset/{name}"), name);
     if let Some(problem) = state.checks.damage() {
         let (text, remedy) = if matches!(state.checks.integrity, Some(Integrity::LacksData(_))) {
@@ -83,7 +83,7 @@ fn failing(hosting: Hosting<'_>, name: &str, state: &RepositoryState) -> Option<
     is_late.then(|| target.alert(AlertKind::RepositoryFailing, &text, remedy))
 }
 
-fn quota(hosting: Hosting<'_>, state: &SiteState, target: &AlertTarget, findings: &mut Findings) {
+fn find_quota_alerts(hosting: Hosting<'_>, state: &SiteState, target: &AlertTarget, findings: &mut Findings) {
     let name = &state.site.name;
     let Some(limit) = state.site.policy().and_then(|policy| policy.quota_bytes) else {
         return;
@@ -111,13 +111,13 @@ fn quota(hosting: Hosting<'_>, state: &SiteState, target: &AlertTarget, findings
     findings.add_limit(
         &hosting.views.mail.alerts,
         usage,
-        usage.reaches(AT_LIMIT_PERCENT),
+        usage.is_at_least_percent(AT_LIMIT_PERCENT),
         alert(kinds.0),
         alert(kinds.1),
     );
 }
 
-fn unreachable(state: &SiteState, target: &AlertTarget) -> Option<Alert> {
+fn site_unreachable_alert(state: &SiteState, target: &AlertTarget) -> Option<Alert> {
     let (since, problem) = state.problem.as_ref()?;
     let text = format!("the site {} does not answer", state.site.name);
     let alert = target.alert(
@@ -131,7 +131,7 @@ fn unreachable(state: &SiteState, target: &AlertTarget) -> Option<Alert> {
     })
 }
 
-fn took_over(hosting: Hosting<'_>, site: &str, target: &AlertTarget) -> Option<Alert> {
+fn site_took_over_alert(hosting: Hosting<'_>, site: &str, target: &AlertTarget) -> Option<Alert> {
     let takeover = |server: &Server| {
         hosting
             .compute
@@ -161,13 +161,13 @@ fn took_over(hosting: Hosting<'_>, site: &str, target: &AlertTarget) -> Option<A
 
 /// The alert about a source cluster that sends no recovery points. A source whose servers run here
 /// is exempt, since it has nothing to send.
-fn late_source(hosting: Hosting<'_>, state: &SiteState, target: &AlertTarget) -> Option<Alert> {
+fn late_source_alert(hosting: Hosting<'_>, state: &SiteState, target: &AlertTarget) -> Option<Alert> {
     let name = &state.site.name;
     let newest = hosting
         .newest_points_of(name)
         .map(|point| point.taken_at)
         .max()?;
-    let is_expected = state.site.pin.is_some() && hosting.compute.taken_from(name).next().is_none();
+    let is_expected = state.site.pin.is_some() && hosting.compute.servers_taken_over_from(name).next().is_none();
     (is_expected && hosting.now.since(newest) > MAX_SILENCE_OF_SOURCE).then(|| {
         let limit = format_seconds(MAX_SILENCE_OF_SOURCE.as_secs());
         let text = format!("the source {name} has sent no recovery point for more than {limit}");

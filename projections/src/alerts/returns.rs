@@ -11,11 +11,11 @@ pub(super) fn find(hosting: Hosting<'_>, findings: &mut Findings) {
         let awaited = hosting.compute.awaited_pools(row.host).iter();
         findings
             .found
-            .extend(awaited.filter_map(|pool| awaited_pool(hosting, row.host, pool)));
+            .extend(awaited.filter_map(|pool| awaited_pool_alert(hosting, row.host, pool)));
     }
 }
 
-fn awaited_pool(
+fn awaited_pool_alert(
     hosting: Hosting<'_>,
     host: HostId,
     Pool { name, location, .. }: &Pool,

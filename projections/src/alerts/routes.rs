@@ -7,7 +7,7 @@ use std::time::Duration;
 use log_format::event::{Alert, ServerNetwork};
 use log_format::ids::HostId;
 
-use super::{AlertKind, AlertTarget, Findings, is_working};
+use super::{AlertKind, AlertTarget, Findings, is_host_working};
 use crate::decide::{
     AddressFailover, MoveWarning, Server, ServerPhase, TunnelState, Unreachable, obstacle_text,
 };
@@ -65,19 +65,19 @@ pub fn move_warning_text(
 pub(super) fn find(hosting: Hosting<'_>, findings: &mut Findings) {
     let compute = hosting.compute;
     for server in compute.servers().filter(|server| server.is_on) {
-        let unreachable_address = compute.unreachable(server);
+        let unreachable_address = compute.unreachable_address(server);
         let is_hook_running = matches!(unreachable_address, Some((_, Unreachable::HookPending)))
             && hosting.now.since(server.condition.1) < TIME_FOR_HOOK;
         if is_hook_running
             || compute.state_of(server) != ServerPhase::Running
-            || !is_working(hosting, server.place.host)
+            || !is_host_working(hosting, server.place.host)
         {
             findings
                 .undecided
                 .insert(AlertTarget::server(server).id(AlertKind::AddressUnreachable));
         } else {
             findings.found.extend(
-                unreachable_address.map(|(address, cause)| unreachable(server, address, cause)),
+                unreachable_address.map(|(address, cause)| address_unreachable_alert(server, address, cause)),
             );
         }
     }
@@ -88,8 +88,8 @@ pub(super) fn find(hosting: Hosting<'_>, findings: &mut Findings) {
         let target = AlertTarget::host(host, &hosting.host_name(host));
         findings.found.extend(
             [
-                tunnel(hosting, &target, host),
-                route(hosting, &target, host),
+                tunnel_down_alert(hosting, &target, host),
+                route_missing_alert(hosting, &target, host),
             ]
             .into_iter()
             .flatten(),
@@ -98,9 +98,9 @@ pub(super) fn find(hosting: Hosting<'_>, findings: &mut Findings) {
     for network in compute.networks().filter(|server_network| {
         !compute.awaits_bridge(server_network) && compute.is_host_local(server_network)
     }) {
-        findings.found.extend(split(hosting, network));
+        findings.found.extend(network_split_alert(hosting, network));
     }
-    find_exposed(hosting, findings);
+    find_unencrypted_tunnels(hosting, findings);
 }
 
 /// Why the tunnel between two hosts is not encrypted although it should be. Returns the host to
@@ -121,7 +121,7 @@ pub fn exposure_text(hosting: Hosting<'_>, pair: [HostId; 2]) -> (HostId, String
 }
 
 /// Adds one alert about unencrypted tunnels for each host that has to be checked.
-fn find_exposed(hosting: Hosting<'_>, findings: &mut Findings) {
+fn find_unencrypted_tunnels(hosting: Hosting<'_>, findings: &mut Findings) {
     let about = |host: HostId| AlertTarget::host(host, &hosting.host_name(host));
     let mut exposed = BTreeMap::new();
     for (pair, state) in hosting.compute.tunnels() {
@@ -160,7 +160,7 @@ fn find_exposed(hosting: Hosting<'_>, findings: &mut Findings) {
     }
 }
 
-fn unreachable(server: &Server, address: IpAddr, cause: Unreachable) -> Alert {
+fn address_unreachable_alert(server: &Server, address: IpAddr, cause: Unreachable) -> Alert {
     let forwards = format!("`palisade server forward list {}`", server.profile.name);
     let remedy = match cause {
         Unreachable::HookPending | Unreachable::HookFailed => {
@@ -184,7 +184,7 @@ fn unreachable(server: &Server, address: IpAddr, cause: Unreachable) -> Alert {
 
 /// Both ends see a tunnel fail, so only one gets the alert: the host that misses more peers, or
 /// else the one with the higher id.
-fn tunnel(hosting: Hosting<'_>, target: &AlertTarget, host: HostId) -> Option<Alert> {
+fn tunnel_down_alert(hosting: Hosting<'_>, target: &AlertTarget, host: HostId) -> Option<Alert> {
     let rank = |host_id: HostId| {
         (
             hosting.compute.unreachable_tunnel_peers(host_id).count(),
@@ -219,11 +219,11 @@ fn tunnel(hosting: Hosting<'_>, target: &AlertTarget, host: HostId) -> Option<Al
     })
 }
 
-fn route(hosting: Hosting<'_>, target: &AlertTarget, host: HostId) -> Option<Alert> {
+fn route_missing_alert(hosting: Hosting<'_>, target: &AlertTarget, host: HostId) -> Option<Alert> {
     let compute = hosting.compute;
     let network = compute.networks().find(|server_network| {
         compute.lacks_route(host, server_network)
-            && compute.follows(server_network) != AddressFailover::No
+            && compute.address_failover_of(server_network) != AddressFailover::No
     })?;
     let obstacle = compute.why_cannot_route(network);
     let (cause, remedy) = obstacle.split_once("; ")?;
@@ -236,7 +236,7 @@ fn route(hosting: Hosting<'_>, target: &AlertTarget, host: HostId) -> Option<Ale
 
 /// The alert about a network that is not joined between hosts. Only servers of one customer count,
 /// since those of different customers may not need to reach each other.
-fn split(hosting: Hosting<'_>, network: &ServerNetwork) -> Option<Alert> {
+fn network_split_alert(hosting: Hosting<'_>, network: &ServerNetwork) -> Option<Alert> {
     let mut running = Vec::from_iter(
         hosting
             .compute

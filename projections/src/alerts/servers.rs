@@ -4,7 +4,7 @@ use super::{AlertKind, AlertTarget, Findings, with_error, with_servers};
 use crate::decide::{Server, ServerPhase};
 use log_format::event::{AddressFilter, Alert, Condition, PoolRef, StoreKind, Trunks};
 
-use super::{is_open, is_working};
+use super::{has_open_alert, is_host_working};
 use crate::read::{Hosting, filtered_text, hosts_for_servers};
 
 const POOL_FAULTS: [AlertKind; 3] = [
@@ -16,12 +16,12 @@ const POOL_FAULTS: [AlertKind; 3] = [
 pub(super) fn find(hosting: Hosting<'_>, findings: &mut Findings) {
     for server in hosting.compute.servers() {
         let target = AlertTarget::server(server);
-        failure(hosting, server, &target, findings);
+        find_failure_alert(hosting, server, &target, findings);
         findings.found.extend(
             [
-                filtered_packets(hosting, server, &target),
-                stranded(hosting, server, &target),
-                trunks_off(server, &target),
+                filtered_packets_alert(hosting, server, &target),
+                stranded_alert(hosting, server, &target),
+                trunks_off_alert(server, &target),
             ]
             .into_iter()
             .flatten(),
@@ -49,7 +49,7 @@ pub(super) fn find(hosting: Hosting<'_>, findings: &mut Findings) {
                 pool: pool_space.pool.clone(),
             };
             if hosting.compute.is_nearly_full(&place) {
-                findings.add(full_pool(hosting, &place), has_pool_fault(hosting, &place));
+                findings.add(pool_nearly_full_alert(hosting, &place), has_pool_fault(hosting, &place));
             }
         }
     }
@@ -57,14 +57,14 @@ pub(super) fn find(hosting: Hosting<'_>, findings: &mut Findings) {
 
 /// Whether a pool's host has recorded that it is gone or read-only.
 pub(super) fn has_pool_fault(hosting: Hosting<'_>, place: &PoolRef) -> bool {
-    is_open(
+    has_open_alert(
         hosting.views,
         &AlertTarget::pool(place.host, &place.pool),
         &POOL_FAULTS,
     )
 }
 
-fn failure(hosting: Hosting<'_>, server: &Server, target: &AlertTarget, findings: &mut Findings) {
+fn find_failure_alert(hosting: Hosting<'_>, server: &Server, target: &AlertTarget, findings: &mut Findings) {
     let state = hosting.compute.state_of(server);
     let (Condition::Failed(problem), ServerPhase::Failed) = (&server.condition.0, state) else {
         // A new attempt to start the server does not end the alert yet.
@@ -75,7 +75,7 @@ fn failure(hosting: Hosting<'_>, server: &Server, target: &AlertTarget, findings
         }
         return;
     };
-    if is_open(
+    if has_open_alert(
         hosting.views,
         target,
         &[AlertKind::ServerPaused, AlertKind::ServerKeepsEnding],
@@ -90,7 +90,7 @@ fn failure(hosting: Hosting<'_>, server: &Server, target: &AlertTarget, findings
         &remedy,
     );
     let is_explained =
-        !is_working(hosting, server.place.host) || has_pool_fault(hosting, &server.place);
+        !is_host_working(hosting, server.place.host) || has_pool_fault(hosting, &server.place);
     findings.add(
         Alert {
             since: server.condition.1,
@@ -101,7 +101,7 @@ fn failure(hosting: Hosting<'_>, server: &Server, target: &AlertTarget, findings
 }
 
 /// The alert about a server whose host was removed, as happens when a new cluster is forced.
-fn stranded(hosting: Hosting<'_>, server: &Server, target: &AlertTarget) -> Option<Alert> {
+fn stranded_alert(hosting: Hosting<'_>, server: &Server, target: &AlertTarget) -> Option<Alert> {
     (server.is_on && hosting.compute.is_removed(server.place.host)).then(|| {
         let name = target.name();
         let host = hosting.host_name(server.place.host);
@@ -113,7 +113,7 @@ fn stranded(hosting: Hosting<'_>, server: &Server, target: &AlertTarget) -> Opti
     })
 }
 
-fn trunks_off(server: &Server, target: &AlertTarget) -> Option<Alert> {
+fn trunks_off_alert(server: &Server, target: &AlertTarget) -> Option<Alert> {
     (server.is_on && !server.profile.nics.is_empty() && server.profile.trunks() == Trunks::Off).then(|| {
         let name = target.name();
         let text = format!(
@@ -125,7 +125,7 @@ fn trunks_off(server: &Server, target: &AlertTarget) -> Option<Alert> {
     })
 }
 
-fn filtered_packets(hosting: Hosting<'_>, server: &Server, target: &AlertTarget) -> Option<Alert> {
+fn filtered_packets_alert(hosting: Hosting<'_>, server: &Server, target: &AlertTarget) -> Option<Alert> {
     let mut packets = hosting.compute.filtered_packets(server);
     let first = packets.next()?;
     let is_dropped =
@@ -149,7 +149,7 @@ fn filtered_packets(hosting: Hosting<'_>, server: &Server, target: &AlertTarget)
     ))
 }
 
-fn full_pool(hosting: Hosting<'_>, place: &PoolRef) -> Alert {
+fn pool_nearly_full_alert(hosting: Hosting<'_>, place: &PoolRef) -> Alert {
     let host = hosting.host_name(place.host);
     let pool = &place.pool;
     let text = format!("{host}: the pool {pool} is nearly full");

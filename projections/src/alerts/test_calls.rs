@@ -37,6 +37,6 @@ pub(super) fn find(hosting: Hosting<'_>, findings: &mut Findings) {
             )
         };
         let alert = target.alert(AlertKind::TestCallFailed, &text, &remedy);
-        findings.add(alert, compute.is_test_call_overtaken(server, hosting.now));
+        findings.add(alert, compute.is_test_call_superseded(server, hosting.now));
     }
 }

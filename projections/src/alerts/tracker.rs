@@ -13,9 +13,9 @@ use crate::decide::Alerts;
 
 /// How long a problem must persist after the end of the alert that named its cause. Servers need
 /// time to start once their host is back.
-const PATIENCE_AFTER_CAUSE: Duration = Duration::from_secs(90);
+const DELAY_AFTER_CAUSE: Duration = Duration::from_secs(90);
 /// How much earlier an alert may begin, so that it begins together with another of its kind.
-const TOGETHER: Duration = Duration::from_secs(30);
+const GROUPING_WINDOW: Duration = Duration::from_secs(30);
 /// An alert counts as flapping once it has ended this many times within this period.
 pub(super) const FLAPPING: (usize, Duration) = (4, Duration::from_secs(3_600));
 /// How long the problem of a flapping alert must be gone before it ends. This bounds its mails.
@@ -65,7 +65,7 @@ impl Findings {
         if is_at_limit {
             self.undecided.insert(warning.id);
             self.found.push(alert);
-        } else if usage.reaches(near_percent) {
+        } else if usage.is_at_least_percent(near_percent) {
             self.found.push(warning);
         }
     }
@@ -73,7 +73,7 @@ impl Findings {
 
 /// The alerts that have to begin and to end. Each list fits into one event.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub struct Changes {
+pub struct AlertChanges {
     pub raised: Vec<Alert>,
     pub ended: Vec<Alert>,
 }
@@ -83,10 +83,10 @@ pub struct Changes {
 pub struct Tracker {
     /// The host that reports the tracked alerts; `None` for the leader's alerts.
     reporter: Option<HostId>,
-    set_up_patience: Duration,
+    config_problem_delay: Duration,
     /// When each problem was first found, and when its alert is due.
     found: BTreeMap<String, (Timestamp, Timestamp)>,
-    gone: BTreeMap<String, Timestamp>,
+    gone_since: BTreeMap<String, Timestamp>,
 }
 
 impl Tracker {
@@ -94,27 +94,27 @@ impl Tracker {
     pub const fn new(reporter: Option<HostId>, set_up_patience: Duration) -> Self {
         Self {
             reporter,
-            set_up_patience,
+            config_problem_delay: set_up_patience,
             found: BTreeMap::new(),
-            gone: BTreeMap::new(),
+            gone_since: BTreeMap::new(),
         }
     }
 
     /// Compares one poll's findings with the log's alerts. A change is returned again until the log
     /// has recorded it.
-    pub fn changes(&mut self, findings: &Findings, log: &Alerts, now: Timestamp) -> Changes {
+    pub fn changes(&mut self, findings: &Findings, log: &Alerts, now: Timestamp) -> AlertChanges {
         let previous = std::mem::take(&mut self.found);
         let mut waiting = Vec::new();
         for alert in &findings.found {
             let delay = AlertKind::of(alert)
                 .and_then(AlertKind::patience)
-                .unwrap_or(self.set_up_patience);
+                .unwrap_or(self.config_problem_delay);
             let (first_found_at, mut due) = previous
                 .get(&alert.id)
                 .copied()
                 .unwrap_or((now, now.after(delay)));
             if findings.explained.contains(&alert.id) {
-                due = due.max(now.after(PATIENCE_AFTER_CAUSE));
+                due = due.max(now.after(DELAY_AFTER_CAUSE));
             } else if log.is_unrecorded(alert, now) {
                 waiting.push((alert, first_found_at, due));
             }
@@ -134,14 +134,14 @@ impl Tracker {
             } else {
                 alert.since
             };
-            (due.contains(&alert.kind) && due_at.since(now) <= TOGETHER).then(|| Alert {
+            (due.contains(&alert.kind) && due_at.since(now) <= GROUPING_WINDOW).then(|| Alert {
                 since,
                 reporter: self.reporter,
                 ..(*alert).clone()
             })
         };
         let mut raised = Vec::from_iter(waiting.iter().filter_map(raise_if_due));
-        let previous = std::mem::take(&mut self.gone);
+        let previous = std::mem::take(&mut self.gone_since);
         let mut ended = Vec::new();
         let is_own = |alert: &&Alert| {
             alert.reporter == self.reporter || findings.adopted.contains(&alert.id)
@@ -149,17 +149,17 @@ impl Tracker {
         for alert in log.open().map(|open| &open.alert).filter(is_own) {
             if !self.found.contains_key(&alert.id) && !findings.undecided.contains(&alert.id) {
                 let since = previous.get(&alert.id).copied().unwrap_or(now);
-                self.gone.insert(alert.id.clone(), since);
+                self.gone_since.insert(alert.id.clone(), since);
                 if !is_flapping(log, &alert.id, now) || now.since(since) >= CALM_AFTER_FLAPPING {
                     ended.push(alert.clone());
                 }
             }
         }
-        raised.sort_by_key(AlertKind::rank);
+        raised.sort_by_key(AlertKind::sort_key);
         for alerts in [&mut raised, &mut ended] {
             alerts.truncate(count_fitting_in_event(alerts));
         }
-        Changes { raised, ended }
+        AlertChanges { raised, ended }
     }
 }
 

@@ -19,7 +19,7 @@ pub(super) fn find(hosting: Hosting<'_>, findings: &mut Findings) {
         recent.flat_map(|batch| batch.items.values().map(move |item| (batch, item)))
     {
         let has_run = compute
-            .update_in(batch, item.server)
+            .update_task_in(batch, item.server)
             .is_some_and(|task| task.may_have_updated());
         if !has_run {
             continue;

@@ -9,22 +9,22 @@ use log_format::envelope::{Envelope, EnvelopeError};
 use log_format::event::{ComputeEvent, Event, RecordCarried};
 use log_format::time::Timestamp;
 
-use super::record::customers;
+use super::record::record_customers;
 use super::who::Author;
 use crate::action::main_event;
 use crate::decide::Accounts;
 use crate::read::HostsView;
 
 /// An entry of a lost cluster that has an audit record.
-pub(crate) struct Carried {
+pub(crate) struct CarriedEntry {
     pub(crate) envelope: Envelope,
     pub(super) host_name: String,
     is_of_present_customers: bool,
 }
 
-impl Carried {
+impl CarriedEntry {
     /// The old entry that `outer` carries, if any.
-    pub(super) fn within(outer: &Envelope) -> Option<Self> {
+    pub(super) fn extract_from(outer: &Envelope) -> Option<Self> {
         let first = Self::part_in(&outer.events.first()?.event)?;
         let parts = outer
             .events
@@ -45,7 +45,7 @@ impl Carried {
         hosts: &HostsView,
         recovered_at: Timestamp,
     ) -> Option<Self> {
-        let mut carried = Self::within(entry).or_else(|| {
+        let mut carried = Self::extract_from(entry).or_else(|| {
             main_event(entry)?;
             let host_name = hosts
                 .get(entry.origin.host)
@@ -61,7 +61,7 @@ impl Carried {
         let at = carried.time_for_readers(recovered_at);
         let is_present =
             |name: &String| accounts.has_customer(name) && accounts.customer_since(name) <= at;
-        let record_customers = customers(
+        let record_customers = record_customers(
             &carried.envelope,
             main,
             &Author::of(&carried.envelope, main),
@@ -81,7 +81,7 @@ impl Carried {
     }
 
     /// Splits the carried entry into the events of the entry that carries it.
-    pub(crate) fn parts(&self) -> Result<Vec<RecordCarried>, EnvelopeError> {
+    pub(crate) fn split_into_events(&self) -> Result<Vec<RecordCarried>, EnvelopeError> {
         let bytes = self.envelope.encode()?;
         let parts = (0..)
             .zip(bytes.chunks(RecordCarried::MAX_BYTES))
@@ -108,6 +108,6 @@ impl Carried {
 }
 
 /// The entry whose events make up the record: the carried entry if there is one, or else `entry`.
-pub(super) fn original(entry: &Envelope) -> Cow<'_, Envelope> {
-    Carried::within(entry).map_or(Cow::Borrowed(entry), |carried| Cow::Owned(carried.envelope))
+pub(super) fn original_entry(entry: &Envelope) -> Cow<'_, Envelope> {
+    CarriedEntry::extract_from(entry).map_or(Cow::Borrowed(entry), |carried| Cow::Owned(carried.envelope))
 }

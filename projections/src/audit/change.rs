@@ -3,16 +3,16 @@
 use log_format::event::{AccountEvent, Event, Field, Kind, MailEvent};
 use log_format::readers::HIDDEN;
 
-use crate::action::{account, audited, mail, texts};
+use crate::action::{as_account_event, audit_spec, as_mail_event, display_texts};
 
 /// The fields with which an event names its user.
-const PERSON: [&str; 4] = ["user", "email", "name", "partitions"];
+const PERSON_FIELDS: [&str; 4] = ["user", "email", "name", "partitions"];
 
 /// One field of a target.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Change {
     /// The target's name, if the record's targets changed in different ways.
-    pub of: Option<String>,
+    pub target_name: Option<String>,
     pub field: String,
     /// `None` if the field had no value, or the log does not record it.
     pub before: Option<String>,
@@ -21,9 +21,9 @@ pub struct Change {
 }
 
 impl Change {
-    pub(super) fn to(field: &str, after: String) -> Self {
+    pub(super) fn set_to(field: &str, after: String) -> Self {
         Self {
-            of: None,
+            target_name: None,
             field: field.to_owned(),
             before: None,
             after: Some(after),
@@ -31,7 +31,7 @@ impl Change {
     }
 
     fn of_field(Field { name, value }: &Field) -> Self {
-        Self::to(name, texts(value).join(", "))
+        Self::set_to(name, display_texts(value).join(", "))
     }
 
     fn reversed(self) -> Self {
@@ -49,7 +49,7 @@ pub(super) fn changes(event: &Event) -> Vec<Change> {
     if kind == Kind::ChangeRequested {
         return Vec::new();
     }
-    let Some(audited) = audited(kind) else {
+    let Some(audited) = audit_spec(kind) else {
         return Vec::new();
     };
     let all_fields: Vec<Change> = event.fields().iter().map(Change::of_field).collect();
@@ -61,11 +61,11 @@ pub(super) fn changes(event: &Event) -> Vec<Change> {
         .cloned();
     let non_user_fields = fields
         .clone()
-        .filter(|change| !PERSON.contains(&change.field.as_str()));
+        .filter(|change| !PERSON_FIELDS.contains(&change.field.as_str()));
     // An event with an old and a new state separates their fields by a field named `state`.
     let mut states = all_fields.split(|change| change.field == "state");
-    let hidden = |field| Change::to(field, HIDDEN.to_owned());
-    match account(event) {
+    let hidden = |field| Change::set_to(field, HIDDEN.to_owned());
+    match as_account_event(event) {
         Some(AccountEvent::UserChanged(_)) => differences(states.nth(1), states.next()),
         Some(AccountEvent::RoleDefined(defined)) if defined.before.is_some() => {
             differences(states.next_back(), states.next())
@@ -86,7 +86,7 @@ pub(super) fn changes(event: &Event) -> Vec<Change> {
         Some(_) => non_user_fields.collect(),
         None if matches!(kind, Kind::MailServerSet | Kind::NotificationsSet) => {
             let has_password =
-                matches!(mail(event), Some(MailEvent::ServerSet(set)) if set.changes_password());
+                matches!(as_mail_event(event), Some(MailEvent::ServerSet(set)) if set.changes_password());
             let mut changes = differences(states.next_back(), states.next());
             if has_password {
                 changes.push(hidden("password"));
@@ -97,12 +97,12 @@ pub(super) fn changes(event: &Event) -> Vec<Change> {
         None if matches!(event, Event::Compute(_)) => {
             fields.filter(|change| change.field != "id").collect()
         }
-        None if mail(event).is_some() => non_user_fields.collect(),
-        None if kind == Kind::SettingsChanged => fields.map(by_rule).collect(),
+        None if as_mail_event(event).is_some() => non_user_fields.collect(),
+        None if kind == Kind::SettingsChanged => fields.map(name_rule_as_field).collect(),
         None if kind == Kind::AddressReleased => {
             let state = Change {
                 before: Some("true".to_owned()),
-                ..Change::to("blocked", "false".to_owned())
+                ..Change::set_to("blocked", "false".to_owned())
             };
             [state].into_iter().chain(fields).collect()
         }
@@ -135,14 +135,14 @@ fn differences(before: Option<&[Change]>, after: Option<&[Change]>) -> Vec<Chang
 }
 
 /// Each rule's mode is a setting of its own.
-fn by_rule(change: Change) -> Change {
+fn name_rule_as_field(change: Change) -> Change {
     match change
         .after
         .as_deref()
         .and_then(|value| value.split_once('/'))
     {
         Some((rule, mode)) if change.field == "rule" => {
-            Change::to(&format!("rules.{rule}"), mode.to_owned())
+            Change::set_to(&format!("rules.{rule}"), mode.to_owned())
         }
         Some(_) | None => change,
     }

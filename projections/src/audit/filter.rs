@@ -10,12 +10,12 @@ use log_format::event::{AccessEvent, Event, Kind, SettingsEvent};
 use log_format::readers::Audience;
 use log_format::time::Timestamp;
 
-use super::carried::Carried;
-use super::record::{Outcome, Record, customers};
+use super::carried::CarriedEntry;
+use super::record::{Outcome, Record, record_customers};
 use super::who::{Author, Who, WhoKind};
-use crate::action::{events, main_event, network};
+use crate::action::{events, main_event, affected_network};
 use crate::address::canonical_network;
-use crate::decide::{Accounts, Rights, SYSTEM, composed, plain_email};
+use crate::decide::{Accounts, Rights, SYSTEM, to_nfc, normalise_email};
 use crate::subjects::{WantedSubject, named_customers};
 
 /// The conditions for a record; without any, every record matches.
@@ -29,7 +29,7 @@ pub struct Filter {
     /// The author's e-mail address or name, in lower case.
     pub user: Option<String>,
     /// A term that the record must mention.
-    pub search_terms: Option<SearchTerm>,
+    pub search_term: Option<SearchTerm>,
     /// The subject that the record must be about. The records of a customer name no other customer.
     pub of: Option<WantedSubject>,
     pub result: Option<Outcome>,
@@ -50,11 +50,11 @@ pub struct Reader(BTreeMap<String, Timestamp>);
 
 impl Reader {
     /// Returns `None` if the rights cover all customers.
-    pub fn of(rights: &Rights, accounts: &Accounts) -> Option<Self> {
-        if rights.reaches_all() {
+    pub fn subject(rights: &Rights, accounts: &Accounts) -> Option<Self> {
+        if rights.has_access_to_all() {
             return None;
         }
-        let customers = accounts.customers().filter(|name| rights.reaches(name));
+        let customers = accounts.customers().filter(|name| rights.has_access_to(name));
         Some(Self(
             customers
                 .map(|name| (name.to_owned(), accounts.customer_since(name)))
@@ -66,7 +66,7 @@ impl Reader {
         self.0.keys().map(String::as_str)
     }
 
-    fn sees(&self, customers: &[String], at: Timestamp) -> bool {
+    fn may_read(&self, customers: &[String], at: Timestamp) -> bool {
         let has_customer = |name| self.0.get(name).is_some_and(|since| *since <= at);
         !customers.is_empty() && customers.iter().all(has_customer)
     }
@@ -85,7 +85,7 @@ impl SearchTerm {
     /// Parses an address, a network, or any other text.
     pub fn parse(text: &str) -> Self {
         parse_network(text)
-            .map_or_else(|| Self::Text(composed(&text.to_lowercase())), Self::Network)
+            .map_or_else(|| Self::Text(to_nfc(&text.to_lowercase())), Self::Network)
     }
 }
 
@@ -100,7 +100,7 @@ impl Filter {
     /// Checks the conditions that can be judged from the entry alone, since making its record costs
     /// far more.
     pub(super) fn matches_entry(&self, entry: &Envelope) -> bool {
-        match Carried::within(entry) {
+        match CarriedEntry::extract_from(entry) {
             Some(carried) => self.matches_events(
                 &carried.envelope,
                 carried.time_for_readers(self.recovered_at),
@@ -118,9 +118,9 @@ impl Filter {
             return false;
         }
         let author = Author::of(envelope, main);
-        let is_mentioned = match &self.search_terms {
+        let is_mentioned = match &self.search_term {
             Some(SearchTerm::Network(searched_network)) => {
-                networks(envelope, &author).iter().any(|network| {
+                mentioned_networks(envelope, &author).iter().any(|network| {
                     searched_network.contains(network) || network.contains(searched_network)
                 })
             }
@@ -128,12 +128,12 @@ impl Filter {
         };
         let is_about = |subject: &WantedSubject| {
             let WantedSubject::Customer(name) = subject else {
-                return events(envelope).any(|event| subject.is_in(event));
+                return events(envelope).any(|event| subject.is_subject_of(event));
             };
             // These records may be handed to the customer, who must not learn of the provider's
             // notes.
             let mut named = named_customers(main).peekable();
-            customers(envelope, main, &author) == [name.as_str()]
+            record_customers(envelope, main, &author) == [name.as_str()]
                 || (main.kind() != Kind::CustomerDescribed
                     && named.peek().is_some()
                     && named.all(|named| named == name))
@@ -142,18 +142,18 @@ impl Filter {
             && self.of.as_ref().is_none_or(is_about)
             && (author.kind != WhoKind::System || self.wants_automatic())
             && self.reader.as_ref().is_none_or(|reader| {
-                reader.sees(&customers(envelope, main, &author), time_for_readers)
+                reader.may_read(&record_customers(envelope, main, &author), time_for_readers)
             })
             && self.result.is_none_or(|result| result == Outcome::of(main))
             && self
                 .user
                 .as_ref()
-                .is_none_or(|user| names(author.who()).any(|name| name == *user))
+                .is_none_or(|user| search_names(author.to_who()).any(|name| name == *user))
     }
 
     /// Removes the texts that the reader may not read. The records of one customer may be handed to
     /// that customer, so they keep only the texts that the customer may read.
-    pub(super) fn hide(&self, entry: &mut Envelope) {
+    pub(super) fn hide_texts(&self, entry: &mut Envelope) {
         let is_for_customer = matches!(self.of, Some(WantedSubject::Customer(_)));
         let audience = if is_for_customer {
             Audience::Customer
@@ -165,7 +165,7 @@ impl Filter {
 
     /// Checks the conditions that need the finished record.
     pub(super) fn matches_record(&self, record: &Record) -> bool {
-        match &self.search_terms {
+        match &self.search_term {
             Some(SearchTerm::Text(text)) => {
                 let targets = record.targets.iter().map(|target| &target.name);
                 let others = [
@@ -176,7 +176,7 @@ impl Filter {
                 record.action.contains(text)
                     || targets
                         .chain(others.into_iter().flatten())
-                        .any(|target| composed(&target.to_lowercase()).contains(text))
+                        .any(|target| to_nfc(&target.to_lowercase()).contains(text))
             }
             Some(SearchTerm::Network(_)) | None => true,
         }
@@ -209,18 +209,18 @@ impl Filter {
 }
 
 /// The names by which an author is found.
-pub(super) fn names(who: Who) -> impl Iterator<Item = String> {
+pub(super) fn search_names(who: Who) -> impl Iterator<Item = String> {
     who.email
         .into_iter()
         .chain([who.name])
-        .map(|name| plain_email(&name))
+        .map(|name| normalise_email(&name))
 }
 
 /// The addresses by which an entry is found: its targets, its sources, and the end of its path.
-pub(super) fn networks(envelope: &Envelope, author: &Author<'_>) -> Vec<IpNet> {
+pub(super) fn mentioned_networks(envelope: &Envelope, author: &Author<'_>) -> Vec<IpNet> {
     let mut networks: Vec<IpNet> = author.source.map(IpNet::from).into_iter().collect();
     for event in events(envelope) {
-        match (event, network(event)) {
+        match (event, affected_network(event)) {
             (Event::Settings(SettingsEvent::EndpointNamed(named)), _) => {
                 networks.push(named.network)
             }

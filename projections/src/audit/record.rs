@@ -11,12 +11,12 @@ use log_format::event::{
 use log_format::ids::{HostId, LogIndex};
 use log_format::time::Timestamp;
 
-use super::carried::Carried;
+use super::carried::CarriedEntry;
 use super::change::Change;
-use super::values::Values;
+use super::values::SettingHistory;
 use super::who::{Author, Who};
 use crate::action::{
-    ONE_TIME_PASSWORD, Target, account, action, customer_of_server, events, is_audited, mail,
+    ONE_TIME_PASSWORD, Target, as_account_event, action_name, customer_of_server, events, is_audited, as_mail_event,
     main_event, targets,
 };
 use crate::decide::SYSTEM;
@@ -25,7 +25,7 @@ use crate::read::HostsView;
 /// The maximum number of events that a record's sentence describes. An import has a thousand.
 const MAX_SENTENCES: usize = 3;
 /// If a note waited longer than this for a leader, its record says when the request arrived.
-const LATE: Duration = Duration::from_secs(5);
+const LATE_NOTE_THRESHOLD: Duration = Duration::from_secs(5);
 
 /// Who did what. All texts are safe to show, and none is a secret.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -103,13 +103,13 @@ impl Outcome {
         {
             return Self::Error;
         }
-        match (main.kind(), note(main).map(|noted| noted.status)) {
+        match (main.kind(), as_noted_request(main).map(|noted| noted.status)) {
             // A caller gets 404 for objects outside its customers, so 404 counts as denied.
             (Kind::SignInsFailed | Kind::TotpFailed, _)
             | (_, Some(401 | 403 | 404 | 409 | 429)) => Self::Denied,
             (Kind::FeedFailed, _) | (_, Some(400..)) => Self::Error,
             // A test answers with 200 although its message was not delivered.
-            (_, Some(200)) if note(main).is_some_and(|noted| !noted.code.is_empty()) => Self::Error,
+            (_, Some(200)) if as_noted_request(main).is_some_and(|noted| !noted.code.is_empty()) => Self::Error,
             _ => Self::Success,
         }
     }
@@ -122,10 +122,10 @@ impl Record {
     pub fn of(
         seq: LogIndex,
         envelope: &Envelope,
-        values: &Values,
+        values: &SettingHistory,
         hosts: &HostsView,
     ) -> Option<Self> {
-        let Some(carried) = Carried::within(envelope) else {
+        let Some(carried) = CarriedEntry::extract_from(envelope) else {
             return Self::of_events(seq, envelope, values, hosts);
         };
         // The lost cluster's host ids belong to other hosts in this cluster.
@@ -139,7 +139,7 @@ impl Record {
     fn of_events(
         seq: LogIndex,
         envelope: &Envelope,
-        values: &Values,
+        values: &SettingHistory,
         hosts: &HostsView,
     ) -> Option<Self> {
         let main = main_event(envelope)?;
@@ -161,15 +161,15 @@ impl Record {
                 .get(envelope.origin.host)
                 .map(|row| row.name.visible())
                 .unwrap_or_default(),
-            action: action(main),
+            action: action_name(main),
             sentence: sentence(&described_events, hosts),
-            actor: author.who(),
+            actor: author.to_who(),
             source: author.source.map(|source| source.to_string()),
             request: author
                 .caller
                 .and_then(|caller| caller.request.as_deref())
                 .map(Request::of),
-            customers: customers(envelope, main, &author),
+            customers: record_customers(envelope, main, &author),
             targets: targets.collect(),
             changes: Vec::new(),
             result: Outcome::of(main),
@@ -187,15 +187,15 @@ impl Record {
                 name: request.path.clone(),
             });
         }
-        if let Some(noted) = note(main) {
-            record.add_answer(noted);
+        if let Some(noted) = as_noted_request(main) {
+            record.add_response_details(noted);
         }
         Some(record)
     }
 
     /// The record as 0.2.0 and earlier versions wrote it into their exports.
     #[must_use]
-    pub fn of_earlier_version(mut self) -> Self {
+    pub fn into_legacy_form(mut self) -> Self {
         match self.action {
             ONE_TIME_PASSWORD => self.action = "request.run",
             "vps.forward" => self.customers = vec![SYSTEM.to_owned()],
@@ -209,20 +209,20 @@ impl Record {
         self
     }
 
-    fn add_answer(&mut self, noted: &RequestNoted) {
+    fn add_response_details(&mut self, noted: &RequestNoted) {
         self.http_status = Some(noted.status);
         self.error_code = Some(noted.code.visible()).filter(|code| !code.is_empty());
-        if self.at.since(noted.at) > LATE {
-            self.changes.push(Change::to("at", noted.at.to_string()));
+        if self.at.since(noted.at) > LATE_NOTE_THRESHOLD {
+            self.changes.push(Change::set_to("at", noted.at.to_string()));
         }
         if noted.left_out != 0 {
             self.changes
-                .push(Change::to("left_out", noted.left_out.to_string()));
+                .push(Change::set_to("left_out", noted.left_out.to_string()));
         }
     }
 
     /// The approximate size of the record in a response, in bytes.
-    pub(super) fn size(&self) -> usize {
+    pub(super) fn approximate_bytes(&self) -> usize {
         let length = |text: &Option<String>| text.as_ref().map_or(0, String::len);
         let changes = self
             .changes
@@ -255,8 +255,8 @@ impl Request {
     }
 }
 
-fn note(event: &Event) -> Option<&RequestNoted> {
-    if let AccountEvent::RequestNoted(noted) = account(event)? {
+fn as_noted_request(event: &Event) -> Option<&RequestNoted> {
+    if let AccountEvent::RequestNoted(noted) = as_account_event(event)? {
         Some(noted)
     } else {
         None
@@ -278,7 +278,7 @@ fn sentence(events: &[&Event], hosts: &HostsView) -> String {
 
 /// The changes that these events make. If all events have the same changes, they are listed once.
 /// Otherwise each change names its target if there are several targets.
-fn changes(seq: LogIndex, events: &[&Event], values: &Values) -> Vec<Change> {
+fn changes(seq: LogIndex, events: &[&Event], values: &SettingHistory) -> Vec<Change> {
     let by_event = events
         .iter()
         .map(|event| (*event, values.changes(seq, event)));
@@ -302,7 +302,7 @@ fn changes(seq: LogIndex, events: &[&Event], values: &Values) -> Vec<Change> {
             None
         };
         changes.into_iter().map(move |change| Change {
-            of: target_name.clone(),
+            target_name: target_name.clone(),
             ..change
         })
     });
@@ -310,7 +310,7 @@ fn changes(seq: LogIndex, events: &[&Event], values: &Values) -> Vec<Change> {
 }
 
 /// The customers of an entry's record, which covers all changes of the entry.
-pub(super) fn customers(envelope: &Envelope, main: &Event, author: &Author<'_>) -> Vec<String> {
+pub(super) fn record_customers(envelope: &Envelope, main: &Event, author: &Author<'_>) -> Vec<String> {
     let is_request = events(envelope).any(|event| event.kind() == Kind::ChangeRequested);
     if is_request && has_provider_only_part(envelope) {
         Vec::new()
@@ -357,7 +357,7 @@ fn customers_of(main: &Event, author: &Author<'_>) -> Vec<String> {
     if let Some(
         MailEvent::Chosen(MailChosen { user, .. })
         | MailEvent::LoginOrdered(LoginMailOrdered { user, .. }),
-    ) = mail(main)
+    ) = as_mail_event(main)
     {
         return user.customers.clone();
     }
@@ -368,7 +368,7 @@ fn customers_of(main: &Event, author: &Author<'_>) -> Vec<String> {
     if let Some(customer) = customer_of_server(main) {
         return vec![customer.clone()];
     }
-    let Some(event) = account(main) else {
+    let Some(event) = as_account_event(main) else {
         let is_personal = matches!(
             main.kind(),
             Kind::ChangeRequested

@@ -15,14 +15,14 @@ use log_format::time::Timestamp;
 use super::filter::Filter;
 use super::record::Record;
 use super::summary::Summary;
-use super::values::Values;
+use super::values::SettingHistory;
 use crate::read::{HostsView, SortOrder};
 
 /// The maximum number of entries in a span. A usual chapter fits, even though chapters are closed a
 /// little late.
 const MAX_SPAN_ENTRIES: u64 = 32_768;
 /// A call starts no further span once it has read this many entries.
-const MAX_READ: u64 = 4 * MAX_SPAN_ENTRIES;
+const MAX_ENTRIES_PER_CALL: u64 = 4 * MAX_SPAN_ENTRIES;
 /// Opening a chapter's files costs as much as reading this many entries.
 const CHAPTER_OPENING_COST: u64 = 256;
 /// A call ends once the records that it has found take this many bytes.
@@ -67,7 +67,7 @@ impl<'a> Span<'a> {
 
     /// The spans that cover these entries, in order. The bounds of sealed spans do not depend on
     /// the range.
-    pub fn all(log: &'a impl Log, from: LogIndex, upto: LogIndex) -> Vec<Self> {
+    pub fn covering(log: &'a impl Log, from: LogIndex, upto: LogIndex) -> Vec<Self> {
         let upto = upto.min(log.last());
         let unsealed = Self {
             first: sealed_upto(log).next().max(from),
@@ -79,13 +79,13 @@ impl<'a> Span<'a> {
             .iter()
             .map(Self::of)
             .chain([unsealed])
-            .flat_map(Self::parts);
+            .flat_map(Self::split);
         spans
             .filter(|span| from <= span.last && span.first <= upto)
             .collect()
     }
 
-    fn parts(self) -> impl Iterator<Item = Self> {
+    fn split(self) -> impl Iterator<Item = Self> {
         (self.first.get()..=self.last.get())
             .step_by(MAX_SPAN_ENTRIES as usize)
             .map(move |first| Self {
@@ -115,7 +115,7 @@ pub struct Query {
 
 impl Query {
     /// A query for the records from an entry on, the oldest first, as many as one call finds.
-    pub fn onwards(from: LogIndex, filter: Filter) -> Self {
+    pub fn oldest_first_from(from: LogIndex, filter: Filter) -> Self {
         Self {
             from,
             upto: LogIndex::new(u64::MAX),
@@ -149,17 +149,17 @@ pub struct Found {
 pub struct Index {
     /// The summaries of spans, keyed by each span's first entry.
     summaries: BTreeMap<LogIndex, Summary>,
-    values: Values,
+    values: SettingHistory,
     /// `values` includes all entries up to this one, and the entries of every span with a summary.
-    noted: LogIndex,
+    values_upto: LogIndex,
 }
 
 impl Default for Index {
     fn default() -> Self {
         Self {
             summaries: BTreeMap::new(),
-            values: Values::of_new_cluster(),
-            noted: LogIndex::new(0),
+            values: SettingHistory::of_new_cluster(),
+            values_upto: LogIndex::new(0),
         }
     }
 }
@@ -183,7 +183,7 @@ impl Index {
         let mut bytes = 0;
         let mut reached_time = Timestamp::MAX;
         let wanted_range = query.from..=query.upto.min(log.last());
-        for span in in_order(Span::all(log, query.from, query.upto), query.order) {
+        for span in in_order(Span::covering(log, query.from, query.upto), query.order) {
             let is_backwards = query.order == SortOrder::Descending;
             // A client's next request has `next` instead of its time limit, so a call must not end
             // before it reaches that time.
@@ -197,12 +197,12 @@ impl Index {
             let read_limit = if is_after_time_limit {
                 u64::MAX
             } else {
-                MAX_READ
+                MAX_ENTRIES_PER_CALL
             };
-            if is_backwards && self.may_fit(&span, &query.filter) {
+            if is_backwards && self.may_match(&span, &query.filter) {
                 self.summarise_upto(log, &span, &mut entries_read, read_limit)?;
             }
-            if !self.may_fit(&span, &query.filter) {
+            if !self.may_match(&span, &query.filter) {
                 continue;
             }
             if read_limit <= entries_read {
@@ -222,12 +222,12 @@ impl Index {
                 0
             };
             entries_read += skipped_entries + span.cost();
-            for (seq, mut envelope) in in_order(self.read(log, &span)?, query.order) {
+            for (seq, mut envelope) in in_order(self.read_and_index(log, &span)?, query.order) {
                 reached_time = envelope.accepted_at;
                 if !wanted_range.contains(&seq) || !query.filter.matches_entry(&envelope) {
                     continue;
                 }
-                query.filter.hide(&mut envelope);
+                query.filter.hide_texts(&mut envelope);
                 let mut record = Record::of(seq, &envelope, &self.values, hosts);
                 if !record
                     .as_ref()
@@ -242,9 +242,9 @@ impl Index {
                         ..found
                     });
                 }
-                if self.noted < seq && Values::are_needed(&envelope) {
-                    self.note_upto(log, span.last, &mut entries_read_for_values)?;
-                    if self.noted < seq {
+                if self.values_upto < seq && SettingHistory::are_needed_for(&envelope) {
+                    self.load_values_upto(log, span.last, &mut entries_read_for_values)?;
+                    if self.values_upto < seq {
                         return Ok(Found {
                             next: Some(seq),
                             ..found
@@ -252,14 +252,14 @@ impl Index {
                     }
                     record = Record::of(seq, &envelope, &self.values, hosts);
                 }
-                bytes += record.as_ref().map_or(0, Record::size);
+                bytes += record.as_ref().map_or(0, Record::approximate_bytes);
                 found.records.extend(record);
             }
         }
         Ok(found)
     }
 
-    fn may_fit(&self, span: &Span<'_>, filter: &Filter) -> bool {
+    fn may_match(&self, span: &Span<'_>, filter: &Filter) -> bool {
         span.seal.is_none_or(|seal| {
             filter.overlaps_entries(seal.first_accepted, seal.last_accepted)
                 && self
@@ -282,12 +282,12 @@ impl Index {
             return Ok(());
         };
         for part in Span::of(seal)
-            .parts()
+            .split()
             .take_while(|part| part.first <= span.first)
         {
             let has_room = *entries_read < read_limit && self.summaries.len() < MAX_SUMMARIES;
             if has_room && !self.summaries.contains_key(&part.first) {
-                self.read(log, &part)?;
+                self.read_and_index(log, &part)?;
                 *entries_read += part.cost();
             }
         }
@@ -295,7 +295,7 @@ impl Index {
     }
 
     /// Reads a span, and updates the index from its entries.
-    fn read<L: Log>(&mut self, log: &L, span: &Span<'_>) -> Result<Vec<Entry>, L::Error> {
+    fn read_and_index<L: Log>(&mut self, log: &L, span: &Span<'_>) -> Result<Vec<Entry>, L::Error> {
         let entries = log.read(span)?;
         if span.seal.is_some() {
             let summary = || Summary::of(entries.iter().map(|(_, envelope)| envelope));
@@ -304,35 +304,35 @@ impl Index {
                 self.summaries.pop_first();
             }
         }
-        for (index, envelope) in entries.iter().filter(|(index, _)| self.noted < *index) {
-            self.values.note_for_viewers(*index, envelope);
+        for (index, envelope) in entries.iter().filter(|(index, _)| self.values_upto < *index) {
+            self.values.record_entry_for_viewers(*index, envelope);
         }
-        if (span.first..=span.last).contains(&self.noted.next()) {
-            self.noted = span.last;
+        if (span.first..=span.last).contains(&self.values_upto.next()) {
+            self.values_upto = span.last;
         }
         Ok(entries)
     }
 
     /// Adds entries to `values` up to `upto`, or until the call's read limit. Reads at least one
     /// span.
-    fn note_upto<L: Log>(
+    fn load_values_upto<L: Log>(
         &mut self,
         log: &L,
         upto: LogIndex,
         entries_read: &mut u64,
     ) -> Result<(), L::Error> {
-        for span in Span::all(log, self.noted.next(), upto) {
+        for span in Span::covering(log, self.values_upto.next(), upto) {
             let part = span
                 .seal
-                .and_then(|seal| seal.parts.get(Part::Class(Class::Audit).place()));
+                .and_then(|seal| seal.parts.get(Part::Class(Class::Audit).index()));
             if part.is_some_and(|part| part.leaves == 0 || self.summaries.contains_key(&span.first))
             {
-                self.noted = span.last;
+                self.values_upto = span.last;
                 continue;
             }
-            self.read(log, &span)?;
+            self.read_and_index(log, &span)?;
             *entries_read += span.cost();
-            if *entries_read >= MAX_READ {
+            if *entries_read >= MAX_ENTRIES_PER_CALL {
                 break;
             }
         }

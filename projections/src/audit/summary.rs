@@ -7,9 +7,9 @@ use ipnet::IpNet;
 use log_format::envelope::Envelope;
 use log_format::time::Timestamp;
 
-use super::carried::original;
-use super::filter::{Filter, SearchTerm, names, networks};
-use super::record::{Outcome, customers};
+use super::carried::original_entry;
+use super::filter::{Filter, SearchTerm, search_names, mentioned_networks};
+use super::record::{Outcome, record_customers};
 use super::who::{Author, WhoKind};
 use crate::action::main_event;
 
@@ -36,7 +36,7 @@ enum Key<'a> {
 pub(super) struct Summary {
     words: Vec<u64>,
     /// The prefix lengths of the networks in the filter.
-    lengths: BTreeSet<u8>,
+    prefix_lengths: BTreeSet<u8>,
     /// The times of the chapter's first and last record.
     first: Timestamp,
     last: Timestamp,
@@ -49,7 +49,7 @@ impl Summary {
         let mut first = Timestamp::MAX;
         let mut last = Timestamp::ZERO;
         for entry in entries {
-            let envelope = &*original(entry);
+            let envelope = &*original_entry(entry);
             let Some(main) = main_event(envelope) else {
                 continue;
             };
@@ -60,28 +60,28 @@ impl Summary {
             if author.kind != WhoKind::System {
                 hashes.insert(hash(Key::NotAutomatic));
             }
-            hashes.extend(names(author.who()).map(|name| hash(Key::User(&name))));
+            hashes.extend(search_names(author.to_who()).map(|name| hash(Key::User(&name))));
             // A reader needs all customers of a record, so the first one is enough.
             hashes.extend(
-                customers(envelope, main, &author)
+                record_customers(envelope, main, &author)
                     .first()
                     .map(|name| hash(Key::Customer(name))),
             );
-            for network in networks(envelope, &author) {
+            for network in mentioned_networks(envelope, &author) {
                 lengths.insert(network.prefix_len());
                 hashes.insert(hash(Key::Network(network.trunc())));
             }
         }
         let word_count = (hashes.len() * BITS_PER_KEY / 64).clamp(WORDS.0, WORDS.1);
         let mut words = vec![0; word_count];
-        for (word_index, bit) in hashes.into_iter().flat_map(|hash| probes(hash, word_count)) {
+        for (word_index, bit) in hashes.into_iter().flat_map(|hash| bit_positions(hash, word_count)) {
             if let Some(word) = words.get_mut(word_index) {
                 *word |= bit;
             }
         }
         Self {
             words,
-            lengths,
+            prefix_lengths: lengths,
             first,
             last,
         }
@@ -89,12 +89,12 @@ impl Summary {
 
     /// Whether a record of the chapter may match.
     pub(super) fn may_fit(&self, filter: &Filter) -> bool {
-        let is_mentioned = match &filter.search_terms {
+        let is_mentioned = match &filter.search_term {
             Some(SearchTerm::Network(searched_network))
                 if searched_network.prefix_len() == searched_network.max_prefix_len() =>
             {
                 let mut enclosing_networks = self
-                    .lengths
+                    .prefix_lengths
                     .iter()
                     .filter_map(|length| IpNet::new(searched_network.addr(), *length).ok());
                 enclosing_networks.any(|network| self.may_have(Key::Network(network.trunc())))
@@ -123,7 +123,7 @@ impl Summary {
     }
 
     fn may_have(&self, key: Key<'_>) -> bool {
-        let mut probes = probes(hash(key), self.words.len());
+        let mut probes = bit_positions(hash(key), self.words.len());
         probes.all(|(word_index, bit)| {
             self.words
                 .get(word_index)
@@ -139,7 +139,7 @@ fn hash(key: Key<'_>) -> u64 {
 }
 
 /// The filter positions of a hash, each as a word and a bit in that word.
-fn probes(hash: u64, word_count: usize) -> impl Iterator<Item = (usize, u64)> {
+fn bit_positions(hash: u64, word_count: usize) -> impl Iterator<Item = (usize, u64)> {
     let bits = (0..PROBES).map(move |probe| hash.wrapping_add(probe * (hash >> 32 | 1)));
     bits.map(move |bit| ((bit / 64) as usize % word_count, 1 << (bit % 64)))
 }

@@ -15,7 +15,7 @@ use crate::decide::{Accounts, User};
 use crate::read::{HostsView, SortOrder};
 
 /// The number of entries in a full chapter.
-const CHAPTER: u64 = 16_384;
+const ENTRIES_PER_CHAPTER: u64 = 16_384;
 
 #[test]
 fn an_unblock_by_token_names_the_token_and_its_owner() {
@@ -82,7 +82,7 @@ fn old_entries_have_a_name_and_automatic_ones_the_system() {
         Record::of(
             LogIndex::new(1),
             &attack,
-            &Values::default(),
+            &SettingHistory::default(),
             &HostsView::default()
         ),
         None
@@ -116,12 +116,12 @@ fn changes_have_the_value_before() {
         before: Some(role("sip.read")),
     };
     for (events, expected) in [
-        (vec![threshold(5)], "block_threshold 3>5"),
+        (vec![threshold_changed(5)], "block_threshold 3>5"),
         (
-            vec![threshold(5), set(flood.clone()), threshold(7)],
+            vec![threshold_changed(5), settings_changed(flood.clone()), threshold_changed(7)],
             "block_threshold 5>7",
         ),
-        (vec![set(flood)], "rules.flood enforce>off"),
+        (vec![settings_changed(flood)], "rules.flood enforce>off"),
         (
             vec![named.clone(), unnamed.clone()],
             "customer acme>-; name pbx>-",
@@ -143,7 +143,7 @@ fn changes_have_the_value_before() {
         ),
     ] {
         assert_eq!(
-            changes(&last_record(
+            changes_text(&last_record(
                 events.into_iter().map(|event| vec![event]).collect()
             )),
             expected
@@ -173,7 +173,7 @@ fn a_suspension_names_its_record_and_a_move_needs_both_customers() {
         ("user.suspend", "acme zeta".into())
     );
     assert_eq!(
-        changes(&record),
+        changes_text(&record),
         "status active>suspended; partitions acme>zeta"
     );
     let targets: Vec<&str> = record
@@ -198,7 +198,7 @@ fn an_unblock_that_also_allows_is_an_unblock() {
         (record.action, record.targets.len(), record.changes.len()),
         ("address.unblock", 1, 4)
     );
-    assert!(record.changes.iter().all(|change| change.of.is_none()));
+    assert!(record.changes.iter().all(|change| change.target_name.is_none()));
 }
 
 #[test]
@@ -207,7 +207,7 @@ fn no_record_has_a_secret() {
         key: SecretId::new([1; 16]),
         bytes: b"canary".to_vec(),
     };
-    let hook = |url: &str| set(SettingChange::Webhook(Text::new(url.as_bytes())));
+    let hook = |url: &str| settings_changed(SettingChange::Webhook(Text::new(url.as_bytes())));
     let url = Text::new(b"https://me:canary@example.net/list?key=canary");
     let feed = FeedSubscribed {
         feed: Text::new(b"f"),
@@ -238,7 +238,7 @@ fn no_record_has_a_secret() {
 
 #[test]
 fn pages_have_every_record_once_in_both_orders_also_in_one_long_chapter() {
-    let mut log = Sparse::of(20);
+    let mut log = SparseLog::of(20);
     check_pages(&log);
     let newest = log.seals.pop().unwrap();
     log.seals = vec![Seal {
@@ -249,14 +249,14 @@ fn pages_have_every_record_once_in_both_orders_also_in_one_long_chapter() {
     check_pages(&log);
 }
 
-fn check_pages(log: &Sparse) {
+fn check_pages(log: &SparseLog) {
     let mut all: Vec<u64> = log.entries.iter().map(|(index, _)| index.get()).collect();
     for order in [SortOrder::Ascending, SortOrder::Descending] {
         for max_records in [1, 7, 200] {
             let query = Query {
                 order,
                 max_records,
-                ..Query::onwards(LogIndex::new(0), Filter::default())
+                ..Query::oldest_first_from(LogIndex::new(0), Filter::default())
             };
             let found = log.search(&mut Index::default(), query);
             assert_eq!(
@@ -268,7 +268,7 @@ fn check_pages(log: &Sparse) {
             );
             let newest = found.iter().max_by_key(|record| record.seq).unwrap();
             assert_eq!(
-                changes(newest),
+                changes_text(newest),
                 "block_threshold 5>7",
                 "set 20 chapters earlier"
             );
@@ -281,19 +281,19 @@ fn check_pages(log: &Sparse) {
     };
     let query = Query {
         order: SortOrder::Descending,
-        ..Query::onwards(LogIndex::new(1), early)
+        ..Query::oldest_first_from(LogIndex::new(1), early)
     };
     assert_eq!(log.search(&mut Index::default(), query).len(), 2);
 }
 
 #[test]
 fn a_search_among_ten_million_entries_reads_few_chapters() {
-    let log = Sparse::of(611);
+    let log = SparseLog::of(611);
     let mut index = Index::default();
     let mut check = |filter: Filter, records: usize, max_reads: usize| {
         log.reads.set(0);
         assert_eq!(
-            log.search(&mut index, Query::onwards(LogIndex::new(1), filter))
+            log.search(&mut index, Query::oldest_first_from(LogIndex::new(1), filter))
                 .len(),
             records
         );
@@ -304,11 +304,11 @@ fn a_search_among_ten_million_entries_reads_few_chapters() {
         );
     };
     let filter_for = |text| Filter {
-        search_terms: Some(SearchTerm::parse(text)),
+        search_term: Some(SearchTerm::parse(text)),
         ..Filter::default()
     };
-    let since = Timestamp::from_seconds(8 * CHAPTER + 1);
-    let until = Timestamp::from_seconds(15 * CHAPTER);
+    let since = Timestamp::from_seconds(8 * ENTRIES_PER_CHAPTER + 1);
+    let until = Timestamp::from_seconds(15 * ENTRIES_PER_CHAPTER);
     check(
         Filter {
             since,
@@ -350,7 +350,7 @@ fn a_search_among_ten_million_entries_reads_few_chapters() {
 
 #[test]
 fn a_quiet_customer_reads_no_chapter_of_others() {
-    let mut log = Sparse::of(40);
+    let mut log = SparseLog::of(40);
     let mut index = Index::default();
     let created = CustomerCreated {
         customer: "acme".into(),
@@ -383,13 +383,13 @@ fn a_quiet_customer_reads_no_chapter_of_others() {
     let mut user = User::default();
     user.profile = profile();
     let filter = Filter {
-        reader: Reader::of(&accounts.rights_of(&user, None), &accounts),
+        reader: Reader::subject(&accounts.rights_of(&user, None), &accounts),
         ..Filter::default()
     };
     for max_reads in [41, 4] {
         log.reads.set(0);
         assert_eq!(
-            log.search(&mut index, Query::onwards(LogIndex::new(1), filter.clone()))
+            log.search(&mut index, Query::oldest_first_from(LogIndex::new(1), filter.clone()))
                 .len(),
             1
         );
@@ -402,22 +402,22 @@ fn a_quiet_customer_reads_no_chapter_of_others() {
 }
 
 /// Full chapters whose attacks are left out, and one unsealed entry.
-struct Sparse {
+struct SparseLog {
     seals: Vec<Seal>,
     entries: Vec<Entry>,
     reads: Cell<usize>,
 }
 
-impl Sparse {
+impl SparseLog {
     fn of(chapters: u64) -> Self {
         let network = "192.0.2.0/24".parse().unwrap();
         let mut events: Vec<_> = (0..chapters)
-            .map(|at| (at * CHAPTER + 1, expired(at as u16)))
+            .map(|at| (at * ENTRIES_PER_CHAPTER + 1, expired(at as u16)))
             .collect();
         events.extend([
-            (2, threshold(5)),
-            (10 * CHAPTER, unblocked(9)),
-            (chapters * CHAPTER + 1, threshold(7)),
+            (2, threshold_changed(5)),
+            (10 * ENTRIES_PER_CHAPTER, unblocked(9)),
+            (chapters * ENTRIES_PER_CHAPTER + 1, threshold_changed(7)),
         ]);
         events.push((
             3,
@@ -440,10 +440,10 @@ impl Sparse {
         let seals = (1..=chapters).map(|number| Seal {
             cluster: ClusterId::default(),
             chapter: ChapterNumber::new(number),
-            first: position((number - 1) * CHAPTER + 1),
-            last: position(number * CHAPTER),
-            first_accepted: Timestamp::from_seconds((number - 1) * CHAPTER + 1),
-            last_accepted: Timestamp::from_seconds(number * CHAPTER),
+            first: position((number - 1) * ENTRIES_PER_CHAPTER + 1),
+            last: position(number * ENTRIES_PER_CHAPTER),
+            first_accepted: Timestamp::from_seconds((number - 1) * ENTRIES_PER_CHAPTER + 1),
+            last_accepted: Timestamp::from_seconds(number * ENTRIES_PER_CHAPTER),
             parts: [PartSummary {
                 leaves: number % 2,
                 ..PartSummary::default()
@@ -476,7 +476,7 @@ impl Sparse {
     }
 }
 
-impl Log for Sparse {
+impl Log for SparseLog {
     type Error = Infallible;
 
     fn seals(&self) -> &[Seal] {
@@ -499,12 +499,12 @@ impl Log for Sparse {
 }
 
 fn last_record(entries: Vec<Vec<Event>>) -> Record {
-    let mut values = Values::of_new_cluster();
+    let mut values = SettingHistory::of_new_cluster();
     let mut last = None;
     for (index, events) in (1..).zip(entries) {
         let mut envelope = envelope(index, events);
-        Filter::default().hide(&mut envelope);
-        values.note(LogIndex::new(index), &envelope);
+        Filter::default().hide_texts(&mut envelope);
+        values.record_entry(LogIndex::new(index), &envelope);
         last = Record::of(
             LogIndex::new(index),
             &envelope,
@@ -515,7 +515,7 @@ fn last_record(entries: Vec<Vec<Event>>) -> Record {
     last.unwrap()
 }
 
-fn changes(record: &Record) -> String {
+fn changes_text(record: &Record) -> String {
     let shown = |value: &Option<String>| value.clone().unwrap_or("-".into());
     let lines = record.changes.iter().map(|change| {
         format!(
@@ -587,7 +587,7 @@ fn expired(number: u16) -> Event {
     .into()
 }
 
-fn set(change: SettingChange) -> Event {
+fn settings_changed(change: SettingChange) -> Event {
     SettingsChanged {
         by: ada(),
         changes: vec![change],
@@ -595,6 +595,6 @@ fn set(change: SettingChange) -> Event {
     .into()
 }
 
-fn threshold(blocks: u32) -> Event {
-    set(SettingChange::BlockThreshold(blocks))
+fn threshold_changed(blocks: u32) -> Event {
+    settings_changed(SettingChange::BlockThreshold(blocks))
 }

@@ -7,7 +7,7 @@ use log_format::event::{Actor, Event, Kind, Rule, SettingChange, SettingsChanged
 use log_format::ids::LogIndex;
 use log_format::readers::Audience;
 
-use super::carried::original;
+use super::carried::original_entry;
 use super::change::{Change, changes};
 use crate::action::{Target, events, main_target};
 use crate::decide::Settings;
@@ -22,13 +22,13 @@ type State = BTreeMap<String, String>;
 /// The states of settings, feeds, telephone systems and hosts after each change. The default value
 /// has no initial state, and is meant for reading only a part of a log.
 #[derive(Debug, Clone, Default)]
-pub struct Values {
+pub struct SettingHistory {
     states: BTreeMap<(Target, LogIndex), State>,
     /// The first entry that was not remembered because the limit was reached.
     full_at: Option<LogIndex>,
 }
 
-impl Values {
+impl SettingHistory {
     /// The values before a log's first entry.
     pub fn of_new_cluster() -> Self {
         let settings = Settings::default();
@@ -50,7 +50,7 @@ impl Values {
         ];
         changes.extend(rules);
         let mut values = Self::default();
-        values.note_event(
+        values.record_event(
             LogIndex::new(0),
             &SettingsChanged {
                 by: Actor::System,
@@ -62,27 +62,27 @@ impl Values {
     }
 
     /// Remembers the values that an entry sets. Entries may come in any order, and more than once.
-    pub fn note(&mut self, index: LogIndex, envelope: &Envelope) {
-        let envelope = original(envelope);
+    pub fn record_entry(&mut self, index: LogIndex, envelope: &Envelope) {
+        let envelope = original_entry(envelope);
         // A removal ends the quotas of a customer.
         let tracked_events = events(&envelope)
             .filter(|event| is_tracked(event) || event.kind() == Kind::CustomerRemoved);
         for event in tracked_events {
-            self.note_event(index, event);
+            self.record_event(index, event);
         }
     }
 
     /// Remembers the values of an entry in its stored form. All readers of a search share the
     /// values, so they are taken from the copy of the entry that a viewer may read.
-    pub(super) fn note_for_viewers(&mut self, index: LogIndex, envelope: &Envelope) {
-        if Self::are_needed(envelope) {
-            self.note(index, &Audience::Viewer.copy_of(envelope));
+    pub(super) fn record_entry_for_viewers(&mut self, index: LogIndex, envelope: &Envelope) {
+        if Self::are_needed_for(envelope) {
+            self.record_entry(index, &Audience::Viewer.redacted_copy(envelope));
         } else {
-            self.note(index, envelope);
+            self.record_entry(index, envelope);
         }
     }
 
-    fn note_event(&mut self, index: LogIndex, event: &Event) {
+    fn record_event(&mut self, index: LogIndex, event: &Event) {
         let Some(target) = main_target(event) else {
             return;
         };
@@ -98,8 +98,8 @@ impl Values {
     }
 
     /// Whether an entry's record needs the values from all earlier entries.
-    pub(super) fn are_needed(envelope: &Envelope) -> bool {
-        events(&original(envelope)).any(is_tracked)
+    pub(super) fn are_needed_for(envelope: &Envelope) -> bool {
+        events(&original_entry(envelope)).any(is_tracked)
     }
 
     /// An event's changes, each with its previous value.
@@ -123,7 +123,7 @@ impl Values {
             let removed_fields = earlier.clone().next().into_iter().flat_map(State::keys);
             changes.extend(removed_fields.map(|field| Change {
                 after: None,
-                ..Change::to(field, String::new())
+                ..Change::set_to(field, String::new())
             }));
         }
         for change in &mut changes {

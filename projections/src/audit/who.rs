@@ -9,7 +9,7 @@ use log_format::event::{
     ReleaseCause, Text, Value,
 };
 
-use crate::action::{account, events};
+use crate::action::{as_account_event, events};
 
 /// How the author was identified.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -75,17 +75,17 @@ impl<'a> Author<'a> {
     pub(super) fn of(envelope: &'a Envelope, main: &'a Event) -> Self {
         let mut author = Self::of_event(main);
         for event in events(envelope) {
-            match (event, account(event)) {
+            match (event, as_account_event(event)) {
                 (Event::Access(AccessEvent::ChangeRequested(requested)), _) => {
                     author.apply_credential(requested)
                 }
-                (_, Some(AccountEvent::CallerIdentified(caller))) => author.identify(caller),
+                (_, Some(AccountEvent::CallerIdentified(caller))) => author.apply_caller(caller),
                 (_, Some(AccountEvent::RequestNoted(noted))) => {
                     noted
                         .requested
                         .iter()
                         .for_each(|requested| author.apply_credential(requested));
-                    author.identify(&noted.caller);
+                    author.apply_caller(&noted.caller);
                 }
                 // The leader writes the entry on behalf of the user who requested the batch.
                 _ if event.kind() == Kind::BatchAdvanced => author = Self::of_event(event),
@@ -97,7 +97,7 @@ impl<'a> Author<'a> {
 
     fn of_event(event: &'a Event) -> Self {
         let name = named_author(event);
-        let (kind, user, source) = match (event, account(event)) {
+        let (kind, user, source) = match (event, as_account_event(event)) {
             (Event::Access(AccessEvent::SignedIn(began)), _) => {
                 (WhoKind::OneTimePassword, None, Some(began.address))
             }
@@ -139,19 +139,19 @@ impl<'a> Author<'a> {
             CredentialKind::ApiToken => WhoKind::Token,
         };
         self.source = Some(credential.address);
-        self.token = (self.kind == WhoKind::Token).then(|| ApiTokenId::of(credential.id));
+        self.token = (self.kind == WhoKind::Token).then(|| ApiTokenId::from_credential(credential.id));
         if let Actor::Administrator(name) = by {
             self.name = Some(name.clone());
         }
     }
 
-    fn identify(&mut self, caller: &'a CallerIdentified) {
+    fn apply_caller(&mut self, caller: &'a CallerIdentified) {
         self.caller = Some(caller);
         self.user = caller.user.as_ref().or(self.user);
     }
 
     /// The author as text.
-    pub(super) fn who(&self) -> Who {
+    pub(super) fn to_who(&self) -> Who {
         let visible = |text: &String| Text::new(text.as_bytes()).visible();
         let email = self.user.map(|user| visible(&user.email));
         let name = self

@@ -49,7 +49,7 @@ impl Log {
         self.entries.push(envelope);
     }
 
-    fn guess(&mut self, source: &str, count: u32) {
+    fn fail_logins(&mut self, source: &str, count: u32) {
         let source: IpAddr = source.parse().unwrap();
         let delta = AuthFailureDelta {
             source,
@@ -87,12 +87,12 @@ impl Log {
 
     fn penalties(&self) -> Penalties {
         let mut penalties = Penalties::default();
-        self.entries.iter().for_each(|entry| penalties.note(entry));
+        self.entries.iter().for_each(|entry| penalties.record_blocks(entry));
         penalties
     }
 
-    fn with(&self, changes: Vec<SettingChange>) -> Vec<(String, Change)> {
-        let settings = Settings::default().after(changes, START).unwrap();
+    fn differences_with(&self, changes: Vec<SettingChange>) -> Vec<(String, Change)> {
+        let settings = Settings::default().with_changes(changes, START).unwrap();
         let mut backtest = Backtest::new(Model::default(), settings);
         for (index, entry) in (1..).zip(&self.entries) {
             backtest.fold(LogIndex::new(index), entry);
@@ -105,12 +105,12 @@ impl Log {
     }
 }
 
-fn day() -> Log {
+fn sample_log() -> Log {
     let mut log = Log::default();
-    log.guess("192.0.2.6", 6); // Too few to be an attack.
+    log.fail_logins("192.0.2.6", 6); // Too few to be an attack.
     log.attack("192.0.2.10", Rule::BadRegistrations, 10);
     log.attack("192.0.2.11", Rule::Sweep, 7);
-    log.guess("192.0.2.30", 30);
+    log.fail_logins("192.0.2.30", 30);
     let network = "192.0.2.64/26".parse().unwrap();
     let expiry = Expiry::Never;
     let items = vec![ListItem {
@@ -128,20 +128,20 @@ fn day() -> Log {
 
 #[test]
 fn the_same_settings_give_the_same_blocks() {
-    let log = day();
+    let log = sample_log();
     assert_eq!(log.penalties().len(), 3);
-    assert_eq!(log.with(Vec::new()), []);
+    assert_eq!(log.differences_with(Vec::new()), []);
 }
 
 #[test]
 fn a_stricter_limit_blocks_more_sources_but_no_allowed_one() {
-    let found = day().with(vec![SettingChange::BadRegistrationsPerMinute(5)]);
+    let found = sample_log().differences_with(vec![SettingChange::BadRegistrationsPerMinute(5)]);
     assert_eq!(found, [("192.0.2.6".to_owned(), Change::Blocked)]);
 }
 
 #[test]
 fn a_milder_policy_spares_sources_that_it_would_not_have_blocked() {
-    let found = day().with(vec![
+    let found = sample_log().differences_with(vec![
         SettingChange::BadRegistrationsPerMinute(20),
         SettingChange::RuleMode {
             rule: Rule::Sweep,
@@ -154,7 +154,7 @@ fn a_milder_policy_spares_sources_that_it_would_not_have_blocked() {
 
 #[test]
 fn observed_rules_count_as_attacks_where_they_are_enforced() {
-    let mut log = day();
+    let mut log = sample_log();
     let noted = NoteObserved {
         kind: NoteKind::RuleObserved,
         source: [192, 0, 2, 9].into(),
@@ -174,30 +174,30 @@ fn observed_rules_count_as_attacks_where_they_are_enforced() {
         mode: RuleMode::Enforce,
     };
     let blocked = [("192.0.2.9".to_owned(), Change::Blocked)];
-    assert_eq!(log.with(vec![enforced]), blocked);
+    assert_eq!(log.differences_with(vec![enforced]), blocked);
     let agents = SettingChange::BlockedUserAgents(vec![Text::new(b"Caller"), Text::new(b"sipsak")]);
-    assert_eq!(log.with(vec![agents]), blocked);
+    assert_eq!(log.differences_with(vec![agents]), blocked);
 }
 
 #[test]
 fn a_lower_threshold_makes_more_blocks_permanent() {
-    let mut log = day();
+    let mut log = sample_log();
     for _ in 0..2 {
         log.seconds += 90_000; // The block before is over.
         log.attack("192.0.2.10", Rule::BadRegistrations, 10);
     }
-    let found = log.with(vec![SettingChange::BlockThreshold(1)]);
+    let found = log.differences_with(vec![SettingChange::BlockThreshold(1)]);
     assert_eq!(found, [("192.0.2.10".to_owned(), Change::Harder)]);
 }
 
 #[test]
 fn two_settings_can_be_compared_with_the_lists_of_today() {
-    let log = day();
+    let log = sample_log();
     let now = START.after(Duration::from_secs(log.seconds));
     let run = |limit| {
         let changes = vec![SettingChange::BadRegistrationsPerMinute(limit)];
-        let settings = Settings::default().after(changes, START).unwrap();
-        let mut backtest = Backtest::new(model_of(hosts_and_lists(&log.views, now)), settings);
+        let settings = Settings::default().with_changes(changes, START).unwrap();
+        let mut backtest = Backtest::new(model_from_events(hosts_and_lists(&log.views, now)), settings);
         for (index, entry) in (1..).zip(&log.entries) {
             backtest.fold(LogIndex::new(index), entry);
         }

@@ -330,7 +330,7 @@ pub enum CommandPriority {
 
 /// Whether an event records an attempt to send a message. If it were refused, the message would be
 /// sent again.
-const fn is_about_an_attempt(event: &MailEvent) -> bool {
+const fn is_delivery_attempt(event: &MailEvent) -> bool {
     matches!(
         event,
         MailEvent::Claimed(_) | MailEvent::Sent(_) | MailEvent::Failed(_) | MailEvent::Deferred(_)
@@ -364,7 +364,7 @@ impl CommandBody {
     /// The event that the command asks for, if the command contains a complete one. Hosts send such
     /// a command in the event's log encoding, so it needs no wire message of its own. `None` if the
     /// command has its own message (`src/node/wire.rs`), or only the leader issues it.
-    pub fn event(&self) -> Option<Event> {
+    pub fn requested_event(&self) -> Option<Event> {
         Some(match self {
             Self::Observe(event) => Event::Attack(event.clone()),
             Self::ChooseGeoDatabase(chosen) => {
@@ -421,12 +421,12 @@ impl CommandBody {
         })
     }
 
-    /// The command that asks for this event; see [`CommandBody::event`].
+    /// The command that asks for this event; see [`CommandBody::requested_event`].
     #[expect(
         clippy::wildcard_enum_match_arm,
         reason = "no command asks for most events as they are"
     )]
-    pub fn asking_for(event: Event) -> Option<Self> {
+    pub fn from_event(event: Event) -> Option<Self> {
         Some(match event {
             Event::Attack(event) => Self::Observe(event),
             Event::Settings(SettingsEvent::GeoDatabaseChosen(chosen)) => {
@@ -481,7 +481,7 @@ impl CommandBody {
             {
                 CommandPriority::Ordinary
             }
-            Self::Mail(event) if is_about_an_attempt(event) || raises_full_disk_alert(event) => {
+            Self::Mail(event) if is_delivery_attempt(event) || raises_full_disk_alert(event) => {
                 CommandPriority::Necessary
             }
             Self::Compute(command) if command.makes_a_server() => CommandPriority::Ordinary,
@@ -590,7 +590,7 @@ impl Command {
             CommandBody::BlockAddresses { items } => {
                 denylist::block_all(model, items, self.id, &by, at)
             }
-            CommandBody::ListNetworks { list, items } => lists::list(model, list, items, &by, at),
+            CommandBody::ListNetworks { list, items } => lists::add_to_list(model, list, items, &by, at),
             CommandBody::DelistNetworks { list, networks } => {
                 lists::delist(model, list, networks, &by, at)
             }
@@ -614,10 +614,10 @@ impl Command {
                 settings::choose_geo_database(&model.settings, chosen)
             }
             CommandBody::NameEndpoint(named) => {
-                endpoints::name(&model.endpoints, EndpointNamed { by, ..named })
+                endpoints::decide_naming(&model.endpoints, EndpointNamed { by, ..named })
             }
             CommandBody::UnnameEndpoint(EndpointUnnamed { network, by: _ }) => {
-                endpoints::unname(&model.endpoints, EndpointUnnamed { network, by })
+                endpoints::decide_unnaming(&model.endpoints, EndpointUnnamed { network, by })
             }
             CommandBody::RemoveKnownSource(KnownSourceRemoved { source, by: _ }) => {
                 known_sources::remove(&model.known_sources, KnownSourceRemoved { source, by }, at)
@@ -639,7 +639,7 @@ impl Command {
                 is_witness,
             } => hosts::join(
                 model,
-                hosts::Joining {
+                hosts::JoinRequest {
                     token,
                     name,
                     addresses,
@@ -653,7 +653,7 @@ impl Command {
                 hosts::mark_inactive(model, HostInactive { host, last_heard })
             }
             CommandBody::RemoveHost { host } => hosts::remove(model, HostRemoved { host, by }),
-            CommandBody::TransferLeadership { to } => hosts::transfer(model, to),
+            CommandBody::TransferLeadership { to } => hosts::check_leadership_transfer(model, to),
             CommandBody::IssueJoinToken {
                 token,
                 verifier,
@@ -682,9 +682,9 @@ impl Command {
                     .map(|()| vec![reported.into()])
             }
             CommandBody::ReportAddresses(reported) => {
-                addresses::report(model, &self.origin, reported, at)
+                addresses::decide_address_report(model, &self.origin, reported, at)
             }
-            CommandBody::DropSpool(dropped) => hosts::drop_spool(model, &self.origin, dropped),
+            CommandBody::DropSpool(dropped) => hosts::record_dropped_observations(model, &self.origin, dropped),
             CommandBody::CutChapter { last } => chapters::cut(model, last),
             CommandBody::SealChapter(sealed) => chapters::seal(model, sealed),
             CommandBody::WitnessSeal(witnessed) => {
@@ -693,18 +693,18 @@ impl Command {
             }
             CommandBody::AnnounceState(saved) => {
                 hosts::require_own_report(model, &self.origin, saved.host)?;
-                chapters::announce(model, saved)
+                chapters::announce_state(model, saved)
             }
             CommandBody::RollUpAttacks { chapter, counts } => {
                 chapters::roll_up(model, chapter, counts)
             }
             CommandBody::CutRetention { chapter } => chapters::erase(model, chapter, by, at),
-            CommandBody::Feed(requested) => feeds::judge(&model.feeds, requested),
+            CommandBody::Feed(requested) => feeds::decide_feed_event(&model.feeds, requested),
             CommandBody::License(requested) => model.license.decide(*requested, by, at),
-            CommandBody::ExpireBlocks => Ok(denylist::expire(model, at)),
-            CommandBody::RecordSignIn(began) => sessions::begin(model, &self.origin, began),
-            CommandBody::RecordFailedSignIns(failed) => sessions::fail(model, &self.origin, failed),
-            CommandBody::EndSessions(ended) => sessions::end(model, self.origin.host, ended),
+            CommandBody::ExpireBlocks => Ok(denylist::expiry_events(model, at)),
+            CommandBody::RecordSignIn(began) => sessions::record_sign_in(model, &self.origin, began),
+            CommandBody::RecordFailedSignIns(failed) => sessions::record_failed_sign_ins(model, &self.origin, failed),
+            CommandBody::EndSessions(ended) => sessions::end_sessions(model, self.origin.host, ended),
             CommandBody::Account(requested) => self.change_accounts(model, *requested, now),
             CommandBody::Mail(requested) => super::mail::decide(model, self, *requested, now),
             CommandBody::Compute(command) => super::compute::decide(model, self, *command, now),
@@ -723,7 +723,7 @@ impl Command {
         now: Timestamp,
         salt: &mut dyn FnMut() -> Salt,
     ) -> Envelope {
-        let events = Recorded::all(events, model.level(), self.observed_at, salt);
+        let events = Recorded::from_events(events, model.level(), self.observed_at, salt);
         Envelope {
             command: self.id,
             origin: self.origin,
@@ -748,7 +748,7 @@ impl Command {
             }
             events.splice(
                 ..0,
-                super::compute::keep_customer(model, &customer, now.clock)?,
+                super::compute::customer_kept_event(model, &customer, now.clock)?,
             );
         }
         super::compute::check_account_quotas(model, &events)

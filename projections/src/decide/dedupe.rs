@@ -114,14 +114,14 @@ impl Dedupe {
         }
         for Recorded { event, .. } in events {
             if let Event::Host(HostEvent::SpoolDropped(SpoolDropped { to, .. })) = event {
-                self.skip(index, origin, *to);
+                self.skip_dropped(index, origin, *to);
             }
         }
-        self.forget(*accepted_at);
+        self.forget_expired(*accepted_at);
     }
 
     /// Skips the observations up to `to`, which the host has reported as dropped.
-    fn skip(&mut self, index: LogIndex, origin: &Origin, to: OriginSequence) {
+    fn skip_dropped(&mut self, index: LogIndex, origin: &Origin, to: OriginSequence) {
         let acknowledged = self.origin_entry(index, origin);
         acknowledged.sequence = acknowledged.sequence.max(to);
         acknowledged.index = index;
@@ -164,7 +164,7 @@ impl Dedupe {
         self.origins.entry(key).or_insert(initial)
     }
 
-    fn forget(&mut self, now: Timestamp) {
+    fn forget_expired(&mut self, now: Timestamp) {
         while let Some((at, id)) = self.order.front().copied() {
             if now < at.after(REMEMBERED_FOR) && self.order.len() <= MAX_REMEMBERED {
                 break;

@@ -107,7 +107,7 @@ impl Edits {
     }
 
     /// Refuses events about something that has changed since the caller read it.
-    pub(super) fn check(&self, by: &Caller, events: &[Event]) -> Result<(), Refused> {
+    pub(super) fn refuse_stale_edit(&self, by: &Caller, events: &[Event]) -> Result<(), Refused> {
         let Some(read_at) = by.read_at else {
             return Ok(());
         };

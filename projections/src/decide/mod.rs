@@ -51,7 +51,7 @@ pub use access::roles::{ADMINISTRATOR, GLOBAL_ROLES, OWN_SYSTEM_PRIVILEGES, SYST
 pub use access::sessions::{MAX_SESSIONS, Sessions};
 pub use access::sign_in::totp_step;
 pub use access::suspension::Suspension;
-pub use access::values::{composed, plain_email, plain_name, short_name, unicode_forms};
+pub use access::values::{to_nfc, normalise_email, normalise_name, short_name, unicode_forms};
 pub use cluster::authorities::{
     Authority, MAX_AUTHORITIES, MAX_AUTHORITIES_EVER, MAX_CERTIFICATE_BYTES,
 };
@@ -118,13 +118,13 @@ pub fn decide_at(model: &Model, command: &Command, now: Times) -> Result<Decisio
     if let Some(index) = model.dedupe.applied_at(command.id, &command.origin) {
         return Ok(Decision::AlreadyApplied { index });
     }
-    let rights = access::rights::check(model, command, now.clock)?;
+    let rights = access::rights::check_rights(model, command, now.clock)?;
     let now = Times {
         log: model.next_accepted_at(now.log),
         ..now
     };
     let mut events = command.decide(model, now)?;
-    model.edits.check(&command.by, &events)?;
+    model.edits.refuse_stale_edit(&command.by, &events)?;
     // Each part has had its consequences added already, since the next part builds on them.
     if !matches!(command.body, CommandBody::Together(_)) {
         add_consequences(model, &command.body, &mut events, now);
@@ -154,7 +154,7 @@ pub(crate) fn decide_again(model: &Model, observation: &Command, at: Timestamp) 
 pub(crate) fn expired_events(model: &Model, at: Timestamp) -> Vec<Event> {
     let is_due = model.next_expiry().is_some_and(|end| end <= at);
     if is_due {
-        denylist::expire(model, at)
+        denylist::expiry_events(model, at)
     } else {
         Vec::new()
     }

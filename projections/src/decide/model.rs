@@ -114,7 +114,7 @@ impl Model {
     /// Folds one committed entry. Entries come in log order, each once.
     pub fn evolve(&mut self, index: LogIndex, envelope: &Envelope) {
         let at = envelope.accepted_at;
-        self.chapters.note_entry(at);
+        self.chapters.count_entry(at);
         for Recorded {
             observed_at,
             salt: _,
@@ -124,7 +124,7 @@ impl Model {
             self.mail.evolve(event, &self.accounts, index, at);
             self.known_sources.evolve(event, index, at);
             self.compute.evolve(event, envelope.command, at);
-            self.compute.follow_owners(event, &mut self.accounts, at);
+            self.compute.update_owners(event, &mut self.accounts, at);
             match event {
                 Event::Mail(_)
                 | Event::Attack(AttackEvent::KnownSourcesSeen(_) | AttackEvent::PhonesSpared(_)) => {
@@ -140,7 +140,7 @@ impl Model {
                 Event::Attack(AttackEvent::Noted(_) | AttackEvent::Observed(_))
                 | Event::Erased(_) => {}
                 Event::Attack(AttackEvent::AuthFailuresCounted(AuthFailuresCounted { deltas })) => {
-                    let sums = denylist::countable(
+                    let sums = denylist::countable_failures(
                         &self.addresses,
                         deltas,
                         envelope.origin.host,
@@ -151,8 +151,8 @@ impl Model {
                 }
                 Event::Denylist(event) => self.evolve_denylist(event, envelope.origin.host, at),
                 Event::Settings(event) => {
-                    self.settings.evolve(&Settings::as_meant(event, self.level));
-                    self.feeds.take_sealed_url(event);
+                    self.settings.evolve(&Settings::interpret_at_level(event, self.level));
+                    self.feeds.apply_sealed_url(event);
                     self.endpoints.evolve(event, index, at);
                 }
                 Event::Host(event) => {
@@ -161,7 +161,7 @@ impl Model {
                     self.evolve_host(
                         event,
                         EventContext {
-                            speaker,
+                            sender_incarnation: speaker,
                             observed_at,
                             accepted_at: at,
                         },
@@ -188,7 +188,7 @@ impl Model {
         match event {
             DenylistEvent::AddressBlocked(event) => {
                 self.addresses.block(event, host, at);
-                if self.compute.sender_of(event.source).is_some() {
+                if self.compute.server_sending_from(event.source).is_some() {
                     self.addresses.block_pair(event, at);
                 }
             }
@@ -228,7 +228,7 @@ impl Model {
         // A host that folds the log without the erased failed authentications must get the same
         // state.
         self.auth_failures.forget_old(at);
-        if Feature::Expiry.is_in(self.level) {
+        if Feature::Expiry.is_enabled_at(self.level) {
             let until = self
                 .chapters
                 .get(cut.chapter)
@@ -422,7 +422,7 @@ impl Model {
     }
 
     /// Whether an operator stopped blocking at a host's own console.
-    pub fn host_switch(&self, host: HostId) -> EnforcementMode {
+    pub fn enforcement_mode_of_host(&self, host: HostId) -> EnforcementMode {
         self.hosts.switch(host)
     }
 
@@ -459,7 +459,7 @@ impl Model {
 
     /// A counter that grows with every change of the CAs. It restarts with another cluster.
     pub fn authority_changes(&self) -> usize {
-        self.authorities.changes()
+        self.authorities.change_count()
     }
 
     /// Whether a CA was retired. This also works for the cluster's first CA.
@@ -473,7 +473,7 @@ impl Model {
 
     /// The newest chapter on whose saved state the hosts agree. Two hosts must agree, unless only
     /// one is active.
-    pub fn agreed_state(&self) -> Option<ChapterNumber> {
+    pub fn newest_agreed_chapter(&self) -> Option<ChapterNumber> {
         let voting_hosts = self
             .members()
             .filter(|member| member.is_active && member.role != HostRole::SensorOnly);
@@ -489,7 +489,7 @@ impl Model {
 
     /// The last applied observation of a host incarnation. Its spool may delete records up to
     /// there.
-    pub fn acknowledged(&self, host: HostId, incarnation: Incarnation) -> OriginSequence {
+    pub fn acknowledged_sequence(&self, host: HostId, incarnation: Incarnation) -> OriginSequence {
         self.dedupe.acknowledged(host, incarnation)
     }
 

@@ -339,7 +339,7 @@ pub enum Rejection {
 
 impl Rejection {
     /// The same refusal for a member of the request; without a name, for the request itself.
-    pub(super) fn within(self, member: String) -> Self {
+    pub(super) fn for_member(self, member: String) -> Self {
         if member.is_empty() {
             self
         } else {

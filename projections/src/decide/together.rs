@@ -33,7 +33,7 @@ pub(super) fn decide(
             body,
             ..command.clone()
         };
-        let events = decide_part(&draft, &part, now).map_err(|why| why.within(member))?;
+        let events = decide_part(&draft, &part, now).map_err(|why| why.for_member(member))?;
         let entry = command.envelope(events.clone(), model, now.log, &mut Salt::default);
         draft.evolve(model.applied().next(), &entry);
         all_events.extend(events);
@@ -58,7 +58,7 @@ fn decide_part(draft: &Model, part: &Command, now: Times) -> Result<Vec<Event>, 
         )
         .into());
     }
-    rights::check(draft, part, now.clock)?;
+    rights::check_rights(draft, part, now.clock)?;
     let mut events = part.decide(draft, now)?;
     super::add_consequences(draft, &part.body, &mut events, now);
     Ok(events)

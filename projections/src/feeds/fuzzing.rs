@@ -10,7 +10,7 @@ use crate::lists::{Wanted, read};
 /// # Panics
 ///
 /// If an entry refers to no line of the file, or a feed's stored form reads back differently.
-pub fn list(bytes: &[u8]) {
+pub fn check_list_properties(bytes: &[u8]) {
     for list in [AddressList::Allow, AddressList::Deny] {
         let mut last = 0;
         let summary = read(
@@ -33,7 +33,7 @@ pub fn list(bytes: &[u8]) {
         assert!(summary.ok().is_none_or(|summary| last <= summary.lines));
     }
     if let Ok(read) = feeds::read(bytes, &[]) {
-        let again = feeds::read(read.named.write().as_bytes(), &[]);
+        let again = feeds::read(read.named.to_text().as_bytes(), &[]);
         assert_eq!(
             again.map(|again| (again.named, again.left_out)),
             Ok((read.named, 0))

@@ -97,9 +97,9 @@ pub fn read(file: &[u8], spared: &[IpNet]) -> Result<Read, FeedFileError> {
 #[derive(Debug, Default)]
 pub struct Pages {
     named: FeedEntries,
-    taken: usize,
+    accepted_count: usize,
     /// The number of lines that were not understood.
-    unread: usize,
+    unparsed_count: usize,
     /// The number of entries that must not be blocked.
     refused: usize,
     /// The first line that was left out, and why.
@@ -131,7 +131,7 @@ impl Pages {
                     for network in entry.range.networks() {
                         self.named.push(network);
                     }
-                    self.taken += 1;
+                    self.accepted_count += 1;
                 }
                 Ok(_) => self.leave_out(line, None, "it is too wide, private or never blocked"),
                 // A provider's text may contain the API key, so none of it is kept.
@@ -160,8 +160,8 @@ impl Pages {
     pub fn finish(self) -> Result<Read, FeedFileError> {
         let Self {
             mut named,
-            taken,
-            unread,
+            accepted_count: taken,
+            unparsed_count: unread,
             refused,
             first_left_out: _,
         } = self;
@@ -185,7 +185,7 @@ impl Pages {
         })
     }
 
-    fn leave_out(&mut self, line: usize, skip: Option<&Skip>, reason: impl std::fmt::Display) { if skip.is_some_and(Skip::is_unread) { self.unread += 1; } else { self.refused += 1; }
+    fn leave_out(&mut self, line: usize, skip: Option<&Skip>, reason: impl std::fmt::Display) { if skip.is_some_and(Skip::is_unread) { self.unparsed_count += 1; } else { self.refused += 1; }
         self.first_left_out
             .get_or_insert_with(|| format!("line {line}: {reason}"));
     }
@@ -262,7 +262,7 @@ impl FeedEntries {
 
     /// The format in which hosts share feeds and in which this cluster publishes its own: one entry
     /// a line, in order. [`read`] reads it back unchanged.
-    pub fn write(&self) -> String {
+    pub fn to_text(&self) -> String {
         let mut text = String::new();
         let Self { v4, v6, networks } = self;
         // Writing to a string cannot fail.
@@ -349,7 +349,7 @@ mod tests {
 
     fn text(file: &str) -> Result<(String, usize), FeedFileError> {
         read(file.as_bytes(), &["203.0.113.8/32".parse().unwrap()])
-            .map(|read| (read.named.write(), read.left_out))
+            .map(|read| (read.named.to_text(), read.left_out))
     }
 
     #[test]
@@ -417,7 +417,7 @@ mod tests {
                     Timestamp::parse("2027-01-01T00:00:00Z").unwrap(),
                 )
                 .unwrap();
-            pages.finish().unwrap().named.write()
+            pages.finish().unwrap().named.to_text()
         };
         let rows = "192.0.2.1,2026-01-01\n192.0.2.2,2028-01-01\n";
         assert_eq!(left(&format!("ip,expires\n{rows}")), "192.0.2.2\n");
@@ -489,7 +489,7 @@ mod tests {
         #[test]
         fn whatever_comes_is_read_or_refused_and_read_again_the_same(file in prop::collection::vec(any::<u8>(), 0..400)) {
             if let Ok(Read { named, .. }) = read(&file, &[]) {
-                prop_assert_eq!(read(named.write().as_bytes(), &[]), Ok(Read { named, left_out: 0 }));
+                prop_assert_eq!(read(named.to_text().as_bytes(), &[]), Ok(Read { named, left_out: 0 }));
             }
         }
 
@@ -497,7 +497,7 @@ mod tests {
         fn nothing_is_named_twice(networks in prop::collection::vec((any::<u8>(), 24..=32_u8), 1..40)) {
             let file: String = networks.iter().map(|(last, length)| format!("198.51.100.{last}/{length}\n")).collect();
             let named = read(file.as_bytes(), &[]).unwrap().named;
-            prop_assert_eq!(read(named.write().as_bytes(), &[]).unwrap().named, named.clone());
+            prop_assert_eq!(read(named.to_text().as_bytes(), &[]).unwrap().named, named.clone());
             for last in 0..=255_u8 {
                 let address = IpAddr::from([198, 51, 100, last]);
                 let is_named = networks.iter().any(|(last, length)| {

@@ -23,8 +23,8 @@ const ASKS_TO_WAIT: &str = "; it asks to wait until ";
 
 /// The shortest pause between two fetches: an hour, since Spamhaus and others ban faster clients.
 /// `None` for a server at a private address, which is the operator's own.
-pub fn least_pause(url: &str) -> Option<Duration> {
-    let host = server(url).unwrap_or_default();
+pub fn min_pause(url: &str) -> Option<Duration> {
+    let host = server_name(url).unwrap_or_default();
     let is_own = match host.parse() {
         Ok(IpAddr::V4(address)) => address.is_private() || address.is_loopback(),
         Ok(IpAddr::V6(address)) => address.is_unique_local() || address.is_loopback(),
@@ -43,7 +43,7 @@ pub fn least_pause(url: &str) -> Option<Duration> {
 }
 
 /// The name of a URL's server, in lower case.
-pub fn server(url: &str) -> Option<String> {
+pub fn server_name(url: &str) -> Option<String> {
     WebUrl::parse(url.as_bytes()).ok().map(|url| url.host)
 }
 
@@ -73,7 +73,7 @@ pub fn with_wait(reason: &str, until: Timestamp) -> String {
 }
 
 /// Extracts the time that [`with_wait`] appended to a reason.
-pub fn wait_in(reason: &str) -> Option<Timestamp> {
+pub fn requested_wait_in(reason: &str) -> Option<Timestamp> {
     Timestamp::parse(reason.rsplit_once(ASKS_TO_WAIT)?.1)
 }
 
@@ -106,7 +106,7 @@ mod tests {
             ("http://10.0.5.1:8080/list", None),
             ("http://[fd00::1]/list", None),
         ] {
-            assert_eq!(least_pause(url), hours.map(|hours| HOUR * hours), "{url}");
+            assert_eq!(min_pause(url), hours.map(|hours| HOUR * hours), "{url}");
         }
     }
 
@@ -129,7 +129,7 @@ mod tests {
             );
         }
         assert_eq!(
-            (wait_in(&with_wait("429", now)), wait_in("404")),
+            (requested_wait_in(&with_wait("429", now)), requested_wait_in("404")),
             (Some(now), None)
         );
     }

@@ -31,7 +31,7 @@ pub struct Dropped {
 
 impl Dropped {
     /// Whether an address is blocked.
-    pub fn holds(&self, address: IpAddr) -> bool {
+    pub fn contains(&self, address: IpAddr) -> bool {
         let (is_single, spans, number) = match address.to_canonical() {
             IpAddr::V4(address) => {
                 let number = address.to_bits();
@@ -80,15 +80,15 @@ pub fn union<'a>(feeds: impl Iterator<Item = &'a FeedEntries> + Clone, quorum: u
         spans_v6,
         left_out,
     } = &mut dropped;
-    *left_out = cut(v4, MAX_ADDRESSES)
-        + cut(v6, MAX_ADDRESSES)
-        + cut(spans_v4, MAX_NETWORKS)
-        + cut(spans_v6, MAX_NETWORKS);
+    *left_out = truncate_counting(v4, MAX_ADDRESSES)
+        + truncate_counting(v6, MAX_ADDRESSES)
+        + truncate_counting(spans_v4, MAX_NETWORKS)
+        + truncate_counting(spans_v6, MAX_NETWORKS);
     dropped
 }
 
 /// Shortens a list; returns how many items were cut.
-fn cut<T>(list: &mut Vec<T>, max_length: usize) -> usize {
+fn truncate_counting<T>(list: &mut Vec<T>, max_length: usize) -> usize {
     let excess = list.len().saturating_sub(max_length);
     list.truncate(max_length);
     excess
@@ -129,9 +129,9 @@ impl Depths {
     fn of<'a>(networks: impl Iterator<Item = &'a IpNet>) -> Self {
         let mut changes: BTreeMap<u128, (usize, usize)> = BTreeMap::new();
         for network in networks {
-            changes.entry(number(network.network())).or_default().0 += 1;
+            changes.entry(address_as_number(network.network())).or_default().0 += 1;
             changes
-                .entry(number(network.broadcast()).saturating_add(1))
+                .entry(address_as_number(network.broadcast()).saturating_add(1))
                 .or_default()
                 .1 += 1;
         }
@@ -163,7 +163,7 @@ impl Depths {
     }
 }
 
-fn number(address: IpAddr) -> u128 {
+fn address_as_number(address: IpAddr) -> u128 {
     match address {
         IpAddr::V4(address) => u128::from(Ipv4Addr::to_bits(address)),
         IpAddr::V6(address) => Ipv6Addr::to_bits(address),
@@ -205,8 +205,8 @@ mod tests {
             for last in 0..=255_u8 {
                 let address = IpAddr::from([198, 51, 100, last]);
                 let naming = feeds.iter().filter(|feed| feed.entry_for(address).is_some()).count();
-                prop_assert_eq!(dropped.holds(address), quorum <= naming, "{} is named by {}", address, naming);
-                let number = number(address);
+                prop_assert_eq!(dropped.contains(address), quorum <= naming, "{} is named by {}", address, naming);
+                let number = address_as_number(address);
                 let spans = dropped.spans_v4.iter().filter(|span| (span.first..=span.last).contains(&number)).count();
                 let singles = dropped.v4.iter().filter(|single| u128::from(**single) == number).count();
                 prop_assert!(spans + singles <= 1, "the kernel takes nothing twice");

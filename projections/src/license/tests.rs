@@ -11,7 +11,7 @@ pub(crate) const DAY: u64 = 86_400;
 fn a_signed_file_has_four_lines_and_gives_its_terms_back() {
     let terms = LicenseTerms {
         not_before: Some(Timestamp::from_seconds(DAY)),
-        ..sample(1)
+        ..sample_terms(1)
     };
     let text = LicenseFile::sign(&terms, &authority(1)).to_string();
     assert_eq!(text.lines().count(), 4);
@@ -24,7 +24,7 @@ fn a_signed_file_has_four_lines_and_gives_its_terms_back() {
 
 #[test]
 fn files_of_windows_and_mail_programs_are_read() {
-    let text = LicenseFile::sign(&sample(1), &authority(1)).to_string();
+    let text = LicenseFile::sign(&sample_terms(1), &authority(1)).to_string();
     let utf16 = |order: fn(u16) -> [u8; 2]| {
         format!("\u{feff}{text}")
             .encode_utf16()
@@ -52,7 +52,7 @@ fn files_of_windows_and_mail_programs_are_read() {
         let file = LicenseFile::read(&bytes).unwrap();
         assert_eq!(
             (file.verify(), file.to_string()),
-            (Ok(sample(1)), text.clone())
+            (Ok(sample_terms(1)), text.clone())
         );
     }
 }
@@ -61,7 +61,7 @@ fn files_of_windows_and_mail_programs_are_read() {
 fn the_longest_customer_fits() {
     let terms = LicenseTerms {
         customer: read_customer(&">".repeat(MAX_CUSTOMER_BYTES)).unwrap(),
-        ..sample(1)
+        ..sample_terms(1)
     };
     assert_eq!(
         verified(
@@ -75,7 +75,7 @@ fn the_longest_customer_fits() {
 
 #[test]
 fn any_changed_character_makes_the_signature_invalid() {
-    let LicenseFile { claims, signature } = LicenseFile::sign(&sample(1), &authority(1));
+    let LicenseFile { claims, signature } = LicenseFile::sign(&sample_terms(1), &authority(1));
     let signed = format!("{claims}{signature}");
     for index in 0..signed.len() {
         let mut changed = signed.clone().into_bytes();
@@ -88,14 +88,14 @@ fn any_changed_character_makes_the_signature_invalid() {
         );
     }
     assert_eq!(
-        LicenseFile::sign(&sample(1), &authority(2)).verify(),
+        LicenseFile::sign(&sample_terms(1), &authority(2)).verify(),
         Err(LicenseRefused::BadSignature)
     );
 }
 
 #[test]
 fn other_files_are_named_for_what_they_are() {
-    let text = LicenseFile::sign(&sample(1), &authority(1)).to_string();
+    let text = LicenseFile::sign(&sample_terms(1), &authority(1)).to_string();
     for (file, why) in [
         ("\u{feff}\r\n".to_owned(), "it is empty"),
         ("<html>\u{1b}".to_owned(), "it begins with '<html>\\u001b'"),
@@ -116,7 +116,7 @@ fn other_files_are_named_for_what_they_are() {
 #[test]
 fn signed_terms_that_make_no_sense_are_refused() {
     let good: Value =
-        serde_json::from_str(&LicenseFile::sign(&sample(1), &authority(1)).claims).unwrap();
+        serde_json::from_str(&LicenseFile::sign(&sample_terms(1), &authority(1)).claims).unwrap();
     for (member, value, expected_text) in [
         ("product", json!("other"), "for the product 'other'"),
         ("host_limit", json!(0), "allows no host"),
@@ -171,7 +171,7 @@ pub(crate) fn authority(seed: u8) -> Ed25519KeyPair {
 }
 
 /// Terms of this authority: three hosts, from day 10 to day 100.
-pub(crate) fn sample(seed: u8) -> LicenseTerms {
+pub(crate) fn sample_terms(seed: u8) -> LicenseTerms {
     LicenseTerms {
         key: "D14D7D0E".to_owned(),
         authority: authority(seed).public_key().as_ref().try_into().unwrap(),

@@ -26,13 +26,13 @@ pub(super) enum Cut {
 
 impl Cut {
     /// The column positions that a line of names or of dashes marks; `gap` separates the columns.
-    pub(super) fn below(line: &str, gap: &str) -> Self {
+    pub(super) fn from_heading(line: &str, gap: &str) -> Self {
         let names = line
             .split(gap)
             .map(str::trim)
             .filter(|name| !name.is_empty())
             .take(MAX_COLUMNS);
-        Self::Aligned(names.map(|name| span(line, name)).collect())
+        Self::Aligned(names.map(|name| character_span(line, name)).collect())
     }
 
     /// The rows of a text, each with its source text.
@@ -42,7 +42,7 @@ impl Cut {
             let unread = Some(rest).filter(|rest| !rest.is_empty())?;
             let (line, remainder) = unread.split_once('\n').unwrap_or((unread, ""));
             let (row, remainder) = match self {
-                Self::At(separator) => separated(unread, *separator),
+                Self::At(separator) => split_separated_row(unread, *separator),
                 Self::Spaces => (
                     line.split_whitespace()
                         .take(MAX_COLUMNS)
@@ -50,7 +50,7 @@ impl Cut {
                         .collect(),
                     remainder,
                 ),
-                Self::Aligned(columns) => (aligned(head(line, 1_024), columns), remainder),
+                Self::Aligned(columns) => (split_aligned_row(head(line, 1_024), columns), remainder),
             };
             rest = remainder;
             Some((unread.get(..unread.len() - remainder.len())?, row))
@@ -59,11 +59,11 @@ impl Cut {
 }
 
 /// The cells of the first row, and the text after that row.
-fn separated(text: &str, separator: char) -> (Row<'_>, &str) {
+fn split_separated_row(text: &str, separator: char) -> (Row<'_>, &str) {
     let mut row = Vec::new();
     let mut rest = text;
     loop {
-        let (cell, remainder) = in_quotes(rest, separator).unwrap_or_else(|| {
+        let (cell, remainder) = split_quoted_cell(rest, separator).unwrap_or_else(|| {
             let (cell, remainder) =
                 rest.split_at(rest.find([separator, '\n']).unwrap_or(rest.len()));
             (cell.trim().into(), remainder)
@@ -79,7 +79,7 @@ fn separated(text: &str, separator: char) -> (Row<'_>, &str) {
 }
 
 /// The quoted cell at the start of a text, and the text after it; `None` if no such cell is there.
-fn in_quotes(text: &str, separator: char) -> Option<(Cow<'_, str>, &str)> {
+fn split_quoted_cell(text: &str, separator: char) -> Option<(Cow<'_, str>, &str)> {
     let inner = text.trim_start_matches(' ').strip_prefix('"')?;
     let mut quotes = head(inner, LONGEST_QUOTED)
         .match_indices('"')
@@ -103,10 +103,10 @@ fn in_quotes(text: &str, separator: char) -> Option<(Cow<'_, str>, &str)> {
 
 /// Splits a row of an aligned table. A word belongs to the last column that begins before its end,
 /// so numbers may be right-aligned.
-fn aligned<'a>(line: &'a str, columns: &[Range<usize>]) -> Row<'a> {
+fn split_aligned_row<'a>(line: &'a str, columns: &[Range<usize>]) -> Row<'a> {
     let mut cells: Vec<Option<Range<usize>>> = vec![None; columns.len()];
     for word in line.split_whitespace() {
-        let word_span = span(line, word);
+        let word_span = character_span(line, word);
         let start = offset(line, word);
         let overlapping_column = columns
             .iter()
@@ -130,7 +130,7 @@ fn aligned<'a>(line: &'a str, columns: &[Range<usize>]) -> Row<'a> {
         .collect()
 }
 
-fn span(line: &str, word: &str) -> Range<usize> {
-    let start = super::words::before(line, word).chars().count();
+fn character_span(line: &str, word: &str) -> Range<usize> {
+    let start = super::words::before_slice(line, word).chars().count();
     start..start + word.chars().count()
 }

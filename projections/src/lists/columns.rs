@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 
 use super::cells::Row;
-use super::range::{AddressRange, address, with_length};
+use super::range::{AddressRange, address, network_with_length};
 use super::sink::{Facts, Sink, Skip};
 use super::time::{Order, is_time, order_of};
 use super::verdict::{Verdict, is_among};
@@ -161,7 +161,7 @@ impl Columns {
     }
 
     /// Infers the columns from their names and the first rows; `None` if no column has addresses.
-    pub(super) fn named(
+    pub(super) fn from_names(
         names: &[Cow<'_, str>],
         rows: &[Row<'_>],
     ) -> Result<Option<Self>, Unreadable> {
@@ -169,7 +169,7 @@ impl Columns {
             |column| cells(rows, column).any(|cell| AddressRange::parse(cell).is_some());
         let roles = names.iter().enumerate().map(|(column, name)| {
             let role = Role::of(name, has_addresses(column));
-            if role == Role::Other && are_actions(rows, column) {
+            if role == Role::Other && has_only_actions(rows, column) {
                 Role::Action
             } else {
                 role
@@ -187,10 +187,10 @@ impl Columns {
                 .any(|word| name(*column).to_lowercase().contains(word))
         };
         let has_size = columns
-            .find(Role::Last)
-            .or(columns.find(Role::Mask))
+            .column_with(Role::Last)
+            .or(columns.column_with(Role::Mask))
             .is_some();
-        if !has_size && let Some(first) = columns.find(Role::First).filter(is_start) {
+        if !has_size && let Some(first) = columns.column_with(Role::First).filter(is_start) {
             return Err(Unreadable::Columns(format!(
                 "the ranges that begin in {} have no end or netmask",
                 name(first)
@@ -203,7 +203,7 @@ impl Columns {
         };
         match (
             columns.addresses.as_slice(),
-            columns.find(Role::Destination),
+            columns.column_with(Role::Destination),
         ) {
             ([], None) => return Ok(None),
             ([], Some(column)) => {
@@ -221,7 +221,7 @@ impl Columns {
             }
             _ => {}
         }
-        let end = columns.find(Role::Until).or(columns.find(Role::Lasts));
+        let end = columns.column_with(Role::Until).or(columns.column_with(Role::Lasts));
         columns.order = end.and_then(|end| order_of(cells(rows, end)));
         let doubt = |(column, role): (usize, &Role)| match role {
             Role::Other if end.is_none() && cells(rows, column).take(8).any(is_time) => {
@@ -262,13 +262,13 @@ impl Columns {
             ))
         };
         let is_range = self
-            .find(Role::First)
-            .zip(self.find(Role::Last))
+            .column_with(Role::First)
+            .zip(self.column_with(Role::Last))
             .is_some_and(|ends| {
                 let is_vague = names
                     .get(ends.1)
                     .is_some_and(|name| name.to_lowercase().contains("to"));
-                let is_likely = |range: AddressRange| range.is_aligned() || range.is_near();
+                let is_likely = |range: AddressRange| range.is_aligned() || range.has_close_ends();
                 !is_vague
                     || rows
                         .iter()
@@ -302,7 +302,7 @@ impl Columns {
             .collect()
     }
 
-    fn find(&self, role: Role) -> Option<usize> {
+    fn column_with(&self, role: Role) -> Option<usize> {
         self.roles
             .iter()
             .position(|column_role| *column_role == role)
@@ -312,7 +312,7 @@ impl Columns {
         self.addresses
             .iter()
             .any(|(address_column, _)| *address_column == column)
-            || self.find(Role::Last) == Some(column)
+            || self.column_with(Role::Last) == Some(column)
     }
 
     /// Whether the addresses are in the first column.
@@ -321,14 +321,14 @@ impl Columns {
     }
 
     /// Passes the addresses of a row to the sink.
-    pub(super) fn row(&self, at: &str, row: &Row<'_>, inherited: &Facts<'_>, sink: &mut Sink<'_>) {
+    pub(super) fn read_row(&self, at: &str, row: &Row<'_>, inherited: &Facts<'_>, sink: &mut Sink<'_>) {
         let cell = |role| {
-            self.find(role)
+            self.column_with(role)
                 .map(|column| row.get(column).map_or("", |cell| &**cell))
         };
-        let cell_if_present = |role| self.find(role).and_then(|column| row.get(column));
+        let cell_if_present = |role| self.column_with(role).and_then(|column| row.get(column));
         let until = cell_if_present(Role::Until).map(|text| End::parse(text, self.order));
-        let lasts = || cell_if_present(Role::Lasts).map(|text| End::lasting(text, self.order));
+        let lasts = || cell_if_present(Role::Lasts).map(|text| End::parse_timeout(text, self.order));
         let end = until
             .clone()
             .filter(|end| *end != End::Never)
@@ -343,7 +343,7 @@ impl Columns {
             .iter()
             .any(|column| non_empty_cell(column).is_some())
         {
-            return sink.unread(at, at);
+            return sink.report_unreadable(at, at);
         }
         for (text, verdict_of_column) in self.addresses.iter().filter_map(non_empty_cell) {
             let verdict = self
@@ -362,13 +362,13 @@ impl Columns {
                 Some(first) if !last.is_empty() => {
                     address(last).and_then(|last| AddressRange::new(first, last))
                 }
-                Some(first) if !mask.is_empty() => with_length(first, mask.trim_start_matches('/')),
+                Some(first) if !mask.is_empty() => network_with_length(first, mask.trim_start_matches('/')),
                 _ => AddressRange::parse(text),
             };
             match range {
-                Some(range) => sink.range(at, range, facts),
-                None if address(text).is_none() => sink.unread(at, text),
-                None if last.is_empty() => sink.unread(at, &format!("{text}/{mask}")),
+                Some(range) => sink.add_range(at, range, facts),
+                None if address(text).is_none() => sink.report_unreadable(at, text),
+                None if last.is_empty() => sink.report_unreadable(at, &format!("{text}/{mask}")),
                 None => sink.skip(at, Skip::NoRange),
             }
         }
@@ -411,7 +411,7 @@ impl Columns {
     }
 }
 
-fn are_actions(rows: &[Row<'_>], column: usize) -> bool {
+fn has_only_actions(rows: &[Row<'_>], column: usize) -> bool {
     cells(rows, column).next().is_some()
         && cells(rows, column).all(|cell| Verdict::of_action(cell).is_some())
 }

@@ -4,12 +4,12 @@ use super::End;
 use super::range::address;
 use super::sink::{Facts, Sink};
 use super::verdict::Verdict;
-use super::words::{content, split};
+use super::words::{content_lines, split_words};
 
 const LIST: &str = "Banned IP list:";
 
 pub(super) fn is_line(line: &str) -> bool {
-    line.contains(LIST) || with_time(line).is_some()
+    line.contains(LIST) || parse_ban_with_time(line).is_some()
 }
 
 pub(super) fn is_log_line(line: &str) -> bool {
@@ -19,7 +19,7 @@ pub(super) fn is_log_line(line: &str) -> bool {
 
 pub(super) fn read(text: &str, sink: &mut Sink<'_>) {
     let mut set = None;
-    for line in content(text) {
+    for line in content_lines(text) {
         let facts = Facts {
             verdict: Some(Verdict::Deny),
             set,
@@ -30,8 +30,8 @@ pub(super) fn read(text: &str, sink: &mut Sink<'_>) {
             .or_else(|| line.split_once("- Jail:"))
         {
             set = Some(jail.trim());
-        } else if let Some((word, end)) = with_time(line) {
-            sink.word(
+        } else if let Some((word, end)) = parse_ban_with_time(line) {
+            sink.add_word(
                 line,
                 word,
                 Facts {
@@ -41,19 +41,19 @@ pub(super) fn read(text: &str, sink: &mut Sink<'_>) {
             );
         } else if let Some((_, list)) = line.split_once(LIST) {
             for word in list.split_whitespace() {
-                sink.word(word, word, facts.clone());
+                sink.add_word(word, word, facts.clone());
             }
         } else if line.starts_with(|first: char| first.is_ascii_hexdigit()) {
             // A terminal has wrapped the list.
-            for word in split(line, "") {
-                sink.word(word, word, facts.clone());
+            for word in split_words(line, "") {
+                sink.add_word(word, word, facts.clone());
             }
         }
     }
 }
 
 /// The address and the end in `192.0.2.7  2027-03-04 05:06:07 + 600 = 2027-03-04 05:16:07`.
-pub(super) fn with_time(line: &str) -> Option<(&str, &str)> {
+pub(super) fn parse_ban_with_time(line: &str) -> Option<(&str, &str)> {
     let (front, end) = line
         .split_once(" = ")
         .filter(|(front, _)| front.contains(" + ") && !front.contains('#'))?;

@@ -1,9 +1,9 @@
 //! `hosts.deny` and `hosts.allow`: `DAEMONS : CLIENTS [: OPTIONS]`.
 
-use super::range::starting_with;
+use super::range::network_starting_with;
 use super::sink::{Facts, Sink, Skip};
 use super::verdict::{Verdict, is_among};
-use super::words::{begins_with_range, head, is_comment, joined};
+use super::words::{begins_with_range, head, is_comment, joined_lines};
 
 const DAEMONS: &str =
     "sshd vsftpd proftpd in.tftpd in.telnetd asterisk sendmail portmap rpcbind snmpd";
@@ -26,7 +26,7 @@ pub(super) fn read(text: &str, sink: &mut Sink<'_>) {
                 "/etc/hosts.deny" | "hosts.deny" => Some(Verdict::Deny),
                 _ => None,
             });
-    for line in joined(text, |last, _| last.ends_with('\\'))
+    for line in joined_lines(text, |last, _| last.ends_with('\\'))
         .filter(|line| !line.is_empty() && !is_comment(line))
     {
         let (rule, note) = line
@@ -62,9 +62,9 @@ pub(super) fn read(text: &str, sink: &mut Sink<'_>) {
                 note: note.map(Into::into),
                 ..Facts::default()
             };
-            match client.strip_suffix('.').and_then(starting_with) {
-                Some(range) => sink.range(client, range, facts),
-                None => sink.word(client, client, facts),
+            match client.strip_suffix('.').and_then(network_starting_with) {
+                Some(range) => sink.add_range(client, range, facts),
+                None => sink.add_word(client, client, facts),
             }
         }
     }

@@ -3,7 +3,7 @@
 use super::range::AddressRange;
 use super::sink::{Facts, PORTS_REMARK, Sink, Skip};
 use super::verdict::Verdict;
-use super::words::{MAX_WORDS, content, split, unquoted, value};
+use super::words::{MAX_WORDS, content_lines, split_words, unquoted, word_after};
 
 const CHAIN: [&str; 4] = ["-A", "-I", "--append", "--insert"];
 const SOURCE: [&str; 4] = ["-s", "--source", "--src", "--src-range"];
@@ -11,8 +11,8 @@ const DESTINATION: [&str; 4] = ["-d", "--destination", "--dst", "--dst-range"];
 const ANYWHERE: [&str; 3] = ["anywhere", "0.0.0.0/0", "::/0"];
 
 pub(super) fn is_line(line: &str) -> bool {
-    let words: Vec<&str> = split(line, "").take(MAX_WORDS).collect();
-    let is_rule = value(&words, &CHAIN).is_some() && value(&words, &["-j", "--jump"]).is_some();
+    let words: Vec<&str> = split_words(line, "").take(MAX_WORDS).collect();
+    let is_rule = word_after(&words, &CHAIN).is_some() && word_after(&words, &["-j", "--jump"]).is_some();
     is_rule || line == "*filter" || (line.starts_with("Chain ") && line.ends_with(')'))
 }
 
@@ -20,27 +20,27 @@ pub(super) fn read(text: &str, sink: &mut Sink<'_>) {
     // The chain of a listing, and the column of its targets.
     let mut chain = "";
     let mut target = None;
-    for line in content(text) {
-        let words: Vec<&str> = split(line, "").take(MAX_WORDS).collect();
+    for line in content_lines(text) {
+        let words: Vec<&str> = split_words(line, "").take(MAX_WORDS).collect();
         if let ["Chain", name, ..] = words.as_slice() {
             chain = name;
         } else if words.ends_with(&["source", "destination"]) {
             target = words.iter().position(|word| *word == "target");
         } else if let Some(listed) = target.and_then(|target| words.get(target..)) {
-            listed_rule(line, chain, listed, sink);
-        } else if value(&words, &SOURCE)
-            .or(value(&words, &DESTINATION))
+            read_listed_rule(line, chain, listed, sink);
+        } else if word_after(&words, &SOURCE)
+            .or(word_after(&words, &DESTINATION))
             .is_some()
         {
-            rule(line, &words, sink);
+            read_rule(line, &words, sink);
         } else {
-            sink.stray(line);
+            sink.report_stray(line);
         }
     }
 }
 
-fn rule(line: &str, words: &[&str], sink: &mut Sink<'_>) {
-    let Some(sources) = value(words, &SOURCE) else {
+fn read_rule(line: &str, words: &[&str], sink: &mut Sink<'_>) {
+    let Some(sources) = word_after(words, &SOURCE) else {
         return sink.skip(line, Skip::Destination);
     };
     let is_negated = sources == "!"
@@ -50,25 +50,25 @@ fn rule(line: &str, words: &[&str], sink: &mut Sink<'_>) {
     if is_negated {
         return sink.skip(line, Skip::Excepted);
     }
-    let verdict = match (value(words, &CHAIN), value(words, &["-j", "--jump"])) {
+    let verdict = match (word_after(words, &CHAIN), word_after(words, &["-j", "--jump"])) {
         (None, _) => Verdict::Disabled,
         (Some(chain), target) => verdict(chain, target.unwrap_or_default()),
     };
-    if value(words, &["-p", "--dport", "--dports", "-d"]).is_some() {
+    if word_after(words, &["-p", "--dport", "--dports", "-d"]).is_some() {
         sink.remark(PORTS_REMARK);
     }
     let facts = Facts {
         verdict: Some(verdict),
-        note: value(words, &["--comment"]).map(unquoted),
+        note: word_after(words, &["--comment"]).map(unquoted),
         ..Facts::default()
     };
     for source in sources.split(',') {
-        sink.word(line, source, facts.clone());
+        sink.add_word(line, source, facts.clone());
     }
 }
 
 /// Reads a row of a listing. `words` begins at the target column.
-fn listed_rule(line: &str, chain: &str, words: &[&str], sink: &mut Sink<'_>) {
+fn read_listed_rule(line: &str, chain: &str, words: &[&str], sink: &mut Sink<'_>) {
     // Without `-n` a source may be a name, and the address after it is still the destination.
     let is_name = |word: &str| {
         word.rsplit_once('.')
@@ -81,7 +81,7 @@ fn listed_rule(line: &str, chain: &str, words: &[&str], sink: &mut Sink<'_>) {
     };
     let mut endpoints = words.iter().skip(2).copied().filter(is_endpoint);
     let (Some(source), Some(destination)) = (endpoints.next(), endpoints.next()) else {
-        return sink.unread(line, line);
+        return sink.report_unreadable(line, line);
     };
     let note = line
         .split_once("/* ")
@@ -96,7 +96,7 @@ fn listed_rule(line: &str, chain: &str, words: &[&str], sink: &mut Sink<'_>) {
             if !is_anywhere || line.contains("dpt") {
                 sink.remark(PORTS_REMARK);
             }
-            sink.word(
+            sink.add_word(
                 line,
                 source,
                 Facts {

@@ -8,7 +8,7 @@ use super::json_value::{Value, values};
 use super::range::AddressRange;
 use super::sink::{Facts, Sink};
 use super::verdict::{Verdict, is_among};
-use super::words::{content, head};
+use super::words::{content_lines, head};
 use super::{Unreadable, nft};
 
 /// Keys by which a provider's JSON is recognised.
@@ -27,7 +27,7 @@ const METADATA_KEYS: &str = "meta metadata links";
 
 /// Whether a text begins like JSON. `[2001:db8::7]:5060`, `[ 1] …` and `[blocked]` do not.
 pub(super) fn is_start(head: &str) -> bool {
-    let mut start = content(head)
+    let mut start = content_lines(head)
         .flat_map(str::chars)
         .filter(|character| !character.is_whitespace());
     matches!(
@@ -44,7 +44,7 @@ pub(super) fn read(text: &str, sink: &mut Sink<'_>) -> Result<&'static str, Unre
     let verdict = (form == FAIL2BAN).then_some(Verdict::Deny);
     let mut reader = Reader { sink, known: None };
     for value in values(text) {
-        let value = value.map_err(|rest| Unreadable::Json(reader.sink.line(rest)))?;
+        let value = value.map_err(|rest| Unreadable::Json(reader.sink.line_number_of(rest)))?;
         let is_non_empty =
             |found: Value<'_>| !matches!(found.raw(), "null" | "false" | "[]" | "\"\"" | "0");
         let is_notice = value.raw() == text.trim()
@@ -61,9 +61,9 @@ pub(super) fn read(text: &str, sink: &mut Sink<'_>) -> Result<&'static str, Unre
             nft::read_json(objects, reader.sink);
             form = "nftables' JSON";
         } else if let (Some(addresses), Some(id)) = (value.get("ipaddress"), value.get("ID")) {
-            reader.page(addresses, &id.text().unwrap_or_default())?;
+            reader.read_page(addresses, &id.text().unwrap_or_default())?;
         } else {
-            reader.value(
+            reader.read_value(
                 value,
                 &Facts {
                     verdict,
@@ -87,7 +87,7 @@ struct Reader<'s, 'a> {
 impl Reader<'_, '_> {
     /// Reads a page of APIBan. After the last page the ID is `none`; errors are a text, not an
     /// array.
-    fn page(&mut self, addresses: Value<'_>, id: &str) -> Result<(), Unreadable> {
+    fn read_page(&mut self, addresses: Value<'_>, id: &str) -> Result<(), Unreadable> {
         if addresses.text().is_some() || id == "unauthorized" {
             return Err(Unreadable::Message);
         }
@@ -95,14 +95,14 @@ impl Reader<'_, '_> {
             let is_number =
                 (1..=20).contains(&id.len()) && id.bytes().all(|byte| byte.is_ascii_digit());
             self.sink.next_page = is_number.then(|| id.to_owned());
-            self.value(addresses, &Facts::default())?;
+            self.read_value(addresses, &Facts::default())?;
         }
         Ok(())
     }
 
-    fn value(&mut self, value: Value<'_>, facts: &Facts<'_>) -> Result<(), Unreadable> {
+    fn read_value(&mut self, value: Value<'_>, facts: &Facts<'_>) -> Result<(), Unreadable> {
         if value.is_object() {
-            return self.object(value, facts);
+            return self.read_object(value, facts);
         }
         // An array of other words, such as tags, is not part of the list.
         let is_list = value.items().any(is_entry);
@@ -116,25 +116,25 @@ impl Reader<'_, '_> {
                     && !is_record(item)
                     && !item.raw().contains("metadata") =>
                 {
-                    self.sink.unread(item.raw(), item.raw());
+                    self.sink.report_unreadable(item.raw(), item.raw());
                 }
-                Some(text) if is_list => self.sink.word(item.raw(), &text, facts.clone()),
+                Some(text) if is_list => self.sink.add_word(item.raw(), &text, facts.clone()),
                 Some(_) => {}
-                None => self.value(item, facts)?,
+                None => self.read_value(item, facts)?,
             }
         }
         if let Some(text) = value.text() {
-            self.sink.word(value.raw(), &text, facts.clone());
+            self.sink.add_word(value.raw(), &text, facts.clone());
         }
         Ok(())
     }
 
-    fn object(&mut self, object: Value<'_>, facts: &Facts<'_>) -> Result<(), Unreadable> {
+    fn read_object(&mut self, object: Value<'_>, facts: &Facts<'_>) -> Result<(), Unreadable> {
         // An alert of CrowdSec also names the attacker's provider and the attacked system.
         if let Some(decisions) = object.get("decisions") {
             return decisions
                 .items()
-                .try_for_each(|decision| self.value(decision, facts));
+                .try_for_each(|decision| self.read_value(decision, facts));
         }
         // `{"ip": …, "related": […]}` is a row; `{"server": …, "bans": […]}` is not.
         let has_own_address = LazyCell::new(|| {
@@ -151,7 +151,7 @@ impl Reader<'_, '_> {
                     || is_among(&name, GENERIC_LIST_KEYS)
                     || Verdict::of_name(&name).is_some())
         };
-        if !object.members().any(is_list) && self.record(object, facts)? {
+        if !object.members().any(is_list) && self.read_record(object, facts)? {
             return Ok(());
         }
         for (name, value) in object
@@ -163,7 +163,7 @@ impl Reader<'_, '_> {
                     .text()
                     .and_then(|text| Verdict::of_action(&text))
                     .or(facts.verdict);
-                self.sink.range(
+                self.sink.add_range(
                     value.raw(),
                     range,
                     Facts {
@@ -173,14 +173,14 @@ impl Reader<'_, '_> {
                     },
                 );
             } else if value.text().is_none() {
-                self.value(value, &facts_under_key(&name, facts))?;
+                self.read_value(value, &facts_under_key(&name, facts))?;
             }
         }
         Ok(())
     }
 
     /// Reads an object as a row, and returns whether it is one.
-    fn record(&mut self, object: Value<'_>, facts: &Facts<'_>) -> Result<bool, Unreadable> {
+    fn read_record(&mut self, object: Value<'_>, facts: &Facts<'_>) -> Result<bool, Unreadable> {
         let scalar_members = object
             .members()
             .filter_map(|(name, value)| Some((name, value.text()?)));
@@ -190,14 +190,14 @@ impl Reader<'_, '_> {
         };
         let keys: Vec<_> = names.iter().zip(&row).map(key).collect();
         if self.known.as_ref().is_none_or(|(known, _)| *known != keys) {
-            let columns = Columns::named(&names, std::slice::from_ref(&row))?;
+            let columns = Columns::from_names(&names, std::slice::from_ref(&row))?;
             for doubt in columns.iter().flat_map(|columns| &columns.doubts) {
                 self.sink.remark(doubt);
             }
             self.known = Some((keys, columns));
         }
         if let Some((_, Some(columns))) = &self.known {
-            columns.row(object.raw(), &row, facts, self.sink);
+            columns.read_row(object.raw(), &row, facts, self.sink);
             return Ok(true);
         }
         let should_hold_address = |name: &str| name == "value" || is_address_key(name);
@@ -206,7 +206,7 @@ impl Reader<'_, '_> {
             .zip(&row)
             .find(|(name, _)| should_hold_address(name));
         if let Some((_, cell)) = unreadable_member {
-            self.sink.unread(object.raw(), cell);
+            self.sink.report_unreadable(object.raw(), cell);
         }
         Ok(unreadable_member.is_some())
     }

@@ -24,7 +24,7 @@ pub(super) fn values(text: &str) -> impl Iterator<Item = Result<Value<'_>, &str>
         }
         let unread = Some(std::mem::take(&mut rest)).filter(|unread| !unread.is_empty())?;
         let Some((value, remainder)) =
-            length(unread).and_then(|length| unread.split_at_checked(length))
+            value_length(unread).and_then(|length| unread.split_at_checked(length))
         else {
             return Some(Err(unread));
         };
@@ -34,7 +34,7 @@ pub(super) fn values(text: &str) -> impl Iterator<Item = Result<Value<'_>, &str>
 }
 
 /// The length in bytes of the value at the start of a text; `None` if it is damaged.
-fn length(text: &str) -> Option<usize> {
+fn value_length(text: &str) -> Option<usize> {
     if !text.starts_with(['{', '[', '"', '\'']) {
         let end = text
             .find(|character: char| character.is_whitespace() || ",:{}[]\"'".contains(character));
@@ -75,12 +75,12 @@ impl<'a> Value<'a> {
 
     /// The items of an array; none for other values.
     pub(super) fn items(self) -> impl Iterator<Item = Self> {
-        self.inside('[')
+        self.values_inside('[')
     }
 
     /// The names and values of an object; none for other values.
     pub(super) fn members(self) -> impl Iterator<Item = (Cow<'a, str>, Self)> {
-        let mut inside = self.inside('{');
+        let mut inside = self.values_inside('{');
         std::iter::from_fn(move || Some((inside.next()?.text()?, inside.next()?)))
     }
 
@@ -104,7 +104,7 @@ impl<'a> Value<'a> {
         }
     }
 
-    fn inside(self, bracket: char) -> impl Iterator<Item = Self> {
+    fn values_inside(self, bracket: char) -> impl Iterator<Item = Self> {
         let inner = self
             .0
             .strip_prefix(bracket)

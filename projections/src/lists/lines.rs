@@ -13,12 +13,12 @@ use std::net::IpAddr;
 use ipnet::IpNet;
 
 use super::columns::Role;
-use super::range::{AddressRange, DASHES, address, masked, with_length};
+use super::range::{AddressRange, DASHES, address, network_with_mask, network_with_length};
 use super::sink::{Facts, Sink, Skip};
-use super::table::is_rule;
+use super::table::is_border_line;
 use super::time::is_time;
 use super::verdict::{Verdict, is_among};
-use super::words::{MAX_WORDS, before, behind, content};
+use super::words::{MAX_WORDS, before_slice, after_slice, content_lines};
 
 const SEPARATORS: &str = ",;|\"'`[]{}()<>=";
 /// A line with more words than this before its address counts as a sentence, such as a log line.
@@ -38,22 +38,22 @@ enum SecondColumn {
 
 /// Reads lines that are exactly an address or a network.
 pub(super) fn read_plain(text: &str, sink: &mut Sink<'_>) -> &'static str {
-    for line in content(text) {
+    for line in content_lines(text) {
         match line
             .parse()
             .or_else(|_| line.parse::<IpAddr>().map(IpNet::from))
         {
-            Ok(network) => sink.range(line, AddressRange::of(network), Facts::default()),
-            Err(_) => sink.unread(line, line),
+            Ok(network) => sink.add_range(line, AddressRange::of(network), Facts::default()),
+            Err(_) => sink.report_unreadable(line, line),
         }
     }
     "plain text"
 }
 
 pub(super) fn read(text: &str, head: &str, sink: &mut Sink<'_>) -> &'static str {
-    let second_column_kind = second_column(head);
+    let second_column_kind = infer_second_column(head);
     let mut inherited = Facts::default();
-    for (index, line) in content(text).filter(|line| !is_rule(line)).enumerate() {
+    for (index, line) in content_lines(text).filter(|line| !is_border_line(line)).enumerate() {
         let (entry, facts) = match line.split_once('#') {
             Some((entry, text)) => {
                 let (end, note) = super::comment::read(text.trim());
@@ -69,21 +69,21 @@ pub(super) fn read(text: &str, head: &str, sink: &mut Sink<'_>) -> &'static str 
             None => (line, inherited.clone()),
         };
         if let Some(range) = AddressRange::parse(entry) {
-            sink.range(line, range, facts);
+            sink.add_range(line, range, facts);
         } else if let Some((word, range)) = first_range(entry) {
-            let is_alone = index == 0 && content(text).nth(1).is_none();
+            let is_alone = index == 0 && content_lines(text).nth(1).is_none();
             sink.is_sentence =
-                is_alone && range.single().is_some() && words(before(entry, word)).next().is_some();
+                is_alone && range.single().is_some() && words(before_slice(entry, word)).next().is_some();
             Line {
                 text: entry,
                 word,
-                second: second_column_kind,
+                second_column: second_column_kind,
             }
             .read(range, facts, sink);
         } else if let Some(verdict) = heading(entry, index) {
             inherited.verdict = verdict;
         } else {
-            sink.unread(line, line);
+            sink.report_unreadable(line, line);
         }
     }
     if second_column_kind == SecondColumn::Last {
@@ -132,26 +132,26 @@ fn first_range(text: &str) -> Option<(&str, AddressRange)> {
     Some((word, range?))
 }
 
-fn second_column(head: &str) -> SecondColumn {
+fn infer_second_column(head: &str) -> SecondColumn {
     let mut pairs = Vec::new();
     let mut lengths = 0;
     let mut lines = 0;
     let mut has_list = false;
-    for line in content(head).filter_map(|line| line.split('#').next()) {
+    for line in content_lines(head).filter_map(|line| line.split('#').next()) {
         let Some((word, range)) = first_range(line) else {
             continue;
         };
-        let mut rest = words(behind(line, word));
+        let mut rest = words(after_slice(line, word));
         let next = rest.next().unwrap_or_default();
         let third = rest.next().and_then(AddressRange::parse);
         lines += 1;
         match (range.single(), address(next)) {
-            (Some(first), Some(mask)) if masked(first, mask).is_some() => {}
+            (Some(first), Some(mask)) if network_with_mask(first, mask).is_some() => {}
             (_, Some(_)) if third.is_some() => has_list = true,
             (Some(first), Some(last)) => pairs.push(AddressRange::new(first, last)),
             (Some(first), None) => {
                 lengths += usize::from(
-                    with_length(first, next).is_some_and(|range| range.host().is_none()),
+                    network_with_length(first, next).is_some_and(|range| range.host().is_none()),
                 );
             }
             (None, _) => {}
@@ -161,7 +161,7 @@ fn second_column(head: &str) -> SecondColumn {
     let are_near = pairs.len() > 1
         && pairs
             .iter()
-            .all(|range| range.is_some_and(AddressRange::is_near));
+            .all(|range| range.is_some_and(AddressRange::has_close_ends));
     if !has_list && (is_aligned || are_near) {
         SecondColumn::Last
     } else if has_list || (lines == 1 && pairs.len() == 1) {
@@ -177,16 +177,16 @@ fn second_column(head: &str) -> SecondColumn {
 struct Line<'a> {
     text: &'a str,
     word: &'a str,
-    second: SecondColumn,
+    second_column: SecondColumn,
 }
 
 impl<'a> Line<'a> {
     fn read(&self, range: AddressRange, facts: Facts<'a>, sink: &mut Sink<'_>) {
-        let (range, last) = match self.joined(range) {
+        let (range, last) = match self.join_with_next_word(range) {
             Ok(joined) => joined,
             Err(skip) => return sink.skip(self.word, skip),
         };
-        let rest = behind(self.text, last);
+        let rest = after_slice(self.text, last);
         let facts = match self.verdict(range, rest) {
             Ok(verdict) => Facts {
                 verdict: verdict.or(facts.verdict),
@@ -199,10 +199,10 @@ impl<'a> Line<'a> {
             && !rest.trim_start().starts_with("; ")
             && words(rest).next().is_some_and(is_range)
             && (words(rest).nth(1).is_some_and(is_range)
-                || words(rest).nth(1).is_none() && self.may_be_two(range, rest));
+                || words(rest).nth(1).is_none() && self.may_be_two_entries(range, rest));
         if is_list {
-            sink.range(self.word, range, facts.clone());
-            return words(rest).for_each(|word| sink.word(word, word, facts.clone()));
+            sink.add_range(self.word, range, facts.clone());
+            return words(rest).for_each(|word| sink.add_word(word, word, facts.clone()));
         }
         if words(rest).take(MAX_WORDS).any(is_range) {
             sink.remark("some lines have further addresses; only the first of each is read");
@@ -215,35 +215,35 @@ impl<'a> Line<'a> {
         }
         let note = rest.trim_matches(|sign: char| sign.is_whitespace() || ",;|\"-".contains(sign));
         let is_note = note.contains(char::is_alphanumeric)
-            && words(before(self.text, self.word)).next().is_none();
+            && words(before_slice(self.text, self.word)).next().is_none();
         let note = match facts.note {
             Some(comment) if is_note => Some(format!("{note} # {comment}").into()),
             comment => comment.or(is_note.then(|| note.into())),
         };
-        sink.range(self.word, range, Facts { note, ..facts });
+        sink.add_range(self.word, range, Facts { note, ..facts });
     }
 
     /// Whether two ranges that end a line are two entries, and not a source and its destination.
-    fn may_be_two(&self, range: AddressRange, rest: &str) -> bool {
-        let is_rule = words(before(self.text, self.word)).next().is_some();
+    fn may_be_two_entries(&self, range: AddressRange, rest: &str) -> bool {
+        let is_rule = words(before_slice(self.text, self.word)).next().is_some();
         let are_networks = range.single().is_none() && rest.contains('/');
-        !is_rule && (self.second == SecondColumn::Entry || are_networks)
+        !is_rule && (self.second_column == SecondColumn::Entry || are_networks)
     }
 
     /// Combines an address with the mask or range end that follows it. Also returns the last word
     /// used.
-    fn joined(&self, range: AddressRange) -> Result<(AddressRange, &'a str), Skip> {
-        let mut rest = words(behind(self.text, self.word));
+    fn join_with_next_word(&self, range: AddressRange) -> Result<(AddressRange, &'a str), Skip> {
+        let mut rest = words(after_slice(self.text, self.word));
         let (Some(first), Some(next)) = (range.single(), rest.next()) else {
             return Ok((range, self.word));
         };
         let third = rest.next().unwrap_or_default();
-        let is_rule = words(before(self.text, self.word)).next().is_some();
+        let is_rule = words(before_slice(self.text, self.word)).next().is_some();
         let is_dash =
             next.trim_matches(DASHES).is_empty() || (!is_rule && is_among(next, "to bis .."));
         if let (true, Some(last)) = (is_dash, address(third)) {
             let is_plausible =
-                |range: &AddressRange| next != "to" || range.is_near() || range.is_aligned();
+                |range: &AddressRange| next != "to" || range.has_close_ends() || range.is_aligned();
             return Ok((
                 AddressRange::new(first, last)
                     .filter(is_plausible)
@@ -252,21 +252,21 @@ impl<'a> Line<'a> {
             ));
         }
         if next == "/" || is_among(next, "netmask mask") {
-            return Ok((with_length(first, third).ok_or(Skip::NoRange)?, third));
+            return Ok((network_with_length(first, third).ok_or(Skip::NoRange)?, third));
         }
-        if next.starts_with('/') && !next.starts_with("//") || self.second == SecondColumn::Length {
+        if next.starts_with('/') && !next.starts_with("//") || self.second_column == SecondColumn::Length {
             return Ok((
-                with_length(first, next.trim_start_matches('/')).ok_or(Skip::NoRange)?,
+                network_with_length(first, next.trim_start_matches('/')).ok_or(Skip::NoRange)?,
                 next,
             ));
         }
         let Some(second) = address(next) else {
             return Ok((range, self.word));
         };
-        if let Some(network) = masked(first, second) {
+        if let Some(network) = network_with_mask(first, second) {
             return Ok((network, next));
         }
-        match (self.second, AddressRange::new(first, second)) {
+        match (self.second_column, AddressRange::new(first, second)) {
             (SecondColumn::Last, pair) => Ok((pair.ok_or(Skip::NoRange)?, next)),
             (SecondColumn::Entry, _)
                 if third.is_empty() || AddressRange::parse(third).is_some() =>
@@ -282,7 +282,7 @@ impl<'a> Line<'a> {
     /// The verdict that the words around a range imply. After a leading range only a lone action
     /// counts, so that a note cannot change the verdict.
     fn verdict(&self, range: AddressRange, rest: &str) -> Result<Option<Verdict>, Skip> {
-        let front = before(self.text, self.word);
+        let front = before_slice(self.text, self.word);
         let in_front: Vec<&str> = words(front).take(MAX_WORDS).collect();
         if !front.contains(char::is_alphabetic) {
             let cell = rest

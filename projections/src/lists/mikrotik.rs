@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use super::End;
 use super::sink::{Facts, PORTS_REMARK, Sink, Skip};
 use super::verdict::Verdict;
-use super::words::{MAX_WORDS, begins_with_range, joined, split, unquoted};
+use super::words::{MAX_WORDS, begins_with_range, joined_lines, split_words, unquoted};
 
 pub(super) fn is_line(line: &str) -> bool {
     let starts = [
@@ -25,21 +25,21 @@ pub(super) fn is_line(line: &str) -> bool {
 pub(super) fn read(text: &str, sink: &mut Sink<'_>) {
     // `print` puts a comment, and before version 7 also the flags, on a line above the entry.
     let mut above = Facts::default();
-    for record in joined(text, continues) {
+    for record in joined_lines(text, continues) {
         if let Some((front, comment)) = record
             .split_once(";;;")
             .filter(|(front, _)| !front.contains('='))
         {
             above = Facts {
                 note: Some(comment.trim().into()),
-                verdict: flags(front).0,
+                verdict: split_flags(front).0,
                 ..Facts::default()
             };
             continue;
         }
-        sink.stray(record);
+        sink.report_stray(record);
         let line = unwrapped(record);
-        let (verdict, rest) = flags(&line);
+        let (verdict, rest) = split_flags(&line);
         let is_row =
             !begins_with_range(record) && (rest.len() < line.len() || above.note.is_some());
         let above = std::mem::take(&mut above);
@@ -47,9 +47,9 @@ pub(super) fn read(text: &str, sink: &mut Sink<'_>) {
             verdict: verdict.or(above.verdict),
             ..above
         };
-        let words: Vec<&str> = split(rest, "{};").take(MAX_WORDS).collect();
+        let words: Vec<&str> = split_words(rest, "{};").take(MAX_WORDS).collect();
         if rest.contains('=') {
-            properties(record, &words, facts, sink);
+            read_properties(record, &words, facts, sink);
         } else if let ([list, address, times @ ..], true) = (words.as_slice(), is_row) {
             // The time of creation is a date and a time of day.
             let timeout = times.get(
@@ -60,7 +60,7 @@ pub(super) fn read(text: &str, sink: &mut Sink<'_>) {
                 },
             );
             let end = timeout.map_or(End::Unsaid, |timeout| End::parse(timeout, None));
-            sink.word(
+            sink.add_word(
                 record,
                 address,
                 Facts {
@@ -104,7 +104,7 @@ fn unwrapped(record: &str) -> Cow<'_, str> {
 }
 
 /// The verdict of a row's flags, and the rest of the row after its number and flags.
-fn flags(row: &str) -> (Option<Verdict>, &str) {
+fn split_flags(row: &str) -> (Option<Verdict>, &str) {
     let mut rest = row
         .trim_start_matches(|character: char| character.is_ascii_digit())
         .trim_start();
@@ -117,7 +117,7 @@ fn flags(row: &str) -> (Option<Verdict>, &str) {
 }
 
 /// An entry of an address list or a filter rule. The addresses of other menus are the router's own.
-fn properties(at: &str, words: &[&str], facts: Facts<'_>, sink: &mut Sink<'_>) {
+fn read_properties(at: &str, words: &[&str], facts: Facts<'_>, sink: &mut Sink<'_>) {
     let property = |name: &str| {
         words
             .iter()
@@ -130,8 +130,8 @@ fn properties(at: &str, words: &[&str], facts: Facts<'_>, sink: &mut Sink<'_>) {
     let note = property("comment").or(facts.note);
     let list = property("list");
     if let (Some(address), Some(list)) = (property("address"), list.as_deref()) {
-        let end = property("timeout").map_or(End::Unsaid, |timeout| End::lasting(&timeout, None));
-        return sink.word(
+        let end = property("timeout").map_or(End::Unsaid, |timeout| End::parse_timeout(&timeout, None));
+        return sink.add_word(
             at,
             &address,
             Facts {
@@ -158,7 +158,7 @@ fn properties(at: &str, words: &[&str], facts: Facts<'_>, sink: &mut Sink<'_>) {
             }
             let action = Verdict::of_action(property("action").as_deref().unwrap_or("accept"));
             let verdict = verdict.or(action).or(Some(Verdict::Neither));
-            sink.word(
+            sink.add_word(
                 at,
                 &source,
                 Facts {

@@ -123,13 +123,13 @@ pub fn read(
     let form = if wanted.is_plain {
         lines::read_plain(&text, &mut sink)
     } else {
-        any_form(&text, &mut sink)?
+        read_any_form(&text, &mut sink)?
     };
     sink.finish(form.to_owned())
 }
 
 /// Reads a text with the first reader that recognises it, and returns the name of its format.
-fn any_form(text: &str, sink: &mut Sink<'_>) -> Result<&'static str, Unreadable> {
+fn read_any_form(text: &str, sink: &mut Sink<'_>) -> Result<&'static str, Unreadable> {
     type Form = (fn(&str) -> bool, fn(&str, &mut Sink<'_>), &'static str);
     const TOOLS: [Form; 7] = [
         (fail2ban::is_line, fail2ban::read, "fail2ban's bans"),
@@ -149,22 +149,22 @@ fn any_form(text: &str, sink: &mut Sink<'_>) -> Result<&'static str, Unreadable>
         ),
     ];
     let head = words::head(text, HEAD);
-    if words::content(head).next().is_some_and(is_markup) {
+    if words::content_lines(head).next().is_some_and(is_markup) {
         return Err(Unreadable::Markup);
     }
     if json::is_start(head) {
         return json::read(text, sink);
     }
     // The note of a listed address may quote any tool.
-    let rules = || words::content(head).filter_map(|line| line.split(" #").next());
+    let rules = || words::content_lines(head).filter_map(|line| line.split(" #").next());
     let commands = || rules().filter(|line| !words::begins_with_range(line));
-    let has_own_form = |line: &str| fail2ban::with_time(line).is_some() || ufw::is_line(line);
+    let has_own_form = |line: &str| fail2ban::parse_ban_with_time(line).is_some() || ufw::is_line(line);
     let lines = || commands().chain(rules().filter(|line| has_own_form(line)));
     let tool = TOOLS.into_iter().find(|(is_line, ..)| lines().any(is_line));
     // A note in a spreadsheet may look like a line of a tool, and tools print aligned tables.
     // fail2ban puts a tab after the address, and as a table its lines would lose their ends.
     let has_bans = rules()
-        .filter_map(fail2ban::with_time)
+        .filter_map(fail2ban::parse_ban_with_time)
         .any(|(_, end)| time::is_time(end));
     let table = if has_bans {
         None

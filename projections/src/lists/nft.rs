@@ -10,7 +10,7 @@ use super::End;
 use super::json_value::Value;
 use super::sink::{Facts, PORTS_REMARK, Sink};
 use super::verdict::Verdict;
-use super::words::{behind, head, offset, split, unquoted, value};
+use super::words::{after_slice, head, offset, split_words, unquoted, word_after};
 
 /// The maximum number of sets whose rules are remembered. Real rule sets have some dozens.
 const MAX_SETS: usize = 4_096;
@@ -73,7 +73,7 @@ fn action(word: &str) -> Option<Verdict> {
 }
 
 pub(super) fn is_line(line: &str) -> bool {
-    let words: Vec<&str> = split(line, SIGNS)
+    let words: Vec<&str> = split_words(line, SIGNS)
         .skip_while(|word| *word == "nft")
         .take(4)
         .collect();
@@ -89,16 +89,16 @@ pub(super) fn is_line(line: &str) -> bool {
 
 pub(super) fn read(text: &str, sink: &mut Sink<'_>) {
     let mut uses = SetVerdicts::default();
-    for (operand, facts) in statements(text).filter_map(rule) {
+    for (operand, facts) in statements(text).filter_map(parse_rule) {
         uses.add(
-            split(operand, SIGNS).next().unwrap_or_default(),
+            split_words(operand, SIGNS).next().unwrap_or_default(),
             facts.verdict.unwrap_or(Verdict::Neither),
         );
     }
     let mut set = "";
     let mut has_addresses = true;
     for statement in statements(text) {
-        let words: Vec<&str> = split(statement, SIGNS)
+        let words: Vec<&str> = split_words(statement, SIGNS)
             .skip_while(|word| *word == "nft")
             .take(7)
             .collect();
@@ -108,29 +108,29 @@ pub(super) fn read(text: &str, sink: &mut Sink<'_>) {
             ["type" | "typeof", ..] => {
                 has_addresses = statement.contains("addr") && !statement.contains("ether")
             }
-            ["elements", ..] if has_addresses => elements(list, &uses.facts(set), sink),
-            ["define", name, "=", "{", ..] => elements(list, &uses.facts(name), sink),
+            ["elements", ..] if has_addresses => read_elements(list, &uses.facts(set), sink),
+            ["define", name, "=", "{", ..] => read_elements(list, &uses.facts(name), sink),
             ["add", "element", target_words @ ..] => {
                 let name = target_words
                     .iter()
                     .take_while(|word| **word != "{")
                     .last()
                     .unwrap_or(&"");
-                elements(list, &uses.facts(name), sink);
+                read_elements(list, &uses.facts(name), sink);
             }
             _ => {
-                let Some((operand, facts)) = rule(statement) else {
-                    sink.stray(statement);
+                let Some((operand, facts)) = parse_rule(statement) else {
+                    sink.report_stray(statement);
                     continue;
                 };
                 if statement.contains("dport") {
                     sink.remark(PORTS_REMARK);
                 }
-                match split(operand, SIGNS).next() {
+                match split_words(operand, SIGNS).next() {
                     Some("{") => {
-                        elements(operand.trim_start().trim_start_matches('{'), &facts, sink)
+                        read_elements(operand.trim_start().trim_start_matches('{'), &facts, sink)
                     }
-                    Some(word) if !word.starts_with(['@', '$']) => sink.word(word, word, facts),
+                    Some(word) if !word.starts_with(['@', '$']) => sink.add_word(word, word, facts),
                     _ => {}
                 }
             }
@@ -141,7 +141,7 @@ pub(super) fn read(text: &str, sink: &mut Sink<'_>) {
 /// The statements of a text; a list in braces may span lines.
 fn statements(text: &str) -> impl Iterator<Item = &str> {
     const ENDS: [&str; 3] = ["\n", ";", "}"];
-    let mut words = split(text, "{};\n");
+    let mut words = split_words(text, "{};\n");
     std::iter::from_fn(move || {
         let first = words.find(|word| !ENDS.contains(word))?;
         let mut depth = 0_usize;
@@ -156,11 +156,11 @@ fn statements(text: &str) -> impl Iterator<Item = &str> {
 }
 
 /// Parses a rule. Returns its text from the compared addresses on, and what it does with them.
-fn rule(statement: &str) -> Option<(&str, Facts<'_>)> {
-    let words = split(statement, SIGNS);
+fn parse_rule(statement: &str) -> Option<(&str, Facts<'_>)> {
+    let words = split_words(statement, SIGNS);
     let find = |name: &str| words.clone().find(|word| *word == name);
     let field = find("saddr").or_else(|| find("daddr"))?;
-    let mut rest = split(behind(statement, field), SIGNS).peekable();
+    let mut rest = split_words(after_slice(statement, field), SIGNS).peekable();
     // Skip the other fields of `ip saddr . udp dport`.
     while rest.next_if_eq(&".").is_some() {
         rest.nth(1);
@@ -191,9 +191,9 @@ fn rule(statement: &str) -> Option<(&str, Facts<'_>)> {
 }
 
 /// The elements of a list, up to its closing brace.
-fn elements(list: &str, facts: &Facts<'_>, sink: &mut Sink<'_>) {
+fn read_elements(list: &str, facts: &Facts<'_>, sink: &mut Sink<'_>) {
     let mut element = Vec::new();
-    for word in split(list, SIGNS)
+    for word in split_words(list, SIGNS)
         .take_while(|word| *word != "}")
         .chain([","])
     {
@@ -204,12 +204,12 @@ fn elements(list: &str, facts: &Facts<'_>, sink: &mut Sink<'_>) {
             continue;
         }
         if let Some(address) = element.first() {
-            let end = value(&element, &["expires"]).or(value(&element, &["timeout"]));
+            let end = word_after(&element, &["expires"]).or(word_after(&element, &["timeout"]));
             let mapped =
-                value(&element, &[":"]).map(|word| action(word).unwrap_or(Verdict::Neither));
+                word_after(&element, &[":"]).map(|word| action(word).unwrap_or(Verdict::Neither));
             let facts = Facts {
-                end: end.map_or(End::Unsaid, |end| End::lasting(end, None)),
-                note: value(&element, &["comment"])
+                end: end.map_or(End::Unsaid, |end| End::parse_timeout(end, None)),
+                note: word_after(&element, &["comment"])
                     .map(unquoted)
                     .or(facts.note.clone()),
                 verdict: facts
@@ -220,8 +220,8 @@ fn elements(list: &str, facts: &Facts<'_>, sink: &mut Sink<'_>) {
                 set: facts.set,
             };
             match element.as_slice() {
-                [first, "-", last, ..] => sink.word(first, &format!("{first}-{last}"), facts),
-                _ => sink.word(address, address, facts),
+                [first, "-", last, ..] => sink.add_word(first, &format!("{first}-{last}"), facts),
+                _ => sink.add_word(address, address, facts),
             }
         }
         element.clear();
@@ -233,7 +233,7 @@ pub(super) fn read_json(objects: Value<'_>, sink: &mut Sink<'_>) {
     let mut uses = SetVerdicts::default();
     for (operand, verdict) in objects
         .items()
-        .filter_map(|object| json_rule(object.get("rule")?))
+        .filter_map(|object| parse_json_rule(object.get("rule")?))
     {
         uses.add(&operand.text().unwrap_or_default(), verdict);
     }
@@ -249,10 +249,10 @@ pub(super) fn read_json(objects: Value<'_>, sink: &mut Sink<'_>) {
                 .is_none_or(|kind| kind.raw().contains("ipv"));
             if has_addresses && let Some(members) = set.get("elem") {
                 for member in members.items() {
-                    json_element(member, uses.facts(&name), sink);
+                    read_json_element(member, uses.facts(&name), sink);
                 }
             }
-        } else if let Some((operand, verdict)) = object.get("rule").and_then(json_rule) {
+        } else if let Some((operand, verdict)) = object.get("rule").and_then(parse_json_rule) {
             let facts = Facts {
                 verdict: Some(verdict),
                 ..Facts::default()
@@ -260,15 +260,15 @@ pub(super) fn read_json(objects: Value<'_>, sink: &mut Sink<'_>) {
             match operand.get("set") {
                 Some(set) => set
                     .items()
-                    .for_each(|member| json_element(member, facts.clone(), sink)),
+                    .for_each(|member| read_json_element(member, facts.clone(), sink)),
                 None if operand.raw().starts_with("\"@") => {}
-                None => json_element(operand, facts, sink),
+                None => read_json_element(operand, facts, sink),
             }
         }
     }
 }
 
-fn json_rule(rule: Value<'_>) -> Option<(Value<'_>, Verdict)> {
+fn parse_json_rule(rule: Value<'_>) -> Option<(Value<'_>, Verdict)> {
     let expressions = rule.get("expr")?;
     let comparing = |field: &'static str| {
         let mut matches = expressions
@@ -291,7 +291,7 @@ fn json_rule(rule: Value<'_>) -> Option<(Value<'_>, Verdict)> {
     ))
 }
 
-fn json_element<'a>(element: Value<'a>, mut facts: Facts<'a>, sink: &mut Sink<'_>) {
+fn read_json_element<'a>(element: Value<'a>, mut facts: Facts<'a>, sink: &mut Sink<'_>) {
     let mut address = element;
     if let Some(mapped) = element.items().nth(1) {
         facts.verdict = Some(
@@ -337,5 +337,5 @@ fn json_element<'a>(element: Value<'a>, mut facts: Facts<'a>, sink: &mut Sink<'_
         .or_else(prefix)
         .or_else(range)
         .unwrap_or(address.raw().into());
-    sink.word(element.raw(), &word, facts);
+    sink.add_word(element.raw(), &word, facts);
 }

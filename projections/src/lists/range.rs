@@ -72,7 +72,7 @@ impl AddressRange {
         } else {
             128 - length_v6.min(128)
         };
-        let span = number(self.last) - number(self.first);
+        let span = address_as_number(self.last) - address_as_number(self.first);
         span.checked_shr(u32::from(bits))
             .is_some_and(|high_bits| high_bits > 0)
     }
@@ -90,15 +90,15 @@ impl AddressRange {
     /// Whether the range begins and ends at network boundaries, which two unrelated addresses
     /// hardly ever do.
     pub(super) fn is_aligned(self) -> bool {
-        let first = number(self.first);
-        let last = number(self.last);
+        let first = address_as_number(self.first);
+        let last = address_as_number(self.last);
         let is_network = self.networks().nth(1).is_none() && last - first >= 7;
         is_network || (first & 0xff == 0 && last & 0xff == 0xff)
     }
 
     /// Whether both ends are in one /24, or one /64 of IPv6.
-    pub(super) fn is_near(self) -> bool {
-        (number(self.first) ^ number(self.last)) >> if self.first.is_ipv4() { 8 } else { 64 } == 0
+    pub(super) fn has_close_ends(self) -> bool {
+        (address_as_number(self.first) ^ address_as_number(self.last)) >> if self.first.is_ipv4() { 8 } else { 64 } == 0
     }
 }
 
@@ -115,13 +115,13 @@ fn parse_range(text: &str) -> Option<AddressRange> {
         );
     }
     if text.ends_with(".*") {
-        return starting_with(text.trim_end_matches(".*"));
+        return network_starting_with(text.trim_end_matches(".*"));
     }
     let (first, length) = text.split_once('/').or_else(|| {
         text.split_once(char::is_whitespace)
             .filter(|(_, mask)| mask.contains('.'))
     })?;
-    with_length(address_as_written(first.trim())?, length.trim())
+    network_with_length(address_as_written(first.trim())?, length.trim())
 }
 
 /// The address after CrowdSec's `Ip:` and `Range:`.
@@ -154,12 +154,12 @@ fn address_as_written(text: &str) -> Option<IpAddr> {
         .strip_prefix('[')
         .and_then(|rest| rest.strip_suffix(']'))
         .unwrap_or(text);
-    bare.parse().ok().or_else(|| padded(text).map(IpAddr::V4))
+    bare.parse().ok().or_else(|| parse_zero_padded(text).map(IpAddr::V4))
 }
 
 /// Parses a zero-padded address such as `198.051.100.007`. Each number has three digits, so the
 /// zeros do not mean octal.
-fn padded(text: &str) -> Option<Ipv4Addr> {
+fn parse_zero_padded(text: &str) -> Option<Ipv4Addr> {
     let is_padded = text.len() == 15
         && text.split('.').count() == 4
         && text
@@ -187,25 +187,25 @@ fn with_last_number(first: IpAddr, last: &str) -> Option<IpAddr> {
 }
 
 /// The network whose addresses begin with one to three numbers, such as `198.51.100`.
-pub(super) fn starting_with(numbers: &str) -> Option<AddressRange> {
+pub(super) fn network_starting_with(numbers: &str) -> Option<AddressRange> {
     let count = Some(numbers.split('.').count()).filter(|count| *count < 4)?;
     let network = format!("{numbers}{}/{}", ".0".repeat(4 - count), 8 * count);
     network.parse().ok().map(AddressRange::of)
 }
 
 /// The network of an address with a prefix length or a netmask.
-pub(super) fn with_length(address: IpAddr, length: &str) -> Option<AddressRange> {
+pub(super) fn network_with_length(address: IpAddr, length: &str) -> Option<AddressRange> {
     match length.parse() {
         Ok(length) => IpNet::new(address, length).ok().map(AddressRange::of),
         // After a slash, 0.0.0.0 is the netmask of all addresses, not the inverse mask of a single
         // one.
         Err(_) if length == "0.0.0.0" => IpNet::new(address, 0).ok().map(AddressRange::of),
-        Err(_) => masked(address, address_as_written(length)?),
+        Err(_) => network_with_mask(address, address_as_written(length)?),
     }
 }
 
 /// The network of an address with its netmask, or with the inverse mask of router access lists.
-pub(super) fn masked(address: IpAddr, mask: IpAddr) -> Option<AddressRange> {
+pub(super) fn network_with_mask(address: IpAddr, mask: IpAddr) -> Option<AddressRange> {
     let (IpAddr::V4(_), IpAddr::V4(mask)) = (address, mask) else {
         return None;
     };
@@ -219,7 +219,7 @@ pub(super) fn masked(address: IpAddr, mask: IpAddr) -> Option<AddressRange> {
         .map(AddressRange::of)
 }
 
-fn number(address: IpAddr) -> u128 {
+fn address_as_number(address: IpAddr) -> u128 {
     match address {
         IpAddr::V4(address) => address.to_bits().into(),
         IpAddr::V6(address) => address.to_bits(),

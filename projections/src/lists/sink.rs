@@ -86,9 +86,9 @@ pub(super) struct Facts<'a> {
 pub(super) struct Sink<'a> {
     text: &'a str,
     wanted: Wanted<'a>,
-    take: &'a mut dyn FnMut(usize, Found<'_>),
+    on_found: &'a mut dyn FnMut(usize, Found<'_>),
     /// The last offset whose line number was computed, and that line number.
-    place: (usize, usize),
+    last_position: (usize, usize),
     /// The first sets: their number of entries, and what their names suggest.
     sets: BTreeMap<String, (usize, Option<Verdict>)>,
     has_address: bool,
@@ -110,8 +110,8 @@ impl<'a> Sink<'a> {
         Self {
             text,
             wanted,
-            take: on_found,
-            place: (0, 1),
+            on_found,
+            last_position: (0, 1),
             sets: BTreeMap::new(),
             has_address: false,
             has_wanted_set: false,
@@ -124,15 +124,15 @@ impl<'a> Sink<'a> {
     }
 
     /// Reports a word or cell that should be an address, a network or a range.
-    pub(super) fn word(&mut self, at: &str, word: &str, facts: Facts<'_>) {
+    pub(super) fn add_word(&mut self, at: &str, word: &str, facts: Facts<'_>) {
         match AddressRange::parse(word) {
-            Some(range) => self.range(at, range, facts),
-            None => self.unread(at, word),
+            Some(range) => self.add_range(at, range, facts),
+            None => self.report_unreadable(at, word),
         }
     }
 
     /// Reports addresses.
-    pub(super) fn range(&mut self, at: &str, range: AddressRange, facts: Facts<'_>) {
+    pub(super) fn add_range(&mut self, at: &str, range: AddressRange, facts: Facts<'_>) {
         if let Some(skip) = self.reason_to_skip(&facts) {
             return self.skip(at, skip);
         }
@@ -140,10 +140,10 @@ impl<'a> Sink<'a> {
             self.remark("times without a zone are read as UTC, and a date as the end of that day");
         }
         self.has_address = true;
-        let line = self.line(at);
+        let line = self.line_number_of(at);
         let note = facts.note.as_deref().or(facts.set);
         let note = note.map(|note| head(note, LONGEST_NOTE));
-        (self.take)(
+        (self.on_found)(
             line,
             Ok(Entry {
                 range,
@@ -155,23 +155,23 @@ impl<'a> Sink<'a> {
     }
 
     /// Reports a text that is not an address.
-    pub(super) fn unread(&mut self, at: &str, text: &str) {
-        let line = self.line(at);
+    pub(super) fn report_unreadable(&mut self, at: &str, text: &str) {
+        let line = self.line_number_of(at);
         let text = quoted(text);
         self.first_unread
             .get_or_insert_with(|| (line, text.clone()));
-        (self.take)(line, Err(Skip::NoAddress(text)));
+        (self.on_found)(line, Err(Skip::NoAddress(text)));
     }
 
     /// Reports a line whose address is skipped.
     pub(super) fn skip(&mut self, at: &str, skip: Skip) {
         self.has_address = true;
-        let line = self.line(at);
-        (self.take)(line, Err(skip));
+        let line = self.line_number_of(at);
+        (self.on_found)(line, Err(skip));
     }
 
     /// Reports a line that a tool's reader does not know, if it begins with an address.
-    pub(super) fn stray(&mut self, line: &str) {
+    pub(super) fn report_stray(&mut self, line: &str) {
         if begins_with_range(line) {
             self.skip(line, Skip::Stray);
         }
@@ -187,8 +187,8 @@ impl<'a> Sink<'a> {
     }
 
     /// The line number of a slice, counted from 1.
-    pub(super) fn line(&mut self, at: &str) -> usize {
-        let (known_offset, line) = self.place;
+    pub(super) fn line_number_of(&mut self, at: &str) -> usize {
+        let (known_offset, line) = self.last_position;
         let offset = offset(self.text, at);
         let between = self
             .text
@@ -196,7 +196,7 @@ impl<'a> Sink<'a> {
             .get(known_offset.min(offset)..known_offset.max(offset))
             .unwrap_or_default();
         let breaks = memchr::memchr_iter(b'\n', between).count();
-        self.place = (
+        self.last_position = (
             offset,
             if known_offset <= offset {
                 line + breaks
@@ -204,7 +204,7 @@ impl<'a> Sink<'a> {
                 line - breaks
             },
         );
-        self.place.1
+        self.last_position.1
     }
 
     pub(super) fn finish(mut self, form: String) -> Result<Summary, Unreadable> {
@@ -254,7 +254,7 @@ impl<'a> Sink<'a> {
     }
 
     fn reason_to_skip(&mut self, facts: &Facts<'_>) -> Option<Skip> {
-        let suggested = facts.set.and_then(|set| self.count(set));
+        let suggested = facts.set.and_then(|set| self.count_entry_of_set(set));
         let wanted_verdict = match self.wanted.list {
             AddressList::Allow => Verdict::Allow,
             AddressList::Deny => Verdict::Deny,
@@ -280,7 +280,7 @@ impl<'a> Sink<'a> {
     }
 
     /// Counts an entry of a set, and returns what the set's name suggests.
-    fn count(&mut self, set: &str) -> Option<Verdict> {
+    fn count_entry_of_set(&mut self, set: &str) -> Option<Verdict> {
         let set = head(set, 64);
         if let Some((count, suggested)) = self.sets.get_mut(set) {
             *count += 1;

@@ -6,7 +6,7 @@ use super::columns::{Columns, Role, cells};
 use super::range::AddressRange;
 use super::sink::{Facts, Sink, Skip};
 use super::time::is_time;
-use super::words::{begins_with_range, content, head, is_comment, offset};
+use super::words::{begins_with_range, content_lines, head, is_comment, offset};
 
 /// The number of rows that are searched for the header.
 const MAX_HEADER_ROW: usize = 48;
@@ -56,7 +56,7 @@ pub(super) fn recognise(text: &str, may_be_aligned: bool) -> Result<Option<Table
             best.as_ref()
                 .is_none_or(|(best_heading, ..)| is_separated && best_heading.known < found.known)
         };
-        if let Some(found) = heading(text, &cut).filter(is_better) {
+        if let Some(found) = find_heading(text, &cut).filter(is_better) {
             best = Some((found, cut, form));
         }
     }
@@ -68,11 +68,11 @@ pub(super) fn recognise(text: &str, may_be_aligned: bool) -> Result<Option<Table
         form,
     )) = best
     else {
-        return Ok(unnamed(text));
+        return Ok(recognise_without_header(text));
     };
     let start = offset(text, line) + line.len();
     let written = line.trim().to_owned();
-    Ok(Columns::named(&names, &below)?.map(|columns| Table {
+    Ok(Columns::from_names(&names, &below)?.map(|columns| Table {
         form,
         cut,
         columns,
@@ -89,23 +89,23 @@ fn aligned_cuts(text: &str) -> Vec<Cut> {
             .map(|line| head(line, 1_024))
     };
     let dashes = lines()
-        .find(|line| is_rule(line) && line.contains("- "))
-        .map(|line| Cut::below(line, " "));
+        .find(|line| is_border_line(line) && line.contains("- "))
+        .map(|line| Cut::from_heading(line, " "));
     let above = lines()
         .take_while(|line| !has_address(line))
         .filter(|line| line.trim().contains("  "))
         .last();
     dashes
         .into_iter()
-        .chain(above.map(|line| Cut::below(line, "  ")))
+        .chain(above.map(|line| Cut::from_heading(line, "  ")))
         .chain([Cut::Spaces])
         .collect()
 }
 
-fn heading<'a>(text: &'a str, cut: &Cut) -> Option<Heading<'a>> {
+fn find_heading<'a>(text: &'a str, cut: &Cut) -> Option<Heading<'a>> {
     let rows: Vec<_> = cut
         .rows(text)
-        .filter(|(line, _)| !is_rule(line))
+        .filter(|(line, _)| !is_border_line(line))
         .take(SAMPLE_ROWS)
         .collect();
     let is_address = |cell: &str| AddressRange::parse(cell).is_some();
@@ -144,7 +144,7 @@ fn heading<'a>(text: &'a str, cut: &Cut) -> Option<Heading<'a>> {
                             && names_address
                             && is_as_wide
                             && known.len() > 1
-                            && fits(text, cut)
+                            && has_addresses_as_cells(text, cut)
                     }
                     // Lines above the header may contain an address, such as the server's.
                     Cut::At(_) if !is_first => {
@@ -179,12 +179,12 @@ fn heading<'a>(text: &'a str, cut: &Cut) -> Option<Heading<'a>> {
 
 /// Recognises a table without a header whose second column has expiry times, or is left empty for
 /// them.
-fn unnamed(text: &str) -> Option<Table> {
+fn recognise_without_header(text: &str) -> Option<Table> {
     SEPARATORS
         .into_iter()
         .take(3)
         .find_map(|(separator, form)| {
-            let cut = Some(Cut::At(separator)).filter(|cut| fits(text, cut))?;
+            let cut = Some(Cut::At(separator)).filter(|cut| has_addresses_as_cells(text, cut))?;
             // A semicolon between spaces begins a note.
             let rows = cut
                 .rows(text)
@@ -217,7 +217,7 @@ fn unnamed(text: &str) -> Option<Table> {
 
 /// Whether each line that begins with an address has it as a cell. Otherwise the file is text in
 /// which some lines happen to look like rows.
-fn fits(text: &str, cut: &Cut) -> bool {
+fn has_addresses_as_cells(text: &str, cut: &Cut) -> bool {
     let mut rows = cut
         .rows(text)
         .take(SAMPLE_ROWS)
@@ -235,7 +235,7 @@ impl Table {
     /// Reads the rows, and returns the name of the format.
     pub(super) fn read(&self, text: &str, sink: &mut Sink<'_>) -> &'static str {
         let (above, rows) = text.split_at_checked(self.start).unwrap_or_default();
-        for line in content(above).filter(|line| has_address(line)) {
+        for line in content_lines(above).filter(|line| has_address(line)) {
             sink.skip(line, Skip::Sentence);
         }
         self.columns
@@ -252,8 +252,8 @@ impl Table {
                 || (may_be_row && line.starts_with(';') && self.cut == Cut::At(';'));
             if !is_row && may_be_row && has_address(line) {
                 sink.skip(line, Skip::Disabled);
-            } else if is_row && !is_rule(line) && line.trim() != self.names {
-                self.columns.row(line, &row, &Facts::default(), sink);
+            } else if is_row && !is_border_line(line) && line.trim() != self.names {
+                self.columns.read_row(line, &row, &Facts::default(), sink);
             }
         }
         if self.names.contains("Scope:Value") || self.names.contains("events_count") {
@@ -265,7 +265,7 @@ impl Table {
 }
 
 /// Whether a line is blank, a table's border, or a row of empty cells.
-pub(super) fn is_rule(line: &str) -> bool {
+pub(super) fn is_border_line(line: &str) -> bool {
     line.chars().all(|sign| {
         sign.is_whitespace() || "-=+|:,;\"".contains(sign) || ('─'..='╿').contains(&sign)
     })

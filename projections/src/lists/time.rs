@@ -58,7 +58,7 @@ impl End {
         let read = |order| {
             Some(text)
                 .filter(|text| text.len() <= MAX_TIME_BYTES)
-                .and_then(|text| moment(text, order))
+                .and_then(|text| parse_moment(text, order))
         };
         let unreadable = |problem: &str| Self::Unreadable(format!("'{}' {problem}", quoted(text)));
         match (read(Order::DayFirst), read(Order::MonthFirst), order) {
@@ -68,7 +68,7 @@ impl End {
             (Some(_), Some(end), Some(Order::MonthFirst))
             | (Some(end), ..)
             | (None, Some(end), _) => end,
-            (None, None, _) => duration(text).map_or_else(
+            (None, None, _) => parse_duration(text).map_or_else(
                 || unreadable("is not an end; write it as 2027-03-04, 2027-03-04T05:06:07Z or 7d"),
                 Self::After,
             ),
@@ -76,7 +76,7 @@ impl End {
     }
 
     /// Parses as [`Self::parse`] does, but reads a bare number as seconds, as after `timeout`.
-    pub(super) fn lasting(text: &str, order: Option<Order>) -> Self {
+    pub(super) fn parse_timeout(text: &str, order: Option<Order>) -> Self {
         let seconds = text.trim().parse().ok().filter(|seconds| *seconds > 0);
         seconds.map_or_else(
             || Self::parse(text, order),
@@ -99,8 +99,8 @@ pub(super) fn order_of<'a>(cells: impl Iterator<Item = &'a str>) -> Option<Order
         .filter(|cell| cell.len() <= MAX_TIME_BYTES)
         .filter_map(|cell| {
             match (
-                moment(cell, Order::DayFirst),
-                moment(cell, Order::MonthFirst),
+                parse_moment(cell, Order::DayFirst),
+                parse_moment(cell, Order::MonthFirst),
             ) {
                 (Some(_), None) => Some(Order::DayFirst),
                 (None, Some(_)) => Some(Order::MonthFirst),
@@ -112,19 +112,19 @@ pub(super) fn order_of<'a>(cells: impl Iterator<Item = &'a str>) -> Option<Order
         .filter(|first| proven.all(|other| other == *first))
 }
 
-fn moment(text: &str, order: Order) -> Option<End> {
-    if let Some(at) = Timestamp::parse(text).or_else(|| since_epoch(text)) {
+fn parse_moment(text: &str, order: Order) -> Option<End> {
+    if let Some(at) = Timestamp::parse(text).or_else(|| parse_epoch_time(text)) {
         return Some(End::At(at));
     }
     let hour = text
         .split_once(':')
         .map(|(front, _)| front.trim_end_matches(|c: char| c.is_ascii_digit()));
     let (day, clock) = text.split_at_checked(hour.map_or(text.len(), str::len))?;
-    let day = date(day.strip_suffix('T').unwrap_or(day), order)?;
+    let day = parse_date(day.strip_suffix('T').unwrap_or(day), order)?;
     let (time, east) = if clock.is_empty() {
-        clock_time("23:59:59")
+        parse_clock_time("23:59:59")
     } else {
-        clock_time(clock)
+        parse_clock_time(clock)
     }?;
     let seconds = day.and_time(time).and_utc().timestamp() - east.unwrap_or_default();
     let at = Timestamp::from_seconds(u64::try_from(seconds).ok()?);
@@ -136,7 +136,7 @@ fn moment(text: &str, order: Order) -> Option<End> {
 }
 
 /// Seconds or milliseconds since 1970, also as PowerShell's `/Date(…)/`.
-fn since_epoch(text: &str) -> Option<Timestamp> {
+fn parse_epoch_time(text: &str) -> Option<Timestamp> {
     let digits = text.trim_start_matches("/Date(").trim_end_matches(")/");
     match (digits.len(), digits.parse::<u64>().ok()?) {
         (10, seconds) => Some(Timestamp::from_seconds(seconds)),
@@ -145,7 +145,7 @@ fn since_epoch(text: &str) -> Option<Timestamp> {
     }
 }
 
-fn date(text: &str, order: Order) -> Option<NaiveDate> {
+fn parse_date(text: &str, order: Order) -> Option<NaiveDate> {
     let parts = text
         .split(|character: char| !character.is_alphanumeric())
         .filter(|part| !part.is_empty());
@@ -186,7 +186,7 @@ fn date(text: &str, order: Order) -> Option<NaiveDate> {
 }
 
 /// A time of day, and its zone's seconds east of UTC if it has one.
-fn clock_time(text: &str) -> Option<(NaiveTime, Option<i64>)> {
+fn parse_clock_time(text: &str) -> Option<(NaiveTime, Option<i64>)> {
     let rest = text.trim_start_matches(|character: char| {
         character.is_ascii_digit() || ":.".contains(character)
     });
@@ -221,7 +221,7 @@ fn clock_time(text: &str) -> Option<(NaiveTime, Option<i64>)> {
 
 /// Parses `7 days`, `3h59m50.9s` or `1w2d03:04:05`. CrowdSec writes an expired duration as a
 /// negative one.
-fn duration(text: &str) -> Option<Duration> {
+fn parse_duration(text: &str) -> Option<Duration> {
     let is_number = |character: char| character.is_ascii_digit() || ":.".contains(character);
     if text.len() > MAX_TIME_BYTES {
         return None;

@@ -3,13 +3,13 @@
 use super::range::AddressRange;
 use super::sink::{Facts, PORTS_REMARK, Sink, Skip};
 use super::verdict::Verdict;
-use super::words::{MAX_WORDS, content, split};
+use super::words::{MAX_WORDS, content_lines, split_words};
 
 const ACTIONS: [&str; 4] = ["ALLOW", "DENY", "REJECT", "LIMIT"];
 const DIRECTIONS: [&str; 3] = ["IN", "OUT", "FWD"];
 
 pub(super) fn is_line(line: &str) -> bool {
-    let words: Vec<&str> = split(line, "").take(MAX_WORDS).collect();
+    let words: Vec<&str> = split_words(line, "").take(MAX_WORDS).collect();
     let mut from = words
         .iter()
         .skip(1)
@@ -23,13 +23,13 @@ pub(super) fn is_line(line: &str) -> bool {
 }
 
 pub(super) fn read(text: &str, sink: &mut Sink<'_>) {
-    for line in content(text) {
-        let words: Vec<&str> = split(line, "").take(MAX_WORDS).collect();
+    for line in content_lines(text) {
+        let words: Vec<&str> = split_words(line, "").take(MAX_WORDS).collect();
         let action_index = words.iter().position(|word| ACTIONS.contains(word));
         let Some((to, [action, from @ ..])) =
             action_index.and_then(|action_index| words.split_at_checked(action_index))
         else {
-            sink.stray(line);
+            sink.report_stray(line);
             continue;
         };
         let source = from.iter().copied().find(|word| !DIRECTIONS.contains(word));
@@ -44,7 +44,7 @@ pub(super) fn read(text: &str, sink: &mut Sink<'_>) {
                     note,
                     ..Facts::default()
                 };
-                sink.word(line, without_protocol(source), facts);
+                sink.add_word(line, without_protocol(source), facts);
             }
             _ if words
                 .iter()

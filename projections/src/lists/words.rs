@@ -28,12 +28,12 @@ pub(super) fn offset(text: &str, slice: &str) -> usize {
 }
 
 /// The text in front of one of its slices.
-pub(super) fn before<'a>(text: &'a str, slice: &str) -> &'a str {
+pub(super) fn before_slice<'a>(text: &'a str, slice: &str) -> &'a str {
     text.get(..offset(text, slice)).unwrap_or_default()
 }
 
 /// The text after one of its slices.
-pub(super) fn behind<'a>(text: &'a str, slice: &str) -> &'a str {
+pub(super) fn after_slice<'a>(text: &'a str, slice: &str) -> &'a str {
     text.get(offset(text, slice) + slice.len()..)
         .unwrap_or_default()
 }
@@ -51,14 +51,14 @@ pub(super) fn begins_with_range(line: &str) -> bool {
 }
 
 /// The trimmed lines that are neither blank nor comments.
-pub(super) fn content(text: &str) -> impl Iterator<Item = &str> {
+pub(super) fn content_lines(text: &str) -> impl Iterator<Item = &str> {
     text.lines()
         .map(str::trim)
         .filter(|line| !line.is_empty() && !is_comment(line))
 }
 
 /// The lines of a text. A line is joined to the previous one if `continues` returns true.
-pub(super) fn joined(text: &str, continues: fn(&str, &str) -> bool) -> impl Iterator<Item = &str> {
+pub(super) fn joined_lines(text: &str, continues: fn(&str, &str) -> bool) -> impl Iterator<Item = &str> {
     let mut lines = text.lines().peekable();
     std::iter::from_fn(move || {
         let first = lines.next()?;
@@ -73,7 +73,7 @@ pub(super) fn joined(text: &str, continues: fn(&str, &str) -> bool) -> impl Iter
 
 /// Words between spaces, without `#` comments. A quoted text is part of its word, and each of
 /// `signs` is a word of its own.
-pub(super) fn split<'a>(
+pub(super) fn split_words<'a>(
     text: &'a str,
     signs: &'static str,
 ) -> impl Iterator<Item = &'a str> + Clone {
@@ -100,7 +100,7 @@ pub(super) fn split<'a>(
 }
 
 /// The word that follows the first of these names.
-pub(super) fn value<'a>(words: &[&'a str], names: &[&str]) -> Option<&'a str> {
+pub(super) fn word_after<'a>(words: &[&'a str], names: &[&str]) -> Option<&'a str> {
     words
         .iter()
         .skip_while(|word| !names.contains(word))

@@ -15,7 +15,7 @@ use crate::read::describe_attack;
 
 impl Writer<'_> {
     /// The mail about the abuse of the telephone system with the address `system`.
-    pub(super) fn abuse(
+    pub(super) fn abuse_mail(
         &self,
         entry: &Envelope,
         cause: &Event,
@@ -80,7 +80,7 @@ impl Writer<'_> {
         let stop = match self
             .views
             .compute
-            .sender_of(*victim)
+            .server_sending_from(*victim)
             .map(|server| &server.profile)
         {
             Some(spec) if spec.is_home_only() => {
@@ -180,7 +180,7 @@ impl Writer<'_> {
         let server = self
             .views
             .compute
-            .sender_of(*source)
+            .server_sending_from(*source)
             .map(|server| &server.profile);
         let name = server.map_or_else(|| "NAME".to_owned(), |spec| visible(&spec.name));
         let lead = format!(

@@ -16,13 +16,13 @@ impl Writer<'_> {
         clippy::wildcard_enum_match_arm,
         reason = "most events about accounts are not mailed"
     )]
-    pub(super) fn account(&self, entry: &Envelope, cause: &Event) -> Option<RenderedMail> {
+    pub(super) fn account_mail(&self, entry: &Envelope, cause: &Event) -> Option<RenderedMail> {
         let Event::Account(event) = cause else {
             return None;
         };
         let (change_text, email) = match &**event {
             AccountEvent::ApiTokenCreated(created) => {
-                return Some(self.token_created(entry, created));
+                return Some(self.token_created_mail(entry, created));
             }
             AccountEvent::PasswordSet(set) => ("your password was changed", &set.user.email),
             AccountEvent::PasswordLinkIssued(new) => {
@@ -62,7 +62,7 @@ impl Writer<'_> {
         )
     }
 
-    fn token_created(&self, entry: &Envelope, created: &ApiTokenCreated) -> RenderedMail {
+    fn token_created_mail(&self, entry: &Envelope, created: &ApiTokenCreated) -> RenderedMail {
         let lead = format!(
             "An API token was created for your Palisade account {}.",
             visible(&created.user.email)
@@ -88,7 +88,7 @@ impl Writer<'_> {
         )
     }
 
-    pub(super) fn token_ends(
+    pub(super) fn token_expiry_mail(
         &self,
         id: ApiTokenId,
         name: &str,
@@ -130,10 +130,10 @@ impl Writer<'_> {
         let MailEvent::LoginOrdered(ordered) = event else {
             return None;
         };
-        Some(self.login(&ordered.user, link, at))
+        Some(self.login_mail(&ordered.user, link, at))
     }
 
-    pub(super) fn login(&self, person: &Person, link: Option<&str>, at: Timestamp) -> RenderedMail {
+    pub(super) fn login_mail(&self, person: &Person, link: Option<&str>, at: Timestamp) -> RenderedMail {
         let user = self.views.accounts.user(person.id);
         let greeting = if person.name.is_empty() {
             String::new()
@@ -153,7 +153,7 @@ impl Writer<'_> {
                 user.map(|user| user.profile.role.clone())
                     .unwrap_or_default(),
             )
-            .fact("Customers", customers(&person.customers));
+            .fact("Customers", customers_text(&person.customers));
         let Some(secret) = link else {
             let note = "Your administrator gives you the password. It is never sent by mail.";
             return mail.note(note).link("Sign in", self.url("/"));
@@ -208,11 +208,11 @@ fn with_changes(
         .fact("Role", changed(|profile| profile.role.clone()))
         .fact(
             "Customers",
-            changed(|profile| customers(&profile.customers)),
+            changed(|profile| customers_text(&profile.customers)),
         )
 }
 
-fn customers(names: &[String]) -> String {
+fn customers_text(names: &[String]) -> String {
     if names.is_empty() {
         "all".to_owned()
     } else {

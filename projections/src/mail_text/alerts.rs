@@ -4,7 +4,7 @@ use log_format::event::{Alert, ComputeEvent, Event, MailEvent, SubjectKind};
 use log_format::time::{Timestamp, format_seconds};
 
 use super::{RenderedMail, Writer, visible};
-use crate::alerts::{Affected, AlertKind, FailoverOutcome, affected, headline, sentence};
+use crate::alerts::{Affected, AlertKind, FailoverOutcome, affected_servers, headline, alert_sentence};
 use crate::read::Hosting;
 
 /// The maximum number of alerts that a mail describes in full.
@@ -31,7 +31,7 @@ impl Writer<'_> {
             let ComputeEvent::OutageEnded(ended) = &**event else {
                 return None;
             };
-            return Some(self.server_back(ended, at));
+            return Some(self.server_back_mail(ended, at));
         }
         let (alerts, is_over) = alerts_in(event)?;
         let customer_alerts = alerts.iter().cloned().filter_map(|mut alert| {
@@ -54,7 +54,7 @@ impl Writer<'_> {
         };
         match of_hosts.iter().find(is_down).or(fallback) {
             Some(alert) if !is_over => {
-                self.servers_down(&Vec::from_iter(&alert.servers), alert.since, at)
+                self.servers_down_mail(&Vec::from_iter(&alert.servers), alert.since, at)
             }
             Some(_) | None => self.alerts(&of_servers, is_over, at),
         }
@@ -64,10 +64,10 @@ impl Writer<'_> {
     /// it.
     pub fn alerts(&self, alerts: &[Alert], is_over: bool, at: Timestamp) -> Option<RenderedMail> {
         let mut alerts = Vec::from_iter(alerts);
-        alerts.sort_by_key(|alert| AlertKind::rank(alert));
+        alerts.sort_by_key(|alert| AlertKind::sort_key(alert));
         let (first, others) = alerts.split_first()?;
         let alert_text = |alert: &Alert| {
-            let sentence = plain(&sentence(alert, |_| true));
+            let sentence = visible_line(&alert_sentence(alert, |_| true));
             if is_over {
                 format!("This is over: {sentence}.")
             } else {
@@ -76,10 +76,10 @@ impl Writer<'_> {
         };
         // A sentence would name each server twice, so an alert with failover outcomes has a table
         // instead.
-        let rows = affected(Hosting::new(self.views, at), first, !is_over);
+        let rows = affected_servers(Hosting::new(self.views, at), first, !is_over);
         let has_outcomes = rows.iter().any(|row| row.outcome.is_some());
         let lead = if has_outcomes {
-            format!("{}.", plain(&headline(first, &rows)))
+            format!("{}.", visible_line(&headline(first, &rows)))
         } else {
             alert_text(first)
         };
@@ -116,7 +116,7 @@ impl Writer<'_> {
                 if is_over {
                     String::new()
                 } else {
-                    plain(&first.remedy)
+                    visible_line(&first.remedy)
                 },
             )
             .fact(
@@ -129,12 +129,12 @@ impl Writer<'_> {
                 ),
             );
         for alert in others.iter().take(MAX_ALERTS_IN_A_MAIL) {
-            let rows = affected(Hosting::new(self.views, at), alert, !is_over);
+            let rows = affected_servers(Hosting::new(self.views, at), alert, !is_over);
             let is_in_table = has_outcomes
                 && alert.host == first.host
                 && rows.iter().any(|row| row.outcome.is_some());
             mail = mail.note(if is_in_table {
-                format!("{}.", plain(&headline(alert, &[])))
+                format!("{}.", visible_line(&headline(alert, &[])))
             } else {
                 alert_text(alert)
             });
@@ -190,7 +190,7 @@ impl Writer<'_> {
             mail = mail.note(format!(
                 "{} does not fail over: {}.",
                 visible(&server.name),
-                plain(&why)
+                visible_line(&why)
             ));
         }
         mail.fact(
@@ -198,7 +198,7 @@ impl Writer<'_> {
             alert
                 .text
                 .split_once("; ")
-                .map(|(_, more)| plain(more))
+                .map(|(_, more)| visible_line(more))
                 .unwrap_or_default(),
         )
     }
@@ -261,6 +261,6 @@ fn page_of(alert: &Alert) -> String {
 }
 
 /// A text of any length on one line, with its control characters made visible.
-fn plain(text: &str) -> String {
+fn visible_line(text: &str) -> String {
     text.split_inclusive(|_| true).map(visible).collect()
 }

@@ -69,7 +69,7 @@ impl Facts {
 }
 
 impl Writer<'_> {
-    pub(super) fn attack(&self, entry: &Envelope, cause: &Event) -> Option<RenderedMail> {
+    pub(super) fn attack_mail(&self, entry: &Envelope, cause: &Event) -> Option<RenderedMail> {
         let observed = entry.events.first().and_then(|first| {
             if let Event::Attack(AttackEvent::Observed(observed)) = &first.event {
                 Some(observed)
@@ -140,7 +140,7 @@ impl Writer<'_> {
                 "Attacker",
                 self.views
                     .compute
-                    .sender_of(source)
+                    .server_sending_from(source)
                     .map(server_text)
                     .unwrap_or_default(),
             )
@@ -191,7 +191,7 @@ impl Writer<'_> {
     }
 
     /// The mail to a customer. It names no host, no other customer's server and no earlier attack.
-    pub(super) fn attack_for_customer(&self, entry: &Envelope) -> Option<RenderedMail> {
+    pub(super) fn attack_mail_for_customer(&self, entry: &Envelope) -> Option<RenderedMail> {
         let Event::Attack(AttackEvent::Observed(observed)) = &entry.events.first()?.event else {
             return None;
         };
@@ -277,7 +277,7 @@ impl Writer<'_> {
                 "Phones work from this address, so its block never becomes permanent".to_owned(),
             ];
         }
-        let is_server = self.views.compute.sender_of(source).is_some();
+        let is_server = self.views.compute.server_sending_from(source).is_some();
         let note = match self.views.settings.current().block_threshold {
             _ if is_server => {
                 "It is blocked at other virtual servers only, not at its phones and trunks"

@@ -42,7 +42,7 @@ pub const EXAMPLES: [&str; 17] = [
 const HOUR: Duration = Duration::from_secs(3_600);
 
 /// A failover that has just ended.
-fn outage(now: Timestamp) -> OutageRecord {
+fn example_outage(now: Timestamp) -> OutageRecord {
     let subject = Subject {
         id: ServerId::default(),
         name: "pbx1".to_owned(),
@@ -92,8 +92,8 @@ impl Writer<'_> {
         let [server, target, reason] = ["pbx1", "offsite", "the target has no space left"]
             .map(|text| Text::new(text.as_bytes()));
         let yesterday = self.calendar.day_of(now).before(1);
-        let of_account = |event: Event| self.account(&self.entry(&[], now), &event);
-        let of_attack = |events: &[Event]| self.attack(&self.entry(events, now), events.last()?);
+        let of_account = |event: Event| self.account_mail(&self.example_entry(&[], now), &event);
+        let of_attack = |events: &[Event]| self.attack_mail(&self.example_entry(events, now), events.last()?);
         let mut mail = match name {
             "test" => {
                 let mail = self.new_mail(
@@ -104,20 +104,20 @@ impl Writer<'_> {
                 return Some(mail.link("Open the console", self.url("/")));
             }
             "sip-attack" => of_attack(&[
-                attack(
+                example_attack(
                     AttackKind::Register,
                     Rule::BadRegistrations,
                     Sanction::Block,
                 ),
-                block(now),
+                example_block(now),
             ])?,
-            "tftp-attack" => of_attack(&[attack(AttackKind::Tftp, Rule::Tftp, Sanction::Shape)])?,
-            "account-fraud" => self.abuse(&self.entry(&[], now), &fraud().into(), VICTIM)?,
+            "tftp-attack" => of_attack(&[example_attack(AttackKind::Tftp, Rule::Tftp, Sanction::Shape)])?,
+            "account-fraud" => self.abuse_mail(&self.example_entry(&[], now), &fraud().into(), VICTIM)?,
             "unblocked-guessing" => {
-                self.abuse(&self.entry(&[], now), &guessing().into(), VICTIM)?
+                self.abuse_mail(&self.example_entry(&[], now), &guessing().into(), VICTIM)?
             }
-            "daily-summary" => self.summary(yesterday, &day_of_attacks(), now),
-            "no-attacks" => self.summary(yesterday, &DayOfAttacks::default(), now),
+            "daily-summary" => self.summary_mail(yesterday, &day_of_attacks(), now),
+            "no-attacks" => self.summary_mail(yesterday, &DayOfAttacks::default(), now),
             "token-created" => {
                 let name = token_name.to_owned();
                 let restrictions = TokenRestrictions::default();
@@ -132,20 +132,20 @@ impl Writer<'_> {
                     .into(),
                 )?
             }
-            "token-ends" => self.token_ends(token, token_name, now.after(72 * HOUR), now),
-            "login-details" => self.login(&user, Some("example"), now),
+            "token-ends" => self.token_expiry_mail(token, token_name, now.after(72 * HOUR), now),
+            "login-details" => self.login_mail(&user, Some("example"), now),
             "security-change" => of_account(TotpRemoved { user }.into())?,
-            "replication-failed" => self.replication([&server, &target], Some(&reason), now),
-            "replication-recovered" => self.replication([&server, &target], None, now),
+            "replication-failed" => self.replication_mail([&server, &target], Some(&reason), now),
+            "replication-recovered" => self.replication_mail([&server, &target], None, now),
             "alert" | "alert-ended" => {
-                self.alerts(&[dead_host(now)], name == "alert-ended", now)?
+                self.alerts(&[example_host_alert(now)], name == "alert-ended", now)?
             }
-            "phones-back" => self.takeovers("host1", vec![&outage(now)], now),
+            "phones-back" => self.render_takeovers("host1", vec![&example_outage(now)], now),
             "server-back" => {
                 let OutageRecord {
                     outage, calls_cut, ..
-                } = outage(now);
-                self.server_back(
+                } = example_outage(now);
+                self.server_back_mail(
                     &OutageEnded {
                         outage,
                         until: now,
@@ -161,7 +161,7 @@ impl Writer<'_> {
     }
 
     /// A log entry with these events, as if it came from the cluster's first host.
-    pub(super) fn entry(&self, events: &[Event], at: Timestamp) -> Envelope {
+    pub(super) fn example_entry(&self, events: &[Event], at: Timestamp) -> Envelope {
         let host = self
             .views
             .hosts
@@ -188,7 +188,7 @@ impl Writer<'_> {
     }
 }
 
-fn attack(attack: AttackKind, rule: Rule, sanction: Sanction) -> Event {
+fn example_attack(attack: AttackKind, rule: Rule, sanction: Sanction) -> Event {
     attack_from(ATTACKER, attack, rule, sanction).into()
 }
 
@@ -207,7 +207,7 @@ pub(super) fn guessing() -> AttackObserved {
     }
 }
 
-fn block(now: Timestamp) -> Event {
+fn example_block(now: Timestamp) -> Event {
     let rule = Rule::BadRegistrations;
     let attack = AttackKind::Register;
     let evidence = Evidence::Proven;
@@ -255,7 +255,7 @@ fn day_of_attacks() -> DayOfAttacks {
     }
 }
 
-fn dead_host(now: Timestamp) -> Alert {
+fn example_host_alert(now: Timestamp) -> Alert {
     let server = |(name, customer): (&str, &str)| Subject {
         id: ServerId::default(),
         name: name.to_owned(),

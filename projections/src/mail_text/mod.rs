@@ -83,7 +83,7 @@ impl<'a> Writer<'a> {
         } else {
             Audience::Viewer
         };
-        let redacted_entry = context.entry.as_ref().map(|entry| audience.copy_of(entry));
+        let redacted_entry = context.entry.as_ref().map(|entry| audience.redacted_copy(entry));
         let entry = redacted_entry.as_ref();
         let at = message.queued_at;
         let cause =
@@ -92,22 +92,22 @@ impl<'a> Writer<'a> {
             Topic::Attack {
                 ordinal, is_last, ..
             } => {
-                let mail = cause(ordinal).and_then(|(entry, event)| self.attack(entry, event))?;
+                let mail = cause(ordinal).and_then(|(entry, event)| self.attack_mail(entry, event))?;
                 Some(if *is_last {
                     mail.note(attack::RATE_LIMIT_NOTE)
                 } else {
                     mail
                 })
             }
-            Topic::CustomerAttack { .. } => self.attack_for_customer(entry?),
+            Topic::CustomerAttack { .. } => self.attack_mail_for_customer(entry?),
             Topic::CustomerSummary { customer, day } => Some(
-                self.summary(Day(*day), context.attacks.as_ref()?, at)
+                self.summary_mail(Day(*day), context.attacks.as_ref()?, at)
                     .fact("Customer", visible(customer)),
             ),
-            Topic::Summary { day } => Some(self.summary(Day(*day), context.attacks.as_ref()?, at)),
+            Topic::Summary { day } => Some(self.summary_mail(Day(*day), context.attacks.as_ref()?, at)),
             Topic::TokenEnds {
                 token, name, until, ..
-            } => Some(self.token_ends(*token, name, *until, at)),
+            } => Some(self.token_expiry_mail(*token, name, *until, at)),
             Topic::Login { ordinal, .. } => {
                 let Event::Mail(event) = cause(ordinal)?.1 else {
                     return None;
@@ -115,26 +115,26 @@ impl<'a> Writer<'a> {
                 self.login_mail_for_event(event, context.link.as_deref(), at)
             }
             Topic::TokenCreated { ordinal } | Topic::Security { ordinal } => {
-                cause(ordinal).and_then(|(entry, event)| self.account(entry, event))
+                cause(ordinal).and_then(|(entry, event)| self.account_mail(entry, event))
             }
             Topic::ReplicationFailed {
                 server,
                 target,
                 reason,
-            } => Some(self.replication([server, target], Some(reason), at)),
+            } => Some(self.replication_mail([server, target], Some(reason), at)),
             Topic::ReplicationRecovered { server, target } => {
-                Some(self.replication([server, target], None, at))
+                Some(self.replication_mail([server, target], None, at))
             }
             Topic::Incident { ordinal } => cause(ordinal)
                 .and_then(|(entry, event)| self.link_or_snapshot_mail(entry, event, at)),
             Topic::Abuse {
                 ordinal, system, ..
-            } => cause(ordinal).and_then(|(entry, event)| self.abuse(entry, event, *system)),
+            } => cause(ordinal).and_then(|(entry, event)| self.abuse_mail(entry, event, *system)),
             Topic::Alerts { ordinal, .. } => self.alerts_mail(cause(ordinal)?.1, at),
             Topic::CustomerAlerts { customer } => {
                 self.alerts_for_customer(cause(&0)?.1, customer, at)
             }
-            Topic::StaleDevices { customer, since } => self.stale_devices(customer, *since, at),
+            Topic::StaleDevices { customer, since } => self.stale_devices_mail(customer, *since, at),
             Topic::FirewallFailing { .. } => None,
         }
     }

@@ -20,7 +20,7 @@ fn lost_writes_text(outage: &ServerOutage) -> Option<String> {
 
 impl Writer<'_> {
     /// The mail to a customer whose servers are down and do not come back automatically.
-    pub(super) fn servers_down(
+    pub(super) fn servers_down_mail(
         &self,
         servers: &[&Subject],
         since: Timestamp,
@@ -45,7 +45,7 @@ impl Writer<'_> {
     }
 
     /// The mail to a customer whose server is back.
-    pub(super) fn server_back(&self, ended: &OutageEnded, at: Timestamp) -> RenderedMail {
+    pub(super) fn server_back_mail(&self, ended: &OutageEnded, at: Timestamp) -> RenderedMail {
         let OutageEnded {
             outage,
             until,
@@ -90,10 +90,10 @@ impl Writer<'_> {
         let host = compute.task(task)?.at.host;
         let tasks = compute.takeovers_from(host, at).into_iter();
         let records = Vec::from_iter(tasks.filter_map(|task| compute.outages().of_task(task.id)));
-        Some(self.takeovers(&self.host_name(host), records, at))
+        Some(self.render_takeovers(&self.host_name(host), records, at))
     }
 
-    pub(super) fn takeovers(
+    pub(super) fn render_takeovers(
         &self,
         host: &str,
         mut records: Vec<&OutageRecord>,

@@ -13,7 +13,7 @@ use crate::decide::{SLOW_LINK_MBPS, link_mbps};
 
 impl Writer<'_> {
     /// The mail that a copy has failed for this reason or, without a reason, that it works again.
-    pub(super) fn replication(
+    pub(super) fn replication_mail(
         &self,
         [server, target]: [&Text; 2],
         reason: Option<&Text>,

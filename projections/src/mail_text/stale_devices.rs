@@ -12,7 +12,7 @@ const MAX_NAMED: usize = 100;
 impl Writer<'_> {
     /// The mail about a customer's stale devices that were first noted between two times; `None` if
     /// their notes are gone.
-    pub(super) fn stale_devices(
+    pub(super) fn stale_devices_mail(
         &self,
         customer: &str,
         since: Timestamp,

@@ -63,7 +63,7 @@ fn abuse_is_mailed_with_its_accounts_and_what_to_do() {
         ),
     ] {
         let mail = writer
-            .abuse(&writer.entry(&[], NOW), &event, [192, 0, 2, 10].into())
+            .abuse_mail(&writer.example_entry(&[], NOW), &event, [192, 0, 2, 10].into())
             .unwrap();
         let text = mail.text();
         let common = [
@@ -96,7 +96,7 @@ fn a_hostile_user_agent_adds_no_tag_and_no_line() {
             ..attack
         })];
         writer
-            .attack(&writer.entry(&events, NOW), &events[0])
+            .attack_mail(&writer.example_entry(&events, NOW), &events[0])
             .unwrap()
     };
     let shape = |mail: &RenderedMail| {
@@ -145,11 +145,11 @@ fn a_summary_counts_its_own_day_and_stays_small() {
             Rule::BadRegistrations,
             Sanction::Block,
         );
-        let entry = Writer::new(&views, "").entry(&[attack.into()], at);
+        let entry = Writer::new(&views, "").example_entry(&[attack.into()], at);
         views.evolve(views.applied().next(), &entry);
     }
     let attacks_of_day = DayOfAttacks::count(views.attacks.clone(), calendar, day);
-    let mail = Writer::new(&views, "https://pbx.example.net").summary(day, &attacks_of_day, end);
+    let mail = Writer::new(&views, "https://pbx.example.net").summary_mail(day, &attacks_of_day, end);
     assert_eq!(
         mail.subject,
         "Daily Attack Summary: 3001 attacks on 2026-10-25"

@@ -12,7 +12,7 @@ use crate::decide::{Compute, DEFAULT_GRACE, FencingReport, Report, SYSTEM, Serve
 
 /// The servers that should run and whose data is on a host. A server that is being created, moved,
 /// rolled back or deleted is left out, since only the log knows which of its volumes is valid.
-pub fn startable(compute: &Compute, host: HostId) -> Vec<Startable> {
+pub fn startable_servers(compute: &Compute, host: HostId) -> Vec<Startable> {
     // A failover may wait for ever, as when the majority is lost in the meantime.
     let is_waiting = |task: &Task| task.is_failover() && task.result_of(Step::Stop).is_none();
     let is_in_doubt = |task: &&Task| {
@@ -27,7 +27,7 @@ pub fn startable(compute: &Compute, host: HostId) -> Vec<Startable> {
     let at_sites = BTreeSet::from_iter(
         compute
             .sites()
-            .flat_map(|site| compute.sent_to(&site.site.name)),
+            .flat_map(|site| compute.servers_sent_to(&site.site.name)),
     );
     let entry = |server: &Server| {
         let (pool, exclusivity) = if server.place.host == host {
@@ -70,7 +70,7 @@ pub fn startable(compute: &Compute, host: HostId) -> Vec<Startable> {
 
 /// The report about a server that an administrator has started on a host from a recovery point;
 /// `None` if the log already has that volume.
-pub fn report(compute: &Compute, host: HostId, started: &Startable) -> Option<Report> {
+pub fn ran_alone_report(compute: &Compute, host: HostId, started: &Startable) -> Option<Report> {
     let (Exclusivity::Standby(holder, _), server) =
         (started.exclusivity, started.epoch_token.server)
     else {

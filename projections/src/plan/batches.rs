@@ -5,7 +5,7 @@ use std::time::Duration;
 use log_format::event::Leftover;
 use log_format::ids::{RunId, ServerId};
 
-use crate::decide::{MAX_RESULTS, Report, RoutineResult};
+use crate::decide::{MAX_RESULTS_PER_REPORT, Report, RoutineResult};
 
 /// The longest time for which a report waits for others.
 pub(super) const LONGEST_WAIT: Duration = Duration::from_secs(15);
@@ -30,8 +30,8 @@ impl<T> Batch<T> {
     fn take(&mut self, now: Duration, is_complete: bool) -> Option<Vec<T>> {
         self.items.first()?;
         let is_due = *self.due.get_or_insert(now + LONGEST_WAIT) <= now;
-        (is_due || is_complete || self.items.len() >= MAX_RESULTS).then(|| {
-            let sent = Vec::from_iter(self.items.drain(..self.items.len().min(MAX_RESULTS)));
+        (is_due || is_complete || self.items.len() >= MAX_RESULTS_PER_REPORT).then(|| {
+            let sent = Vec::from_iter(self.items.drain(..self.items.len().min(MAX_RESULTS_PER_REPORT)));
             self.due = None;
             sent
         })

@@ -46,7 +46,7 @@ impl Boot {
     }
 
     /// Whether the host has waited long enough for a majority.
-    pub(super) fn is_alone(&self, now: Duration) -> bool {
+    pub(super) fn has_waited_for_majority(&self, now: Duration) -> bool {
         self.started + MAJORITY_WAIT <= now
     }
 
@@ -55,7 +55,7 @@ impl Boot {
             let names = context.compute.sites().map(|state| &state.site.name);
             let names = Vec::from_iter(
                 names
-                    .filter(|name| !context.compute.sent_to(name).is_empty())
+                    .filter(|name| !context.compute.servers_sent_to(name).is_empty())
                     .cloned(),
             );
             effects.extend(names.iter().cloned().map(Effect::AskSite));
@@ -93,7 +93,7 @@ impl Boot {
         match (&planned.name, &planned.action) {
             (ActionKey::Power(server), _) if planned.is_start => {
                 self.is_removed
-                    || !(is_confirmed || self.is_alone(context.now))
+                    || !(is_confirmed || self.has_waited_for_majority(context.now))
                     || self.awaits_site(*server, context, effects)
             }
             (ActionKey::Step(task, ..), Action::StartLeased(_)) => context
@@ -123,7 +123,7 @@ impl Boot {
             .iter_mut()
             .flatten()
             .any(|(site, query)| match query {
-                SiteQuery::Open => context.compute.sent_to(site).contains(&server),
+                SiteQuery::Open => context.compute.servers_sent_to(site).contains(&server),
                 SiteQuery::Answered(_, taken_over) if !taken_over.contains(&server) => false,
                 // The site lists a server until it has been notified of the failback.
                 SiteQuery::Answered(..)

@@ -37,7 +37,7 @@ pub fn health_probe_of(
     server: &Server,
     check: HealthCheckSetting,
 ) -> Option<HealthProbe> {
-    HealthProbe::of(
+    HealthProbe::from_setting(
         check,
         run_config(compute, &server.profile, &server.place.pool).nic,
     )

@@ -44,7 +44,7 @@ impl CustomerRules {
             .map(|(network, entry)| (network, Some(entry.list)))
             .collect();
         entries.extend(
-            spared(&systems, lists, known_sources, now)
+            spared_sources(&systems, lists, known_sources, now)
                 .into_iter()
                 .map(|source| (source.into(), None)),
         );
@@ -74,7 +74,7 @@ impl CustomerRules {
     }
 
     /// The sources that pass, for either reason.
-    pub fn passing(&self) -> impl Iterator<Item = AddressRange> {
+    pub fn passing_sources(&self) -> impl Iterator<Item = AddressRange> {
         let unblocked = self.unblocked.iter().map(|address| AddressRange {
             first: *address,
             last: *address,
@@ -83,12 +83,12 @@ impl CustomerRules {
     }
 
     fn is_empty(&self) -> bool {
-        self.passing().next().is_none() && self.denied.is_empty() && !self.geo.is_on
+        self.passing_sources().next().is_none() && self.denied.is_empty() && !self.geo.is_on
     }
 }
 
 /// The known sources of these systems that are inside a denied network.
-fn spared(
+fn spared_sources(
     systems: &[AddressRange],
     lists: &CustomerLists,
     known_sources: &KnownSources,
@@ -159,7 +159,7 @@ impl CustomersChange {
         clippy::wildcard_enum_match_arm,
         reason = "few events are about lists or addresses"
     )]
-    pub(super) fn note(&mut self, event: &Event, compute: &Compute) {
+    pub(super) fn add_event(&mut self, event: &Event, compute: &Compute) {
         let has_lists = compute.has_customer_lists();
         self.is_outdated |= match event {
             Event::Compute(event) => match &**event {

@@ -277,18 +277,18 @@ impl FirewallPlan {
 
 /// The full plan of a host at `now`. It walks all lists, so it is only used at start-up and for
 /// convergence.
-pub fn desired(model: &Model, host: HostId, now: Timestamp) -> FirewallPlan {
+pub fn desired_plan(model: &Model, host: HostId, now: Timestamp) -> FirewallPlan {
     let mut plan = FirewallPlan {
         blocked: BTreeMap::new(),
         soft_blocked: BTreeMap::new(),
         port_blocks: BTreeMap::new(),
         at_systems: BTreeMap::new(),
-        pairs: pairs::blocked(model, host, now),
+        pairs: pairs::blocked_pairs(model, host, now),
         blocked_nets: model
             .addresses
             .blocks
             .networks()
-            .filter(|network| is_blocked(model, network, now))
+            .filter(|network| is_network_blocked(model, network, now))
             .collect(),
         denied: model
             .addresses
@@ -398,10 +398,10 @@ pub fn changes_of(envelope: &Envelope, model: &Model, host: HostId) -> FirewallC
     let now = envelope.accepted_at;
     let mut change = FirewallChange::default();
     for recorded in &envelope.events {
-        change.customers.note(&recorded.event, &model.compute);
+        change.customers.add_event(&recorded.event, &model.compute);
         match &recorded.event {
             Event::Attack(AttackEvent::PhonesSpared(spared)) => {
-                change.note_at_systems(spared.source, model, now)
+                change.replan_blocks_at_systems(spared.source, model, now)
             }
             Event::Attack(AttackEvent::Observed(attack))
                 if at_systems::is_overruled(attack, model, now) =>
@@ -409,7 +409,7 @@ pub fn changes_of(envelope: &Envelope, model: &Model, host: HostId) -> FirewallC
                 change.overruled.insert(attack.source);
             }
             Event::Attack(_) => {}
-            Event::Denylist(event) => change.note_denylist(event, model, now),
+            Event::Denylist(event) => change.replan_for_denylist_event(event, model, now),
             Event::Settings(SettingsEvent::Changed(_)) => {
                 change.settings = Some(KernelSettings::of(model, host))
             }
@@ -456,13 +456,13 @@ pub fn changes_of(envelope: &Envelope, model: &Model, host: HostId) -> FirewallC
         .iter()
         .any(|recorded| pairs::are_changed_by(&recorded.event, model))
     {
-        change.pairs = Some(pairs::blocked(model, host, now));
+        change.pairs = Some(pairs::blocked_pairs(model, host, now));
     }
     change
 }
 
 impl FirewallChange {
-    fn note_denylist(&mut self, event: &DenylistEvent, model: &Model, now: Timestamp) {
+    fn replan_for_denylist_event(&mut self, event: &DenylistEvent, model: &Model, now: Timestamp) {
         match event {
             // The block of a server changes only pairs.
             DenylistEvent::AddressBlocked(AddressBlocked {
@@ -472,48 +472,48 @@ impl FirewallChange {
                 ..
             }) if model.addresses.pairs.has(*source) && !scope.is_at_system() => {}
             DenylistEvent::AddressBlocked(AddressBlocked { source, scope, .. }) => match scope {
-                Scope::Address => self.note_address(*source, model, now),
-                Scope::AddressPort(_) => self.note_ports(*source, model, now),
+                Scope::Address => self.replan_address(*source, model, now),
+                Scope::AddressPort(_) => self.replan_ports(*source, model, now),
                 Scope::PortAtSystem(_) | Scope::AroundPhones => {
-                    self.note_at_systems(*source, model, now)
+                    self.replan_blocks_at_systems(*source, model, now)
                 }
-                Scope::Prefix(_) => self.note_blocked(network_of(*source, *scope), model, now),
+                Scope::Prefix(_) => self.replan_network_block(network_of(*source, *scope), model, now),
             },
             #[cfg(bug = "release_not_enforced")]
             DenylistEvent::AddressReleased(_)
                 if log_format::planted::is_on("release_not_enforced") => {}
             DenylistEvent::AddressReleased(AddressReleased { source, cause: _ }) => {
-                self.note_address(*source, model, now);
-                self.note_ports(*source, model, now);
-                self.note_at_systems(*source, model, now);
-                self.note_denied(IpNet::from(*source), model, now);
+                self.replan_address(*source, model, now);
+                self.replan_ports(*source, model, now);
+                self.replan_blocks_at_systems(*source, model, now);
+                self.replan_denial(IpNet::from(*source), model, now);
                 for network in networks_from(*source) {
-                    self.note_blocked(network, model, now);
+                    self.replan_network_block(network, model, now);
                 }
             }
             DenylistEvent::AddressDenied(AddressDenied { network, .. }) => {
-                self.note_within(*network, model, now);
-                self.note_denied(*network, model, now);
-                self.note_spared(*network, model, now);
+                self.replan_addresses_within(*network, model, now);
+                self.replan_denial(*network, model, now);
+                self.replan_spared_sources(*network, model, now);
             }
             DenylistEvent::AddressAllowed(AddressAllowed { network, .. }) => {
-                self.note_allowed(*network, model, now);
+                self.replan_allowance(*network, model, now);
             }
             DenylistEvent::AddressDelisted(AddressDelisted {
                 list,
                 network,
                 cause: _,
             }) => match list {
-                AddressList::Allow => self.note_allowed(*network, model, now),
+                AddressList::Allow => self.replan_allowance(*network, model, now),
                 AddressList::Deny => {
-                    self.note_within(*network, model, now);
-                    self.note_denied(*network, model, now);
-                    self.note_spared(*network, model, now);
+                    self.replan_addresses_within(*network, model, now);
+                    self.replan_denial(*network, model, now);
+                    self.replan_spared_sources(*network, model, now);
                     let is_blockable =
                         networks_from(network.network()).any(|other| other == *network);
                     if is_blockable {
-                        self.note_blocked(*network, model, now);
-                        self.note_at_systems(network.network(), model, now);
+                        self.replan_network_block(*network, model, now);
+                        self.replan_blocks_at_systems(network.network(), model, now);
                         // Sensors count by /64, and report each source only once.
                         self.customers.forgotten.insert(network.network());
                     }
@@ -522,27 +522,27 @@ impl FirewallChange {
         }
     }
 
-    fn note_address(&mut self, address: IpAddr, model: &Model, now: Timestamp) {
+    fn replan_address(&mut self, address: IpAddr, model: &Model, now: Timestamp) {
         self.addresses
             .insert(address, address_plan(model, address, now));
         let single = IpNet::from(address);
         if model.addresses.denied.has_entry(&single) {
-            self.note_denied(single, model, now);
+            self.replan_denial(single, model, now);
         }
     }
 
-    fn note_ports(&mut self, address: IpAddr, model: &Model, now: Timestamp) {
+    fn replan_ports(&mut self, address: IpAddr, model: &Model, now: Timestamp) {
         self.port_blocks
             .insert(address, port_plan(model, address, now));
     }
 
-    fn note_at_systems(&mut self, source: IpAddr, model: &Model, now: Timestamp) {
+    fn replan_blocks_at_systems(&mut self, source: IpAddr, model: &Model, now: Timestamp) {
         self.at_systems
             .insert(source, at_systems::of_source(model, source, now));
     }
 
     /// Updates the addresses within a network, since a list entry overrides their blocks.
-    fn note_within(&mut self, network: IpNet, model: &Model, now: Timestamp) {
+    fn replan_addresses_within(&mut self, network: IpNet, model: &Model, now: Timestamp) {
         // A sensor may have blocked a single address for a minute; that ends as well.
         let single = (network.prefix_len() == network.max_prefix_len()).then_some(network.addr());
         for address in model
@@ -551,26 +551,26 @@ impl FirewallChange {
             .addresses_within(&network)
             .chain(single)
         {
-            self.note_address(address, model, now);
-            self.note_ports(address, model, now);
-            self.note_at_systems(address, model, now);
+            self.replan_address(address, model, now);
+            self.replan_ports(address, model, now);
+            self.replan_blocks_at_systems(address, model, now);
         }
     }
 
     /// Updates an allowed network, and the denials and blocks that it overrides.
-    fn note_allowed(&mut self, network: IpNet, model: &Model, now: Timestamp) {
+    fn replan_allowance(&mut self, network: IpNet, model: &Model, now: Timestamp) {
         let is_listed = model.addresses.allowed.get(&network, now).is_some();
         self.allowed.insert(network, Membership::of(is_listed));
-        self.note_within(network, model, now);
+        self.replan_addresses_within(network, model, now);
         for (denied, _) in model.addresses.denied.within(&network, now) {
-            self.note_denied(denied, model, now);
+            self.replan_denial(denied, model, now);
         }
         for blocked in model.addresses.blocks.networks_within(&network) {
-            self.note_blocked(blocked, model, now);
+            self.replan_network_block(blocked, model, now);
         }
     }
 
-    fn note_denied(&mut self, network: IpNet, model: &Model, now: Timestamp) {
+    fn replan_denial(&mut self, network: IpNet, model: &Model, now: Timestamp) {
         let denial = model.addresses.denied.get(&network, now);
         let is_listed = denial.is_some_and(|denial| is_in_force(model, network, denial.by, now));
         self.denied.insert(network, Membership::of(is_listed));
@@ -578,21 +578,21 @@ impl FirewallChange {
 
     /// Updates the spared sources. The model has already applied the whole entry, so one pass over
     /// the sources covers all its events.
-    fn note_spared(&mut self, network: IpNet, model: &Model, now: Timestamp) {
+    fn replan_spared_sources(&mut self, network: IpNet, model: &Model, now: Timestamp) {
         if self.spared.is_none() && model.known_sources.within(network, now).next().is_some() {
             self.spared = Some(spared_sources(model, now));
         }
     }
 
-    fn note_blocked(&mut self, network: IpNet, model: &Model, now: Timestamp) {
+    fn replan_network_block(&mut self, network: IpNet, model: &Model, now: Timestamp) {
         self.blocked_nets
-            .insert(network, Membership::of(is_blocked(model, &network, now)));
+            .insert(network, Membership::of(is_network_blocked(model, &network, now)));
     }
 }
 
 /// The wanted state of an address, ignoring the networks that contain it.
 fn address_plan(model: &Model, address: IpAddr, now: Timestamp) -> AddressPlan {
-    let strongest = model.addresses.blocks.strongest(address, now);
+    let strongest = model.addresses.blocks.strongest_of_address(address, now);
     // Only an administrator can cut a server off.
     let strongest =
         strongest.filter(|block| !(block.detail.is_dynamic && model.addresses.pairs.has(address)));
@@ -635,7 +635,7 @@ fn port_plan(model: &Model, address: IpAddr, now: Timestamp) -> BTreeMap<u16, Ti
 }
 
 /// Whether a network is blocked for a time, and no allowance contains it.
-fn is_blocked(model: &Model, network: &IpNet, now: Timestamp) -> bool {
+fn is_network_blocked(model: &Model, network: &IpNet, now: Timestamp) -> bool {
     let mut allowances = model.addresses.allowed.covering(network.addr(), now);
     let is_allowed = allowances.any(|(allowed, _)| allowed.contains(network));
     let mut blocks = model.addresses.blocks.blocks(network.addr()).iter();

@@ -161,7 +161,7 @@ pub fn manifest(bytes: &[u8]) -> usize {
     };
     let nic = (!manifest.nics.is_empty()).then(NicRequest::default);
     let new = IncomingServer {
-        spec: manifest.spec(),
+        spec: manifest.to_server_spec(),
         name: None,
         customer: None,
         nic,

@@ -21,10 +21,10 @@ pub fn guard(compute: &Compute, hosts: Guard) -> Guard {
     );
     let guarded = |network: &&ServerNetwork| GuardedNetwork {
         range: network.range,
-        has_only_guests: compute.is_own(network) == Some(true)
+        has_only_guests: compute.is_cluster_internal(network) == Some(true)
             && !compute.routing_of(network).is_routed,
-        has_nat: compute.is_own(network) == Some(true) && compute.services_of(network).has_nat,
-        reaches: compute.reaches_of(network).to_vec(),
+        has_nat: compute.is_cluster_internal(network) == Some(true) && compute.services_of(network).has_nat,
+        reaches: compute.reach_rules_of_network(network).to_vec(),
     };
     let name_servers = used_networks
         .iter()

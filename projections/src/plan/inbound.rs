@@ -40,7 +40,7 @@ fn own_sip_ports(profile: &ServerSpec) -> Vec<PortRange> {
     let outside =
         ServerOption::reachability(&profile.options).and_then(|granted| granted.outside());
     for forward in outside.iter().flat_map(|outside| &outside.forwards) {
-        if FORWARDED_SIP.has(forward.ports.first) && FORWARDED_SIP.has(forward.ports.last) {
+        if FORWARDED_SIP.contains(forward.ports.first) && FORWARDED_SIP.contains(forward.ports.last) {
             ports.push(forward.to_ports());
         }
     }
@@ -52,7 +52,7 @@ fn without_usual_sip_ports(mut ports: Vec<PortRange>) -> Vec<PortRange> {
     ports.retain(|range| {
         !usual
             .iter()
-            .any(|known| known.has(range.first) && known.has(range.last))
+            .any(|known| known.contains(range.first) && known.contains(range.last))
     });
     ports
 }

@@ -25,14 +25,14 @@ pub struct ClusterPorts {
 pub fn isolation(compute: &Compute, host: HostId, cluster: ClusterPorts) -> Isolation {
     let own_networks = compute
         .networks()
-        .filter(|network| compute.is_own(network) == Some(true));
+        .filter(|network| compute.is_cluster_internal(network) == Some(true));
     let mut hosts = cluster.addresses;
     let mut peer_ports = cluster.peer_ports;
     if compute
         .networks()
         .any(|network| compute.has_tunnel(network))
     {
-        peer_ports.insert(NetworkRouting::PORT);
+        peer_ports.insert(NetworkRouting::TUNNEL_PORT);
         hosts.extend(
             compute
                 .engine_hosts()

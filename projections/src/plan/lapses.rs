@@ -36,35 +36,35 @@ pub struct Lapses {
     heard: BTreeMap<HostId, Duration>,
     /// For each host, the log time of its lease policy, and when this host first saw that policy. A
     /// long lease counts from before its entry, and so from before this host saw it.
-    seen: BTreeMap<HostId, (Timestamp, Duration)>,
+    policy_first_seen: BTreeMap<HostId, (Timestamp, Duration)>,
 }
 
 impl Lapses {
     /// Records that a consensus message has arrived from a host.
-    pub fn heard(&mut self, host: HostId, now: Duration) {
+    pub fn record_heard(&mut self, host: HostId, now: Duration) {
         self.heard.insert(host, now);
     }
 
     /// Records the lease policies in the committed state. Every host does so, since it may become
     /// the leader.
-    pub fn follow(&mut self, compute: &Compute, now: Duration) {
+    pub fn record_lease_policies(&mut self, compute: &Compute, now: Duration) {
         let first_seen = |host| {
             let since = compute.leases_of(host).since;
             (
                 host,
-                self.seen
+                self.policy_first_seen
                     .get(&host)
                     .copied()
                     .filter(|seen| seen.0 == since)
                     .unwrap_or((since, now)),
             )
         };
-        self.seen = compute.engine_hosts().map(first_seen).collect();
+        self.policy_first_seen = compute.engine_hosts().map(first_seen).collect();
     }
 
     /// The takeovers that need wait no longer, and the failovers that can begin. `compute` must be
     /// a committed state: a takeover that is only proposed stops no renewal.
-    pub fn due(&self, compute: &Compute, leader: Leader) -> Vec<Report> {
+    pub fn due_reports(&self, compute: &Compute, leader: Leader) -> Vec<Report> {
         let has_lapsed = |task: &&Task| {
             matches!(
                 task.work,
@@ -72,13 +72,13 @@ impl Lapses {
                     is_forced: false,
                     ..
                 }
-            ) && compute.may_lapse(task)
+            ) && compute.may_proceed_at_lease_end(task)
                 && task
                     .server()
                     .and_then(|id| compute.server(id))
                     .is_some_and(|server| {
                         !compute.needs_claims(server)
-                            && self.has_lease_ended(compute, server, leader)
+                            && self.has_server_lease_ended(compute, server, leader)
                     })
         };
         let lapsed = compute
@@ -92,7 +92,7 @@ impl Lapses {
                 Some((OutageReason::Host, _)) => {
                     self.is_off_network(compute, server, leader)
                         && compute
-                            .awaited_until(server.place.host)
+                            .cold_start_wait_until(server.place.host)
                             .is_none_or(|end| end <= leader.log_now)
                 }
                 Some((OutageReason::Pool, since)) => leader.log_now.since(since) >= FAULT_SETTLES,
@@ -103,7 +103,7 @@ impl Lapses {
                 }
                 None => false,
             };
-            has_waited && matches!(compute.failover_of(server, leader.log_now), Some(Ok(_)))
+            has_waited && matches!(compute.failover_decision(server, leader.log_now), Some(Ok(_)))
         };
         let is_down = |host: &HostId| {
             compute.down_since(*host).is_some() || compute.faults_of(*host).next().is_some()
@@ -128,13 +128,13 @@ impl Lapses {
         match compute.needs_claims(server) {
             true => compute.unanswered_since(server.id).is_some(),
             false => {
-                self.has_lease_ended(compute, server, leader)
+                self.has_server_lease_ended(compute, server, leader)
                     || self.is_unplugged(compute, server, leader)
             }
         }
     }
 
-    fn has_lease_ended(&self, compute: &Compute, server: &Server, leader: Leader) -> bool {
+    fn has_server_lease_ended(&self, compute: &Compute, server: &Server, leader: Leader) -> bool {
         let host = server.place.host;
         let elected_at = leader.since;
         #[cfg(bug = "new_leader_trusts_its_silence")]
@@ -162,7 +162,7 @@ impl Lapses {
         let host = server.place.host;
         let wait = compute.wait_after_stop(server);
         let seen = self
-            .seen
+            .policy_first_seen
             .get(&host)
             .filter(|seen| seen.0 == compute.leases_of(host).since);
         wait.is_zero() || seen.is_some_and(|(_, at)| *at + wait <= leader.now)

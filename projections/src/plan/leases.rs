@@ -116,7 +116,7 @@ struct Leaving {
 }
 
 impl Leaving {
-    fn note_grant(&mut self, is_applied: bool, now: Duration) {
+    fn record_grant_result(&mut self, is_applied: bool, now: Duration) {
         self.failed_grants = self.failed_grants.saturating_add((!is_applied).into());
         self.next_grant = Some(now + LAST_GRANTS.1);
         self.has_long_lease = is_applied;
@@ -130,19 +130,19 @@ pub struct Leases {
     host: HostId,
     phase: Phase,
     /// When the last attempt began, and the log time of the policy that it saw.
-    began: Option<(Duration, Timestamp)>,
+    last_attempt: Option<(Duration, Timestamp)>,
     /// The start of the first attempt that has not led to a renewal.
     unrenewed_since: Option<Duration>,
     /// An action waits for a renewal that begins at this time or later.
-    wanted: Option<Duration>,
+    renewal_wanted_since: Option<Duration>,
     /// When the last attempt with an outcome began, and that outcome.
     outcome: Option<(Duration, Result<(), Problem>)>,
     /// The log time of the policy that a majority first confirmed to this process. While the log
     /// has that policy, a report of an earlier process could still replace it.
-    inherited: Option<Timestamp>,
+    inherited_policy_since: Option<Timestamp>,
     /// The waivers under which no lease may be released, since a report that ends them may be on
     /// its way. There is at most one for each server of the host.
-    spent: BTreeMap<ServerId, Timestamp>,
+    spent_waivers: BTreeMap<ServerId, Timestamp>,
     /// Whether the kernel can unplug a server, as the engine service last reported. `None` if the
     /// service has not answered, or is too old to report it.
     unplugs: Option<bool>,
@@ -155,12 +155,12 @@ impl Leases {
         Self {
             host,
             phase: Phase::Resting,
-            began: None,
+            last_attempt: None,
             unrenewed_since: None,
-            wanted: None,
+            renewal_wanted_since: None,
             outcome: None,
-            inherited: None,
-            spent: BTreeMap::new(),
+            inherited_policy_since: None,
+            spent_waivers: BTreeMap::new(),
             unplugs: None,
             releases: ConfirmedReleases::default(),
             leaving: None,
@@ -175,14 +175,14 @@ impl Leases {
             .as_ref()
             .filter(|(asked_at, _)| since <= *asked_at);
         if outcome.is_none() {
-            self.wanted = self.wanted.max(Some(since));
+            self.renewal_wanted_since = self.renewal_wanted_since.max(Some(since));
         }
         outcome.map(|(_, outcome)| outcome.clone())
     }
 
     /// Whether a majority has confirmed the host's state since the process started.
     pub(super) const fn is_confirmed(&self) -> bool {
-        self.inherited.is_some()
+        self.inherited_policy_since.is_some()
     }
 
     /// The outcome of the last renewal, if the host has to renew any lease.
@@ -207,7 +207,7 @@ impl Leases {
             has_long_lease: false,
             has_left: false,
         });
-        self.began = None;
+        self.last_attempt = None;
     }
 
     /// Whether the process may end: the log knows of its stop and its servers have their long
@@ -229,7 +229,7 @@ impl Leases {
     pub(super) fn next_time(&self) -> Option<Duration> {
         let is_resting = matches!(self.phase, Phase::Resting) && !self.has_left();
         let renewal = self
-            .began
+            .last_attempt
             .map_or(Duration::ZERO, |(at, _)| at + RENEWAL_INTERVAL);
         is_resting.then(|| {
             self.leaving
@@ -248,11 +248,11 @@ impl Leases {
         }
         let since = context.compute.leases_of(self.host).since;
         let is_urgent = self
-            .began
-            .is_none_or(|(began, seen)| Some(began) < self.wanted || seen != since);
+            .last_attempt
+            .is_none_or(|(began, seen)| Some(began) < self.renewal_wanted_since || seen != since);
         if is_urgent || self.next_time().is_some_and(|next| next <= context.now) {
-            self.began = Some((context.now, since));
-            if self.is_needed(context) {
+            self.last_attempt = Some((context.now, since));
+            if self.is_renewal_needed(context) {
                 self.phase = Phase::Confirming(context.now);
                 self.unrenewed_since.get_or_insert(context.now);
                 effects.push(Effect::Confirm);
@@ -264,12 +264,12 @@ impl Leases {
     }
 
     /// Whether a renewal would change anything. An idle host thus sends the cluster no requests.
-    fn is_needed(&self, context: HostContext<'_>) -> bool {
+    fn is_renewal_needed(&self, context: HostContext<'_>) -> bool {
         let known = context.compute.leases_of(self.host);
         let is_policy_outdated = !self.owns_policy(context.compute)
-            || (known.policy.absence, known.policy.seconds) != (None, self.seconds(context));
+            || (known.policy.absence, known.policy.seconds) != (None, self.lease_seconds(context));
         let has_leases = || {
-            let lists = self.lists(context);
+            let lists = self.grant_lists(context);
             !lists.revoked.is_empty()
                 || !lists.staged.is_empty()
                 || !lists.renewed.is_empty()
@@ -277,9 +277,9 @@ impl Leases {
                     .compute
                     .servers()
                     .any(|server| server.place.host == self.host)
-                    && !self.releases.cover(&lists))
+                    && !self.releases.already_cover(&lists))
         };
-        self.wanted.is_some()
+        self.renewal_wanted_since.is_some()
             || self.leaving.is_some()
             || (self.has_policy(context.compute) && is_policy_outdated)
             || has_leases()
@@ -292,13 +292,13 @@ impl Leases {
     /// Whether no report of an earlier process can change the lease policy any more. A late report
     /// that the machine shuts down would let a takeover skip its wait.
     fn owns_policy(&self, compute: &Compute) -> bool {
-        self.inherited
+        self.inherited_policy_since
             .is_some_and(|inherited| inherited != compute.leases_of(self.host).since)
     }
 
     /// The length of a lease, in seconds. A host holds leases from the moment it wants them until
     /// the log records that they have ended.
-    fn seconds(&self, context: HostContext<'_>) -> u32 {
+    fn lease_seconds(&self, context: HostContext<'_>) -> u32 {
         match (
             context
                 .compute
@@ -311,17 +311,17 @@ impl Leases {
         }
     }
 
-    fn lists(&self, context: HostContext<'_>) -> Lists {
+    fn grant_lists(&self, context: HostContext<'_>) -> Lists {
         Lists::of(
             context.compute,
             self.host,
-            self.seconds(context),
-            &self.spent,
+            self.lease_seconds(context),
+            &self.spent_waivers,
         )
     }
 
     /// Handles the result of asking a majority to confirm the state in `context`.
-    pub fn confirmed(
+    pub fn on_confirmation(
         &mut self,
         context: HostContext<'_>,
         is_confirmed: bool,
@@ -332,20 +332,20 @@ impl Leases {
         };
         self.phase = Phase::Resting;
         if !is_confirmed {
-            return self.go_on_alone(context, asked_at, effects);
+            return self.continue_without_majority(context, asked_at, effects);
         }
         let known = context.compute.leases_of(self.host);
-        if self.inherited.is_none() {
-            self.inherited = Some(known.since);
+        if self.inherited_policy_since.is_none() {
+            self.inherited_policy_since = Some(known.since);
             let servers = context
                 .compute
                 .servers()
                 .filter(|server| server.place.host == self.host);
-            self.spent = servers
+            self.spent_waivers = servers
                 .filter_map(|server| Some((server.id, server.waived_at?)))
                 .collect();
         }
-        self.spent.retain(|id, spent| {
+        self.spent_waivers.retain(|id, spent| {
             context
                 .compute
                 .server(*id)
@@ -367,7 +367,7 @@ impl Leases {
     /// stops.
     fn report_absence(&mut self, context: HostContext<'_>, effects: &mut Vec<Effect>) {
         let HostLeases { policy, since } = context.compute.leases_of(self.host);
-        let seconds = self.seconds(context);
+        let seconds = self.lease_seconds(context);
         if !self.has_policy(context.compute) {
             return;
         }
@@ -400,8 +400,8 @@ impl Leases {
 
     fn renew(&mut self, context: HostContext<'_>, asked_at: Duration, effects: &mut Vec<Effect>) {
         let known = context.compute.leases_of(self.host);
-        let seconds = self.seconds(context);
-        let mut lists = self.lists(context);
+        let seconds = self.lease_seconds(context);
+        let mut lists = self.grant_lists(context);
         let promised = if known.policy.seconds == 0 {
             seconds
         } else {
@@ -430,12 +430,12 @@ impl Leases {
             resumed,
             staged: lists.staged.clone(),
         };
-        self.send(context, lists.into_grant(begin, promised), purpose, effects);
+        self.send_grant(context, lists.into_grant(begin, promised), purpose, effects);
     }
 
     /// Continues without a majority, where only promises renew a lease. Leases that the log has
     /// waived are still released.
-    fn go_on_alone(
+    fn continue_without_majority(
         &mut self,
         context: HostContext<'_>,
         asked: Duration,
@@ -445,8 +445,8 @@ impl Leases {
             ProblemCode::TargetUnreachable,
             "no majority of the hosts answers",
         );
-        self.note_outcome(asked, Err(problem));
-        let lists = self.lists(context);
+        self.record_outcome(asked, Err(problem));
+        let lists = self.grant_lists(context);
         if let Some(leaving) = &mut self.leaving {
             leaving.failed_attempts = match lists.renewed.is_empty() {
                 true => MAX_ATTEMPTS_TO_LEAVE,
@@ -454,20 +454,20 @@ impl Leases {
             };
         }
         let policy = context.compute.leases_of(self.host).policy;
-        let asked = promises::questions(context.compute, &lists.renewed);
+        let asked = promises::standbys_to_ask(context.compute, &lists.renewed);
         let may_ask =
             self.owns_policy(context.compute) && self.leaving.is_none() && policy.absence.is_none();
-        let seconds = self.seconds(context).min(policy.seconds);
+        let seconds = self.lease_seconds(context).min(policy.seconds);
         if may_ask && policy.unplugs && !asked.is_empty() {
             self.phase = Phase::Asking(context.now, seconds);
             effects.push(Effect::AskStandbys(seconds, asked));
         } else {
-            self.grant_alone(context, context.now, 0, &Promised::new(), effects);
+            self.grant_without_majority(context, context.now, 0, &Promised::new(), effects);
         }
     }
 
     /// Handles the standbys' answers to [`Effect::AskStandbys`], or its timeout.
-    pub fn promised(
+    pub fn on_promises(
         &mut self,
         context: HostContext<'_>,
         promised: &Promised,
@@ -475,11 +475,11 @@ impl Leases {
     ) {
         if let Phase::Asking(asked_at, seconds) = self.phase {
             self.phase = Phase::Resting;
-            self.grant_alone(context, asked_at, seconds, promised, effects);
+            self.grant_without_majority(context, asked_at, seconds, promised, effects);
         }
     }
 
-    fn grant_alone(
+    fn grant_without_majority(
         &mut self,
         context: HostContext<'_>,
         asked_at: Duration,
@@ -491,10 +491,10 @@ impl Leases {
             mut renewed,
             waived: released,
             ..
-        } = self.lists(context);
+        } = self.grant_lists(context);
         renewed.retain(|(id, _)| promises::is_promised(context.compute, self.host, *id, promised));
         let has_changes = !renewed.is_empty() || !released.is_empty();
-        if self.inherited.is_some() && has_changes && self.absence() != Some(LeaseAbsence::ShutDown)
+        if self.inherited_policy_since.is_some() && has_changes && self.absence() != Some(LeaseAbsence::ShutDown)
         {
             let until = asked_at + Duration::from_secs(seconds.into());
             let until_millis = u64::try_from(until.as_millis()).unwrap_or(u64::MAX);
@@ -504,7 +504,7 @@ impl Leases {
                 released,
                 ..LeaseGrant::default()
             };
-            self.send(context, grant, Purpose::Alone, effects);
+            self.send_grant(context, grant, Purpose::Alone, effects);
         }
     }
 
@@ -512,7 +512,7 @@ impl Leases {
     /// counts from before that report, so it ends before any other host's wait for it is over.
     fn finish_leaving(&mut self, context: HostContext<'_>, effects: &mut Vec<Effect>) -> bool {
         let known = context.compute.leases_of(self.host);
-        let lists = || self.lists(context);
+        let lists = || self.grant_lists(context);
         let Some(leaving) = &self.leaving else {
             return false;
         };
@@ -529,7 +529,7 @@ impl Leases {
             (Some(_), _) if Some(context.now) < leaving.next_grant => {}
             (Some((_, asked_at)), LeaseAbsence::Stopped(seconds)) => {
                 let grant = lists().into_grant(asked_at, seconds);
-                self.send(context, grant, Purpose::Last, effects);
+                self.send_grant(context, grant, Purpose::Last, effects);
             }
             (None, _)
                 if self.has_policy(context.compute)
@@ -548,7 +548,7 @@ impl Leases {
         }
     }
 
-    fn send(
+    fn send_grant(
         &mut self,
         context: HostContext<'_>,
         mut grant: LeaseGrant,
@@ -564,7 +564,7 @@ impl Leases {
     }
 
     /// Handles the engine service's answer to [`Effect::Lease`].
-    pub fn granted(
+    pub fn on_grant_answer(
         &mut self,
         context: HostContext<'_>,
         answer: Result<EngineResponse, Problem>,
@@ -586,7 +586,7 @@ impl Leases {
             (Purpose::Alone, _) => {}
             (Purpose::Last, answer) => {
                 if let Some(leaving) = &mut self.leaving {
-                    leaving.note_grant(answer.is_ok(), context.now);
+                    leaving.record_grant_result(answer.is_ok(), context.now);
                 }
             }
             (
@@ -594,7 +594,7 @@ impl Leases {
                     asked: asked_at, ..
                 },
                 Err(problem),
-            ) => self.note_outcome(asked_at, Err(problem)),
+            ) => self.record_outcome(asked_at, Err(problem)),
             (
                 Purpose::Renewal {
                     asked: asked_at,
@@ -621,7 +621,7 @@ impl Leases {
                 }
                 resumed.truncate(LeasesWaived::MAX);
                 if !resumed.is_empty() {
-                    self.spent.extend(resumed.iter().copied());
+                    self.spent_waivers.extend(resumed.iter().copied());
                     effects.push(Effect::Report(Report::Leased(resumed)));
                 }
                 let policy = LeasePolicy {
@@ -629,7 +629,7 @@ impl Leases {
                     unplugs: self.unplugs == Some(true),
                     absence: None,
                 };
-                let owns_policy = self.inherited != Some(known.since);
+                let owns_policy = self.inherited_policy_since != Some(known.since);
                 if self.has_policy(context.compute)
                     && owns_policy
                     && policy != known.policy
@@ -645,14 +645,14 @@ impl Leases {
                 if !self.has_policy(context.compute)
                     || (owns_policy && (policy.unplugs || !known.policy.unplugs))
                 {
-                    self.note_outcome(asked_at, Ok(()));
+                    self.record_outcome(asked_at, Ok(()));
                 }
             }
         }
     }
 
-    fn note_outcome(&mut self, asked_at: Duration, outcome: Result<(), Problem>) {
-        self.wanted = self.wanted.filter(|wanted| asked_at < *wanted);
+    fn record_outcome(&mut self, asked_at: Duration, outcome: Result<(), Problem>) {
+        self.renewal_wanted_since = self.renewal_wanted_since.filter(|wanted| asked_at < *wanted);
         self.outcome = Some((asked_at, outcome));
     }
 }

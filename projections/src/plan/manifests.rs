@@ -55,7 +55,7 @@ impl Manifests<'_> {
     /// The settings in a manifest that was found in a pool or a repository. The name of a customer
     /// means nothing outside its own cluster.
     pub fn spec_in(self, manifest: &Manifest) -> ServerSpec {
-        let spec = manifest.spec();
+        let spec = manifest.to_server_spec();
         if manifest.cluster == self.cluster {
             spec
         } else {
@@ -166,7 +166,7 @@ pub fn found_copy(manifest: &Manifest, bytes: Option<u64>) -> Option<FoundRecove
         point: manifest.point?,
         taken_at: manifest.taken_at,
         label: manifest.label.clone(),
-        spec: manifest.spec(),
+        spec: manifest.to_server_spec(),
         bytes,
     })
 }

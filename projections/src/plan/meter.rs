@@ -91,7 +91,7 @@ impl OpenDays {
     }
 
     /// The next report about a day before this one.
-    pub fn report(&self, host: HostId, book: &UsageBook, before: Day) -> Option<UsageReport> {
+    pub fn next_report(&self, host: HostId, book: &UsageBook, before: Day) -> Option<UsageReport> {
         let (day, rows) = self
             .unrecorded(host, book)
             .next()
@@ -110,7 +110,7 @@ impl OpenDays {
     }
 
     /// Moves usage from later days back to today. A clock that was ahead has put it there.
-    fn take_back_after(&mut self, today: u32, now: Timestamp) {
+    fn move_future_days_to(&mut self, today: u32, now: Timestamp) {
         for row in self
             .days
             .split_off(&today.saturating_add(1))
@@ -128,7 +128,7 @@ impl OpenDays {
             Ok(index) => {
                 if let Some(existing) = rows.get_mut(index) {
                     *existing = ServerUsage {
-                        usage: existing.usage.and(row.usage),
+                        usage: existing.usage.combined_with(row.usage),
                         ..row.clone()
                     };
                 }
@@ -155,12 +155,12 @@ pub struct Meter {
 impl Meter {
     /// The time of the last reading, minus any clock jump that is still distrusted. Only a day that
     /// is over by this time may go into the log, where it stays for ever.
-    pub fn proven_time(&self) -> Timestamp {
+    pub fn trusted_time(&self) -> Timestamp {
         self.open.until.before(self.doubt.0)
     }
 
     /// The time that has passed since the last reading. After a reboot, only the uptime is certain.
-    fn follow(&mut self, clocks: Clocks<'_>) -> Duration {
+    fn advance_clocks(&mut self, clocks: Clocks<'_>) -> Duration {
         let last = self
             .read_at
             .replace((clocks.boot.to_owned(), clocks.uptime));
@@ -169,7 +169,7 @@ impl Meter {
             Some((boot, uptime)) if boot == clocks.boot => clocks.uptime.saturating_sub(uptime),
             Some(_) | None => clocks.wall.since(self.open.until).min(clocks.uptime),
         };
-        let lead = clocks.wall.since(self.proven_time().after(elapsed));
+        let lead = clocks.wall.since(self.trusted_time().after(elapsed));
         let (known_lead, doubt_left) = self.doubt;
         let has_jumped = known_lead + CLOCK_TOLERANCE < lead;
         let doubt_left = if has_jumped {
@@ -198,10 +198,10 @@ impl Meter {
         let last = BTreeMap::from_iter(std::mem::take(&mut self.last));
         let is_first = self.open.until == Timestamp::ZERO;
         let now = clocks.wall;
-        let from = now.before(self.follow(clocks));
+        let from = now.before(self.advance_clocks(clocks));
         self.open
-            .take_back_after(calendar.day_of(now).max(first_open).0, now);
-        let shares = shares(from, now, calendar, first_open);
+            .move_future_days_to(calendar.day_of(now).max(first_open).0, now);
+        let shares = day_shares(from, now, calendar, first_open);
         for (day, _) in &shares {
             self.open.days.entry(*day).or_default();
         }
@@ -309,7 +309,7 @@ impl Share {
 }
 
 /// The days between two moments, each with its share of that time.
-fn shares(
+fn day_shares(
     from: Timestamp,
     now: Timestamp,
     calendar: Calendar,

@@ -36,9 +36,9 @@ const MAX_ROUTINES: usize = 3;
 /// What the reconciler asks the runtime or the simulator to do.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Effect {
-    /// Ask the engine service which servers run, and call [`Reconciler::observed`].
+    /// Ask the engine service which servers run, and call [`Reconciler::on_observed`].
     Observe,
-    /// Carry an action out, submit its report, and call [`Reconciler::ended`].
+    /// Carry an action out, submit its report, and call [`Reconciler::on_action_ended`].
     Run(Box<PlannedAction>),
     /// Give up an action that runs.
     Abort(ActionKey),
@@ -48,7 +48,7 @@ pub enum Effect {
     Lease(EngineRequest),
     /// Submit a report once.
     Report(Report),
-    /// Ask the site with this name which servers it runs, and call [`Reconciler::site_answered`].
+    /// Ask the site with this name which servers it runs, and call [`Reconciler::on_site_answer`].
     AskSite(String),
     /// Ask these hosts to call [`Reconciler::promise`] with this number of seconds, and call
     /// [`Leases::promised`].
@@ -177,7 +177,7 @@ impl Reconciler {
     }
 
     /// Records which servers of this cluster a site runs; none if the site does not answer.
-    pub fn site_answered(
+    pub fn on_site_answer(
         &mut self,
         context: HostContext<'_>,
         site: &str,
@@ -197,7 +197,7 @@ impl Reconciler {
         servers: Vec<ServerId>,
     ) -> Vec<ServerId> {
         if self.leases.is_confirmed() {
-            self.promises.give(context, holder, seconds, servers)
+            self.promises.make_promises(context, holder, seconds, servers)
         } else {
             Vec::new()
         }
@@ -205,7 +205,7 @@ impl Reconciler {
 
     /// Records that another host has reported this one as removed from the cluster. This host then
     /// runs no server any more.
-    pub fn removed(&mut self) {
+    pub fn on_host_removed(&mut self) {
         self.boot.is_removed = true;
     }
 
@@ -235,7 +235,7 @@ impl Reconciler {
         }
         if let Some((asked_at, wanted)) = self.plan_from_last_answer(context) {
             self.observed = Some((context.compute.revision(), asked_at));
-            return self.follow_plan(context, wanted, effects);
+            return self.adopt_plan(context, wanted, effects);
         }
         self.observed = Some((context.compute.revision(), context.now));
         self.is_observing = true;
@@ -265,7 +265,7 @@ impl Reconciler {
     }
 
     /// Handles the engine service's list of running servers; `None` if the service does not answer.
-    pub fn observed(
+    pub fn on_observed(
         &mut self,
         context: HostContext<'_>,
         running: Option<&[Running]>,
@@ -277,7 +277,7 @@ impl Reconciler {
             None
         };
         self.is_observing = false;
-        self.follow_plan(context, self.plan(context, running), effects);
+        self.adopt_plan(context, self.plan(context, running), effects);
     }
 
     fn plan(&self, context: HostContext<'_>, running: Option<&[Running]>) -> Vec<PlannedAction> {
@@ -289,7 +289,7 @@ impl Reconciler {
         planned
     }
 
-    fn follow_plan(
+    fn adopt_plan(
         &mut self,
         context: HostContext<'_>,
         wanted: Vec<PlannedAction>,
@@ -373,7 +373,7 @@ impl Reconciler {
     }
 
     fn advance_actions(&mut self, context: HostContext<'_>, effects: &mut Vec<Effect>) {
-        let is_alone = self.boot.is_alone(context.now);
+        let is_alone = self.boot.has_waited_for_majority(context.now);
         for (planned, stage) in self.actions.values_mut() {
             if matches!(stage, Stage::Waits(until) if *until <= context.now) {
                 *stage = Stage::AwaitsRenewal(context.now);
@@ -427,7 +427,7 @@ impl Reconciler {
     }
 
     /// Records that an action has ended, with its report to the cluster.
-    pub fn ended(&mut self, name: &ActionKey, report: Option<&Report>) {
+    pub fn on_action_ended(&mut self, name: &ActionKey, report: Option<&Report>) {
         let Some((planned, stage @ Stage::Runs)) = self.actions.get_mut(name) else {
             return;
         };
@@ -505,7 +505,7 @@ fn action_after_renewal(
         (Action::StartLeased(_), Err(problem))
             if problem.code == ProblemCode::EnginesUnreachable =>
         {
-            planned.report(Err(problem)).map(Action::Report)
+            planned.report_of_answer(Err(problem)).map(Action::Report)
         }
         (Action::StartLeased(start @ EngineRequest::Start(epoch_token, _)), renewal) => {
             let needs_no_lease = context

@@ -56,12 +56,12 @@ pub fn remote_step(manifests: Manifests<'_>, task: &Task) -> Option<RemoteStep> 
             .last_sent_to(&site, task.server()?)
             .filter(|base| base.place == task.at);
         return Some(RemoteStep::Send {
-            transfer: transfer(compute, task, task.point(), base.map(|base| base.id))?,
+            transfer: transfer_request_for(compute, task, task.point(), base.map(|base| base.id))?,
             manifest: Box::new(manifests.of_copy(task)?),
             store: compute
                 .pool(&task.at)?
                 .kind
-                .inner(task.profile.as_ref()?.engine),
+                .snapshot_store(task.profile.as_ref()?.engine),
             keep: *keep,
             site,
         });
@@ -70,11 +70,11 @@ pub fn remote_step(manifests: Manifests<'_>, task: &Task) -> Option<RemoteStep> 
     let point = if is_last {
         task.source_point()?
     } else {
-        task.second_point()
+        task.second_snapshot_id()
     };
     let transfer = TransferRequest {
         is_return: true,
-        ..transfer(compute, task, point, None)?
+        ..transfer_request_for(compute, task, point, None)?
     };
     (is_last || step == Step::Fetch).then_some(RemoteStep::Fetch {
         site,
@@ -91,7 +91,7 @@ const fn limit_of(task: &Task) -> Option<u32> {
     }
 }
 
-fn transfer(
+fn transfer_request_for(
     compute: &Compute,
     task: &Task,
     point: RecoveryPointId,

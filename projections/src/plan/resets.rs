@@ -11,7 +11,7 @@ const KILL_SECONDS: u32 = 15;
 
 /// The request that precedes a start, or a stop after which the server may run again. `ports`
 /// gives a server's ports with connections, the busiest first.
-pub fn before(
+pub fn request_before(
     compute: &Compute,
     planned: &PlannedAction,
     engine_request: &EngineRequest,
@@ -39,11 +39,11 @@ pub fn before(
     if let Some(grace) = grace {
         compute
             .is_telephone_system(server)
-            .then(|| request(server, ports, grace.saturating_add(KILL_SECONDS)))
+            .then(|| hide_resets_request(server, ports, grace.saturating_add(KILL_SECONDS)))
     } else {
         let boot_seconds = u32::try_from(server.boot_limit().as_secs()).unwrap_or(u32::MAX);
         hides_boot(compute, server, !ports.is_empty())
-            .then(|| request(server, Vec::new(), boot_seconds))
+            .then(|| hide_resets_request(server, Vec::new(), boot_seconds))
     }
 }
 
@@ -55,11 +55,11 @@ pub fn hides_boot(compute: &Compute, server: &Server, has_connections: bool) -> 
 }
 
 /// The request that stops hiding resets once the server answers.
-pub fn after_answer(server: &Server) -> EngineRequest {
-    request(server, Vec::new(), 0)
+pub fn request_after_answer(server: &Server) -> EngineRequest {
+    hide_resets_request(server, Vec::new(), 0)
 }
 
-fn request(server: &Server, mut closing_ports: Vec<u16>, seconds: u32) -> EngineRequest {
+fn hide_resets_request(server: &Server, mut closing_ports: Vec<u16>, seconds: u32) -> EngineRequest {
     closing_ports.truncate(HiddenResets::MAX);
     let macs = server
         .profile

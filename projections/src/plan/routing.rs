@@ -94,7 +94,7 @@ pub fn routing(
     Routing {
         host,
         host_name,
-        encryption: encryption(compute, host, &peers),
+        encryption: encryption_plan(compute, host, &peers),
         peers,
         networks: tunnelled.into_iter().map(network).collect(),
         masqueraded: with_nat.map(|network| network.range).collect(),
@@ -114,14 +114,14 @@ fn is_public(address: IpAddr) -> bool {
 
 /// The plan for encrypting tunnels. It is made before any network needs a tunnel, so that the log
 /// knows what a host lacks.
-fn encryption(compute: &Compute, host: HostId, hosts: &[(HostId, IpAddr)]) -> Option<Encryption> {
+fn encryption_plan(compute: &Compute, host: HostId, hosts: &[(HostId, IpAddr)]) -> Option<Encryption> {
     if !compute.has(Feature::EncryptedTunnels) {
         return None;
     }
     let is_here_public = hosts
         .iter()
         .any(|(other, address)| *other == host && is_public(*address));
-    let is_wanted = |address: IpAddr| match compute.encrypts() {
+    let is_wanted = |address: IpAddr| match compute.encryption_mode() {
         Encrypt::Public => is_here_public || is_public(address),
         Encrypt::Always => true,
         Encrypt::Never => false,

@@ -136,7 +136,7 @@ impl PlannedAction {
 
     /// Turns the engine's answer into a report to the cluster. `None` means that the action is
     /// retried later.
-    pub fn report(&self, answer: Result<EngineResponse, Problem>) -> Option<Report> {
+    pub fn report_of_answer(&self, answer: Result<EngineResponse, Problem>) -> Option<Report> {
         match &self.name {
             ActionKey::Step(..) => self.report_step(answer.map(|answer| {
                 if let EngineResponse::Stopped(Some(stop)) = answer {
@@ -187,7 +187,7 @@ impl PlannedAction {
                 .then(|| Report::SpentRemoved(vec![leftover.clone()])),
             ActionKey::Clear(leftover) => {
                 let is_absent = |problem: &Problem| {
-                    problem.code == ProblemCode::Missing && leftover.remains.kept_as().is_some()
+                    problem.code == ProblemCode::Missing && leftover.remains.rescue_snapshot().is_some()
                 };
                 let is_cleared = answer.as_ref().err().is_none_or(is_absent);
                 is_cleared.then(|| Report::Cleared {
@@ -200,7 +200,7 @@ impl PlannedAction {
 
     /// The server that the action starts or takes a snapshot of. Its host first reports the
     /// snapshots that its pool lacks, since the pool may have gone back in time.
-    pub const fn uses_volume_of(&self) -> Option<ServerId> {
+    pub const fn server_whose_volume_is_used(&self) -> Option<ServerId> {
         if let Action::Routine(TransferRequest { epoch_token, .. })
         | Action::Request(EngineRequest::Snapshot(epoch_token, _), _)
         | Action::Probed(.., EngineRequest::Snapshot(epoch_token, _))
@@ -408,19 +408,19 @@ pub fn transfer_request(compute: &Compute, task: &Task) -> Option<TransferReques
             .map(|point| point.id)
     };
     let (point, expected_base) = if task.step()? == Step::LastSend && task.sends_last_changes() {
-        (task.last_point(), common_base())
+        (task.last_snapshot_id(), common_base())
     } else if task.step()? == Step::LastSend {
         let is_third_send = task.output_of(Step::SecondSend).is_some();
         (
-            task.last_point(),
+            task.last_snapshot_id(),
             Some(if is_third_send {
-                task.second_point()
+                task.second_snapshot_id()
             } else {
                 task.point()
             }),
         )
     } else if task.step()? == Step::SecondSend {
-        (task.second_point(), Some(task.point()))
+        (task.second_snapshot_id(), Some(task.point()))
     } else {
         (
             task.step()
@@ -478,7 +478,7 @@ fn plan_task_step(compute: &Compute, task: &Task, host: HostId) -> Option<Planne
     let name = ActionKey::Step(task.id, step, task.failures);
     if let TaskKind::Takeover { to, is_forced, .. } = &task.work
         && to.host == host
-        && compute.may_lapse(task)
+        && compute.may_proceed_at_lease_end(task)
     {
         // The watch reports when its claims have fenced the server.
         if !is_forced && compute.needs_claims(compute.server(task.server()?)?) {
@@ -510,7 +510,7 @@ fn plan_task_step(compute: &Compute, task: &Task, host: HostId) -> Option<Planne
     let gives_way = step == Step::Stop && compute.yields_to_source(task);
     #[cfg(bug = "returning_source_loses")]
     let gives_way = gives_way && !log_format::planted::is_on("returning_source_loses");
-    if gives_way && compute.may_lapse(task) {
+    if gives_way && compute.may_proceed_at_lease_end(task) {
         return None;
     }
     if task.host() != host && compute.may_outwait_target(task) {
@@ -610,7 +610,7 @@ fn shared_step(compute: &Compute, task: &Task, step: Step) -> Option<Action> {
         }
         // A source host that answers needs no fence.
         (Step::Stop, TaskKind::Takeover { .. }) if task.keeps_volume() => {
-            let stop = EngineRequest::Stop(token()?, grace_in(compute, task, server()?));
+            let stop = EngineRequest::Stop(token()?, stop_grace_seconds(compute, task, server()?));
             return Some(Action::Both(stop, shared::detach(token()?, &task.at)));
         }
         // A deletion that loses its host after this step leaves only a wipe, which attaches
@@ -620,7 +620,7 @@ fn shared_step(compute: &Compute, task: &Task, step: Step) -> Option<Action> {
                 && shared::is_unconfirmed(server()?)
                 && compute.pool_broken_since(&task.at).is_none() =>
         {
-            let stop = EngineRequest::Stop(token()?, grace_in(compute, task, server()?));
+            let stop = EngineRequest::Stop(token()?, stop_grace_seconds(compute, task, server()?));
             return Some(Action::Both(shared::attach_again(server()?), stop));
         }
         // A VM that is switched off during its live move gets no start that would attach its image.
@@ -630,7 +630,7 @@ fn shared_step(compute: &Compute, task: &Task, step: Step) -> Option<Action> {
         // This works even in a full Ceph, which accepts no claim and no write.
         (Step::Wipe, _) if compute.is_shared(&task.at) && compute.empties_image(task) => {
             return Some(Action::Both(
-                shared::discard(token()?, &task.at),
+                shared::discard_image(token()?, &task.at),
                 EngineRequest::Wipe(token()?),
             ));
         }
@@ -667,13 +667,13 @@ fn action_for_step(compute: &Compute, task: &Task, step: Step) -> Option<Action>
         }
         (Step::Snapshot, TaskKind::Copy { .. }) => return probed_snapshot(compute, task),
         (Step::Snapshot, _) | (Step::LastSnapshot, TaskKind::Rollback { .. }) => {
-            EngineRequest::Snapshot(epoch_token(compute, task.reads()?)?, task.point())
+            EngineRequest::Snapshot(epoch_token(compute, task.server_read_from()?)?, task.point())
         }
-        (Step::SecondSnapshot, _) => EngineRequest::Snapshot(token()?, task.second_point()),
+        (Step::SecondSnapshot, _) => EngineRequest::Snapshot(token()?, task.second_snapshot_id()),
         (Step::LastSnapshot, TaskKind::Takeover { .. }) => {
             return last_snapshot_of_takeover(compute, task);
         }
-        (Step::LastSnapshot, _) => EngineRequest::Snapshot(token()?, task.last_point()),
+        (Step::LastSnapshot, _) => EngineRequest::Snapshot(token()?, task.last_snapshot_id()),
         (Step::Send | Step::SecondSend | Step::LastSend, _) => {
             return transfer_request(compute, task).map(Action::Transfer);
         }
@@ -681,7 +681,7 @@ fn action_for_step(compute: &Compute, task: &Task, step: Step) -> Option<Action>
             EngineRequest::CheckRequirements(target_requirements(compute, task, server()?))
         }
         (Step::Stop | Step::StopAtTarget, _) => {
-            EngineRequest::Stop(token()?, grace_in(compute, task, server()?))
+            EngineRequest::Stop(token()?, stop_grace_seconds(compute, task, server()?))
         }
         // Use `StartLeased` even if the server needs no lease: the renewal releases a stale lease
         // from an earlier stay on this host.
@@ -725,7 +725,7 @@ fn action_for_step(compute: &Compute, task: &Task, step: Step) -> Option<Action>
         (Step::Migrate, _) => return live_move(compute, task).map(Action::Migrate),
         (Step::CheckArrival, _) => EngineRequest::Migration(MigrationRequest::Conclude(token()?)),
         (Step::Wipe, _) => EngineRequest::Wipe(token()?),
-        (Step::MakeVolume, _) if task.repository.is_none() => return make_volume(compute, task),
+        (Step::MakeVolume, _) if task.repository.is_none() => return make_volume_action(compute, task),
         (
             Step::MakeVolume
             | Step::Upload
@@ -771,11 +771,11 @@ fn action_for_step(compute: &Compute, task: &Task, step: Step) -> Option<Action>
 fn last_snapshot_of_takeover(compute: &Compute, task: &Task) -> Option<Action> {
     let server = compute.server(task.server()?)?;
     let epoch_token = epoch_token(compute, server.id)?;
-    let snapshot = EngineRequest::Snapshot(epoch_token, task.last_point());
+    let snapshot = EngineRequest::Snapshot(epoch_token, task.last_snapshot_id());
     // If the lease has ended before the stop did, the server may still be shutting down.
     if task.output_of(Step::Stop) == Some(&Output::Lapsed) {
         return Some(Action::Both(
-            EngineRequest::Stop(epoch_token, grace_in(compute, task, server)),
+            EngineRequest::Stop(epoch_token, stop_grace_seconds(compute, task, server)),
             snapshot,
         ));
     }
@@ -784,12 +784,12 @@ fn last_snapshot_of_takeover(compute: &Compute, task: &Task) -> Option<Action> {
 
 /// The seconds that a task waits for its server to shut down. A stop that was requested in the
 /// meantime may shorten them.
-fn grace_in(compute: &Compute, task: &Task, server: &Server) -> u32 {
+fn stop_grace_seconds(compute: &Compute, task: &Task, server: &Server) -> u32 {
     let is_for_owner = matches!(task.work, TaskKind::Restart | TaskKind::Rollback { .. });
     let default_grace = if is_for_owner {
         server.profile.grace_seconds
     } else {
-        compute.grace_for_provider(server)
+        compute.provider_grace_seconds(server)
     };
     if task.is_switched_off {
         default_grace.min(server.stop_grace)
@@ -825,7 +825,7 @@ fn target_requirements(compute: &Compute, task: &Task, server: &Server) -> Targe
         ),
         point: task.source_point().or(task
             .output_of(Step::SecondSend)
-            .map(|_| task.second_point())),
+            .map(|_| task.second_snapshot_id())),
         is_memory_checked: server.is_on && matches!(task.work, TaskKind::Move { .. }),
     }
 }
@@ -854,12 +854,12 @@ pub(super) const fn restore_test_epoch_token(task: &Task) -> EpochToken {
     }
 }
 
-fn make_volume(compute: &Compute, task: &Task) -> Option<Action> {
+fn make_volume_action(compute: &Compute, task: &Task) -> Option<Action> {
     let epoch_token = EpochToken {
         server: task.server()?,
         epoch: task.epoch,
     };
-    let of = task.reads()?;
+    let of = task.server_read_from()?;
     let contents_of = |point: RecoveryPointId| Contents::Point { of, point };
     let (epoch_token, contents, secret) = match &task.work {
         TaskKind::Create {
@@ -873,9 +873,9 @@ fn make_volume(compute: &Compute, task: &Task) -> Option<Action> {
             (epoch_token, contents, password.clone())
         }
         TaskKind::Clone { .. } => (epoch_token, contents_of(task.point()), None),
-        TaskKind::Move { .. } => (epoch_token, contents_of(task.last_point()), None),
+        TaskKind::Move { .. } => (epoch_token, contents_of(task.last_snapshot_id()), None),
         TaskKind::Takeover { .. } if task.has_sent_last_changes() => {
-            (epoch_token, contents_of(task.last_point()), None)
+            (epoch_token, contents_of(task.last_snapshot_id()), None)
         }
         TaskKind::Restore { point, .. } | TaskKind::Takeover { point, .. } => {
             (epoch_token, contents_of(*point), None)
@@ -925,7 +925,7 @@ fn make_volume(compute: &Compute, task: &Task) -> Option<Action> {
             compute
                 .site(&source.site)?
                 .site
-                .other_id(epoch_token.server),
+                .translate_server_id(epoch_token.server),
         )
     });
     let setup = GuestSetup {
@@ -1126,7 +1126,7 @@ fn plan_leftover_removal(
             None,
         ),
         LeftoverKind::Image(epoch, _) => {
-            Action::Request(shared::inherit(compute, leftover, epoch)?, None)
+            Action::Request(shared::inherit_image(compute, leftover, epoch)?, None)
         }
         LeftoverKind::Snapshot(_) if shared::may_be_detached(compute, leftover) => return None,
         LeftoverKind::Diverged(epoch, point) => {
@@ -1162,7 +1162,7 @@ fn plan_leftover_removal(
                     )
                 );
                 let is_rolled_back_to = matches!(task.work, TaskKind::Rollback { point: recovery_point, .. } if recovery_point == point);
-                task.reads() == Some(server) && (is_reading || is_rolled_back_to)
+                task.server_read_from() == Some(server) && (is_reading || is_rolled_back_to)
             };
             if compute.open_tasks().any(needs_snapshot)
                 || compute

@@ -81,7 +81,7 @@ pub(super) fn detach(epoch_token: EpochToken, place: &PoolRef) -> EngineRequest 
 }
 
 /// The request that takes a server's image over only to remove it, keeping no snapshot.
-pub(super) fn discard(epoch_token: EpochToken, place: &PoolRef) -> EngineRequest {
+pub(super) fn discard_image(epoch_token: EpochToken, place: &PoolRef) -> EngineRequest {
     let pool = place.pool.clone();
     EngineRequest::Shared(SharedRequest::Inherit(OrphanedImage {
         epoch_token,
@@ -93,7 +93,7 @@ pub(super) fn discard(epoch_token: EpochToken, place: &PoolRef) -> EngineRequest
 
 /// Takes over an orphaned image; `None` while the host has yet to close its own earlier connection
 /// to it.
-pub(super) fn inherit(compute: &Compute, image: &Leftover, epoch: Epoch) -> Option<EngineRequest> {
+pub(super) fn inherit_image(compute: &Compute, image: &Leftover, epoch: Epoch) -> Option<EngineRequest> {
     let Leftover {
         place,
         server,
@@ -121,7 +121,7 @@ pub(super) fn inherit(compute: &Compute, image: &Leftover, epoch: Epoch) -> Opti
             },
             pool: place.pool.clone(),
             engine: abandoned.or(snapshot_spec).map(|profile| profile.engine),
-            keep_as: remains.kept_as(),
+            keep_as: remains.rescue_snapshot(),
         }))
     })
 }
@@ -158,7 +158,7 @@ pub(super) const fn is_unconfirmed(server: &Server) -> bool {
 /// attaches its image.
 pub(super) fn may_run_unattached(compute: &Compute, server: &Server) -> bool {
     let has_only_arrived =
-        |task: &Task| task.arrival().is_some() && task.output_of(Step::Start).is_none();
+        |task: &Task| task.pause_millis_on_arrival().is_some() && task.output_of(Step::Start).is_none();
     compute
         .last_move_of(server.id)
         .is_some_and(has_only_arrived)
@@ -184,7 +184,7 @@ pub(super) fn is_volume_in_doubt(compute: &Compute, id: ServerId) -> bool {
 /// Whether a step must wait until its host has only one volume of the server. A detach would lose
 /// track of the second volume.
 pub(super) fn awaits_single_volume(compute: &Compute, task: &Task, step: Step) -> bool {
-    task.reads()
+    task.server_read_from()
         .is_some_and(|server| match task.keeps_volume() {
             true => has_second_volume(compute, server, task.host()),
             false => {

@@ -21,12 +21,12 @@ use log_format::ids::{HostId, Salt};
 use log_format::time::Timestamp;
 
 pub use self::kinds::{BackupRule, backup_rule};
-use crate::audit::{Carried, kept_since};
+use crate::audit::{CarriedEntry, kept_since};
 use crate::decide::{Accounts, CustomerStage, KeptCustomer, SITE_FEED_SCHEME};
 use crate::read::{HostsView, ReadModels};
 
 /// What a backup of the state does not contain, as texts for display.
-pub const LACKS: [&str; 6] = [
+pub const NOT_IN_STATE_BACKUP: [&str; 6] = [
     "the servers' data, which only their backups have",
     "hosts and their palisade.toml",
     "images",
@@ -89,16 +89,16 @@ impl Collector {
     }
 
     /// Processes the next entry of the log.
-    pub fn take(&mut self, mut envelope: Envelope) -> Result<(), EnvelopeError> {
+    pub fn add_entry(&mut self, mut envelope: Envelope) -> Result<(), EnvelopeError> {
         // Events that expire in the log must not survive in a state backup.
         envelope.events.retain(|recorded_event| {
             !recorded_event.event.expires() && !matches!(recorded_event.event, Event::Erased(_))
         });
-        self.take_record(&envelope)?;
+        self.add_audit_record(&envelope)?;
         for recorded_event in envelope.events {
             if recorded_event.event.kind() == Kind::CustomerKept {
-                self.take_removal(recorded_event.event, envelope.accepted_at);
-            } else if let Some(event) = self.kept(recorded_event.event) {
+                self.add_customer_removal(recorded_event.event, envelope.accepted_at);
+            } else if let Some(event) = self.event_for_history(recorded_event.event) {
                 self.history.push(Recorded {
                     event,
                     ..recorded_event
@@ -119,16 +119,16 @@ impl Collector {
             .collect()
     }
 
-    fn take_record(&mut self, envelope: &Envelope) -> Result<(), EnvelopeError> {
+    fn add_audit_record(&mut self, envelope: &Envelope) -> Result<(), EnvelopeError> {
         let Some(record) =
-            Carried::for_state(envelope, &self.accounts, &self.hosts, self.recovered_at)
+            CarriedEntry::for_state(envelope, &self.accounts, &self.hosts, self.recovered_at)
         else {
             return Ok(());
         };
         if record.envelope.accepted_at < kept_since(self.accounts.audit_days(), self.saved_at) {
             return Ok(());
         }
-        let parts = record.parts()?;
+        let parts = record.split_into_events()?;
         let bytes = parts.iter().map(|part| part.bytes.len()).sum();
         self.records
             .push_back((bytes, parts.into_iter().map(Event::from).collect()));
@@ -143,7 +143,7 @@ impl Collector {
 
     /// Adds the event with which a customer's removal began. Its `observed_at` becomes the time by
     /// which later events refer to that removal.
-    fn take_removal(&mut self, kept: Event, removed_at: Timestamp) {
+    fn add_customer_removal(&mut self, kept: Event, removed_at: Timestamp) {
         let customer = self.removed_customers.get(&removed_at);
         if customer.is_some_and(|customer| customer.stage == CustomerStage::Removing) {
             return;
@@ -168,7 +168,7 @@ impl Collector {
     }
 
     /// The event as the state backup's history keeps it; `None` if it is left out.
-    fn kept(&self, mut event: Event) -> Option<Event> {
+    fn event_for_history(&self, mut event: Event) -> Option<Event> {
         // The name would prevent the server from getting its address back when it is restored.
         if let Event::Settings(SettingsEvent::EndpointNamed(named)) = &event
             && self.server_addresses.contains(&named.network)
@@ -227,7 +227,7 @@ pub enum NotRestorable {
 /// Adapts an event of a state backup to the only host of a new cluster. Only jobs that copy to a
 /// named host are switched off. The others have nothing to copy or to erase until a server is
 /// restored.
-pub fn fit(event: &mut Event, host: HostId, pools: &[Pool]) -> Result<(), NotRestorable> {
+pub fn adapt_to_new_host(event: &mut Event, host: HostId, pools: &[Pool]) -> Result<(), NotRestorable> {
     let Event::Compute(event) = event else {
         return Ok(());
     };
@@ -257,11 +257,11 @@ pub fn fit(event: &mut Event, host: HostId, pools: &[Pool]) -> Result<(), NotRes
 /// Divides the events of a state backup into entries of the new log, with times from `first` on. A
 /// removal is identified by the time of its entry, so the events that refer to one get its new
 /// time.
-pub fn entries(events: Vec<Recorded>, first: Timestamp) -> Vec<(Timestamp, Vec<Recorded>)> {
+pub fn split_into_entries(events: Vec<Recorded>, first: Timestamp) -> Vec<(Timestamp, Vec<Recorded>)> {
     let mut entries: Vec<(Timestamp, Vec<Recorded>)> = Vec::new();
     let mut removals = BTreeMap::new();
     for mut next in events {
-        if let Some(removed_at) = named_removal(&mut next.event) {
+        if let Some(removed_at) = removal_time_mut(&mut next.event) {
             *removed_at = removals.get(removed_at).copied().unwrap_or(*removed_at);
         }
         if let Some((_, last_entry)) = entries
@@ -283,7 +283,7 @@ pub fn entries(events: Vec<Recorded>, first: Timestamp) -> Vec<(Timestamp, Vec<R
 /// Whether an event goes into the same entry as the events before it. An audit record gets an entry
 /// of its own.
 fn belongs_in_same_entry(entry_events: &[Recorded], event: &Event) -> bool {
-    if let Some(carried) = Carried::part_in(event) {
+    if let Some(carried) = CarriedEntry::part_in(event) {
         return carried.part != 0;
     }
     let is_record = entry_events
@@ -295,7 +295,7 @@ fn belongs_in_same_entry(entry_events: &[Recorded], event: &Event) -> bool {
 }
 
 #[expect(clippy::wildcard_enum_match_arm, reason = "few events name a removal")]
-fn named_removal(event: &mut Event) -> Option<&mut Timestamp> {
+fn removal_time_mut(event: &mut Event) -> Option<&mut Timestamp> {
     let Event::Compute(event) = event else {
         return None;
     };
@@ -357,7 +357,7 @@ mod tests {
             .iter()
             .for_each(|event| views.accounts.evolve(event, Timestamp::ZERO));
         let saved =
-            Collector::new(&views, Timestamp::ZERO).kept(enrolled(vec![[3; 32], [4; 32]]).into());
+            Collector::new(&views, Timestamp::ZERO).event_for_history(enrolled(vec![[3; 32], [4; 32]]).into());
         assert_eq!(saved, Some(enrolled(vec![[4; 32]]).into()));
     }
 }

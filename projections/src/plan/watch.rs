@@ -95,10 +95,10 @@ impl Watch {
         }
         let watched = watched
             .into_values()
-            .chain(self.replaced(compute))
+            .chain(self.orders_for_replaced_servers(compute))
             .take(MAX_WATCHED_SERVERS)
             .collect();
-        let networks = self.networks(compute);
+        let networks = self.networks_to_probe(compute);
         self.verdicts
             .retain(|name, _| networks.iter().any(|network| network.name == *name));
         let sip_targets = self.sip_targets(compute);
@@ -142,7 +142,7 @@ impl Watch {
         &self.verdicts
     }
 
-    fn note_verdicts(&mut self, findings: &Findings) {
+    fn record_verdicts(&mut self, findings: &Findings) {
         for (name, path) in &findings.paths {
             let verdict = match path.gateway {
                 Some(_) => ProbeVerdict::Answered,
@@ -160,7 +160,7 @@ impl Watch {
 
     /// The servers that this host has taken over and still claims. The claims continue until the
     /// former host has stopped its instance, so that an overlap ends as soon as any frame passes.
-    fn replaced<'a>(&'a self, compute: &'a Compute) -> impl Iterator<Item = WatchedServer> {
+    fn orders_for_replaced_servers<'a>(&'a self, compute: &'a Compute) -> impl Iterator<Item = WatchedServer> {
         compute.leftovers().filter_map(move |(leftover, task)| {
             let (LeftoverKind::Diverged(epoch, _) | LeftoverKind::Attachment(epoch)) =
                 leftover.remains
@@ -192,7 +192,7 @@ impl Watch {
     }
 
     /// The networks to probe, those with servers first.
-    fn networks(&self, compute: &Compute) -> Vec<ProbedNetwork> {
+    fn networks_to_probe(&self, compute: &Compute) -> Vec<ProbedNetwork> {
         let fenced = BTreeSet::from_iter(compute.fenced_networks());
         let is_wanted = |network: &&ServerNetwork| {
             compute.is_probed(network) || fenced.contains(network.name.as_str())
@@ -257,7 +257,7 @@ impl Watch {
         findings: &Findings,
         now: Duration,
     ) -> Vec<Report> {
-        self.note_verdicts(findings);
+        self.record_verdicts(findings);
         let paths = findings
             .paths
             .iter()
@@ -277,7 +277,7 @@ impl Watch {
             (orders.watched.iter().any(is_asked) && status.epoch == compute.settled_epoch(server))
                 .then_some(status)
         };
-        let logged = BTreeMap::from_iter(compute.answers_to(self.host));
+        let logged = BTreeMap::from_iter(compute.probe_answers_to(self.host));
         let changed_answer = |server: &Server| {
             let known = logged.get(&server.id).copied();
             let is_down = compute.down_since(server.place.host).is_some();
@@ -299,7 +299,7 @@ impl Watch {
             .filter_map(changed_answer);
         let answers = Vec::from_iter(answers.take(FenceStageSet::MAX));
         let lapsed = self.waiting.iter().filter_map(|(id, since)| {
-            let task = compute.task(*id).filter(|task| compute.may_lapse(task))?;
+            let task = compute.task(*id).filter(|task| compute.may_proceed_at_lease_end(task))?;
             let server = compute
                 .server(task.server()?)
                 .filter(|server| compute.needs_claims(server))?;
@@ -329,7 +329,7 @@ impl Watch {
         network: &str,
         found_path: &GuestPath,
     ) -> Option<(String, GuestPath)> {
-        let is_lost = compute.is_loss(compute.network(network)?, *self.verdicts.get(network)?);
+        let is_lost = compute.means_uplink_lost(compute.network(network)?, *self.verdicts.get(network)?);
         // The fault must be reported first. Otherwise the cluster would mistake the loss for a
         // dropped probe, and stop fencing the servers for which this host is a standby.
         if is_lost

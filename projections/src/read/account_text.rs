@@ -12,10 +12,10 @@ use crate::moment::moment;
 pub(super) fn describe(event: &AccountEvent) -> String {
     match event {
         AccountEvent::CustomerCreated(new) => {
-            format!("The customer {} was added.", named(&new.customer))
+            format!("The customer {} was added.", quoted_name(&new.customer))
         }
         AccountEvent::CustomerRemoved(old) => {
-            format!("The customer {} was removed.", named(&old.customer))
+            format!("The customer {} was removed.", quoted_name(&old.customer))
         }
         AccountEvent::CustomerSuspended(suspended) => {
             let what = if suspended.is_removed {
@@ -23,15 +23,15 @@ pub(super) fn describe(event: &AccountEvent) -> String {
             } else {
                 "was suspended"
             };
-            format!("The customer {} {what}.", named(&suspended.customer))
+            format!("The customer {} {what}.", quoted_name(&suspended.customer))
         }
         AccountEvent::CustomerResumed(resumed) => {
-            format!("The customer {} was resumed.", named(&resumed.customer))
+            format!("The customer {} was resumed.", quoted_name(&resumed.customer))
         }
         AccountEvent::RoleDefined(new) => {
             format!(
                 "The role {} was {}.",
-                named(&new.role.name),
+                quoted_name(&new.role.name),
                 if new.before.is_some() {
                     "changed"
                 } else {
@@ -40,18 +40,18 @@ pub(super) fn describe(event: &AccountEvent) -> String {
             )
         }
         AccountEvent::RoleRemoved(old) => {
-            format!("The role {} was removed.", named(&old.role.name))
+            format!("The role {} was removed.", quoted_name(&old.role.name))
         }
         AccountEvent::UserCreated(new) => {
             format!(
                 "The user {} was added with the role {}.",
-                named(&new.profile.email),
-                named(&new.profile.role)
+                quoted_name(&new.profile.email),
+                quoted_name(&new.profile.role)
             )
         }
-        AccountEvent::UserChanged(event) => changed(event),
-        AccountEvent::UserRemoved(old) => user(&old.user, "was removed"),
-        AccountEvent::PasswordLinkIssued(new) => user(
+        AccountEvent::UserChanged(event) => user_change_sentence(event),
+        AccountEvent::UserRemoved(old) => user_sentence(&old.user, "was removed"),
+        AccountEvent::PasswordLinkIssued(new) => user_sentence(
             &new.user,
             &format!(
                 "may set a password through a link until {}",
@@ -59,22 +59,22 @@ pub(super) fn describe(event: &AccountEvent) -> String {
             ),
         ),
         AccountEvent::PasswordSet(set) if set.link.is_some() => {
-            user(&set.user, "set a password through a link")
+            user_sentence(&set.user, "set a password through a link")
         }
-        AccountEvent::PasswordSet(set) => user(&set.user, "changed the password"),
-        AccountEvent::TotpEnrolled(new) => user(&new.user, "set up a second factor"),
-        AccountEvent::TotpRemoved(old) => user(&old.user, "has no second factor any more"),
-        AccountEvent::TotpFailed(failed) => user(&failed.user, "gave a wrong second factor"),
+        AccountEvent::PasswordSet(set) => user_sentence(&set.user, "changed the password"),
+        AccountEvent::TotpEnrolled(new) => user_sentence(&new.user, "set up a second factor"),
+        AccountEvent::TotpRemoved(old) => user_sentence(&old.user, "has no second factor any more"),
+        AccountEvent::TotpFailed(failed) => user_sentence(&failed.user, "gave a wrong second factor"),
         AccountEvent::UserSignedIn(event) => signed_in(event),
-        AccountEvent::ApiTokenCreated(new) => user(
+        AccountEvent::ApiTokenCreated(new) => user_sentence(
             &new.user,
-            &format!("got the API token {}", named(&new.name)),
+            &format!("got the API token {}", quoted_name(&new.name)),
         ),
         AccountEvent::ApiTokensRevoked(old) => {
             format!(
                 "Revoked {} of {}.",
                 counted(old.tokens.len() as u64, "API token"),
-                named(&old.user.email)
+                quoted_name(&old.user.email)
             )
         }
         AccountEvent::ApiTokensUsed(used) => {
@@ -90,10 +90,10 @@ pub(super) fn describe(event: &AccountEvent) -> String {
             )
         }
         AccountEvent::CallerIdentified(caller) => {
-            let from = caller.user.as_ref().map(|user| named(&user.email));
+            let from = caller.user.as_ref().map(|user| quoted_name(&user.email));
             format!(
                 "{} came from {}.",
-                request(caller),
+                request_phrase(caller),
                 from.as_deref().unwrap_or("a host's own administrator")
             )
         }
@@ -108,7 +108,7 @@ pub(super) fn describe(event: &AccountEvent) -> String {
             } else {
                 format!("failed: {}", quoted(code))
             };
-            format!("{} from {address} {outcome}.", request(caller))
+            format!("{} from {address} {outcome}.", request_phrase(caller))
         }
         AccountEvent::OldEventsExpire(_) => {
             "The routine and the automatic blocks that earlier versions wrote now expire, too."
@@ -124,13 +124,13 @@ pub(super) fn describe(event: &AccountEvent) -> String {
     }
 }
 
-fn changed(UserChanged { before, after, .. }: &UserChanged) -> String {
+fn user_change_sentence(UserChanged { before, after, .. }: &UserChanged) -> String {
     let what = match after.status {
         status if status == before.status => "changed",
         UserStatus::Active => "activated",
         UserStatus::Suspended => "suspended",
     };
-    format!("The user {} was {what}.", named(&after.email))
+    format!("The user {} was {what}.", quoted_name(&after.email))
 }
 
 fn signed_in(event: &UserSignedIn) -> String {
@@ -139,17 +139,17 @@ fn signed_in(event: &UserSignedIn) -> String {
         Factor::Step(_) => " with a second factor",
         Factor::RecoveryCode(_) => " with a recovery code",
     };
-    user(
+    user_sentence(
         &event.user,
         &format!("signed in from {}{factor_phrase}", event.began.address),
     )
 }
 
-fn user(person: &Person, what: &str) -> String {
-    format!("The user {} {what}.", named(&person.email))
+fn user_sentence(person: &Person, what: &str) -> String {
+    format!("The user {} {what}.", quoted_name(&person.email))
 }
 
-fn request(caller: &CallerIdentified) -> String {
+fn request_phrase(caller: &CallerIdentified) -> String {
     let line = caller
         .request
         .as_ref()
@@ -159,6 +159,6 @@ fn request(caller: &CallerIdentified) -> String {
     })
 }
 
-pub(super) fn named(text: &str) -> String {
+pub(super) fn quoted_name(text: &str) -> String {
     quoted(&Text::new(text.as_bytes()))
 }

@@ -18,7 +18,7 @@ use crate::digest::{Canonical, CanonicalHasher};
 /// servers.
 const MAX_CAUSES: usize = 131_072;
 /// The maximum number of triggers that are kept as possible causes.
-const MAX_SOURCES: usize = 4_096;
+const MAX_TRIGGERS: usize = 4_096;
 
 /// Something that can make the cluster act by itself.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -49,7 +49,7 @@ impl Causes {
     pub(super) fn evolve(&mut self, index: LogIndex, envelope: &Envelope, compute: &Compute) {
         let events = || envelope.events.iter().map(|recorded| &recorded.event);
         let cause = events()
-            .flat_map(|event| sources_behind(event, compute))
+            .flat_map(|event| triggers_behind(event, compute))
             .find_map(|trigger| self.sources.get(&trigger));
         if let Some(cause) = cause.copied()
             && events().all(|event| event.kind() != Kind::ChangeRequested)
@@ -60,11 +60,11 @@ impl Causes {
             }
         }
         self.sources
-            .extend(events().flat_map(sources_in).map(|trigger| (trigger, index)));
+            .extend(events().flat_map(triggers_in).map(|trigger| (trigger, index)));
         // Forgets the older half of the triggers, but never a host's fault or drain.
-        if self.sources.len() > MAX_SOURCES {
+        if self.sources.len() > MAX_TRIGGERS {
             let mut entries = Vec::from_iter(self.sources.values().copied());
-            let (_, middle, _) = entries.select_nth_unstable(MAX_SOURCES / 2);
+            let (_, middle, _) = entries.select_nth_unstable(MAX_TRIGGERS / 2);
             self.sources.retain(|trigger, last_entry| {
                 *middle < *last_entry || matches!(trigger, Source::Fault(_) | Source::Drain(_))
             });
@@ -77,7 +77,7 @@ impl Causes {
     clippy::wildcard_enum_match_arm,
     reason = "few events make the cluster act"
 )]
-fn sources_in(event: &Event) -> Vec<Source> {
+fn triggers_in(event: &Event) -> Vec<Source> {
     let trigger = match event {
         Event::Host(HostEvent::Inactive(event)) => Source::Fault(event.host),
         Event::Account(event) => match &**event {
@@ -107,7 +107,7 @@ fn sources_in(event: &Event) -> Vec<Source> {
             }
             ComputeEvent::DrainSet(event) => Source::Drain(event.host),
             ComputeEvent::BatchOrdered(event) => Source::Batch(event.batch),
-            ComputeEvent::TaskStarted(event) if interrupts(&event.work) => Source::Task(event.task),
+            ComputeEvent::TaskStarted(event) if interrupts_service(&event.work) => Source::Task(event.task),
             _ => return Vec::new(),
         },
         _ => return Vec::new(),
@@ -115,7 +115,7 @@ fn sources_in(event: &Event) -> Vec<Source> {
     vec![trigger]
 }
 
-const fn interrupts(work: &TaskKind) -> bool {
+const fn interrupts_service(work: &TaskKind) -> bool {
     matches!(
         work,
         TaskKind::Move { .. }
@@ -130,11 +130,11 @@ const fn interrupts(work: &TaskKind) -> bool {
     clippy::wildcard_enum_match_arm,
     reason = "few events have a cause in the log"
 )]
-fn sources_behind(event: &Event, compute: &Compute) -> Vec<Source> {
+fn triggers_behind(event: &Event, compute: &Compute) -> Vec<Source> {
     let task_trigger = |task: TaskId| {
         compute
             .task(task)
-            .filter(|task| interrupts(&task.work))
+            .filter(|task| interrupts_service(&task.work))
             .map(|task| Source::Task(task.id))
     };
     let trigger = match event {
@@ -150,7 +150,7 @@ fn sources_behind(event: &Event, compute: &Compute) -> Vec<Source> {
         }
         Event::Compute(event) => match &**event {
             ComputeEvent::BatchAdvanced(event) => Some(Source::Batch(event.batch)),
-            ComputeEvent::TaskStarted(started) => source_of_task(started, compute),
+            ComputeEvent::TaskStarted(started) => trigger_of_task(started, compute),
             ComputeEvent::TaskEnded(event) => task_trigger(event.task),
             ComputeEvent::PhonesCounted(event) => task_trigger(event.task),
             ComputeEvent::TestCallMade(event) => event.task.and_then(task_trigger),
@@ -173,7 +173,7 @@ fn sources_behind(event: &Event, compute: &Compute) -> Vec<Source> {
     clippy::wildcard_enum_match_arm,
     reason = "the other tasks follow a schedule"
 )]
-fn source_of_task(started: &TaskStarted, compute: &Compute) -> Option<Source> {
+fn trigger_of_task(started: &TaskStarted, compute: &Compute) -> Option<Source> {
     if started.by != log_format::event::Actor::System {
         return None;
     }

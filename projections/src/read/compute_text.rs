@@ -10,8 +10,8 @@ use log_format::event::{
 use log_format::ids::{HostId, TaskId};
 use log_format::time::format_seconds;
 
-use super::account_text::named;
-use super::event_text::{counted, did};
+use super::account_text::quoted_name;
+use super::event_text::{counted, actor_sentence};
 use crate::decide::{amount_text, link_mbps, obstacle_text};
 use crate::moment::moment;
 
@@ -23,8 +23,8 @@ const fn purge_reason(cause: PurgeCause) -> &'static str {
     }
 }
 
-fn outage(OutageEnded { outage, until, .. }: &OutageEnded) -> String {
-    let name = named(&outage.subject.name);
+fn describe_outage(OutageEnded { outage, until, .. }: &OutageEnded) -> String {
+    let name = quoted_name(&outage.subject.name);
     let length = format_seconds(until.since(outage.from).as_secs().max(1));
     let lost = outage
         .lost_since
@@ -64,12 +64,12 @@ pub(super) fn describe(event: &ComputeEvent, host_name: impl Fn(HostId) -> Strin
             };
             format!(
                 "The network {} is {}, {with_or_without} decoys.",
-                named(&defined.network.name),
+                quoted_name(&defined.network.name),
                 defined.network.range
             )
         }
         ComputeEvent::NetworkRemoved(removed) => {
-            format!("The network {} was removed.", named(&removed.name))
+            format!("The network {} was removed.", quoted_name(&removed.name))
         }
         ComputeEvent::NetworkServicesSet(set) => {
             let servers = counted(set.services.name_servers.len() as u64, "name server");
@@ -80,7 +80,7 @@ pub(super) fn describe(event: &ComputeEvent, host_name: impl Fn(HostId) -> Strin
             };
             format!(
                 "The network {} has {servers} of its own, and {nat}.",
-                named(&set.name)
+                quoted_name(&set.name)
             )
         }
         ComputeEvent::NetworkPolicySet(set) => {
@@ -96,7 +96,7 @@ pub(super) fn describe(event: &ComputeEvent, host_name: impl Fn(HostId) -> Strin
                 .map_or("any address".to_owned(), |range| range.to_string());
             format!(
                 "The network {}{vlan} gives {assignable}, and is open to {others}.",
-                named(&set.name)
+                quoted_name(&set.name)
             )
         }
         ComputeEvent::CustomerListed(listed) => {
@@ -104,7 +104,7 @@ pub(super) fn describe(event: &ComputeEvent, host_name: impl Fn(HostId) -> Strin
             let list = listed.list.name();
             format!(
                 "{network} is on the {list}list of {}.",
-                named(&listed.customer)
+                quoted_name(&listed.customer)
             )
         }
         ComputeEvent::CustomerDelisted(delisted) => {
@@ -112,27 +112,27 @@ pub(super) fn describe(event: &ComputeEvent, host_name: impl Fn(HostId) -> Strin
             let list = delisted.list.name();
             format!(
                 "{network} was removed from the {list}list of {}.",
-                named(&delisted.customer)
+                quoted_name(&delisted.customer)
             )
         }
         ComputeEvent::CustomerUnblocked(unblocked) => {
             format!(
                 "{} was unblocked at the systems of {}.",
                 unblocked.source,
-                named(&unblocked.customer)
+                quoted_name(&unblocked.customer)
             )
         }
         ComputeEvent::UnblockEnded(ended) => {
             let customer = ended
                 .customer
                 .as_deref()
-                .map_or("every customer".to_owned(), named);
+                .map_or("every customer".to_owned(), quoted_name);
             format!("The unblock of {} has ended for {customer}.", ended.source)
         }
         ComputeEvent::CustomerCountriesSet(set) => {
             format!(
                 "The countries that may reach {} were changed.",
-                named(&set.customer)
+                quoted_name(&set.customer)
             )
         }
         ComputeEvent::NetworkRoutingSet(set) => {
@@ -145,22 +145,22 @@ pub(super) fn describe(event: &ComputeEvent, host_name: impl Fn(HostId) -> Strin
                 .routing
                 .on_move
                 .as_deref()
-                .map(|hook| format!(", and has the hook {}", named(hook)));
+                .map(|hook| format!(", and has the hook {}", quoted_name(hook)));
             format!(
                 "The network {} {how}{}.",
-                named(&set.name),
+                quoted_name(&set.name),
                 hook.unwrap_or_default()
             )
         }
         ComputeEvent::NetworkReachSet(set) if set.reaches.is_empty() => {
             format!(
                 "The network {} reaches no host and no private network.",
-                named(&set.name)
+                quoted_name(&set.name)
             )
         }
         ComputeEvent::NetworkReachSet(set) => {
             let reaches = Vec::from_iter(set.reaches.iter().map(ToString::to_string)).join(", ");
-            format!("The network {} reaches {reaches}.", named(&set.name))
+            format!("The network {} reaches {reaches}.", quoted_name(&set.name))
         }
         ComputeEvent::PublicAddressesFound(found) => {
             let closed_note = if found.is_guarded {
@@ -176,7 +176,7 @@ pub(super) fn describe(event: &ComputeEvent, host_name: impl Fn(HostId) -> Strin
         ComputeEvent::NetworkFenceSet(set) => {
             format!(
                 "The network {} is fenced by its {}.",
-                named(&set.name),
+                quoted_name(&set.name),
                 set.fence.name()
             )
         }
@@ -190,7 +190,7 @@ pub(super) fn describe(event: &ComputeEvent, host_name: impl Fn(HostId) -> Strin
             format!(
                 "The {} {found} of the network {}.",
                 host_name(probed.host),
-                named(&probed.network)
+                quoted_name(&probed.network)
             )
         }
         ComputeEvent::FenceStageSet(set) => {
@@ -216,33 +216,33 @@ pub(super) fn describe(event: &ComputeEvent, host_name: impl Fn(HostId) -> Strin
             format!(
                 "The {} has run {} alone, from a recovery point.",
                 host_name(ran.host),
-                named(&ran.subject.name)
+                quoted_name(&ran.subject.name)
             )
         }
         ComputeEvent::ServerKept(kept) => {
             format!(
                 "The deletion of {} can be undone until {}.",
-                named(&kept.subject.name),
+                quoted_name(&kept.subject.name),
                 moment(kept.until)
             )
         }
         ComputeEvent::ServerUndeleted(undeleted) => {
             format!(
                 "The deleted server {} comes back.",
-                named(&undeleted.subject.name)
+                quoted_name(&undeleted.subject.name)
             )
         }
         ComputeEvent::ServerPurged(purged) => {
             format!(
                 "The data of the deleted server {} is erased, {}.",
-                named(&purged.subject.name),
+                quoted_name(&purged.subject.name),
                 purge_reason(purged.cause)
             )
         }
         ComputeEvent::CustomerKept(kept) => {
             format!(
                 "The removal of the customer {} can be undone until {}.",
-                named(&kept.customer),
+                quoted_name(&kept.customer),
                 moment(kept.until)
             )
         }
@@ -254,13 +254,13 @@ pub(super) fn describe(event: &ComputeEvent, host_name: impl Fn(HostId) -> Strin
             };
             format!(
                 "The removed customer {} {verb}.",
-                named(&undeleted.customer)
+                quoted_name(&undeleted.customer)
             )
         }
         ComputeEvent::CustomerPurged(purged) => {
             format!(
                 "The data of the removed customer {} is erased, {}.",
-                named(&purged.former),
+                quoted_name(&purged.former),
                 purge_reason(purged.cause)
             )
         }
@@ -281,25 +281,25 @@ pub(super) fn describe(event: &ComputeEvent, host_name: impl Fn(HostId) -> Strin
                 "The forward {} of {} {leads} to {}.",
                 set.forward,
                 set.at,
-                named(&set.subject.name)
+                quoted_name(&set.subject.name)
             )
         }
         ComputeEvent::ReachabilityLost(reachability_lost) => {
             format!(
                 "{} has come without {}.",
-                named(&reachability_lost.subject.name),
-                named(&reachability_lost.lost.to_string())
+                quoted_name(&reachability_lost.subject.name),
+                quoted_name(&reachability_lost.lost.to_string())
             )
         }
         ComputeEvent::CertificateNoted(noted) => {
             format!(
                 "The log has the public part of the certificate for {}.",
-                named(&noted.names.join(", "))
+                quoted_name(&noted.names.join(", "))
             )
         }
         ComputeEvent::KeysExposed(exposed) => format!(
             "The certificates of {} will be replaced and revoked, since {} gets their keys.",
-            named(&exposed.subject.name),
+            quoted_name(&exposed.subject.name),
             if exposed.has_new_owner {
                 "another customer"
             } else {
@@ -307,24 +307,24 @@ pub(super) fn describe(event: &ComputeEvent, host_name: impl Fn(HostId) -> Strin
             }
         ),
         ComputeEvent::CertificateRevoked(revoked) => {
-            let names = named(&revoked.names.join(", "));
+            let names = quoted_name(&revoked.names.join(", "));
             match &revoked.problem {
                 None => format!("The CA has revoked a certificate for {names}."),
                 Some(problem) => format!(
                     "A certificate for {names} was not revoked: {}.",
-                    named(problem)
+                    quoted_name(problem)
                 ),
             }
         }
         ComputeEvent::RenewalRescheduled(new) => {
             format!(
                 "The CA wants the certificate for {} renewed at {}.",
-                named(&new.names.join(", ")),
+                quoted_name(&new.names.join(", ")),
                 new.renew_at
             )
         }
         ComputeEvent::TestCallSet(set) => {
-            let name = named(&set.subject.name);
+            let name = quoted_name(&set.subject.name);
             match &set.setting {
                 TestCallSetting::Template => {
                     format!("The test calls of {name} use its template's account.")
@@ -332,16 +332,16 @@ pub(super) fn describe(event: &ComputeEvent, host_name: impl Fn(HostId) -> Strin
                 TestCallSetting::Off => format!("The test calls of {name} are off."),
                 TestCallSetting::Account(account) => format!(
                     "The test calls of {name} go from the account {} to {}.",
-                    named(&account.name),
-                    named(&account.echo_number)
+                    quoted_name(&account.name),
+                    quoted_name(&account.echo_number)
                 ),
             }
         }
         ComputeEvent::TestCallMade(made) => format!(
             "The test call of {}{} has {}: {}.",
-            named(&made.subject.name),
+            quoted_name(&made.subject.name),
             made.occasion.describe(),
-            if made.call.works() {
+            if made.call.has_succeeded() {
                 "worked"
             } else {
                 "failed"
@@ -351,32 +351,32 @@ pub(super) fn describe(event: &ComputeEvent, host_name: impl Fn(HostId) -> Strin
         ComputeEvent::CallBaselineLearned(baseline_learned) => {
             format!(
                 "The host has learned which foreign calls are usual for {}.",
-                named(&baseline_learned.subject.name)
+                quoted_name(&baseline_learned.subject.name)
             )
         }
         ComputeEvent::DiallingLearned(learned) => {
             format!(
                 "The host has learned how {} writes telephone numbers.",
-                named(&learned.subject.name)
+                quoted_name(&learned.subject.name)
             )
         }
         ComputeEvent::TollCallsAllowed(allowed) => {
             format!(
                 "The stopped calls of {} are legitimate, and may go on.",
-                named(&allowed.subject.name)
+                quoted_name(&allowed.subject.name)
             )
         }
         ComputeEvent::HomeCountrySet(set) => format!(
             "The home country of {} is {}.",
             set.customer
                 .as_ref()
-                .map_or("the cluster".to_owned(), |name| named(name)),
+                .map_or("the cluster".to_owned(), |name| quoted_name(name)),
             set.country
                 .map_or("not set".to_owned(), |country| country.to_string())
         ),
         ComputeEvent::CustomerTollFraudSet(set) => format!(
             "At the customer {}, the rule account-fraud is set to {}, and {} countries may always be called.",
-            named(&set.customer),
+            quoted_name(&set.customer),
             set.mode.map_or("the cluster's mode", |mode| mode.name()),
             set.always_call.0.len()
         ),
@@ -420,7 +420,7 @@ pub(super) fn describe(event: &ComputeEvent, host_name: impl Fn(HostId) -> Strin
             format!(
                 "At {}, the hook {} names {limit}.",
                 host_name(found.host),
-                named(&found.hook)
+                quoted_name(&found.hook)
             )
         }
         ComputeEvent::AddressRouted(routed) => {
@@ -439,7 +439,7 @@ pub(super) fn describe(event: &ComputeEvent, host_name: impl Fn(HostId) -> Strin
             let customer = offered
                 .customer
                 .as_deref()
-                .map_or("all customers".to_owned(), named);
+                .map_or("all customers".to_owned(), quoted_name);
             let verb = if offered.is_offered {
                 "is"
             } else {
@@ -447,7 +447,7 @@ pub(super) fn describe(event: &ComputeEvent, host_name: impl Fn(HostId) -> Strin
             };
             format!(
                 "The network {} {verb} offered to {customer}.",
-                named(&offered.name)
+                quoted_name(&offered.name)
             )
         }
         ComputeEvent::UsageRecorded(recorded) => {
@@ -466,7 +466,7 @@ pub(super) fn describe(event: &ComputeEvent, host_name: impl Fn(HostId) -> Strin
             };
             format!(
                 "The provider set limits for {subject_phrase} of {}.",
-                named(&imposed.customer)
+                quoted_name(&imposed.customer)
             )
         }
         ComputeEvent::TaskCharged(charged) => {
@@ -478,17 +478,17 @@ pub(super) fn describe(event: &ComputeEvent, host_name: impl Fn(HostId) -> Strin
         ComputeEvent::PhonesCounted(counted) if counted.count.phones == 0 => {
             format!(
                 "{} had no phones that were awaited.",
-                named(&counted.subject.name)
+                quoted_name(&counted.subject.name)
             )
         }
         ComputeEvent::PhonesCounted(counted) => {
-            format!("At {}, {}.", named(&counted.subject.name), counted.count)
+            format!("At {}, {}.", quoted_name(&counted.subject.name), counted.count)
         }
-        ComputeEvent::OutageEnded(ended) => outage(ended),
+        ComputeEvent::OutageEnded(ended) => describe_outage(ended),
         ComputeEvent::RepositoryLocated(found) => format!(
             "At {}, the folder of the repository {} is on {}.",
             host_name(found.host),
-            named(&found.dataset),
+            quoted_name(&found.dataset),
             if found.is_remote {
                 "another machine"
             } else {
@@ -498,33 +498,33 @@ pub(super) fn describe(event: &ComputeEvent, host_name: impl Fn(HostId) -> Strin
         ComputeEvent::VolumeMeasured(measured) => {
             format!(
                 "The volume of {} has {}.",
-                named(&measured.subject.name),
+                quoted_name(&measured.subject.name),
                 format_bytes(measured.bytes)
             )
         }
         ComputeEvent::ServerRemembered(known) => {
             format!(
                 "The restored state had the server {}.",
-                named(&known.profile.name)
+                quoted_name(&known.profile.name)
             )
         }
         ComputeEvent::CallRecordsSet(set) => format!(
             "The days for which {} keeps calls are {} for summaries and {} for messages.",
             set.customer
                 .as_ref()
-                .map_or("the cluster".to_owned(), |name| named(name)),
+                .map_or("the cluster".to_owned(), |name| quoted_name(name)),
             set.retention.summary_days,
             set.retention.message_days
         ),
         ComputeEvent::CustomerDescribed(new) => {
             format!(
                 "The display name, the contact or the note of {} was changed.",
-                named(&new.customer)
+                quoted_name(&new.customer)
             )
         }
         ComputeEvent::BatchOrdered(order) => {
             let servers = counted(order.servers.len() as u64, "server");
-            did(
+            actor_sentence(
                 &order.by,
                 &format!("began a batch ({}) of {servers}", order.work.action.name()),
             )
@@ -532,7 +532,7 @@ pub(super) fn describe(event: &ComputeEvent, host_name: impl Fn(HostId) -> Strin
         ComputeEvent::UpdateDefined(defined) => {
             format!(
                 "The batch runs {} in each server.",
-                named(&defined.command.program)
+                quoted_name(&defined.command.program)
             )
         }
         ComputeEvent::BatchAdvanced(advanced) => {
@@ -542,12 +542,12 @@ pub(super) fn describe(event: &ComputeEvent, host_name: impl Fn(HostId) -> Strin
             )
         }
         ComputeEvent::AcmeSet(set) => {
-            format!("Certificates come from {}.", named(&set.settings.directory))
+            format!("Certificates come from {}.", quoted_name(&set.settings.directory))
         }
         ComputeEvent::CertificateNamesGiven(given) => {
             format!(
                 "{} may get certificates for {}.",
-                named(&given.customer),
+                quoted_name(&given.customer),
                 counted(given.names.len() as u64, "name")
             )
         }
@@ -557,18 +557,18 @@ pub(super) fn describe(event: &ComputeEvent, host_name: impl Fn(HostId) -> Strin
                 CertificateChange::Renew => "is to be renewed now",
                 CertificateChange::Remove => "is renewed no more",
             };
-            format!("The certificate for {} {what}.", named(&changed.name))
+            format!("The certificate for {} {what}.", quoted_name(&changed.name))
         }
         ComputeEvent::CertificateIssued(issued) => {
             format!(
                 "A certificate for {} was issued.",
-                named(&issued.names.join(", "))
+                quoted_name(&issued.names.join(", "))
             )
         }
         ComputeEvent::CertificateFailed(failed) => {
             format!(
                 "The order of a certificate for {} has failed.",
-                named(&failed.names.join(", "))
+                quoted_name(&failed.names.join(", "))
             )
         }
         ComputeEvent::CertificateInstalled(certificate_installed) => {
@@ -581,7 +581,7 @@ pub(super) fn describe(event: &ComputeEvent, host_name: impl Fn(HostId) -> Strin
             };
             format!(
                 "{} {what} its newest certificate.",
-                named(&certificate_installed.subject.name)
+                quoted_name(&certificate_installed.subject.name)
             )
         }
         ComputeEvent::BatchCancelled(_) => "The rest of a batch was cancelled.".to_owned(),
@@ -591,7 +591,7 @@ pub(super) fn describe(event: &ComputeEvent, host_name: impl Fn(HostId) -> Strin
             } else {
                 "calls"
             };
-            format!("The {what} of {} were read.", named(&read.system))
+            format!("The {what} of {} were read.", quoted_name(&read.system))
         }
         ComputeEvent::DefaultsSet(set) => {
             let interval = set.defaults.copy_every();
@@ -600,7 +600,7 @@ pub(super) fn describe(event: &ComputeEvent, host_name: impl Fn(HostId) -> Strin
                 .defaults
                 .backup
                 .dataset()
-                .map_or("off".to_owned(), |name| named(name));
+                .map_or("off".to_owned(), |name| quoted_name(name));
             format!(
                 "The defaults are: replication {interval}, failover {failover}, backups {backups}, restore \
                  tests {}.",
@@ -612,7 +612,7 @@ pub(super) fn describe(event: &ComputeEvent, host_name: impl Fn(HostId) -> Strin
         }
         ComputeEvent::DefaultsFollowed(set) => format!(
             "The job {} {}follows the defaults.",
-            named(&set.schedule),
+            quoted_name(&set.schedule),
             if set.is_following { "" } else { "no longer " }
         ),
         ComputeEvent::RoundClaimed(round) => {
@@ -650,7 +650,7 @@ pub(super) fn describe(event: &ComputeEvent, host_name: impl Fn(HostId) -> Strin
         ComputeEvent::BillingZoneSet(set) => {
             format!(
                 "The months of usage follow the time zone {}.",
-                named(&set.time_zone)
+                quoted_name(&set.time_zone)
             )
         }
         ComputeEvent::QuotasSet(set) => {
@@ -663,7 +663,7 @@ pub(super) fn describe(event: &ComputeEvent, host_name: impl Fn(HostId) -> Strin
             let quotas = Vec::from_iter(set.quotas.iter().map(describe_quota)).join(", ");
             format!(
                 "The customer {} has new quotas: {quotas}.",
-                named(&set.customer)
+                quoted_name(&set.customer)
             )
         }
         ComputeEvent::CapacityMeasured(measured) => {
@@ -686,28 +686,28 @@ pub(super) fn describe(event: &ComputeEvent, host_name: impl Fn(HostId) -> Strin
                 "has room again"
             };
             let [free, total] = [judged.free_bytes, judged.total_bytes].map(format_bytes);
-            let pool = named(&judged.place.pool);
+            let pool = quoted_name(&judged.place.pool);
             let host_name = host_name(judged.place.host);
             format!("The pool {pool} of {host_name} {state}: {free} of {total} are free.")
         }
         ComputeEvent::SnapshotRemoved(removed) => {
             format!(
                 "The snapshot {} of {} was removed.",
-                named(&removed.label),
-                named(&removed.subject.name)
+                quoted_name(&removed.label),
+                quoted_name(&removed.subject.name)
             )
         }
         ComputeEvent::SipAnswered(answered) => {
             format!(
                 "The server {} answers SIP on port {}.",
-                named(&answered.subject.name),
+                quoted_name(&answered.subject.name),
                 answered.port
             )
         }
         ComputeEvent::FailoverSet(set) => {
             format!(
                 "The failover of the job {} is {}.",
-                named(&set.schedule),
+                quoted_name(&set.schedule),
                 set.policy.mode.name()
             )
         }
@@ -750,22 +750,22 @@ pub(super) fn describe(event: &ComputeEvent, host_name: impl Fn(HostId) -> Strin
         ComputeEvent::RepositoryDefined(defined) => {
             format!(
                 "The backups of the dataset {} are in {}.",
-                named(&defined.dataset),
-                named(&defined.repository.location)
+                quoted_name(&defined.dataset),
+                quoted_name(&defined.repository.location)
             )
         }
         ComputeEvent::RepositoryRemovalSet(set) => {
             format!(
                 "The cluster removes {} backups from {}.",
                 if set.never_deletes { "no" } else { "expired" },
-                named(&set.dataset)
+                quoted_name(&set.dataset)
             )
         }
         ComputeEvent::RepositoryCheckBegun(begun) => {
             format!(
                 "A check reads the share {} of the repository of {}.",
                 begun.share,
-                named(&begun.dataset)
+                quoted_name(&begun.dataset)
             )
         }
         ComputeEvent::RepositoryExamined(found) => {
@@ -779,12 +779,12 @@ pub(super) fn describe(event: &ComputeEvent, host_name: impl Fn(HostId) -> Strin
                 }
                 None => "keeps all its backups",
             };
-            format!("The repository of {} {finding}.", named(&found.dataset))
+            format!("The repository of {} {finding}.", quoted_name(&found.dataset))
         }
         ComputeEvent::StateBackedUp(done) => {
             format!(
                 "The cluster's state is backed up in {}.",
-                named(&done.dataset)
+                quoted_name(&done.dataset)
             )
         }
         ComputeEvent::RecordCarried(_) => {
@@ -804,22 +804,22 @@ pub(super) fn describe(event: &ComputeEvent, host_name: impl Fn(HostId) -> Strin
         }
         ComputeEvent::SiteDefined(defined) => describe_site(&defined.site),
         ComputeEvent::SiteRemoved(removed) => {
-            format!("The site {} was removed.", named(&removed.site))
+            format!("The site {} was removed.", quoted_name(&removed.site))
         }
         ComputeEvent::SiteJudged(judged) => match &judged.problem {
             Some(problem) => {
                 format!(
                     "The site {} does not answer: {}.",
-                    named(&judged.site),
-                    named(&problem.detail)
+                    quoted_name(&judged.site),
+                    quoted_name(&problem.detail)
                 )
             }
-            None => format!("The site {} answers again.", named(&judged.site)),
+            None => format!("The site {} answers again.", quoted_name(&judged.site)),
         },
         ComputeEvent::SitePointExpected(expected) => {
             format!(
                 "{} sends a recovery point to {}.",
-                named(&expected.site),
+                quoted_name(&expected.site),
                 host_name(expected.place.host)
             )
         }
@@ -833,29 +833,29 @@ pub(super) fn describe(event: &ComputeEvent, host_name: impl Fn(HostId) -> Strin
         ComputeEvent::SourceServerSet(set) => {
             let server = set.settings.as_ref().map_or_else(
                 || format!("The server {:.8}", set.server.to_string()),
-                |source| named(&source.name),
+                |source| quoted_name(&source.name),
             );
-            format!("{server} is {} at {}.", set.state.name(), named(&set.site))
+            format!("{server} is {} at {}.", set.state.name(), quoted_name(&set.site))
         }
         ComputeEvent::PowerAtSiteSet(set) => {
             let verb = if set.is_on { "started" } else { "stopped" };
             format!(
                 "{} was {verb} at {}.",
-                named(&set.subject.name),
-                named(&set.site)
+                quoted_name(&set.subject.name),
+                quoted_name(&set.site)
             )
         }
         ComputeEvent::ServerImported(imported) => {
             format!(
                 "{} is made from an archive of the server {:.8}.",
-                named(&imported.subject.name),
+                quoted_name(&imported.subject.name),
                 imported.original.to_string()
             )
         }
         ComputeEvent::SiteAllowlistSet(set) => {
             format!(
                 "The allowlist of {} has {}.",
-                named(&set.site),
+                quoted_name(&set.site),
                 counted(set.networks.len() as u64, "network")
             )
         }
@@ -868,7 +868,7 @@ pub(super) fn describe(event: &ComputeEvent, host_name: impl Fn(HostId) -> Strin
             format!(
                 "{} {what}, in the pairing with {}.",
                 server_phrase(&set.subject),
-                named(&set.site)
+                quoted_name(&set.site)
             )
         }
         ComputeEvent::OverbookingSet(set) => {
@@ -881,7 +881,7 @@ pub(super) fn describe(event: &ComputeEvent, host_name: impl Fn(HostId) -> Strin
             let kinds = counted(filtered.packets.len() as u64, "kind");
             format!(
                 "The filter of {} has met {kinds} of packets that are not allowed.",
-                named(&filtered.subject.name)
+                quoted_name(&filtered.subject.name)
             )
         }
         ComputeEvent::ImageDefined(defined) => {
@@ -891,18 +891,18 @@ pub(super) fn describe(event: &ComputeEvent, host_name: impl Fn(HostId) -> Strin
             };
             format!(
                 "The image {} is offered to {offered}.",
-                named(&defined.image.name)
+                quoted_name(&defined.image.name)
             )
         }
         ComputeEvent::ImageUnpacked(unpacked) => {
             format!(
                 "An image is unpacked in the pool {} of {}.",
-                named(&unpacked.place.pool),
+                quoted_name(&unpacked.place.pool),
                 host_name(unpacked.place.host)
             )
         }
         ComputeEvent::ImageRemoved(removed) => {
-            format!("The image {} was removed.", named(&removed.name))
+            format!("The image {} was removed.", quoted_name(&removed.name))
         }
         ComputeEvent::GuestSetupSealed(sealed) => {
             format!(
@@ -924,20 +924,20 @@ pub(super) fn describe(event: &ComputeEvent, host_name: impl Fn(HostId) -> Strin
             format!(
                 "{} {verb} of the network {}.",
                 host_name(observed.host),
-                named(&observed.network)
+                quoted_name(&observed.network)
             )
         }
         ComputeEvent::NetworkClassified(found) => {
             let hosts = if found.is_own { "make" } else { "wait for" };
             format!(
                 "Hosts {hosts} the bridge of the network {}.",
-                named(&found.network)
+                quoted_name(&found.network)
             )
         }
         ComputeEvent::ServerAdded(added) => {
             format!(
                 "The virtual server {} was added on {}.",
-                named(&added.profile.name),
+                quoted_name(&added.profile.name),
                 host_name(added.place.host)
             )
         }
@@ -963,7 +963,7 @@ pub(super) fn describe(event: &ComputeEvent, host_name: impl Fn(HostId) -> Strin
             let mac_note = moved.mac_held_by.as_ref().map(|holder| {
                 format!(
                     ", with a new MAC address: {} has the old one",
-                    named(holder)
+                    quoted_name(holder)
                 )
             });
             format!(
@@ -981,7 +981,7 @@ pub(super) fn describe(event: &ComputeEvent, host_name: impl Fn(HostId) -> Strin
             Some(cause) => format!(
                 "{} turns back: {}.",
                 task_phrase(planned.task),
-                named(&cause.detail)
+                quoted_name(&cause.detail)
             ),
             None => {
                 format!(
@@ -1003,7 +1003,7 @@ pub(super) fn describe(event: &ComputeEvent, host_name: impl Fn(HostId) -> Strin
                 "{} tries the step {} again: {}.",
                 task_phrase(failed.task),
                 failed.step.name(),
-                named(&failed.problem.detail)
+                quoted_name(&failed.problem.detail)
             )
         }
         ComputeEvent::TaskHandedOver(handed) => {
@@ -1019,10 +1019,10 @@ pub(super) fn describe(event: &ComputeEvent, host_name: impl Fn(HostId) -> Strin
                 format!(
                     "{} failed and is undone: {}.",
                     task_phrase(*task),
-                    named(&problem.detail)
+                    quoted_name(&problem.detail)
                 )
             }
-            TaskOutcome::Cancelled(by) => did(
+            TaskOutcome::Cancelled(by) => actor_sentence(
                 by,
                 &format!("cancelled the {}", task_phrase(*task).to_lowercase()),
             ),
@@ -1040,7 +1040,7 @@ pub(super) fn describe(event: &ComputeEvent, host_name: impl Fn(HostId) -> Strin
             )
         }
         ComputeEvent::RecoveryPointKept(kept) => {
-            let name = named(&kept.point.profile.name);
+            let name = quoted_name(&kept.point.profile.name);
             let purpose = purpose_text(&kept.point.purpose);
             format!(
                 "A snapshot of {name} is kept on {} as {purpose}.",
@@ -1048,7 +1048,7 @@ pub(super) fn describe(event: &ComputeEvent, host_name: impl Fn(HostId) -> Strin
             )
         }
         ComputeEvent::RecoveryPointLost(lost) => {
-            let name = named(&lost.subject.name);
+            let name = quoted_name(&lost.subject.name);
             let purpose = purpose_text(&lost.purpose);
             format!(
                 "A snapshot of {name} that was kept as {purpose} is gone from {}.",
@@ -1063,11 +1063,11 @@ pub(super) fn describe(event: &ComputeEvent, host_name: impl Fn(HostId) -> Strin
             )
         }
         ComputeEvent::RecoveryPointTested(checked) => {
-            match (&checked.problem, named(&checked.subject.name)) {
+            match (&checked.problem, quoted_name(&checked.subject.name)) {
                 (Some(problem), name) => {
                     format!(
                         "A restore test of {name} failed: {}.",
-                        named(&problem.detail)
+                        quoted_name(&problem.detail)
                     )
                 }
                 (None, name) => format!("A restore test of {name} passed."),
@@ -1076,15 +1076,15 @@ pub(super) fn describe(event: &ComputeEvent, host_name: impl Fn(HostId) -> Strin
         ComputeEvent::DatasetDefined(defined) => {
             format!(
                 "The dataset {} is on {}.",
-                named(&defined.dataset.name),
+                quoted_name(&defined.dataset.name),
                 host_name(defined.dataset.place.host)
             )
         }
         ComputeEvent::DatasetRemoved(removed) => {
-            format!("The dataset {} was removed.", named(&removed.name))
+            format!("The dataset {} was removed.", quoted_name(&removed.name))
         }
         ComputeEvent::ScheduleDefined(defined) => {
-            match (named(&defined.schedule.name), defined.schedule.is_enabled) {
+            match (quoted_name(&defined.schedule.name), defined.schedule.is_enabled) {
                 (name, true) => format!(
                     "The job {name} runs every {}.",
                     counted(defined.schedule.cycle_minutes.into(), "minute")
@@ -1093,9 +1093,9 @@ pub(super) fn describe(event: &ComputeEvent, host_name: impl Fn(HostId) -> Strin
             }
         }
         ComputeEvent::ScheduleRemoved(removed) => {
-            format!("The job {} was removed.", named(&removed.schedule))
+            format!("The job {} was removed.", quoted_name(&removed.schedule))
         }
-        ComputeEvent::SlotsReset(reset) => match (reset.first, named(&reset.schedule)) {
+        ComputeEvent::SlotsReset(reset) => match (reset.first, quoted_name(&reset.schedule)) {
             (Some(first), name) => format!("The job {name} runs first at {first}."),
             (None, name) => format!("The job {name} runs at its slots after {}.", reset.after),
         },
@@ -1108,7 +1108,7 @@ pub(super) fn describe(event: &ComputeEvent, host_name: impl Fn(HostId) -> Strin
             };
             format!(
                 "The link of the job {} is {verdict}: {:.1} Mbps.",
-                named(&judged.schedule),
+                quoted_name(&judged.schedule),
                 link_mbps(&judged.rate)
             )
         }
@@ -1124,11 +1124,11 @@ fn describe_site(site: &Site) -> String {
         }
         (SiteRole::Source(_), None) => "may no longer replicate here",
     };
-    format!("The cluster {} {what}.", named(&site.name))
+    format!("The cluster {} {what}.", quoted_name(&site.name))
 }
 
 fn server_phrase(subject: &Subject) -> String {
-    format!("The virtual server {}", named(&subject.name))
+    format!("The virtual server {}", quoted_name(&subject.name))
 }
 
 fn task_phrase(task: TaskId) -> String {
@@ -1144,7 +1144,7 @@ fn describe_change(ServerChanged { after, before, .. }: &ServerChanged) -> Strin
         .zip(&before.nics)
         .find(|(new_nic, old_nic)| new_nic.mac != old_nic.mac);
     let what = match (new, old, mac) {
-        _ if after.name != before.name => format!("is now called {}", named(&after.name)),
+        _ if after.name != before.name => format!("is now called {}", quoted_name(&after.name)),
         (Some(new), Some(old), _) => format!("gets the address {new} in place of {old}"),
         (Some(new), None, _) => format!("gets the address {new}"),
         (None, Some(old), _) => format!("gives up the address {old}"),
@@ -1154,26 +1154,26 @@ fn describe_change(ServerChanged { after, before, .. }: &ServerChanged) -> Strin
         }
         (None, None, None) => "was changed".to_owned(),
     };
-    format!("The virtual server {} {what}.", named(&before.name))
+    format!("The virtual server {} {what}.", quoted_name(&before.name))
 }
 
 fn describe_access(ServerEntered { subject, access }: &ServerEntered) -> String {
-    let name = named(&subject.name);
+    let name = quoted_name(&subject.name);
     match access {
         GuestAccess::Command { program, user } => {
             format!(
                 "The program {} was run in {name} as {}.",
-                named(program),
-                named(user)
+                quoted_name(program),
+                quoted_name(user)
             )
         }
-        GuestAccess::Shell { user } => format!("A shell was opened in {name} as {}.", named(user)),
+        GuestAccess::Shell { user } => format!("A shell was opened in {name} as {}.", quoted_name(user)),
         GuestAccess::Console => format!("The serial console of {name} was opened."),
         GuestAccess::Screen => format!("The screen of {name} was opened."),
         GuestAccess::Password => format!("A new password for root was sent to {name}."),
         GuestAccess::Output => format!("The output of {name} was read."),
         GuestAccess::Download { path, point: None } => {
-            format!("{} was copied out of {name}.", named(path))
+            format!("{} was copied out of {name}.", quoted_name(path))
         }
         GuestAccess::Download {
             path,
@@ -1181,12 +1181,12 @@ fn describe_access(ServerEntered { subject, access }: &ServerEntered) -> String 
         } => {
             format!(
                 "{} was copied out of the snapshot {:.8} of {name}.",
-                named(path),
+                quoted_name(path),
                 point.to_string()
             )
         }
         GuestAccess::Upload { path } => {
-            format!("A file or folder was copied to {} in {name}.", named(path))
+            format!("A file or folder was copied to {} in {name}.", quoted_name(path))
         }
         GuestAccess::Export(None) => format!("{name} was exported."),
         GuestAccess::Export(Some(point)) => {
@@ -1211,7 +1211,7 @@ fn describe_condition(condition: &Condition) -> String {
             format!("stopped gracefully in {took_millis} ms")
         }
         Condition::Stopped(Some(stop)) => format!("was killed after {} s", stop.grace_seconds),
-        Condition::Failed(problem) => format!("failed: {}", named(&problem.detail)),
+        Condition::Failed(problem) => format!("failed: {}", quoted_name(&problem.detail)),
     }
 }
 
@@ -1225,7 +1225,7 @@ fn describe_task_start(
     }: &TaskStarted,
     host_name: impl Fn(HostId) -> String,
 ) -> String {
-    let name = named(subject.as_ref().map_or(&at.pool, |subject| &subject.name));
+    let name = quoted_name(subject.as_ref().map_or(&at.pool, |subject| &subject.name));
     let what = match work {
         TaskKind::MakePool { .. } => format!("make the pool {name} on {}", host_name(at.host)),
         TaskKind::ChangePool(PoolChange::Grow(bytes)) => {
@@ -1244,9 +1244,9 @@ fn describe_task_start(
         TaskKind::ChangePool(PoolChange::Replace { old, new }) => {
             format!(
                 "replace the disk {} of the pool {name} on {} with {}",
-                named(old),
+                quoted_name(old),
                 host_name(at.host),
-                named(new)
+                quoted_name(new)
             )
         }
         TaskKind::Create { .. } => format!("create {name}"),
@@ -1257,15 +1257,15 @@ fn describe_task_start(
             purpose: SnapshotPurpose::SentToSite(site),
             ..
         } => {
-            format!("replicate {name} to {}", named(site))
+            format!("replicate {name} to {}", quoted_name(site))
         }
         TaskKind::Import => format!("import {name}"),
         TaskKind::AdoptPool(path) => format!(
             "adopt {} as the pool {name} on {}",
-            named(path),
+            quoted_name(path),
             host_name(at.host)
         ),
-        TaskKind::Tidy(dataset) => format!("tidy the repository of {}", named(dataset)),
+        TaskKind::Tidy(dataset) => format!("tidy the repository of {}", quoted_name(dataset)),
         TaskKind::Copy { to, .. } => format!("copy {name} to {}", host_name(to.host)),
         TaskKind::Move { to } => format!("move {name} to {}", host_name(to.host)),
         TaskKind::Takeover {
@@ -1277,14 +1277,14 @@ fn describe_task_start(
             format!("take {name} over at {} by force", host_name(to.host))
         }
         TaskKind::RestoreTest { .. } => format!("run a restore test of {name}"),
-        TaskKind::AddImage { name, .. } => format!("add the image {}", named(name)),
-        TaskKind::Snapshot { label } => format!("take the snapshot {} of {name}", named(label)),
+        TaskKind::AddImage { name, .. } => format!("add the image {}", quoted_name(name)),
+        TaskKind::Snapshot { label } => format!("take the snapshot {} of {name}", quoted_name(label)),
         TaskKind::Rollback { point, .. } => format!("roll {name} back to {:.8}", point.to_string()),
         TaskKind::Restart => format!("restart {name}"),
         TaskKind::Update { .. } => format!("update {name}"),
         TaskKind::Stop { .. } => format!("stop {name}"),
     };
-    did(
+    actor_sentence(
         by,
         &format!("started {} to {what}", task_phrase(*task).to_lowercase()),
     )
@@ -1301,12 +1301,12 @@ fn describe_run(
     match skip {
         Some(skip) => format!(
             "The job {} skips a run: {}.",
-            named(schedule),
+            quoted_name(schedule),
             skip.name().replace('_', " ")
         ),
         None => format!(
             "The job {} runs for {}.",
-            named(schedule),
+            quoted_name(schedule),
             counted(servers.len() as u64, "virtual server")
         ),
     }
@@ -1317,27 +1317,27 @@ fn describe_fault(host: &str, FaultObserved { fault, seconds, .. }: &FaultObserv
         (HostFault::Stalled, Some(_)) => format!("{host} has stalled."),
         (HostFault::Stalled, None) => format!("{host} works again."),
         (HostFault::Uplink(name), Some(_)) => {
-            format!("{host} has lost its uplink to the network {}.", named(name))
+            format!("{host} has lost its uplink to the network {}.", quoted_name(name))
         }
         (HostFault::Uplink(name), None) => {
             format!(
                 "{host} has its uplink to the network {} again.",
-                named(name)
+                quoted_name(name)
             )
         }
         (HostFault::Pool(name), Some(_)) => {
-            format!("{host} cannot write to its pool {}.", named(name))
+            format!("{host} cannot write to its pool {}.", quoted_name(name))
         }
         (HostFault::Pool(name), None) => {
-            format!("{host} can write to its pool {} again.", named(name))
+            format!("{host} can write to its pool {} again.", quoted_name(name))
         }
         (HostFault::Route(name), Some(_)) => {
             format!(
                 "{host} lacks the hook or the BGP session for {}.",
-                named(name)
+                quoted_name(name)
             )
         }
-        (HostFault::Route(name), None) => format!("{host} can route the network {}.", named(name)),
+        (HostFault::Route(name), None) => format!("{host} can route the network {}.", quoted_name(name)),
         (HostFault::Tunnel(peer), Some(_)) => format!("{host} has no tunnel to host {peer}."),
         (HostFault::Tunnel(peer), None) => format!("{host} has its tunnel to host {peer} again."),
         (HostFault::Port(_, port), Some(_)) => {

@@ -8,7 +8,7 @@ use log_format::envelope::Envelope;
 use log_format::event::{Event, Kind};
 use log_format::ids::{CommandId, HostId, ServerId, TaskId};
 
-use crate::decide::{plain_email, short_name};
+use crate::decide::{normalise_email, short_name};
 use crate::subjects::WantedSubject;
 
 impl WantedSubject {
@@ -27,7 +27,7 @@ impl WantedSubject {
             ),
             Some(("customer", name)) => Some(Self::Customer(short_name(name))),
             Some(("host", id)) => id.parse().ok().map(HostId::new).map(Self::Host),
-            Some(("user", email)) => Some(Self::UserNamed(plain_email(email))),
+            Some(("user", email)) => Some(Self::UserNamed(normalise_email(email))),
             Some(("task", id)) => TaskId::parse(id).map(Self::Task),
             Some(("address", text)) => parse_network(text).map(Self::Address),
             Some(_) | None => parse_network(text).map(Self::Address),
@@ -71,7 +71,7 @@ const BOOKKEEPING: [Kind; 12] = [
 
 impl EntryFilter {
     /// Whether an entry meets all conditions. One event must match kind, source and subject.
-    pub fn fits(&self, envelope: &Envelope) -> bool {
+    pub fn matches(&self, envelope: &Envelope) -> bool {
         let Self {
             kinds,
             source,
@@ -86,22 +86,22 @@ impl EntryFilter {
         command.is_none_or(|command| command == envelope.command)
             && host.is_none_or(|host| {
                 host == envelope.origin.host
-                    || events().any(|event| WantedSubject::Host(host).is_in(event))
+                    || events().any(|event| WantedSubject::Host(host).is_subject_of(event))
             })
-            && (has_no_event_condition || events().any(|event| self.fits_event(event)))
+            && (has_no_event_condition || events().any(|event| self.matches_event(event)))
     }
 
     /// Whether an event matches kind, source and subject.
-    pub fn fits_event(&self, event: &Event) -> bool {
-        self.fits_kind(event.kind())
+    pub fn matches_event(&self, event: &Event) -> bool {
+        self.matches_kind(event.kind())
             && self
                 .source
-                .is_none_or(|source| WantedSubject::Address(source).is_in(event))
-            && self.of.as_ref().is_none_or(|of| of.is_in(event))
+                .is_none_or(|source| WantedSubject::Address(source).is_subject_of(event))
+            && self.of.as_ref().is_none_or(|of| of.is_subject_of(event))
     }
 
     /// Whether an event of this kind can match.
-    pub fn fits_kind(&self, kind: Kind) -> bool {
+    pub fn matches_kind(&self, kind: Kind) -> bool {
         (self.kinds.is_empty() || self.kinds.contains(&kind))
             && !(self.is_without_routine && (kind.is_routine() || BOOKKEEPING.contains(&kind)))
     }
@@ -221,7 +221,7 @@ mod tests {
                 false,
             ),
         ] {
-            assert_eq!(filter.fits(&entry), fits, "{filter:?}");
+            assert_eq!(filter.matches(&entry), fits, "{filter:?}");
         }
     }
 

@@ -19,7 +19,7 @@ use log_format::time::Timestamp;
 
 use super::HostsView;
 use super::protection::sentence::{
-    describe_attack, note_in_parentheses, quoted, times, who, why_guessing_is_not_blocked,
+    describe_attack, note_in_parentheses, quoted, times_phrase, actor_phrase, why_guessing_is_not_blocked,
 };
 use crate::address::format_network;
 use crate::incidents::is_unblocked_guessing;
@@ -29,26 +29,26 @@ impl HostsView {
     /// Describes an event for readers who are new to the product.
     pub fn describe(&self, event: &Event) -> String {
         match event {
-            Event::Attack(event) => attack(event),
-            Event::Denylist(event) => denylist(event),
-            Event::Settings(event) => settings(event),
-            Event::Host(event) => self.host(event),
-            Event::Membership(event) => self.membership(event),
-            Event::Chapter(event) => self.chapter(event),
-            Event::Access(event) => self.access(event),
+            Event::Attack(event) => describe_attack_event(event),
+            Event::Denylist(event) => describe_denylist(event),
+            Event::Settings(event) => describe_settings(event),
+            Event::Host(event) => self.describe_host_event(event),
+            Event::Membership(event) => self.describe_membership(event),
+            Event::Chapter(event) => self.describe_chapter(event),
+            Event::Access(event) => self.describe_access(event),
             Event::Account(event) => super::account_text::describe(event),
             Event::Mail(event) => {
-                super::mail_text::describe(event, |attempt| self.name(attempt.host))
+                super::mail_text::describe(event, |attempt| self.host_phrase(attempt.host))
             }
-            Event::Feed(event) => feed(event),
+            Event::Feed(event) => describe_feed(event),
             Event::License(event) => super::license_text::describe(event),
-            Event::Compute(event) => super::compute_text::describe(event, |host| self.name(host)),
+            Event::Compute(event) => super::compute_text::describe(event, |host| self.host_phrase(host)),
             Event::Erased(_) => "This was attack data; it has expired and is erased.".to_owned(),
         }
     }
 
     /// A host's name in a sentence, such as `host "pbx-a"`, or its number if it has no name.
-    fn name(&self, host: HostId) -> String {
+    fn host_phrase(&self, host: HostId) -> String {
         let name = self
             .get(host)
             .map(|row| &row.name)
@@ -59,13 +59,13 @@ impl HostsView {
         )
     }
 
-    fn access(&self, event: &AccessEvent) -> String {
+    fn describe_access(&self, event: &AccessEvent) -> String {
         match event {
             AccessEvent::SignedIn(SignedIn {
                 host, address, by, ..
-            }) => did(
+            }) => actor_sentence(
                 by,
-                &format!("signed in at {} from {address}", self.name(*host)),
+                &format!("signed in at {} from {address}", self.host_phrase(*host)),
             ),
             AccessEvent::SignInsFailed(SignInsFailed {
                 host,
@@ -73,11 +73,11 @@ impl HostsView {
                 addresses,
                 ..
             }) => {
-                let from = join(addresses.iter().map(ToString::to_string));
+                let from = join_with_commas(addresses.iter().map(ToString::to_string));
                 format!(
                     "{} failed at {}, from {from}.",
                     counted(*count, "sign-in"),
-                    self.name(*host)
+                    self.host_phrase(*host)
                 )
             }
             AccessEvent::SessionsEnded(SessionsEnded {
@@ -87,8 +87,8 @@ impl HostsView {
             }) => {
                 let sessions = counted(sessions.len() as u64, "session");
                 match cause {
-                    SessionEnd::SignedOut => did(by, "signed out"),
-                    SessionEnd::Revoked => did(by, &format!("ended {sessions}")),
+                    SessionEnd::SignedOut => actor_sentence(by, "signed out"),
+                    SessionEnd::Revoked => actor_sentence(by, &format!("ended {sessions}")),
                     SessionEnd::Expired => format!("{sessions} expired."),
                 }
             }
@@ -106,7 +106,7 @@ impl HostsView {
         }
     }
 
-    fn host(&self, event: &HostEvent) -> String {
+    fn describe_host_event(&self, event: &HostEvent) -> String {
         match event {
             HostEvent::Enrolled(HostEnrolled {
                 host,
@@ -128,34 +128,34 @@ impl HostsView {
                 )
             }
             HostEvent::Active(HostActive { host }) => {
-                capitalize(&format!("{} answers again.", self.name(*host)))
+                capitalize(&format!("{} answers again.", self.host_phrase(*host)))
             }
             HostEvent::Inactive(HostInactive { host, last_heard }) => capitalize(&format!(
                 "{} does not answer; its last message came at {}.",
-                self.name(*host),
+                self.host_phrase(*host),
                 moment(*last_heard)
             )),
-            HostEvent::Removed(HostRemoved { host, by }) => did(
+            HostEvent::Removed(HostRemoved { host, by }) => actor_sentence(
                 by,
-                &format!("removed {} from the cluster", self.name(*host)),
+                &format!("removed {} from the cluster", self.host_phrase(*host)),
             ),
             HostEvent::Renumbered(renumbered) => {
                 let addresses =
                     Vec::from_iter(renumbered.addresses.iter().map(ToString::to_string)).join(", ");
                 capitalize(&format!(
                     "{} has these addresses now: {addresses}.",
-                    self.name(renumbered.host)
+                    self.host_phrase(renumbered.host)
                 ))
             }
             HostEvent::VersionsReported(reported) => capitalize(&format!(
                 "{} runs Palisade {} on Linux {}.",
-                self.name(reported.host),
+                self.host_phrase(reported.host),
                 reported.version.visible(),
                 reported.kernel.visible()
             )),
             HostEvent::KeyAnnounced(HostKeyAnnounced { host, key: _ }) => capitalize(&format!(
                 "{} announced the key with which it signs the log's seals.",
-                self.name(*host)
+                self.host_phrase(*host)
             )),
             HostEvent::Switched(HostSwitched {
                 host,
@@ -167,11 +167,11 @@ impl HostsView {
                     EnforcementMode::Watch => "stop blocking",
                     EnforcementMode::Block => "block again",
                 };
-                did(
+                actor_sentence(
                     by,
                     &format!(
                         "made {} {what}{}",
-                        self.name(*host),
+                        self.host_phrase(*host),
                         note_in_parentheses(note)
                     ),
                 )
@@ -182,15 +182,15 @@ impl HostsView {
                 by,
                 note,
             }) => {
-                let name = self.name(*host);
+                let name = self.host_phrase(*host);
                 let note = note_in_parentheses(note);
                 let what = match mode {
                     EnforcementMode::Watch => format!("excluded {name} from protection{note}"),
                     EnforcementMode::Block => format!("included {name} in protection again{note}"),
                 };
-                did(by, &what)
+                actor_sentence(by, &what)
             }
-            HostEvent::ProtectionTested(tested) => self.tested(tested),
+            HostEvent::ProtectionTested(tested) => self.describe_protection_test(tested),
             HostEvent::SpoolDropped(SpoolDropped {
                 host,
                 from: _,
@@ -204,13 +204,13 @@ impl HostsView {
                 };
                 capitalize(&format!(
                     "{} lost {what} that no leader had accepted.",
-                    self.name(*host)
+                    self.host_phrase(*host)
                 ))
             }
         }
     }
 
-    fn tested(&self, tested: &ProtectionTested) -> String {
+    fn describe_protection_test(&self, tested: &ProtectionTested) -> String {
         let ProtectionTested {
             host,
             tester,
@@ -226,15 +226,15 @@ impl HostsView {
             }
             TestOutcome::SilentAfterwards => "it was still silent after the block ended",
         };
-        let host = self.name(*host);
-        let tester = self.name(*tester);
+        let host = self.host_phrase(*host);
+        let tester = self.host_phrase(*tester);
         capitalize(&format!(
             "{tester} tested whether {host} protects {system}: {what}{}.",
             note_in_parentheses(detail)
         ))
     }
 
-    fn membership(&self, event: &MembershipEvent) -> String {
+    fn describe_membership(&self, event: &MembershipEvent) -> String {
         match event {
             MembershipEvent::JoinTokenIssued(JoinTokenIssued {
                 token,
@@ -244,7 +244,7 @@ impl HostsView {
                 by,
             }) => {
                 let until = moment(*expires);
-                did(
+                actor_sentence(
                     by,
                     &format!(
                         "issued join token {token}, which admits one {} host until {until}",
@@ -253,12 +253,12 @@ impl HostsView {
                 )
             }
             MembershipEvent::JoinTokenRevoked(JoinTokenRevoked { token, by }) => {
-                did(by, &format!("revoked join token {token}"))
+                actor_sentence(by, &format!("revoked join token {token}"))
             }
             MembershipEvent::AuthorityAdded(AuthorityAdded { certificate: _, by }) => {
-                did(by, "added an authority whose certificates hosts trust")
+                actor_sentence(by, "added an authority whose certificates hosts trust")
             }
-            MembershipEvent::AuthorityRetired(AuthorityRetired { key_hash: _, by }) => did(
+            MembershipEvent::AuthorityRetired(AuthorityRetired { key_hash: _, by }) => actor_sentence(
                 by,
                 "retired an authority: its certificates are no longer trusted",
             ),
@@ -280,11 +280,11 @@ impl HostsView {
                 members: _,
                 last,
                 by,
-            }) => did(
+            }) => actor_sentence(
                 by,
                 &format!(
                     "made {} continue alone as a new cluster after entry {last}",
-                    self.name(*host)
+                    self.host_phrase(*host)
                 ),
             ),
             MembershipEvent::TailLossAccepted(TailLossAccepted {
@@ -294,18 +294,18 @@ impl HostsView {
                 by,
             }) => {
                 let what = counted(*bytes, "damaged byte");
-                did(
+                actor_sentence(
                     by,
                     &format!(
                         "had {what} removed from the log of {} after entry {last}",
-                        self.name(*host)
+                        self.host_phrase(*host)
                     ),
                 )
             }
         }
     }
 
-    fn chapter(&self, event: &ChapterEvent) -> String {
+    fn describe_chapter(&self, event: &ChapterEvent) -> String {
         match event {
             ChapterEvent::Cut(ChapterCut { chapter, last }) => {
                 format!("Chapter {chapter} of the log ends with entry {last}.")
@@ -321,14 +321,14 @@ impl HostsView {
                 signature: _,
             }) => capitalize(&format!(
                 "{} signed the seal of chapter {chapter}.",
-                self.name(*host)
+                self.host_phrase(*host)
             )),
             ChapterEvent::StateSaved(saved) => capitalize(&format!(
                 "{} saved the state at the end of chapter {}.",
-                self.name(saved.host),
+                self.host_phrase(saved.host),
                 saved.chapter
             )),
-            ChapterEvent::Erased(RetentionCut { chapter, last, by }) => did(
+            ChapterEvent::Erased(RetentionCut { chapter, last, by }) => actor_sentence(
                 by,
                 &format!("erased the attack data up to chapter {chapter}, entry {last}"),
             ),
@@ -345,7 +345,7 @@ impl HostsView {
     }
 }
 
-fn attack(event: &AttackEvent) -> String {
+fn describe_attack_event(event: &AttackEvent) -> String {
     match event {
         AttackEvent::Observed(AttackObserved {
             source,
@@ -410,7 +410,7 @@ fn attack(event: &AttackEvent) -> String {
                 ),
             }
         }
-        AttackEvent::Noted(noted) => note(noted),
+        AttackEvent::Noted(noted) => describe_note(noted),
         AttackEvent::PhonesSpared(spared) => format!(
             "A block of {} at {} lets {} through.",
             crate::address::format_network(&crate::block_table::network_of(
@@ -430,7 +430,7 @@ fn attack(event: &AttackEvent) -> String {
     }
 }
 
-fn note(
+fn describe_note(
     NoteObserved {
         kind,
         source,
@@ -479,7 +479,7 @@ fn note(
             format!("{source} only checks at a steady pace whether {victim} answers: monitoring.")
         }
         NoteKind::TargetUnderAttack => {
-            let what = rule.map_or("sources attack it", target_attack);
+            let what = rule.map_or("sources attack it", target_attack_phrase);
             format!(
                 "{victim} is under attack: {count} {what}. No source is blocked for that alone."
             )
@@ -491,14 +491,14 @@ fn note(
         NoteKind::CertificateRefused => {
             format!(
                 "{source} refuses the TLS certificate of {victim}, {}.",
-                times(*count)
+                times_phrase(*count)
             )
         }
     }
 }
 
 /// Describes an attack on one target. The text follows the number of sources or packets.
-const fn target_attack(rule: Rule) -> &'static str {
+const fn target_attack_phrase(rule: Rule) -> &'static str {
     if matches!(rule, Rule::Flood) {
         "requests from unproven sources within a minute"
     } else if matches!(rule, Rule::Reflection) {
@@ -508,7 +508,7 @@ const fn target_attack(rule: Rule) -> &'static str {
     }
 }
 
-fn denylist(event: &DenylistEvent) -> String {
+fn describe_denylist(event: &DenylistEvent) -> String {
     match event {
         DenylistEvent::AddressBlocked(AddressBlocked {
             block: _,
@@ -548,7 +548,7 @@ fn denylist(event: &DenylistEvent) -> String {
         }
         DenylistEvent::AddressReleased(AddressReleased { source, cause }) => match cause {
             ReleaseCause::Expired => format!("The block of {source} ended."),
-            ReleaseCause::Manual { by } => did(by, &format!("unblocked {source}")),
+            ReleaseCause::Manual { by } => actor_sentence(by, &format!("unblocked {source}")),
         },
         DenylistEvent::AddressDenied(AddressDenied {
             network,
@@ -559,12 +559,12 @@ fn denylist(event: &DenylistEvent) -> String {
                 DenyReason::Threshold { blocks, last } => {
                     format!(
                         "it was blocked {} within 30 days, and {}",
-                        times(*blocks),
+                        times_phrase(*blocks),
                         block_reason_phrase(last, "blocked")
                     )
                 }
                 DenyReason::Manual { by, note } => {
-                    format!("{} denied it{}", who(by), note_in_parentheses(note))
+                    format!("{} denied it{}", actor_phrase(by), note_in_parentheses(note))
                 }
             };
             format!(
@@ -578,7 +578,7 @@ fn denylist(event: &DenylistEvent) -> String {
             until,
             by,
             note,
-        }) => did(
+        }) => actor_sentence(
             by,
             &format!(
                 "allowed {} {}{}",
@@ -600,7 +600,7 @@ fn denylist(event: &DenylistEvent) -> String {
             match cause {
                 ReleaseCause::Expired => format!("The entry {network} on the {list} ended."),
                 ReleaseCause::Manual { by } => {
-                    did(by, &format!("removed {network} from the {list}"))
+                    actor_sentence(by, &format!("removed {network} from the {list}"))
                 }
             }
         }
@@ -630,7 +630,7 @@ fn block_reason_phrase(reason: &BlockReason, verb: &str) -> String {
             )
         }
         BlockReason::Manual { by, note } => {
-            format!("{} {verb} it{}", who(by), note_in_parentheses(note))
+            format!("{} {verb} it{}", actor_phrase(by), note_in_parentheses(note))
         }
     }
 }
@@ -642,17 +642,17 @@ fn until_phrase(until: Option<Timestamp>) -> String {
     )
 }
 
-fn settings(event: &SettingsEvent) -> String {
+fn describe_settings(event: &SettingsEvent) -> String {
     match event {
         SettingsEvent::Changed(SettingsChanged { by, changes }) => {
-            let changes: Vec<String> = changes.iter().map(change).collect();
-            did(by, &format!("changed settings: {}", changes.join("; ")))
+            let changes: Vec<String> = changes.iter().map(describe_setting_change).collect();
+            actor_sentence(by, &format!("changed settings: {}", changes.join("; ")))
         }
         SettingsEvent::GeoDatabaseChosen(GeoDatabaseChosen {
             file: _,
             built_at,
             by,
-        }) => did(
+        }) => actor_sentence(
             by,
             &format!("chose the GeoIP database of {}", moment(*built_at)),
         ),
@@ -667,7 +667,7 @@ fn settings(event: &SettingsEvent) -> String {
             } else {
                 format!(" of {}", quoted(customer))
             };
-            did(
+            actor_sentence(
                 by,
                 &format!(
                     "named the telephone system {} {}{customer_phrase}",
@@ -682,11 +682,11 @@ fn settings(event: &SettingsEvent) -> String {
                 quoted(&sealed.shortened)
             )
         }
-        SettingsEvent::KnownSourceRemoved(KnownSourceRemoved { source, by }) => did(
+        SettingsEvent::KnownSourceRemoved(KnownSourceRemoved { source, by }) => actor_sentence(
             by,
             &format!("made {source} an unknown source at all telephone systems"),
         ),
-        SettingsEvent::EndpointUnnamed(EndpointUnnamed { network, by }) => did(
+        SettingsEvent::EndpointUnnamed(EndpointUnnamed { network, by }) => actor_sentence(
             by,
             &format!(
                 "removed the name of the telephone system {}",
@@ -696,7 +696,7 @@ fn settings(event: &SettingsEvent) -> String {
     }
 }
 
-fn change(change: &SettingChange) -> String {
+fn describe_setting_change(change: &SettingChange) -> String {
     match change {
         SettingChange::SipPorts(ports) => {
             let ranges = ports.iter().map(|range| {
@@ -706,7 +706,7 @@ fn change(change: &SettingChange) -> String {
                     format!("{}-{}", range.first, range.last)
                 }
             });
-            format!("SIP is expected on ports {}", join(ranges))
+            format!("SIP is expected on ports {}", join_with_commas(ranges))
         }
         SettingChange::BadRegistrationsPerMinute(count) => {
             format!(
@@ -717,7 +717,7 @@ fn change(change: &SettingChange) -> String {
         SettingChange::BlockSeconds(seconds) => {
             format!(
                 "consecutive blocks last {} seconds",
-                join(seconds.iter().map(u64::to_string))
+                join_with_commas(seconds.iter().map(u64::to_string))
             )
         }
         SettingChange::BlockThreshold(0) => "blocks never become permanent".to_owned(),
@@ -733,7 +733,7 @@ fn change(change: &SettingChange) -> String {
         SettingChange::BlockedUserAgents(agents) => {
             format!(
                 "blocked user agents are {}",
-                join(agents.iter().map(quoted))
+                join_with_commas(agents.iter().map(quoted))
             )
         }
         SettingChange::Mode(EnforcementMode::Block) => "the cluster blocks".to_owned(),
@@ -742,9 +742,9 @@ fn change(change: &SettingChange) -> String {
             format!("rule {} is set to {}", rule.name(), mode.name())
         }
         SettingChange::BlockScope(scope) => format!("blocks close {}", scope.name()),
-        SettingChange::Geo(geo) => countries(geo),
+        SettingChange::Geo(geo) => describe_country_policy(geo),
         SettingChange::GeoTrial { geo, until } => {
-            format!("{}, on trial until {}", countries(geo), moment(*until))
+            format!("{}, on trial until {}", describe_country_policy(geo), moment(*until))
         }
         SettingChange::FeedQuorum(count) => {
             format!(
@@ -757,7 +757,7 @@ fn change(change: &SettingChange) -> String {
     }
 }
 
-fn countries(
+fn describe_country_policy(
     GeoProtection {
         is_on,
         policy,
@@ -768,14 +768,14 @@ fn countries(
         format!(
             "country policy: {} {}",
             policy.name(),
-            join(countries.iter().map(ToString::to_string))
+            join_with_commas(countries.iter().map(ToString::to_string))
         )
     } else {
         "every country may connect".to_owned()
     }
 }
 
-fn feed(event: &FeedEvent) -> String {
+fn describe_feed(event: &FeedEvent) -> String {
     let feed = quoted(event.feed());
     match event {
         FeedEvent::Subscribed(FeedSubscribed {
@@ -784,7 +784,7 @@ fn feed(event: &FeedEvent) -> String {
             lasts_seconds: _,
             mode,
             by,
-        }) => did(
+        }) => actor_sentence(
             by,
             &format!(
                 "follows blocklist {feed} at {}, set to {}",
@@ -793,7 +793,7 @@ fn feed(event: &FeedEvent) -> String {
             ),
         ),
         FeedEvent::Unsubscribed(FeedUnsubscribed { feed: _, by }) => {
-            did(by, &format!("no longer follows blocklist {feed}"))
+            actor_sentence(by, &format!("no longer follows blocklist {feed}"))
         }
         FeedEvent::Refreshed(FeedRefreshed {
             feed: _,
@@ -816,8 +816,8 @@ fn feed(event: &FeedEvent) -> String {
 }
 
 /// Names the author in a sentence, such as `Administrator "ada" did it.`
-pub(super) fn did(by: &Actor, what: &str) -> String {
-    format!("{} {what}.", capitalize(&who(by)))
+pub(super) fn actor_sentence(by: &Actor, what: &str) -> String {
+    format!("{} {what}.", capitalize(&actor_phrase(by)))
 }
 
 fn capitalize(text: &str) -> String {
@@ -835,7 +835,7 @@ pub(crate) fn counted(count: u64, what: &str) -> String {
     }
 }
 
-fn join(items: impl Iterator<Item = String>) -> String {
+fn join_with_commas(items: impl Iterator<Item = String>) -> String {
     items.collect::<Vec<_>>().join(", ")
 }
 
@@ -845,7 +845,7 @@ mod tests {
 
     use super::*;
 
-    fn told(event: DenylistEvent) -> String {
+    fn describe_denylist_event(event: DenylistEvent) -> String {
         HostsView::default().describe(&Event::Denylist(event))
     }
 
@@ -859,7 +859,7 @@ mod tests {
             note: Text::new(b"our \"office\""),
         };
         assert_eq!(
-            told(DenylistEvent::AddressAllowed(allowed)),
+            describe_denylist_event(DenylistEvent::AddressAllowed(allowed)),
             "Administrator \"ada\" allowed 192.0.2.0/24 until an administrator removes it (\"our 'office'\")."
         );
         let blocked = AddressBlocked {
@@ -875,7 +875,7 @@ mod tests {
             block_count: 0,
         };
         assert_eq!(
-            told(DenylistEvent::AddressBlocked(blocked)),
+            describe_denylist_event(DenylistEvent::AddressBlocked(blocked)),
             "Port 5071 of 192.0.2.1 is blocked until 2026-01-02 03:00:00 UTC because administrator \"ada\" blocked it."
         );
     }

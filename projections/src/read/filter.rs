@@ -18,7 +18,7 @@ pub struct TextFilter {
     needle: String,
     address: Option<IpAddr>,
     network: Option<IpNet>,
-    dotted: Option<PartialIpv4>,
+    partial_ipv4: Option<PartialIpv4>,
 }
 
 /// Part of an IPv4 address, prepared so that many addresses can be compared without formatting
@@ -35,7 +35,7 @@ impl TextFilter {
             return None;
         }
         Some(Self {
-            dotted: PartialIpv4::new(&text),
+            partial_ipv4: PartialIpv4::new(&text),
             needle: text.to_lowercase(),
             address: text.parse().ok().map(canonical),
             network: text.parse().ok().map(canonical_network),
@@ -51,7 +51,7 @@ impl TextFilter {
             needle,
             address: Some(address),
             network,
-            dotted: None,
+            partial_ipv4: None,
         }
     }
 
@@ -62,7 +62,7 @@ impl TextFilter {
         }
         if let IpAddr::V4(address) = address {
             return self.address == Some(address.into())
-                || self.dotted.as_ref().is_some_and(|part| part.is_in(address));
+                || self.partial_ipv4.as_ref().is_some_and(|part| part.is_in(address));
         }
         if !self.can_be_in_an_address() {
             return false;
@@ -73,7 +73,7 @@ impl TextFilter {
     }
 
     /// The search text in lower case.
-    pub(super) fn part(&self) -> &str {
+    pub(super) fn needle(&self) -> &str {
         &self.needle
     }
 
@@ -83,19 +83,19 @@ impl TextFilter {
     }
 
     /// The searchable form of a text: as displayed, in lower case.
-    pub(super) fn shown(text: &[u8]) -> String {
+    pub(super) fn searchable_form(text: &[u8]) -> String {
         match std::str::from_utf8(text) {
             Ok(plain) if is_printable(text) => plain.to_ascii_lowercase(),
             Ok(_) | Err(_) => Text::new(text).visible().to_lowercase(),
         }
     }
 
-    /// Bytes that [`TextFilter::shown`] adds to a text; none if it is displayed unchanged.
+    /// Bytes that [`TextFilter::searchable_form`] adds to a text; none if it is displayed unchanged.
     pub(super) fn extra_display_bytes(text: &[u8]) -> usize {
         if is_printable(text) {
             0
         } else {
-            Self::shown(text).len()
+            Self::searchable_form(text).len()
         }
     }
 

@@ -97,8 +97,8 @@ impl<'a> Hosting<'a> {
         let plans = self
             .compute
             .plans_of(server)
-            .filter(|plan| !plan.is_replication() && self.compute.copies(plan, server));
-        let max_age = plans.map(|plan| plan.goal(server, self.now)).min();
+            .filter(|plan| !plan.is_replication() && self.compute.schedule_copies(plan, server));
+        let max_age = plans.map(|plan| plan.max_fresh_age(server, self.now)).min();
         let newest = self.backups(server).next_back();
         max_age
             .zip(newest)
@@ -112,7 +112,7 @@ impl<'a> Hosting<'a> {
             let replications = self
                 .compute
                 .plans_of(server)
-                .filter(|plan| plan.is_replication() && self.compute.copies(plan, server));
+                .filter(|plan| plan.is_replication() && self.compute.schedule_copies(plan, server));
             replications.filter(move |plan| site_of(plan).is_some() == is_to_site)
         };
         let replica = self.compute.replicas(server).next_back();
@@ -125,7 +125,7 @@ impl<'a> Hosting<'a> {
             replica
         };
         let max_age = replication_jobs(is_only_at_sites)
-            .map(|plan| plan.goal(server, self.now))
+            .map(|plan| plan.max_fresh_age(server, self.now))
             .min();
         newest
             .zip(max_age)
@@ -152,7 +152,7 @@ pub const fn site_of(plan: &ScheduleState) -> Option<&String> {
 }
 
 /// Whether this is a server's former host, to which a failback moves it.
-pub fn has_left(server: &Server, host: HostId) -> bool {
+pub fn is_former_host(server: &Server, host: HostId) -> bool {
     server.place.host != host
         && server
             .former_place

@@ -2,7 +2,7 @@
 
 use log_format::event::{LicenseApplied, LicenseEvent, LicenseRemoved, Text};
 
-use super::event_text::{counted, did};
+use super::event_text::{counted, actor_sentence};
 use super::protection::sentence::quoted;
 use crate::moment::moment;
 
@@ -24,13 +24,13 @@ pub(super) fn describe(event: &LicenseEvent) -> String {
             } else {
                 ""
             };
-            did(
+            actor_sentence(
                 by,
                 &format!("applied licence {key} of {customer} for {hosts} until {end}{forced}"),
             )
         }
         LicenseEvent::Removed(LicenseRemoved { key, by }) => {
-            did(by, &format!("removed licence {}", quote(key)))
+            actor_sentence(by, &format!("removed licence {}", quote(key)))
         }
     }
 }

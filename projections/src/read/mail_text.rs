@@ -2,7 +2,7 @@
 
 use log_format::event::{Addressees, Alert, Attempt, MailEvent, MessagesQueued};
 
-use super::account_text::named;
+use super::account_text::quoted_name;
 use super::event_text::counted;
 use super::protection::sentence::quoted;
 
@@ -13,7 +13,7 @@ pub(super) fn describe(event: &MailEvent, host_name: impl Fn(Attempt) -> String)
         MailEvent::ServerSet(set) => match &set.after {
             Some(server) => format!(
                 "Mail goes through {}, port {}.",
-                named(&server.host),
+                quoted_name(&server.host),
                 server.port
             ),
             None => "The cluster has no mail server any more.".to_owned(),
@@ -21,12 +21,12 @@ pub(super) fn describe(event: &MailEvent, host_name: impl Fn(Attempt) -> String)
         MailEvent::NotificationsSet(_) => "The notifications were changed.".to_owned(),
         MailEvent::Chosen(chosen) => format!(
             "The user {} chose notifications.",
-            named(&chosen.user.email)
+            quoted_name(&chosen.user.email)
         ),
         MailEvent::LoginOrdered(ordered) => {
             format!(
                 "The user {} gets log-in details by mail.",
-                named(&ordered.user.email)
+                quoted_name(&ordered.user.email)
             )
         }
         MailEvent::Queued(MessagesQueued {
@@ -78,19 +78,19 @@ pub(super) fn describe(event: &MailEvent, host_name: impl Fn(Attempt) -> String)
         }
         MailEvent::AlertMailsChosen(chosen) => format!(
             "{} gets {}mails about alerts.",
-            named(&chosen.user.email),
+            quoted_name(&chosen.user.email),
             if chosen.is_wanted { "" } else { "no " }
         ),
         MailEvent::Tested(tested) => {
             format!(
                 "The mail server {} accepted a test mail.",
-                named(&tested.server)
+                quoted_name(&tested.server)
             )
         }
         MailEvent::TestRefused(refused) => {
             format!(
                 "The mail server {} did not accept a test mail.",
-                named(&refused.server)
+                quoted_name(&refused.server)
             )
         }
         MailEvent::WebhookTested(tested) if tested.is_accepted => {
@@ -100,18 +100,18 @@ pub(super) fn describe(event: &MailEvent, host_name: impl Fn(Attempt) -> String)
         MailEvent::AlertsRaised(raised) => describe_alerts(&raised.alerts, "begun"),
         MailEvent::AlertsEnded(ended) => describe_alerts(&ended.alerts, "ended"),
         MailEvent::AlertDismissed(dismissed) => {
-            format!("The alert {} was dismissed.", named(&dismissed.alert))
+            format!("The alert {} was dismissed.", quoted_name(&dismissed.alert))
         }
         MailEvent::AlertSilenced(silenced) => match silenced.seconds {
             0 => format!(
                 "The alert {} is no longer silenced.",
-                named(&silenced.alert)
+                quoted_name(&silenced.alert)
             ),
             seconds => {
                 let minutes = counted(seconds.div_ceil(60).into(), "minute");
                 format!(
                     "The alert {} is silenced for {minutes}.",
-                    named(&silenced.alert)
+                    quoted_name(&silenced.alert)
                 )
             }
         },
@@ -129,8 +129,8 @@ fn describe_alerts(alerts: &[Alert], verb: &str) -> String {
         [alert] => {
             format!(
                 "The alert {} about {} has {verb}.",
-                named(&alert.kind),
-                named(&alert.subject.name)
+                quoted_name(&alert.kind),
+                quoted_name(&alert.subject.name)
             )
         }
         _ => format!("{} have {verb}.", counted(alerts.len() as u64, "alert")),

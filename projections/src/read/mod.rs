@@ -38,13 +38,13 @@ pub use cluster::join_tokens::JoinTokensView;
 pub use entries::EntryFilter;
 pub use filter::{Found, Page, TextFilter};
 pub use hosting::{
-    Hosting, MajorityReason, actor_name, escape_for_display, filtered_text, has_left,
+    Hosting, MajorityReason, actor_name, escape_for_display, filtered_text, is_former_host,
     hosts_for_servers, site_of,
 };
 pub use protection::attack_context::AttackContext;
 pub use protection::attacks::{
     ATTACKS_KEPT_FOR, AttackFilter, AttackLog, AttackOrder, AttackRow, Bucket, Dimension,
-    FilterError, KnownNames, MAX_ATTACKS, MAX_BUCKETS, MAX_TERMS, Part, PartName, Shared,
+    FilterError, KnownNames, MAX_ATTACKS, MAX_BUCKETS, MAX_TERMS, Part, PartName, GroupValue,
     SourceRow,
 };
 pub use protection::customer::{
@@ -149,14 +149,14 @@ impl ReadModels {
         }
         self.attacks.forget_before(at);
         self.notes.forget_before(at);
-        self.denylist.pass(at);
+        self.denylist.forget_ended_rows(at);
         self.applied = index;
         self.last_accepted_at = self.last_accepted_at.max(at);
     }
 
     fn raise_level(&mut self, level: Level) {
         self.level = level;
-        if Feature::ChosenSettings.is_in(level) {
+        if Feature::ChosenSettings.is_enabled_at(level) {
             self.settings.begin_to_record_choices();
         }
     }
@@ -172,10 +172,10 @@ impl ReadModels {
         self.mail.evolve(event, &self.accounts, index, at);
         self.known_sources.evolve(event, index, at);
         self.compute.evolve(event, envelope.command, at);
-        self.compute.follow_owners(event, &mut self.accounts, at);
+        self.compute.update_owners(event, &mut self.accounts, at);
         match event {
             Event::Attack(AttackEvent::Observed(observed)) => {
-                self.attacks.add(AttackRow::new(
+                self.attacks.push(AttackRow::new(
                     position,
                     at,
                     *observed_at,
@@ -214,9 +214,9 @@ impl ReadModels {
                 self.settings.evolve(
                     index,
                     at,
-                    &crate::decide::Settings::as_meant(event, self.level),
+                    &crate::decide::Settings::interpret_at_level(event, self.level),
                 );
-                self.feeds.take_sealed_url(event);
+                self.feeds.apply_sealed_url(event);
                 self.attack_context
                     .set_geo_protection(index, self.settings.current().geo.is_on);
                 self.endpoints.evolve(event, index, at);
@@ -239,7 +239,7 @@ impl ReadModels {
             Event::Chapter(event) => {
                 if let Some(erasure) = self.history.evolve(event, at) {
                     self.erase(erasure);
-                    if Feature::Expiry.is_in(self.level) {
+                    if Feature::Expiry.is_enabled_at(self.level) {
                         self.forget_attackers(erasure);
                     }
                 }
@@ -287,12 +287,12 @@ impl ReadModels {
 
     /// Takes the attack log out, and stops recording attacks. The rest is small, and quick to fold.
     pub fn take_attacks(&mut self) -> AttackLog {
-        std::mem::replace(&mut self.attacks, AttackLog::closed())
+        std::mem::replace(&mut self.attacks, AttackLog::disabled())
     }
 
     /// Fills in the attacks of a past state from the attack log of a later state.
-    pub fn share_attacks(&mut self, later: &AttackLog) {
-        self.attacks = later.until(self.applied);
+    pub fn fill_attacks_from(&mut self, later: &AttackLog) {
+        self.attacks = later.copy_until(self.applied);
         self.attacks.forget_before(self.last_accepted_at);
     }
 
@@ -312,10 +312,10 @@ impl ReadModels {
 
     /// All rules about an address, and about one of its ports if `port` is set. The [decision
     /// model](crate::decide::Model) of the same log gives the same answer.
-    pub fn held(&self, address: IpAddr, port: Option<u16>, now: Timestamp) -> AddressRules {
+    pub fn rules_for(&self, address: IpAddr, port: Option<u16>, now: Timestamp) -> AddressRules {
         let address = canonical(address);
         let never_blocked =
-            special_meaning(address).or_else(|| self.hosts.owner(address).map(NeverBlocked::Host));
+            special_meaning(address).or_else(|| self.hosts.host_with_address(address).map(NeverBlocked::Host));
         match never_blocked {
             Some(_) => AddressRules {
                 never: never_blocked,
@@ -394,14 +394,14 @@ impl ReadModels {
         let (mut views, outline): (Self, attacks::Outline) = codec::decode_state(bytes)?;
         views.rebuild_order();
         Ok(outline
-            .fill(|name| find(name).ok_or(name))
+            .into_attack_log(|name| find(name).ok_or(name))
             .map(|attacks| Self { attacks, ..views }))
     }
 
     /// Rebuilds the derived data that saved states and checkpoints omit.
     pub(crate) fn rebuild_order(&mut self) {
         self.denylist
-            .put_in_order(self.applied, self.last_accepted_at);
+            .rebuild_order(self.applied, self.last_accepted_at);
     }
 
     /// Feeds the state's canonical bytes to the hasher.

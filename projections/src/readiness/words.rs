@@ -125,7 +125,7 @@ impl Gap<'_> {
             GapKind::NotBackedUp if let Some(schedule) = paused_job(true) => {
                 format!("backup job resume {schedule}")
             }
-            GapKind::NoRoom if compute.balance().is_empty() => "cluster token add".to_owned(),
+            GapKind::NoRoom if compute.balancing_moves().is_empty() => "cluster token add".to_owned(),
             GapKind::NoOtherHost if compute.engine_hosts().nth(1).is_some() => {
                 "storage init --host HOST".to_owned()
             }
@@ -203,7 +203,7 @@ impl Gap<'_> {
             .iter()
             .flat_map(|server| compute.move_warnings(server))
             .map(|(_, network)| network);
-        match networks.find(|network| compute.follows(network) == AddressFailover::No) {
+        match networks.find(|network| compute.address_failover_of(network) == AddressFailover::No) {
             Some(network)
                 if compute.routing_of(network).is_routed || compute.awaits_bridge(network) =>
             {

@@ -23,7 +23,7 @@ pub(super) struct Form {
 impl Form {
     /// Describes a type, and returns its first value.
     pub(super) fn trace<T: DeserializeOwned>(&mut self) -> T {
-        let first = self.round();
+        let first = self.trace_once();
         for _ in 0..MAX_ROUNDS {
             if self
                 .turns
@@ -32,12 +32,12 @@ impl Form {
             {
                 return first;
             }
-            self.round::<T>();
+            self.trace_once::<T>();
         }
         panic!("some variants were never reached: {:?}", self.turns);
     }
 
-    fn round<T: DeserializeOwned>(&mut self) -> T {
+    fn trace_once<T: DeserializeOwned>(&mut self) -> T {
         T::deserialize(Tracer {
             form: self,
             name: &mut String::new(),
@@ -56,7 +56,7 @@ struct Tracer<'a> {
 
 impl Tracer<'_> {
     /// Lets the visitor read this many items, and returns their type names.
-    fn items<'de, V: Visitor<'de>>(
+    fn trace_items<'de, V: Visitor<'de>>(
         &mut self,
         left: usize,
         visitor: V,
@@ -76,7 +76,7 @@ impl Tracer<'_> {
         fields: Names,
         visitor: V,
     ) -> Result<(V::Value, String), Error> {
-        let (value, names) = self.items(fields.len(), visitor)?;
+        let (value, names) = self.trace_items(fields.len(), visitor)?;
         let named = fields
             .iter()
             .zip(names)
@@ -143,7 +143,7 @@ impl<'de> de::Deserializer<'de> for Tracer<'_> {
     }
 
     fn deserialize_seq<V: Visitor<'de>>(mut self, visitor: V) -> Result<V::Value, Error> {
-        let (value, names) = self.items(1, visitor)?;
+        let (value, names) = self.trace_items(1, visitor)?;
         self.name.push_str(&format!("[{}]", names.concat()));
         Ok(value)
     }
@@ -153,7 +153,7 @@ impl<'de> de::Deserializer<'de> for Tracer<'_> {
         length: usize,
         visitor: V,
     ) -> Result<V::Value, Error> {
-        let (value, names) = self.items(length, visitor)?;
+        let (value, names) = self.trace_items(length, visitor)?;
         let is_array = length > 2 && names.iter().all(|name| *name == names[0]);
         self.name.push_str(&if is_array {
             format!("[{}; {length}]", names[0])

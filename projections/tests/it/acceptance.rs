@@ -14,7 +14,7 @@ fn case_6_nine_a_minute_at_each_of_four_hosts_are_one_attacker_within_the_first_
     let mut world = World::new();
     let begin = world.now;
     let blocked = (0..9).find_map(|_| {
-        world.pass(6);
+        world.advance_seconds(6);
         (1..=4).find_map(|host| {
             let events = world.observe(host, auth_failures(ATTACKER, 1, 0));
             events.into_iter().find_map(|event| {
@@ -44,7 +44,7 @@ fn case_6_nine_a_minute_at_each_of_four_hosts_are_one_attacker_within_the_first_
 fn case_6_nine_a_minute_at_one_host_are_none() {
     let mut world = World::new();
     for _ in 0..30 {
-        world.pass(7);
+        world.advance_seconds(7);
         world.observe(1, auth_failures(ATTACKER, 1, 0));
     }
     assert_eq!(world.model.verdict(ATTACKER, world.now), Verdict::Free);

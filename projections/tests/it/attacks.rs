@@ -16,7 +16,7 @@ use log_format::time::Timestamp;
 use projections::projection::{Checkpoint, Projection};
 use projections::read::{
     ATTACKS_KEPT_FOR, AttackFilter, AttackOrder, AttackRow, Dimension, KnownNames, Page,
-    ReadModels, Shared, SourceRow,
+    ReadModels, GroupValue, SourceRow,
 };
 use proptest::prelude::*;
 
@@ -41,7 +41,7 @@ impl Prng {
         (mixed ^ (mixed >> 31)) % limit
     }
 
-    fn of<T: Copy>(&mut self, items: &[T]) -> T {
+    fn pick<T: Copy>(&mut self, items: &[T]) -> T {
         items[usize::try_from(self.below(items.len() as u64)).unwrap()]
     }
 
@@ -73,18 +73,18 @@ impl Prng {
             source,
             source_port: u16::try_from(self.below(65_536)).unwrap(),
             victim: IpAddr::from([10, 1, third, last]),
-            victim_port: self.of(&[5_060, 5_061]),
-            attack: self.of(&AttackKind::ALL),
-            rule: self.of(&Rule::ALL),
-            evidence: self.of(&[Evidence::Unproven, Evidence::Proven]),
-            sanction: self.of(&[Sanction::Observe, Sanction::Block]),
-            user_agent: Text::new(self.of(&AGENTS).as_bytes()),
+            victim_port: self.pick(&[5_060, 5_061]),
+            attack: self.pick(&AttackKind::ALL),
+            rule: self.pick(&Rule::ALL),
+            evidence: self.pick(&[Evidence::Unproven, Evidence::Proven]),
+            sanction: self.pick(&[Sanction::Observe, Sanction::Block]),
+            user_agent: Text::new(self.pick(&AGENTS).as_bytes()),
             known_user_agent: self.below(2) == 0,
             count: u32::try_from(self.below(20)).unwrap(),
-            scope: self.of(&[Scope::Address, Scope::AddressPort(5_071), Scope::Prefix(24)]),
+            scope: self.pick(&[Scope::Address, Scope::AddressPort(5_071), Scope::Prefix(24)]),
             account: Text::new(format!("{}", 1_000 + self.below(300)).as_bytes()),
             line: Text::new(format!("REGISTER sip:{} SIP/2.0", self.below(1_000)).as_bytes()),
-            country: self.of(&[
+            country: self.pick(&[
                 None,
                 Country::read("PL"),
                 Country::read("DE"),
@@ -212,35 +212,35 @@ fn names() -> KnownNames {
 }
 
 /// Whether an attack's victim is one of these.
-fn is_on(row: &AttackRow, last: &[u8]) -> bool {
+fn has_victim_among(row: &AttackRow, last: &[u8]) -> bool {
     last.iter()
         .any(|last| row.victim == IpAddr::from([10, 1, 35, *last]))
 }
 
 type Plain = fn(&AttackRow) -> bool;
 
-fn has(text: &Text, part: &str) -> bool {
+fn contains_lowercase(text: &Text, part: &str) -> bool {
     text.visible().to_lowercase().contains(part)
 }
 
 /// Search terms and their meaning.
 const TERMS: [(&str, Plain); 23] = [
-    ("customer:bank", |row| is_on(row, &[4, 6, 7])),
-    ("-endpoint:pbx", |row| !is_on(row, &[4, 5, 6, 7])),
-    ("customer:none", |row| !is_on(row, &[4, 6, 7])),
+    ("customer:bank", |row| has_victim_among(row, &[4, 6, 7])),
+    ("-endpoint:pbx", |row| !has_victim_among(row, &[4, 5, 6, 7])),
+    ("customer:none", |row| !has_victim_among(row, &[4, 6, 7])),
     ("", |_| true),
     ("type:OPTIONS", |row| row.attack == AttackKind::Options),
     ("-type:options", |row| row.attack != AttackKind::Options),
     ("country:PL", |row| row.country == Country::read("PL")),
     ("country:none", |row| row.country.is_none()),
     ("-country:US", |row| row.country != Country::read("US")),
-    ("agent:scanner", |row| has(&row.user_agent, "scanner")),
-    ("-ua:E", |row| !has(&row.user_agent, "e")),
+    ("agent:scanner", |row| contains_lowercase(&row.user_agent, "scanner")),
+    ("-ua:E", |row| !contains_lowercase(&row.user_agent, "e")),
     ("ua:\\u202e", |row| {
         row.user_agent.as_bytes() == "\u{202e}x".as_bytes()
     }),
-    ("account:12", |row| has(&row.account, "12")),
-    ("\"elite pbx\"", |row| has(&row.user_agent, "elite pbx")),
+    ("account:12", |row| contains_lowercase(&row.account, "12")),
+    ("\"elite pbx\"", |row| contains_lowercase(&row.user_agent, "elite pbx")),
     ("nobody", |_| false),
     ("-nobody", |_| true),
     ("from:192.0.2.0/24", |row| {
@@ -255,12 +255,12 @@ const TERMS: [(&str, Plain); 23] = [
         [row.source, row.victim]
             .iter()
             .any(|address| address.to_string().contains("19"))
-            || has(&row.user_agent, "19")
-            || has(&row.account, "19")
+            || contains_lowercase(&row.user_agent, "19")
+            || contains_lowercase(&row.account, "19")
     }),
 ];
 
-fn counted<K: Ord>(rows: &[&AttackRow], key: impl Fn(&AttackRow) -> K) -> Vec<(K, usize)> {
+fn counts_by_key<K: Ord>(rows: &[&AttackRow], key: impl Fn(&AttackRow) -> K) -> Vec<(K, usize)> {
     let mut counts = BTreeMap::new();
     for row in rows.iter() {
         *counts.entry(key(row)).or_insert(0) += 1;
@@ -285,13 +285,13 @@ fn sources(rows: &[&AttackRow]) -> Vec<SourceRow> {
             kinds,
         }
     };
-    counted(rows, |row| row.source)
+    counts_by_key(rows, |row| row.source)
         .into_iter()
         .map(|(source, attacks)| source_row(source, attacks))
         .collect()
 }
 
-fn check(fixture: &Fixture, filter: &AttackFilter, expected: &[&AttackRow], page: Page) {
+fn check_queries(fixture: &Fixture, filter: &AttackFilter, expected: &[&AttackRow], page: Page) {
     let log = &fixture.views.attacks;
     assert_eq!(log.count(filter), expected.len());
     let oldest: Vec<AttackRow> = expected.iter().copied().cloned().collect();
@@ -315,30 +315,30 @@ fn check(fixture: &Fixture, filter: &AttackFilter, expected: &[&AttackRow], page
         );
     }
     let count_by = |dimension| log.count_by(filter, dimension, usize::MAX);
-    let shared = |counts: Vec<(Shared, usize)>| counts;
+    let shared = |counts: Vec<(GroupValue, usize)>| counts;
     assert_eq!(
         count_by(Dimension::Country),
-        shared(counted(expected, |row| Shared::Country(row.country)))
+        shared(counts_by_key(expected, |row| GroupValue::Country(row.country)))
     );
     assert_eq!(
         count_by(Dimension::Endpoint),
-        shared(counted(expected, |row| Shared::Endpoint(row.victim)))
+        shared(counts_by_key(expected, |row| GroupValue::Endpoint(row.victim)))
     );
     assert_eq!(
         count_by(Dimension::Kind),
-        shared(counted(expected, |row| Shared::Kind(row.attack)))
+        shared(counts_by_key(expected, |row| GroupValue::Kind(row.attack)))
     );
     assert_eq!(
         count_by(Dimension::Host),
-        shared(counted(expected, |row| Shared::Host(row.host)))
+        shared(counts_by_key(expected, |row| GroupValue::Host(row.host)))
     );
     assert_eq!(
         count_by(Dimension::Rule),
-        shared(counted(expected, |row| Shared::Rule(row.rule)))
+        shared(counts_by_key(expected, |row| GroupValue::Rule(row.rule)))
     );
     assert_eq!(
         count_by(Dimension::UserAgent),
-        shared(counted(expected, |row| Shared::UserAgent(
+        shared(counts_by_key(expected, |row| GroupValue::UserAgent(
             row.user_agent.clone()
         )))
     );
@@ -354,8 +354,8 @@ fn check(fixture: &Fixture, filter: &AttackFilter, expected: &[&AttackRow], page
             .collect::<Vec<_>>()
     );
     let hour = Duration::from_secs(3_600);
-    let rate = log.rate(filter, hour);
-    let mut hours = counted(expected, |row| row.at.nanos() / 3_600_000_000_000);
+    let rate = log.count_per_bucket(filter, hour);
+    let mut hours = counts_by_key(expected, |row| row.at.nanos() / 3_600_000_000_000);
     hours.sort_unstable();
     let non_empty_buckets: Vec<(u64, usize)> = rate
         .iter()
@@ -412,7 +412,7 @@ proptest! {
             filter = filter.as_of(last);
             expected.retain(|row| row.id.index <= last);
         }
-        check(&fixture, &filter, &expected, Page { skip, take: 15 });
+        check_queries(&fixture, &filter, &expected, Page { skip, take: 15 });
         for row in fixture.rows.iter().step_by(97) {
             prop_assert_eq!(fixture.views.attacks.get(row.id, fixture.now), Some(row.clone()));
         }

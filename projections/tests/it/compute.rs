@@ -57,7 +57,7 @@ mod updates;
 mod upgrades;
 mod usage;
 
-use copies::expect;
+use copies::expect_mails;
 use engine_protocol::Running;
 use log_format::event::*;
 use log_format::ids::*;
@@ -130,7 +130,7 @@ impl Cluster {
     }
 
     fn server(&self, name: &str) -> &Server {
-        self.state().named(name).unwrap()
+        self.state().server_named(name).unwrap()
     }
 
     fn nic(&self, name: &str) -> Nic {
@@ -146,7 +146,7 @@ impl Cluster {
         self.world.submit(body).unwrap();
     }
 
-    fn ask(&mut self, command: ComputeCommand) -> Result<Vec<Event>, Rejection> {
+    fn try_command(&mut self, command: ComputeCommand) -> Result<Vec<Event>, Rejection> {
         let mut command = self.world.command(1, 0, CommandBody::compute(command));
         command.by.credential = self.credential;
         self.world.carry_out(command)
@@ -154,7 +154,7 @@ impl Cluster {
 
     #[track_caller]
     fn grant(&mut self, command: ComputeCommand) -> Vec<Event> {
-        self.ask(command).unwrap()
+        self.try_command(command).unwrap()
     }
 
     /// Checks that a command is refused with this code, and with a text that contains
@@ -162,7 +162,7 @@ impl Cluster {
     #[track_caller]
     fn refuse(&mut self, command: ComputeCommand, code: &str, expected_text: &str) {
         let rejection = self
-            .ask(command.clone())
+            .try_command(command.clone())
             .expect_err(&format!("{command:?}"));
         assert!(
             rejection.code() == code && rejection.to_string().contains(expected_text),
@@ -185,8 +185,8 @@ impl Cluster {
             .unwrap()
     }
 
-    fn ask_remote(&mut self, command: RemoteCommand) -> Result<Vec<Event>, Rejection> {
-        self.ask(ComputeCommand::Remote(command))
+    fn try_remote_command(&mut self, command: RemoteCommand) -> Result<Vec<Event>, Rejection> {
+        self.try_command(ComputeCommand::Remote(command))
     }
 
     /// Submits what the first host has learnt from a repository or another cluster.
@@ -203,16 +203,16 @@ impl Cluster {
         })
     }
 
-    fn due(&mut self) -> Vec<Event> {
+    fn run_due_work(&mut self) -> Vec<Event> {
         self.report(ONE, Report::Due)
     }
 
     /// Reports the result of the newest task's current step.
-    fn answer(&mut self, result: Result<Output, Problem>) -> Vec<Event> {
-        self.answer_for(self.task().id, result)
+    fn report_step_result(&mut self, result: Result<Output, Problem>) -> Vec<Event> {
+        self.report_step_result_of(self.task().id, result)
     }
 
-    fn answer_for(&mut self, task: TaskId, result: Result<Output, Problem>) -> Vec<Event> {
+    fn report_step_result_of(&mut self, task: TaskId, result: Result<Output, Problem>) -> Vec<Event> {
         let task = self.state().task(task).unwrap().clone();
         self.report(
             task.host(),
@@ -249,7 +249,7 @@ impl Cluster {
                     | Step::LastFetch
             );
             assert_ne!(
-                self.answer_for(task, Ok(if sends { sent(FAST) } else { Output::Done })),
+                self.report_step_result_of(task, Ok(if sends { sent(FAST) } else { Output::Done })),
                 []
             );
         }
@@ -257,12 +257,12 @@ impl Cluster {
 
     /// Makes the leader start all work that is due, and returns the open tasks, oldest first.
     fn start_due(&mut self) -> Vec<Task> {
-        while !self.due().is_empty() {}
+        while !self.run_due_work().is_empty() {}
         self.state().open_tasks().cloned().collect()
     }
 
     /// Makes a host remove all leftovers of tasks.
-    fn clean(&mut self, host: HostId) {
+    fn remove_leftovers(&mut self, host: HostId) {
         let next = |state: &Compute| {
             state
                 .leftovers()
@@ -299,12 +299,12 @@ impl Cluster {
                 lease_seconds: 20,
             },
         );
-        self.promise(host, None);
+        self.log_lease_policy(host, None);
         host
     }
 
     /// Logs that a host's kernel unplugs servers after a lease of 20 s.
-    fn promise(&mut self, host: HostId, absence: Option<LeaseAbsence>) -> Vec<Event> {
+    fn log_lease_policy(&mut self, host: HostId, absence: Option<LeaseAbsence>) -> Vec<Event> {
         let policy = LeasePolicy {
             seconds: 20,
             unplugs: true,
@@ -323,12 +323,12 @@ impl Cluster {
     fn protected(mode: FailoverMode) -> Self {
         let mut cluster = Self::new();
         for host in [ONE, TWO, THREE] {
-            cluster.promise(host, None);
+            cluster.log_lease_policy(host, None);
         }
         cluster.grant(replication(
             Schedule {
                 is_enabled: true,
-                ..geo(2)
+                ..geo_schedule(2)
             },
             true,
             mode,
@@ -340,7 +340,7 @@ impl Cluster {
 
     /// Fails `pbx` over from its host, which falls silent.
     fn fail_over(&mut self) {
-        self.lose(self.server("pbx").place.host);
+        self.silence_host(self.server("pbx").place.host);
         assert_ne!(self.report(THREE, Report::FailOver(self.pbx)), []);
         self.work_until(Some(Step::Stop));
         self.report(THREE, Report::Lapsed(self.task().id));
@@ -349,7 +349,7 @@ impl Cluster {
 
     fn revive(&mut self, host: HostId) {
         self.order(CommandBody::MarkHostActive { host });
-        self.clean(host);
+        self.remove_leftovers(host);
     }
 
     fn complete(&mut self, command: ComputeCommand) {
@@ -369,14 +369,14 @@ impl Cluster {
     }
 
     fn finish_runs(&mut self) {
-        while !self.due().is_empty() {
+        while !self.run_due_work().is_empty() {
             self.work_until(None);
         }
     }
 
     /// Gives `pbx` a recovery point on the second host, by the job `geo`.
     fn replicate(&mut self) {
-        self.grant(ComputeCommand::add_schedule(geo(2)));
+        self.grant(ComputeCommand::add_schedule(geo_schedule(2)));
         self.run("geo");
     }
 
@@ -398,12 +398,12 @@ impl Cluster {
     }
 
     /// Keeps a host silent for longer than any task waits.
-    fn lose(&mut self, host: HostId) {
+    fn silence_host(&mut self, host: HostId) {
         self.order(CommandBody::MarkHostInactive {
             host,
             last_heard: self.world.now,
         });
-        self.world.pass(31);
+        self.world.advance_seconds(31);
     }
 
     fn planned(&self, host: HostId, running: &[Running]) -> Vec<PlannedAction> {
@@ -425,7 +425,7 @@ impl Cluster {
         problem.detail
     }
 
-    fn exposure(&self, name: &str) -> Option<&str> {
+    fn protection_gap_of(&self, name: &str) -> Option<&str> {
         self.state()
             .protection_gap(self.server(name))
             .map(ProtectionGap::name)
@@ -443,7 +443,7 @@ impl Cluster {
 
     /// A takeover that names the newest recovery point, and so sends no last changes.
     fn takeover_from_point(&self) -> ComputeCommand {
-        self.takeover_from(self.points(TWO).pop(), false)
+        self.takeover_from(self.points_on(TWO).pop(), false)
     }
 
     fn takeover_from(&self, point: Option<RecoveryPointId>, is_forced: bool) -> ComputeCommand {
@@ -500,7 +500,7 @@ fn new(name: &str) -> NewServer {
     NewServer::named(name, Source::Template("busybox".to_owned()))
 }
 
-fn new_in(customer: &str, name: &str) -> NewServer {
+fn new_server_of(customer: &str, name: &str) -> NewServer {
     NewServer {
         customer: Some(customer.to_owned()),
         ..new(name)
@@ -576,7 +576,7 @@ fn set_mac(server: ServerId, mac: Mac) -> ComputeCommand {
 }
 
 /// A paused job that replicates all servers to the second host every four hours.
-fn geo(keep: u16) -> Schedule {
+fn geo_schedule(keep: u16) -> Schedule {
     Schedule {
         name: "geo".to_owned(),
         destination: Destination::Host(TWO, keep),
@@ -617,7 +617,7 @@ fn backups(retention: Retention, is_checked: bool) -> [ComputeCommand; 2] {
     let schedule = Schedule {
         name: "nightly".to_owned(),
         destination: Destination::Dataset(name.clone()),
-        ..geo(1)
+        ..geo_schedule(1)
     };
     [
         ComputeCommand::AddDataset(Dataset {
@@ -630,7 +630,7 @@ fn backups(retention: Retention, is_checked: bool) -> [ComputeCommand; 2] {
     ]
 }
 
-const fn last(count: u16) -> Retention {
+const fn keep_last(count: u16) -> Retention {
     Retention {
         last: count,
         daily: 0,
@@ -654,7 +654,7 @@ fn sealed() -> Sealed {
 }
 
 /// A recovery point from outside the cluster. Its server and its own id are given as one byte each.
-fn found(server: u8, point: u8, spec: &ServerSpec) -> FoundRecoveryPoint {
+fn found_point(server: u8, point: u8, spec: &ServerSpec) -> FoundRecoveryPoint {
     let taken_at = Timestamp::from_seconds(point.into());
     let server = ServerId::new([server; 16]);
     let point = RecoveryPointId::new([point; 16]);
@@ -677,6 +677,6 @@ fn sent(rate: Rate) -> Output {
     })
 }
 
-fn trouble(code: ProblemCode) -> Result<Output, Problem> {
+fn step_failure(code: ProblemCode) -> Result<Output, Problem> {
     Err(Problem::new(code, "it broke"))
 }

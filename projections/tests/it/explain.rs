@@ -25,7 +25,7 @@ fn explanation_of(world: &World, text: &str) -> String {
         .sentence()
 }
 
-fn note(kind: NoteKind, source: &str) -> CommandBody {
+fn note_command(kind: NoteKind, source: &str) -> CommandBody {
     CommandBody::Observe(AttackEvent::Noted(NoteObserved {
         kind,
         source: address(source),
@@ -151,7 +151,7 @@ fn an_explanation_names_why_an_address_is_never_blocked() {
 #[test]
 fn an_explanation_mentions_forged_packets() {
     let mut world = World::new();
-    world.observe(1, note(NoteKind::SpoofSuspected, ATTACKER));
+    world.observe(1, note_command(NoteKind::SpoofSuspected, ATTACKER));
     assert_eq!(
         explanation_of(&world, ATTACKER),
         "203.0.113.7 is not blocked: no attack is known, only notes of sensors. Other senders seem to forge packets with this address."
@@ -215,7 +215,7 @@ fn an_explanation_names_earlier_blocks_and_the_watch_mode() {
         1,
         attack(address(ATTACKER), Evidence::Proven, Sanction::Block),
     );
-    world.pass(5_000);
+    world.advance_seconds(5_000);
     world.observe(
         1,
         attack(address(ATTACKER), Evidence::Proven, Sanction::Block),

@@ -17,8 +17,8 @@ const PBX: ServerId = ServerId::new([1; 16]);
 const NIC: Mac = Mac([2, 0, 0, 0, 0, 1]);
 const ROUTER: Mac = Mac([2, 0, 0, 0, 0, 9]);
 /// The step at which the scenario begins, and the number of steps in a second.
-const BEGIN: u64 = 300;
-const SECOND: u64 = 100;
+const FIRST_SCENARIO_STEP: u64 = 300;
+const STEPS_PER_SECOND: u64 = 100;
 
 fn address(last: u8) -> IpAddr {
     [192, 0, 2, last].into()
@@ -74,7 +74,7 @@ impl Pair {
         (self.random >> 33) % 100 < percent
     }
 
-    fn held(&self) -> [LocalServer; 1] {
+    fn local_servers(&self) -> [LocalServer; 1] {
         [LocalServer {
             server: PBX,
             network: "lan".to_owned(),
@@ -84,7 +84,7 @@ impl Pair {
     }
 
     /// Carries out the source's actions. `link` is the percentage of frames that pass its port.
-    fn act(&mut self, mut actions: Vec<AgentAction>, link: u64, now: Duration) {
+    fn carry_out_source_actions(&mut self, mut actions: Vec<AgentAction>, link: u64, now: Duration) {
         while let Some(action) = actions.pop() {
             let answer = match action {
                 AgentAction::Renew(_, at) => {
@@ -98,14 +98,14 @@ impl Pair {
                     Frame::Has(target, NIC)
                 }
                 AgentAction::Send(_, frame) => {
-                    self.target.hear("lan", &frame, &[], now, &mut Vec::new());
+                    self.target.handle_frame("lan", &frame, &[], now, &mut Vec::new());
                     continue;
                 }
                 AgentAction::Confirm(..) | AgentAction::AskSip(_) => continue,
             };
             if self.chance_percent(link) {
                 self.source
-                    .hear("lan", &answer, &self.held(), now, &mut actions);
+                    .handle_frame("lan", &answer, &self.local_servers(), now, &mut actions);
             }
         }
     }
@@ -116,12 +116,12 @@ impl Pair {
         }
         let mut source_actions = Vec::new();
         let mut sent = Vec::new();
-        self.source.tick(&self.held(), now, &mut source_actions);
+        self.source.tick(&self.local_servers(), now, &mut source_actions);
         self.target.tick(&[], now, &mut sent);
         for action in sent {
             match action {
                 AgentAction::Send(_, Frame::WhoHas(target, _)) if target == address(1) => {
-                    self.target.hear(
+                    self.target.handle_frame(
                         "lan",
                         &Frame::Has(target, ROUTER),
                         &[],
@@ -136,7 +136,7 @@ impl Pair {
                         self.gate.claimed_at = now;
                     }
                     self.source
-                        .hear("lan", &frame, &self.held(), now, &mut source_actions);
+                        .handle_frame("lan", &frame, &self.local_servers(), now, &mut source_actions);
                 }
                 AgentAction::Send(..)
                 | AgentAction::Renew(..)
@@ -145,14 +145,14 @@ impl Pair {
             }
         }
         for action in source_actions {
-            self.act(vec![action], link, now);
+            self.carry_out_source_actions(vec![action], link, now);
         }
     }
 }
 
 /// Plays a minute in which `link` gives the share of frames that pass at each step. Returns whether
 /// the server has failed over, and whether its source serves at the end.
-fn play(seed: u64, link: impl Fn(u64) -> u64) -> (bool, bool) {
+fn play_minute(seed: u64, link: impl Fn(u64) -> u64) -> (bool, bool) {
     let at = |step| CLAIM_INTERVAL * u32::try_from(step).unwrap();
     let gate = LeaseGate {
         epoch: Epoch::new(1),
@@ -166,11 +166,11 @@ fn play(seed: u64, link: impl Fn(u64) -> u64) -> (bool, bool) {
         has_successor: false,
         random: seed,
     };
-    pair.source.order(&orders(1, None), at(1));
+    pair.source.apply_orders(&orders(1, None), at(1));
     pair.target
-        .order(&orders(2, Some(WatchMode::ClaimIfSilent)), at(1));
-    for step in 1..60 * SECOND {
-        let link = step.checked_sub(BEGIN).map_or(100, &link);
+        .apply_orders(&orders(2, Some(WatchMode::ClaimIfSilent)), at(1));
+    for step in 1..60 * STEPS_PER_SECOND {
+        let link = step.checked_sub(FIRST_SCENARIO_STEP).map_or(100, &link);
         let now = at(step);
         pair.step(link, now);
         if pair
@@ -180,7 +180,7 @@ fn play(seed: u64, link: impl Fn(u64) -> u64) -> (bool, bool) {
             .iter()
             .any(|message| message.is_fenced)
         {
-            pair.target.order(&orders(2, Some(WatchMode::Replace)), now);
+            pair.target.apply_orders(&orders(2, Some(WatchMode::Replace)), now);
             pair.has_successor = true;
         }
         assert!(
@@ -188,21 +188,21 @@ fn play(seed: u64, link: impl Fn(u64) -> u64) -> (bool, bool) {
             "twice at {now:?} with the seed {seed}"
         );
     }
-    (pair.has_successor, pair.gate.is_open(at(60 * SECOND)))
+    (pair.has_successor, pair.gate.is_open(at(60 * STEPS_PER_SECOND)))
 }
 
 #[test]
 fn a_cut_of_less_than_ten_seconds_ends_with_the_source_and_a_long_one_with_its_successor() {
     for tenths in (1..100).step_by(7) {
         assert_eq!(
-            play(1, |step| 100 * u64::from(10 * tenths <= step)),
+            play_minute(1, |step| 100 * u64::from(10 * tenths <= step)),
             (false, true),
             "{tenths}"
         );
     }
     for seconds in [11, 12, 15, 30] {
         assert_eq!(
-            play(1, |step| 100 * u64::from(seconds * SECOND <= step)),
+            play_minute(1, |step| 100 * u64::from(seconds * STEPS_PER_SECOND <= step)),
             (true, false),
             "{seconds}"
         );
@@ -213,9 +213,9 @@ fn a_cut_of_less_than_ten_seconds_ends_with_the_source_and_a_long_one_with_its_s
 fn a_bad_link_leaves_the_server_on_the_network_once() {
     for seed in 1..=10 {
         let loose_cable =
-            |step| 100 * u64::from(step % (200 + 20 * seed) <= seed % 4 || step > 20 * SECOND);
-        let heavy_loss = |step| if step < 20 * SECOND { 3 } else { 100 };
-        for (has_failed_over, serves) in [play(seed, loose_cable), play(seed, heavy_loss)] {
+            |step| 100 * u64::from(step % (200 + 20 * seed) <= seed % 4 || step > 20 * STEPS_PER_SECOND);
+        let heavy_loss = |step| if step < 20 * STEPS_PER_SECOND { 3 } else { 100 };
+        for (has_failed_over, serves) in [play_minute(seed, loose_cable), play_minute(seed, heavy_loss)] {
             assert_ne!(has_failed_over, serves, "{seed}");
         }
     }
@@ -234,10 +234,10 @@ fn an_agent_that_was_frozen_reports_no_lost_gateway_until_its_probes_go_unanswer
                 .map(|(_, path)| path.gateway),
         )
     };
-    agent.order(&orders(1, None), at(1));
+    agent.apply_orders(&orders(1, None), at(1));
     agent.tick(&[], at(1), &mut Vec::new());
     for frame in [Frame::Has(address(1), ROUTER), Frame::Loop] {
-        agent.hear("lan", &frame, &[], at(1), &mut Vec::new());
+        agent.handle_frame("lan", &frame, &[], at(1), &mut Vec::new());
     }
     assert_eq!(gateways(&agent, at(1)), [Some(ROUTER)]);
     for second in 60..69 {

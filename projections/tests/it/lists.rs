@@ -22,7 +22,7 @@ const DENY: Wanted<'_> = Wanted {
 fn each_form_has_its_result() {
     let actual: String = samples()
         .iter()
-        .map(|(name, text)| format!("== {name}\n{}\n", result(text.as_bytes(), DENY)))
+        .map(|(name, text)| format!("== {name}\n{}\n", describe_parsed(text.as_bytes(), DENY)))
         .collect();
     let path = format!("{GOLDEN}/lists.expected");
     if std::env::var_os("UPDATE_GOLDEN").is_some() {
@@ -49,8 +49,8 @@ fn encodings_and_line_ends_change_nothing() {
         ];
         for bytes in saved {
             assert_eq!(
-                result(&bytes, DENY),
-                result(text.as_bytes(), DENY),
+                describe_parsed(&bytes, DENY),
+                describe_parsed(text.as_bytes(), DENY),
                 "{name}"
             );
         }
@@ -60,12 +60,12 @@ fn encodings_and_line_ends_change_nothing() {
 #[test]
 fn a_file_in_another_encoding_gives_its_addresses_and_says_how_to_save_it() {
     assert_eq!(
-        result(b"network;note\n192.0.2.7\xa0;B\xfcro\n", DENY),
+        describe_parsed(b"network;note\n192.0.2.7\xa0;B\xfcro\n", DENY),
         "2: 192.0.2.7/32 # B\u{fffd}ro\nCSV with semicolons\n\
          ! line 2: it is not UTF-8, perhaps Windows-1252 (ANSI); save the file as UTF-8\n"
     );
     let unmarked = Vec::from_iter("192.0.2.7\n".encode_utf16().flat_map(u16::to_le_bytes));
-    let read = result(&unmarked, DENY);
+    let read = describe_parsed(&unmarked, DENY);
     assert!(
         read.starts_with("1: 192.0.2.7/32") && read.contains("! line 1: it has zero bytes"),
         "{read}"
@@ -75,7 +75,7 @@ fn a_file_in_another_encoding_gives_its_addresses_and_says_how_to_save_it() {
 #[test]
 fn the_allowlist_gets_what_a_file_allows_and_a_set_can_be_chosen() {
     let taken = |name: &str, wanted| {
-        let read = result(&fs::read(format!("{GOLDEN}/lists/{name}")).unwrap(), wanted);
+        let read = describe_parsed(&fs::read(format!("{GOLDEN}/lists/{name}")).unwrap(), wanted);
         let words = read.lines().filter_map(|line| line.split(' ').nth(1));
         words
             .filter(|word| word.contains('/'))
@@ -98,7 +98,7 @@ fn the_allowlist_gets_what_a_file_allows_and_a_set_can_be_chosen() {
         ),
         "192.0.2.8/32"
     );
-    let missing = result(
+    let missing = describe_parsed(
         b"add a 192.0.2.7\n",
         Wanted {
             set: Some("b"),
@@ -120,7 +120,7 @@ fn other_files_are_refused_with_their_kind() {
         (&[3; 100], "not text"),
     ] {
         assert!(
-            result(file, DENY).contains(expected_text),
+            describe_parsed(file, DENY).contains(expected_text),
             "{expected_text}"
         );
     }
@@ -144,7 +144,7 @@ proptest! {
             let piece = other[from.index(other.len())..].iter().copied().take(taken).chain(byte);
             file.splice(position..file.len().min(position + removed), piece);
         }
-        fuzzing::list(&file);
+        fuzzing::check_list_properties(&file);
     }
 }
 
@@ -168,7 +168,7 @@ fn samples() -> &'static [(String, String)] {
 }
 
 /// A line for each entry and each skipped line, then the form and the remarks; or the refusal.
-fn result(file: &[u8], wanted: Wanted<'_>) -> String {
+fn describe_parsed(file: &[u8], wanted: Wanted<'_>) -> String {
     let mut text = String::new();
     let summary = read(file, wanted, &mut |line, found| {
         writeln!(

@@ -7,10 +7,10 @@ use ipnet::IpNet;
 use log_format::event::*;
 use projections::decide::{Channel, CommandBody, Expiry, ListItem, MAX_SPARED};
 use projections::mail_text::{RenderContext, Writer};
-use projections::plan::firewall::{AtSystem, changes_of, desired};
+use projections::plan::firewall::{AtSystem, changes_of, desired_plan};
 use projections::read::{CustomerView, LocalFacts};
 
-use crate::world::{THIS, World, attack, auth_failures, list, replay};
+use crate::world::{THIS_HOST, World, attack, auth_failures, list, replay};
 
 const OFFICE: &str = "203.0.113.7";
 const PBX1: &str = "10.1.35.1";
@@ -35,7 +35,7 @@ impl World {
         self.observe(1, CommandBody::Observe(fact.into()))
     }
 
-    fn works(&mut self, source: &str, system: &str) {
+    fn report_known_source(&mut self, source: &str, system: &str) {
         let pair = KnownSource {
             source: ip(source),
             system: ip(system),
@@ -47,7 +47,7 @@ impl World {
     }
 
     /// Reports a proven attack, and returns its block.
-    fn guess(&mut self, source: &str, system: &str, scope: Scope) -> Option<AddressBlocked> {
+    fn report_attack(&mut self, source: &str, system: &str, scope: Scope) -> Option<AddressBlocked> {
         let CommandBody::Observe(AttackEvent::Observed(observed)) =
             attack(ip(source), Evidence::Proven, Sanction::Block)
         else {
@@ -64,7 +64,7 @@ impl World {
         Some(blocked.clone())
     }
 
-    fn guess_beside(
+    fn report_attack_beside_phones(
         &mut self,
         source: &str,
         system: &str,
@@ -72,15 +72,15 @@ impl World {
     ) -> Option<AddressBlocked> {
         let phones = Vec::from_iter(phones.iter().map(|phone| phone.parse().unwrap()));
         self.report(PhonesSpared::new(ip(source), ip(system), &phones).unwrap());
-        self.guess(source, system, Scope::AroundPhones)
+        self.report_attack(source, system, Scope::AroundPhones)
     }
 
     /// What is dropped at telephone systems, according to both the incremental changes and the
     /// whole plan.
-    fn dropped(&self) -> Vec<String> {
+    fn dropped_at_systems(&self) -> Vec<String> {
         assert_eq!(
             self.plan.at_systems,
-            desired(&self.model, THIS, self.now).at_systems
+            desired_plan(&self.model, THIS_HOST, self.now).at_systems
         );
         let blocks = self.plan.at_systems.values().flatten();
         let lines = blocks.map(
@@ -121,14 +121,14 @@ impl World {
 fn an_office_is_dropped_at_each_attacked_system_around_its_phones() {
     let mut world = world();
     world
-        .guess_beside(OFFICE, PBX1, &["203.0.113.7:5071"])
+        .report_attack_beside_phones(OFFICE, PBX1, &["203.0.113.7:5071"])
         .unwrap();
-    world.guess_beside(OFFICE, PBX2, &[]).unwrap();
+    world.report_attack_beside_phones(OFFICE, PBX2, &[]).unwrap();
     world
-        .guess(OFFICE, PBX2, Scope::PortAtSystem(5080))
+        .report_attack(OFFICE, PBX2, Scope::PortAtSystem(5080))
         .unwrap();
     assert_eq!(
-        world.guess_beside(OFFICE, PBX1, &["203.0.113.7:5071", "203.0.113.7:5072"]),
+        world.report_attack_beside_phones(OFFICE, PBX1, &["203.0.113.7:5071", "203.0.113.7:5072"]),
         None
     );
     let dropped = [
@@ -136,17 +136,17 @@ fn an_office_is_dropped_at_each_attacked_system_around_its_phones() {
         "203.0.113.7 at 10.1.35.2 except []",
         "203.0.113.7 port 5080 at 10.1.35.2",
     ];
-    assert_eq!(world.dropped(), dropped);
+    assert_eq!(world.dropped_at_systems(), dropped);
     assert!(
         world.plan.blocked.is_empty()
             && world.plan.port_blocks.is_empty()
             && world.plan.pairs.is_empty()
     );
-    assert_eq!(desired(&replay(&world.log).0, THIS, world.now), world.plan);
+    assert_eq!(desired_plan(&replay(&world.log).0, THIS_HOST, world.now), world.plan);
     assert_eq!(world.views.denylist.rows(world.now).count(), 3);
     assert_eq!(
-        world.views.proven(world.now),
-        World::new().views.proven(world.now)
+        world.views.proven_attackers(world.now),
+        World::new().views.proven_attackers(world.now)
     );
     let phones = [
         ("203.0.113.7:5071", PBX1),
@@ -162,22 +162,22 @@ fn an_office_is_dropped_at_each_attacked_system_around_its_phones() {
     world
         .submit(list(AddressList::Allow, network, None, b""))
         .unwrap();
-    assert!(world.dropped().is_empty());
+    assert!(world.dropped_at_systems().is_empty());
     world
         .submit(CommandBody::DelistNetworks {
             list: AddressList::Allow,
             networks: vec![network],
         })
         .unwrap();
-    assert_eq!(world.dropped(), dropped);
+    assert_eq!(world.dropped_at_systems(), dropped);
     world.unblock(OFFICE);
-    assert!(world.dropped().is_empty());
+    assert!(world.dropped_at_systems().is_empty());
 }
 
 #[test]
 fn an_explanation_names_the_system_and_the_ports_that_are_let_through() {
     let mut world = world();
-    world.guess_beside(OFFICE, PBX1, &["203.0.113.7:5071"]);
+    world.report_attack_beside_phones(OFFICE, PBX1, &["203.0.113.7:5071"]);
     for (port, start) in [
         (
             None,
@@ -206,10 +206,10 @@ fn an_explanation_names_the_system_and_the_ports_that_are_let_through() {
 fn repeats_at_one_system_last_longer_and_never_for_good() {
     let mut world = world();
     let minutes = |world: &mut World, system| {
-        let blocked = world.guess_beside(OFFICE, system, &[]).unwrap();
+        let blocked = world.report_attack_beside_phones(OFFICE, system, &[]).unwrap();
         assert_eq!(blocked.block_count, 0);
         let seconds = blocked.until.since(world.now).as_secs();
-        world.pass(seconds + 1);
+        world.advance_seconds(seconds + 1);
         seconds / 60
     };
     assert_eq!(
@@ -217,28 +217,28 @@ fn repeats_at_one_system_last_longer_and_never_for_good() {
         [5, 15, 5, 60, 60, 60]
     );
     minutes(&mut world, PBX2);
-    world.guess_beside(OFFICE, PBX1, &[]);
+    world.report_attack_beside_phones(OFFICE, PBX1, &[]);
     world.unblock(OFFICE);
-    world.pass(1);
+    world.advance_seconds(1);
     assert_eq!(minutes(&mut world, PBX1), 5);
 }
 
 #[test]
 fn the_leader_narrows_what_a_sensor_asks_for_an_address_with_known_source() {
     let mut world = world();
-    world.works(OFFICE, PBX1);
+    world.report_known_source(OFFICE, PBX1);
     assert_eq!(world.observe(1, auth_failures(ip(OFFICE), 50, 0)).len(), 1);
     assert_eq!(
-        world.guess(OFFICE, PBX1, Scope::Address),
+        world.report_attack(OFFICE, PBX1, Scope::Address),
         None,
         "its phones there are not known"
     );
-    let change = changes_of(&world.log.last().unwrap().1, &world.model, THIS);
+    let change = changes_of(&world.log.last().unwrap().1, &world.model, THIS_HOST);
     assert!(change.overruled.contains(&ip(OFFICE)));
-    world.guess(OFFICE, PBX2, Scope::Address);
-    world.guess(OFFICE, PBX1, Scope::AddressPort(5080));
+    world.report_attack(OFFICE, PBX2, Scope::Address);
+    world.report_attack(OFFICE, PBX1, Scope::AddressPort(5080));
     assert_eq!(
-        world.dropped(),
+        world.dropped_at_systems(),
         [
             "203.0.113.7 port 5080 at 10.1.35.1",
             "203.0.113.7 at 10.1.35.2 except []"
@@ -258,29 +258,29 @@ fn the_leader_narrows_what_a_sensor_asks_for_an_address_with_known_source() {
 #[test]
 fn a_block_around_phones_needs_their_whole_and_fresh_list() {
     let mut world = world();
-    assert_eq!(world.guess(OFFICE, PBX1, Scope::AroundPhones), None);
+    assert_eq!(world.report_attack(OFFICE, PBX1, Scope::AroundPhones), None);
     let phones = |source: IpAddr, count| {
         Vec::from_iter((1..=count).map(|port| SocketAddr::new(source, port)))
     };
     let mut list = PhonesSpared::new(ip(OFFICE), ip(PBX1), &phones(ip(OFFICE), 4_096)).unwrap();
     world.report(list.clone());
-    world.pass(61);
+    world.advance_seconds(61);
     list.phones.push(SparedPhone {
         interface: 0,
         port: 5_000,
     });
     world.report(list);
-    assert_eq!(world.guess(OFFICE, PBX1, Scope::AroundPhones), None);
+    assert_eq!(world.report_attack(OFFICE, PBX1, Scope::AroundPhones), None);
 
     world
-        .guess_beside(OFFICE, PBX1, &["203.0.113.7:5071"])
+        .report_attack_beside_phones(OFFICE, PBX1, &["203.0.113.7:5071"])
         .unwrap();
     for last in 0..u8::try_from(MAX_SPARED / 4_096).unwrap() {
         let source = IpAddr::from([192, 0, 2, last]);
         world.report(PhonesSpared::new(source, ip(PBX1), &phones(source, 4_096)).unwrap());
     }
     assert!(
-        desired(&world.model, THIS, world.now).at_systems.is_empty(),
+        desired_plan(&world.model, THIS_HOST, world.now).at_systems.is_empty(),
         "its list has made room"
     );
     assert!(!world.cuts_off("203.0.113.7:5072", PBX1));
@@ -289,20 +289,20 @@ fn a_block_around_phones_needs_their_whole_and_fresh_list() {
 #[test]
 fn an_ipv6_office_is_its_network_and_no_wider_block_contains_it() {
     let mut world = world();
-    world.works("2001:db8:0:1::a", PBX6);
+    world.report_known_source("2001:db8:0:1::a", PBX6);
     let network = |blocked: Option<AddressBlocked>| {
         blocked.map(|block| format!("{} {}", block.source, block.scope))
     };
-    let narrowed = world.guess("2001:db8:0:2::1", PBX6, Scope::Prefix(48));
+    let narrowed = world.report_attack("2001:db8:0:2::1", PBX6, Scope::Prefix(48));
     assert_eq!(network(narrowed).unwrap(), "2001:db8:0:2:: prefix/64");
     assert_eq!(
-        world.guess("2001:db8:0:1::b", PBX6, Scope::Prefix(56)),
+        world.report_attack("2001:db8:0:1::b", PBX6, Scope::Prefix(56)),
         None
     );
-    let around = world.guess_beside("2001:db8:0:1::b", PBX6, &["[2001:db8:0:1::a]:5060"]);
+    let around = world.report_attack_beside_phones("2001:db8:0:1::b", PBX6, &["[2001:db8:0:1::a]:5060"]);
     assert_eq!(network(around).unwrap(), format!("{SITE} around-phones"));
     assert_eq!(
-        world.dropped(),
+        world.dropped_at_systems(),
         [format!("{SITE} at {PBX6} except [[2001:db8:0:1::a]:5060]")]
     );
     let phones = ["[2001:db8:0:1::a]:5060", "[2001:db8:0:1::c]:5060"];
@@ -312,10 +312,10 @@ fn an_ipv6_office_is_its_network_and_no_wider_block_contains_it() {
     );
     assert!(!world.model.drops(ip("2001:db8:0:1::c")));
     world.unblock("2001:db8:0:1::b");
-    assert!(world.dropped().is_empty());
+    assert!(world.dropped_at_systems().is_empty());
 
     world
-        .guess("2001:db8:7:1::1", PBX6, Scope::Prefix(48))
+        .report_attack("2001:db8:7:1::1", PBX6, Scope::Prefix(48))
         .unwrap();
     let wide = "2001:db8:7::/48".parse().unwrap();
     let member = "2001:db8:7:ff00::9";
@@ -364,7 +364,7 @@ impl World {
         self
     }
 
-    fn note(&mut self, kind: NoteKind, account: &str) {
+    fn report_note(&mut self, kind: NoteKind, account: &str) {
         self.report(NoteObserved {
             kind,
             source: ip(OFFICE),
@@ -382,7 +382,7 @@ impl World {
 
     /// Lets time pass, queues what is due, and returns the texts of all mails so far.
     fn mails_after(&mut self, seconds: u64) -> Vec<String> {
-        self.pass(seconds);
+        self.advance_seconds(seconds);
         for topic in self.views.stale_devices_due(self.now) {
             let queued = MessagesQueued {
                 topics: vec![topic],
@@ -427,19 +427,19 @@ fn forgotten_lines_are_mailed_together_and_each_once_a_day() {
     let names = |mail: &String| {
         ["1001", "1002", "1003"].map(|account| mail.contains(&format!("{account}@pbx")))
     };
-    world.note(NoteKind::StaleCredential, "1001@pbx");
+    world.report_note(NoteKind::StaleCredential, "1001@pbx");
     assert!(world.mails_after(30).is_empty());
-    world.note(NoteKind::StaleCredential, "1002@pbx");
+    world.report_note(NoteKind::StaleCredential, "1002@pbx");
     let mails = world.mails_after(40);
     assert!(
         mails[0].contains("1001@pbx at 10.1.35.1, from 203.0.113.7"),
         "{mails:?}"
     );
-    world.pass(1);
-    world.note(NoteKind::StaleCredential, "1003@pbx");
+    world.advance_seconds(1);
+    world.report_note(NoteKind::StaleCredential, "1003@pbx");
     assert_eq!(world.mails_after(600).len(), 1);
     for _ in 0..25 {
-        world.note(NoteKind::StaleCredential, "1001@pbx");
+        world.report_note(NoteKind::StaleCredential, "1001@pbx");
         world.mails_after(3_600);
     }
     let named = Vec::from_iter(world.mails_after(0).iter().map(names));
@@ -458,7 +458,7 @@ fn forgotten_lines_are_mailed_together_and_each_once_a_day() {
 fn a_full_list_of_phones_is_mailed_once_a_day() {
     let mut world = world().with_mail();
     for _ in 0..2 {
-        world.note(NoteKind::TooManyPhones, "");
+        world.report_note(NoteKind::TooManyPhones, "");
         let mails = world.mails_after(3_600);
         assert!(
             mails.len() == 1 && mails[0].contains("10.1.35.1 holds most of it"),
@@ -470,7 +470,7 @@ fn a_full_list_of_phones_is_mailed_once_a_day() {
 #[test]
 fn a_denied_network_spares_an_office_until_its_address_is_denied() {
     let mut world = world();
-    world.works(OFFICE, PBX1);
+    world.report_known_source(OFFICE, PBX1);
     let deny = |world: &mut World, network: &str| {
         let item = ListItem {
             network: network.parse().unwrap(),
@@ -485,7 +485,7 @@ fn a_denied_network_spares_an_office_until_its_address_is_denied() {
             .unwrap();
         assert_eq!(
             world.plan.spared,
-            desired(&world.model, THIS, world.now).spared
+            desired_plan(&world.model, THIS_HOST, world.now).spared
         );
     };
     deny(&mut world, "203.0.113.0/24");

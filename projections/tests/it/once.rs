@@ -17,7 +17,7 @@ fn source(last: u8) -> IpAddr {
     IpAddr::from([192, 0, 2, last])
 }
 
-fn block(last: u8) -> CommandBody {
+fn block_command(last: u8) -> CommandBody {
     CommandBody::BlockAddress {
         source: source(last),
         seconds: None,
@@ -28,8 +28,8 @@ fn block(last: u8) -> CommandBody {
 #[test]
 fn a_repeated_command_is_answered_with_the_index_of_the_first() {
     let mut world = World::new();
-    world.submit(block(1)).unwrap();
-    world.submit(block(2)).unwrap();
+    world.submit(block_command(1)).unwrap();
+    world.submit(block_command(2)).unwrap();
     let first = world.commands[0].clone();
     let unblock = CommandBody::UnblockAddress {
         source: source(1),
@@ -41,13 +41,13 @@ fn a_repeated_command_is_answered_with_the_index_of_the_first() {
         decide(&world.model, &first, world.now),
         Ok(Decision::AlreadyApplied { index })
     );
-    world.pass(86_300);
+    world.advance_seconds(86_300);
     world.submit(CommandBody::ExpireBlocks).unwrap();
     assert_eq!(
         decide(&world.model, &first, world.now),
         Ok(Decision::AlreadyApplied { index })
     );
-    world.pass(101);
+    world.advance_seconds(101);
     world.submit(CommandBody::ExpireBlocks).unwrap();
     let later = decide(&world.model, &first, world.now);
     assert!(
@@ -56,7 +56,7 @@ fn a_repeated_command_is_answered_with_the_index_of_the_first() {
     );
 }
 
-fn batch(addresses: &[u8]) -> CommandBody {
+fn batch_block_command(addresses: &[u8]) -> CommandBody {
     let item = |last: &u8| BlockItem {
         source: source(*last),
         seconds: Some(60),
@@ -72,7 +72,7 @@ fn a_batch_is_one_entry_of_blocks_with_identities_of_their_own() {
     let mut world = World::new();
     let full_batch: Vec<u8> = (1..=64).collect();
     assert_eq!(full_batch.len(), MAX_BATCH);
-    assert_eq!(world.submit(batch(&full_batch)).unwrap().len(), MAX_BATCH);
+    assert_eq!(world.submit(batch_block_command(&full_batch)).unwrap().len(), MAX_BATCH);
     let rows: Vec<_> = world
         .views
         .denylist
@@ -99,33 +99,33 @@ fn a_batch_is_one_entry_of_blocks_with_identities_of_their_own() {
 #[test]
 fn a_batch_is_applied_whole_or_not_and_names_the_refused_item() {
     let mut world = World::new();
-    world.submit(block(9)).unwrap();
-    let mut far_too_long = batch(&[1, 2]);
+    world.submit(block_command(9)).unwrap();
+    let mut far_too_long = batch_block_command(&[1, 2]);
     if let CommandBody::BlockAddresses { items, .. } = &mut far_too_long {
         items[1].seconds = Some(u64::MAX);
     }
     let many: Vec<u8> = (10..=74).collect();
     for (command, code, field, detail) in [
         (
-            batch(&[]),
+            batch_block_command(&[]),
             "empty_list",
             Some("items"),
             "items: the list is empty",
         ),
         (
-            batch(&many),
+            batch_block_command(&many),
             "too_many",
             Some("items"),
             "items: 65 entries are more than 64",
         ),
         (
-            batch(&[1, 2, 1]),
+            batch_block_command(&[1, 2, 1]),
             "repeated",
             Some("items[2].source"),
             "items[2].source: given twice",
         ),
         (
-            batch(&[1, 9]),
+            batch_block_command(&[1, 9]),
             "already_blocked",
             None,
             "items[1].source: 192.0.2.9 is already blocked",
@@ -154,7 +154,7 @@ fn a_batch_is_applied_whole_or_not_and_names_the_refused_item() {
 #[test]
 fn several_addresses_are_unblocked_in_one_entry() {
     let mut world = World::new();
-    world.submit(batch(&[1, 2, 3])).unwrap();
+    world.submit(batch_block_command(&[1, 2, 3])).unwrap();
     let [network, wide] =
         ["198.51.100.0/24", "203.0.113.0/24"].map(|network| network.parse().unwrap());
     world
@@ -218,9 +218,9 @@ fn a_refused_command_may_be_repeated() {
     world
         .submit(list(AddressList::Allow, source(1).into(), Some(10), b""))
         .unwrap();
-    world.submit(block(1)).unwrap_err();
+    world.submit(block_command(1)).unwrap_err();
     let refused = world.commands.last().unwrap().clone();
-    world.pass(11);
+    world.advance_seconds(11);
     assert!(matches!(
         decide(&world.model, &refused, world.now),
         Ok(Decision::Events(_))
@@ -248,7 +248,7 @@ fn observations_are_remembered_by_one_number_per_incarnation() {
     assert_eq!(
         world
             .model
-            .acknowledged(HostId::new(7), Incarnation::new(1)),
+            .acknowledged_sequence(HostId::new(7), Incarnation::new(1)),
         OriginSequence::new(3)
     );
     for command in &world.commands {
@@ -326,7 +326,7 @@ fn a_gap_in_observation_numbers_is_accepted_and_counted() {
         world.carry_out(command).unwrap();
     }
     assert_eq!(
-        world.model.acknowledged(host, incarnation),
+        world.model.acknowledged_sequence(host, incarnation),
         OriginSequence::new(9)
     );
     assert_eq!(world.model.gaps(host, incarnation), 1);
@@ -340,7 +340,7 @@ fn a_gap_in_observation_numbers_is_accepted_and_counted() {
 #[test]
 fn remembered_ids_are_bounded() {
     let mut world = World::new();
-    world.submit(block(1)).unwrap();
+    world.submit(block_command(1)).unwrap();
     let first = world.commands[0].clone();
     for _ in 0..MAX_REMEMBERED - 1 {
         world.submit(CommandBody::ExpireBlocks).unwrap();
@@ -359,7 +359,7 @@ fn remembered_ids_are_bounded() {
 #[test]
 fn commands_of_the_leader_displace_no_remembered_ids() {
     let mut world = World::new();
-    world.submit(block(1)).unwrap();
+    world.submit(block_command(1)).unwrap();
     let first = world.commands[0].clone();
     for _ in 0..MAX_REMEMBERED + 1 {
         let expiry = Command {
@@ -377,10 +377,10 @@ fn commands_of_the_leader_displace_no_remembered_ids() {
 #[test]
 fn log_time_increases_also_when_the_clock_goes_back() {
     let mut world = World::new();
-    world.submit(block(1)).unwrap();
+    world.submit(block_command(1)).unwrap();
     let last = world.model.last_accepted_at();
     world.now = Timestamp::from_seconds(1);
-    world.submit(block(2)).unwrap();
+    world.submit(block_command(2)).unwrap();
     assert_eq!(world.model.last_accepted_at().nanos(), last.nanos() + 1);
 }
 

@@ -17,7 +17,7 @@ use projections::decide::{
     BlockItem, CommandBody, Decision, Expiry, ListItem, Model, SOFT_BLOCK_SECONDS, Verdict, decide,
     precedence,
 };
-use projections::plan::firewall::{FirewallPlan, desired, difference};
+use projections::plan::firewall::{FirewallPlan, desired_plan, difference};
 use projections::projection::{Checkpoint, CheckpointError, Projection};
 use projections::read::{
     BlockSearch, DenylistQuery, DenylistSort, ListQuery, ListSearch, ListSort, Page, ReadModels,
@@ -26,7 +26,7 @@ use projections::read::{
 use projections::state_hash;
 use proptest::prelude::*;
 
-use crate::world::{THIS, World, attack, auth_failures, replay};
+use crate::world::{THIS_HOST, World, attack, auth_failures, replay};
 
 /// The addresses are few, so that commands collide. Some are never blocked, some belong to the
 /// hosts, and one comes in three spellings.
@@ -206,16 +206,16 @@ fn steps() -> impl Strategy<Value = Vec<Step>> {
     prop::collection::vec(a_step(), 1..60)
 }
 
-fn take(world: &mut World, step: &Step) {
+fn apply_step(world: &mut World, step: &Step) {
     match step {
-        Step::Pass(seconds) => world.pass(*seconds),
+        Step::Pass(seconds) => world.advance_seconds(*seconds),
         Step::Submit(body) => drop(world.submit(body.clone())),
         Step::Observe(host, body) => drop(world.observe(*host, body.clone())),
     }
 }
 
 /// Decides about an address as a kernel does, from the plan alone.
-fn drops(plan: &FirewallPlan, address: IpAddr, now: Timestamp) -> bool {
+fn plan_drops(plan: &FirewallPlan, address: IpAddr, now: Timestamp) -> bool {
     let longest = |list: &BTreeSet<IpNet>| {
         list.iter()
             .filter(|network| network.contains(&address))
@@ -249,7 +249,7 @@ fn drops(plan: &FirewallPlan, address: IpAddr, now: Timestamp) -> bool {
 }
 
 fn check_plans(world: &World) {
-    let whole = desired(&world.model, THIS, world.now);
+    let whole = desired_plan(&world.model, THIS_HOST, world.now);
     let mut caught_up = world.plan.clone();
     caught_up.apply(&difference(&world.plan, &whole));
     assert_eq!(caught_up, whole);
@@ -262,13 +262,13 @@ fn check_plans(world: &World) {
             Verdict::Denied { .. } | Verdict::Blocked { .. } | Verdict::SoftBlocked { .. } => true,
         };
         assert_eq!(
-            drops(&whole, address, world.now),
+            plan_drops(&whole, address, world.now),
             should_drop,
             "{address}: {verdict:?}"
         );
         for port in [None, Some(5060), Some(5061)] {
             let decided_rules = world.model.address_rules(address, port, world.now);
-            let shown_rules = world.views.held(address, port, world.now);
+            let shown_rules = world.views.rules_for(address, port, world.now);
             // If two hosts have the same address, either may be named.
             let never = if shown_rules.never.is_some() {
                 decided_rules.never
@@ -347,7 +347,7 @@ fn check_pages(world: &World) {
             page,
         };
         let mut search = BlockSearch::default();
-        while view.search(&query, &mut search, now) {}
+        while view.search_next_chunk(&query, &mut search, now) {}
         let searched = page_of(&search.hits.sorted(order), page);
         assert_eq!(view.find_newest(&query, now), Some(searched));
         for list in AddressList::ALL {
@@ -359,7 +359,7 @@ fn check_pages(world: &World) {
                 page,
             };
             let mut search = ListSearch::default();
-            while view.search_listed(list, &query, &mut search, now) {}
+            while view.search_next_list_chunk(list, &query, &mut search, now) {}
             let searched = page_of(&search.hits.sorted(order), page);
             assert_eq!(view.find_newest_listed(list, &query, now), Some(searched));
         }
@@ -370,7 +370,7 @@ fn check_pages(world: &World) {
 /// the whole plan.
 fn check_incremental(world: &World) {
     let now = world.model.last_accepted_at();
-    let whole = desired(&world.model, THIS, now);
+    let whole = desired_plan(&world.model, THIS_HOST, now);
     for text in ADDRESSES {
         let address = projections::canonical(text.parse().unwrap());
         // Expired denials leave the kernel once their end is in the log, or with the next
@@ -388,8 +388,8 @@ fn check_incremental(world: &World) {
         }
         if is_written_down || (world.plan.allowed == whole.allowed && !ended) {
             assert_eq!(
-                drops(&world.plan, address, now),
-                drops(&whole, address, now),
+                plan_drops(&world.plan, address, now),
+                plan_drops(&whole, address, now),
                 "{address}"
             );
         }
@@ -468,7 +468,7 @@ fn live_through_an_erasure(steps: &[Step], cut_at: usize, idle_seconds: u64) -> 
         },
     );
     for step in before.iter() {
-        take(&mut world, step);
+        apply_step(&mut world, step);
     }
     let last = world.model.applied();
     submit(&mut world, CommandBody::CutChapter { last });
@@ -482,15 +482,15 @@ fn live_through_an_erasure(steps: &[Step], cut_at: usize, idle_seconds: u64) -> 
     );
     let (meanwhile, after) = after.split_at(after.len() / 2);
     for step in meanwhile.iter() {
-        take(&mut world, step);
+        apply_step(&mut world, step);
     }
-    world.pass(idle_seconds);
+    world.advance_seconds(idle_seconds);
     for step in meanwhile.iter() {
-        take(&mut world, step);
+        apply_step(&mut world, step);
     }
     submit(&mut world, CommandBody::CutRetention { chapter });
     for step in after.iter() {
-        take(&mut world, step);
+        apply_step(&mut world, step);
     }
     (world, last)
 }
@@ -502,7 +502,7 @@ proptest! {
     fn every_decision_can_be_written_folded_planned_and_shown(steps in steps()) {
         let mut world = World::new();
         for step in &steps {
-            take(&mut world, step);
+            apply_step(&mut world, step);
             check_plans(&world);
             check_incremental(&world);
         }
@@ -525,7 +525,7 @@ proptest! {
     fn a_state_put_aside_and_taken_up_folds_on_to_the_same(steps in steps(), at in 0..60_usize) {
         let mut world = World::new();
         for step in steps.iter() {
-            take(&mut world, step);
+            apply_step(&mut world, step);
         }
         let (before, after) = world.log.split_at(at.min(world.log.len()));
         let (model, views) = replay(before);
@@ -544,7 +544,7 @@ proptest! {
     fn a_damaged_checkpoint_is_refused(steps in steps(), position in any::<prop::sample::Index>(), bit in 0..8_u32) {
         let mut world = World::new();
         for step in steps.iter() {
-            take(&mut world, step);
+            apply_step(&mut world, step);
         }
         let whole = Checkpoint::of(&world.views).unwrap().to_bytes().unwrap();
         let mut flipped = whole.clone();
@@ -563,7 +563,7 @@ proptest! {
     fn no_observation_takes_effect_twice(steps in steps()) {
         let mut world = World::new();
         for step in steps.iter() {
-            take(&mut world, step);
+            apply_step(&mut world, step);
         }
         for command in world.commands.iter().filter(|command| command.origin.sequence.get() != 0) {
             let again = decide(&world.model, command, world.now);
@@ -588,7 +588,7 @@ proptest! {
                 }
                 step @ (Step::Pass(_) | Step::Submit(_) | Step::Observe(..)) => step,
             };
-            take(&mut world, &step);
+            apply_step(&mut world, &step);
         }
         for event in world.log.iter().flat_map(|(_, envelope)| &envelope.events).map(|recorded| &recorded.event) {
             if let Event::Denylist(DenylistEvent::AddressDenied(denied)) = event {

@@ -10,10 +10,10 @@ use log_format::event::{
 };
 use log_format::time::Timestamp;
 use projections::decide::{CommandBody, Verdict};
-use projections::plan::firewall::{FirewallPlan, desired};
+use projections::plan::firewall::{FirewallPlan, desired_plan};
 use projections::read::Reason;
 
-use crate::world::{THIS, World, attack, auth_failures, list, replay};
+use crate::world::{THIS_HOST, World, attack, auth_failures, list, replay};
 
 /// Few addresses and many networks around them, so that rules overlap.
 const ADDRESSES: [&str; 6] = [
@@ -89,7 +89,7 @@ impl Prng {
 }
 
 /// Runs one command, and applies it to the naive model if it was accepted.
-fn step(world: &mut World, rules: &mut Rules, prng: &mut Prng) -> String {
+fn run_random_step(world: &mut World, rules: &mut Rules, prng: &mut Prng) -> String {
     let address: IpAddr = prng.one_of(&ADDRESSES).parse().unwrap();
     let network: IpNet = prng.one_of(&NETWORKS).parse().unwrap();
     let address_list = prng.one_of(&AddressList::ALL);
@@ -149,7 +149,7 @@ fn step(world: &mut World, rules: &mut Rules, prng: &mut Prng) -> String {
         }
         _ => {
             let seconds = prng.one_of(&[30, 300, 3_000]);
-            world.pass(seconds);
+            world.advance_seconds(seconds);
             format!("pass {seconds}")
         }
     }
@@ -157,7 +157,7 @@ fn step(world: &mut World, rules: &mut Rules, prng: &mut Prng) -> String {
 
 /// Makes the leader record expired rules. That is how kernels learn of expired denials and
 /// allowances.
-fn expire(world: &mut World) -> Timestamp {
+fn record_expiries(world: &mut World) -> Timestamp {
     let now = |world: &World| world.now.max(world.model.last_accepted_at());
     while world
         .model
@@ -170,7 +170,7 @@ fn expire(world: &mut World) -> Timestamp {
 }
 
 /// The plan without its expired blocks, which the kernel ends by itself.
-fn live(plan: &FirewallPlan, now: Timestamp) -> FirewallPlan {
+fn without_expired_blocks(plan: &FirewallPlan, now: Timestamp) -> FirewallPlan {
     let mut plan = plan.clone();
     plan.blocked.retain(|_, until| now < *until);
     plan.soft_blocked.retain(|_, until| now < *until);
@@ -185,8 +185,8 @@ fn removing_a_rule_never_disables_another_one() {
         let mut prng = Prng(seed);
         let mut steps = Vec::new();
         for _ in 0..30 {
-            steps.push(step(&mut world, &mut rules, &mut prng));
-            let now = expire(&mut world);
+            steps.push(run_random_step(&mut world, &mut rules, &mut prng));
+            let now = record_expiries(&mut world);
             for text in ADDRESSES {
                 let address = text.parse().unwrap();
                 let verdict = world.model.verdict(address, now);
@@ -202,8 +202,8 @@ fn removing_a_rule_never_disables_another_one() {
                     "seed {seed}: no row says why {address} is dropped"
                 );
             }
-            let incremental = live(&world.plan, now);
-            let whole = desired(&world.model, THIS, now);
+            let incremental = without_expired_blocks(&world.plan, now);
+            let whole = desired_plan(&world.model, THIS_HOST, now);
             assert_eq!(
                 incremental, whole,
                 "seed {seed}: change by change, and whole, after {steps:#?}"
@@ -222,7 +222,7 @@ fn submit(world: &mut World, body: CommandBody) {
     world.submit(body).unwrap();
 }
 
-fn remove(network: IpNet) -> CommandBody {
+fn remove_denial_command(network: IpNet) -> CommandBody {
     CommandBody::DelistNetworks {
         list: AddressList::Deny,
         networks: vec![network],
@@ -246,7 +246,7 @@ fn a_block_applies_again_when_the_denial_before_it_is_removed() {
             },
         );
         submit(&mut world, list(AddressList::Deny, network, None, b""));
-        submit(&mut world, remove(network));
+        submit(&mut world, remove_denial_command(network));
         assert!(
             matches!(
                 world.model.verdict(source, world.now),
@@ -282,11 +282,11 @@ fn a_released_address_leaves_the_other_blocks_of_its_network_alone() {
         world.model.verdict(base, world.now).drops(),
         "its own block is another rule"
     );
-    assert_eq!(world.plan, desired(&world.model, THIS, world.now));
+    assert_eq!(world.plan, desired_plan(&world.model, THIS_HOST, world.now));
 }
 
 /// The number and the seconds of the block that an attack caused.
-fn blocked(world: &World, events: &[Event]) -> Option<(u32, u64)> {
+fn block_count_and_seconds(world: &World, events: &[Event]) -> Option<(u32, u64)> {
     events.iter().find_map(|event| {
         let Event::Denylist(DenylistEvent::AddressBlocked(blocked)) = event else {
             return None;
@@ -308,10 +308,10 @@ fn a_released_address_is_a_new_one() {
     for strike in 1..=2 {
         let events = world.observe(1, attack(source, Evidence::Proven, Sanction::Block));
         assert_eq!(
-            blocked(&world, &events).map(|(strike, _)| strike),
+            block_count_and_seconds(&world, &events).map(|(strike, _)| strike),
             Some(strike)
         );
-        world.pass(20_000);
+        world.advance_seconds(20_000);
         submit(&mut world, CommandBody::ExpireBlocks);
     }
     world.observe(1, attack(source, Evidence::Proven, Sanction::Block));
@@ -325,13 +325,13 @@ fn a_released_address_is_a_new_one() {
     );
     // Failed authentications that other hosts saw before the unblock are still arriving, and nine
     // new ones are not too many.
-    world.pass(1);
+    world.advance_seconds(1);
     world.observe(2, auth_failures(source, 500, 0));
-    world.pass(2);
+    world.advance_seconds(2);
     world.observe(3, auth_failures(source, 9, 0));
     assert_eq!(world.model.verdict(source, world.now), Verdict::Free);
     let events = world.observe(1, attack(source, Evidence::Proven, Sanction::Block));
-    let (strike, seconds) = blocked(&world, &events).expect("its second wave is blocked");
+    let (strike, seconds) = block_count_and_seconds(&world, &events).expect("its second wave is blocked");
     assert_eq!((strike, seconds / 1_000), (1, 3), "like a first attack");
     let rows: Vec<_> = world.views.denylist.rows_of(source, world.now).collect();
     let [row] = rows.as_slice() else {

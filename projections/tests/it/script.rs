@@ -16,10 +16,10 @@ use projections::decide::{
     Chapter, ChapterLimits, CommandBody, Expiry, ListItem, LogStats, Member, Rejection, chapters,
     precedence,
 };
-use projections::plan::firewall::{AddressPlan, FirewallChange, FirewallPlan, desired, difference};
+use projections::plan::firewall::{AddressPlan, FirewallChange, FirewallPlan, desired_plan, difference};
 use projections::read::Reason;
 
-use crate::world::{THIS, World, administrator, attack, auth_failures};
+use crate::world::{THIS_HOST, World, administrator, attack, auth_failures};
 
 /// A chapter's number and the chapter.
 type ChapterEntry<'a> = (ChapterNumber, &'a Chapter);
@@ -47,7 +47,7 @@ fn run_line(world: &mut World, line: &str) -> Vec<String> {
             Vec::new()
         }
         ["pass", seconds] => {
-            world.pass(seconds.parse().unwrap());
+            world.advance_seconds(seconds.parse().unwrap());
             Vec::new()
         }
         ["attack", source, evidence, sanction, options @ ..] => {
@@ -56,11 +56,11 @@ fn run_line(world: &mut World, line: &str) -> Vec<String> {
                 evidence_of(evidence),
                 sanction_of(sanction),
             );
-            render(world, &attack_with(body, options))
+            run_step(world, &attack_with(body, options))
         }
         ["ruling", source, port @ ..] => {
             let port = port.first().map(|port| port.parse().unwrap());
-            ruling(world, address(source), port)
+            ruling_lines(world, address(source), port)
         }
         ["strikes", host, source, proven, unproven] => {
             let body = auth_failures(
@@ -68,13 +68,13 @@ fn run_line(world: &mut World, line: &str) -> Vec<String> {
                 proven.parse().unwrap(),
                 unproven.parse().unwrap(),
             );
-            render(world, &world_observe(host.parse().unwrap(), body))
+            run_step(world, &observation_step(host.parse().unwrap(), body))
         }
         ["late-strikes", host, source, proven, late] => {
             let body = auth_failures(source.parse().unwrap(), proven.parse().unwrap(), 0);
-            let mut step = world_observe(host.parse().unwrap(), body);
+            let mut step = observation_step(host.parse().unwrap(), body);
             step.late_seconds = late.parse().unwrap();
-            render(world, &step)
+            run_step(world, &step)
         }
         ["members"] => world
             .model
@@ -88,36 +88,36 @@ fn run_line(world: &mut World, line: &str) -> Vec<String> {
                 bytes: 1_000,
             };
             let stats = LogStats {
-                bytes: number(words).unwrap_or_default(),
+                bytes: first_number(words).unwrap_or_default(),
             };
             vec![format!(
                 "{:?}",
-                chapters::due(&world.model, world.now, &limits, &stats)
+                chapters::due_cut(&world.model, world.now, &limits, &stats)
             )]
         }
         // Reports of a host about itself; by default the first host.
         ["as", host, words @ ..] => {
-            let command = world.command(host.parse().unwrap(), 0, command(words));
+            let command = world.command(host.parse().unwrap(), 0, parse_command(words));
             describe_outcome(world.carry_out(command), world.now)
         }
-        ["plan"] => plan(&desired(&world.model, THIS, world.now), world.now),
-        ["behind"] => behind(
-            &difference(&world.plan, &desired(&world.model, THIS, world.now)),
+        ["plan"] => plan_lines(&desired_plan(&world.model, THIS_HOST, world.now), world.now),
+        ["behind"] => pending_change_lines(
+            &difference(&world.plan, &desired_plan(&world.model, THIS_HOST, world.now)),
             world.now,
         ),
-        ["rows"] => rows(world),
+        ["rows"] => denylist_lines(world),
         ["allowed"] => {
             let allowed = world.views.denylist.allowed(world.now);
             allowed
-                .map(|(network, row)| format!("{network} {}", end(row.until, world.now)))
+                .map(|(network, row)| format!("{network} {}", duration_text(row.until, world.now)))
                 .collect()
         }
-        words => render(
+        words => run_step(
             world,
             &Step {
                 host: None,
                 late_seconds: 0,
-                body: command(words),
+                body: parse_command(words),
             },
         ),
     }
@@ -144,14 +144,14 @@ fn attack_with(body: CommandBody, options: &[&str]) -> Step {
     }
     Step {
         late_seconds,
-        ..world_observe(host, CommandBody::Observe(AttackEvent::Observed(observed)))
+        ..observation_step(host, CommandBody::Observe(AttackEvent::Observed(observed)))
     }
 }
 
 /// The step that decides, and the skipped ones before it.
-fn ruling(world: &World, address: IpAddr, port: Option<u16>) -> Vec<String> {
+fn ruling_lines(world: &World, address: IpAddr, port: Option<u16>) -> Vec<String> {
     let rules = world.model.address_rules(address, port, world.now);
-    assert_eq!(rules, world.views.held(address, port, world.now));
+    assert_eq!(rules, world.views.rules_for(address, port, world.now));
     let ruling = precedence::ruling(&rules);
     let passed = ruling
         .passed
@@ -168,7 +168,7 @@ struct Step {
     body: CommandBody,
 }
 
-fn world_observe(host: u64, body: CommandBody) -> Step {
+fn observation_step(host: u64, body: CommandBody) -> Step {
     Step {
         host: Some(host),
         late_seconds: 0,
@@ -176,28 +176,28 @@ fn world_observe(host: u64, body: CommandBody) -> Step {
     }
 }
 
-fn command(words: &[&str]) -> CommandBody {
+fn parse_command(words: &[&str]) -> CommandBody {
     let note = Text::new(b"by hand");
     match words {
         ["block", source, seconds @ ..] => CommandBody::BlockAddress {
             source: address(source),
-            seconds: number(seconds),
+            seconds: first_number(seconds),
             note,
         },
-        ["deny", networks, seconds @ ..] => listing(AddressList::Deny, networks, number(seconds)),
-        ["allow", networks, seconds @ ..] => listing(AddressList::Allow, networks, number(seconds)),
+        ["deny", networks, seconds @ ..] => list_command(AddressList::Deny, networks, first_number(seconds)),
+        ["allow", networks, seconds @ ..] => list_command(AddressList::Allow, networks, first_number(seconds)),
         ["delist", list, networks] => CommandBody::DelistNetworks {
             list: AddressList::from_name(list).unwrap(),
             networks: networks.split(',').map(net).collect(),
         },
         ["unblock", source, seconds @ ..] => CommandBody::UnblockAddress {
             source: address(source),
-            allow_seconds: number(seconds),
+            allow_seconds: first_number(seconds),
         },
         ["expire"] => CommandBody::ExpireBlocks,
         ["set", version, changes @ ..] => CommandBody::ChangeSettings {
             expected_version: version.parse().unwrap(),
-            changes: changes.iter().map(|change| setting(change)).collect(),
+            changes: changes.iter().map(|change| parse_setting(change)).collect(),
         },
         ["enrol", host, addresses @ ..] => CommandBody::EnrolHost {
             host: host_of(host),
@@ -220,7 +220,7 @@ fn command(words: &[&str]) -> CommandBody {
 }
 
 /// Several networks are separated by commas.
-fn listing(list: AddressList, networks: &str, seconds: Option<u64>) -> CommandBody {
+fn list_command(list: AddressList, networks: &str, seconds: Option<u64>) -> CommandBody {
     let expiry = seconds.map_or(Expiry::Never, Expiry::After);
     let item = |text| ListItem {
         network: net(text),
@@ -244,7 +244,7 @@ fn cluster_command(words: &[&str]) -> CommandBody {
             } else {
                 HostRole::VoterCapable
             },
-            seconds: number(seconds),
+            seconds: first_number(seconds),
         },
         ["revoke", id] => CommandBody::RevokeJoinToken { token: token(id) },
         ["join", id, name, peer, addresses @ ..] => CommandBody::JoinHost {
@@ -312,7 +312,7 @@ fn byte(text: &str) -> u8 {
     text.parse().unwrap()
 }
 
-fn setting(change: &str) -> SettingChange {
+fn parse_setting(change: &str) -> SettingChange {
     let (name, value) = change.split_once('=').unwrap();
     let values: Vec<&str> = value.split(',').filter(|value| !value.is_empty()).collect();
     match name {
@@ -349,14 +349,14 @@ fn ports(range: &str) -> PortRange {
     }
 }
 
-fn render(world: &mut World, step: &Step) -> Vec<String> {
+fn run_step(world: &mut World, step: &Step) -> Vec<String> {
     let outcome = match step.host {
         None => world.submit(step.body.clone()),
         Some(host) => {
             let now = world.now;
             let last_sequence = world
                 .model
-                .acknowledged(HostId::new(host), log_format::ids::Incarnation::new(1))
+                .acknowledged_sequence(HostId::new(host), log_format::ids::Incarnation::new(1))
                 .get();
             let mut command = world.command(host, last_sequence + 1, step.body.clone());
             command.observed_at = now.before(std::time::Duration::from_secs(step.late_seconds));
@@ -369,7 +369,7 @@ fn render(world: &mut World, step: &Step) -> Vec<String> {
 fn describe_outcome(outcome: Result<Vec<Event>, Rejection>, now: Timestamp) -> Vec<String> {
     match outcome {
         Ok(events) if events.is_empty() => vec!["nothing".to_owned()],
-        Ok(events) => events.iter().map(|fact| event(fact, now)).collect(),
+        Ok(events) => events.iter().map(|fact| describe_event(fact, now)).collect(),
         Err(rejection) => vec![format!("refused {}: {rejection}", rejection.code())],
     }
 }
@@ -407,7 +407,7 @@ fn chapter_text(entry: ChapterEntry<'_>) -> String {
     format!("{number} up to {last} seal {seal:?} witnesses {witnesses:?} rolled up {is_rolled_up}")
 }
 
-fn event(fact: &Event, now: Timestamp) -> String {
+fn describe_event(fact: &Event, now: Timestamp) -> String {
     match fact {
         Event::Attack(AttackEvent::Observed(observed)) => {
             format!("observed {} {}", observed.source, observed.evidence.name())
@@ -426,7 +426,7 @@ fn event(fact: &Event, now: Timestamp) -> String {
         Event::Attack(AttackEvent::Noted(noted)) => {
             format!("noted {} {}", noted.source, noted.kind.name())
         }
-        Event::Denylist(fact) => denylist_event(fact, now),
+        Event::Denylist(fact) => describe_denylist_event(fact, now),
         Event::Settings(SettingsEvent::Changed(changed)) => {
             format!("changed {:?}", changed.changes)
         }
@@ -458,7 +458,7 @@ fn event(fact: &Event, now: Timestamp) -> String {
     }
 }
 
-fn denylist_event(fact: &DenylistEvent, now: Timestamp) -> String {
+fn describe_denylist_event(fact: &DenylistEvent, now: Timestamp) -> String {
     match fact {
         DenylistEvent::AddressBlocked(fact) => {
             let why = match &fact.reason {
@@ -467,7 +467,7 @@ fn denylist_event(fact: &DenylistEvent, now: Timestamp) -> String {
                 } => format!("{} count {count}", evidence.name()),
                 BlockReason::Manual { .. } => "by hand".to_owned(),
             };
-            let until = end(Some(fact.until), now);
+            let until = duration_text(Some(fact.until), now);
             format!(
                 "blocked {}{} {} strike {} {until} ({why})",
                 fact.source,
@@ -493,11 +493,11 @@ fn denylist_event(fact: &DenylistEvent, now: Timestamp) -> String {
                 format!("denied {} (by hand)", fact.network)
             }
             DenyReason::Manual { .. } => {
-                format!("denied {} {} (by hand)", fact.network, end(fact.until, now))
+                format!("denied {} {} (by hand)", fact.network, duration_text(fact.until, now))
             }
         },
         DenylistEvent::AddressAllowed(fact) => {
-            format!("allowed {} {}", fact.network, end(fact.until, now))
+            format!("allowed {} {}", fact.network, duration_text(fact.until, now))
         }
         DenylistEvent::AddressDelisted(fact) => {
             let why = match fact.cause {
@@ -509,7 +509,7 @@ fn denylist_event(fact: &DenylistEvent, now: Timestamp) -> String {
     }
 }
 
-fn plan(plan: &FirewallPlan, now: Timestamp) -> Vec<String> {
+fn plan_lines(plan: &FirewallPlan, now: Timestamp) -> Vec<String> {
     let FirewallPlan {
         blocked,
         soft_blocked,
@@ -529,7 +529,7 @@ fn plan(plan: &FirewallPlan, now: Timestamp) -> Vec<String> {
         "scripts have no virtual servers"
     );
     let timed = |name: &str, (address, until): (&IpAddr, &Timestamp)| {
-        format!("{name} {address} {}", end(Some(*until), now))
+        format!("{name} {address} {}", duration_text(Some(*until), now))
     };
     let ports: Vec<String> = settings
         .sip_ports
@@ -553,7 +553,7 @@ fn plan(plan: &FirewallPlan, now: Timestamp) -> Vec<String> {
         .chain(soft_blocked.iter().map(|entry| timed("soft-block", entry)))
         .chain(port_blocks.iter().flat_map(|(address, ports)| {
             let port = move |(port, until): (&u16, &Timestamp)| {
-                format!("block {address} port {port} {}", end(Some(*until), now))
+                format!("block {address} port {port} {}", duration_text(Some(*until), now))
             };
             ports.iter().map(port)
         }))
@@ -561,7 +561,7 @@ fn plan(plan: &FirewallPlan, now: Timestamp) -> Vec<String> {
 }
 
 /// Entries that the incrementally updated plan still lacks.
-fn behind(change: &FirewallChange, now: Timestamp) -> Vec<String> {
+fn pending_change_lines(change: &FirewallChange, now: Timestamp) -> Vec<String> {
     let FirewallChange {
         addresses,
         port_blocks,
@@ -583,9 +583,9 @@ fn behind(change: &FirewallChange, now: Timestamp) -> Vec<String> {
     let addresses = addresses.iter().map(|(address, plan)| match plan {
         AddressPlan::Free => format!("{address} free"),
         AddressPlan::SoftBlocked { until } => {
-            format!("{address} soft-block {}", end(Some(*until), now))
+            format!("{address} soft-block {}", duration_text(Some(*until), now))
         }
-        AddressPlan::Blocked { until } => format!("{address} block {}", end(Some(*until), now)),
+        AddressPlan::Blocked { until } => format!("{address} block {}", duration_text(Some(*until), now)),
     });
     let blocked = blocked_nets
         .iter()
@@ -607,13 +607,13 @@ fn behind(change: &FirewallChange, now: Timestamp) -> Vec<String> {
         .collect()
 }
 
-fn rows(world: &World) -> Vec<String> {
+fn denylist_lines(world: &World) -> Vec<String> {
     let rows = world.views.denylist.rows(world.now).map(|row| {
         let why = match row.reason {
             Reason::Attack(reason) => reason.user_agent.visible(),
             Reason::Manual { note } => note.visible(),
         };
-        let until = end(row.until, world.now);
+        let until = duration_text(row.until, world.now);
         format!(
             "#{} {} {} strike {} {until} \"{why}\"",
             row.log_index,
@@ -626,7 +626,7 @@ fn rows(world: &World) -> Vec<String> {
 }
 
 /// Whole seconds, so that the strictly increasing nanoseconds of the log do not show.
-fn end(until: Option<Timestamp>, now: Timestamp) -> String {
+fn duration_text(until: Option<Timestamp>, now: Timestamp) -> String {
     until.map_or("for good".to_owned(), |until| {
         format!("for {} s", until.since(now).as_secs())
     })
@@ -652,7 +652,7 @@ fn sanction_of(name: &str) -> Sanction {
         .unwrap()
 }
 
-fn number(words: &[&str]) -> Option<u64> {
+fn first_number(words: &[&str]) -> Option<u64> {
     words.first().map(|word| word.parse().unwrap())
 }
 

@@ -43,12 +43,12 @@ fn world_of_attacks() -> World {
         (20, AttackKind::Register, "FRIENDLY one"),
     ] {
         world.observe(1, attack_of(last, kind, agent));
-        world.pass(60);
+        world.advance_seconds(60);
     }
     world
 }
 
-fn ids(
+fn find_attack_ids(
     world: &World,
     text: Option<&str>,
     kind: Option<AttackKind>,
@@ -82,7 +82,7 @@ fn attacks_come_newest_first_by_type_text_and_page() {
         (Some("10.1.35"), None, (0, 1), vec![5], 5),
         (Some("nothing"), None, (0, 9), vec![], 0),
     ] {
-        let found = ids(&world, text, kind, Page { skip, take });
+        let found = find_attack_ids(&world, text, kind, Page { skip, take });
         assert_eq!(found, (expected, total), "{text:?} {kind:?} {skip} {take}");
     }
 }
@@ -108,9 +108,9 @@ fn attacks_are_kept_for_three_months() {
         None,
         "not shown any more"
     );
-    assert_eq!(ids(&world, None, None, Page::ALL), (vec![5, 4, 3, 2], 4));
+    assert_eq!(find_attack_ids(&world, None, None, Page::ALL), (vec![5, 4, 3, 2], 4));
     assert_eq!(
-        ids(&world, None, Some(AttackKind::Register), Page::ALL),
+        find_attack_ids(&world, None, Some(AttackKind::Register), Page::ALL),
         (vec![5, 3], 2)
     );
     world.submit(CommandBody::ExpireBlocks).unwrap();
@@ -156,7 +156,7 @@ fn losing_every_allowance_at_once_counts_as_a_lock_out() {
     );
 }
 
-fn addresses(world: &World, query: &DenylistQuery<'_>) -> (Vec<String>, usize) {
+fn find_denylist_addresses(world: &World, query: &DenylistQuery<'_>) -> (Vec<String>, usize) {
     let found = world.views.denylist.find(query, world.now);
     (
         found
@@ -187,14 +187,14 @@ fn the_denylist_can_be_filtered_sorted_and_paged() {
     let newest = ["198.51.100.0", "192.0.2.20", "192.0.2.4"]
         .map(str::to_owned)
         .to_vec();
-    assert_eq!(addresses(&world, &all), (newest, 6));
+    assert_eq!(find_denylist_addresses(&world, &all), (newest, 6));
     let oldest = DenylistQuery {
         order: SortOrder::Ascending,
         page: Page { skip: 0, take: 1 },
         ..all
     };
     assert_eq!(
-        addresses(&world, &oldest),
+        find_denylist_addresses(&world, &oldest),
         (vec!["192.0.2.1".to_owned()], 6)
     );
     let last_to_end = DenylistQuery {
@@ -203,7 +203,7 @@ fn the_denylist_can_be_filtered_sorted_and_paged() {
         ..all
     };
     assert_eq!(
-        addresses(&world, &last_to_end),
+        find_denylist_addresses(&world, &last_to_end),
         (vec!["198.51.100.0".to_owned()], 6)
     );
     let by_address = DenylistQuery {
@@ -212,7 +212,7 @@ fn the_denylist_can_be_filtered_sorted_and_paged() {
         ..all
     };
     assert_eq!(
-        addresses(&world, &by_address),
+        find_denylist_addresses(&world, &by_address),
         (vec!["192.0.2.20".to_owned()], 6)
     );
     for (text, expected) in [
@@ -223,7 +223,7 @@ fn the_denylist_can_be_filtered_sorted_and_paged() {
         ("192.0.0.0/16", vec!["192.0.2.20", "192.0.2.4", "192.0.2.3"]),
     ] {
         let filter = TextFilter::new(text);
-        let found = addresses(
+        let found = find_denylist_addresses(
             &world,
             &DenylistQuery {
                 text: filter.as_ref(),
@@ -237,7 +237,7 @@ fn the_denylist_can_be_filtered_sorted_and_paged() {
         ..all
     };
     assert_eq!(
-        addresses(&world, &denied),
+        find_denylist_addresses(&world, &denied),
         (vec!["198.51.100.0".to_owned()], 1)
     );
     let options = DenylistQuery {
@@ -245,7 +245,7 @@ fn the_denylist_can_be_filtered_sorted_and_paged() {
         ..all
     };
     assert_eq!(
-        addresses(&world, &options),
+        find_denylist_addresses(&world, &options),
         (vec!["192.0.2.2".to_owned()], 1)
     );
 }
@@ -267,7 +267,7 @@ fn expired_rows_disappear_before_their_end_is_in_the_log() {
             denied: 0
         }
     );
-    world.pass(300);
+    world.advance_seconds(300);
     assert_eq!(
         counts(&world),
         DenylistCounts {
@@ -336,7 +336,7 @@ fn the_summary_counts_minutes_hours_and_days() {
         (register.last_hour, register.last_day, register.kept),
         (3, 3, 3)
     );
-    world.pass(3_600);
+    world.advance_seconds(3_600);
     let summary = world.views.summary(world.now, 9);
     assert_eq!(
         (summary.last_hour, summary.last_day, summary.kept),

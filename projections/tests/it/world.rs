@@ -14,12 +14,12 @@ use log_format::time::Timestamp;
 use projections::decide::{
     Command, CommandBody, Decision, Expiry, ListItem, Model, Rejection, decide,
 };
-use projections::plan::firewall::{FirewallPlan, changes_of, desired};
+use projections::plan::firewall::{FirewallPlan, changes_of, desired_plan};
 use projections::read::ReadModels;
 use projections::state_hash;
 
 /// The host whose firewall is planned.
-pub(crate) const THIS: HostId = HostId::new(1);
+pub(crate) const THIS_HOST: HostId = HostId::new(1);
 
 pub(crate) struct World {
     pub(crate) model: Model,
@@ -36,7 +36,7 @@ impl World {
         let model = Model::default();
         let now = Timestamp::parse("2026-01-02T00:00:00Z").unwrap();
         Self {
-            plan: desired(&model, THIS, now),
+            plan: desired_plan(&model, THIS_HOST, now),
             model,
             views: ReadModels::default(),
             now,
@@ -45,7 +45,7 @@ impl World {
         }
     }
 
-    pub(crate) fn pass(&mut self, seconds: u64) {
+    pub(crate) fn advance_seconds(&mut self, seconds: u64) {
         self.now = self.now.after(Duration::from_secs(seconds));
     }
 
@@ -59,7 +59,7 @@ impl World {
     pub(crate) fn observe(&mut self, host: u64, body: CommandBody) -> Vec<Event> {
         let last_sequence = self
             .model
-            .acknowledged(HostId::new(host), Incarnation::new(1))
+            .acknowledged_sequence(HostId::new(host), Incarnation::new(1))
             .get();
         let command = self.command(host, last_sequence + 1, body);
         self.carry_out(command)
@@ -105,7 +105,7 @@ impl World {
     }
 
     /// Writes an event that no rule has decided.
-    pub(crate) fn write(&mut self, event: Event) {
+    pub(crate) fn append_event(&mut self, event: Event) {
         let command = self.command(
             1,
             0,
@@ -128,7 +128,7 @@ impl World {
         let index = self.model.applied().next();
         self.model.evolve(index, &envelope);
         self.views.evolve(index, &envelope);
-        self.plan.apply(&changes_of(&envelope, &self.model, THIS));
+        self.plan.apply(&changes_of(&envelope, &self.model, THIS_HOST));
         self.log.push((index, envelope));
     }
 

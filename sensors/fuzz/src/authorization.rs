@@ -69,7 +69,7 @@ fn check(message: &[u8], value: Option<&[u8]>) {
 fn read_all(message: &Message<'_>) {
     std::hint::black_box((
         message.via(),
-        message.to().map(|to| (to.tag(), to.parts())),
+        message.to().map(|to| (to.tag(), to.parsed_uri())),
         message.from(),
     ));
     std::hint::black_box((

@@ -55,7 +55,7 @@ impl SentTraffic {
         self.nanos +=
             [1_000_000, 1_000_000_000, 40_000_000_000, 400_000_000_000][usize::from(route >> 6)];
         let bytes = udp(source, target, payload);
-        engine.frame(
+        engine.process_frame(
             &Frame {
                 at: log_format::time::Timestamp::from_nanos(self.nanos),
                 link: LinkType::RawIp,

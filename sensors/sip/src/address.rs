@@ -17,12 +17,12 @@ impl<'a> NameAddr<'a> {
     /// Reads any value. Unknown text becomes the URI.
     #[inline(always)]
     pub(crate) fn read(value: &'a [u8]) -> Self {
-        Self::read_usual(value).unwrap_or_else(|| Self::read_any(value))
+        Self::read_fast(value).unwrap_or_else(|| Self::read_general(value))
     }
 
     /// Fast path: reads a URI in angle brackets, optionally preceded by one quoted name.
     #[inline(always)]
-    fn read_usual(value: &'a [u8]) -> Option<Self> {
+    fn read_fast(value: &'a [u8]) -> Option<Self> {
         let (display_name, rest) = match value {
             [b'"', quoted @ ..] => {
                 let (name, rest) = value.split_at_checked(scan::find_end_quote(quoted)? + 2)?;
@@ -40,7 +40,7 @@ impl<'a> NameAddr<'a> {
     }
 
     #[inline(never)]
-    fn read_any(value: &'a [u8]) -> Self {
+    fn read_general(value: &'a [u8]) -> Self {
         let delimiter = scan::find_unquoted_either(value, b'<', b';');
         let semicolon = delimiter.filter(|delimiter| value.get(*delimiter) == Some(&b';'));
         let open = match semicolon {
@@ -82,11 +82,11 @@ impl<'a> NameAddr<'a> {
         {
             return Some(scan::trim(tag));
         }
-        self.any_tag()
+        self.tag_from_parameters()
     }
 
     #[inline(never)]
-    fn any_tag(&self) -> Option<&'a [u8]> {
+    fn tag_from_parameters(&self) -> Option<&'a [u8]> {
         Parameters::new(scan::split_unquoted(self.rest, b';').1).get(b"tag")
     }
 
@@ -94,7 +94,7 @@ impl<'a> NameAddr<'a> {
     pub fn expires(&self) -> Option<u32> {
         Parameters::new(scan::split_unquoted(self.rest, b';').1)
             .get(b"expires")
-            .and_then(scan::number)
+            .and_then(scan::parse_decimal)
     }
 
     /// The user part of the URI, as [`Uri::read`] reads it.
@@ -103,7 +103,7 @@ impl<'a> NameAddr<'a> {
         Uri::user_of(self.uri)
     }
 
-    pub fn parts(&self) -> Uri<'a> {
+    pub fn parsed_uri(&self) -> Uri<'a> {
         Uri::read(self.uri)
     }
 }
@@ -275,8 +275,8 @@ mod tests {
 
         #[test]
         fn a_usual_address_is_read_like_all_others(value in "(\"a?\" ?)?[<>\"; \\\\a]{0,9}") {
-            if let Some(usual) = NameAddr::read_usual(value.as_bytes()) {
-                proptest::prop_assert_eq!(usual, NameAddr::read_any(value.as_bytes()));
+            if let Some(usual) = NameAddr::read_fast(value.as_bytes()) {
+                proptest::prop_assert_eq!(usual, NameAddr::read_general(value.as_bytes()));
             }
         }
 

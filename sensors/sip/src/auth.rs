@@ -34,7 +34,7 @@ impl<'a> Credentials<'a> {
                 Name::Cnonce => credentials.cnonce = Some(value),
                 Name::Qop => credentials.qop = Some(value),
                 Name::Algorithm => credentials.algorithm = Some(value),
-                Name::Nc => credentials.nc = hexadecimal(value),
+                Name::Nc => credentials.nc = parse_nonce_count(value),
                 Name::Opaque | Name::Stale | Name::Other => {}
             }
         }
@@ -111,7 +111,7 @@ impl Name {
     /// Fast path: recognises a leading name in the RFC's spelling. Returns the name and its length,
     /// including the equals sign.
     #[inline(always)]
-    fn usual(parameter: &[u8]) -> Option<(Self, usize)> {
+    fn read_fast(parameter: &[u8]) -> Option<(Self, usize)> {
         let starts_with = |name: &[u8]| parameter.starts_with(name);
         let found = match parameter.first()? {
             b'a' if starts_with(b"algorithm=") => (Self::Algorithm, 10),
@@ -190,7 +190,7 @@ impl<'a> Iterator for Parameters<'a> {
             return None;
         }
         let (name, value, rest) =
-            usual_parameter(self.rest).or_else(|| any_parameter(self.rest))?;
+            read_parameter_fast(self.rest).or_else(|| read_parameter_general(self.rest))?;
         self.rest = rest;
         Some((name, value))
     }
@@ -201,9 +201,9 @@ type Parameter<'a> = (Name, &'a [u8], &'a [u8]);
 
 /// Reads a parameter with a known name, without escapes or further blanks.
 #[inline(always)]
-fn usual_parameter(text: &[u8]) -> Option<Parameter<'_>> {
+fn read_parameter_fast(text: &[u8]) -> Option<Parameter<'_>> {
     let text = text.strip_prefix(b" ").unwrap_or(text);
-    let (name, length) = Name::usual(text)?;
+    let (name, length) = Name::read_fast(text)?;
     match text.get(length..)? {
         [b'"', quoted @ ..] => {
             match quoted.split_at_checked(scan::find_either(quoted, b'"', b'\\')?)? {
@@ -222,7 +222,7 @@ fn usual_parameter(text: &[u8]) -> Option<Parameter<'_>> {
 }
 
 #[inline(never)]
-fn any_parameter(text: &[u8]) -> Option<Parameter<'_>> {
+fn read_parameter_general(text: &[u8]) -> Option<Parameter<'_>> {
     let rest = scan::trim_start(text);
     let (mut name, rest) = scan::split_around(rest, scan::find(rest, b'=')?);
     // Skip words that have no value.
@@ -234,7 +234,7 @@ fn any_parameter(text: &[u8]) -> Option<Parameter<'_>> {
     Some((Name::read(scan::trim(name)), value, parameters.rest))
 }
 
-fn hexadecimal(value: &[u8]) -> Option<u32> {
+fn parse_nonce_count(value: &[u8]) -> Option<u32> {
     // Most nonces are used once.
     if value == b"00000001" {
         return Some(1);
@@ -297,10 +297,10 @@ mod tests {
             let read = Name::read(name.as_bytes());
             assert_ne!(read, Name::Other, "{name}");
             assert_eq!(
-                Name::usual(parameter.as_bytes()),
+                Name::read_fast(parameter.as_bytes()),
                 Some((read, name.len() + 1))
             );
-            assert_eq!(Name::usual(name.to_ascii_uppercase().as_bytes()), None);
+            assert_eq!(Name::read_fast(name.to_ascii_uppercase().as_bytes()), None);
         }
     }
 
@@ -318,8 +318,8 @@ mod tests {
     proptest::proptest! {
         #[test]
         fn a_usual_parameter_is_read_like_all_others(text in " {0,2}(nonce|nc|x)=[\"\\\\, =a]{0,8}") {
-            if let Some(usual) = usual_parameter(text.as_bytes()) {
-                proptest::prop_assert_eq!(Some(usual), any_parameter(text.as_bytes()));
+            if let Some(usual) = read_parameter_fast(text.as_bytes()) {
+                proptest::prop_assert_eq!(Some(usual), read_parameter_general(text.as_bytes()));
             }
         }
     }

@@ -35,7 +35,7 @@ impl Request {
     }
 
     pub fn build(self) -> Vec<u8> {
-        finish(self.bytes, &self.body)
+        append_body(self.bytes, &self.body)
     }
 }
 
@@ -52,7 +52,7 @@ impl Response {
     /// that retransmissions agree.
     pub fn to(request: &Message<'_>, status: u16, reason: &str) -> Self {
         let mut bytes = format!("SIP/2.0 {status} {reason}\r\n").into_bytes();
-        for header in request.headers().filter(|header| header.is_whole) {
+        for header in request.headers().filter(|header| header.is_well_formed) {
             match HeaderName::read(header.name) {
                 HeaderName::Via | HeaderName::From | HeaderName::CallId | HeaderName::CSeq => {
                     write_header(&mut bytes, header.name, header.value);
@@ -60,7 +60,7 @@ impl Response {
                 HeaderName::To => {
                     let mut value = header.value.to_vec();
                     if status > 100 && request.to().is_some_and(|to| to.tag().is_none()) {
-                        value.extend_from_slice(format!(";tag={:08x}", tag(request)).as_bytes());
+                        value.extend_from_slice(format!(";tag={:08x}", stable_to_tag(request)).as_bytes());
                     }
                     write_header(&mut bytes, header.name, &value);
                 }
@@ -96,7 +96,7 @@ impl Response {
     }
 
     pub fn build(self) -> Vec<u8> {
-        finish(self.bytes, &self.body)
+        append_body(self.bytes, &self.body)
     }
 }
 
@@ -107,14 +107,14 @@ fn write_header(bytes: &mut Vec<u8>, name: &[u8], value: &[u8]) {
     bytes.extend_from_slice(b"\r\n");
 }
 
-fn finish(mut bytes: Vec<u8>, body: &[u8]) -> Vec<u8> {
+fn append_body(mut bytes: Vec<u8>, body: &[u8]) -> Vec<u8> {
     bytes.extend_from_slice(format!("Content-Length: {}\r\n\r\n", body.len()).as_bytes());
     bytes.extend_from_slice(body);
     bytes
 }
 
 /// FNV-1a of the Call-ID. A tag must be stable, not secret.
-fn tag(request: &Message<'_>) -> u32 {
+fn stable_to_tag(request: &Message<'_>) -> u32 {
     request
         .call_id()
         .unwrap_or_default()
@@ -150,7 +150,7 @@ mod tests {
         assert_eq!(message.method(), Some(&b"REGISTER"[..]));
         assert_eq!(message.body(), b"hello");
         assert_eq!(message.content_length(), Some(5));
-        assert_eq!(message.to().unwrap().parts().user, b"1001");
+        assert_eq!(message.to().unwrap().parsed_uri().user, b"1001");
     }
 
     #[test]

@@ -73,7 +73,7 @@ impl Defects {
     }
 
     /// Records a defect at a byte offset in the datagram.
-    pub(crate) fn note(&mut self, defect: Defect, offset: usize) {
+    pub(crate) fn record(&mut self, defect: Defect, offset: usize) {
         self.seen |= defect as u16;
         self.first = self.first.or(Some((defect, offset)));
     }

@@ -22,14 +22,14 @@ pub struct Answer<'a> {
 /// The `response` value that answers the challenge.
 pub fn response(challenge: &Challenge<'_>, answer: &Answer<'_>) -> String {
     let nc = format!("{:08x}", answer.nc);
-    let ha1 = hash(&[
+    let ha1 = md5_hex(&[
         answer.username.as_bytes(),
         &unescaped(challenge.realm).collect::<Vec<_>>(),
         answer.password.as_bytes(),
     ]);
-    let ha2 = hash(&[answer.method.as_bytes(), answer.uri.as_bytes()]);
+    let ha2 = md5_hex(&[answer.method.as_bytes(), answer.uri.as_bytes()]);
     if is_auth_offered(challenge) {
-        hash(&[
+        md5_hex(&[
             ha1.as_bytes(),
             challenge.nonce,
             nc.as_bytes(),
@@ -38,7 +38,7 @@ pub fn response(challenge: &Challenge<'_>, answer: &Answer<'_>) -> String {
             ha2.as_bytes(),
         ])
     } else {
-        hash(&[ha1.as_bytes(), challenge.nonce, ha2.as_bytes()])
+        md5_hex(&[ha1.as_bytes(), challenge.nonce, ha2.as_bytes()])
     }
 }
 
@@ -99,7 +99,7 @@ fn is_auth_offered(challenge: &Challenge<'_>) -> bool {
 }
 
 /// The hexadecimal MD5 of the parts joined by colons.
-fn hash(parts: &[&[u8]]) -> String {
+fn md5_hex(parts: &[&[u8]]) -> String {
     Md5::digest(parts.join(&b':'))
         .iter()
         .map(|byte| format!("{byte:02x}"))

@@ -29,7 +29,7 @@ impl HeaderName {
         // Nearly all names are in the RFC's spelling and compared as a word or two.
         let name_is = |usual: &[u8]| name == usual || name.eq_ignore_ascii_case(usual);
         match name.len() {
-            1 => Self::compact(name),
+            1 => Self::from_compact_form(name),
             2 if name_is(b"To") => Self::To,
             3 if name_is(b"Via") => Self::Via,
             4 if name_is(b"From") => Self::From,
@@ -67,7 +67,7 @@ impl HeaderName {
         1 << self as u16
     }
 
-    fn compact(name: &[u8]) -> Self {
+    fn from_compact_form(name: &[u8]) -> Self {
         match name {
             b"v" | b"V" => Self::Via,
             b"f" | b"F" => Self::From,
@@ -89,7 +89,7 @@ pub struct Header<'a> {
     /// Where the line begins, in bytes from the start of the headers.
     pub offset: usize,
     /// Whether the line has a name and a colon.
-    pub is_whole: bool,
+    pub is_well_formed: bool,
 }
 
 /// The headers in order, up to the blank line or the end.
@@ -191,14 +191,14 @@ impl<'a> Values<'a> {
 
 /// Name and value of a header, unchanged; `None` if it has no colon.
 #[inline]
-fn split(lines: &[u8]) -> Option<(&[u8], &[u8])> {
+fn split_at_colon(lines: &[u8]) -> Option<(&[u8], &[u8])> {
     Some(scan::split_around(lines, scan::find(lines, b':')?))
 }
 
 /// The kind of a header and its unchanged value; `None` without a colon or a name.
 #[inline(never)]
 pub(crate) fn read(lines: &[u8]) -> Option<(HeaderName, &[u8])> {
-    let (name, value) = split(lines)?;
+    let (name, value) = split_at_colon(lines)?;
     let name = scan::trim(name);
     (!name.is_empty()).then(|| (HeaderName::read(name), value))
 }
@@ -208,13 +208,13 @@ impl<'a> Iterator for Headers<'a> {
 
     fn next(&mut self) -> Option<Header<'a>> {
         let (lines, offset) = self.next_lines()?;
-        let (name, value) = split(lines).unwrap_or((&[], lines));
+        let (name, value) = split_at_colon(lines).unwrap_or((&[], lines));
         let name = scan::trim(name);
         Some(Header {
             name,
             value: scan::trim(value),
             offset,
-            is_whole: !name.is_empty(),
+            is_well_formed: !name.is_empty(),
         })
     }
 }
@@ -259,7 +259,7 @@ mod tests {
         assert_eq!(headers.len(), 3);
         assert_eq!(headers[0].name, b"To");
         assert_eq!(headers[0].value, b"sip:a@b\r\n\t;tag=1");
-        assert!(!headers[1].is_whole);
+        assert!(!headers[1].is_well_formed);
         assert_eq!((headers[2].name, headers[2].value), (&b"l"[..], &b"0"[..]));
     }
 }

@@ -37,7 +37,7 @@ pub struct Message<'a> {
     pub defects: Defects,
     /// Every User-Agent header.
     pub user_agents: HeaderValues<'a>,
-    block: &'a [u8],
+    header_block: &'a [u8],
     body: &'a [u8],
     /// Start and end in the block of the first value of each kind, with its blanks. Most values are
     /// never read; the others are trimmed when they are.
@@ -86,9 +86,9 @@ pub fn parse(datagram: &[u8]) -> Result<Message<'_>, ParseError> {
     if let Ok(message) = &mut parsed {
         let version = start.version();
         if version != b"SIP/2.0" && !version.eq_ignore_ascii_case(b"SIP/2.0") {
-            message.defects.note(Defect::Version, leading_line_ends);
+            message.defects.record(Defect::Version, leading_line_ends);
         }
-        if message.read_usual_headers().is_none() {
+        if message.read_headers_fast().is_none() {
             let at_end = if beyond.is_empty() {
                 Defect::Unfinished
             } else {
@@ -96,7 +96,7 @@ pub fn parse(datagram: &[u8]) -> Result<Message<'_>, ParseError> {
             };
             message.read_headers(leading_line_ends + line.len(), at_end);
         }
-        message.check(leading_line_ends + line.len(), datagram);
+        message.finish_and_validate(leading_line_ends + line.len(), datagram);
     }
     parsed
 }
@@ -111,7 +111,7 @@ impl<'a> Message<'a> {
                 others: &[],
                 name: HeaderName::UserAgent,
             },
-            block,
+            header_block: block,
             body: &[],
             value_ranges: [(0, 0); _],
             present: 0,
@@ -121,8 +121,8 @@ impl<'a> Message<'a> {
 
     /// Fast path: reads the headers, and returns `None` at the first defect or folded line.
     #[inline(always)]
-    fn read_usual_headers(&mut self) -> Option<()> {
-        let block = self.block;
+    fn read_headers_fast(&mut self) -> Option<()> {
+        let block = self.header_block;
         let mut start = 0;
         let mut present = 0;
         let mut base = 0;
@@ -136,7 +136,7 @@ impl<'a> Message<'a> {
                     Some(spelling) => (spelling.name, start + usize::from(spelling.length)),
                     None => match block.get(start..end)? {
                         b"\r\n" | b"\n" => {
-                            self.block = block.get(..end)?;
+                            self.header_block = block.get(..end)?;
                             self.present = present;
                             return Some(());
                         }
@@ -166,11 +166,11 @@ impl<'a> Message<'a> {
     #[cold]
     fn read_headers(&mut self, block_offset: usize, at_end: Defect) {
         self.repeated = 0;
-        let mut headers = Headers::new(self.block);
+        let mut headers = Headers::new(self.header_block);
         let mut present = 0;
         while let Some((lines, offset)) = headers.next_lines() {
             let Some((name, value)) = header::read(lines) else {
-                self.defects.note(Defect::HeaderLine, block_offset + offset);
+                self.defects.record(Defect::HeaderLine, block_offset + offset);
                 continue;
             };
             let kind = name.kind();
@@ -178,7 +178,7 @@ impl<'a> Message<'a> {
                 continue;
             }
             if present & kind.bit() != 0 {
-                self.repeat(kind, block_offset + offset);
+                self.record_repeated(kind, block_offset + offset);
             } else if let Some(range) = self.value_ranges.get_mut(kind as usize) {
                 let end = offset + lines.len();
                 *range = ((end - value.len()) as u16, end as u16);
@@ -187,27 +187,27 @@ impl<'a> Message<'a> {
         }
         self.present = present;
         if !headers.is_finished() {
-            self.defects.note(at_end, block_offset + headers.offset());
+            self.defects.record(at_end, block_offset + headers.offset());
         }
-        self.block = scan::split(self.block, headers.offset()).0;
+        self.header_block = scan::split(self.header_block, headers.offset()).0;
     }
 
     /// Records that a header of this kind appears more than once.
-    fn repeat(&mut self, kind: HeaderName, offset: usize) {
+    fn record_repeated(&mut self, kind: HeaderName, offset: usize) {
         self.repeated |= kind.bit();
         if REPEATABLE & kind.bit() == 0 {
-            self.defects.note(Defect::Repeated, offset);
+            self.defects.record(Defect::Repeated, offset);
         }
     }
 
     /// Checks the message as a whole.
     #[inline(always)]
-    fn check(&mut self, block_offset: usize, datagram: &'a [u8]) {
-        let end = block_offset + self.block.len();
+    fn finish_and_validate(&mut self, block_offset: usize, datagram: &'a [u8]) {
+        let end = block_offset + self.header_block.len();
         self.body = scan::split(datagram, end).1;
         self.user_agents = self.values(HeaderName::UserAgent);
         if self.present & MANDATORY != MANDATORY {
-            self.defects.note(Defect::MissingHeader, end);
+            self.defects.record(Defect::MissingHeader, end);
         }
         let is_short =
             |length: Option<u32>| length.is_none_or(|length| self.body.len() < length as usize);
@@ -218,7 +218,7 @@ impl<'a> Message<'a> {
             .is_some_and(|value| !is_zero(value))
             && is_short(self.content_length())
         {
-            self.defects.note(Defect::ContentLength, end);
+            self.defects.record(Defect::ContentLength, end);
         }
     }
 
@@ -229,7 +229,7 @@ impl<'a> Message<'a> {
             return None;
         }
         let (start, end) = *self.value_ranges.get(kind as usize)?;
-        self.block.get(usize::from(start)..usize::from(end))
+        self.header_block.get(usize::from(start)..usize::from(end))
     }
 
     /// The first value of a kind.
@@ -251,7 +251,7 @@ impl<'a> Message<'a> {
             None
         };
         let others = first.map_or(&[][..], |(_, end)| {
-            scan::split(self.block, usize::from(*end)).1
+            scan::split(self.header_block, usize::from(*end)).1
         });
         HeaderValues {
             first: self.value(kind),
@@ -315,7 +315,7 @@ impl<'a> Message<'a> {
     #[inline]
     pub fn cseq(&self) -> Option<CSeq<'a>> {
         let value = self.value(HeaderName::CSeq)?;
-        usual_cseq(value).or_else(|| any_cseq(value))
+        read_cseq_fast(value).or_else(|| read_cseq_general(value))
     }
 
     /// The first address at which a client can be reached.
@@ -348,17 +348,17 @@ impl<'a> Message<'a> {
             name.eq_ignore_ascii_case(b"session-expires") || matches!(name, b"x" | b"X")
         };
         let header = self.headers().find(|header| is_named(header.name))?;
-        scan::number(scan::trim(scan::split_unquoted(header.value, b';').0))
+        scan::parse_decimal(scan::trim(scan::split_unquoted(header.value, b';').0))
     }
 
     /// The Expires header in seconds, if it is a number.
     pub fn expires(&self) -> Option<u32> {
-        self.value(HeaderName::Expires).and_then(scan::number)
+        self.value(HeaderName::Expires).and_then(scan::parse_decimal)
     }
 
     /// The Content-Length, if it is a number.
     pub fn content_length(&self) -> Option<u32> {
-        self.value(HeaderName::ContentLength).and_then(scan::number)
+        self.value(HeaderName::ContentLength).and_then(scan::parse_decimal)
     }
 
     /// The first Server header.
@@ -399,7 +399,7 @@ impl<'a> Message<'a> {
 
     /// Every header in order, known or not.
     pub fn headers(&self) -> Headers<'a> {
-        Headers::new(self.block)
+        Headers::new(self.header_block)
     }
 
     /// What follows the blank line.
@@ -410,7 +410,7 @@ impl<'a> Message<'a> {
 
 /// Reads the usual form: up to nine digits, which always fit, one blank and a method.
 #[inline]
-fn usual_cseq(value: &[u8]) -> Option<CSeq<'_>> {
+fn read_cseq_fast(value: &[u8]) -> Option<CSeq<'_>> {
     const DIGITS: usize = 9;
     let mut number = 0;
     for (index, byte) in value.iter().take(DIGITS + 1).enumerate() {
@@ -430,11 +430,11 @@ fn usual_cseq(value: &[u8]) -> Option<CSeq<'_>> {
 }
 
 #[cold]
-fn any_cseq(value: &[u8]) -> Option<CSeq<'_>> {
+fn read_cseq_general(value: &[u8]) -> Option<CSeq<'_>> {
     let end = scan::find_where(value, scan::is_blank).unwrap_or(value.len());
     let (number, method) = scan::split(value, end);
     Some(CSeq {
-        number: scan::number(number)?,
+        number: scan::parse_decimal(number)?,
         method: scan::trim(method),
     })
 }

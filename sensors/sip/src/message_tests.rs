@@ -33,7 +33,7 @@ proptest::proptest! {
         let mut usual = Message::new(start, block.as_bytes());
         let mut any = usual.clone();
         any.read_headers(0, Defect::Unfinished);
-        if usual.read_usual_headers().is_some() {
+        if usual.read_headers_fast().is_some() {
             usual.value_ranges[HeaderName::Other as usize] = (0, 0);
             proptest::prop_assert_eq!(usual, any);
         }
@@ -48,7 +48,7 @@ fn a_request_in_odd_dress_is_read() {
     assert_eq!(message.status(), None);
     assert_eq!(message.via().unwrap().branch, Some(&b"b1"[..]));
     assert_eq!(message.from().unwrap().tag(), Some(&b"1"[..]));
-    assert_eq!(message.to().unwrap().parts().host, b"pbx.example.net");
+    assert_eq!(message.to().unwrap().parsed_uri().host, b"pbx.example.net");
     assert_eq!(message.call_id(), Some(&b"call"[..]));
     assert_eq!(
         message.cseq(),
@@ -119,7 +119,7 @@ fn a_defect_knows_its_place() {
 }
 
 /// The longest payload of a UDP datagram over IPv4.
-const LONGEST: usize = 65_507;
+const MAX_UDP_PAYLOAD: usize = 65_507;
 
 #[test]
 fn headers_count_wherever_they_stand() {
@@ -129,7 +129,7 @@ fn headers_count_wherever_they_stand() {
         .trim_start()
         .split_once("\r\n")
         .unwrap();
-    let spare_bytes = LONGEST - start.len() - headers.len();
+    let spare_bytes = MAX_UDP_PAYLOAD - start.len() - headers.len();
     let long = |name: &str| format!("{name}: {}\r\n", "y".repeat(spare_bytes - name.len() - 4));
     for before in [
         "X: y\r\n".repeat(60),
@@ -214,8 +214,8 @@ fn read_everything(bytes: &[u8]) {
     let Ok(message) = parse(bytes) else { return };
     std::hint::black_box((
         message.via(),
-        message.from().map(|from| (from.tag(), from.parts())),
-        message.to().map(|to| (to.tag(), to.parts())),
+        message.from().map(|from| (from.tag(), from.parsed_uri())),
+        message.to().map(|to| (to.tag(), to.parsed_uri())),
         message.cseq(),
         message.contact(),
         message.expires(),
@@ -229,12 +229,12 @@ fn read_everything(bytes: &[u8]) {
 /// Maximum number of bytes read for each byte of the message: the line search, the name and the
 /// value, a few passes over a value, and the digest parameters.
 const STEPS_PER_BYTE: usize = 12;
-const STEPS_FREE: usize = 400;
+const FIXED_STEPS: usize = 400;
 
-fn steps(bytes: &[u8]) -> usize {
-    scan::STEPS.with(|steps| steps.set(0));
+fn count_steps(bytes: &[u8]) -> usize {
+    scan::BYTES_READ.with(|steps| steps.set(0));
     read_everything(bytes);
-    scan::STEPS.with(std::cell::Cell::get)
+    scan::BYTES_READ.with(std::cell::Cell::get)
 }
 
 #[test]
@@ -272,8 +272,8 @@ fn the_work_grows_with_the_message_and_no_faster() {
             while bytes.len() < 2 * MAX_SCANNED {
                 bytes.extend_from_slice(unit);
             }
-            let step_count = steps(&bytes);
-            let bound = MAX_SCANNED * STEPS_PER_BYTE + STEPS_FREE;
+            let step_count = count_steps(&bytes);
+            let bound = MAX_SCANNED * STEPS_PER_BYTE + FIXED_STEPS;
             assert!(
                 step_count <= bound,
                 "{step_count} > {bound} for {prefix:?} {unit:?}"
@@ -285,7 +285,7 @@ fn the_work_grows_with_the_message_and_no_faster() {
 proptest::proptest! {
     #[test]
     fn any_bytes_are_read_in_linear_time(bytes in proptest::collection::vec(proptest::num::u8::ANY, 0..4096)) {
-        proptest::prop_assert!(steps(&bytes) <= bytes.len() * STEPS_PER_BYTE + STEPS_FREE);
+        proptest::prop_assert!(count_steps(&bytes) <= bytes.len() * STEPS_PER_BYTE + FIXED_STEPS);
     }
 
     #[test]
@@ -300,7 +300,7 @@ proptest::proptest! {
         }
         bytes.truncate(bytes.len() - cut);
         let bytes = bytes.repeat(doubled);
-        proptest::prop_assert!(steps(&bytes) <= bytes.len() * STEPS_PER_BYTE + STEPS_FREE);
+        proptest::prop_assert!(count_steps(&bytes) <= bytes.len() * STEPS_PER_BYTE + FIXED_STEPS);
     }
 
     #[test]
@@ -311,7 +311,7 @@ proptest::proptest! {
         ]), 0..600)
     ) {
         let bytes = format!("REGISTER sip:a SIP/2.0\r\n{}", words.concat()).into_bytes();
-        proptest::prop_assert!(steps(&bytes) <= bytes.len() * STEPS_PER_BYTE + STEPS_FREE);
+        proptest::prop_assert!(count_steps(&bytes) <= bytes.len() * STEPS_PER_BYTE + FIXED_STEPS);
     }
 }
 
@@ -325,10 +325,10 @@ fn twice_as_long_a_hostile_message_takes_about_twice_the_steps() {
     // Up to the scanned length. The limit on all steps covers longer input.
     for size in [480, 960, 1_920, 3_840, 7_680, 15_360, 30_720] {
         let check_growth = |name: &str, short: &[u8], long: &[u8]| {
-            let once = steps(short);
-            let twice = steps(long);
+            let once = count_steps(short);
+            let twice = count_steps(long);
             assert!(
-                twice * GROWTH.1 <= once * GROWTH.0 + STEPS_FREE,
+                twice * GROWTH.1 <= once * GROWTH.0 + FIXED_STEPS,
                 "{name} at {size}: {once}, then {twice}"
             );
         };

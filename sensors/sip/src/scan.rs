@@ -5,14 +5,14 @@ use wide::u8x16;
 
 #[cfg(test)]
 thread_local! {
-    pub(crate) static STEPS: std::cell::Cell<usize> = const { std::cell::Cell::new(0) };
+    pub(crate) static BYTES_READ: std::cell::Cell<usize> = const { std::cell::Cell::new(0) };
 }
 
 /// Counts the bytes read.
 #[inline]
 fn count_bytes_read(_count: usize) {
     #[cfg(test)]
-    STEPS.with(|steps| steps.set(steps.get() + _count));
+    BYTES_READ.with(|steps| steps.set(steps.get() + _count));
 }
 
 /// Bytes read at once.
@@ -26,7 +26,7 @@ pub(crate) struct LineFeeds<'a> {
     block: usize,
     /// A bit mask of the block's line feeds that were not returned yet. The lowest bit is the first
     /// byte.
-    marks: u64,
+    line_feed_mask: u64,
 }
 
 impl<'a> LineFeeds<'a> {
@@ -35,7 +35,7 @@ impl<'a> LineFeeds<'a> {
         Self {
             bytes,
             block: 0,
-            marks: line_feed_mask_from(bytes, 0),
+            line_feed_mask: line_feed_mask_from(bytes, 0),
         }
     }
 }
@@ -45,15 +45,15 @@ impl Iterator for LineFeeds<'_> {
 
     #[inline(always)]
     fn next(&mut self) -> Option<usize> {
-        while self.marks == 0 {
+        while self.line_feed_mask == 0 {
             self.block += BLOCK;
             if self.bytes.len() <= self.block {
                 return None;
             }
-            self.marks = line_feed_mask_from(self.bytes, self.block);
+            self.line_feed_mask = line_feed_mask_from(self.bytes, self.block);
         }
-        let first = self.marks.trailing_zeros() as usize;
-        self.marks &= self.marks - 1;
+        let first = self.line_feed_mask.trailing_zeros() as usize;
+        self.line_feed_mask &= self.line_feed_mask - 1;
         Some(self.block + first)
     }
 }
@@ -112,11 +112,11 @@ pub(crate) fn find_any<const N: usize>(haystack: &[u8], needles: [u8; N]) -> Opt
     let found = match haystack.last_chunk::<16>() {
         Some(last) => 'long: {
             for (number, part) in haystack.as_chunks::<16>().0.iter().enumerate() {
-                if let Some(index) = first_of(*part, needles) {
+                if let Some(index) = find_in_chunk(*part, needles) {
                     break 'long Some(number * 16 + index);
                 }
             }
-            first_of(*last, needles).map(|index| haystack.len() - 16 + index)
+            find_in_chunk(*last, needles).map(|index| haystack.len() - 16 + index)
         }
         None => find_in_short(haystack, needles),
     };
@@ -174,7 +174,7 @@ fn find_in_short<const N: usize>(haystack: &[u8], needles: [u8; N]) -> Option<us
                 .iter()
                 .position(|byte| needles.iter().any(|needle| needle == byte));
         };
-    let index = first_of(
+    let index = find_in_chunk(
         (u128::from(last) << 64 | u128::from(first)).to_le_bytes(),
         needles,
     )?;
@@ -186,7 +186,7 @@ fn find_in_short<const N: usize>(haystack: &[u8], needles: [u8; N]) -> Option<us
 }
 
 #[inline(always)]
-fn first_of<const N: usize>(part: [u8; 16], needles: [u8; N]) -> Option<usize> {
+fn find_in_chunk<const N: usize>(part: [u8; 16], needles: [u8; N]) -> Option<usize> {
     let part = u8x16::new(part);
     let equal = needles.iter().fold(u8x16::ZERO, |equal, needle| {
         equal | part.simd_eq(u8x16::splat(*needle))
@@ -338,7 +338,7 @@ pub(crate) fn trim_end(bytes: &[u8]) -> &[u8] {
 }
 
 /// Reads decimal digits only; `None` if there are none or the number does not fit.
-pub(crate) fn number(digits: &[u8]) -> Option<u32> {
+pub(crate) fn parse_decimal(digits: &[u8]) -> Option<u32> {
     count_bytes_read(digits.len());
     if digits.is_empty() {
         return None;
@@ -400,10 +400,10 @@ mod tests {
 
     #[test]
     fn numbers_are_digits_that_fit() {
-        assert_eq!(number(b"4294967295"), Some(u32::MAX));
-        assert_eq!(number(b"4294967296"), None);
-        assert_eq!(number(b"000123"), Some(123));
-        assert_eq!(number(b"+1"), None);
-        assert_eq!(number(b""), None);
+        assert_eq!(parse_decimal(b"4294967295"), Some(u32::MAX));
+        assert_eq!(parse_decimal(b"4294967296"), None);
+        assert_eq!(parse_decimal(b"000123"), Some(123));
+        assert_eq!(parse_decimal(b"+1"), None);
+        assert_eq!(parse_decimal(b""), None);
     }
 }

@@ -33,7 +33,7 @@ const NAMES: [(&str, HeaderName); 21] = [
 const SLOTS: usize = 64;
 const STRIDE: usize = 13;
 
-static SPELLINGS: [Spelling; SLOTS] = spellings();
+static SPELLINGS: [Spelling; SLOTS] = build_table();
 
 /// A name with its colon.
 #[derive(Clone, Copy)]
@@ -41,7 +41,7 @@ static SPELLINGS: [Spelling; SLOTS] = spellings();
 pub(crate) struct Spelling {
     text: [u8; 16],
     /// A bit for each byte of the text. An empty slot has more bits than can match.
-    bytes: u32,
+    byte_mask: u32,
     pub(crate) length: u16,
     pub(crate) name: HeaderName,
 }
@@ -52,21 +52,21 @@ pub(crate) fn read(text: &[u8]) -> Option<&'static Spelling> {
     let head @ [_, second, ..] = *text.first_chunk::<16>()?;
     let head = u8x16::new(head);
     let colon = (head.simd_eq(u8x16::splat(b':')).to_bitmask() | 1 << 16).trailing_zeros();
-    let spelling = SPELLINGS.get(index(second, colon as usize))?;
+    let spelling = SPELLINGS.get(slot_index(second, colon as usize))?;
     let same = head.simd_eq(u8x16::new(spelling.text)).to_bitmask();
-    (spelling.bytes & !same == 0).then_some(spelling)
+    (spelling.byte_mask & !same == 0).then_some(spelling)
 }
 
 #[inline(always)]
-const fn index(second: u8, length: usize) -> usize {
+const fn slot_index(second: u8, length: usize) -> usize {
     (second as usize + length * STRIDE) % SLOTS
 }
 
 #[expect(clippy::indexing_slicing, reason = "runs at compile time")]
-const fn spellings() -> [Spelling; SLOTS] {
+const fn build_table() -> [Spelling; SLOTS] {
     let mut table = [Spelling {
         text: [0; 16],
-        bytes: u32::MAX,
+        byte_mask: u32::MAX,
         length: 0,
         name: HeaderName::Other,
     }; SLOTS];
@@ -74,7 +74,7 @@ const fn spellings() -> [Spelling; SLOTS] {
     while number < NAMES.len() {
         let text = NAMES[number].0.as_bytes();
         let name = NAMES[number].1;
-        let spelling = &mut table[index(text[1], text.len())];
+        let spelling = &mut table[slot_index(text[1], text.len())];
         assert!(
             spelling.length == 0,
             "two names have one place: choose another stride"
@@ -86,7 +86,7 @@ const fn spellings() -> [Spelling; SLOTS] {
             .copy_from_slice(text);
         spelling.text[text.len()] = b':';
         spelling.length = text.len() as u16 + 1;
-        spelling.bytes = (1 << spelling.length) - 1;
+        spelling.byte_mask = (1 << spelling.length) - 1;
         spelling.name = name;
         number += 1;
     }

@@ -39,18 +39,18 @@ const VERSION_PREFIX: &[u8] = b"SIP/";
 #[inline(always)]
 pub(crate) fn parse(line: &[u8]) -> Result<StartLine<'_>, ErrorKind> {
     let line = scan::trim(line.strip_suffix(b"\r\n").unwrap_or(line));
-    if let Some(usual) = usual_response(line).or_else(|| usual_request(line)) {
+    if let Some(usual) = parse_response_fast(line).or_else(|| parse_request_fast(line)) {
         return Ok(usual);
     }
     if is_version(line) {
-        return response(line);
+        return parse_response(line);
     }
-    request(line)
+    parse_request(line)
 }
 
 /// Fast path for a response in the usual form.
 #[inline(always)]
-fn usual_response(line: &[u8]) -> Option<StartLine<'_>> {
+fn parse_response_fast(line: &[u8]) -> Option<StartLine<'_>> {
     let (version, rest) = line
         .split_at_checked(VERSION.len())
         .filter(|(version, _)| *version == VERSION)?;
@@ -76,9 +76,9 @@ fn usual_response(line: &[u8]) -> Option<StartLine<'_>> {
 
 /// Fast path for a request in the usual form.
 #[inline(always)]
-fn usual_request(line: &[u8]) -> Option<StartLine<'_>> {
+fn parse_request_fast(line: &[u8]) -> Option<StartLine<'_>> {
     let (method, _) = scan::split(line, scan::find(line, b' ')?);
-    if !is_usual(method) {
+    if !is_common_method(method) {
         return None;
     }
     let (before, version) = line.split_at_checked(line.len().checked_sub(VERSION.len())?)?;
@@ -101,10 +101,10 @@ fn is_version(word: &[u8]) -> bool {
 }
 
 #[cold]
-fn response(line: &[u8]) -> Result<StartLine<'_>, ErrorKind> {
-    let (version, rest) = word(line);
-    let (code, reason) = word(rest);
-    let status = match (code.len(), scan::number(code)) {
+fn parse_response(line: &[u8]) -> Result<StartLine<'_>, ErrorKind> {
+    let (version, rest) = split_first_word(line);
+    let (code, reason) = split_first_word(rest);
+    let status = match (code.len(), scan::parse_decimal(code)) {
         (3, Some(status @ 100..=699)) => {
             u16::try_from(status).map_err(|_| ErrorKind::StatusCode)?
         }
@@ -119,8 +119,8 @@ fn response(line: &[u8]) -> Result<StartLine<'_>, ErrorKind> {
 
 /// The method is the first word and the version the last one, so the URI may contain blanks.
 #[cold]
-fn request(line: &[u8]) -> Result<StartLine<'_>, ErrorKind> {
-    let (method, rest) = word(line);
+fn parse_request(line: &[u8]) -> Result<StartLine<'_>, ErrorKind> {
+    let (method, rest) = split_first_word(line);
     // The line contains no line feed.
     let last = scan::find_last_of_three(rest, [b' ', b'\t', b'\r']).map_or(0, |blank| blank + 1);
     let (uri, version) = scan::split(rest, last);
@@ -128,7 +128,7 @@ fn request(line: &[u8]) -> Result<StartLine<'_>, ErrorKind> {
     if !is_version(version) || uri.is_empty() {
         return Err(ErrorKind::NotSip);
     }
-    if !is_usual(method) && scan::find_where(method, |byte| !is_token(byte)).is_some() {
+    if !is_common_method(method) && scan::find_where(method, |byte| !is_token(byte)).is_some() {
         return Err(ErrorKind::Method);
     }
     Ok(StartLine::Request {
@@ -140,7 +140,7 @@ fn request(line: &[u8]) -> Result<StartLine<'_>, ErrorKind> {
 
 /// Whether this is one of the common methods.
 #[inline(always)]
-fn is_usual(method: &[u8]) -> bool {
+fn is_common_method(method: &[u8]) -> bool {
     matches!(
         method,
         b"REGISTER" | b"OPTIONS" | b"INVITE" | b"ACK" | b"BYE"
@@ -148,7 +148,7 @@ fn is_usual(method: &[u8]) -> bool {
 }
 
 /// The first word and what follows the blanks after it.
-fn word(line: &[u8]) -> (&[u8], &[u8]) {
+fn split_first_word(line: &[u8]) -> (&[u8], &[u8]) {
     let end = scan::find_where(line, scan::is_blank).unwrap_or(line.len());
     let (word, rest) = scan::split(line, end);
     (word, scan::trim_start(rest))
@@ -216,8 +216,8 @@ mod tests {
             line in "(REGISTER|ACK|BYE|SIP/2.0|sip/2.0)?[ \\t]{0,2}(sip:a@b|401|699|700|09|x| )?[ \\t]{0,2}(SIP/2.0|SIP/3|Ok)?[ \\t]{0,2}",
         ) {
             let line = scan::trim(line.as_bytes());
-            let slow = if is_version(line) { response(line) } else { request(line) };
-            if let Some(usual) = usual_response(line).or_else(|| usual_request(line)) {
+            let slow = if is_version(line) { parse_response(line) } else { parse_request(line) };
+            if let Some(usual) = parse_response_fast(line).or_else(|| parse_request_fast(line)) {
                 proptest::prop_assert_eq!(Ok(usual), slow);
             }
             proptest::prop_assert_eq!(parse(line), slow);

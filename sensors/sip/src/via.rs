@@ -24,14 +24,14 @@ impl<'a> Via<'a> {
     /// Reads the first hop's branch, and whether the hop may divert the response or change its
     /// branch.
     pub(crate) fn branch_of(value: &'a [u8]) -> Branch<'a> {
-        match Self::plain_branch_of(value) {
+        match Self::read_branch_fast(value) {
             Some(branch) => Branch {
                 value: Some(branch),
                 is_odd: false,
             },
             None => Branch {
                 value: Self::read(value).branch,
-                is_odd: Self::is_odd(value),
+                is_odd: Self::may_divert_response(value),
             },
         }
     }
@@ -39,7 +39,7 @@ impl<'a> Via<'a> {
     /// The branch of a single hop in the usual form: without quotation marks, escapes, blanks
     /// before names, or parameters that begin like `maddr` or like a second branch.
     #[inline]
-    fn plain_branch_of(value: &'a [u8]) -> Option<&'a [u8]> {
+    fn read_branch_fast(value: &'a [u8]) -> Option<&'a [u8]> {
         let mut semicolon_mask = scan::mask_unless_any(value, b';', [b',', b'"', b'%'])?;
         let mut branch = None;
         while semicolon_mask != 0 {
@@ -61,7 +61,7 @@ impl<'a> Via<'a> {
     /// or come back with another branch. The branch can change if the hop has two, or if a server
     /// removes its escapes and quotation marks.
     #[inline(never)]
-    fn is_odd(value: &[u8]) -> bool {
+    fn may_divert_response(value: &[u8]) -> bool {
         let mut rest = value;
         let mut has_branch = false;
         while let Some(end) = scan::find_any(rest, [b';', b',', b'"', b'%']) {
@@ -144,7 +144,7 @@ mod tests {
         #[test]
         fn the_branch_alone_is_the_branch_of_the_hop(value in "(SIP/2.0/UDP a.example)?([;, =%\"\\\\]|;branch=|branch|;rport|;maddr|B|x{1,40}){0,9}") {
             let value = value.as_bytes();
-            let is_odd = Via::is_odd(value);
+            let is_odd = Via::may_divert_response(value);
             proptest::prop_assert_eq!(Via::branch_of(value), Branch { value: Via::read(value).branch, is_odd });
         }
     }

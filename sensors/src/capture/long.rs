@@ -42,7 +42,7 @@ pub(super) struct LongFrames {
 impl LongFrames {
     /// The bytes of the frame with this start; `None` if it was lost. `read` gives the next long
     /// frame.
-    pub(super) fn complete(
+    pub(super) fn find_complete_bytes(
         &mut self,
         start: &Frame<'_>,
         mut read: impl FnMut() -> Option<LongFrame>,
@@ -95,7 +95,7 @@ mod tests {
         let mut frames = LongFrames::default();
         let mut is_whole = |number: &u8| {
             let whole = &all[usize::from(*number)];
-            frames.complete(&frame(*number, &whole[..2]), || buffer.next()) == Some(whole)
+            frames.find_complete_bytes(&frame(*number, &whole[..2]), || buffer.next()) == Some(whole)
         };
         starts
             .iter()

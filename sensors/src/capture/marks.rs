@@ -63,7 +63,7 @@ pub(super) fn attach(capture: &Capture<Active>, program: &BpfProgram) -> io::Res
         .rev()
         .zip(0..)
         .map(|(instruction, to_tail)| {
-            redirect(&instruction.to_string(), to_tail).ok_or(io::ErrorKind::InvalidData)
+            redirect_accept_to_tail(&instruction.to_string(), to_tail).ok_or(io::ErrorKind::InvalidData)
         });
     let mut filter: Vec<SockFilter> = redirected.collect::<Result<_, _>>()?;
     filter.reverse();
@@ -78,7 +78,7 @@ pub(super) fn attach(capture: &Capture<Active>, program: &BpfProgram) -> io::Res
 
 /// Parses an instruction. If it accepts the frame, it is replaced by a jump over the remaining
 /// `to_tail` instructions to [`TAIL`].
-fn redirect(instruction: &str, to_tail: u32) -> Option<SockFilter> {
+fn redirect_accept_to_tail(instruction: &str, to_tail: u32) -> Option<SockFilter> {
     let mut fields = instruction.split(' ');
     let operation: u16 = fields.next()?.parse().ok()?;
     let if_true = fields.next()?.parse().ok()?;

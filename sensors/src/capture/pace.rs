@@ -33,13 +33,13 @@ const CALM_AFTER_PAUSES: u32 = 200;
 #[derive(Debug, Default)]
 pub(super) struct Pace {
     /// When the current window began.
-    since: Timestamp,
+    window_start: Timestamp,
     frames: u32,
     /// The number of frames in the previous window, if that window has just ended.
-    before: u32,
+    previous_window_frames: u32,
     /// Frames since the last wait.
     frames_since_wait: u32,
-    pauses: u32,
+    consecutive_pauses: u32,
     last_pause: Duration,
     /// The capture time at which a source last reached a limit or came near one.
     alarmed_at: Option<Timestamp>,
@@ -48,12 +48,12 @@ pub(super) struct Pace {
 impl Pace {
     /// Counts a frame.
     #[inline]
-    pub(super) fn note(&mut self, at: Timestamp) {
+    pub(super) fn count_frame(&mut self, at: Timestamp) {
         // The clock of the frames may be set back.
-        let elapsed = at.since(self.since).max(self.since.since(at));
+        let elapsed = at.since(self.window_start).max(self.window_start.since(at));
         if elapsed >= WINDOW {
-            self.before = if elapsed < 2 * WINDOW { self.frames } else { 0 };
-            self.since = at;
+            self.previous_window_frames = if elapsed < 2 * WINDOW { self.frames } else { 0 };
+            self.window_start = at;
             self.frames = 0;
         }
         self.frames = self.frames.saturating_add(1);
@@ -62,23 +62,23 @@ impl Pace {
 
     /// Keeps the next pauses short, because a source has reached a limit or is near one.
     pub(super) fn hurry(&mut self) {
-        self.alarmed_at = Some(self.since);
+        self.alarmed_at = Some(self.window_start);
     }
 
     /// How long to pause now that all frames are read; `None`: wake for the next frame.
-    pub(super) fn pause(&mut self) -> Option<Duration> {
+    pub(super) fn next_pause(&mut self) -> Option<Duration> {
         let new_frames = std::mem::take(&mut self.frames_since_wait);
-        if new_frames == 0 || self.frames.max(self.before) < BUSY_FRAMES {
-            self.pauses = 0;
+        if new_frames == 0 || self.frames.max(self.previous_window_frames) < BUSY_FRAMES {
+            self.consecutive_pauses = 0;
             return None;
         }
-        self.pauses = self.pauses.saturating_add(1);
-        self.last_pause = if self.pauses <= SUSTAINED_AFTER_PAUSES {
+        self.consecutive_pauses = self.consecutive_pauses.saturating_add(1);
+        self.last_pause = if self.consecutive_pauses <= SUSTAINED_AFTER_PAUSES {
             SHORT_PAUSE
-        } else if self.pauses <= CALM_AFTER_PAUSES
+        } else if self.consecutive_pauses <= CALM_AFTER_PAUSES
             || self
                 .alarmed_at
-                .is_some_and(|at| self.since.since(at) < ALARM_DURATION)
+                .is_some_and(|at| self.window_start.since(at) < ALARM_DURATION)
         {
             LONG_PAUSE
         } else {
@@ -102,13 +102,13 @@ mod tests {
         let mut next = Duration::ZERO;
         while now < Duration::from_secs(1) {
             while next <= now {
-                pace.note(Timestamp::from_seconds(9).after(next));
+                pace.count_frame(Timestamp::from_seconds(9).after(next));
                 next += Duration::from_micros(every);
             }
             if has_alarms && wake_ups == 1 {
                 pace.hurry();
             }
-            let pause = pace.pause();
+            let pause = pace.next_pause();
             longest = longest.max(pause.unwrap_or_default());
             now = pause.map_or(next, |pause| now + pause);
             wake_ups += 1;
@@ -142,8 +142,8 @@ mod tests {
     fn a_pause_without_a_frame_ends_the_load() {
         let mut pace = Pace::default();
         for _ in 0..BUSY_FRAMES {
-            pace.note(Timestamp::from_seconds(9));
+            pace.count_frame(Timestamp::from_seconds(9));
         }
-        assert_eq!([pace.pause(), pace.pause()], [Some(SHORT_PAUSE), None]);
+        assert_eq!([pace.next_pause(), pace.next_pause()], [Some(SHORT_PAUSE), None]);
     }
 }

@@ -24,7 +24,7 @@ type Border = (u128, Option<Country>);
 pub(super) struct Borders {
     bytes: Vec<u8>,
     /// The first address of each run, and where the run is in `bytes`.
-    firsts: Vec<u128>,
+    run_starts: Vec<u128>,
     offsets: Vec<usize>,
     count: usize,
     last: Option<Border>,
@@ -47,7 +47,7 @@ impl Borders {
             return;
         }
         if self.count.is_multiple_of(BORDERS_PER_RUN) {
-            self.firsts.push(first);
+            self.run_starts.push(first);
             self.offsets.push(self.bytes.len());
         }
         let distance = first - self.last.map_or(0, |(before, _)| before);
@@ -58,7 +58,7 @@ impl Borders {
             .zip(WIDTHS)
             .find(|(_, width)| needed <= *width)
             .unwrap_or((3, 16));
-        let head = number_of(country) << 6 | (zero_bytes as u16) << 2 | width_index;
+        let head = encode_country(country) << 6 | (zero_bytes as u16) << 2 | width_index;
         self.bytes.extend(
             head.to_le_bytes()
                 .into_iter()
@@ -70,10 +70,10 @@ impl Borders {
 
     pub(super) fn country_of(&self, address: u128) -> Option<Country> {
         let run = self
-            .firsts
+            .run_starts
             .partition_point(|first| *first <= address)
             .checked_sub(1)?;
-        self.starting_with(run)
+        self.borders_from_run(run)
             .take_while(|(first, _)| *first <= address)
             .last()?
             .1
@@ -88,7 +88,7 @@ impl Borders {
     ) -> Vec<(u128, u128)> {
         let mut ranges = Vec::new();
         let mut range_start = None;
-        for (first, country) in self.starting_with(0) {
+        for (first, country) in self.borders_from_run(0) {
             if country.is_some_and(&wanted) {
                 range_start.get_or_insert(first);
             } else {
@@ -100,13 +100,13 @@ impl Borders {
     }
 
     /// The borders from the start of this run on.
-    fn starting_with(&self, run: usize) -> impl Iterator<Item = Border> {
+    fn borders_from_run(&self, run: usize) -> impl Iterator<Item = Border> {
         let mut rest = self
             .offsets
             .get(run)
             .and_then(|offset| self.bytes.get(*offset..))
             .unwrap_or_default();
-        let mut run_start = self.firsts.get(run).copied();
+        let mut run_start = self.run_starts.get(run).copied();
         let mut first = 0;
         std::iter::from_fn(move || {
             let (head, digits) = rest.split_first_chunk()?;
@@ -125,7 +125,7 @@ impl Borders {
     }
 }
 
-fn number_of(country: Option<Country>) -> u16 {
+fn encode_country(country: Option<Country>) -> u16 {
     let letters =
         country.map(|country| <[u8; 2]>::from(country).map(|letter| u16::from(letter - b'A')));
     letters.map_or(NO_COUNTRY, |[high, low]| high * LETTERS + low)

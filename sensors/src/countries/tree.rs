@@ -9,14 +9,14 @@
 /// damaged one, nodes can form loops.
 const MAX_STEPS: u32 = 1 << 23;
 /// Bits before an IPv4 address in an IPv6 tree.
-const BEFORE_V4: u32 = 96;
+const V4_PREFIX_BITS: u32 = 96;
 
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Tree<'a> {
     /// The file, which begins with the tree.
     pub(super) bytes: &'a [u8],
     /// The number of nodes in the tree.
-    pub(super) nodes: u32,
+    pub(super) node_count: u32,
     /// Size of a record in bits: 24, 28 or 32.
     pub(super) record_bits: u16,
     /// Whether the tree is for IPv6.
@@ -34,17 +34,17 @@ pub(super) struct Subtree {
     /// The first address of the subtree, as a number.
     pub(super) first: u128,
     /// The number of address bits that vary within the subtree.
-    pub(super) open: u32,
+    pub(super) host_bits: u32,
 }
 
 impl Tree<'_> {
     /// Calls `each` for every IPv4 network in order.
-    pub(super) fn each_v4(&self, each: impl FnMut(Subtree)) -> Result<(), Endless> {
-        self.each(
+    pub(super) fn walk_v4(&self, each: impl FnMut(Subtree)) -> Result<(), Endless> {
+        self.walk(
             Subtree {
-                record: self.v4(),
+                record: self.v4_root(),
                 first: 0,
-                open: u32::BITS,
+                host_bits: u32::BITS,
             },
             None,
             each,
@@ -53,23 +53,23 @@ impl Tree<'_> {
 
     /// Calls `each` for every IPv6 network in order. A network that contains all of IPv4 is passed
     /// as a whole, and its record is a node.
-    pub(super) fn each_v6(&self, each: impl FnMut(Subtree)) -> Result<(), Endless> {
+    pub(super) fn walk_v6(&self, each: impl FnMut(Subtree)) -> Result<(), Endless> {
         if !self.has_v6 {
             return Ok(());
         }
-        let v4 = Some(self.v4()).filter(|record| *record < self.nodes);
-        self.each(
+        let v4 = Some(self.v4_root()).filter(|record| *record < self.node_count);
+        self.walk(
             Subtree {
                 record: 0,
                 first: 0,
-                open: u128::BITS,
+                host_bits: u128::BITS,
             },
             v4,
             each,
         )
     }
 
-    fn each(
+    fn walk(
         &self,
         whole: Subtree,
         alias: Option<u32>,
@@ -81,11 +81,11 @@ impl Tree<'_> {
             part @ Subtree {
                 record,
                 first,
-                open: host_bits,
+                host_bits,
             },
         ) = stack.pop()
         {
-            if self.nodes <= record || Some(record) == alias {
+            if self.node_count <= record || Some(record) == alias {
                 each(part);
                 continue;
             }
@@ -98,22 +98,22 @@ impl Tree<'_> {
             stack.push(Subtree {
                 record: one,
                 first: first | (1 << host_bits),
-                open: host_bits,
+                host_bits,
             });
             stack.push(Subtree {
                 record: zero,
                 first,
-                open: host_bits,
+                host_bits,
             });
         }
         Ok(())
     }
 
     /// The record above all IPv4 addresses.
-    fn v4(&self) -> u32 {
-        let prefix_bits = if self.has_v6 { BEFORE_V4 } else { 0 };
+    fn v4_root(&self) -> u32 {
+        let prefix_bits = if self.has_v6 { V4_PREFIX_BITS } else { 0 };
         (0..prefix_bits).fold(0, |record, _| {
-            if record < self.nodes {
+            if record < self.node_count {
                 self.node(record)[0]
             } else {
                 record
@@ -139,7 +139,7 @@ impl Tree<'_> {
                 u32::from_be_bytes([high & 0xf, d, e, f]),
             ],
             Some(&[a, b, c, d, e, f, g, h]) => [[a, b, c, d], [e, f, g, h]].map(u32::from_be_bytes),
-            Some(_) | None => [self.nodes; 2],
+            Some(_) | None => [self.node_count; 2],
         }
     }
 }

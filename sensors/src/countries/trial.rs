@@ -11,7 +11,7 @@ use thiserror::Error;
 use super::Countries;
 
 /// Addresses of each family that are looked up in both databases.
-const SAMPLE: u32 = 1_000;
+const SAMPLE_SIZE: u32 = 1_000;
 /// Minimum number of countries in the sample. Real databases show more than a hundred.
 const MIN_COUNTRIES: usize = 20;
 /// Percentage of the sample that may change its country without confirmation. Between two months,
@@ -30,7 +30,7 @@ const REGIONS: [u16; 5] = [0x2400, 0x2600, 0x2800, 0x2a00, 0x2c0f];
 pub enum Unsuitable {
     /// The database has too few countries.
     #[error(
-        "it has only {countries} countries in a sample of {SAMPLE} addresses; use a database of the whole world"
+        "it has only {countries} countries in a sample of {SAMPLE_SIZE} addresses; use a database of the whole world"
     )]
     FewCountries { countries: usize },
     /// The database's build time is in the future.
@@ -55,7 +55,7 @@ pub enum Unsuitable {
 impl Countries {
     /// Compares this database with the current one, if there is one. [`Unsuitable::Changed`] is
     /// checked last, because an administrator can override it.
-    pub fn examine(&self, current: Option<&Self>, now: Timestamp) -> Result<(), Unsuitable> {
+    pub fn check_as_replacement(&self, current: Option<&Self>, now: Timestamp) -> Result<(), Unsuitable> {
         let built_at = self.built_at();
         if now.after(MAX_CLOCK_SKEW) < built_at {
             return Err(Unsuitable::FromFuture { built_at });
@@ -79,8 +79,8 @@ impl Countries {
             });
         }
         let percent = self
-            .changed(current, sample_v4())
-            .max(self.changed(current, sample_v6()));
+            .changed_percent(current, sample_v4())
+            .max(self.changed_percent(current, sample_v6()));
         if percent > MAX_CHANGED_PERCENT {
             Err(Unsuitable::Changed { percent })
         } else {
@@ -89,7 +89,7 @@ impl Countries {
     }
 
     /// The percentage of known addresses whose country differs between the databases.
-    fn changed(&self, current: &Self, sample: impl Iterator<Item = IpAddr>) -> usize {
+    fn changed_percent(&self, current: &Self, sample: impl Iterator<Item = IpAddr>) -> usize {
         let pair = sample.map(|address| (self.of(address), current.of(address)));
         let known = pair.filter(|pair| *pair != (None, None));
         let (changed, total) = known.fold((0_usize, 0_usize), |(changed, total), (new, old)| {
@@ -101,12 +101,12 @@ impl Countries {
 
 /// Evenly spread IPv4 addresses, which are the same on every host.
 fn sample_v4() -> impl Iterator<Item = IpAddr> {
-    (0..SAMPLE).map(|number| Ipv4Addr::from_bits(number.wrapping_mul(GOLDEN)).into())
+    (0..SAMPLE_SIZE).map(|number| Ipv4Addr::from_bits(number.wrapping_mul(GOLDEN)).into())
 }
 
 /// Evenly spread addresses in the assigned part of IPv6, which are the same on every host.
 fn sample_v6() -> impl Iterator<Item = IpAddr> {
-    (0..SAMPLE)
+    (0..SAMPLE_SIZE)
         .zip(REGIONS.into_iter().cycle())
         .map(|(number, region)| {
             let [high, low] = [16, 0].map(|bits| (number.wrapping_mul(GOLDEN) >> bits) & 0xffff);
@@ -161,10 +161,10 @@ mod tests {
             (world(moved, days(31)), days(32)),
             (world(code, days(31)), days(31)),
         ] {
-            assert_eq!(new.examine(Some(&current), now), Ok(()));
+            assert_eq!(new.check_as_replacement(Some(&current), now), Ok(()));
         }
         assert_eq!(
-            current.examine(None, days(400)),
+            current.check_as_replacement(None, days(400)),
             Ok(()),
             "there is no current database"
         );
@@ -173,7 +173,7 @@ mod tests {
     #[test]
     fn suspicious_databases_are_rejected() {
         let current = world(code, days(10));
-        let examined = |new: Countries, now| new.examine(Some(&current), now).unwrap_err();
+        let examined = |new: Countries, now| new.check_as_replacement(Some(&current), now).unwrap_err();
         assert_eq!(
             examined(world(code, days(9)), days(30)),
             Unsuitable::Older {
@@ -230,7 +230,7 @@ mod tests {
             let current = world(code, days(0));
             let is_moved = |at: usize| at < 224 && (at + 224 - from) % 224 < share;
             let poisoned = world(|at| code(if is_moved(at) { at + 1 } else { at }), days(1));
-            match poisoned.examine(Some(&current), days(1)) {
+            match poisoned.check_as_replacement(Some(&current), days(1)) {
                 Ok(()) => prop_assert!(share <= 224 / 4),
                 Err(Unsuitable::Changed { .. }) => prop_assert!(share >= 224 / 7),
                 Err(other) => prop_assert!(false, "{other}"),

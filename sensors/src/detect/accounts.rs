@@ -9,35 +9,35 @@ use std::time::Duration;
 use log_format::time::Timestamp;
 
 use super::Subject;
-use crate::keyed::Hashed;
+use crate::keyed::AlreadyHashed;
 use crate::policy::Limit;
 use crate::table::{Fill, Table};
 
 /// Maximum number of accounts.
 const CAPACITY: usize = 49_152;
 /// The number of failed sources that are stored for each account.
-const SOURCES: usize = 8;
+const MAX_SOURCES: usize = 8;
 /// How long after a success an account counts as in use.
-const IN_USE: Duration = Duration::from_secs(30 * 86_400);
+const IN_USE_FOR: Duration = Duration::from_secs(30 * 86_400);
 
 /// An account at a victim. The key is a hash of both.
 #[derive(Debug, Clone, Copy, Default)]
 struct Account {
     /// Failed sources, each as a 32-bit hash.
-    sources: [u32; SOURCES],
+    sources: [u32; MAX_SOURCES],
     count: u8,
-    began: Timestamp,
+    window_start: Timestamp,
     succeeded: Timestamp,
 }
 
 pub(crate) struct Accounts {
-    table: Table<u64, Account, Hashed>,
+    table: Table<u64, Account, AlreadyHashed>,
 }
 
 impl Accounts {
     pub(crate) fn new() -> Self {
         Self {
-            table: Table::new(CAPACITY, Hashed),
+            table: Table::new(CAPACITY, AlreadyHashed),
         }
     }
 
@@ -53,10 +53,10 @@ impl Accounts {
         let Some(entry) = self.table.entry(account) else {
             return false;
         };
-        if limit.within <= now.since(entry.began) {
+        if limit.within <= now.since(entry.window_start) {
             *entry = Account {
-                began: now,
-                sources: [0; SOURCES],
+                window_start: now,
+                sources: [0; MAX_SOURCES],
                 count: 0,
                 ..*entry
             };
@@ -66,16 +66,16 @@ impl Accounts {
             .sources
             .iter()
             .take(count)
-            .any(|other| *other == short(source));
+            .any(|other| *other == source_hash(source));
         let Some(slot) = entry.sources.get_mut(count) else {
             return false;
         };
         if is_listed {
             return false;
         }
-        *slot = short(source);
+        *slot = source_hash(source);
         entry.count += 1;
-        u32::from(entry.count) == limit.count.clamp(1, SOURCES as u32)
+        u32::from(entry.count) == limit.count.clamp(1, MAX_SOURCES as u32)
     }
 
     /// Notes a success. The source no longer counts as an attacker of this account.
@@ -85,7 +85,7 @@ impl Accounts {
         };
         entry.succeeded = now;
         let mut updated = Account {
-            sources: [0; SOURCES],
+            sources: [0; MAX_SOURCES],
             count: 0,
             ..*entry
         };
@@ -93,7 +93,7 @@ impl Accounts {
         for (slot, other) in updated
             .sources
             .iter_mut()
-            .zip(others.filter(|other| **other != short(source)))
+            .zip(others.filter(|other| **other != source_hash(source)))
         {
             *slot = *other;
             updated.count += 1;
@@ -105,8 +105,8 @@ impl Accounts {
     pub(crate) fn is_under_attack(&self, account: u64, limit: Limit, now: Timestamp) -> bool {
         let entry = self.table.get(&account);
         entry.is_some_and(|entry| {
-            now.since(entry.began) < limit.within
-                && limit.count.clamp(1, SOURCES as u32) <= u32::from(entry.count)
+            now.since(entry.window_start) < limit.within
+                && limit.count.clamp(1, MAX_SOURCES as u32) <= u32::from(entry.count)
         })
     }
 
@@ -114,7 +114,7 @@ impl Accounts {
     pub(crate) fn is_in_use(&self, account: u64, now: Timestamp) -> bool {
         let entry = self.table.get(&account);
         entry.is_some_and(|entry| {
-            entry.succeeded != Timestamp::ZERO && now.since(entry.succeeded) < IN_USE
+            entry.succeeded != Timestamp::ZERO && now.since(entry.succeeded) < IN_USE_FOR
         })
     }
 
@@ -122,13 +122,13 @@ impl Accounts {
         self.table.fill()
     }
 
-    pub(crate) const fn lost(&self) -> u64 {
+    pub(crate) const fn evicted(&self) -> u64 {
         self.table.evicted()
     }
 }
 
 /// A full IPv4 address, or a 32-bit hash of a /64.
-const fn short(source: Subject) -> u32 {
+const fn source_hash(source: Subject) -> u32 {
     let number = source.number();
     (number ^ number >> 32) as u32
 }

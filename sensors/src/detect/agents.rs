@@ -4,7 +4,7 @@ use std::collections::HashMap;
 
 use log_format::event::Text;
 
-use crate::keyed::{Hashed, Key, Purpose};
+use crate::keyed::{AlreadyHashed, Key, Purpose};
 use crate::table::Fill;
 
 /// Maximum number of names; further ones are not stored. Invented names can fill this list, but
@@ -18,7 +18,7 @@ pub(crate) struct AgentId(u16);
 pub(crate) struct Agents {
     key: Key,
     names: Vec<Text>,
-    ids: HashMap<u64, AgentId, Hashed>,
+    ids: HashMap<u64, AgentId, AlreadyHashed>,
 }
 
 impl Agents {
@@ -26,7 +26,7 @@ impl Agents {
         Self {
             key,
             names: Vec::new(),
-            ids: HashMap::with_hasher(Hashed),
+            ids: HashMap::with_hasher(AlreadyHashed),
         }
     }
 
@@ -37,7 +37,7 @@ impl Agents {
         }
     }
 
-    pub(crate) fn id(&mut self, agent: Option<&[u8]>) -> AgentId {
+    pub(crate) fn intern(&mut self, agent: Option<&[u8]>) -> AgentId {
         let Some(agent) = agent.filter(|agent| !agent.is_empty()) else {
             return AgentId::default();
         };
@@ -76,9 +76,9 @@ mod tests {
     #[test]
     fn an_agent_is_held_once_and_found_by_its_number() {
         let mut agents = Agents::new(Key::new([1; 16]));
-        let first = agents.id(Some(b"Yealink"));
-        let second = agents.id(Some(b"snom"));
-        assert_eq!(agents.id(Some(b"Yealink")), first);
+        let first = agents.intern(Some(b"Yealink"));
+        let second = agents.intern(Some(b"snom"));
+        assert_eq!(agents.intern(Some(b"Yealink")), first);
         assert_eq!(
             (
                 agents.name(first).as_bytes(),
@@ -86,7 +86,7 @@ mod tests {
             ),
             (&b"Yealink"[..], &b"snom"[..])
         );
-        assert!(agents.id(None).is_none() && agents.id(Some(b"")).is_none());
+        assert!(agents.intern(None).is_none() && agents.intern(Some(b"")).is_none());
         assert!(agents.name(AgentId::default()).is_empty());
     }
 
@@ -94,7 +94,7 @@ mod tests {
     fn invented_names_fill_the_list_only() {
         let mut agents = Agents::new(Key::new([1; 16]));
         let numbered = (0..10_000)
-            .filter(|number: &u32| !agents.id(Some(&number.to_le_bytes())).is_none())
+            .filter(|number: &u32| !agents.intern(Some(&number.to_le_bytes())).is_none())
             .count();
         assert_eq!(numbered, MAX_AGENTS);
     }

@@ -17,10 +17,10 @@ pub(crate) struct Attempt {
     /// is tried.
     pub(crate) account: u64,
     /// The account in a form that ignores its spelling.
-    pub(crate) name: Name,
+    pub(crate) name: AccountName,
     /// Hash of the users that the request names. The victim treats requests for the same users
     /// alike, so if one such request succeeds, the others were legitimate too.
-    pub(crate) users: u32,
+    pub(crate) users_hash: u32,
     /// Hash of the first nonce; 0 if the victim's responses are visible, because they are better
     /// evidence.
     pub(crate) nonce: u32,
@@ -32,13 +32,13 @@ pub(crate) struct Attempt {
     /// The request came through a tunnel and may be forged.
     pub(crate) is_tunnelled: bool,
     /// The nonce count shows that the nonce was used before (RFC 7616, 3.4).
-    pub(crate) is_reused: bool,
+    pub(crate) is_nonce_reused: bool,
     /// The victim may have sent the nonce lately, to this source or to another.
     pub(crate) may_have_valid_nonce: bool,
     /// The victim has challenged such a request from this sender before, so it checks credentials.
     pub(crate) is_challenged: bool,
     /// The request counts as rejected unless the victim shows that it passed authentication.
-    pub(crate) is_watched: bool,
+    pub(crate) is_presumed_rejected: bool,
     /// What the sender has done to hide the response.
     pub(crate) masking: Masking,
     /// The request is a call from a named user to a foreign number.
@@ -60,7 +60,7 @@ pub(crate) enum Masking {
 
 /// An account as servers compare it: hashes of the letters and digits of its two names.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub(crate) struct Name {
+pub(crate) struct AccountName {
     /// Hash of the digest user name; 0 if the request has several.
     pub(crate) user: u32,
     /// Hash of the user in the address of record.
@@ -97,19 +97,19 @@ impl Attempt {
     pub(crate) fn merged_with(self, earlier: &Self, key: Key) -> Self {
         let account = key
             .hash(Purpose::Account)
-            .long(self.account)
-            .long(earlier.account)
+            .add_u64(self.account)
+            .add_u64(earlier.account)
             .finish();
         Self {
             credentials: self.credentials.max(earlier.credentials),
             realms: Realms::Many,
             account,
-            name: Name {
+            name: AccountName {
                 user: 0,
                 login: 0,
                 ..self.name
             },
-            is_reused: false,
+            is_nonce_reused: false,
             may_have_valid_nonce: true,
             masking: Masking::SameBranch,
             ..self
@@ -117,7 +117,7 @@ impl Attempt {
     }
 
     /// Whether this is a request other than REGISTER with a nonce that the victim did not issue.
-    pub(crate) fn is_invented(&self) -> bool {
+    pub(crate) fn has_invented_nonce(&self) -> bool {
         self.kind != AttackKind::Register && self.credentials == CredentialState::Unknown
     }
 }
@@ -127,7 +127,7 @@ impl Realms {
         Self::Few([realm; 2])
     }
 
-    pub(crate) const fn and(self, realm: u32) -> Self {
+    pub(crate) const fn with_realm(self, realm: u32) -> Self {
         match self {
             Self::Few([first, second]) if first == second || second == realm => {
                 Self::Few([first, realm])
@@ -137,7 +137,7 @@ impl Realms {
         }
     }
 
-    fn has(self, realm: u32) -> bool {
+    fn may_contain(self, realm: u32) -> bool {
         match self {
             Self::Few(realms) => realms.contains(&realm),
             Self::Many => true,
@@ -232,17 +232,17 @@ pub(crate) fn judge(attempt: &Attempt, answer: Answer, realm: impl Fn() -> u32) 
         }
         200..=299 if is_registration || is_checked => return AttemptOutcome::Success,
         401 | 407 if answer.is_stale => return AttemptOutcome::Neutral,
-        401 | 407 if !attempt.realms.has(realm()) => Ambiguity::OtherRealm,
+        401 | 407 if !attempt.realms.may_contain(realm()) => Ambiguity::OtherRealm,
         401 | 407 if is_unknown => Ambiguity::OldNonce,
-        401 | 407 if attempt.is_reused && !is_registration => Ambiguity::Call,
+        401 | 407 if attempt.is_nonce_reused && !is_registration => Ambiguity::Call,
         401 | 407 => Ambiguity::None,
         403 | 404 | 604 if is_registration => Ambiguity::None,
         403 => Ambiguity::Call,
         // These responses follow a correct password: they ask for another registrar or a longer
         // interval.
         300..=399 | 423 if is_registration => return AttemptOutcome::Neutral,
-        400.. if is_registration && attempt.is_watched => Ambiguity::Unsaid,
-        400 | 500..=599 | 603 if attempt.is_watched => Ambiguity::Unsaid,
+        400.. if is_registration && attempt.is_presumed_rejected => Ambiguity::Unsaid,
+        400 | 500..=599 | 603 if attempt.is_presumed_rejected => Ambiguity::Unsaid,
         // A server sends these only after authentication. Other errors may come before it.
         200..=399 | 404 | 408 | 410 | 480 | 484..=489 | 503 | 600..=606 if !is_registration => {
             return AttemptOutcome::Passed;
@@ -267,17 +267,17 @@ mod tests {
             credentials,
             realms: Realms::of(1),
             account: 1,
-            name: Name::default(),
-            users: 1,
+            name: AccountName::default(),
+            users_hash: 1,
             nonce: 1,
             fingerprint: 1,
             source_port: 5060,
             is_proven: false,
             is_tunnelled: false,
-            is_reused: false,
+            is_nonce_reused: false,
             may_have_valid_nonce: true,
             is_challenged: true,
-            is_watched: false,
+            is_presumed_rejected: false,
             masking: Masking::None,
             calls_abroad: false,
             agent: AgentId::default(),
@@ -364,7 +364,7 @@ mod tests {
         assert_eq!(
             judged(
                 Attempt {
-                    is_reused: true,
+                    is_nonce_reused: true,
                     ..call
                 },
                 407
@@ -377,15 +377,15 @@ mod tests {
             AuthFailure(Proven, Ambiguity::OtherRealm)
         );
         assert_eq!(
-            judged_with(Realms::of(2).and(1)),
+            judged_with(Realms::of(2).with_realm(1)),
             AuthFailure(Proven, Ambiguity::None)
         );
         assert_eq!(
-            judged_with(Realms::of(1).and(2).and(1)),
+            judged_with(Realms::of(1).with_realm(2).with_realm(1)),
             AuthFailure(Proven, Ambiguity::None)
         );
         assert_eq!(
-            judged_with(Realms::of(2).and(3).and(4)),
+            judged_with(Realms::of(2).with_realm(3).with_realm(4)),
             AuthFailure(Proven, Ambiguity::None)
         );
         assert_eq!(
@@ -407,7 +407,7 @@ mod tests {
         let watched = |kind, status| {
             judged(
                 Attempt {
-                    is_watched: true,
+                    is_presumed_rejected: true,
                     ..attempt(kind, Echoed)
                 },
                 status,

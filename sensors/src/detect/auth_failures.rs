@@ -9,7 +9,7 @@ use std::time::Duration;
 use log_format::event::Scope;
 use log_format::time::Timestamp;
 
-use super::meter::Sliding;
+use super::meter::SlidingCount;
 use super::{Ambiguity, Strength, Subject};
 
 /// Which failures are summed: those of one port or of all, and at which pace.
@@ -56,7 +56,7 @@ pub(super) struct FailingSource {
     /// The different accounts whose password was wrong in the current hour, at most
     /// [`MAX_DISTINCT_ACCOUNTS`].
     names: Vec<u32>,
-    named_at: Timestamp,
+    names_since: Timestamp,
     hosts: Vec<u64>,
     /// The start and the length of the current run: failures that follow each other within a
     /// minute.
@@ -86,7 +86,7 @@ pub(crate) struct AuthFailure {
     /// Some source succeeded with the account lately.
     pub(crate) is_in_use: bool,
     /// The number of other failures of the account within the minute; set when this one is added.
-    pub(crate) earlier: u8,
+    pub(crate) earlier_failures: u8,
 }
 
 /// The size matters, since a source may have hundreds of failures.
@@ -126,7 +126,7 @@ pub(super) enum Pace {
 
 /// A number of failures, counted in halves, since a doubtful failure weighs half.
 #[derive(Debug, Clone, Copy, Default)]
-pub(super) struct Sum {
+pub(super) struct FailureSum {
     halves: u32,
     proven_halves: u32,
 }
@@ -143,7 +143,7 @@ pub(super) struct AccountFailures {
     is_connected: bool,
     pub(super) pace: Pace,
     /// For the hour and the day: all halves, and the proven ones.
-    sums: [[Sliding; 2]; 2],
+    sums: [[SlidingCount; 2]; 2],
     last: Timestamp,
     gaps: Gaps,
 }
@@ -158,37 +158,37 @@ struct Gaps {
 
 impl AuthFailure {
     pub(super) const fn is_repeated(&self) -> bool {
-        self.earlier > 0
+        self.earlier_failures > 0
     }
 
     /// Whether a legitimate phone may get this rejection just before it succeeds.
-    pub(super) const fn is_step(&self) -> bool {
+    pub(super) const fn may_precede_success(&self) -> bool {
         matches!(self.ambiguity, Ambiguity::OldNonce | Ambiguity::OtherRealm) && !self.is_repeated()
     }
 
     /// Whether a success may still follow: a legitimate phone may get this rejection first, or the
     /// response may be late.
-    pub(super) fn may_pass(&self) -> bool {
-        self.is_step() || (self.ambiguity == Ambiguity::Unsaid && !self.is_repeated())
+    pub(super) fn may_still_succeed(&self) -> bool {
+        self.may_precede_success() || (self.ambiguity == Ambiguity::Unsaid && !self.is_repeated())
     }
 
     /// The failure's weight. An old nonce counts half while it may be a step to a success, and so
     /// does a barred call.
-    fn weight(&self, may_be_step: bool) -> Sum {
+    fn weight(&self, may_be_step: bool) -> FailureSum {
         match self.strength {
-            Strength::Proven if self.ambiguity == Ambiguity::Barred => Sum {
+            Strength::Proven if self.ambiguity == Ambiguity::Barred => FailureSum {
                 halves: 1,
                 proven_halves: 1,
             },
-            Strength::Proven => Sum {
+            Strength::Proven => FailureSum {
                 halves: 2,
                 proven_halves: 2,
             },
-            Strength::Unproven if !(may_be_step && self.is_step()) => Sum {
+            Strength::Unproven if !(may_be_step && self.may_precede_success()) => FailureSum {
                 halves: 2,
                 proven_halves: 0,
             },
-            Strength::Unproven | Strength::Weak => Sum {
+            Strength::Unproven | Strength::Weak => FailureSum {
                 halves: 1,
                 proven_halves: 0,
             },
@@ -196,7 +196,7 @@ impl AuthFailure {
     }
 }
 
-impl Sum {
+impl FailureSum {
     pub(super) const fn all(self) -> u32 {
         self.halves / 2
     }
@@ -205,7 +205,7 @@ impl Sum {
         self.proven_halves / 2
     }
 
-    const fn and(self, other: Self) -> Self {
+    const fn plus(self, other: Self) -> Self {
         Self {
             halves: self.halves + other.halves,
             proven_halves: self.proven_halves + other.proven_halves,
@@ -279,11 +279,11 @@ impl FailingSource {
             .iter()
             .filter(|other| rejection_key(other) == rejection_key(&auth_failure))
             .count();
-        auth_failure.earlier = u8::try_from(earlier).unwrap_or(u8::MAX);
+        auth_failure.earlier_failures = u8::try_from(earlier).unwrap_or(u8::MAX);
         if self.may_be_barred(&auth_failure) {
             auth_failure.ambiguity = Ambiguity::Barred;
         }
-        let index = self.index_for(auth_failure)?;
+        let index = self.find_or_create_entry(auth_failure)?;
         let tracked = self.by_account.get_mut(index)?;
         if tracked.last == Timestamp::ZERO {
             // An account that gets its entry late must not look as if it had just begun to fail.
@@ -296,7 +296,7 @@ impl FailingSource {
                         && other.port != auth_failure.port)
             };
             for other in self.auth_failures.iter().filter(is_same) {
-                tracked.follow(other);
+                tracked.record_port_and_time(other);
             }
         }
         tracked.add(
@@ -308,7 +308,7 @@ impl FailingSource {
                 + 1,
         );
         self.auth_failures.push_back(auth_failure);
-        self.note_name(auth_failure);
+        self.record_account_name(auth_failure);
         Some(auth_failure)
     }
 
@@ -334,7 +334,7 @@ impl FailingSource {
         (self.run_since, self.run)
     }
 
-    pub(super) const fn note_valid_nonce(&mut self) {
+    pub(super) const fn count_valid_nonce(&mut self) {
         self.valid_nonces = self.valid_nonces.saturating_add(1);
     }
 
@@ -347,7 +347,7 @@ impl FailingSource {
     /// entries are taken, one that has been silent for an hour is evicted; a failure at a phone's
     /// port may also evict any entry that is not at a phone's port. An evicted entry is merged into
     /// that of the further accounts.
-    fn index_for(&mut self, auth_failure: AuthFailure) -> Option<usize> {
+    fn find_or_create_entry(&mut self, auth_failure: AuthFailure) -> Option<usize> {
         let account = Some(auth_failure.account);
         let named_entries = self
             .by_account
@@ -417,21 +417,21 @@ impl FailingSource {
         tracked.map_or(Pace::Guessing, |tracked| tracked.pace)
     }
 
-    fn note_name(&mut self, auth_failure: AuthFailure) {
-        if Span::Hour.length() <= auth_failure.at.since(self.named_at) {
+    fn record_account_name(&mut self, auth_failure: AuthFailure) {
+        if Span::Hour.length() <= auth_failure.at.since(self.names_since) {
             self.names = Vec::new();
-            self.named_at = auth_failure.at;
+            self.names_since = auth_failure.at;
         }
         if self.names.len() < MAX_DISTINCT_ACCOUNTS
             && !self.names.contains(&auth_failure.name)
-            && !auth_failure.is_step()
+            && !auth_failure.may_precede_success()
         {
             self.names.push(auth_failure.name);
         }
     }
 
-    pub(super) fn note_host(&mut self, source: IpAddr) {
-        if let Some(host) = Subject::host(source)
+    pub(super) fn record_ipv6_address(&mut self, source: IpAddr) {
+        if let Some(host) = Subject::interface_id(source)
             && self.hosts.len() < HOSTS_TO_BLAME_NETWORK
             && !self.hosts.contains(&host)
         {
@@ -441,7 +441,7 @@ impl FailingSource {
 
     /// Clears the failed authentications of requests for these users after one of them got through;
     /// after a registration also all others of its account. Returns whether there were any.
-    pub(super) fn clear(&mut self, account: u32, users: u32, is_registered: bool) -> bool {
+    pub(super) fn clear_after_success(&mut self, account: u32, users: u32, is_registered: bool) -> bool {
         let before = self.auth_failures.len();
         let by_account = &mut self.by_account;
         self.auth_failures.retain(|auth_failure| {
@@ -453,7 +453,7 @@ impl FailingSource {
                 && let Some(index) = Self::index(by_account, auth_failure.account)
                 && let Some(tracked) = by_account.get_mut(index)
             {
-                tracked.take_back(auth_failure);
+                tracked.subtract(auth_failure);
             }
             !is_cleared
         });
@@ -483,20 +483,20 @@ impl FailingSource {
     }
 
     /// Sums the failures of the last minute that `is_wanted` accepts.
-    pub(super) fn sum_of(&self, is_wanted: impl Fn(&AuthFailure) -> bool) -> Sum {
-        let are_steps = self.auth_failures.iter().all(AuthFailure::is_step);
+    pub(super) fn sum_of(&self, is_wanted: impl Fn(&AuthFailure) -> bool) -> FailureSum {
+        let are_steps = self.auth_failures.iter().all(AuthFailure::may_precede_success);
         let wanted = self
             .auth_failures
             .iter()
             .filter(|auth_failure| is_wanted(auth_failure));
-        wanted.fold(Sum::default(), |sum, auth_failure| {
-            sum.and(auth_failure.weight(are_steps))
+        wanted.fold(FailureSum::default(), |sum, auth_failure| {
+            sum.plus(auth_failure.weight(are_steps))
         })
     }
 
     /// Sums the failures of accounts up to this pace. With a port, only those that are known to
     /// come from it count.
-    pub(super) fn sum(&self, selection: Selection, span: Span, now: Timestamp) -> Sum {
+    pub(super) fn sum(&self, selection: Selection, span: Span, now: Timestamp) -> FailureSum {
         let (port, pace) = selection;
         if span == Span::Minute {
             let counts = |auth_failure: &AuthFailure| {
@@ -512,8 +512,8 @@ impl FailingSource {
             .filter(|tracked| port.is_none_or(|port| tracked.port == NonZeroU16::new(port)));
         at_port
             .filter(|tracked| tracked.pace <= pace)
-            .fold(Sum::default(), |sum, tracked| {
-                sum.and(tracked.sum(span, now))
+            .fold(FailureSum::default(), |sum, tracked| {
+                sum.plus(tracked.sum(span, now))
             })
     }
 
@@ -541,7 +541,7 @@ impl FailingSource {
     /// The scope of the whole source: its address, or the /64 if it uses many addresses.
     pub(super) fn whole_source_scope(&self) -> Scope {
         if self.hosts.len() >= HOSTS_TO_BLAME_NETWORK {
-            Scope::Prefix(Subject::OWN)
+            Scope::Prefix(Subject::PREFIX_LENGTH)
         } else {
             Scope::Address
         }
@@ -574,7 +574,7 @@ impl AccountFailures {
     }
 
     /// Records the origin and the time of a failed authentication.
-    fn follow(&mut self, auth_failure: &AuthFailure) {
+    fn record_port_and_time(&mut self, auth_failure: &AuthFailure) {
         self.port = self.port.filter(|port| port.get() == auth_failure.port);
         self.is_connected &= auth_failure.is_connected;
         if self.last != Timestamp::ZERO {
@@ -587,7 +587,7 @@ impl AccountFailures {
     /// this one.
     fn add(&mut self, auth_failure: AuthFailure, recent: usize) {
         self.count([auth_failure.weight(true); 2], auth_failure.at);
-        self.follow(&auth_failure);
+        self.record_port_and_time(&auth_failure);
         let is_one_device = self.account.is_some() && (self.port.is_some() || self.is_connected);
         self.pace = match self.gaps.count + 1 {
             _ if !is_one_device
@@ -604,7 +604,7 @@ impl AccountFailures {
     }
 
     /// Adds to the sums of the hour and of the day.
-    fn count(&mut self, sums: [Sum; 2], at: Timestamp) {
+    fn count(&mut self, sums: [FailureSum; 2], at: Timestamp) {
         for (([all, proven], sum), span) in
             self.sums.iter_mut().zip(sums).zip([Span::Hour, Span::Day])
         {
@@ -621,8 +621,8 @@ impl AccountFailures {
         }
     }
 
-    fn take_back(&mut self, auth_failure: &AuthFailure) {
-        let Sum {
+    fn subtract(&mut self, auth_failure: &AuthFailure) {
+        let FailureSum {
             halves,
             proven_halves,
         } = auth_failure.weight(true);
@@ -633,11 +633,11 @@ impl AccountFailures {
     }
 
     /// The sum of the hour, or of the day.
-    fn sum(&self, span: Span, now: Timestamp) -> Sum {
+    fn sum(&self, span: Span, now: Timestamp) -> FailureSum {
         let [hour, day] = self.sums;
         let [halves, proven_halves] =
             if span == Span::Day { day } else { hour }.map(|window| window.sum(span.length(), now));
-        Sum {
+        FailureSum {
             halves,
             proven_halves,
         }

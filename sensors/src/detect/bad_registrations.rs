@@ -10,11 +10,11 @@ use log_format::event::{Evidence, Rule, Sanction, Scope, Text};
 use log_format::time::Timestamp;
 
 use super::auth_failures::{AuthFailure, FailingSource, Pace, Span};
-use super::budgets::{ALL, BudgetCheck, Limits, MAX_LIMIT, SourceFacts, Triggered};
+use super::budgets::{ALL_FAILURES, BudgetCheck, Limits, MAX_LIMIT, SourceFacts, Triggered};
 use super::crowds::CROWD_LIMIT_FACTOR;
-use super::deltas::{Deltas, Rejection};
-use super::meter::Sliding;
-use super::office::Port;
+use super::deltas::{PendingRejections, Rejection};
+use super::meter::SlidingCount;
+use super::office::PortUsage;
 use super::{Ambiguity, Strength, Subject};
 use crate::keyed::Key;
 use crate::packet::AddressPair;
@@ -43,18 +43,18 @@ pub(crate) struct BadRegistrations {
     unproven: Table<Subject, FailingSource>,
     /// The failures of known sources. The key is the source, the victim, and whether several
     /// accounts share the port.
-    known: Table<(Subject, Subject, bool), Known>,
-    networks: Table<(Subject, u8), [Sliding; 3]>,
-    deltas: Deltas,
+    known: Table<(Subject, Subject, bool), KnownSourceFailures>,
+    networks: Table<(Subject, u8), [SlidingCount; 3]>,
+    deltas: PendingRejections,
     /// The limit of the system selected by [`Self::use_rules_of`], if that system has its own.
     own_limit: Option<u32>,
     /// Whether failures at the selected system count towards the cluster's sum over all hosts.
-    is_shared: bool,
+    counts_for_cluster: bool,
 }
 
 /// The failed authentications of a known source at one victim.
 #[derive(Default)]
-struct Known {
+struct KnownSourceFailures {
     failing_source: FailingSource,
     /// The users of the last failures, the newest last.
     users: Vec<Text>,
@@ -76,7 +76,7 @@ pub(crate) struct Outcome {
     /// The account is a stale device.
     pub(crate) is_stale: bool,
     /// Rejected passwords of the source within a day.
-    pub(crate) failures: u32,
+    pub(crate) failures_in_day: u32,
     /// No account has failed twice within the minute.
     pub(crate) has_only_first_failures: bool,
     /// The source has used a quarter of its per-minute budget.
@@ -91,9 +91,9 @@ impl BadRegistrations {
             unproven: Table::new(UNPROVEN_CAPACITY, key),
             known: Table::new(KNOWN_CAPACITY, key),
             networks: Table::new(NETWORK_CAPACITY, key),
-            deltas: Deltas::default(),
+            deltas: PendingRejections::default(),
             own_limit: None,
-            is_shared: true,
+            counts_for_cluster: true,
         }
     }
 
@@ -113,11 +113,11 @@ impl BadRegistrations {
                 .iter()
                 .any(|(rule, _)| *rule == Rule::BadRegistrations)
         });
-        self.is_shared = self.own_limit.is_none() && !has_mode;
+        self.counts_for_cluster = self.own_limit.is_none() && !has_mode;
     }
 
     /// Counts a failed authentication of a source at a victim.
-    pub(crate) fn auth_failure(
+    pub(crate) fn record_auth_failure(
         &mut self,
         addresses: AddressPair,
         auth_failure: AuthFailure,
@@ -133,41 +133,41 @@ impl BadRegistrations {
             if facts.is_known { limits.factor + 1 } else { 0 }.max(CROWD_LIMIT_FACTOR),
         );
         let failing_source = if facts.is_known {
-            &mut self.known_at(addresses, facts)?.failing_source
+            &mut self.known_source_entry(addresses, facts)?.failing_source
         } else {
-            self.unknown_source(source, auth_failure.strength)?
+            self.unknown_source_entry(source, auth_failure.strength)?
         };
         let added = failing_source.add(auth_failure, capacity as usize, facts.is_known);
         let auth_failure = added.unwrap_or(auth_failure);
         let is_new = added.is_some();
-        failing_source.note_host(source);
+        failing_source.record_ipv6_address(source);
         if is_new && facts.may_have_valid_nonce {
-            failing_source.note_valid_nonce();
+            failing_source.count_valid_nonce();
         }
         let budget_check = BudgetCheck {
-            striker: failing_source,
+            failing_source,
             auth_failure,
             limits,
             facts,
         };
-        let triggered = budget_check.weigh(&is_rule_on);
+        let triggered = budget_check.triggered_rule(&is_rule_on);
         let pace = failing_source.pace(auth_failure.account);
         let recent = facts.is_known.then(|| failing_source.sum_of(|_| true));
         let closes_stale_ports = !facts.is_known
             && triggered.is_some_and(|triggered| matches!(triggered.scope, Scope::AddressPort(_)));
         let others = failing_source.recent().filter(|other| {
-            closes_stale_ports && other.port != auth_failure.port && !other.may_pass()
+            closes_stale_ports && other.port != auth_failure.port && !other.may_still_succeed()
         });
         let mut outcome = Outcome {
             triggered,
             other_ports: others.map(|other| other.port).collect(),
             is_new,
             awaits_success: triggered
-                .is_some_and(|triggered| budget_check.may_wait(triggered.rule)),
+                .is_some_and(|triggered| budget_check.should_await_success(triggered.rule)),
             may_be_forged: recent
                 .is_some_and(|recent| limits.minute <= recent.all() - recent.proven()),
             is_stale: pace == Pace::Steady,
-            failures: failing_source.sum(ALL, Span::Day, auth_failure.at).all(),
+            failures_in_day: failing_source.sum(ALL_FAILURES, Span::Day, auth_failure.at).all(),
             has_only_first_failures: failing_source
                 .recent()
                 .all(|auth_failure| !auth_failure.is_repeated()),
@@ -192,7 +192,7 @@ impl BadRegistrations {
         } else {
             auth_failure.strength
         };
-        if self.is_shared {
+        if self.counts_for_cluster {
             self.deltas.push(
                 Rejection {
                     source,
@@ -206,7 +206,7 @@ impl BadRegistrations {
         if source.is_ipv6()
             && triggered.is_none()
             && auth_failure.strength == Strength::Proven
-            && !auth_failure.is_step()
+            && !auth_failure.may_precede_success()
         {
             outcome.triggered = self
                 .count_for_networks(source, limits, auth_failure.at)
@@ -252,13 +252,13 @@ impl BadRegistrations {
 
     /// Notes the user of a failed authentication of a known source. Returns the last users that it
     /// has tried.
-    pub(crate) fn note_user(
+    pub(crate) fn record_failed_user(
         &mut self,
         ends: AddressPair,
         facts: SourceFacts,
         user: &[u8],
     ) -> &[Text] {
-        let Some(Known { users, .. }) = self.known_at(ends, facts) else {
+        let Some(KnownSourceFailures { users, .. }) = self.known_source_entry(ends, facts) else {
             return &[];
         };
         let user = Text::new(user.get(..REPORTED_USER_LIMITS.1).unwrap_or(user));
@@ -286,16 +286,16 @@ impl BadRegistrations {
             let Some(failing_source) = table.get_mut(&subject) else {
                 continue;
             };
-            is_cleared |= failing_source.clear(account, users, is_registered);
+            is_cleared |= failing_source.clear_after_success(account, users, is_registered);
             if failing_source.is_empty() {
                 table.remove(&subject);
             }
         }
         for pair in [false, true].map(|is_shared| (subject, Subject::of(victim), is_shared)) {
-            let Some(Known { failing_source, .. }) = self.known.get_mut(&pair) else {
+            let Some(KnownSourceFailures { failing_source, .. }) = self.known.get_mut(&pair) else {
                 continue;
             };
-            is_cleared |= failing_source.clear(account, users, is_registered);
+            is_cleared |= failing_source.clear_after_success(account, users, is_registered);
             if failing_source.is_empty() {
                 self.known.remove(&pair);
             }
@@ -325,11 +325,11 @@ impl BadRegistrations {
 
     /// New failed authentications of unknown sources since the last call, each with its victim.
     pub(crate) fn drain(&mut self, now: Timestamp) -> Vec<(Rejection, IpAddr)> {
-        self.deltas.drain(now)
+        self.deltas.drain_due(now)
     }
 
     /// Number of sources with failed authentications.
-    pub(crate) fn sources(&self) -> usize {
+    pub(crate) fn source_count(&self) -> usize {
         self.proven.len() + self.unproven.len() + self.known.len()
     }
 
@@ -356,7 +356,7 @@ impl BadRegistrations {
 
     /// Returns the entry of an unknown source, created if necessary. The first proven failed
     /// authentication moves it to the proven sources.
-    fn unknown_source(&mut self, source: IpAddr, strength: Strength) -> Option<&mut FailingSource> {
+    fn unknown_source_entry(&mut self, source: IpAddr, strength: Strength) -> Option<&mut FailingSource> {
         let subject = Subject::of(source);
         if self.proven.get(&subject).is_some() {
             return self.proven.entry(subject);
@@ -371,18 +371,18 @@ impl BadRegistrations {
 
     /// Returns the entry of a known source. A new one starts with a copy of the source's entry in
     /// the table of proven unknown sources, if it has one.
-    fn known_at(&mut self, ends: AddressPair, facts: SourceFacts) -> Option<&mut Known> {
+    fn known_source_entry(&mut self, ends: AddressPair, facts: SourceFacts) -> Option<&mut KnownSourceFailures> {
         let (source, victim) = ends;
         let pair = (
             Subject::of(source),
             Subject::of(victim),
-            facts.neighbours.port == Port::Shared,
+            facts.neighbours.port == PortUsage::Shared,
         );
         if self.known.get(&pair).is_none() {
             let failing_source = self.proven.get(&pair.0).cloned().unwrap_or_default();
             self.known.insert(
                 pair,
-                Known {
+                KnownSourceFailures {
                     failing_source,
                     users: Vec::new(),
                 },

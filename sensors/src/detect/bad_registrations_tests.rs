@@ -14,16 +14,16 @@ const UNKNOWN_SOURCE: SourceFacts = SourceFacts {
     checks_old_nonces: false,
     may_have_valid_nonce: true,
     neighbours: Neighbours {
-        port: Port::Idle,
+        port: PortUsage::Idle,
         accounts: 0,
         is_unsure: false,
     },
     is_account_attacked: false,
-    may_be_ours: false,
+    may_be_own_system: false,
 };
 
 /// A known source, at a port with this use.
-const fn known(port: Port) -> SourceFacts {
+const fn known_source_at(port: PortUsage) -> SourceFacts {
     SourceFacts {
         is_known: true,
         neighbours: Neighbours {
@@ -56,12 +56,12 @@ fn wrong_password(account: u64, milliseconds: u64) -> AuthFailure {
         is_connected: false,
         is_at_phone: false,
         is_in_use: false,
-        earlier: 0,
+        earlier_failures: 0,
     }
 }
 
 fn outcome(rule: &mut BadRegistrations, auth_failure: AuthFailure, facts: SourceFacts) -> Outcome {
-    rule.auth_failure((SOURCE, VICTIM), auth_failure, facts, |_| true)
+    rule.record_auth_failure((SOURCE, VICTIM), auth_failure, facts, |_| true)
         .unwrap()
 }
 
@@ -95,7 +95,7 @@ fn verdicts(
 
 /// Feeds in failed authentications and returns the scope of each drop; `None` if the attack is only
 /// reported.
-fn drops(
+fn dropped_scopes(
     facts: SourceFacts,
     auth_failures: impl IntoIterator<Item = AuthFailure>,
 ) -> Vec<(u32, Option<Scope>)> {
@@ -177,7 +177,7 @@ fn a_success_clears_its_own_account_only() {
         }
         rule.clear((SOURCE, VICTIM), account, account, is_registered);
         assert_eq!(
-            outcome(&mut rule, wrong_password(1, 10), UNKNOWN_SOURCE).failures,
+            outcome(&mut rule, wrong_password(1, 10), UNKNOWN_SOURCE).failures_in_day,
             left + 1,
             "{account} {is_registered}"
         );
@@ -195,7 +195,7 @@ fn forged_sources_evict_no_proven_one() {
             strength: Strength::Unproven,
             ..wrong_password(1, 20)
         };
-        rule.auth_failure(
+        rule.record_auth_failure(
             (Ipv4Addr::from_bits(number).into(), VICTIM),
             forged,
             UNKNOWN_SOURCE,
@@ -203,7 +203,7 @@ fn forged_sources_evict_no_proven_one() {
         );
     }
     assert_eq!(
-        (rule.sources(), rule.evicted()),
+        (rule.source_count(), rule.evicted()),
         (UNPROVEN_CAPACITY + 1, 1_000)
     );
     assert!(
@@ -215,7 +215,7 @@ fn forged_sources_evict_no_proven_one() {
 
 /// Plays 200 failed authentications with this gap in seconds. Returns the first that triggers a
 /// rule.
-fn slow(gap: u64, accounts: u64, is_in_use: bool) -> Option<(u32, Rule, Scope)> {
+fn first_trigger_with_gap(gap: u64, accounts: u64, is_in_use: bool) -> Option<(u32, Rule, Scope)> {
     // The gaps are uneven, like the pauses of an attack tool.
     let auth_failures = (0..200).map(|number| {
         wrong_password(
@@ -235,27 +235,27 @@ fn slow(gap: u64, accounts: u64, is_in_use: bool) -> Option<(u32, Rule, Scope)> 
 #[test]
 fn slow_guessing_is_seen_in_an_hour_and_very_slow_guessing_in_a_day() {
     assert_eq!(
-        slow(60, 1, false),
+        first_trigger_with_gap(60, 1, false),
         Some((30, Rule::SlowGuessing, Scope::Address))
     );
     assert_eq!(
-        slow(60, 20, false),
+        first_trigger_with_gap(60, 20, false),
         Some((15, Rule::SlowGuessing, Scope::Address)),
         "many accounts"
     );
     assert_eq!(
-        slow(300, 1, false),
+        first_trigger_with_gap(300, 1, false),
         Some((60, Rule::VerySlowGuessing, Scope::Address))
     );
-    assert_eq!(slow(300, 1, true), None, "one known account");
-    assert_eq!(slow(2_400, 3, false), None);
+    assert_eq!(first_trigger_with_gap(300, 1, true), None, "one known account");
+    assert_eq!(first_trigger_with_gap(2_400, 3, false), None);
 }
 
 #[test]
 fn a_stale_phone_is_blocked_by_port_and_not_reported_to_the_cluster() {
     let auth_failures = || (0..60).map(|number| wrong_password(1, number * 30_000));
     assert_eq!(
-        drops(UNKNOWN_SOURCE, auth_failures()),
+        dropped_scopes(UNKNOWN_SOURCE, auth_failures()),
         [(30, Some(Scope::AddressPort(5060)))]
     );
     let mut rule = rule();
@@ -281,16 +281,16 @@ fn a_source_with_known_source_loses_a_port_first_unless_phones_share_it() {
         (40, port(4)),
         (50, Some(Scope::Address)),
     ];
-    assert_eq!(drops(known(Port::Idle), ten_each), expected);
+    assert_eq!(dropped_scopes(known_source_at(PortUsage::Idle), ten_each), expected);
     let at_one = |port| {
-        drops(
-            known(port),
+        dropped_scopes(
+            known_source_at(port),
             (0..400).map(|iteration| wrong_password(1, iteration)),
         )
     };
-    assert_eq!(at_one(Port::Phone), [(10, port(5060))]);
-    assert_eq!(at_one(Port::Trunk), [(10, None), (50, port(5060))]);
-    assert_eq!(at_one(Port::Shared), [(10, None)]);
+    assert_eq!(at_one(PortUsage::Phone), [(10, port(5060))]);
+    assert_eq!(at_one(PortUsage::Trunk), [(10, None), (50, port(5060))]);
+    assert_eq!(at_one(PortUsage::Shared), [(10, None)]);
 }
 
 #[test]
@@ -300,7 +300,7 @@ fn the_networks_of_one_customer_share_larger_budgets() {
         (1..600).find_map(|iteration| {
             let source =
                 std::net::Ipv6Addr::new(0x2001, 0xdb8, 1, network(iteration), 0, 0, 0, 1).into();
-            let outcome = rule.auth_failure(
+            let outcome = rule.record_auth_failure(
                 (source, VICTIM),
                 wrong_password(1, iteration.into()),
                 UNKNOWN_SOURCE,
@@ -329,7 +329,7 @@ fn unproven_auth_failures_drop_no_source_with_known_source_and_hide_no_proven_on
         ..auth_failure
     };
     assert_eq!(
-        drops(known(Port::Idle), from_new_ports(400).map(forged)),
+        dropped_scopes(known_source_at(PortUsage::Idle), from_new_ports(400).map(forged)),
         [(50, None)]
     );
     let mixed = from_new_ports(2_000).map(|auth_failure| {
@@ -340,7 +340,7 @@ fn unproven_auth_failures_drop_no_source_with_known_source_and_hide_no_proven_on
         }
     });
     assert_eq!(
-        drops(known(Port::Idle), mixed).last(),
+        dropped_scopes(known_source_at(PortUsage::Idle), mixed).last(),
         Some(&(1_000, Some(Scope::Address)))
     );
 }
@@ -349,7 +349,7 @@ fn unproven_auth_failures_drop_no_source_with_known_source_and_hide_no_proven_on
 fn the_auth_failures_of_a_known_source_never_reach_the_leader() {
     let mut rule = rule();
     for number in 0..40 {
-        let _ = outcome(&mut rule, wrong_password(number, number), known(Port::Idle));
+        let _ = outcome(&mut rule, wrong_password(number, number), known_source_at(PortUsage::Idle));
     }
     assert_eq!(rule.drain(at(10_000)), []);
 }
@@ -394,7 +394,7 @@ fn the_first_failures_of_many_accounts_wait_within_a_bound() {
 fn a_message_counts_once_before_and_after_its_destination_is_translated() {
     let mut rule = rule();
     let mut counted = |account| {
-        rule.auth_failure(
+        rule.record_auth_failure(
             (SOURCE, VICTIM),
             AuthFailure {
                 account,
@@ -434,7 +434,7 @@ fn unknown_sources_have_few_tries_at_an_account_under_attack() {
         verdicts(
             SourceFacts {
                 is_account_attacked: true,
-                ..known(Port::Idle)
+                ..known_source_at(PortUsage::Idle)
             },
             auth_failures()
         ),
@@ -449,7 +449,7 @@ fn many_addresses_of_one_64_are_one_attacker() {
         let source = IpAddr::V6(std::net::Ipv6Addr::new(
             0x2001, 0xdb8, 0, 1, 0, 0, 0, number,
         ));
-        let outcome = rule.auth_failure(
+        let outcome = rule.record_auth_failure(
             (source, VICTIM),
             wrong_password(1, number.into()),
             UNKNOWN_SOURCE,
@@ -468,7 +468,7 @@ fn if_a_rule_is_off_the_next_one_applies() {
     let mut rule = rule();
     let triggered = (0..40).find_map(|number| {
         let is_on = |rule| rule != Rule::BadRegistrations;
-        let outcome = rule.auth_failure(
+        let outcome = rule.record_auth_failure(
             (SOURCE, VICTIM),
             wrong_password(number % 2, number * 100),
             UNKNOWN_SOURCE,

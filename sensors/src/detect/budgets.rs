@@ -14,8 +14,8 @@ use std::num::NonZeroU16;
 
 use log_format::event::{Evidence, Rule, Sanction, Scope};
 
-use super::auth_failures::{AuthFailure, FailingSource, MAX_DISTINCT_ACCOUNTS, Pace, Span, Sum};
-use super::office::Port;
+use super::auth_failures::{AuthFailure, FailingSource, MAX_DISTINCT_ACCOUNTS, Pace, Span, FailureSum};
+use super::office::PortUsage;
 use super::protected::Neighbours;
 use super::{Ambiguity, Strength};
 use crate::policy::Policy;
@@ -25,12 +25,12 @@ use crate::policy::Policy;
 pub(super) const MAX_LIMIT: u32 = 1_000;
 /// The factor on the budget of a source whose address is proven, but which cannot be distinguished
 /// from a guesser yet.
-pub(crate) const LENIENCE: u32 = 2;
+pub(crate) const LENIENCE_FACTOR: u32 = 2;
 /// Once the shared budget is used up, this many accounts may still begin to fail at the port of a
 /// working phone, besides its second line.
 const FEW_NEW_ACCOUNTS: usize = 7;
 /// Selects the failures of every port and account.
-pub(super) const ALL: (Option<u16>, Pace) = (None, Pace::Steady);
+pub(super) const ALL_FAILURES: (Option<u16>, Pace) = (None, Pace::Steady);
 
 #[derive(Clone, Copy)]
 pub(super) struct Limits {
@@ -55,7 +55,7 @@ impl Limits {
 
     /// The hourly limit on different failing accounts. It is half the limit on failed
     /// authentications, because phones do not try one account after another.
-    pub(super) fn accounts_of_hour(self) -> u32 {
+    pub(super) fn max_accounts_per_hour(self) -> u32 {
         self.hour.div_ceil(2).clamp(2, MAX_DISTINCT_ACCOUNTS as u32)
     }
 
@@ -80,7 +80,7 @@ pub(crate) struct SourceFacts {
     pub(crate) is_account_attacked: bool,
     /// The failed authentication came from a SIP port with the name of a trunk, and the victim
     /// serves nobody else: the source may be one of our systems, and the victim its carrier.
-    pub(crate) may_be_ours: bool,
+    pub(crate) may_be_own_system: bool,
     /// The failed authentication came from a SIP port, as those of a gateway do.
     pub(crate) is_from_sip_port: bool,
     pub(crate) is_registration: bool,
@@ -105,7 +105,7 @@ pub(crate) struct Triggered {
 
 /// Compares the failures of a source with its budget, after a new one was added.
 pub(super) struct BudgetCheck<'a> {
-    pub(super) striker: &'a FailingSource,
+    pub(super) failing_source: &'a FailingSource,
     pub(super) auth_failure: AuthFailure,
     pub(super) limits: Limits,
     pub(super) facts: SourceFacts,
@@ -113,9 +113,9 @@ pub(super) struct BudgetCheck<'a> {
 
 impl BudgetCheck<'_> {
     /// Returns the triggered rule with the most severe consequence; in a tie, the first one.
-    pub(super) fn weigh(&self, is_on: impl Fn(Rule) -> bool) -> Option<Triggered> {
+    pub(super) fn triggered_rule(&self, is_on: impl Fn(Rule) -> bool) -> Option<Triggered> {
         // One account in use that fails all day long is a phone with an old password.
-        let is_guessing = self.striker.has_several_accounts() || !self.auth_failure.is_in_use;
+        let is_guessing = self.failing_source.has_several_accounts() || !self.auth_failure.is_in_use;
         let rules = self.limits.rules().into_iter();
         let rules =
             rules.filter(|(rule, span, _)| is_on(*rule) && (*span != Span::Day || is_guessing));
@@ -128,16 +128,16 @@ impl BudgetCheck<'_> {
                 )
             };
             return rules
-                .filter_map(|(rule, span, limit)| self.weigh_known(rule, span, limit))
+                .filter_map(|(rule, span, limit)| self.check_known_source(rule, span, limit))
                 .rev()
                 .max_by_key(severity);
         }
         let mut triggered = rules
-            .filter_map(|(rule, span, limit)| self.weigh_unknown_source(rule, span, limit))
+            .filter_map(|(rule, span, limit)| self.check_unknown_source(rule, span, limit))
             .peekable();
         let attacked = || {
             if is_on(Rule::AccountUnderAttack) {
-                self.weigh_attacked()
+                self.check_attacked_account()
             } else {
                 None
             }
@@ -152,31 +152,31 @@ impl BudgetCheck<'_> {
     /// passwords.
     pub(super) fn are_stale_devices(&self, span: Span) -> bool {
         let paces = self
-            .striker
+            .failing_source
             .by_account(span, self.auth_failure.at)
             .map(|tracked| tracked.pace);
         (Some(Pace::First) <= paces.clone().min() && Some(Pace::Slow) <= paces.max())
-            || (self.facts.may_be_ours && self.striker.is_like_trunk())
+            || (self.facts.may_be_own_system && self.failing_source.is_like_trunk())
     }
 
-    fn weigh_unknown_source(&self, rule: Rule, span: Span, limit: u32) -> Option<Triggered> {
+    fn check_unknown_source(&self, rule: Rule, span: Span, limit: u32) -> Option<Triggered> {
         let Self {
-            striker: failing_source,
+            failing_source,
             auth_failure,
             ..
         } = *self;
-        let sum = failing_source.sum(ALL, span, auth_failure.at);
-        let max_accounts = self.limits.accounts_of_hour();
+        let sum = failing_source.sum(ALL_FAILURES, span, auth_failure.at);
+        let max_accounts = self.limits.max_accounts_per_hour();
         let limit = if span == Span::Hour && max_accounts <= failing_source.names() {
             max_accounts
         } else {
             limit
         };
-        let evidence = evidence(sum, limit)?;
+        let evidence = evidence_at_limit(sum, limit)?;
         let count = sum.all();
-        let is_lenient = evidence == Evidence::Proven && count < limit.saturating_mul(LENIENCE);
+        let is_lenient = evidence == Evidence::Proven && count < limit.saturating_mul(LENIENCE_FACTOR);
         let (scope, max_sanction) = match self.are_stale_devices(span) {
-            true if auth_failure.may_pass() => return None,
+            true if auth_failure.may_still_succeed() => return None,
             true if failing_source
                 .by_account(span, auth_failure.at)
                 .all(|tracked| tracked.port.is_some()) =>
@@ -211,20 +211,20 @@ impl BudgetCheck<'_> {
                 && auth_failure.port == self.auth_failure.port
                 && auth_failure.ambiguity == Ambiguity::None
         };
-        self.facts.is_from_sip_port && self.striker.recent().all(is_first_here)
+        self.facts.is_from_sip_port && self.failing_source.recent().all(is_first_here)
     }
 
     /// An unknown source gets few tries at an account with which many other sources have failed.
-    fn weigh_attacked(&self) -> Option<Triggered> {
+    fn check_attacked_account(&self) -> Option<Triggered> {
         let sum = self
-            .striker
+            .failing_source
             .sum_of(|other| other.account == self.auth_failure.account);
         let limit = self.limits.account_tries.min(self.limits.minute);
-        let evidence = evidence(sum, limit)?;
+        let evidence = evidence_at_limit(sum, limit)?;
         if !self.facts.is_account_attacked {
             return None;
         }
-        let scope = self.striker.whole_source_scope();
+        let scope = self.failing_source.whole_source_scope();
         let max_sanction = Sanction::Permanent;
         Some(Triggered {
             rule: Rule::AccountUnderAttack,
@@ -235,9 +235,9 @@ impl BudgetCheck<'_> {
         })
     }
 
-    fn weigh_known(&self, rule: Rule, span: Span, limit: u32) -> Option<Triggered> {
+    fn check_known_source(&self, rule: Rule, span: Span, limit: u32) -> Option<Triggered> {
         let Self {
-            striker: failing_source,
+            failing_source,
             auth_failure,
             facts,
             ..
@@ -252,7 +252,7 @@ impl BudgetCheck<'_> {
             span,
             auth_failure.at,
         );
-        let is_idle = port == Port::Idle && (is_minute || !is_unsure);
+        let is_idle = port == PortUsage::Idle && (is_minute || !is_unsure);
         let counted_pace = if is_idle {
             Pace::Steady
         } else {
@@ -278,7 +278,7 @@ impl BudgetCheck<'_> {
             || (pace != Pace::Steady && (is_idle || (is_minute && is_crowded())));
         let is_shared_budget_used_up = is_guess && budget <= source_sum.proven();
         let is_port_over_limit = limit <= port_sum.proven();
-        let proven_trigger = |sum: Sum, scope, max_sanction| Triggered {
+        let proven_trigger = |sum: FailureSum, scope, max_sanction| Triggered {
             rule,
             evidence: Evidence::Proven,
             count: sum.proven(),
@@ -300,17 +300,17 @@ impl BudgetCheck<'_> {
             source_sum
         };
         Some(match port {
-            Port::Shared => proven_trigger(sum, Scope::Address, Sanction::Observe),
-            Port::Trunk if !is_shared_budget_used_up => proven_trigger(sum, Scope::Address, Sanction::Observe),
-            Port::Idle if is_shared_budget_used_up && is_minute && !is_unsure => proven_trigger(
+            PortUsage::Shared => proven_trigger(sum, Scope::Address, Sanction::Observe),
+            PortUsage::Trunk if !is_shared_budget_used_up => proven_trigger(sum, Scope::Address, Sanction::Observe),
+            PortUsage::Idle if is_shared_budget_used_up && is_minute && !is_unsure => proven_trigger(
                 source_sum,
                 failing_source.whole_source_scope(),
                 Sanction::Permanent,
             ),
-            Port::Idle if is_unsure && !is_port_over_limit => {
+            PortUsage::Idle if is_unsure && !is_port_over_limit => {
                 proven_trigger(source_sum, Scope::Address, Sanction::Observe)
             }
-            Port::Idle | Port::Phone | Port::Trunk => proven_trigger(
+            PortUsage::Idle | PortUsage::Phone | PortUsage::Trunk => proven_trigger(
                 sum,
                 Scope::AddressPort(auth_failure.port),
                 Sanction::Permanent,
@@ -332,7 +332,7 @@ impl BudgetCheck<'_> {
 /// only if the proven failures nearly reach the limit and are at least half of all. Otherwise a
 /// forger could get an address blocked with unproven failures or a few replayed ones. Tools often
 /// invent the nonce of their first guesses, so three failures in ten may be unproven.
-fn evidence(sum: Sum, limit: u32) -> Option<Evidence> {
+fn evidence_at_limit(sum: FailureSum, limit: u32) -> Option<Evidence> {
     let is_proven =
         limit.saturating_mul(7) <= sum.proven().saturating_mul(10) && sum.all() <= sum.proven() * 2;
     (limit <= sum.all()).then_some(if is_proven {

@@ -26,7 +26,7 @@ struct Caller {
     /// When the source's answered calls stop counting.
     until: Timestamp,
     /// When to report the source again.
-    due_at: Timestamp,
+    next_report_at: Timestamp,
     calls: u8,
 }
 
@@ -45,7 +45,7 @@ impl Callers {
 
     /// Notes that the source acknowledged an answered call. Returns whether to report it as a
     /// trunk.
-    pub(crate) fn answered(&mut self, source: IpAddr, victim: IpAddr, now: Timestamp) -> bool {
+    pub(crate) fn record_answered_call(&mut self, source: IpAddr, victim: IpAddr, now: Timestamp) -> bool {
         let Some(caller) = self
             .table
             .entry((Subject::of(source), Subject::of_system(victim, self.key)))
@@ -93,7 +93,7 @@ impl Callers {
     }
 
     /// Forgets the calls of a source at all victims.
-    pub(crate) fn withdraw(&mut self, source: Subject) {
+    pub(crate) fn forget_source(&mut self, source: Subject) {
         let pairs: Vec<_> = self
             .table
             .keys()
@@ -105,7 +105,7 @@ impl Callers {
     }
 
     /// Whether the victim answered enough calls of the source lately.
-    pub(crate) fn has(&self, source: IpAddr, victim: IpAddr, now: Timestamp) -> bool {
+    pub(crate) fn is_trunk(&self, source: IpAddr, victim: IpAddr, now: Timestamp) -> bool {
         let known = self
             .table
             .get(&(Subject::of(source), Subject::of_system(victim, self.key)));
@@ -124,7 +124,7 @@ impl Callers {
         self.table.fill()
     }
 
-    pub(crate) const fn lost(&self) -> u64 {
+    pub(crate) const fn evicted(&self) -> u64 {
         self.table.evicted()
     }
 }
@@ -132,9 +132,9 @@ impl Callers {
 impl Caller {
     /// Whether the caller should be reported as a trunk now. If so, the next report is scheduled.
     fn take_due_report(&mut self, now: Timestamp) -> bool {
-        let is_due = self.calls >= MIN_TRUNK_CALLS && self.due_at <= now;
+        let is_due = self.calls >= MIN_TRUNK_CALLS && self.next_report_at <= now;
         if is_due {
-            self.due_at = now.after(CALL_VALID_FOR / 2);
+            self.next_report_at = now.after(CALL_VALID_FOR / 2);
         }
         is_due
     }
@@ -150,20 +150,20 @@ mod tests {
         let at = |hours: u64| Timestamp::from_seconds(1_000_000 + hours * 3_600);
         let mut callers = Callers::new(Key::new([1; 16]));
         for hour in [0, 1, 30, 31] {
-            callers.answered(address(1), address(2), at(hour));
+            callers.record_answered_call(address(1), address(2), at(hour));
         }
         assert!(
-            !callers.has(address(1), address(2), at(31)),
+            !callers.is_trunk(address(1), address(2), at(31)),
             "the first two were too long ago"
         );
-        callers.answered(address(1), address(2), at(32));
-        assert!(callers.has(address(1), address(2), at(32)));
+        callers.record_answered_call(address(1), address(2), at(32));
+        assert!(callers.is_trunk(address(1), address(2), at(32)));
         assert!(
-            !callers.has(address(1), address(3), at(32)),
+            !callers.is_trunk(address(1), address(3), at(32)),
             "another victim does not count"
         );
         assert!(
-            !callers.has(address(1), address(2), at(57)),
+            !callers.is_trunk(address(1), address(2), at(57)),
             "the calls expire after a day"
         );
     }

@@ -27,7 +27,7 @@ pub struct Rejection {
 
 /// Failed authentications that wait to be sent.
 #[derive(Default)]
-pub(crate) struct Deltas {
+pub(crate) struct PendingRejections {
     waiting: VecDeque<Waiting>,
     dropped: u64,
 }
@@ -39,7 +39,7 @@ struct Waiting {
     is_cleared: bool,
 }
 
-impl Deltas {
+impl PendingRejections {
     pub(crate) fn fill(&self) -> Fill {
         Fill {
             held: self.waiting.len(),
@@ -74,7 +74,7 @@ impl Deltas {
     }
 
     /// The failed authentications that have waited long enough, each with its victim.
-    pub(crate) fn drain(&mut self, now: Timestamp) -> Vec<(Rejection, IpAddr)> {
+    pub(crate) fn drain_due(&mut self, now: Timestamp) -> Vec<(Rejection, IpAddr)> {
         let due = self
             .waiting
             .partition_point(|waiting| now.since(waiting.at) >= GRACE);
@@ -96,7 +96,7 @@ impl Deltas {
 mod tests {
     use super::*;
 
-    fn push(deltas: &mut Deltas, last: u8, strength: Strength) {
+    fn push(deltas: &mut PendingRejections, last: u8, strength: Strength) {
         let rejection = Rejection {
             source: IpAddr::from([192, 0, 2, last]),
             message: 1,
@@ -111,20 +111,20 @@ mod tests {
 
     #[test]
     fn auth_failures_are_sent_once_after_the_grace_time_unless_they_are_forgotten() {
-        let mut deltas = Deltas::default();
+        let mut deltas = PendingRejections::default();
         for last in 1..=3 {
             push(&mut deltas, last, Strength::Proven);
         }
         deltas.forget(IpAddr::from([192, 0, 2, 2]));
         assert_eq!(
-            [10, 11, 12].map(|second| deltas.drain(Timestamp::from_seconds(second)).len()),
+            [10, 11, 12].map(|second| deltas.drain_due(Timestamp::from_seconds(second)).len()),
             [0, 2, 0]
         );
     }
 
     #[test]
     fn unproven_auth_failures_leave_room_for_proven_ones() {
-        let mut deltas = Deltas::default();
+        let mut deltas = PendingRejections::default();
         for _ in 0..CAPACITY {
             push(&mut deltas, 1, Strength::Unproven);
         }

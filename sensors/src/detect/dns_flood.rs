@@ -14,7 +14,7 @@ use crate::keyed::Key;
 use crate::policy::Limits;
 use crate::table::{Fill, Table};
 
-use super::meter::{Meter, Sliding};
+use super::meter::{Meter, SlidingCount};
 
 /// Maximum number of networks.
 const CAPACITY: usize = 16_384;
@@ -28,14 +28,14 @@ const MAX_ANSWERS_PER_QUERY: u32 = 10;
 struct Network {
     queries: Meter,
     answers: Meter,
-    any: Meter,
-    asked: Sliding,
-    answered: Sliding,
+    any_queries: Meter,
+    query_count: SlidingCount,
+    answer_count: SlidingCount,
 }
 
 /// How a datagram compares with the rate limits.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Flow {
+pub(crate) enum RateVerdict {
     Usual,
     TooMuch,
     /// Over a limit, and the client did not ask for these answers.
@@ -56,28 +56,28 @@ impl DnsFlood {
     }
 
     /// Counts a datagram to or from port 53; `client` is the other side.
-    pub(crate) fn seen(
+    pub(crate) fn count_datagram(
         &mut self,
         client: IpAddr,
         is_answer: bool,
         payload: &[u8],
         limits: &Limits,
         now: Timestamp,
-    ) -> Flow {
+    ) -> RateVerdict {
         let Ok(packet) = dns::parse(payload) else {
-            return Flow::Usual;
+            return RateVerdict::Usual;
         };
         if is_answer != matches!(packet.direction, Direction::Response { .. }) {
-            return Flow::Usual;
+            return RateVerdict::Usual;
         }
         let is_any = packet.question.is_some_and(|question| question.is_any());
         let Some(network) = self.networks.entry(network_of(client)) else {
-            return Flow::Usual;
+            return RateVerdict::Usual;
         };
         let counter = if is_answer {
-            &mut network.answered
+            &mut network.answer_count
         } else {
-            &mut network.asked
+            &mut network.query_count
         };
         counter.add(1, COMPARISON_WINDOW, now);
         let meter = if is_answer {
@@ -85,18 +85,18 @@ impl DnsFlood {
         } else {
             &mut network.queries
         };
-        let is_within = meter.take(limits.dns, now);
+        let is_within = meter.try_consume(limits.dns, now);
         // Either the query or its answer is metered, not both.
-        let is_any_within = is_answer || !is_any || network.any.take(limits.dns_any, now);
+        let is_any_within = is_answer || !is_any || network.any_queries.try_consume(limits.dns_any, now);
         if is_within && is_any_within {
-            return Flow::Usual;
+            return RateVerdict::Usual;
         }
-        let answers = network.answered.sum(COMPARISON_WINDOW, now);
-        let queries = network.asked.sum(COMPARISON_WINDOW, now);
+        let answers = network.answer_count.sum(COMPARISON_WINDOW, now);
+        let queries = network.query_count.sum(COMPARISON_WINDOW, now);
         if is_answer && queries.saturating_mul(MAX_ANSWERS_PER_QUERY) < answers {
-            Flow::Unasked { answers }
+            RateVerdict::Unasked { answers }
         } else {
-            Flow::TooMuch
+            RateVerdict::TooMuch
         }
     }
 
@@ -131,30 +131,30 @@ mod tests {
     }
 
     /// Sends 2,000 datagrams at this rate and returns the first that is over a limit.
-    fn first(kind: u8, is_answer: bool, per_second: u64) -> Option<u64> {
+    fn first_over_limit(kind: u8, is_answer: bool, per_second: u64) -> Option<u64> {
         let mut rule = DnsFlood::new(Key::new([1; 16]));
         let client = "192.0.2.17".parse().unwrap();
         let begin = Timestamp::from_seconds(1_000_000);
         (0..2_000).find(|number| {
             let at = begin.after(Duration::from_nanos(number * 1_000_000_000 / per_second));
-            rule.seen(
+            rule.count_datagram(
                 client,
                 is_answer,
                 &message(kind, is_answer),
                 &Limits::default(),
                 at,
-            ) != Flow::Usual
+            ) != RateVerdict::Usual
         })
     }
 
     #[test]
     fn floods_are_found_and_normal_use_is_not() {
-        assert_eq!(first(1, false, 19), None);
-        assert_eq!(first(1, true, 19), None);
-        assert_eq!(first(1, false, 200), Some(111));
-        assert_eq!(first(1, true, 200), Some(111));
-        assert_eq!(first(255, false, 1), None);
-        assert_eq!(first(255, false, 100), Some(10));
+        assert_eq!(first_over_limit(1, false, 19), None);
+        assert_eq!(first_over_limit(1, true, 19), None);
+        assert_eq!(first_over_limit(1, false, 200), Some(111));
+        assert_eq!(first_over_limit(1, true, 200), Some(111));
+        assert_eq!(first_over_limit(255, false, 1), None);
+        assert_eq!(first_over_limit(255, false, 100), Some(10));
     }
 
     #[test]
@@ -163,7 +163,7 @@ mod tests {
         let at = Timestamp::from_seconds(1_000_000);
         let mut seen = |last: u8| {
             let client = IpAddr::from([192, 0, 2, last]);
-            rule.seen(client, false, &message(1, false), &Limits::default(), at) != Flow::Usual
+            rule.count_datagram(client, false, &message(1, false), &Limits::default(), at) != RateVerdict::Usual
         };
         assert_eq!(
             (0..150_u8)

@@ -29,7 +29,7 @@ pub(crate) struct Doorkeeper {
     current: Bits,
     previous: Bits,
     started: Timestamp,
-    taken: usize,
+    sources_in_generation: usize,
 }
 
 impl Doorkeeper {
@@ -39,19 +39,19 @@ impl Doorkeeper {
             current: Bits::new(BITS / 64),
             previous: Bits::new(BITS / 64),
             started: Timestamp::ZERO,
-            taken: 0,
+            sources_in_generation: 0,
         }
     }
 
     /// Records the source, and returns whether it was already seen within the last minutes.
     pub(crate) fn check_and_record(&mut self, subject: Subject, now: Timestamp) -> bool {
-        if now.since(self.started) >= GENERATION || self.taken >= MAX_SOURCES_PER_GENERATION {
+        if now.since(self.started) >= GENERATION || self.sources_in_generation >= MAX_SOURCES_PER_GENERATION {
             self.rotate(now);
         }
         let hash = self
             .key
             .hash(Purpose::Source)
-            .long(subject.number())
+            .add_u64(subject.number())
             .finish();
         let step = (hash >> 32) | 1;
         let mut position = hash;
@@ -67,7 +67,7 @@ impl Doorkeeper {
             was_known &= self.previous.get(bit / 64) & mask != 0;
             position = position.wrapping_add(step);
         }
-        self.taken += usize::from(is_new);
+        self.sources_in_generation += usize::from(is_new);
         !is_new || was_known
     }
 
@@ -80,7 +80,7 @@ impl Doorkeeper {
             Bits::new(BITS / 64)
         };
         self.started = now;
-        self.taken = 0;
+        self.sources_in_generation = 0;
     }
 }
 
@@ -109,7 +109,7 @@ mod tests {
     fn the_first_source_takes_three_pages_of_memory_at_most() {
         let mut doorkeeper = Doorkeeper::new(Key::new([1; 16]));
         doorkeeper.check_and_record(subject(1), Timestamp::from_seconds(1_000));
-        assert!(doorkeeper.current.pages_taken() <= HASHES as usize);
+        assert!(doorkeeper.current.allocated_pages() <= HASHES as usize);
     }
 
     #[test]

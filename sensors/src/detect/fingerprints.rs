@@ -16,7 +16,7 @@ const SIPVICIOUS_DIGITS: usize = 6;
 const SIPPTS_BRANCH: usize = 71;
 
 /// Whether a request with this From tag has the marks of an attack tool.
-pub(crate) fn is_tool(tag: &[u8], message: &Message<'_>) -> bool {
+pub(crate) fn is_from_attack_tool(tag: &[u8], message: &Message<'_>) -> bool {
     tag == METASPLOIT_TAG || is_sipvicious(tag) || is_sippts(tag, message)
 }
 
@@ -35,7 +35,7 @@ fn is_sipvicious(tag: &[u8]) -> bool {
     let mut is_after_separator = false;
     for pair in tag.chunks_exact(2) {
         let [high, low] = pair else { return false };
-        let (Some(high), Some(low)) = (hex(*high), hex(*low)) else {
+        let (Some(high), Some(low)) = (hex_digit_value(*high), hex_digit_value(*low)) else {
             return false;
         };
         match (high << 4 | low, is_after_separator) {
@@ -51,7 +51,7 @@ fn is_sipvicious(tag: &[u8]) -> bool {
 /// digits.
 fn is_sippts(tag: &[u8], message: &Message<'_>) -> bool {
     let is_hex = |bytes: &[u8], length| {
-        bytes.len() == length && bytes.iter().all(|byte| hex(*byte).is_some())
+        bytes.len() == length && bytes.iter().all(|byte| hex_digit_value(*byte).is_some())
     };
     // Checked before the branch, since few Call-IDs have this length and a branch takes longer to
     // find.
@@ -66,7 +66,7 @@ fn is_sippts(tag: &[u8], message: &Message<'_>) -> bool {
             .all(|byte| byte.is_ascii_lowercase() || byte.is_ascii_digit())
 }
 
-const fn hex(byte: u8) -> Option<u8> {
+const fn hex_digit_value(byte: u8) -> Option<u8> {
     match byte {
         b'0'..=b'9' => Some(byte - b'0'),
         b'a'..=b'f' => Some(byte - b'a' + 10),
@@ -107,25 +107,25 @@ mod tests {
         }
     }
 
-    fn marked(branch: &str, tag: &str, call: &str) -> bool {
+    fn has_tool_fingerprint(branch: &str, tag: &str, call: &str) -> bool {
         let text = format!(
             "OPTIONS sip:100@a SIP/2.0\r\nVia: SIP/2.0/UDP b;branch={branch}\r\nFrom: <sip:100@b>;tag={tag}\r\n\
              To: <sip:100@a>\r\nCall-ID: {call}\r\nCSeq: 1 OPTIONS\r\n\r\n"
         );
-        is_tool(tag.as_bytes(), &sip::parse(text.as_bytes()).unwrap())
+        is_from_attack_tool(tag.as_bytes(), &sip::parse(text.as_bytes()).unwrap())
     }
 
     #[test]
     fn sippts_has_three_marks_and_needs_all_of_them() {
         let branch = "q0a1".repeat(17) + "xyz";
         let call = "0123456789abcdef0123456789abcdef";
-        assert!(marked(&branch, "8badf00d", call));
-        assert!(!marked("z9hG4bK-1", "8badf00d", call));
+        assert!(has_tool_fingerprint(&branch, "8badf00d", call));
+        assert!(!has_tool_fingerprint("z9hG4bK-1", "8badf00d", call));
         assert!(
-            marked("z9hG4bK.1", "70c00e8c", "1@host"),
+            has_tool_fingerprint("z9hG4bK.1", "70c00e8c", "1@host"),
             "Metasploit needs no more than its tag"
         );
-        assert!(!marked(&branch, "tag-of-phone", call));
-        assert!(!marked(&branch, "8badf00d", "1@phone"));
+        assert!(!has_tool_fingerprint(&branch, "tag-of-phone", call));
+        assert!(!has_tool_fingerprint(&branch, "8badf00d", "1@phone"));
     }
 }

@@ -11,7 +11,7 @@ use log_format::time::Timestamp;
 
 use crate::frame::{Frame, LinkType};
 use crate::keyed::Key;
-use crate::servers::number;
+use crate::servers::mac_as_u64;
 use crate::table::{Fill, Table};
 
 /// How long after a request its responses may come: a phone may ring for three minutes.
@@ -31,7 +31,7 @@ impl Outbound {
         }
     }
 
-    pub(crate) fn note(&mut self, guest: IpAddr, destination: IpAddr, now: Timestamp) {
+    pub(crate) fn record_request(&mut self, guest: IpAddr, destination: IpAddr, now: Timestamp) {
         if let Some(at) = self.pairs.entry((guest, destination)) {
             *at = now;
         }
@@ -39,7 +39,7 @@ impl Outbound {
 
     /// Whether a guest has lately sent a request from this address to that one.
     #[inline]
-    pub(crate) fn has(&self, guest: IpAddr, destination: IpAddr, now: Timestamp) -> bool {
+    pub(crate) fn has_recent_request(&self, guest: IpAddr, destination: IpAddr, now: Timestamp) -> bool {
         self.pairs.len() != 0
             && self
                 .pairs
@@ -55,10 +55,10 @@ impl Outbound {
 /// Whether the frame goes from one of these guests, which are sorted, to another machine. Packets
 /// that a guest forwards as a router do not count; they are recognised by their reduced hop limit.
 #[inline(never)]
-pub(crate) fn leaves(frame: &Frame<'_>, guests: &[[u8; 6]]) -> bool {
+pub(crate) fn is_outbound_from_guest(frame: &Frame<'_>, guests: &[[u8; 6]]) -> bool {
     let is_guest = |mac: &[u8; 6]| {
         guests
-            .binary_search_by_key(&number(*mac), |guest| number(*guest))
+            .binary_search_by_key(&mac_as_u64(*mac), |guest| mac_as_u64(*guest))
             .is_ok()
     };
     let Some((to, rest)) = frame.bytes.split_first_chunk() else {
@@ -104,7 +104,7 @@ mod tests {
                 original_length: 0,
                 number: 1,
             };
-            leaves(&frame, &[[2; 6], [4; 6]])
+            is_outbound_from_guest(&frame, &[[2; 6], [4; 6]])
         };
         assert!(leaves_with((2, 9), &[], 64) && leaves_with((4, 9), &[0x81, 0, 0, 7], 128));
         assert!(!leaves_with((2, 9), &[], 63), "the guest is a router");

@@ -25,13 +25,13 @@ static SUSPECT: [bool; 256] = {
 fn has_code(user: &[u8]) -> bool {
     let mut quotes = 0_u32;
     let mut window = [0_u8; WINDOW];
-    for byte in (Text { bytes: user }) {
+    for byte in (UnescapedBytes { bytes: user }) {
         window.rotate_left(1);
         if let Some(last) = window.last_mut() {
             *last = byte.to_ascii_lowercase();
         }
         quotes += u32::from(matches!(byte, b'\'' | b'"' | b'`'));
-        if MARKS.iter().any(|mark| window.ends_with(mark)) {
+        if INJECTION_PATTERNS.iter().any(|mark| window.ends_with(mark)) {
             return true;
         }
     }
@@ -42,7 +42,7 @@ fn has_code(user: &[u8]) -> bool {
 /// The size of the search window, which fits the longest pattern below.
 const WINDOW: usize = 16;
 /// Sequences that end a string and begin a command, in lower case.
-const MARKS: [&[u8]; 12] = [
+const INJECTION_PATTERNS: [&[u8]; 12] = [
     b"' or ",
     b"'or ",
     b"'or'",
@@ -58,16 +58,16 @@ const MARKS: [&[u8]; 12] = [
 ];
 
 /// The bytes of a user part without percent escapes (RFC 3261, 19.1.2).
-struct Text<'a> {
+struct UnescapedBytes<'a> {
     bytes: &'a [u8],
 }
 
-impl Iterator for Text<'_> {
+impl Iterator for UnescapedBytes<'_> {
     type Item = u8;
 
     fn next(&mut self) -> Option<u8> {
         if let [b'%', high, low, rest @ ..] = self.bytes
-            && let (Some(high), Some(low)) = (hex(*high), hex(*low))
+            && let (Some(high), Some(low)) = (hex_digit_value(*high), hex_digit_value(*low))
         {
             self.bytes = rest;
             return Some(high << 4 | low);
@@ -79,7 +79,7 @@ impl Iterator for Text<'_> {
     }
 }
 
-fn hex(byte: u8) -> Option<u8> {
+fn hex_digit_value(byte: u8) -> Option<u8> {
     char::from(byte)
         .to_digit(16)
         .and_then(|digit| u8::try_from(digit).ok())

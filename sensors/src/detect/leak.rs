@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use log_format::time::Timestamp;
 
-use crate::keyed::{Hashed, Key, Purpose};
+use crate::keyed::{AlreadyHashed, Key, Purpose};
 use crate::table::{Fill, Table};
 
 /// Maximum number of requests that wait for a response.
@@ -20,14 +20,14 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(32);
 
 pub(crate) struct Leaks {
     key: Key,
-    sent: Table<u64, Timestamp, Hashed>,
+    sent: Table<u64, Timestamp, AlreadyHashed>,
 }
 
 impl Leaks {
     pub(crate) fn new(key: Key) -> Self {
         Self {
             key,
-            sent: Table::new(CAPACITY, Hashed),
+            sent: Table::new(CAPACITY, AlreadyHashed),
         }
     }
 
@@ -36,7 +36,7 @@ impl Leaks {
     }
 
     /// Notes the BYE of a victim.
-    pub(crate) fn sent(&mut self, victim: IpAddr, peer: IpAddr, branch: &[u8], now: Timestamp) {
+    pub(crate) fn record_bye(&mut self, victim: IpAddr, peer: IpAddr, branch: &[u8], now: Timestamp) {
         let hash = self.hash(victim, peer, branch);
         if let Some(last) = self.sent.entry(hash) {
             *last = now;
@@ -76,7 +76,7 @@ mod tests {
         let at = |seconds: u64| Timestamp::from_seconds(1_000_000 + seconds);
         let victim = address(1);
         let peer = address(2);
-        leaks.sent(victim, peer, b"z9hG4bK-1", at(10));
+        leaks.record_bye(victim, peer, b"z9hG4bK-1", at(10));
         assert!(leaks.is_leak(victim, peer, b"z9hG4bK-1", at(11)));
         assert!(
             !leaks.is_leak(victim, address(3), b"z9hG4bK-1", at(11)),

@@ -34,7 +34,7 @@ pub(crate) fn first_line(message: &Message<'_>) -> Text {
 }
 
 /// The user and host of an address.
-pub(crate) fn account(uri: Uri<'_>) -> Text {
+pub(crate) fn account_text(uri: Uri<'_>) -> Text {
     let mut account = uri.user.to_vec();
     if !uri.user.is_empty() {
         account.push(b'@');
@@ -47,7 +47,7 @@ pub(crate) fn account(uri: Uri<'_>) -> Text {
 /// The account that a message is for. Except in a registration, that may be a dialled number, so it
 /// is shortened as in the first line.
 pub(crate) fn addressee(message: &Message<'_>) -> Text {
-    let Some(to) = message.to().map(|to| to.parts()) else {
+    let Some(to) = message.to().map(|to| to.parsed_uri()) else {
         return Text::default();
     };
     let method = match message.start {
@@ -55,16 +55,16 @@ pub(crate) fn addressee(message: &Message<'_>) -> Text {
         StartLine::Response { .. } => message.cseq().map(|cseq| cseq.method),
     };
     if method == Some(b"REGISTER") {
-        account(to)
+        account_text(to)
     } else {
-        account(Uri {
-            user: &shortened(to.user),
+        account_text(Uri {
+            user: &masked_user(to.user),
             ..to
         })
     }
 }
 
-fn shortened(user: &[u8]) -> Vec<u8> {
+fn masked_user(user: &[u8]) -> Vec<u8> {
     let shown = user.get(..USER_SHOWN).unwrap_or(user);
     shown
         .iter()
@@ -83,7 +83,7 @@ fn push_uri(line: &mut Vec<u8>, uri: &[u8]) {
     line.extend_from_slice(scheme);
     line.push(b':');
     if !user.is_empty() {
-        line.extend(shortened(user));
+        line.extend(masked_user(user));
         line.push(b'@');
     }
     line.extend_from_slice(host);

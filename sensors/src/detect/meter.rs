@@ -18,38 +18,38 @@ pub struct Rate {
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct Meter {
     /// When the full burst is available again.
-    empty_at: Timestamp,
+    refilled_at: Timestamp,
 }
 
 impl Meter {
     /// Counts an event. Returns false, and counts nothing, if it is over the limit.
     #[inline]
-    pub(crate) fn take(&mut self, rate: Rate, now: Timestamp) -> bool {
-        let from = self.empty_at.max(now);
+    pub(crate) fn try_consume(&mut self, rate: Rate, now: Timestamp) -> bool {
+        let from = self.refilled_at.max(now);
         if from.since(now) > rate.every.saturating_mul(rate.burst.saturating_sub(1)) {
             return false;
         }
-        self.empty_at = from.after(rate.every);
+        self.refilled_at = from.after(rate.every);
         true
     }
 
     /// Refunds an event that turned out not to count.
-    pub(crate) fn give_back(&mut self, rate: Rate) {
-        self.empty_at = self.empty_at.before(rate.every);
+    pub(crate) fn refund(&mut self, rate: Rate) {
+        self.refilled_at = self.refilled_at.before(rate.every);
     }
 }
 
 /// A count over a sliding window, made of two buckets. It is exact at bucket borders; in between,
 /// the older bucket counts in proportion.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(crate) struct Sliding {
+pub(crate) struct SlidingCount {
     /// Number of the newer bucket.
     bucket: u32,
     newer: u16,
     older: u16,
 }
 
-impl Sliding {
+impl SlidingCount {
     pub(crate) fn add(&mut self, amount: u16, window: Duration, now: Timestamp) {
         self.rotate(window, now);
         self.newer = self.newer.saturating_add(amount);
@@ -89,7 +89,7 @@ impl Sliding {
 }
 
 /// A time in whole seconds, which keeps table entries small. It overflows in 2106.
-pub(super) fn seconds(at: Timestamp) -> u32 {
+pub(super) fn whole_seconds(at: Timestamp) -> u32 {
     u32::try_from(at.nanos() / 1_000_000_000).unwrap_or(u32::MAX)
 }
 
@@ -108,13 +108,13 @@ mod tests {
             burst: 10,
         };
         let mut meter = Meter::default();
-        let passed: u32 = (0..20).map(|_| u32::from(meter.take(rate, at(0)))).sum();
+        let passed: u32 = (0..20).map(|_| u32::from(meter.try_consume(rate, at(0)))).sum();
         assert_eq!(passed, 10);
-        assert!(!meter.take(rate, at(5)));
-        assert!(meter.take(rate, at(6)));
-        assert!(!meter.take(rate, at(6)));
+        assert!(!meter.try_consume(rate, at(5)));
+        assert!(meter.try_consume(rate, at(6)));
+        assert!(!meter.try_consume(rate, at(6)));
         let passed = (0..600)
-            .filter(|second| meter.take(rate, at(1_000 + second)))
+            .filter(|second| meter.try_consume(rate, at(1_000 + second)))
             .count();
         assert_eq!(passed, 109);
     }
@@ -122,7 +122,7 @@ mod tests {
     #[test]
     fn a_sliding_count_forgets_within_two_windows() {
         let window = Duration::from_secs(3_600);
-        let mut count = Sliding::default();
+        let mut count = SlidingCount::default();
         for minute in 0..60 {
             count.add(1, window, at(minute * 60));
         }

@@ -47,7 +47,7 @@ pub(crate) mod visibility;
 pub(crate) mod walks;
 
 pub(crate) use attempt::{
-    Ambiguity, Answer, Attempt, AttemptOutcome, CredentialState, Masking, Name, Realms, Strength,
+    Ambiguity, Answer, Attempt, AttemptOutcome, CredentialState, Masking, AccountName, Realms, Strength,
     judge,
 };
 pub(crate) use subject::Subject;

@@ -32,13 +32,13 @@ const CAPACITY: usize = 16_384;
 struct Account {
     nonce: u64,
     at: Timestamp,
-    row: u16,
+    consecutive: u16,
 }
 
 #[derive(Debug, Clone, Copy, Default)]
 struct Call {
     challenged: u32,
-    finals: u16,
+    challenge_count: u16,
     at: Timestamp,
 }
 
@@ -75,7 +75,7 @@ impl OneWay {
     }
 
     /// Notes credentials for an account at a victim whose responses are not seen.
-    pub(crate) fn sent(
+    pub(crate) fn record_credentials(
         &mut self,
         source: IpAddr,
         account: u64,
@@ -88,14 +88,14 @@ impl OneWay {
         let is_consecutive = entry.at != Timestamp::ZERO && now.since(entry.at) < CONSECUTIVE_WINDOW;
         let is_new_nonce = entry.nonce != nonce;
         let consecutive = if is_consecutive {
-            entry.row.saturating_add(1)
+            entry.consecutive.saturating_add(1)
         } else {
             1
         };
         *entry = Account {
             nonce,
             at: now,
-            row: consecutive,
+            consecutive,
         };
         match (consecutive > MAX_HONEST_CONSECUTIVE, is_new_nonce) {
             (false, _) => Sent::Once,
@@ -105,7 +105,7 @@ impl OneWay {
     }
 
     /// Notes a final response to a REGISTER of a source whose requests are not seen.
-    pub(crate) fn answered(
+    pub(crate) fn record_response(
         &mut self,
         source: IpAddr,
         call: u64,
@@ -120,12 +120,12 @@ impl OneWay {
                 Inferred::Accepted
             }
             403 | 404 | 604 => Inferred::Rejected,
-            401 | 407 if !is_stale => self.challenged(source, call, cseq, now),
+            401 | 407 if !is_stale => self.record_challenge(source, call, cseq, now),
             _ => Inferred::Nothing,
         }
     }
 
-    fn challenged(&mut self, source: IpAddr, call: u64, cseq: u32, now: Timestamp) -> Inferred {
+    fn record_challenge(&mut self, source: IpAddr, call: u64, cseq: u32, now: Timestamp) -> Inferred {
         let Some(entry) = self.calls.entry((source, call)) else {
             return Inferred::Nothing;
         };
@@ -135,13 +135,13 @@ impl OneWay {
         let is_later = entry.challenged != 0 && entry.challenged < cseq;
         entry.at = now;
         entry.challenged = cseq;
-        entry.finals = entry.finals.saturating_add(1);
+        entry.challenge_count = entry.challenge_count.saturating_add(1);
         if is_later {
             // The next challenge is the plain one of a new attempt.
             entry.challenged = 0;
             return Inferred::Rejected;
         }
-        if entry.finals > MAX_CHALLENGES_PER_CALL {
+        if entry.challenge_count > MAX_CHALLENGES_PER_CALL {
             Inferred::Rejected
         } else {
             Inferred::Nothing
@@ -172,7 +172,7 @@ mod tests {
     fn credentials_with_ever_new_nonces_were_rejected_save_for_the_first_two() {
         use Sent::{Again, Once, Rejected};
         let mut one_way = OneWay::new(Key::new([1; 16]));
-        let mut sent = |account, nonce, second| one_way.sent(SOURCE, account, nonce, at(second));
+        let mut sent = |account, nonce, second| one_way.record_credentials(SOURCE, account, nonce, at(second));
         let in_a_row: Vec<Sent> = (0..5).map(|number| sent(7, number, number * 2)).collect();
         assert_eq!(in_a_row, [Once, Once, Rejected, Rejected, Rejected]);
         assert_eq!(
@@ -190,7 +190,7 @@ mod tests {
         let refreshes =
             (0..20).flat_map(|number| [(number, number * 28), (number + 1, number * 28)]);
         let sent: Vec<Sent> = refreshes
-            .map(|(nonce, second)| one_way.sent(SOURCE, 7, nonce, at(second)))
+            .map(|(nonce, second)| one_way.record_credentials(SOURCE, 7, nonce, at(second)))
             .collect();
         assert_eq!(sent, [Sent::Once; 40]);
     }
@@ -199,7 +199,7 @@ mod tests {
     fn responses_alone_show_rejections_and_challenges() {
         let mut one_way = OneWay::new(Key::new([1; 16]));
         let mut answer =
-            |call, cseq, status, stale| one_way.answered(SOURCE, call, cseq, status, stale, at(0));
+            |call, cseq, status, stale| one_way.record_response(SOURCE, call, cseq, status, stale, at(0));
         assert_eq!(answer(1, 1, 401, false), Inferred::Nothing);
         assert_eq!(answer(1, 2, 401, false), Inferred::Rejected);
         assert_eq!(answer(1, 3, 401, false), Inferred::Nothing);

@@ -12,9 +12,9 @@ use log_format::time::Timestamp;
 
 use super::Answer;
 use super::agents::AgentId;
-use super::meter::Sliding;
+use super::meter::SlidingCount;
 use super::sources::GRACE;
-use crate::keyed::{Hashed, Key, Purpose};
+use crate::keyed::{AlreadyHashed, Key, Purpose};
 use crate::policy::Limit;
 use crate::table::Table;
 use crate::transaction::Path;
@@ -101,7 +101,7 @@ pub(crate) struct Request {
 
 #[derive(Default)]
 struct Count {
-    sum: Sliding,
+    sum: SlidingCount,
     /// Until when reaching the limit has no effect, because the offence is being checked or was
     /// reported.
     quiet_until: Timestamp,
@@ -111,13 +111,13 @@ struct Count {
 pub(crate) struct Outgoing {
     key: Key,
     counts: Table<(Sender, OutgoingAttack), Count>,
-    requests: Table<u64, Request, Hashed>,
+    requests: Table<u64, Request, AlreadyHashed>,
     /// Pairs of source and destination, each with its sender until the destination has responded.
     destinations: Table<(IpAddr, IpAddr), Option<Sender>>,
     /// When a destination last accepted a registration or credentials of a source.
     accepted: Table<(IpAddr, IpAddr), Timestamp>,
     /// When each user was last refused, and when its password was last rejected.
-    refused: Table<u64, Timestamp, Hashed>,
+    refused: Table<u64, Timestamp, AlreadyHashed>,
 }
 
 impl Outgoing {
@@ -125,10 +125,10 @@ impl Outgoing {
         Self {
             key,
             counts: Table::new(MAX_SENDERS, key),
-            requests: Table::new(MAX_REQUESTS, Hashed),
+            requests: Table::new(MAX_REQUESTS, AlreadyHashed),
             destinations: Table::new(MAX_REMEMBERED, key),
             accepted: Table::new(MAX_REMEMBERED, key),
-            refused: Table::new(MAX_REMEMBERED, Hashed),
+            refused: Table::new(MAX_REMEMBERED, AlreadyHashed),
         }
     }
 
@@ -140,26 +140,26 @@ impl Outgoing {
         request: Request,
         now: Timestamp,
     ) -> bool {
-        self.requests.insert(self.hash(path, branch), request);
+        self.requests.insert(self.transaction_hash(path, branch), request);
         let pair = (path.source, path.victim);
         if self.destinations.get(&pair).is_some() {
             self.destinations.refresh(&pair);
             return false;
         }
         self.destinations.insert(pair, Some(request.sender));
-        self.add(request.sender, OutgoingAttack::Scan, now)
+        self.count_offence(request.sender, OutgoingAttack::Scan, now)
     }
 
     /// Notes a final response. Returns its request, if the sender has reached the limit of an
     /// offence.
-    pub(crate) fn answered(
+    pub(crate) fn record_response(
         &mut self,
         path: Path,
         branch: &[u8],
         answer: Answer,
         now: Timestamp,
     ) -> Option<(Request, OutgoingAttack)> {
-        let request = self.requests.remove(&self.hash(path, branch))?;
+        let request = self.requests.remove(&self.transaction_hash(path, branch))?;
         let Request {
             sender,
             kind,
@@ -193,13 +193,13 @@ impl Outgoing {
         ]
         .into_iter()
         .find_map(|(applies, offence)| {
-            (applies && self.add(sender, offence, now)).then_some((request, offence))
+            (applies && self.count_offence(sender, offence, now)).then_some((request, offence))
         })
     }
 
     /// Checks an offence again, [`GRACE`] after it reached its limit on this path: a system that
     /// starts sends all its requests before the first response. Returns the count to report.
-    pub(crate) fn confirm(
+    pub(crate) fn recheck_offence(
         &mut self,
         sender: Sender,
         offence: OutgoingAttack,
@@ -220,7 +220,7 @@ impl Outgoing {
         if is_confirmed {
             count.quiet_until = now.after(REPORT_EVERY);
         } else if offence == OutgoingAttack::Enumeration {
-            count.sum = Sliding::default();
+            count.sum = SlidingCount::default();
         }
         is_confirmed.then_some(sum.max(limit.count))
     }
@@ -238,7 +238,7 @@ impl Outgoing {
     }
 
     /// Counts an offence. Returns whether it has reached its limit and is to be checked.
-    fn add(&mut self, sender: Sender, offence: OutgoingAttack, now: Timestamp) -> bool {
+    fn count_offence(&mut self, sender: Sender, offence: OutgoingAttack, now: Timestamp) -> bool {
         let (Some(count), limit) = (self.counts.entry((sender, offence)), offence.limit()) else {
             return false;
         };
@@ -265,7 +265,7 @@ impl Outgoing {
             .hash(Purpose::Account)
             .address(path.source)
             .address(path.victim);
-        let hash = hash.number(user).number(is_password.into()).finish();
+        let hash = hash.add_u32(user).add_u32(is_password.into()).finish();
         let is_recent = self
             .refused
             .get(&hash)
@@ -280,7 +280,7 @@ impl Outgoing {
             .is_some_and(|at| now.since(*at) < ACCEPTED_LASTS)
     }
 
-    fn hash(&self, path: Path, branch: &[u8]) -> u64 {
+    fn transaction_hash(&self, path: Path, branch: &[u8]) -> u64 {
         self.key
             .hash(Purpose::Transaction)
             .address(path.source)

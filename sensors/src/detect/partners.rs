@@ -21,7 +21,7 @@ use crate::keyed::Key;
 use crate::table::{Fill, Table};
 
 /// How long an address remains a partner after its last response.
-const LASTS: Duration = Duration::from_secs(30 * 86_400);
+const PARTNER_VALID_FOR: Duration = Duration::from_secs(30 * 86_400);
 /// Minimum time between two reports of the same partner to the cluster.
 const REPORT_EVERY: Duration = Duration::from_secs(86_400);
 /// Time after which a partner that was not reported is offered again. The first packets do not yet
@@ -35,9 +35,9 @@ const MAX_PENDING_REQUESTS: usize = 4_096;
 /// phones.
 const CAPACITY: usize = 16_384;
 /// Maximum number of networks in which a system has a carrier.
-const NETWORKS: usize = 4_096;
+const MAX_CARRIER_NETWORKS: usize = 4_096;
 /// The number of requests remembered for each pair. A call may ring while the system sends OPTIONS.
-const REQUESTS: usize = 4;
+const REQUESTS_PER_PAIR: usize = 4;
 
 /// A telephone system and an address.
 type Pair = (Subject, Subject);
@@ -54,7 +54,7 @@ struct Partner {
 struct RecentRequests {
     at: Timestamp,
     /// Hashes of the requests' branches, the newest first.
-    branches: [u32; REQUESTS],
+    branches: [u32; REQUESTS_PER_PAIR],
 }
 
 /// The partners of telephone systems.
@@ -71,13 +71,13 @@ impl Partners {
         Self {
             key,
             asked: Table::new(MAX_PENDING_REQUESTS, key),
-            networks: Table::new(NETWORKS, key),
+            networks: Table::new(MAX_CARRIER_NETWORKS, key),
             partners: Table::new(CAPACITY, key),
         }
     }
 
     /// Notes a request of a system to this address, outside a dialog, by the hash of its branch.
-    pub(crate) fn asked(&mut self, system: IpAddr, address: IpAddr, branch: u32, now: Timestamp) {
+    pub(crate) fn record_request(&mut self, system: IpAddr, address: IpAddr, branch: u32, now: Timestamp) {
         let Some(requests) = self
             .asked
             .entry((Subject::of_system(system, self.key), Subject::of(address)))
@@ -92,7 +92,7 @@ impl Partners {
     }
 
     /// Notes a final response of the address to the system. Returns whether to report the partner.
-    pub(crate) fn answered(
+    pub(crate) fn record_response(
         &mut self,
         system: IpAddr,
         address: IpAddr,
@@ -128,7 +128,7 @@ impl Partners {
     }
 
     /// Notes that the partner was reported to the cluster.
-    pub(crate) fn reported(&mut self, system: IpAddr, address: IpAddr, now: Timestamp) {
+    pub(crate) fn mark_reported(&mut self, system: IpAddr, address: IpAddr, now: Timestamp) {
         if let Some(partner) = self
             .partners
             .get_mut(&(Subject::of_system(system, self.key), Subject::of(address)))
@@ -138,11 +138,11 @@ impl Partners {
     }
 
     /// Whether the address is a partner of the system.
-    pub(crate) fn has(&self, system: IpAddr, address: IpAddr, now: Timestamp) -> bool {
+    pub(crate) fn is_partner(&self, system: IpAddr, address: IpAddr, now: Timestamp) -> bool {
         let partner = self
             .partners
             .get(&(Subject::of_system(system, self.key), Subject::of(address)));
-        partner.is_some_and(|partner| now.since(partner.answered_at) < LASTS)
+        partner.is_some_and(|partner| now.since(partner.answered_at) < PARTNER_VALID_FOR)
     }
 
     /// Whether the system has a carrier in the network of this address. Its calls often come from
@@ -157,7 +157,7 @@ impl Partners {
             Subject::of_system(system, self.key),
             Subject::network(address),
         ));
-        answered_at.is_some_and(|answered_at| now.since(*answered_at) < LASTS)
+        answered_at.is_some_and(|answered_at| now.since(*answered_at) < PARTNER_VALID_FOR)
     }
 
     pub(crate) fn fill(&self) -> Fill {
@@ -185,25 +185,25 @@ mod tests {
     fn an_address_becomes_a_partner_when_it_answers_a_request() {
         let mut partners = Partners::new(Key::new([1; 16]));
         assert!(
-            !partners.answered(address(1), address(2), 7, false, at(0)),
+            !partners.record_response(address(1), address(2), 7, false, at(0)),
             "there was no request"
         );
-        partners.asked(address(1), address(2), 7, at(0));
+        partners.record_request(address(1), address(2), 7, at(0));
         assert!(
-            !partners.has(address(1), address(2), at(0)),
+            !partners.is_partner(address(1), address(2), at(0)),
             "there is no response yet"
         );
         assert!(
-            !partners.answered(address(1), address(2), 8, false, at(1)),
+            !partners.record_response(address(1), address(2), 8, false, at(1)),
             "it answers another request"
         );
-        assert!(partners.answered(address(1), address(2), 7, false, at(100)));
-        assert!(partners.has(address(1), address(2), at(100)));
+        assert!(partners.record_response(address(1), address(2), 7, false, at(100)));
+        assert!(partners.is_partner(address(1), address(2), at(100)));
         assert!(
-            !partners.has(address(2), address(1), at(100)),
+            !partners.is_partner(address(2), address(1), at(100)),
             "a request alone makes no partner"
         );
-        assert!(!partners.has(address(1), address(2), at(100).after(LASTS)));
+        assert!(!partners.is_partner(address(1), address(2), at(100).after(PARTNER_VALID_FOR)));
     }
 
     #[test]
@@ -211,9 +211,9 @@ mod tests {
         let mut partners = Partners::new(Key::new([1; 16]));
         let [one, other, partner]: [IpAddr; 3] =
             ["fd77::2", "fd77::3", "2001:db8::1"].map(|text| text.parse().unwrap());
-        partners.asked(one, partner, 7, at(0));
-        assert!(partners.answered(one, partner, 7, false, at(0)));
-        assert!(partners.has(one, partner, at(0)) && !partners.has(other, partner, at(0)));
+        partners.record_request(one, partner, 7, at(0));
+        assert!(partners.record_response(one, partner, 7, false, at(0)));
+        assert!(partners.is_partner(one, partner, at(0)) && !partners.is_partner(other, partner, at(0)));
     }
 
     #[test]
@@ -221,10 +221,10 @@ mod tests {
         let mut partners = Partners::new(Key::new([1; 16]));
         let reported = (0..48).filter(|hour| {
             let now = at(hour * 3_600);
-            partners.asked(address(1), address(2), 7, now);
-            let is_due = partners.answered(address(1), address(2), 7, false, now);
+            partners.record_request(address(1), address(2), 7, now);
+            let is_due = partners.record_response(address(1), address(2), 7, false, now);
             if is_due {
-                partners.reported(address(1), address(2), now);
+                partners.mark_reported(address(1), address(2), now);
             }
             is_due
         });

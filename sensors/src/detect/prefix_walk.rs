@@ -13,7 +13,7 @@ use crate::table::{Fill, Table};
 
 /// The number of trailing digits that stay the same in a walk, about the length of a national
 /// number.
-const SUFFIX: usize = 9;
+const SUFFIX_DIGITS: usize = 9;
 /// Digits of the shortest whole number. Extensions have fewer.
 const MIN_NUMBER_DIGITS: usize = 8;
 /// Maximum number of digits with prefixes. E.164 allows fifteen without them.
@@ -21,16 +21,16 @@ const MAX_NUMBER_DIGITS: usize = 32;
 /// Maximum number of pairs of source network and number.
 const CAPACITY: usize = 32_768;
 /// The maximum number of prefixes remembered for each number.
-const PREFIXES: usize = 8;
+const MAX_PREFIXES: usize = 8;
 /// The number of forms of a number that a person tries by hand, and the minimum seconds for each.
 const MANUAL_DIALLING_LIMITS: (u8, u64) = (5, 60);
 
 #[derive(Debug, Clone, Copy, Default)]
 struct Walk {
     began: Timestamp,
-    prefixes: [u32; PREFIXES],
+    prefixes: [u32; MAX_PREFIXES],
     count: u8,
-    proven: u8,
+    proven_prefix_mask: u8,
     /// When the last new prefix came.
     last: Timestamp,
     /// The calls do not look like a person's attempts to set up a trunk.
@@ -72,7 +72,7 @@ impl PrefixWalk {
     /// that the source received the refusal; refusals that other addresses of its network received
     /// prove nothing about it. `is_forbidden` means that the call was refused for another reason
     /// than an unknown number.
-    pub(crate) fn called(
+    pub(crate) fn record_refused_call(
         &mut self,
         source: IpAddr,
         user: &[u8],
@@ -86,7 +86,7 @@ impl PrefixWalk {
         let hash = self
             .key
             .hash(Purpose::Name)
-            .long(network_of(source))
+            .add_u64(network_of(source))
             .bytes(suffix)
             .finish();
         let prefix = (self.key.hash(Purpose::Name).bytes(prefix).finish() as u32).max(1);
@@ -111,18 +111,18 @@ impl PrefixWalk {
             let is_quick = now.since(std::mem::replace(&mut walk.last, now)).as_secs()
                 < MANUAL_DIALLING_LIMITS.1;
             walk.is_by_tool |=
-                is_quick || MANUAL_DIALLING_LIMITS.0 < walk.count || !number.is_usual();
+                is_quick || MANUAL_DIALLING_LIMITS.0 < walk.count || !number.has_usual_form();
             Some(index)
         });
         if let (true, Some(index)) = (is_proven, index) {
-            walk.proven |= 1 << index;
+            walk.proven_prefix_mask |= 1 << index;
         }
         walk.is_by_tool |= is_forbidden;
-        let limit = limit.count.clamp(1, PREFIXES as u32);
+        let limit = limit.count.clamp(1, MAX_PREFIXES as u32);
         let prefixes = u32::from(walk.count);
         (limit <= prefixes && walk.is_by_tool).then(|| Walked {
             prefixes,
-            is_proven: is_proven && limit <= walk.proven.count_ones(),
+            is_proven: is_proven && limit <= walk.proven_prefix_mask.count_ones(),
         })
     }
 
@@ -161,7 +161,7 @@ impl Number {
             let byte = match (first, after) {
                 (b'%', [high, low, after @ ..]) => {
                     rest = after;
-                    hex(*high)? << 4 | hex(*low)?
+                    hex_digit_value(*high)? << 4 | hex_digit_value(*low)?
                 }
                 _ => {
                     rest = after;
@@ -183,7 +183,7 @@ impl Number {
 
     /// Whether this is a national or international number with at most one exit code or trunk
     /// prefix.
-    fn is_usual(&self) -> bool {
+    fn has_usual_form(&self) -> bool {
         let digits = self.digits.get(..self.length).unwrap_or_default();
         let exit_codes = [&b"+"[..], b"00", b"011", b"0"];
         let rest = exit_codes
@@ -203,7 +203,7 @@ impl Number {
     /// Prefix and suffix, if the number is long enough for both.
     fn split(&self) -> Option<(&[u8], &[u8])> {
         let digits = self.digits.get(..self.length)?;
-        let (prefix, suffix) = digits.split_at_checked(self.length.checked_sub(SUFFIX)?)?;
+        let (prefix, suffix) = digits.split_at_checked(self.length.checked_sub(SUFFIX_DIGITS)?)?;
         suffix
             .iter()
             .all(u8::is_ascii_digit)
@@ -211,7 +211,7 @@ impl Number {
     }
 }
 
-fn hex(digit: u8) -> Option<u8> {
+fn hex_digit_value(digit: u8) -> Option<u8> {
     char::from(digit)
         .to_digit(16)
         .and_then(|digit| u8::try_from(digit).ok())
@@ -225,7 +225,7 @@ pub(crate) fn is_foreign(user: &[u8]) -> bool {
 
 /// Whether a user part is a whole telephone number, in a form that carriers use.
 pub(crate) fn is_whole_number(user: &[u8]) -> bool {
-    Number::read(user).is_some_and(|number| number.length >= MIN_NUMBER_DIGITS && number.is_usual())
+    Number::read(user).is_some_and(|number| number.length >= MIN_NUMBER_DIGITS && number.has_usual_form())
 }
 
 /// The country code of an international number (ITU-T E.164). Countries that share +1 or +7 get
@@ -292,7 +292,7 @@ mod tests {
         let mut rule = PrefixWalk::new(Key::new([1; 16]));
         let mut call = |source: &str, prefix: &str, is_proven| {
             let user = format!("{prefix}442039967796");
-            rule.called(
+            rule.record_refused_call(
                 source.parse().unwrap(),
                 user.as_bytes(),
                 is_proven,
@@ -340,7 +340,7 @@ mod tests {
         let mut rule = PrefixWalk::new(Key::new([1; 16]));
         let source: IpAddr = "20.77.253.72".parse().unwrap();
         let mut call = |user: &str, second| {
-            rule.called(source, user.as_bytes(), true, true, LIMIT, at(second))
+            rule.record_refused_call(source, user.as_bytes(), true, true, LIMIT, at(second))
         };
         assert_eq!(call("824810441519471629", 0), None);
         assert_eq!(call("824810441519471629", 20), None, "the same again");
@@ -366,7 +366,7 @@ mod tests {
         let mut rule = PrefixWalk::new(Key::new([1; 16]));
         let source: IpAddr = "20.77.253.72".parse().unwrap();
         for prefix in ["0", "00", "000"] {
-            rule.called(
+            rule.record_refused_call(
                 source,
                 format!("{prefix}44203996779").as_bytes(),
                 false,
@@ -378,7 +378,7 @@ mod tests {
         let seen: Vec<bool> = ["0", "00", "000"]
             .iter()
             .filter_map(|prefix| {
-                rule.called(
+                rule.record_refused_call(
                     source,
                     format!("{prefix}44203996779").as_bytes(),
                     true,

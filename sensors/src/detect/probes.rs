@@ -4,7 +4,7 @@
 /// Seconds within which monitoring probes the same system again.
 pub(crate) const MONITORING_RETURN_SECONDS: u32 = 600;
 /// Requests that monitoring may send at once, beyond one a second.
-const AT_ONCE: u32 = 16;
+const BURST_REQUESTS: u32 = 16;
 /// A source that has not come back is scanning once this many of the 64 bits in `Probes::addresses`
 /// are set, which takes about 40 different addresses.
 const SCAN_ADDRESS_BITS: u32 = 30;
@@ -36,7 +36,7 @@ pub(crate) enum Monitoring {
 
 impl Probes {
     /// Notes a request to the address with this hash.
-    pub(super) fn note(&mut self, address: u32, now: u32) {
+    pub(super) fn record(&mut self, address: u32, now: u32) {
         if self.count == 0 {
             self.first = now;
         }
@@ -49,7 +49,7 @@ impl Probes {
 
     /// Judges the requests. Of the last `probed_count` addresses, `silent_count` have never
     /// responded.
-    pub(super) fn judge(
+    pub(super) fn classify(
         &self,
         probed_count: usize,
         silent_count: usize,
@@ -65,7 +65,7 @@ impl Probes {
             } else {
                 SILENT_ADDRESS_LIMITS.0
             } <= silent_count;
-        if count == 0 || span_seconds + AT_ONCE < count || is_unsuccessful {
+        if count == 0 || span_seconds + BURST_REQUESTS < count || is_unsuccessful {
             Monitoring::No
         } else if 2 * address_bits <= count {
             Monitoring::Yes

@@ -15,9 +15,9 @@ use log_format::event::{AttackKind, KnownSource, PhonesSpared};
 use log_format::time::Timestamp;
 
 use super::callers::Callers;
-use super::meter::seconds;
-use super::office::{Kind, LASTS, Office, Port, Socket};
-use super::{Ambiguity, Attempt, CredentialState, Name, Subject};
+use super::meter::whole_seconds;
+use super::office::{PhoneKind, SUCCESS_VALID_SECONDS, Office, PortUsage, Socket};
+use super::{Ambiguity, Attempt, CredentialState, AccountName, Subject};
 use crate::keyed::Key;
 use crate::packet::AddressPair;
 use crate::table::{Fill, Table};
@@ -25,10 +25,10 @@ use crate::transaction::Path;
 
 /// Seconds between two reports of the same source to the firewall. Phones register again within
 /// that time.
-const HOUR: u32 = 3_600;
+const HOUR_SECONDS: u32 = 3_600;
 /// Seconds after which an unchanged known source is recorded in the cluster's log again, and
 /// between two removals of old phones.
-const RECORD_EVERY: u32 = 12 * HOUR;
+const RECORD_EVERY: u32 = 12 * HOUR_SECONDS;
 /// Maximum number of sources that wait to be reported. Further ones are reported at their next
 /// success.
 const MAX_UNREPORTED: usize = 4_096;
@@ -59,7 +59,7 @@ struct Successes {
     /// The time of the last success.
     at: u32,
     /// A hash of the last success's account and socket.
-    last: u32,
+    last_phone_hash: u32,
     /// When the last phone was looked up in `office`. [`NEVER`] forces a lookup at the next
     /// success.
     looked_up_at: u32,
@@ -72,7 +72,7 @@ struct Successes {
     /// Until when the ports of restored accounts may be unknown: an hour after this sensor first
     /// sees the pair, or [`UNTIL_FIRST_SEEN`] before that.
     unsure_until: u32,
-    recorded: u8,
+    recorded_accounts: u8,
     restored: u8,
     /// A port from which several accounts succeeded, as behind an SBC; 0 if none.
     shared_port: u16,
@@ -97,7 +97,7 @@ struct System {
 /// What is known about a source port and the other phones at its address.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(crate) struct Neighbours {
-    pub(crate) port: Port,
+    pub(crate) port: PortUsage,
     /// The number of different accounts, at most [`KnownSource::MAX_ACCOUNTS`].
     pub(crate) accounts: u8,
     /// Phones may work at ports that seem idle.
@@ -122,7 +122,7 @@ pub(crate) struct Protected {
     /// Until when a source has phones or a trunk at any system; for IPv6 also its /56 and its /48.
     networks: Table<(Subject, u8), u32>,
     /// The number of phone slots in use, which was last recounted at `counted_at`.
-    held: usize,
+    slots_in_use: usize,
     counted_at: u32,
     /// The system whose phones were last evicted, until the engine takes it.
     evicted_system: Option<IpAddr>,
@@ -142,7 +142,7 @@ impl Protected {
             table: Table::new(CAPACITY, key),
             systems: Table::new(CAPACITY, key),
             networks: Table::new(3 * CAPACITY, key),
-            held: 0,
+            slots_in_use: 0,
             counted_at: 0,
             evicted_system: None,
             removed: 0,
@@ -164,9 +164,9 @@ impl Protected {
 
     /// Notes a success. Only one that cannot be forged goes into the log. Returns whether it is the
     /// source's first success, or comes from another phone than the last.
-    pub(crate) fn succeeded(&mut self, path: Path, attempt: &Attempt, now: Timestamp) -> bool {
+    pub(crate) fn record_success(&mut self, path: Path, attempt: &Attempt, now: Timestamp) -> bool {
         let Path { source, victim, .. } = path;
-        let now = seconds(now);
+        let now = whole_seconds(now);
         let pair = self.pair(source, victim);
         let socket = socket(source, attempt.source_port);
         if let Some(system) = self.systems.get_mut(&pair.1) {
@@ -176,16 +176,16 @@ impl Protected {
             ^ u32::from(socket.1)
             ^ u32::from(attempt.name.login) << 16;
         if let Some(successes) = self.table.get_mut(&pair)
-            && successes.last == phone_hash
-            && now.saturating_sub(successes.looked_up_at) < HOUR
+            && successes.last_phone_hash == phone_hash
+            && now.saturating_sub(successes.looked_up_at) < HOUR_SECONDS
         {
             successes.at = now;
             return false;
         }
         let kind = if attempt.is_proven {
-            Kind::Connection
+            PhoneKind::Connection
         } else {
-            Kind::Datagram
+            PhoneKind::Datagram
         };
         let is_new = self.add_phone((source, victim), socket, attempt.name, kind, now);
         let Some(successes) = self.table.get_mut(&pair) else {
@@ -193,32 +193,32 @@ impl Protected {
         };
         let is_proven = attempt.is_proven || attempt.credentials != CredentialState::Unknown;
         successes.at = now;
-        successes.last = phone_hash;
+        successes.last_phone_hash = phone_hash;
         successes.looked_up_at = if is_proven { now } else { NEVER };
-        successes.unsure_until = successes.unsure_until.min(now + HOUR);
-        let is_shared = is_new && successes.office.port(socket, now) == Port::Shared;
+        successes.unsure_until = successes.unsure_until.min(now + HOUR_SECONDS);
+        let is_shared = is_new && successes.office.port_usage(socket, now) == PortUsage::Shared;
         let is_first_shared =
             is_shared && std::mem::replace(&mut successes.shared_port, socket.1) == 0;
         let is_due = now.saturating_sub(successes.recorded_at) >= RECORD_EVERY;
         if (is_new || is_due) && is_proven && self.unrecorded.len() < MAX_UNREPORTED {
-            let accounts = successes.office.accounts(now);
+            let accounts = successes.office.account_count(now);
             if is_due
-                || successes.recorded < accounts
-                || (is_first_shared && successes.recorded == accounts)
+                || successes.recorded_accounts < accounts
+                || (is_first_shared && successes.recorded_accounts == accounts)
             {
-                successes.recorded = accounts;
+                successes.recorded_accounts = accounts;
                 successes.recorded_at = now;
                 self.unrecorded.push((source, victim));
             }
         }
-        if now.saturating_sub(successes.reported_at) >= HOUR {
+        if now.saturating_sub(successes.reported_at) >= HOUR_SECONDS {
             successes.reported_at = if self.unreported.len() < MAX_UNREPORTED {
                 now
             } else {
                 NEVER
             };
-            self.report_address(source);
-            self.note_networks(source, now + HOUR + LASTS);
+            self.queue_address_report(source);
+            self.mark_networks_known(source, now + HOUR_SECONDS + SUCCESS_VALID_SECONDS);
         }
         true
     }
@@ -228,17 +228,17 @@ impl Protected {
         &mut self,
         ends: AddressPair,
         socket: Socket,
-        name: Name,
-        kind: Kind,
+        name: AccountName,
+        kind: PhoneKind,
         now: u32,
     ) -> bool {
-        let Some(Successes { office, .. }) = self.enter(ends, now) else {
+        let Some(Successes { office, .. }) = self.entry_or_insert(ends, now) else {
             return false;
         };
         let before = office.len();
         let is_new = office.add_phone(socket, name, kind, now);
         let after = office.len();
-        self.held = (self.held + after.max(MIN_SLOTS)).saturating_sub(before.max(MIN_SLOTS));
+        self.slots_in_use = (self.slots_in_use + after.max(MIN_SLOTS)).saturating_sub(before.max(MIN_SLOTS));
         if is_new && let Some(system) = self.systems.entry(Subject::of_system(ends.1, self.key)) {
             system.phones = (system.phones + after).saturating_sub(before);
         }
@@ -246,15 +246,15 @@ impl Protected {
     }
 
     /// The entry of a source at a system, created if necessary.
-    fn enter(&mut self, ends: AddressPair, now: u32) -> Option<&mut Successes> {
+    fn entry_or_insert(&mut self, ends: AddressPair, now: u32) -> Option<&mut Successes> {
         let (source, victim) = ends;
-        if self.held + MIN_SLOTS > MAX_PHONES || now.saturating_sub(self.counted_at) >= RECORD_EVERY
+        if self.slots_in_use + MIN_SLOTS > MAX_PHONES || now.saturating_sub(self.counted_at) >= RECORD_EVERY
         {
             self.evict(now);
         }
         let pair = self.pair(source, victim);
         if self.table.get_mut(&pair).is_none() {
-            self.held += MIN_SLOTS;
+            self.slots_in_use += MIN_SLOTS;
             self.systems.entry(pair.1)?.address = Some(victim);
         }
         self.table.entry(pair)
@@ -264,7 +264,7 @@ impl Protected {
     /// the most entries.
     #[cold]
     fn evict(&mut self, now: u32) {
-        let is_full = self.held + MIN_SLOTS > MAX_PHONES;
+        let is_full = self.slots_in_use + MIN_SLOTS > MAX_PHONES;
         let mut usage_by_system = BTreeMap::<Subject, (usize, usize)>::new();
         for pair in Vec::from_iter(self.table.keys()) {
             let Some(successes) = self.table.get_mut(&pair) else {
@@ -284,7 +284,7 @@ impl Protected {
                 system.phones = *phones;
             }
         }
-        self.held = usage_by_system.values().map(|(slots, _)| slots).sum();
+        self.slots_in_use = usage_by_system.values().map(|(slots, _)| slots).sum();
         self.counted_at = now;
         let largest = usage_by_system
             .into_iter()
@@ -296,17 +296,17 @@ impl Protected {
                 .filter(|pair| is_full && Some(pair.1) == largest),
         );
         for pair in pairs {
-            if self.held <= MAX_PHONES / 8 * 7 {
+            if self.slots_in_use <= MAX_PHONES / 8 * 7 {
                 break;
             }
-            self.held -= self
+            self.slots_in_use -= self
                 .table
                 .remove(&pair)
                 .map_or(0, |successes| successes.office.len().max(MIN_SLOTS));
             self.removed += 1;
             if let Some(system) = self.systems.get_mut(&pair.1) {
                 self.evicted_system = system.address;
-                system.unsure_until = now + HOUR;
+                system.unsure_until = now + HOUR_SECONDS;
             }
         }
     }
@@ -317,8 +317,8 @@ impl Protected {
         self.evicted_system.take()
     }
 
-    fn note_networks(&mut self, source: IpAddr, until: u32) {
-        for length in Subject::lengths(source) {
+    fn mark_networks_known(&mut self, source: IpAddr, until: u32) {
+        for length in Subject::blockable_prefix_lengths(source) {
             let known_until = self
                 .networks
                 .entry((Subject::around(source, *length), *length));
@@ -329,11 +329,11 @@ impl Protected {
     }
 
     /// Whether phones or a trunk work at any system from the network of this length around the
-    /// source. [`Subject::OWN`] is the source itself.
-    pub(crate) fn has_within(&self, source: IpAddr, length: u8, now: Timestamp) -> bool {
+    /// source. [`Subject::PREFIX_LENGTH`] is the source itself.
+    pub(crate) fn has_phones_within(&self, source: IpAddr, length: u8, now: Timestamp) -> bool {
         self.networks
             .get(&(Subject::around(source, length), length))
-            .is_some_and(|until| seconds(now) < *until)
+            .is_some_and(|until| whole_seconds(now) < *until)
     }
 
     /// Adds the port of a trunk or a partner to the list.
@@ -347,11 +347,11 @@ impl Protected {
         self.add_phone(
             (source, system),
             socket(source, port),
-            Name::default(),
-            Kind::Trunk,
-            seconds(now),
+            AccountName::default(),
+            PhoneKind::Trunk,
+            whole_seconds(now),
         );
-        self.note_networks(source, seconds(now) + LASTS);
+        self.mark_networks_known(source, whole_seconds(now) + SUCCESS_VALID_SECONDS);
     }
 
     /// Adds a phone that the host has reported. This does not make its address a known source,
@@ -364,7 +364,7 @@ impl Protected {
         now: Timestamp,
     ) {
         let source = phone.ip();
-        let name = Name {
+        let name = AccountName {
             user,
             owner: user,
             login: 0,
@@ -373,8 +373,8 @@ impl Protected {
             (source, system),
             socket(source, phone.port()),
             name,
-            Kind::Restored,
-            seconds(now),
+            PhoneKind::Restored,
+            whole_seconds(now),
         );
         if let Some(successes) = self.table.get_mut(&self.pair(source, system)) {
             successes.has_restored_phones = true;
@@ -394,13 +394,13 @@ impl Protected {
         if let Some(successes) = self.table.get_mut(&self.pair(path.source, path.victim)) {
             successes
                 .office
-                .hang_up(socket(path.source, port), seconds(now));
+                .record_disconnect(socket(path.source, port), whole_seconds(now));
         }
     }
 
     /// Records that a phone's credentials were refused at another port. Returns whether the refusal
     /// is exempt; see [`Office::record_refused_return`].
-    pub(crate) fn spares_return(&mut self, path: Path, attempt: &Attempt, now: Timestamp) -> bool {
+    pub(crate) fn record_refused_return(&mut self, path: Path, attempt: &Attempt, now: Timestamp) -> bool {
         let successes = self.table.get_mut(&self.pair(path.source, path.victim));
         let refused_socket = socket(path.source, attempt.source_port);
         successes.is_some_and(|successes| {
@@ -418,15 +418,15 @@ impl Protected {
     }
 
     /// Queues an address for the firewall, like a source that has registered.
-    pub(crate) fn report_address(&mut self, source: IpAddr) {
+    pub(crate) fn queue_address_report(&mut self, source: IpAddr) {
         if self.unreported.len() < MAX_UNREPORTED {
             self.unreported.push(source);
         }
     }
 
     /// Reports a trunk to the firewall and to the log.
-    pub(crate) fn report_trunk(&mut self, source: IpAddr, victim: IpAddr) {
-        self.report_address(source);
+    pub(crate) fn queue_trunk_report(&mut self, source: IpAddr, victim: IpAddr) {
+        self.queue_address_report(source);
         if self.unrecorded.len() < MAX_UNREPORTED {
             self.unrecorded.push((source, victim));
         }
@@ -447,28 +447,28 @@ impl Protected {
             is_trunk,
         } = *known_source;
         let until = now.after(valid_for);
-        let now = seconds(now);
+        let now = whole_seconds(now);
         if is_trunk {
             self.callers.restore(source, system, until);
         }
         if is_trunk || accounts > 0 {
-            self.note_networks(source, seconds(until));
+            self.mark_networks_known(source, whole_seconds(until));
         }
         if accounts == 0 {
             return;
         }
-        let Some(successes) = self.enter((source, system), now) else {
+        let Some(successes) = self.entry_or_insert((source, system), now) else {
             return;
         };
-        if successes.office.accounts(now) < accounts {
+        if successes.office.account_count(now) < accounts {
             successes.unsure_until = UNTIL_FIRST_SEEN;
             successes.has_restored_phones = false;
         }
         if successes.restored(now) <= accounts {
             successes.restored = accounts;
-            successes.restored_until = seconds(until);
-            successes.recorded = accounts;
-            successes.recorded_at = seconds(until.before(KnownSource::LASTS));
+            successes.restored_until = whole_seconds(until);
+            successes.recorded_accounts = accounts;
+            successes.recorded_at = whole_seconds(until.before(KnownSource::VALID_FOR));
         }
         if successes.shared_port == 0 {
             successes.shared_port = shared_port.unwrap_or_default();
@@ -481,14 +481,14 @@ impl Protected {
         for pair in Vec::from_iter(self.table.keys().filter(|(known, _)| *known == subject)) {
             self.table.remove(&pair);
         }
-        self.networks.remove(&(subject, Subject::OWN));
-        self.callers.withdraw(subject);
+        self.networks.remove(&(subject, Subject::PREFIX_LENGTH));
+        self.callers.forget_source(subject);
     }
 
     /// The phones that work behind the source's address, as seen from one of its ports.
     pub(crate) fn neighbours(&self, path: Path, port: u16, now: Timestamp) -> Neighbours {
         let pair = self.pair(path.source, path.victim);
-        let now = seconds(now);
+        let now = whole_seconds(now);
         let is_crowded = self
             .systems
             .get(&pair.1)
@@ -499,7 +499,7 @@ impl Protected {
                 ..Neighbours::default()
             };
         };
-        let listed_accounts = successes.office.accounts(now);
+        let listed_accounts = successes.office.account_count(now);
         let restored_accounts = successes.restored(now);
         let may_lack_phones = !successes.has_restored_phones
             && (listed_accounts < restored_accounts
@@ -510,9 +510,9 @@ impl Protected {
             && (successes.is_balancer
                 || (listed_accounts < restored_accounts && successes.shared_port == port));
         let port = if is_shared {
-            Port::Shared
+            PortUsage::Shared
         } else {
-            successes.office.port(socket(path.source, port), now)
+            successes.office.port_usage(socket(path.source, port), now)
         };
         Neighbours {
             port,
@@ -522,20 +522,20 @@ impl Protected {
     }
 
     /// Whether a system has phones or trunks, and does not refuse them.
-    pub(crate) fn serves(&self, system: IpAddr) -> bool {
+    pub(crate) fn is_serving_phones(&self, system: IpAddr) -> bool {
         self.systems
             .get(&Subject::of_system(system, self.key))
             .is_some_and(|system| !system.is_faulty())
     }
 
     /// Whether these credentials have succeeded from this port.
-    pub(crate) fn works(&mut self, path: Path, attempt: &Attempt, now: Timestamp) -> bool {
+    pub(crate) fn has_succeeded_from_port(&mut self, path: Path, attempt: &Attempt, now: Timestamp) -> bool {
         let pair = self.pair(path.source, path.victim);
         let socket = socket(path.source, attempt.source_port);
         self.table.get_mut(&pair).is_some_and(|successes| {
             successes
                 .office
-                .phone_at(socket, attempt.name, seconds(now))
+                .phone_at(socket, attempt.name, whole_seconds(now))
                 .is_some()
         })
     }
@@ -545,7 +545,7 @@ impl Protected {
     pub(crate) fn record_rejection(
         &mut self,
         path: Path,
-        port: Port,
+        port: PortUsage,
         attempt: &Attempt,
         ambiguity: Ambiguity,
         now: Timestamp,
@@ -561,7 +561,7 @@ impl Protected {
         let phone = successes.as_mut().and_then(|successes| {
             successes
                 .office
-                .phone_at(socket, attempt.name, seconds(now))
+                .phone_at(socket, attempt.name, whole_seconds(now))
         });
         if is_refusal && let Some(phone) = phone {
             system.refuses_since = if system.refused == 0 {
@@ -569,37 +569,37 @@ impl Protected {
             } else {
                 system.refuses_since
             };
-            system.refused += usize::from(phone.refused(system.refuses_since, now));
+            system.refused += usize::from(phone.record_refusal(system.refuses_since, now));
         }
         let mut has_worked = || {
             successes
                 .as_mut()
-                .is_some_and(|successes| successes.office.with_login(attempt.name).is_some())
+                .is_some_and(|successes| successes.office.phone_with_login(attempt.name).is_some())
         };
         if system.is_faulty() && (ambiguity == Ambiguity::Unsaid || has_worked()) {
             return Some(Exemption::NotThePassword);
         }
         let successes = successes?;
         successes.looked_up_at = NEVER;
-        successes.unsure_until = successes.unsure_until.min(seconds(now) + HOUR);
+        successes.unsure_until = successes.unsure_until.min(whole_seconds(now) + HOUR_SECONDS);
         let is_steady = match (
             successes
                 .office
-                .phone_at(socket, attempt.name, seconds(now)),
+                .phone_at(socket, attempt.name, whole_seconds(now)),
             port,
         ) {
-            (Some(_), Port::Shared) if ambiguity != Ambiguity::None => {
+            (Some(_), PortUsage::Shared) if ambiguity != Ambiguity::None => {
                 return Some(Exemption::Perhaps);
             }
             (Some(_), _) if ambiguity != Ambiguity::None => return Some(Exemption::NotThePassword),
-            (_, Port::Shared) => None,
-            (Some(phone), _) => phone.failed(now),
+            (_, PortUsage::Shared) => None,
+            (Some(phone), _) => phone.count_failure(now),
             // After a power cut, an office's phones come from new ports and may overload their
             // system.
-            (None, Port::Idle) if ambiguity == Ambiguity::Unsaid => successes
+            (None, PortUsage::Idle) if ambiguity == Ambiguity::Unsaid => successes
                 .office
-                .with_login(attempt.name)?
-                .failed(now)
+                .phone_with_login(attempt.name)?
+                .count_failure(now)
                 .map(|_| false),
             (None, _) => {
                 successes
@@ -612,10 +612,10 @@ impl Protected {
 
     /// The source's working phones at the victim; `None` if there are too many for a block to spare
     /// them.
-    pub(crate) fn spared(&self, path: Path, now: Timestamp) -> Option<Vec<SocketAddr>> {
+    pub(crate) fn phones_to_spare(&self, path: Path, now: Timestamp) -> Option<Vec<SocketAddr>> {
         let successes = self.table.get(&self.pair(path.source, path.victim));
         let sockets = successes
-            .map(|successes| successes.office.sockets(seconds(now)))
+            .map(|successes| successes.office.working_sockets(whole_seconds(now)))
             .unwrap_or_default();
         (sockets.len() < PhonesSpared::MAX_PHONES - TRUNK_PORTS)
             .then(|| addresses(path.source, sockets))
@@ -628,23 +628,23 @@ impl Protected {
         let others = successes.map(|successes| {
             successes
                 .office
-                .close_phone(socket(path.source, port), seconds(now))
+                .record_closed_phone_port(socket(path.source, port), whole_seconds(now))
         });
         addresses(path.source, others.unwrap_or_default())
     }
 
     /// Notes a closed port. Returns whether closing single ports no longer stops this source.
     pub(crate) fn close(&mut self, path: Path, port: u16, now: Timestamp) -> bool {
-        let successes = self.enter((path.source, path.victim), seconds(now));
+        let successes = self.entry_or_insert((path.source, path.victim), whole_seconds(now));
         successes.is_some_and(|successes| {
             successes
                 .office
-                .close(socket(path.source, port), SPARE_PORTS, seconds(now))
+                .record_closed_port(socket(path.source, port), SPARE_PORTS, whole_seconds(now))
         })
     }
 
     /// Sources with a success since the last call, each about once an hour.
-    pub(crate) fn drain(&mut self) -> Vec<IpAddr> {
+    pub(crate) fn drain_unreported(&mut self) -> Vec<IpAddr> {
         std::mem::take(&mut self.unreported)
     }
 
@@ -658,8 +658,8 @@ impl Protected {
             let successes = self
                 .table
                 .get(&self.pair(source, system))
-                .filter(|successes| successes.has(seconds(now)));
-            let accounts = successes.map_or(0, |successes| successes.office.accounts(seconds(now)));
+                .filter(|successes| successes.has(whole_seconds(now)));
+            let accounts = successes.map_or(0, |successes| successes.office.account_count(whole_seconds(now)));
             let shared_port = successes
                 .map(|successes| successes.shared_port)
                 .filter(|port| *port != 0 && accounts > 1);
@@ -668,7 +668,7 @@ impl Protected {
                 system,
                 accounts,
                 shared_port,
-                is_trunk: self.callers.has(source, system, now),
+                is_trunk: self.callers.is_trunk(source, system, now),
             }
         };
         pairs.into_iter().map(known_source).collect()
@@ -678,12 +678,12 @@ impl Protected {
     pub(crate) fn has(&self, source: IpAddr, victim: IpAddr, now: Timestamp) -> bool {
         self.table
             .get(&self.pair(source, victim))
-            .is_some_and(|successes| successes.has(seconds(now)))
+            .is_some_and(|successes| successes.has(whole_seconds(now)))
     }
 
     /// Whether the source succeeded at the victim, or is a trunk whose calls it answers.
-    pub(crate) fn knows(&self, source: IpAddr, victim: IpAddr, now: Timestamp) -> bool {
-        self.has(source, victim, now) || self.callers.has(source, victim, now)
+    pub(crate) fn is_known_source(&self, source: IpAddr, victim: IpAddr, now: Timestamp) -> bool {
+        self.has(source, victim, now) || self.callers.is_trunk(source, victim, now)
     }
 
     /// Fill levels of the sources and of the phone slots.
@@ -691,14 +691,14 @@ impl Protected {
         [
             self.table.fill(),
             Fill {
-                held: self.held,
+                held: self.slots_in_use,
                 capacity: MAX_PHONES,
             },
         ]
     }
 
     pub(crate) const fn lost(&self) -> u64 {
-        self.removed + self.callers.lost()
+        self.removed + self.callers.evicted()
     }
 }
 
@@ -710,7 +710,7 @@ impl System {
 
 impl Successes {
     const fn has(&self, now: u32) -> bool {
-        now.saturating_sub(self.at) < LASTS || self.restored(now) > 0
+        now.saturating_sub(self.at) < SUCCESS_VALID_SECONDS || self.restored(now) > 0
     }
 
     const fn restored(&self, now: u32) -> u8 {
@@ -723,13 +723,13 @@ impl Successes {
 }
 
 fn socket(source: IpAddr, port: u16) -> Socket {
-    (Subject::host(source).unwrap_or(0), port)
+    (Subject::interface_id(source).unwrap_or(0), port)
 }
 
 fn addresses(source: IpAddr, sockets: Vec<Socket>) -> Vec<SocketAddr> {
     sockets
         .into_iter()
-        .map(|(host, port)| SocketAddr::new(Subject::with_host(source, host), port))
+        .map(|(host, port)| SocketAddr::new(Subject::with_interface_id(source, host), port))
         .collect()
 }
 

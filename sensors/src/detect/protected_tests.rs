@@ -19,7 +19,7 @@ fn at(hours: u64) -> Timestamp {
     Timestamp::from_seconds(1_000_000 + hours * 3_600)
 }
 
-fn list() -> Protected {
+fn empty_protected() -> Protected {
     Protected::new(Key::new([1; 16]))
 }
 
@@ -30,21 +30,21 @@ fn attempt(port: u16, names: Names) -> Attempt {
         credentials: CredentialState::Echoed,
         realms: Realms::Many,
         account: u64::from(user * 100 + owner) << 16,
-        name: Name {
+        name: AccountName {
             user,
             owner,
             login: 1,
         },
-        users: 1,
+        users_hash: 1,
         nonce: 0,
         fingerprint: 1,
         source_port: port,
         is_proven: false,
         is_tunnelled: false,
-        is_reused: false,
+        is_nonce_reused: false,
         may_have_valid_nonce: true,
         is_challenged: true,
-        is_watched: true,
+        is_presumed_rejected: true,
         masking: Masking::None,
         calls_abroad: false,
         agent: AgentId::default(),
@@ -52,41 +52,41 @@ fn attempt(port: u16, names: Names) -> Attempt {
 }
 
 fn succeed(protected: &mut Protected, port: u16, names: Names, hour: u64) {
-    protected.succeeded(PATH, &attempt(port, names), at(hour));
+    protected.record_success(PATH, &attempt(port, names), at(hour));
 }
 
-fn seen(protected: &Protected, port: u16, hour: u64) -> (u8, Port) {
+fn accounts_and_port_use(protected: &Protected, port: u16, hour: u64) -> (u8, PortUsage) {
     let Neighbours { accounts, port, .. } = protected.neighbours(PATH, port, at(hour));
     (accounts, port)
 }
 
 #[test]
 fn accounts_count_once_and_for_a_day_and_those_of_a_proxy_share_its_port() {
-    let mut protected = list();
+    let mut protected = empty_protected();
     for names in [(1, 1), (1, 2), (3, 1), (0, 9)] {
         succeed(&mut protected, 20_000, names, 0);
     }
     assert_eq!(
-        seen(&protected, 20_000, 0),
-        (1, Port::Phone),
+        accounts_and_port_use(&protected, 20_000, 0),
+        (1, PortUsage::Phone),
         "one account under other names"
     );
     succeed(&mut protected, 20_001, (4, 4), 10);
-    assert_eq!(seen(&protected, 20_001, 10), (2, Port::Phone));
+    assert_eq!(accounts_and_port_use(&protected, 20_001, 10), (2, PortUsage::Phone));
     succeed(&mut protected, 20_001, (5, 5), 10);
     assert_eq!(
-        [20_000, 20_001].map(|port| seen(&protected, port, 10)),
-        [(3, Port::Phone), (3, Port::Shared)]
+        [20_000, 20_001].map(|port| accounts_and_port_use(&protected, port, 10)),
+        [(3, PortUsage::Phone), (3, PortUsage::Shared)]
     );
     assert_eq!(
-        [25, 35].map(|hour| seen(&protected, 20_001, hour)),
-        [(2, Port::Shared), (0, Port::Idle)]
+        [25, 35].map(|hour| accounts_and_port_use(&protected, 20_001, hour)),
+        [(2, PortUsage::Shared), (0, PortUsage::Idle)]
     );
 }
 
 #[test]
 fn a_known_source_is_recorded_when_it_grows_and_twice_a_day() {
-    let mut protected = list();
+    let mut protected = empty_protected();
     let recorded = (0..30).filter_map(|hour| {
         let user = 1 + u32::from(hour == 3);
         succeed(&mut protected, 5060, (user, user), hour);
@@ -103,7 +103,7 @@ fn a_known_source_is_recorded_when_it_grows_and_twice_a_day() {
 
 #[test]
 fn a_restored_known_source_holds_until_its_end_and_is_not_recorded_again() {
-    let mut protected = list();
+    let mut protected = empty_protected();
     let proxy = KnownSource {
         source: OFFICE,
         system: VICTIM,
@@ -119,22 +119,22 @@ fn a_restored_known_source_holds_until_its_end_and_is_not_recorded_again() {
     );
     assert_eq!(protected.drain_known_sources(at(1)), []);
     assert_eq!(
-        [1, 21].map(|hour| seen(&protected, 5060, hour)),
-        [(8, Port::Shared), (1, Port::Phone)]
+        [1, 21].map(|hour| accounts_and_port_use(&protected, 5060, hour)),
+        [(8, PortUsage::Shared), (1, PortUsage::Phone)]
     );
     protected.withdraw(OFFICE);
     assert!(
-        !protected.knows(OFFICE, VICTIM, at(2))
-            && !protected.has_within(OFFICE, Subject::OWN, at(2))
+        !protected.is_known_source(OFFICE, VICTIM, at(2))
+            && !protected.has_phones_within(OFFICE, Subject::PREFIX_LENGTH, at(2))
     );
 }
 
 #[test]
 fn an_app_that_connects_again_and_again_does_not_push_out_the_desk_phone() {
-    let mut protected = list();
+    let mut protected = empty_protected();
     succeed(&mut protected, 5060, (1, 1), 0);
     for port in 30_000..30_100 {
-        protected.succeeded(
+        protected.record_success(
             PATH,
             &Attempt {
                 is_proven: true,
@@ -143,7 +143,7 @@ fn an_app_that_connects_again_and_again_does_not_push_out_the_desk_phone() {
             at(1),
         );
     }
-    let spared = protected.spared(PATH, at(1)).unwrap();
+    let spared = protected.phones_to_spare(PATH, at(1)).unwrap();
     assert_eq!(
         (spared.len(), spared[0].port(), spared[15].port()),
         (16, 5060, 30_099)
@@ -152,32 +152,32 @@ fn an_app_that_connects_again_and_again_does_not_push_out_the_desk_phone() {
 
 #[test]
 fn phones_of_one_64_share_no_port() {
-    let mut protected = list();
+    let mut protected = empty_protected();
     let paths = ["2001:db8::1", "2001:db8::2"].map(|address| Path {
         source: address.parse().unwrap(),
         ..PATH
     });
     for (path, user) in paths.into_iter().zip(1..) {
-        protected.succeeded(path, &attempt(5060, (user, user)), at(0));
+        protected.record_success(path, &attempt(5060, (user, user)), at(0));
     }
     assert_eq!(
         protected.neighbours(paths[0], 5060, at(0)).port,
-        Port::Phone
+        PortUsage::Phone
     );
     assert_eq!(
-        protected.spared(paths[0], at(0)).unwrap(),
+        protected.phones_to_spare(paths[0], at(0)).unwrap(),
         paths.map(|path| SocketAddr::new(path.source, 5060))
     );
 }
 
 #[test]
 fn in_a_full_list_only_the_system_that_holds_most_of_it_loses_phones() {
-    let mut protected = list();
+    let mut protected = empty_protected();
     let crowded = IpAddr::from([192, 0, 2, 3]);
     succeed(&mut protected, 5060, (1, 1), 0);
     for number in 0..2 * CAPACITY as u32 {
         let source = Ipv4Addr::from_bits(0x0a00_0000 + number).into();
-        protected.succeeded(
+        protected.record_success(
             Path {
                 source,
                 victim: crowded,
@@ -191,12 +191,12 @@ fn in_a_full_list_only_the_system_that_holds_most_of_it_loses_phones() {
     assert_eq!(
         protected.neighbours(PATH, 5060, at(0)),
         Neighbours {
-            port: Port::Phone,
+            port: PortUsage::Phone,
             accounts: 1,
             is_unsure: false
         }
     );
-    assert!(protected.has_within(OFFICE, Subject::OWN, at(0)));
+    assert!(protected.has_phones_within(OFFICE, Subject::PREFIX_LENGTH, at(0)));
     assert!(
         protected
             .neighbours(

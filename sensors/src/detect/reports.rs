@@ -22,24 +22,24 @@ const MAX_RELEASED: usize = 4_096;
 /// report.
 const CAPACITY: usize = 65_536;
 /// Rate limit for unproven verdicts over all sources, enough for every scanner on a busy day.
-const UNPROVEN: Rate = Rate {
+const UNPROVEN_VERDICTS_RATE: Rate = Rate {
     every: Duration::from_millis(20),
     burst: 300,
 };
 /// Rate limit for all verdicts, which bounds their share of the cluster's log.
-const ALL: Rate = Rate {
+const ALL_VERDICTS_RATE: Rate = Rate {
     every: Duration::from_millis(2),
     burst: 2_000,
 };
 /// Rate limit for notes over all sources.
-const NOTES: Rate = Rate {
+const NOTES_RATE: Rate = Rate {
     every: Duration::from_millis(100),
     burst: 100,
 };
 /// Minimum time between two equal notes about a source.
 const NOTE_REPEAT_INTERVAL: Duration = Duration::from_secs(3_600);
 /// Soft blocks get longer once a source has had unproven offences in this many windows.
-const WINDOWS: u32 = 3;
+const WINDOWS_BEFORE_ESCALATION: u32 = 3;
 const WINDOW: Duration = Duration::from_secs(600);
 /// Maximum length of a soft block, in seconds.
 const LONGEST_SOFT_BLOCK: u64 = 3_600;
@@ -84,7 +84,7 @@ impl VerdictScope {
         match scope {
             _ if is_exempted => Self::Exempted,
             Scope::AddressPort(port) => Self::Port(port),
-            Scope::Address | Scope::Prefix(Subject::OWN) => Self::Whole,
+            Scope::Address | Scope::Prefix(Subject::PREFIX_LENGTH) => Self::Whole,
             Scope::Prefix(length) => Self::Network(length),
             Scope::PortAtSystem(port) => Self::At(system, port),
             Scope::AroundPhones => Self::At(system, 0),
@@ -93,14 +93,14 @@ impl VerdictScope {
 
     /// The scope as one number: the port or prefix length in bits 0-15, a tag in bits 16-17, and
     /// the system's hash in the high half.
-    fn number(self) -> u64 {
+    fn table_key(self) -> u64 {
         match self {
             Self::Whole => 0,
             Self::Port(port) => u64::from(port),
             Self::Exempted => 1 << 16,
             Self::Network(length) => 1 << 16 | u64::from(length),
             Self::At(system, port) => {
-                let system = Subject::of(system).number() ^ Subject::host(system).unwrap_or(0);
+                let system = Subject::of(system).number() ^ Subject::interface_id(system).unwrap_or(0);
                 (system ^ system >> 32) << 32 | 1 << 17 | u64::from(port)
             }
         }
@@ -130,15 +130,15 @@ impl Reports {
     }
 
     /// Forgets the reports about an unblocked source.
-    pub(crate) fn release(&mut self, subject: Subject, now: Timestamp) {
+    pub(crate) fn forget_unblocked(&mut self, subject: Subject, now: Timestamp) {
         self.released.insert(subject, now);
     }
 
     /// Withdraws the verdict that was just recorded, so that it does not suppress later ones.
-    pub(crate) fn take_back(&mut self, subject: Subject, now: Timestamp) {
-        self.release(subject, now);
-        self.unproven.give_back(UNPROVEN);
-        self.all.give_back(ALL);
+    pub(crate) fn withdraw_verdict(&mut self, subject: Subject, now: Timestamp) {
+        self.forget_unblocked(subject, now);
+        self.unproven.refund(UNPROVEN_VERDICTS_RATE);
+        self.all.refund(ALL_VERDICTS_RATE);
     }
 
     /// Whether a verdict about a source would be new.
@@ -150,12 +150,12 @@ impl Reports {
         evidence: Evidence,
         now: Timestamp,
     ) -> bool {
-        let last_report = self.known(subject, scope, rule);
+        let last_report = self.last_verdict(subject, scope, rule);
         last_report.is_none_or(|last_report| last_report.should_report(evidence, now))
     }
 
     /// Notes a verdict. Returns its duration in seconds, or `None` if it is not to be reported.
-    pub(crate) fn verdict(
+    pub(crate) fn record_verdict(
         &mut self,
         subject: Subject,
         scope: VerdictScope,
@@ -164,13 +164,13 @@ impl Reports {
         seconds: u64,
         now: Timestamp,
     ) -> Option<u64> {
-        let topic = (subject, scope.number(), Topic::Verdict(rule));
-        let last_report = self.known(subject, scope, rule).copied();
+        let topic = (subject, scope.table_key(), Topic::Verdict(rule));
+        let last_report = self.last_verdict(subject, scope, rule).copied();
         if last_report.is_some_and(|last_report| !last_report.should_report(evidence, now)) {
             return None;
         }
         let is_unproven = evidence == Evidence::Unproven;
-        if (is_unproven && !self.unproven.take(UNPROVEN, now)) || !self.all.take(ALL, now) {
+        if (is_unproven && !self.unproven.try_consume(UNPROVEN_VERDICTS_RATE, now)) || !self.all.try_consume(ALL_VERDICTS_RATE, now) {
             self.suppressed += 1;
             return None;
         }
@@ -198,10 +198,10 @@ impl Reports {
     }
 
     /// The last verdict, unless the source was unblocked since.
-    fn known(&self, subject: Subject, scope: VerdictScope, rule: Rule) -> Option<&Reported> {
+    fn last_verdict(&self, subject: Subject, scope: VerdictScope, rule: Rule) -> Option<&Reported> {
         let last_report = self
             .table
-            .get(&(subject, scope.number(), Topic::Verdict(rule)))?;
+            .get(&(subject, scope.table_key(), Topic::Verdict(rule)))?;
         let released = self.released.get(&subject);
         released
             .is_none_or(|released| *released < last_report.at)
@@ -209,7 +209,7 @@ impl Reports {
     }
 
     /// Records a note. Returns whether to report it.
-    pub(crate) fn note(&mut self, subject: Subject, about: u64, kind: u8, now: Timestamp) -> bool {
+    pub(crate) fn record_note(&mut self, subject: Subject, about: u64, kind: u8, now: Timestamp) -> bool {
         let topic = (subject, about, Topic::Note(kind));
         if self
             .table
@@ -218,7 +218,7 @@ impl Reports {
         {
             return false;
         }
-        if !self.notes.take(NOTES, now) {
+        if !self.notes.try_consume(NOTES_RATE, now) {
             self.suppressed += 1;
             return false;
         }
@@ -255,9 +255,9 @@ impl Reported {
 
 /// Doubles a soft block for each further window with offences.
 fn escalated_seconds(seconds: u64, windows: u32) -> u64 {
-    let doublings = (windows + 1).saturating_sub(WINDOWS).min(8);
+    let doublings = (windows + 1).saturating_sub(WINDOWS_BEFORE_ESCALATION).min(8);
     let grown = seconds << doublings;
-    if windows < WINDOWS {
+    if windows < WINDOWS_BEFORE_ESCALATION {
         seconds
     } else {
         grown.min(LONGEST_SOFT_BLOCK.max(seconds))
@@ -281,7 +281,7 @@ mod tests {
         let mut reports = Reports::new(Key::new([1; 16]));
         let mut report = |evidence, second| {
             reports
-                .verdict(
+                .record_verdict(
                     subject(1),
                     VerdictScope::Whole,
                     Rule::Sweep,
@@ -304,7 +304,7 @@ mod tests {
         let mut reports = Reports::new(Key::new([1; 16]));
         let report = |reports: &mut Reports, second| {
             reports
-                .verdict(
+                .record_verdict(
                     subject(1),
                     VerdictScope::Whole,
                     Rule::BadRegistrations,
@@ -315,7 +315,7 @@ mod tests {
                 .is_some()
         };
         assert!(report(&mut reports, 0) && !report(&mut reports, 10));
-        reports.release(subject(1), at(20));
+        reports.forget_unblocked(subject(1), at(20));
         assert!(report(&mut reports, 21) && !report(&mut reports, 22));
     }
 
@@ -324,7 +324,7 @@ mod tests {
         let mut reports = Reports::new(Key::new([1; 16]));
         let seconds: Vec<Option<u64>> = (0..7)
             .map(|round| {
-                reports.verdict(
+                reports.record_verdict(
                     subject(1),
                     VerdictScope::Whole,
                     Rule::Sweep,
@@ -347,7 +347,7 @@ mod tests {
         for number in 0..10_000 {
             reported.0 += u32::from(
                 reports
-                    .verdict(
+                    .record_verdict(
                         subject(number),
                         VerdictScope::Whole,
                         Rule::Sweep,
@@ -362,7 +362,7 @@ mod tests {
             let subject = subject(100_000 + number);
             reported.1 += u32::from(
                 reports
-                    .verdict(
+                    .record_verdict(
                         subject,
                         VerdictScope::Whole,
                         Rule::Sweep,
@@ -380,10 +380,10 @@ mod tests {
     #[test]
     fn a_note_repeats_after_an_hour_and_does_not_hide_others() {
         let mut reports = Reports::new(Key::new([1; 16]));
-        assert!(reports.note(subject(1), 7, 1, at(0)));
-        assert!(!reports.note(subject(1), 7, 1, at(3_599)));
-        assert!(reports.note(subject(1), 8, 1, at(1)));
-        assert!(reports.note(subject(1), 7, 2, at(1)));
-        assert!(reports.note(subject(1), 7, 1, at(3_600)));
+        assert!(reports.record_note(subject(1), 7, 1, at(0)));
+        assert!(!reports.record_note(subject(1), 7, 1, at(3_599)));
+        assert!(reports.record_note(subject(1), 8, 1, at(1)));
+        assert!(reports.record_note(subject(1), 7, 2, at(1)));
+        assert!(reports.record_note(subject(1), 7, 1, at(3_600)));
     }
 }

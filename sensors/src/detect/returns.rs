@@ -11,11 +11,11 @@ use std::time::Duration;
 use log_format::time::Timestamp;
 
 use super::auth_failures::RETRY_GAP;
-use super::meter::seconds;
-use super::office::{LASTS, Socket};
+use super::meter::whole_seconds;
+use super::office::{SUCCESS_VALID_SECONDS, Socket};
 
 /// Seconds after the end of its connection within which a phone comes back.
-const COMES_BACK: u32 = 60;
+const RETURN_WINDOW_SECONDS: u32 = 60;
 /// The shortest time between the tries of a returning phone: a second, less a little for network
 /// jitter.
 const MIN_RETURN_GAP: Duration = Duration::from_millis(900);
@@ -29,10 +29,10 @@ pub(super) const ALLOWANCE: u32 = 120;
 #[derive(Default)]
 pub(super) struct Returns {
     last: Timestamp,
-    spared: u32,
+    exempt_refusals: u32,
     /// The socket of the last exempt refusal, and how many in a row came from there.
     socket: Socket,
-    from_socket: u32,
+    refusals_from_socket: u32,
     /// A refusal came soon after the end of the phone's connection.
     has_come_back: bool,
     /// The last refusal counted as a failure, so the next one is exempt.
@@ -41,9 +41,9 @@ pub(super) struct Returns {
 
 impl Returns {
     /// How much of the account's allowance these refusals have used.
-    pub(super) fn used(&self, now: u32) -> u32 {
-        if now.saturating_sub(seconds(self.last)) < LASTS {
-            self.spared
+    pub(super) fn used_allowance(&self, now: u32) -> u32 {
+        if now.saturating_sub(whole_seconds(self.last)) < SUCCESS_VALID_SECONDS {
+            self.exempt_refusals
         } else {
             0
         }
@@ -51,26 +51,26 @@ impl Returns {
 
     /// Notes a success of the account at a new socket. If that is the one that was refused, the
     /// password was right all along, and those refusals use none of the allowance.
-    pub(super) fn succeed(&mut self, socket: Socket) {
+    pub(super) fn record_success(&mut self, socket: Socket) {
         self.has_come_back = false;
         if socket == self.socket {
-            self.spared -= std::mem::take(&mut self.from_socket);
+            self.exempt_refusals -= std::mem::take(&mut self.refusals_from_socket);
         }
     }
 
     /// Records a refusal, and returns whether it is exempt. `ended_at` is when the phone's
     /// connection ended, in seconds. If it has not ended, every second refusal is exempt.
     pub(super) fn spares(&mut self, socket: Socket, ended_at: Option<u32>, now: Timestamp) -> bool {
-        self.spared = self.used(seconds(now));
-        self.from_socket = self.from_socket.min(self.spared);
+        self.exempt_refusals = self.used_allowance(whole_seconds(now));
+        self.refusals_from_socket = self.refusals_from_socket.min(self.exempt_refusals);
         let gap = now.since(std::mem::replace(&mut self.last, now));
         let window_seconds = if self.has_come_back {
             CONTACT_EXPIRY
         } else {
-            COMES_BACK
+            RETURN_WINDOW_SECONDS
         };
         let has_left =
-            ended_at.is_some_and(|ended_at| seconds(now).saturating_sub(ended_at) < window_seconds);
+            ended_at.is_some_and(|ended_at| whole_seconds(now).saturating_sub(ended_at) < window_seconds);
         if has_left && gap >= MIN_RETURN_GAP {
             self.has_come_back = true;
         } else if gap < RETRY_GAP {
@@ -81,9 +81,9 @@ impl Returns {
                 return false;
             }
         }
-        self.spared += 1;
-        self.from_socket = if socket == self.socket {
-            self.from_socket + 1
+        self.exempt_refusals += 1;
+        self.refusals_from_socket = if socket == self.socket {
+            self.refusals_from_socket + 1
         } else {
             1
         };

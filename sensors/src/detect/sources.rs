@@ -14,7 +14,7 @@ use log_format::time::Timestamp;
 use super::Subject;
 use super::agents::AgentId;
 use super::doorkeeper::Doorkeeper;
-use super::meter::{Meter, Rate, seconds};
+use super::meter::{Meter, Rate, whole_seconds};
 use super::probes::{Monitoring, Probes};
 use crate::keyed::{Key, Purpose};
 use crate::policy::{Limit, Limits};
@@ -24,10 +24,10 @@ use crate::table::{Fill, Table};
 /// real attackers on a busy day.
 const CAPACITY: usize = 45_056;
 /// The number of users remembered for each source, twice the default limit.
-const USERS: usize = 16;
+const MAX_USERS: usize = 16;
 /// The number of protected addresses remembered for each source, more than the default hourly
 /// limit.
-const VICTIMS: usize = 8;
+const MAX_VICTIMS: usize = 8;
 /// The maximum number of registrars that a phone tries in turn.
 const MAX_FALLBACK_REGISTRARS: u8 = 6;
 /// A placeholder for the user's hash where the user does not matter.
@@ -99,7 +99,7 @@ impl User {
         let Callee { user, victim, port } = callee;
         Self {
             name: user,
-            at: seconds(now),
+            at: whole_seconds(now),
             port,
             victim: victim as u8,
             step,
@@ -135,7 +135,7 @@ pub(crate) struct Source {
     /// A rule with a sanction has detected the source.
     pub(crate) is_detected: bool,
     /// A delayed check is scheduled.
-    has_check: bool,
+    is_check_scheduled: bool,
     /// The source's address is proven.
     pub(crate) has_proved: bool,
     /// The source is counted in the statistics.
@@ -147,24 +147,24 @@ pub(crate) struct Source {
     /// The source sent REGISTER without credentials, as some monitoring does.
     has_register: bool,
     /// The source sent something that monitoring does not.
-    has_other: bool,
+    has_non_monitoring_request: bool,
     /// The verdict waits to see whether the source comes back, as monitoring does.
-    pub(crate) is_awaited: bool,
+    pub(crate) is_verdict_deferred: bool,
     /// One of the source's calls was answered, but it is not a trunk yet.
     pub(crate) has_called: bool,
     /// The source changed its user agent during unsuccessful requests for many users.
     pub(crate) has_changed_agent: bool,
     /// The number of requested users that exist.
-    found: u8,
+    existing_users: u8,
     /// When a request that may have been forged last counted against the source, in seconds.
     forgeable_at: u32,
     /// The transaction of the source's last credentials while they await a response; otherwise 0.
     pub(crate) attempt: u64,
     /// The user agent of the source's first request.
     pub(crate) agent: AgentId,
-    victims: [Victim; VICTIMS],
+    victims: [Victim; MAX_VICTIMS],
     probes: Probes,
-    users: [User; USERS],
+    users: [User; MAX_USERS],
     protected_requests: Meter,
     /// Points of single offences within a window.
     points: Window,
@@ -201,7 +201,7 @@ impl Window {
 
 /// The result of a source's requests.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Amount {
+pub(crate) struct UnsuccessfulUsers {
     pub(crate) count: u32,
     pub(crate) is_proven: bool,
 }
@@ -231,7 +231,7 @@ pub(crate) struct PlainRequest {
 
 /// The counter of [`Source`] for an offence.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Count {
+pub(crate) enum ViolationCounter {
     Points,
     PointsProven,
     Malformed,
@@ -276,7 +276,7 @@ impl Sources {
     /// The entry of a source, created if necessary. When the table is full, only returning sources
     /// get a new one.
     #[inline]
-    pub(crate) fn enter(&mut self, address: IpAddr, now: Timestamp) -> Option<&mut Source> {
+    pub(crate) fn entry_or_insert(&mut self, address: IpAddr, now: Timestamp) -> Option<&mut Source> {
         let subject = Subject::of(address);
         let is_crowded = self.table.len() >= CAPACITY;
         if is_crowded
@@ -313,7 +313,7 @@ impl Sources {
     pub(crate) fn succeed(&mut self, address: IpAddr, victim: u32) {
         if let Some(source) = self.get(address) {
             if source.open_users != 0 {
-                source.users = [User::default(); USERS];
+                source.users = [User::default(); MAX_USERS];
                 source.open_users = 0;
             }
             source.add_relationship(victim);
@@ -354,7 +354,7 @@ impl Source {
     }
 
     /// Notes a request without credentials.
-    pub(crate) fn ask(&mut self, request: PlainRequest, limits: &Limits, now: Timestamp) {
+    pub(crate) fn record_plain_request(&mut self, request: PlainRequest, limits: &Limits, now: Timestamp) {
         let PlainRequest {
             callee,
             is_heard,
@@ -366,20 +366,20 @@ impl Source {
         } else {
             Step::AskedUnseen
         };
-        self.note_user(User::new(callee, step, now), limits.users);
+        self.record_user(User::new(callee, step, now), limits.users);
         if !is_down {
             let user = if is_registrar { ANY_USER } else { callee.user };
-            self.note_victim(callee.victim, user, is_heard, limits, seconds(now));
+            self.record_victim(callee.victim, user, is_heard, limits, whole_seconds(now));
         }
     }
 
     /// Notes a request without credentials to the victim with this hash.
     #[inline]
-    pub(crate) fn probe(&mut self, kind: AttackKind, victim: u32, now: Timestamp) {
+    pub(crate) fn record_probe(&mut self, kind: AttackKind, victim: u32, now: Timestamp) {
         self.has_register |= kind == AttackKind::Register;
-        self.has_other |= !matches!(kind, AttackKind::Options | AttackKind::Register);
-        if !self.has_other || kind == AttackKind::Options {
-            self.probes.note(victim, seconds(now));
+        self.has_non_monitoring_request |= !matches!(kind, AttackKind::Options | AttackKind::Register);
+        if !self.has_non_monitoring_request || kind == AttackKind::Options {
+            self.probes.record(victim, whole_seconds(now));
         }
     }
 
@@ -387,17 +387,17 @@ impl Source {
     /// requests of the last hour were proven: a phone's own connection must not lend proof to what
     /// a forger sent before it.
     #[inline]
-    pub(crate) fn note_proof(&mut self, is_proven: bool, now: Timestamp) -> bool {
+    pub(crate) fn record_and_check_proof(&mut self, is_proven: bool, now: Timestamp) -> bool {
         if !is_proven {
-            self.forgeable_at = seconds(now);
+            self.forgeable_at = whole_seconds(now);
         }
-        is_proven && seconds(now).saturating_sub(self.forgeable_at) >= FORGEABLE_FOR
+        is_proven && whole_seconds(now).saturating_sub(self.forgeable_at) >= FORGEABLE_FOR
     }
 
     /// Notes credentials, which monitoring does not send.
     #[inline]
     pub(crate) const fn note_credentials(&mut self) {
-        self.has_other = true;
+        self.has_non_monitoring_request = true;
     }
 
     /// Whether the source has sent only OPTIONS, at most one a second, and as monitoring does.
@@ -420,13 +420,13 @@ impl Source {
                 Monitoring::Perhaps
             };
         }
-        if self.has_other || (self.open_users > 1 && (self.has_register || !self.probes.are_slow()))
+        if self.has_non_monitoring_request || (self.open_users > 1 && (self.has_register || !self.probes.are_slow()))
         {
             return Monitoring::No;
         }
         let asked = self.victims.iter().filter(|victim| victim.name != 0);
         let silent = asked.clone().filter(|victim| !victim.is_heard).count();
-        self.probes.judge(asked.count(), silent, !self.has_register)
+        self.probes.classify(asked.count(), silent, !self.has_register)
     }
 
     /// Whether the source may be a phone that tries a few registrars in turn, of which at most one
@@ -443,16 +443,16 @@ impl Source {
             .iter()
             .filter(|user| Step::Refused <= user.step)
             .count();
-        (count as usize..USERS).contains(&refused)
+        (count as usize..MAX_USERS).contains(&refused)
     }
 
     /// Clears the request for this user if it was challenged. Returns whether it was.
     pub(crate) fn take_challenge(&mut self, user: u32) -> bool {
-        let is_challenged = self.user(user).is_some_and(|known| {
+        let is_challenged = self.open_user_mut(user).is_some_and(|known| {
             (Step::ChallengedOwn..=Step::ChallengedProven).contains(&known.step)
         });
         if is_challenged {
-            self.answer_challenge(user, None);
+            self.clear_open_request(user, None);
         }
         is_challenged
     }
@@ -464,15 +464,15 @@ impl Source {
 
     /// Notes that the victim with this hash has responded.
     #[inline]
-    pub(crate) fn heard(&mut self, victim: u32) {
+    pub(crate) fn record_victim_response(&mut self, victim: u32) {
         if let Some(known) = self.victims.iter_mut().find(|known| known.name == victim) {
             known.is_heard = true;
         }
     }
 
     /// Notes that a user that the source asked for exists.
-    pub(crate) const fn find(&mut self) {
-        self.found = self.found.saturating_add(1);
+    pub(crate) const fn count_existing_user(&mut self) {
+        self.existing_users = self.existing_users.saturating_add(1);
     }
 
     /// Notes invented credentials. They may also come from an honest client whose nonce is too old.
@@ -482,13 +482,13 @@ impl Source {
         limits: &Limits,
         now: Timestamp,
     ) {
-        self.note_victim(victim, ANY_USER, true, limits, seconds(now));
+        self.record_victim(victim, ANY_USER, true, limits, whole_seconds(now));
     }
 
     /// Clears the open request for this user because its credentials came, and the one to `victim`
     /// if given.
-    pub(crate) fn answer_challenge(&mut self, user: u32, victim: Option<u32>) {
-        if let Some(known) = self.user(user) {
+    pub(crate) fn clear_open_request(&mut self, user: u32, victim: Option<u32>) {
+        if let Some(known) = self.open_user_mut(user) {
             *known = User::default();
             self.open_users = self.open_users.saturating_sub(1);
         }
@@ -499,8 +499,8 @@ impl Source {
 
     /// Notes a challenge. The time for the credentials starts here, since a registrar may take its
     /// time.
-    pub(crate) fn challenged(&mut self, user: u32, is_own: bool, now: Timestamp) {
-        if let Some(known) = self.user(user)
+    pub(crate) fn record_challenge(&mut self, user: u32, is_own: bool, now: Timestamp) {
+        if let Some(known) = self.open_user_mut(user)
             && matches!(known.step, Step::Asked | Step::AskedUnseen)
         {
             known.step = if is_own {
@@ -508,11 +508,11 @@ impl Source {
             } else {
                 Step::Challenged
             };
-            known.at = seconds(now);
+            known.at = whole_seconds(now);
         }
     }
 
-    pub(crate) fn refused(
+    pub(crate) fn record_refusal(
         &mut self,
         callee: Callee,
         is_proven: bool,
@@ -524,17 +524,17 @@ impl Source {
         } else {
             Step::Refused
         };
-        self.note_user(User::new(callee, step, now), limits.users);
+        self.record_user(User::new(callee, step, now), limits.users);
     }
 
     /// Notes a response without a challenge.
-    pub(crate) fn answered(&mut self, callee: Callee, limits: &Limits, now: Timestamp) {
-        self.note_user(User::new(callee, Step::Answered, now), limits.users);
+    pub(crate) fn record_unchallenged_response(&mut self, callee: Callee, limits: &Limits, now: Timestamp) {
+        self.record_user(User::new(callee, Step::Answered, now), limits.users);
     }
 
     /// Clears the requests to a victim that cannot be reached: the source knows it and is not to
     /// blame.
-    pub(crate) fn exempt(&mut self, victim: u32) {
+    pub(crate) fn clear_unreachable_victim(&mut self, victim: u32) {
         for user in self
             .users
             .iter_mut()
@@ -548,8 +548,8 @@ impl Source {
 
     /// Notes that the source received the response about this user. Returns whether it was a
     /// refusal, or a challenge without credentials so far.
-    pub(crate) fn received(&mut self, user: u32) -> bool {
-        self.user(user).is_some_and(|known| {
+    pub(crate) fn record_receipt(&mut self, user: u32) -> bool {
+        self.open_user_mut(user).is_some_and(|known| {
             known.step = match known.step {
                 Step::Challenged => Step::ChallengedProven,
                 Step::Refused => Step::RefusedProven,
@@ -576,8 +576,8 @@ impl Source {
         is_unseen: bool,
         has_registered: impl Fn(u32) -> bool,
         now: Timestamp,
-    ) -> Option<Amount> {
-        let now = seconds(now);
+    ) -> Option<UnsuccessfulUsers> {
+        let now = whole_seconds(now);
         // The number of unsuccessful users, and how many of them are proven.
         let mut amount = (0_u32, 0_u32);
         for user in self.users.iter().filter(|user| user.victim == victim as u8) {
@@ -611,12 +611,12 @@ impl Source {
         let extra_allowance = if is_unseen {
             limit.count
         } else {
-            limit.count.min(u32::from(self.found))
+            limit.count.min(u32::from(self.existing_users))
         };
         let limit = limit.count.saturating_add(extra_allowance);
         // The source's entry holds no more users than this.
-        let limit = limit.clamp(1, USERS as u32);
-        (limit <= amount.0).then_some(Amount {
+        let limit = limit.clamp(1, MAX_USERS as u32);
+        (limit <= amount.0).then_some(UnsuccessfulUsers {
             count: amount.0,
             is_proven: limit <= amount.1,
         })
@@ -626,7 +626,7 @@ impl Source {
     /// limit. A scanner requests the same user at each, or targets registrars. A telephone system
     /// that checks its phones requests another user at each.
     pub(crate) fn unsuccessful_victims(&self, limits: &Limits, now: Timestamp) -> Option<u32> {
-        let now = seconds(now);
+        let now = whole_seconds(now);
         let count_within = |limit: Limit| {
             let within = |victim: &&Victim| {
                 let age = u64::from(now.saturating_sub(victim.last));
@@ -668,14 +668,14 @@ impl Source {
     /// check is done.
     pub(crate) fn claim_check(&mut self, limits: &Limits) -> bool {
         let is_wanted = self.has_enough_to_judge(limits);
-        let is_new = is_wanted && !self.has_check;
-        self.has_check |= is_wanted;
+        let is_new = is_wanted && !self.is_check_scheduled;
+        self.is_check_scheduled |= is_wanted;
         is_new
     }
 
     /// Records that the scheduled check has run.
-    pub(crate) fn check_done(&mut self) {
-        self.has_check = false;
+    pub(crate) fn mark_check_done(&mut self) {
+        self.is_check_scheduled = false;
     }
 
     /// Counts a request without credentials; false if there are too many. `is_protected` is called
@@ -688,34 +688,34 @@ impl Source {
         is_protected: impl FnOnce() -> bool,
         now: Timestamp,
     ) -> bool {
-        self.requests.take(rate, now)
-            || (is_protected() && self.protected_requests.take(protected_rate, now))
+        self.requests.try_consume(rate, now)
+            || (is_protected() && self.protected_requests.try_consume(protected_rate, now))
     }
 
     /// Counts a request of an unknown dialog at a victim whose responses are not seen; false if
     /// there are too many.
-    pub(crate) fn may_send_unknown(&mut self, rate: Rate, now: Timestamp) -> bool {
-        self.protected_requests.take(rate, now)
+    pub(crate) fn count_unknown_dialog_request(&mut self, rate: Rate, now: Timestamp) -> bool {
+        self.protected_requests.try_consume(rate, now)
     }
 
     /// Counts an offence. Returns the count if it reaches the limit.
     pub(crate) fn count_violation(
         &mut self,
-        count: Count,
+        count: ViolationCounter,
         amount: u16,
         limit: Limit,
         now: Timestamp,
     ) -> Option<u32> {
         let window = match count {
-            Count::Points => &mut self.points,
-            Count::PointsProven => &mut self.points_proven,
-            Count::Malformed => &mut self.malformed,
-            Count::MalformedTcp => &mut self.malformed_tcp,
-            Count::NotSip => &mut self.not_sip,
-            Count::TlsSessions => &mut self.tls_sessions,
-            Count::Unanswered => &mut self.unanswered,
+            ViolationCounter::Points => &mut self.points,
+            ViolationCounter::PointsProven => &mut self.points_proven,
+            ViolationCounter::Malformed => &mut self.malformed,
+            ViolationCounter::MalformedTcp => &mut self.malformed_tcp,
+            ViolationCounter::NotSip => &mut self.not_sip,
+            ViolationCounter::TlsSessions => &mut self.tls_sessions,
+            ViolationCounter::Unanswered => &mut self.unanswered,
         };
-        window.add(amount, limit, seconds(now))
+        window.add(amount, limit, whole_seconds(now))
     }
 
     /// Subtracts points that turned out not to count.
@@ -733,7 +733,7 @@ impl Source {
             .any(|other| is_other(other) && other.port == user.port)
     }
 
-    fn user(&mut self, name: u32) -> Option<&mut User> {
+    fn open_user_mut(&mut self, name: u32) -> Option<&mut User> {
         if self.open_users == 0 {
             return None;
         }
@@ -742,8 +742,8 @@ impl Source {
             .find(|user| user.step != Step::None && user.name == name)
     }
 
-    fn note_user(&mut self, requested: User, limit: Limit) {
-        if let Some(known) = self.user(requested.name) {
+    fn record_user(&mut self, requested: User, limit: Limit) {
+        if let Some(known) = self.open_user_mut(requested.name) {
             let is_old = limit.within.as_secs() <= u64::from(requested.at.saturating_sub(known.at));
             // For a repeated request, the time of the first one counts.
             if is_old {
@@ -756,7 +756,7 @@ impl Source {
         let Some(chosen) = self.slot_for(&requested, limit) else {
             return;
         };
-        self.next_user = u8::try_from(chosen.saturating_add(1) % USERS).unwrap_or_default();
+        self.next_user = u8::try_from(chosen.saturating_add(1) % MAX_USERS).unwrap_or_default();
         if let Some(slot) = self.users.get_mut(chosen) {
             self.open_users += u8::from(slot.step == Step::None);
             *slot = requested;
@@ -788,7 +788,7 @@ impl Source {
         {
             return Some(next);
         }
-        let turns = (next..next.saturating_add(USERS)).map(|turn| turn % USERS);
+        let turns = (next..next.saturating_add(MAX_USERS)).map(|turn| turn % MAX_USERS);
         let (index, slot_weight) = turns
             .filter_map(|index| Some((index, weight(self.users.get(index)?))))
             .min_by_key(|(_, slot_weight)| *slot_weight)?;
@@ -799,7 +799,7 @@ impl Source {
             .then_some(index)
     }
 
-    fn note_victim(&mut self, name: u32, user: u32, is_heard: bool, limits: &Limits, now: u32) {
+    fn record_victim(&mut self, name: u32, user: u32, is_heard: bool, limits: &Limits, now: u32) {
         let max_age = limits.victims_slow.within.as_secs();
         if let Some(known) = self.victims.iter_mut().find(|victim| victim.name == name) {
             known.last = now;

@@ -10,7 +10,7 @@ pub(crate) struct Subject(u64);
 
 impl Subject {
     /// The prefix length of one IPv6 subject.
-    pub(crate) const OWN: u8 = 64;
+    pub(crate) const PREFIX_LENGTH: u8 = 64;
 
     /// The subject of a canonical address.
     #[inline]
@@ -30,8 +30,8 @@ impl Subject {
             IpAddr::V4(_) => Self::of(address),
             IpAddr::V6(v6) => Self(
                 key.hash(Purpose::Source)
-                    .long(Self::of(address).0)
-                    .long(low_half(v6))
+                    .add_u64(Self::of(address).0)
+                    .add_u64(low_half(v6))
                     .finish(),
             ),
         }
@@ -43,21 +43,21 @@ impl Subject {
     }
 
     /// The lengths of the networks around an address that may be blocked.
-    pub(crate) const fn lengths(address: IpAddr) -> &'static [u8] {
+    pub(crate) const fn blockable_prefix_lengths(address: IpAddr) -> &'static [u8] {
         if address.is_ipv4() {
-            &[Self::OWN]
+            &[Self::PREFIX_LENGTH]
         } else {
-            &[Self::OWN, 56, 48]
+            &[Self::PREFIX_LENGTH, 56, 48]
         }
     }
 
     /// The first subject of the network with this prefix length around the address.
     pub(crate) fn around(address: IpAddr, length: u8) -> Self {
-        Self(Self::of(address).0 & u64::MAX << (Self::OWN - length))
+        Self(Self::of(address).0 & u64::MAX << (Self::PREFIX_LENGTH - length))
     }
 
     /// The address of the same subject with this lower half.
-    pub(crate) fn with_host(address: IpAddr, host: u64) -> IpAddr {
+    pub(crate) fn with_interface_id(address: IpAddr, host: u64) -> IpAddr {
         let bits = u128::from(Self::of(address).0) << 64 | u128::from(host);
         if address.is_ipv4() {
             address
@@ -67,7 +67,7 @@ impl Subject {
     }
 
     /// The lower half of an IPv6 address.
-    pub(crate) fn host(address: IpAddr) -> Option<u64> {
+    pub(crate) fn interface_id(address: IpAddr) -> Option<u64> {
         match address {
             IpAddr::V4(_) => None,
             IpAddr::V6(v6) => Some(low_half(v6)),
@@ -96,6 +96,6 @@ mod tests {
         assert_eq!(subject("2001:db8::1"), subject("2001:db8::ffff:2"));
         assert_ne!(subject("2001:db8::1"), subject("2001:db8:0:1::1"));
         assert_ne!(subject("192.0.2.1"), subject("192.0.2.2"));
-        assert_eq!(Subject::host("2001:db8::7".parse().unwrap()), Some(7));
+        assert_eq!(Subject::interface_id("2001:db8::7".parse().unwrap()), Some(7));
     }
 }

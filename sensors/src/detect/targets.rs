@@ -11,7 +11,7 @@ use std::time::Duration;
 use log_format::time::Timestamp;
 
 use super::Subject;
-use super::meter::Sliding;
+use super::meter::SlidingCount;
 use crate::keyed::{Key, Purpose};
 use crate::policy::Limit;
 use crate::table::{Fill, Table};
@@ -23,7 +23,7 @@ const NETWORKS: usize = 16_384;
 /// Failing hosts of one network that raise the level.
 const FAILING_HOSTS_TO_RAISE: u32 = 4;
 /// More than this many times the usual number of failing unknown sources is an attack.
-const FACTOR: u32 = 3;
+const ATTACK_FACTOR: u32 = 3;
 /// Highest number of failing unknown sources that the first hour can set as usual.
 const MAX_FIRST_BASELINE: u32 = 10;
 /// If at least one in this many new sources is proven, the traffic is a busy hour and not a flood.
@@ -59,12 +59,12 @@ struct Target {
     hour: u64,
     unknown_sources: Distinct,
     /// Failing unknown sources in a usual hour, in eighths.
-    usual: u32,
+    baseline_eighths: u32,
     /// At least one hour was seen.
-    is_known: bool,
+    has_baseline: bool,
     /// New sources, and those of them with a proven address.
-    new: Sliding,
-    proven: Sliding,
+    new: SlidingCount,
+    proven: SlidingCount,
     flooded_until: Timestamp,
     /// The last hour in which guessing was reported.
     reported_hour: u64,
@@ -112,7 +112,7 @@ impl Targets {
     }
 
     /// Notes that an unknown source was rejected at the system.
-    pub(crate) fn failed(
+    pub(crate) fn record_failure(
         &mut self,
         source: IpAddr,
         system: IpAddr,
@@ -130,9 +130,9 @@ impl Targets {
         target.rotate(hour);
         target.unknown_sources.add(hash);
         let unknown_sources = target.unknown_sources.count();
-        let is_raised = limit.count.max(target.usual.saturating_mul(FACTOR) / 8) <= unknown_sources;
+        let is_raised = limit.count.max(target.baseline_eighths.saturating_mul(ATTACK_FACTOR) / 8) <= unknown_sources;
         if is_raised {
-            return target.raised(unknown_sources, hour);
+            return target.raise_level(unknown_sources, hour);
         }
         let Some(network) = self.networks.entry(Subject::network(source)) else {
             return Level::Usual;
@@ -146,7 +146,7 @@ impl Targets {
         network.hosts.add(hash);
         let failing_hosts = network.hosts.count();
         if failing_hosts >= FAILING_HOSTS_TO_RAISE {
-            target.raised(failing_hosts, hour)
+            target.raise_level(failing_hosts, hour)
         } else {
             Level::Usual
         }
@@ -154,7 +154,7 @@ impl Targets {
 
     /// Notes a request of a new source to the system. Returns the number of such sources when a
     /// flood begins.
-    pub(crate) fn new_source(
+    pub(crate) fn record_new_source(
         &mut self,
         system: IpAddr,
         limit: Limit,
@@ -181,7 +181,7 @@ impl Targets {
     }
 
     /// Notes that the address of a new source is proven.
-    pub(crate) fn proved(&mut self, system: IpAddr, limit: Limit, now: Timestamp) {
+    pub(crate) fn record_proven_source(&mut self, system: IpAddr, limit: Limit, now: Timestamp) {
         if let Some(target) = self.systems.get_mut(&Subject::of(system)) {
             target.proven.add(1, limit.within, now);
         }
@@ -191,7 +191,7 @@ impl Targets {
         !self.flooded.is_empty() && is_flooded(&self.systems, system, now)
     }
 
-    pub(crate) fn flooded(&mut self, now: Timestamp) -> impl Iterator<Item = IpAddr> {
+    pub(crate) fn flooded_systems(&mut self, now: Timestamp) -> impl Iterator<Item = IpAddr> {
         self.flooded
             .retain(|system| is_flooded(&self.systems, *system, now));
         self.flooded.iter().copied()
@@ -208,7 +208,7 @@ impl Targets {
 }
 
 impl Target {
-    const fn raised(&mut self, sources: u32, hour: u64) -> Level {
+    const fn raise_level(&mut self, sources: u32, hour: u64) -> Level {
         let is_first_report = self.reported_hour != hour;
         self.reported_hour = hour;
         Level::Raised {
@@ -218,17 +218,17 @@ impl Target {
     }
 
     /// Updates the baseline with the last hour, and with the quiet hours after it.
-    fn learn(&mut self, elapsed_hours: u64) {
+    fn update_baseline(&mut self, elapsed_hours: u64) {
         let seen_eighths = self.unknown_sources.count() * 8;
         // The first hour sets the usual number, up to a maximum because it may be the hour of an
         // attack.
-        self.usual = if std::mem::replace(&mut self.is_known, true) {
-            (self.usual * 7 + seen_eighths) / 8
+        self.baseline_eighths = if std::mem::replace(&mut self.has_baseline, true) {
+            (self.baseline_eighths * 7 + seen_eighths) / 8
         } else {
             seen_eighths.min(MAX_FIRST_BASELINE * 8)
         };
         for _ in 1..elapsed_hours.min(64) {
-            self.usual = self.usual * 7 / 8;
+            self.baseline_eighths = self.baseline_eighths * 7 / 8;
         }
     }
 
@@ -239,7 +239,7 @@ impl Target {
             return;
         }
         if self.hour != 0 {
-            self.learn(elapsed_hours);
+            self.update_baseline(elapsed_hours);
         }
         self.hour = hour;
         self.unknown_sources = Distinct::default();
@@ -281,8 +281,8 @@ mod tests {
         let key = Key::new([3; 16]);
         for wanted in [1_u32, 10, 100, 250] {
             for number in 0..wanted {
-                distinct.add(key.hash(Purpose::Source).number(number).finish());
-                distinct.add(key.hash(Purpose::Source).number(number).finish());
+                distinct.add(key.hash(Purpose::Source).add_u32(number).finish());
+                distinct.add(key.hash(Purpose::Source).add_u32(number).finish());
             }
             let counted = distinct.count();
             assert!(
@@ -298,7 +298,7 @@ mod tests {
         let mut raised = |count: u8, hour: u64| {
             (0..count).any(|number| {
                 let now = at(hour * 3_600 + u64::from(number));
-                targets.failed(unknown_source(number), SYSTEM, GUESSERS, now) != Level::Usual
+                targets.record_failure(unknown_source(number), SYSTEM, GUESSERS, now) != Level::Usual
             })
         };
         assert!(!raised(2, 0));
@@ -314,7 +314,7 @@ mod tests {
     fn a_few_failing_hosts_of_one_network_raise_the_level() {
         let mut targets = Targets::new(Key::new([1; 16]));
         let levels = (1..=6_u8).map(|host| {
-            targets.failed(
+            targets.record_failure(
                 IpAddr::from([203, 0, 113, host]),
                 SYSTEM,
                 GUESSERS,
@@ -329,17 +329,17 @@ mod tests {
         let mut targets = Targets::new(Key::new([1; 16]));
         let reported = (0..20_000).filter(|number| {
             targets
-                .new_source(SYSTEM, FLOOD, at(number / 5_000))
+                .record_new_source(SYSTEM, FLOOD, at(number / 5_000))
                 .is_some()
         });
         assert_eq!(reported.count(), 1);
         assert!(targets.is_flooded(SYSTEM, at(10)));
-        assert_eq!(targets.flooded(at(10)).collect::<Vec<_>>(), [SYSTEM]);
+        assert_eq!(targets.flooded_systems(at(10)).collect::<Vec<_>>(), [SYSTEM]);
         assert!(!targets.is_flooded(SYSTEM, at(100)));
         let phones = (0..20_000).filter(|number| {
-            targets.proved(SYSTEM, FLOOD, at(200 + number / 5_000));
+            targets.record_proven_source(SYSTEM, FLOOD, at(200 + number / 5_000));
             targets
-                .new_source(SYSTEM, FLOOD, at(200 + number / 5_000))
+                .record_new_source(SYSTEM, FLOOD, at(200 + number / 5_000))
                 .is_some()
         });
         assert_eq!(phones.count(), 0);

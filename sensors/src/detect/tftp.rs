@@ -14,7 +14,7 @@ use std::time::Duration;
 use log_format::time::Timestamp;
 
 use super::Subject;
-use super::meter::{Meter, Sliding};
+use super::meter::{Meter, SlidingCount};
 use crate::keyed::{Key, Purpose};
 use crate::policy::Limits;
 use crate::table::{Fill, Table};
@@ -45,10 +45,10 @@ const BOOT_CONFIGURATIONS: &[u8] = b"pxelinux.cfg/";
 struct Source {
     names: [Name; NAMES],
     transfers: [Transfer; TRANSFERS],
-    fresh: Meter,
-    all: Meter,
-    phones_unsuccessful: Sliding,
-    proven: Sliding,
+    new_names_meter: Meter,
+    requests_meter: Meter,
+    phones_unsuccessful: SlidingCount,
+    proven: SlidingCount,
     /// The source received the file of a phone.
     is_phone: bool,
     /// Files that the source received, which proves its address.
@@ -104,7 +104,7 @@ impl TftpRule {
     }
 
     /// Handles a datagram to port 69 of a server.
-    pub(crate) fn asked(
+    pub(crate) fn on_request(
         &mut self,
         client_end: End,
         payload: &[u8],
@@ -119,7 +119,7 @@ impl TftpRule {
         let hash = self
             .key
             .hash(Purpose::Name)
-            .number(u32::from(request.is_write));
+            .add_u32(u32::from(request.is_write));
         let hash = match mac {
             Some(mac) => hash.bytes(&mac),
             None if is_boot_configuration(request.name) => hash.bytes(BOOT_CONFIGURATIONS),
@@ -127,8 +127,8 @@ impl TftpRule {
         };
         let counters = self.sources.entry(Subject::of(source))?;
         let name = (hash.finish() as u32).max(1);
-        let is_new_name = counters.note(name, now);
-        counters.follow(Transfer {
+        let is_new_name = counters.record_name(name, now);
+        counters.track_transfer(Transfer {
             port,
             is_phone: mac.is_some(),
             is_answered: false,
@@ -138,9 +138,9 @@ impl TftpRule {
         });
         // A starting phone requests many files of its own. Only files of many phones lead to a
         // block.
-        let is_within_name_limit = !is_new_name || counters.fresh.take(limits.tftp, now);
+        let is_within_name_limit = !is_new_name || counters.new_names_meter.try_consume(limits.tftp, now);
         let proven = counters.proven.sum(limits.tftp_proven.within, now);
-        if is_within_name_limit && counters.all.take(limits.tftp_all, now) {
+        if is_within_name_limit && counters.requests_meter.try_consume(limits.tftp_all, now) {
             None
         } else if !is_within_name_limit && limits.tftp_proven.count.max(1) <= proven {
             Some(TftpFinding::Proven { count: proven })
@@ -152,7 +152,7 @@ impl TftpRule {
     /// Handles a datagram between other ports, perhaps of a requested transfer. `source` is the
     /// client. Its address is proven when it acknowledges to the server's transfer port, which only
     /// the server's answer names (RFC 1350, 4).
-    pub(crate) fn transferred(
+    pub(crate) fn on_transfer_packet(
         &mut self,
         ends: Ends,
         is_from_source: bool,
@@ -165,7 +165,7 @@ impl TftpRule {
             .key
             .hash(Purpose::Name)
             .address(server.0)
-            .number(u32::from(server.1))
+            .add_u32(u32::from(server.1))
             .finish();
         let server = (server as u32).max(1);
         let counters = self.sources.get_mut(&Subject::of(source))?;
@@ -191,9 +191,9 @@ impl TftpRule {
                     counters.phones_unsuccessful.take_back(1);
                 }
                 if !std::mem::replace(&mut name.is_common, true) {
-                    counters.fresh.give_back(limits.tftp);
+                    counters.new_names_meter.refund(limits.tftp);
                     for _ in 0..FILES_OF_A_PHONE {
-                        counters.all.give_back(limits.tftp_all);
+                        counters.requests_meter.refund(limits.tftp_all);
                     }
                 }
                 None
@@ -202,7 +202,7 @@ impl TftpRule {
                 let is_new = name
                     .is_some_and(|name| !std::mem::replace(&mut name.is_common, counters.is_phone));
                 if counters.is_phone && is_new {
-                    counters.fresh.give_back(limits.tftp);
+                    counters.new_names_meter.refund(limits.tftp);
                 }
                 None
             }
@@ -267,7 +267,7 @@ fn is_boot_configuration(name: &[u8]) -> bool {
 
 impl Source {
     /// Notes a name. Returns whether it is new.
-    fn note(&mut self, hash: u32, now: Timestamp) -> bool {
+    fn record_name(&mut self, hash: u32, now: Timestamp) -> bool {
         let is_known = |name: &&mut Name| name.hash == hash && now.since(name.at) < REMEMBERED_FOR;
         if let Some(known) = self.names.iter_mut().find(is_known) {
             known.at = now;
@@ -283,7 +283,7 @@ impl Source {
         true
     }
 
-    fn follow(&mut self, transfer: Transfer) {
+    fn track_transfer(&mut self, transfer: Transfer) {
         if let Some(oldest) = self
             .transfers
             .iter_mut()
@@ -318,7 +318,7 @@ mod tests {
             .zip(names)
             .filter_map(|(index, (second, name))| {
                 let port = 1_024 + u16::try_from(index).unwrap();
-                tftp.asked((SOURCE, port), &request(&name), &limits, at(second))
+                tftp.on_request((SOURCE, port), &request(&name), &limits, at(second))
                     .map(|_| index)
             })
             .collect()
@@ -364,10 +364,10 @@ mod tests {
             let second = u64::from(number) * 20;
             let name = format!("cfg000b8200{number:04x}.xml");
             assert_eq!(
-                tftp.asked((SOURCE, port), &request(&name), &limits, at(second)),
+                tftp.on_request((SOURCE, port), &request(&name), &limits, at(second)),
                 None
             );
-            reported.push(tftp.transferred(
+            reported.push(tftp.on_transfer_packet(
                 ((SOURCE, port), (SERVER, 40_000)),
                 false,
                 missing,
@@ -393,7 +393,7 @@ mod tests {
             let server = (SERVER, 40_000 + number);
             let now = at(u64::from(number));
             last = tftp
-                .asked(client, &request(&format!("file{number}.cfg")), &limits, now)
+                .on_request(client, &request(&format!("file{number}.cfg")), &limits, now)
                 .or(last);
             let packets = [
                 (server, (false, &b"\x00\x03\x00\x01data"[..])),
@@ -401,7 +401,7 @@ mod tests {
             ];
             let order = if is_early { [1, 0] } else { [0, 1] };
             for (server, (is_from_source, payload)) in order.map(|index| packets[index]) {
-                tftp.transferred((client, server), is_from_source, payload, &limits, now);
+                tftp.on_transfer_packet((client, server), is_from_source, payload, &limits, now);
             }
         }
         last
@@ -467,18 +467,18 @@ mod tests {
             let client = (SOURCE, port);
             let server = (SERVER, 40_000);
             assert_eq!(
-                tftp.asked(client, &request(&name), &limits, at(0)),
+                tftp.on_request(client, &request(&name), &limits, at(0)),
                 None,
                 "{name}"
             );
-            tftp.transferred(
+            tftp.on_transfer_packet(
                 (client, server),
                 false,
                 b"\x00\x03\x00\x01data",
                 &limits,
                 at(0),
             );
-            tftp.transferred((client, server), true, b"\x00\x04\x00\x01", &limits, at(0));
+            tftp.on_transfer_packet((client, server), true, b"\x00\x04\x00\x01", &limits, at(0));
         }
     }
 
@@ -491,15 +491,15 @@ mod tests {
             let client = (SOURCE, 3_000 + number);
             let server = (SERVER, 40_000 + number);
             let name = format!("0004f20000{:02x}-{number}.cfg", number % 6);
-            last = tftp.asked(client, &request(&name), &limits, at(0)).or(last);
-            tftp.transferred(
+            last = tftp.on_request(client, &request(&name), &limits, at(0)).or(last);
+            tftp.on_transfer_packet(
                 (client, server),
                 false,
                 b"\x00\x03\x00\x01data",
                 &limits,
                 at(0),
             );
-            tftp.transferred((client, server), true, b"\x00\x04\x00\x01", &limits, at(0));
+            tftp.on_transfer_packet((client, server), true, b"\x00\x04\x00\x01", &limits, at(0));
         }
         assert_eq!(last, Some(TftpFinding::TooMany));
     }

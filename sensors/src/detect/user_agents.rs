@@ -10,7 +10,7 @@ use log_format::event::{Text, begins_with_word};
 /// Names of attack tools that honest equipment does not use. The agents of
 /// [`Policy`](crate::Policy) count as known too. Names that tools share with equipment
 /// (`VaxSIPUserAgent`, `PBX`, `FPBX`, `sipsorcery`) are left out.
-const KNOWN: [&[u8]; 26] = [
+const KNOWN_TOOLS: [&[u8]; 26] = [
     b"friendly-scanner",
     b"friendly-request",
     b"sipvicious",
@@ -41,7 +41,7 @@ const KNOWN: [&[u8]; 26] = [
 
 /// What the user agents of a message show.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Claim<'a> {
+pub(crate) enum AgentMatch<'a> {
     /// An agent on the blocklist.
     Blocked(&'a [u8]),
     /// An attack tool that is not on the blocklist.
@@ -52,29 +52,29 @@ pub(crate) struct UserAgents {
     blocked: Vec<Text>,
     /// For each first byte of a name, a bit for each second byte. Excludes nearly all agents with
     /// one lookup.
-    starts: [u64; 256],
+    second_bytes_by_first: [u64; 256],
 }
 
 impl UserAgents {
     pub(crate) fn new(blocked: Vec<Text>) -> Self {
         let mut rule = Self {
             blocked: Vec::new(),
-            starts: [0; 256],
+            second_bytes_by_first: [0; 256],
         };
         rule.set_blocked(blocked);
         rule
     }
 
     pub(crate) fn set_blocked(&mut self, blocked: Vec<Text>) {
-        self.starts = [0; 256];
-        for name in KNOWN
+        self.second_bytes_by_first = [0; 256];
+        for name in KNOWN_TOOLS
             .iter()
             .copied()
             .chain(blocked.iter().map(Text::as_bytes))
         {
             if let Some(second_bytes) = name
                 .first()
-                .and_then(|byte| self.starts.get_mut(usize::from(*byte)))
+                .and_then(|byte| self.second_bytes_by_first.get_mut(usize::from(*byte)))
             {
                 *second_bytes |= second_byte_bit(name);
             }
@@ -84,12 +84,12 @@ impl UserAgents {
 
     /// Checks the user agents of a message. If several are blocked, returns the first.
     #[inline]
-    pub(crate) fn find<'a>(&self, agents: impl Iterator<Item = &'a [u8]>) -> Option<Claim<'a>> {
+    pub(crate) fn find<'a>(&self, agents: impl Iterator<Item = &'a [u8]>) -> Option<AgentMatch<'a>> {
         let mut known = None;
         for agent in agents {
             let second_bytes = agent
                 .first()
-                .and_then(|byte| self.starts.get(usize::from(*byte)));
+                .and_then(|byte| self.second_bytes_by_first.get(usize::from(*byte)));
             if second_bytes.is_none_or(|second_bytes| second_bytes & second_byte_bit(agent) == 0) {
                 continue;
             }
@@ -98,17 +98,17 @@ impl UserAgents {
                 .iter()
                 .any(|name| begins_with_word(agent, name.as_bytes()))
             {
-                return Some(Claim::Blocked(agent));
+                return Some(AgentMatch::Blocked(agent));
             }
-            if KNOWN.iter().any(|name| begins_with_word(agent, name)) {
-                known = known.or(Some(Claim::Known(agent)));
+            if KNOWN_TOOLS.iter().any(|name| begins_with_word(agent, name)) {
+                known = known.or(Some(AgentMatch::Known(agent)));
             }
         }
         known
     }
 
     /// Whether this is the name of a known attack tool.
-    pub(crate) fn is_known(&self, agent: &[u8]) -> bool {
+    pub(crate) fn is_known_tool(&self, agent: &[u8]) -> bool {
         self.find(std::iter::once(agent)).is_some()
     }
 }
@@ -130,7 +130,7 @@ mod tests {
     fn is_blocked(agents: &[&str]) -> bool {
         let claim = rule()
             .find(agents.iter().map(|agent| agent.as_bytes()))
-            .map(|claim| matches!(claim, Claim::Blocked(_)));
+            .map(|claim| matches!(claim, AgentMatch::Blocked(_)));
         claim == Some(true)
     }
 
@@ -175,7 +175,7 @@ mod tests {
             "sipsak 0.9.6",
             "Elite 1.0",
         ] {
-            assert!(rule().is_known(agent.as_bytes()), "{agent}");
+            assert!(rule().is_known_tool(agent.as_bytes()), "{agent}");
         }
         for agent in [
             "FPBX",
@@ -185,7 +185,7 @@ mod tests {
             "smapper",
             "",
         ] {
-            assert!(!rule().is_known(agent.as_bytes()), "{agent}");
+            assert!(!rule().is_known_tool(agent.as_bytes()), "{agent}");
         }
     }
 }

@@ -35,7 +35,7 @@ struct Victim {
     /// The port of the victim's last response.
     port: u16,
     /// A bit for each client that sent the victim a request, until enough of them were answered.
-    asking: u64,
+    requesting_clients: u64,
     /// A bit for each of these clients that the victim has answered.
     answered_clients: u64,
     /// When a router or the victim's own kernel last reported it unreachable.
@@ -48,7 +48,7 @@ struct Victim {
 /// wrong clock.
 const REFUSALS: u32 = 5;
 /// An address that answers this many sources is a telephone system and no phone.
-const CLIENTS: u32 = 4;
+const MIN_SYSTEM_CLIENTS: u32 = 4;
 /// How long after its last response a system is still in use.
 const IN_USE: Duration = Duration::from_secs(86_400);
 
@@ -90,7 +90,7 @@ impl Visibility {
         if !known.has_clients()
             && let Some(client) = client
         {
-            known.asking |= bit_of(client);
+            known.requesting_clients |= client_bit(client);
         }
         if known.unanswered == 0 {
             known.silent_since = now;
@@ -111,7 +111,7 @@ impl Visibility {
             known.unanswered = 0;
             known.is_reported = false;
             // An attacker can answer requests that were never sent, to pass as one of our systems.
-            let client = known.asking & bit_of(source);
+            let client = known.requesting_clients & client_bit(source);
             if client != 0 && !known.has_clients() {
                 known.port = port;
                 known.answered_clients |= client;
@@ -122,18 +122,18 @@ impl Visibility {
     /// Whether this address is a telephone system with several clients. On a tap, only our own
     /// systems are seen with several clients.
     pub(crate) fn is_system(&self, address: IpAddr) -> bool {
-        self.known(address).is_some_and(Victim::is_system)
+        self.find_victim(address).is_some_and(Victim::is_system)
     }
 
     /// Whether the address has answered several clients. An attacker can pass as a registrar with
     /// one request from a rented server, but cannot pass this test that way.
     pub(crate) fn has_clients(&self, address: IpAddr) -> bool {
-        self.known(address).is_some_and(Victim::has_clients)
+        self.find_victim(address).is_some_and(Victim::has_clients)
     }
 
     /// Whether the address has answered no more than one client.
     pub(crate) fn has_one_client(&self, address: IpAddr) -> bool {
-        self.known(address)
+        self.find_victim(address)
             .is_none_or(|known| known.answered_clients.count_ones() <= 1)
     }
 
@@ -145,7 +145,7 @@ impl Visibility {
     }
 
     /// Notes that the victim cannot be reached.
-    pub(crate) fn refused(&mut self, victim: IpAddr, now: Timestamp) {
+    pub(crate) fn record_unreachable(&mut self, victim: IpAddr, now: Timestamp) {
         if let Some(known) = self.entry(victim) {
             known.refused = now;
         }
@@ -153,7 +153,7 @@ impl Visibility {
 
     /// Notes that a TLS client refused the victim's certificate. Returns the number of such clients
     /// once it reaches [`REFUSALS`].
-    pub(crate) fn certificate_refused(&mut self, victim: IpAddr) -> Option<u32> {
+    pub(crate) fn record_refused_certificate(&mut self, victim: IpAddr) -> Option<u32> {
         let known = self.entry(victim)?;
         known.certificate_refused = known.certificate_refused.saturating_add(1);
         (known.certificate_refused >= REFUSALS).then_some(known.certificate_refused)
@@ -162,13 +162,13 @@ impl Visibility {
     /// Whether the victim is down: it responded before and does not now, or it cannot be reached. A
     /// source that keeps retrying it is not a scanner.
     pub(crate) fn is_down(&self, victim: IpAddr, now: Timestamp) -> bool {
-        self.known(victim).is_some_and(|known| known.is_down(now))
+        self.find_victim(victim).is_some_and(|known| known.is_down(now))
     }
 
     /// All that the rules need to know about the victim of a request, in one lookup.
     #[inline]
     pub(crate) fn state_of(&self, victim: IpAddr, now: Timestamp) -> VictimState {
-        self.known(victim)
+        self.find_victim(victim)
             .map_or(VictimState::default(), |known| VictimState {
                 has_responded: known.answered != Timestamp::ZERO,
                 is_down: known.is_down(now),
@@ -178,13 +178,13 @@ impl Visibility {
 
     /// Whether the victim ever responded.
     pub(crate) fn has_responded(&self, victim: IpAddr) -> bool {
-        self.known(victim)
+        self.find_victim(victim)
             .is_some_and(|known| known.answered != Timestamp::ZERO)
     }
 
     /// Whether the victim has responded after this time.
     pub(crate) fn has_answered_since(&self, victim: IpAddr, since: Timestamp) -> bool {
-        self.known(victim)
+        self.find_victim(victim)
             .is_some_and(|known| since < known.answered)
     }
 
@@ -197,8 +197,8 @@ impl Visibility {
         }
     }
 
-    pub(crate) fn seen(&self, victim: IpAddr, now: Timestamp) -> Seen {
-        self.known(victim).map_or(Seen::default(), |known| {
+    pub(crate) fn directions_seen(&self, victim: IpAddr, now: Timestamp) -> Seen {
+        self.find_victim(victim).map_or(Seen::default(), |known| {
             let is_seen = |last: Timestamp| last != Timestamp::ZERO && now.since(last) < SILENCE;
             Seen {
                 requests: is_seen(known.asked),
@@ -208,7 +208,7 @@ impl Visibility {
     }
 
     #[inline]
-    fn known(&self, victim: IpAddr) -> Option<&Victim> {
+    fn find_victim(&self, victim: IpAddr) -> Option<&Victim> {
         self.victims
             .get(self.last)
             .filter(|last| last.address == victim)
@@ -237,7 +237,7 @@ impl Visibility {
             .get(self.last)
             .is_none_or(|last| last.address != victim)
         {
-            self.last = self.enter(victim)?;
+            self.last = self.index_or_insert(victim)?;
         }
         self.victims.get_mut(self.last)
     }
@@ -245,7 +245,7 @@ impl Visibility {
     /// The index of a victim. If none of its slots is free, the least useful victim in them is
     /// evicted.
     #[inline(never)]
-    fn enter(&mut self, victim: IpAddr) -> Option<usize> {
+    fn index_or_insert(&mut self, victim: IpAddr) -> Option<usize> {
         if let Some((index, _)) = self
             .slot_occupants(victim)
             .find(|(_, occupant)| occupant.address == victim)
@@ -291,7 +291,7 @@ impl Victim {
             is_reported: false,
             is_registrar: false,
             port: 0,
-            asking: 0,
+            requesting_clients: 0,
             answered_clients: 0,
             refused: Timestamp::ZERO,
             certificate_refused: 0,
@@ -310,12 +310,12 @@ impl Victim {
     }
 
     const fn has_clients(&self) -> bool {
-        self.answered_clients.count_ones() >= CLIENTS
+        self.answered_clients.count_ones() >= MIN_SYSTEM_CLIENTS
     }
 }
 
 /// One of 64 bits for a client.
-fn bit_of(client: IpAddr) -> u64 {
+fn client_bit(client: IpAddr) -> u64 {
     1 << (Subject::of(client)
         .number()
         .wrapping_mul(0x9e37_79b9_7f4a_7c15)
@@ -336,10 +336,10 @@ mod tests {
     #[test]
     fn directions_are_seen_while_something_comes() {
         let mut visibility = Visibility::new(Key::new([1; 16]));
-        assert_eq!(visibility.seen(VICTIM, at(0)), Seen::default());
+        assert_eq!(visibility.directions_seen(VICTIM, at(0)), Seen::default());
         visibility.asked(VICTIM, Some(SOURCE), at(0));
         assert_eq!(
-            visibility.seen(VICTIM, at(1)),
+            visibility.directions_seen(VICTIM, at(1)),
             Seen {
                 requests: true,
                 answers: false
@@ -347,14 +347,14 @@ mod tests {
         );
         visibility.answered(VICTIM, 5060, SOURCE, at(2));
         assert_eq!(
-            visibility.seen(VICTIM, at(3)),
+            visibility.directions_seen(VICTIM, at(3)),
             Seen {
                 requests: true,
                 answers: true
             }
         );
         assert_eq!(
-            visibility.seen(VICTIM, at(61)),
+            visibility.directions_seen(VICTIM, at(61)),
             Seen {
                 requests: false,
                 answers: true

@@ -12,12 +12,12 @@ use crate::packet::AddressPair;
 use crate::table::{Fill, Table};
 
 /// The time within which the users count.
-const WITHIN: Duration = Duration::from_secs(3_600);
+const WINDOW: Duration = Duration::from_secs(3_600);
 /// About this many users set [`BITS`] of 128 bits.
 pub(crate) const USERS: u32 = 100;
 const BITS: u32 = 70;
 /// Countries in which a trunk has numbers. Toll fraud tries one country after the other.
-const COUNTRIES: usize = 3;
+const MAX_TRUNK_COUNTRIES: usize = 3;
 /// Maximum number of pairs of source and victim.
 const CAPACITY: usize = 8_192;
 
@@ -30,7 +30,7 @@ struct Walk {
     port: u16,
     same_port_requests: u8,
     /// The codes of the countries that the source has called; 0 is a free slot.
-    countries: [u32; COUNTRIES],
+    countries: [u32; MAX_TRUNK_COUNTRIES],
 }
 
 impl Walk {
@@ -47,7 +47,7 @@ impl Walk {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Walked {
     /// Most of the users were requested from one port.
-    pub(crate) keeps_port: bool,
+    pub(crate) is_from_one_port: bool,
 }
 
 pub(crate) struct Walks {
@@ -62,7 +62,7 @@ impl Walks {
     }
 
     /// Notes the victim's response that a user does not exist.
-    pub(crate) fn refused(
+    pub(crate) fn record_unknown_user(
         &mut self,
         source: IpAddr,
         port: u16,
@@ -70,7 +70,7 @@ impl Walks {
         user: u32,
         now: Timestamp,
     ) -> Option<Walked> {
-        let walk = self.enter((source, victim), now)?;
+        let walk = self.entry_or_insert((source, victim), now)?;
         let is_reached = walk.add(user);
         walk.same_port_requests = if walk.port == port {
             walk.same_port_requests.saturating_add(1)
@@ -79,20 +79,20 @@ impl Walks {
         };
         walk.port = port;
         is_reached.then_some(Walked {
-            keeps_port: u32::from(walk.same_port_requests) >= BITS,
+            is_from_one_port: u32::from(walk.same_port_requests) >= BITS,
         })
     }
 
     /// Notes the victim's response that a number does not exist, with the number's country if it
     /// has one. Returns whether a trunk might still deliver such a call.
-    pub(crate) fn spares_call(
+    pub(crate) fn record_unknown_number(
         &mut self,
         ends: AddressPair,
         number: u32,
         country: Option<u32>,
         now: Timestamp,
     ) -> bool {
-        let Some(walk) = self.enter(ends, now) else {
+        let Some(walk) = self.entry_or_insert(ends, now) else {
             return false;
         };
         if let Some(country) = country {
@@ -108,12 +108,12 @@ impl Walks {
         !walk.add(number)
     }
 
-    fn enter(&mut self, ends: AddressPair, now: Timestamp) -> Option<&mut Walk> {
+    fn entry_or_insert(&mut self, ends: AddressPair, now: Timestamp) -> Option<&mut Walk> {
         let (source, victim) = ends;
         let walk = self
             .table
             .entry((Subject::of(source), Subject::of(victim)))?;
-        if now.since(walk.began) >= WITHIN {
+        if now.since(walk.began) >= WINDOW {
             *walk = Walk {
                 began: now,
                 ..Walk::default()

@@ -5,14 +5,14 @@ use sip::{Branch, Message};
 
 use super::auth_failure::Rejected;
 use super::detection::Detection;
-use super::request::is_within_rate;
-use super::{CapturedMessage, Engine, kind_of};
+use super::request::consume_request_rate;
+use super::{CapturedMessage, Engine, attack_kind_of_method};
 use crate::detect::agents::AgentId;
 use crate::detect::one_way::Inferred;
 use crate::detect::prefix_walk::{country_called, is_foreign, is_whole_number};
-use crate::detect::sources::Count;
+use crate::detect::sources::ViolationCounter;
 use crate::detect::{
-    Ambiguity, Answer, Attempt, AttemptOutcome, CredentialState, Masking, Name, Realms, Strength,
+    Ambiguity, Answer, Attempt, AttemptOutcome, CredentialState, Masking, AccountName, Realms, Strength,
     Subject, judge,
 };
 use crate::keyed::{Key, Purpose};
@@ -56,7 +56,7 @@ impl<'a> Challenges<'a> {
 
 impl Engine {
     /// Handles a final response of a victim.
-    pub(super) fn answer(
+    pub(super) fn handle_response(
         &mut self,
         captured: &CapturedMessage<'_, '_>,
         status: u16,
@@ -70,22 +70,22 @@ impl Engine {
         } = *captured;
         self.visibility
             .answered(path.victim, path.victim_port, path.source, seen.now);
-        let kind = kind_of(method_of(message));
+        let kind = attack_kind_of_method(method_of(message));
         let has_clients = self.visibility.has_clients(path.victim);
         if !has_clients {
-            self.partner_answered(captured, kind, findings);
+            self.record_partner_response(captured, kind, findings);
         }
         let is_challenge = matches!(status, 401 | 407);
         // Most responses to OPTIONS need no branch.
         let needs_branch =
-            is_challenge || kind == AttackKind::Invite || self.transactions.awaits(kind);
+            is_challenge || kind == AttackKind::Invite || self.transactions.may_have_pending(kind);
         let branch = if needs_branch {
             message.checked_branch()
         } else {
             Branch::default()
         };
         if kind == AttackKind::Invite && !seen.is_tunnelled {
-            self.note_tag(captured, branch, status);
+            self.record_response_tag(captured, branch, status);
         }
         let challenges = if is_challenge {
             Challenges::of(message)
@@ -102,7 +102,7 @@ impl Engine {
         };
         match self
             .transactions
-            .answered(path, kind, (message, branch.value), status, seen.now)
+            .match_response(path, kind, (message, branch.value), status, seen.now)
         {
             Answered::Attempt(attempt, key) => {
                 let is_registrar = kind == AttackKind::Register && !attempt.is_tunnelled;
@@ -110,11 +110,11 @@ impl Engine {
                     self.visibility.mark_as_registrar(path.victim);
                 }
                 let mut attempt_outcome = judge(&attempt, answer, || {
-                    self.realm(challenges.realm.unwrap_or_default())
+                    self.realm_hash(challenges.realm.unwrap_or_default())
                 });
                 // The response may be to another sender's request with the same branch.
                 let sender =
-                    || self.name(message.from().map(|from| from.user()).unwrap_or_default());
+                    || self.user_name_hash(message.from().map(|from| from.user()).unwrap_or_default());
                 let has_passed = matches!(
                     attempt_outcome,
                     AttemptOutcome::Success | AttemptOutcome::Passed
@@ -122,7 +122,7 @@ impl Engine {
                 if has_passed && kind != AttackKind::Register && sender() != attempt.name.owner {
                     attempt_outcome = AttemptOutcome::Neutral;
                 }
-                self.transactions.settle(kind, key, attempt_outcome);
+                self.transactions.record_outcome(kind, key, attempt_outcome);
                 if let Some(source) = self
                     .sources
                     .get(path.source)
@@ -131,14 +131,14 @@ impl Engine {
                     source.attempt = 0;
                 }
                 self.apply_outcome(captured, &attempt, attempt_outcome, findings);
-                if attempt.is_invented() {
+                if attempt.has_invented_nonce() {
                     self.answer_to_plain_request(captured, kind, answer, findings);
                 }
             }
             Answered::Unknown
-                if self.is_exempt(path) || self.forged.has(path.source, path.victim, seen.now) =>
+                if self.is_never_blamed(path) || self.forged.has_recent_request(path.source, path.victim, seen.now) =>
             {
-                self.answer_to_server(captured, answer, findings);
+                self.handle_response_to_server(captured, answer, findings);
             }
             Answered::Unknown => self.answer_to_plain_request(captured, kind, answer, findings),
             Answered::Again => {}
@@ -146,12 +146,12 @@ impl Engine {
         // The nonce is recorded only after the attempt is judged, since the source did not have it
         // yet when it sent the request.
         if is_challenge && !seen.is_tunnelled {
-            self.note_challenges(captured, kind, branch, has_clients, &challenges);
+            self.record_challenges(captured, kind, branch, has_clients, &challenges);
         }
     }
 
     #[inline]
-    fn note_challenges(
+    fn record_challenges(
         &mut self,
         captured: &CapturedMessage<'_, '_>,
         kind: AttackKind,
@@ -166,7 +166,7 @@ impl Engine {
             ..
         } = *captured;
         if matches!(kind, AttackKind::Invite | AttackKind::Other) {
-            self.challenged.note(self.challenge_of(message, path, kind));
+            self.challenged.insert(self.challenge_hash(message, path, kind));
         }
         let fields = [
             branch.value.unwrap_or_default(),
@@ -175,7 +175,7 @@ impl Engine {
         // An outsider's challenges answer no request, or one of our systems.
         let is_ours = has_clients
             || self.prepared.is_protected(path.victim)
-            || (self.visibility.seen(path.victim, seen.now).requests
+            || (self.visibility.directions_seen(path.victim, seen.now).requests
                 && !self.is_own_system(path.source));
         // A forger can divert the nonce for another address to its own.
         let is_diverted = is_ours && branch.is_odd;
@@ -183,12 +183,12 @@ impl Engine {
             // A guesser may also repeat a nonce that it has received, to make that nonce useless as
             // proof.
             let is_predictable = proof::is_nonce_derived_from(nonce, fields)
-                && self.proofs.proves(
-                    self.proofs.repeated(path.source, path.victim, nonce),
+                && self.proofs.check_echo(
+                    self.proofs.hash_echo(path.source, path.victim, nonce),
                     seen.now,
                 ) == Echo::Nothing;
             if is_diverted || (is_predictable && is_ours) {
-                self.proofs.share(nonce, seen.now);
+                self.proofs.mark_shared(nonce, seen.now);
             }
             self.proofs
                 .sent(path.source, path.victim, is_ours, nonce, seen.now);
@@ -196,7 +196,7 @@ impl Engine {
     }
 
     /// Notes the tag of a response to an INVITE.
-    fn note_tag(&mut self, captured: &CapturedMessage<'_, '_>, branch: Branch<'_>, status: u16) {
+    fn record_response_tag(&mut self, captured: &CapturedMessage<'_, '_>, branch: Branch<'_>, status: u16) {
         let CapturedMessage {
             message,
             path,
@@ -226,7 +226,7 @@ impl Engine {
             _ => TagOrigin::Refused,
         };
         self.proofs
-            .sent_tag(path.source, path.victim, tag, origin, seen.now);
+            .record_sent_tag(path.source, path.victim, tag, origin, seen.now);
     }
 
     fn apply_outcome(
@@ -252,14 +252,14 @@ impl Engine {
                 if seen.is_tunnelled || attempt.is_tunnelled => {}
             AttemptOutcome::Passed => {
                 self.bad_registrations
-                    .clear(pair, account, attempt.users, false);
+                    .clear(pair, account, attempt.users_hash, false);
             }
             AttemptOutcome::Success => {
                 let had_failed =
                     self.bad_registrations
-                        .clear(pair, account, attempt.users, is_registration);
+                        .clear(pair, account, attempt.users_hash, is_registration);
                 let is_unknown = attempt.credentials == CredentialState::Unknown;
-                if self.protected.succeeded(path, attempt, seen.now) || had_failed {
+                if self.protected.record_success(path, attempt, seen.now) || had_failed {
                     self.accounts
                         .succeeded(attempt.account, Subject::of(path.source), seen.now);
                     self.report_evicted_phones(captured, findings);
@@ -272,11 +272,11 @@ impl Engine {
                         .sources
                         .user_hash(message.to().map(|to| to.user()).unwrap_or_default());
                     self.proofs
-                        .mark(registration_of(self.key, victim, user), seen.now);
+                        .mark(registration_hash(self.key, victim, user), seen.now);
                 }
             }
             AttemptOutcome::AuthFailure(strength, ambiguity) => {
-                self.auth_failure(
+                self.handle_auth_failure(
                     &Rejected::of(captured, attempt),
                     strength,
                     ambiguity,
@@ -296,13 +296,13 @@ impl Engine {
         findings: &mut Vec<Finding>,
     ) {
         let CapturedMessage { path, seen, .. } = *captured;
-        if kind == AttackKind::Register && !self.visibility.seen(path.victim, seen.now).requests {
+        if kind == AttackKind::Register && !self.visibility.directions_seen(path.victim, seen.now).requests {
             // Anybody can send one of our systems a response that it never asked for.
             let is_ours = self.prepared.is_protected(path.source)
                 || self.visibility.has_responded(path.source);
             // A server's host sees its requests, and its root can make it send responses anywhere.
-            if !is_ours && !self.is_between_servers && !self.servers.has(path.victim) {
-                self.response_only(captured, answer, findings);
+            if !is_ours && !self.is_between_servers && !self.servers.has_address(path.victim) {
+                self.handle_response_without_request(captured, answer, findings);
             }
             return;
         }
@@ -311,14 +311,14 @@ impl Engine {
             return;
         }
         if answer.status == NO_SUCH_CALL {
-            return self.unknown_dialog(captured, kind, findings);
+            return self.count_unknown_dialog(captured, kind, findings);
         }
-        self.answer_about_user(captured, kind, answer, findings);
+        self.handle_response_about_user(captured, kind, answer, findings);
     }
 
     /// Handles a response that reveals whether the requested user exists.
     #[inline(always)]
-    fn answer_about_user(
+    fn handle_response_about_user(
         &mut self,
         captured: &CapturedMessage<'_, '_>,
         kind: AttackKind,
@@ -335,7 +335,7 @@ impl Engine {
         let callee = self.callee(captured, to_user);
         let is_misdialled = kind == AttackKind::Invite
             && matches!(answer.status, 404 | 484 | 604)
-            && self.is_misdialled(captured, to_user, callee.user);
+            && self.allow_as_misdialled(captured, to_user, callee.user);
         let limits = &self.prepared.policy.limits;
         // Only the methods without a kind of their own matter below.
         let method = if kind == AttackKind::Other {
@@ -347,11 +347,11 @@ impl Engine {
         let is_about_own_user =
             || method != b"MESSAGE" && message.from().is_some_and(|from| from.user() == to_user);
         let is_addressed_to_user = matches!(method, b"SUBSCRIBE" | b"MESSAGE" | b"PUBLISH");
-        let is_known = || self.protected.knows(path.source, path.victim, seen.now);
+        let is_known = || self.protected.is_known_source(path.source, path.victim, seen.now);
         let is_trunk = || {
             self.protected
                 .callers
-                .has(path.source, path.victim, seen.now)
+                .is_trunk(path.source, path.victim, seen.now)
         };
         let Some(source) = self
             .sources
@@ -360,16 +360,16 @@ impl Engine {
         else {
             return;
         };
-        source.heard(callee.victim);
+        source.record_victim_response(callee.victim);
         let is_connected = captured.is_proven;
-        let is_proven = source.note_proof(captured.is_proven, seen.now);
+        let is_proven = source.record_and_check_proof(captured.is_proven, seen.now);
         let captured = &CapturedMessage {
             is_proven,
             ..*captured
         };
         match (answer.status, kind) {
             (401 | 407, AttackKind::Register | AttackKind::Invite | AttackKind::Other) => {
-                source.challenged(callee.user, kind == AttackKind::Other && is_about_own_user(), seen.now);
+                source.record_challenge(callee.user, kind == AttackKind::Other && is_about_own_user(), seen.now);
             }
             // A trunk always delivers some calls to numbers that are not in use.
             (403 | 404 | 484 | 604, AttackKind::Invite) if is_trunk() => {}
@@ -380,27 +380,27 @@ impl Engine {
             | (403 | 404 | 484 | 604, AttackKind::Invite | AttackKind::Options)
                 if kind != AttackKind::Options || !is_about_own_user() =>
             {
-                source.refused(callee, is_connected, limits, seen.now);
+                source.record_refusal(callee, is_connected, limits, seen.now);
                 self.statistics.enumerations += 1;
             }
             // Phones watch extensions that were removed, and trunks deliver messages to numbers not
             // in use.
             (403 | 404 | 604, AttackKind::Other) if is_addressed_to_user && !is_known() => {
                 if is_about_own_user() {
-                    source.answered(callee, limits, seen.now);
+                    source.record_unchallenged_response(callee, limits, seen.now);
                 } else {
-                    source.refused(callee, is_connected, limits, seen.now);
+                    source.record_refusal(callee, is_connected, limits, seen.now);
                 }
                 self.statistics.enumerations += 1;
             }
             // The user exists, so this is no enumeration.
-            (200..=299, AttackKind::Options) => return source.find(),
-            (_, AttackKind::Options) => source.answered(callee, limits, seen.now),
+            (200..=299, AttackKind::Options) => return source.count_existing_user(),
+            (_, AttackKind::Options) => source.record_unchallenged_response(callee, limits, seen.now),
             (200..=299, AttackKind::Register | AttackKind::Invite) => {
-                return self.accepted(captured, kind, answer.status, findings);
+                return self.handle_accepted_request(captured, kind, answer.status, findings);
             }
             (200..=299, AttackKind::Other) if is_addressed_to_user => {
-                return self.accepted(captured, kind, answer.status, findings);
+                return self.handle_accepted_request(captured, kind, answer.status, findings);
             }
             // The callee is busy or declined, so the victim lets this source call.
             (480 | 486 | 487 | 600 | 603, AttackKind::Invite) => {
@@ -412,7 +412,7 @@ impl Engine {
         if kind == AttackKind::Invite {
             self.check_foreign_call(captured, to_user, answer.status, findings);
         } else if matches!(answer.status, 403 | 404 | 604) {
-            self.walk(captured, kind, callee.user, is_about_own_user(), findings);
+            self.count_unknown_user(captured, kind, callee.user, is_about_own_user(), findings);
         }
         if has_enough_to_judge {
             self.judge_requests(captured, kind, findings);
@@ -422,7 +422,7 @@ impl Engine {
     /// Whether a call to an unknown number may be one that a new trunk delivers: both numbers are
     /// written as carriers do, and the source has not used up its allowance of such calls.
     #[cold]
-    fn is_misdialled(
+    fn allow_as_misdialled(
         &mut self,
         captured: &CapturedMessage<'_, '_>,
         to_user: &[u8],
@@ -437,8 +437,8 @@ impl Engine {
         let caller = message.from().map(|from| from.user()).unwrap_or_default();
         is_whole_number(to_user)
             && (is_whole_number(caller) || caller.eq_ignore_ascii_case(b"anonymous"))
-            && !self.protected.knows(path.source, path.victim, seen.now)
-            && self.walks.spares_call(
+            && !self.protected.is_known_source(path.source, path.victim, seen.now)
+            && self.walks.record_unknown_number(
                 (path.source, path.victim),
                 user,
                 country_called(to_user),
@@ -448,7 +448,7 @@ impl Engine {
 
     /// Handles a request that the victim accepted without credentials, which shows that the source
     /// has a relationship with it.
-    fn accepted(
+    fn handle_accepted_request(
         &mut self,
         captured: &CapturedMessage<'_, '_>,
         kind: AttackKind,
@@ -471,7 +471,7 @@ impl Engine {
 
     /// Counts a request of a dialog that the victim does not know. A few come late; many are a
     /// flood of invented dialogs. If the victim's responses are not seen, its dialogs are unknown.
-    pub(super) fn unknown_dialog(
+    pub(super) fn count_unknown_dialog(
         &mut self,
         captured: &CapturedMessage<'_, '_>,
         kind: AttackKind,
@@ -484,15 +484,15 @@ impl Engine {
             ..
         } = *captured;
         let limits = &self.prepared.policy.limits;
-        let sees_responses = self.visibility.seen(path.victim, seen.now).answers;
-        let Some(source) = self.sources.enter(path.source, seen.now) else {
+        let sees_responses = self.visibility.directions_seen(path.victim, seen.now).answers;
+        let Some(source) = self.sources.entry_or_insert(path.source, seen.now) else {
             return;
         };
-        let is_proven = source.note_proof(is_proven, seen.now);
+        let is_proven = source.record_and_check_proof(is_proven, seen.now);
         let is_within_limit = if sees_responses {
-            is_within_rate(source, limits, &self.protected, path, seen.now)
+            consume_request_rate(source, limits, &self.protected, path, seen.now)
         } else {
-            source.may_send_unknown(limits.protected_requests, seen.now)
+            source.count_unknown_dialog_request(limits.protected_requests, seen.now)
         };
         if !is_within_limit {
             let detection =
@@ -524,9 +524,9 @@ impl Engine {
         }
         if !is_refused {
             let detection =
-                Detection::new(Rule::TollFraud, AttackKind::Invite, false, 1).quoting(captured);
+                Detection::new(Rule::TollFraud, AttackKind::Invite, false, 1).with_message_details(captured);
             let topic = (NoteKind::CallFromUnknown, 0);
-            return self.note(
+            return self.report_note(
                 (path, captured.source_port),
                 topic,
                 &detection,
@@ -534,14 +534,14 @@ impl Engine {
                 findings,
             );
         }
-        self.foreign_call_refused(captured, Count::Points, findings);
+        self.count_refused_foreign_call(captured, ViolationCounter::Points, findings);
     }
 
     /// Counts a refused call to a foreign number.
-    pub(super) fn foreign_call_refused(
+    pub(super) fn count_refused_foreign_call(
         &mut self,
         captured: &CapturedMessage<'_, '_>,
-        count: Count,
+        count: ViolationCounter,
         findings: &mut Vec<Finding>,
     ) {
         let CapturedMessage {
@@ -551,7 +551,7 @@ impl Engine {
             ..
         } = *captured;
         let limit = self.prepared.policy.limits.points;
-        let source = self.sources.enter(path.source, seen.now);
+        let source = self.sources.entry_or_insert(path.source, seen.now);
         let count = source
             .and_then(|source| source.count_violation(count, FOREIGN_CALL_POINTS, limit, seen.now));
         if let Some(count) = count {
@@ -562,7 +562,7 @@ impl Engine {
 
     /// Handles a response to a REGISTER where requests are not captured. The source is the receiver
     /// of the response, and its address may be forged.
-    fn response_only(
+    fn handle_response_without_request(
         &mut self,
         captured: &CapturedMessage<'_, '_>,
         answer: Answer,
@@ -580,7 +580,7 @@ impl Engine {
             .bytes(message.call_id().unwrap_or_default())
             .finish();
         let cseq = message.cseq().map_or(0, |cseq| cseq.number);
-        let inferred = self.one_way.answered(
+        let inferred = self.one_way.record_response(
             path.source,
             call,
             cseq,
@@ -588,7 +588,7 @@ impl Engine {
             answer.is_stale,
             seen.now,
         );
-        let attempt = self.attempt_unseen(captured);
+        let attempt = self.attempt_from_response(captured);
         match inferred {
             Inferred::Nothing => {}
             Inferred::Accepted => {
@@ -606,7 +606,7 @@ impl Engine {
     }
 
     /// Reconstructs an attempt from its response, because the request was not captured.
-    fn attempt_unseen(&self, captured: &CapturedMessage<'_, '_>) -> Attempt {
+    fn attempt_from_response(&self, captured: &CapturedMessage<'_, '_>) -> Attempt {
         let CapturedMessage {
             message,
             path,
@@ -614,34 +614,34 @@ impl Engine {
             is_proven,
             seen,
         } = *captured;
-        let owner = message.to().map(|to| to.parts()).unwrap_or_default();
+        let owner = message.to().map(|to| to.parsed_uri()).unwrap_or_default();
         let account = self
             .key
             .hash(Purpose::Account)
             .address(path.victim)
             .bytes(owner.user);
         let account = account.lower_case(owner.host).finish();
-        let name = self.name(owner.user);
+        let name = self.user_name_hash(owner.user);
         Attempt {
             kind: AttackKind::Register,
             credentials: CredentialState::Unknown,
             realms: Realms::Many,
             account,
-            name: Name {
+            name: AccountName {
                 user: name,
                 owner: name,
                 login: 0,
             },
-            users: name,
+            users_hash: name,
             nonce: 0,
             fingerprint: name.into(),
             source_port,
             is_proven,
             is_tunnelled: seen.is_tunnelled,
-            is_reused: false,
+            is_nonce_reused: false,
             may_have_valid_nonce: true,
             is_challenged: false,
-            is_watched: false,
+            is_presumed_rejected: false,
             masking: Masking::None,
             calls_abroad: false,
             agent: AgentId::default(),
@@ -663,7 +663,7 @@ impl Engine {
         } = *captured;
         let is_bye = message.cseq().is_some_and(|cseq| cseq.method == b"BYE");
         let branch = message.branch().unwrap_or_default();
-        if !is_bye || self.is_exempt(path) || self.protected.has(path.victim, path.source, seen.now)
+        if !is_bye || self.is_never_blamed(path) || self.protected.has(path.victim, path.source, seen.now)
         {
             return;
         }
@@ -686,9 +686,9 @@ fn method_of<'a>(response: &Message<'a>) -> &'a [u8] {
 }
 
 /// Hash of the fact that this user has registered at this victim with a nonce from elsewhere.
-pub(super) fn registration_of(key: Key, victim: u32, user: u32) -> u64 {
+pub(super) fn registration_hash(key: Key, victim: u32, user: u32) -> u64 {
     key.hash(Purpose::Registered)
-        .number(victim)
-        .number(user)
+        .add_u32(victim)
+        .add_u32(user)
         .finish()
 }

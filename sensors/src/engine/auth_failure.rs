@@ -9,8 +9,8 @@ use super::detection::Detection;
 use super::{CapturedMessage, Engine, PacketContext};
 use crate::detect::auth_failures::AuthFailure;
 use crate::detect::bad_registrations::Outcome;
-use crate::detect::budgets::{LENIENCE, SourceFacts, Triggered};
-use crate::detect::office::Port;
+use crate::detect::budgets::{LENIENCE_FACTOR, SourceFacts, Triggered};
+use crate::detect::office::PortUsage;
 use crate::detect::protected::Exemption;
 use crate::detect::reports::VerdictScope;
 use crate::detect::targets::Level;
@@ -21,7 +21,7 @@ use crate::transaction::Path;
 
 /// The number of wrong passwords that an account's owner may need from an unknown address while
 /// others guess at the same system.
-const TRIES_OF_OWNERS: u32 = 4;
+const OWNER_TRIES_ALLOWED: u32 = 4;
 /// The maximum length of an extension's name. Carriers use longer account names, such as a full
 /// telephone number.
 const MAX_EXTENSION_LENGTH: usize = 6;
@@ -67,7 +67,7 @@ impl<'a, 'b> Rejected<'a, 'b> {
     }
 
     /// The address whose password was tried: To in a REGISTER, From in any other request.
-    fn owner(&self) -> sip::Uri<'b> {
+    fn account_uri(&self) -> sip::Uri<'b> {
         let is_registration = self.attempt.kind == AttackKind::Register;
         let owner = self.message.and_then(|message| {
             if is_registration {
@@ -76,14 +76,14 @@ impl<'a, 'b> Rejected<'a, 'b> {
                 message.from()
             }
         });
-        owner.map(|owner| owner.parts()).unwrap_or_default()
+        owner.map(|owner| owner.parsed_uri()).unwrap_or_default()
     }
 }
 
 impl Engine {
     /// Counts a rejected password, unless an exemption applies.
     #[inline(never)]
-    pub(super) fn auth_failure(
+    pub(super) fn handle_auth_failure(
         &mut self,
         rejected: &Rejected<'_, '_>,
         mut strength: Strength,
@@ -96,8 +96,8 @@ impl Engine {
             attempt,
             ..
         } = *rejected;
-        let mut facts = self.facts(rejected);
-        let may_be_returning_phone = facts.neighbours.port == Port::Idle
+        let mut facts = self.source_facts(rejected);
+        let may_be_returning_phone = facts.neighbours.port == PortUsage::Idle
             && (ambiguity == Ambiguity::Unsaid || rejected.is_forbidden());
         match self.protected.record_rejection(
             path,
@@ -107,11 +107,11 @@ impl Engine {
             seen.now,
         ) {
             Some(Exemption::Slow { is_steady: true }) => {
-                return self.note_stale_device(rejected, findings);
+                return self.report_stale_device(rejected, findings);
             }
             Some(Exemption::NotThePassword | Exemption::Slow { is_steady: false }) => return,
             Some(Exemption::Perhaps) => strength = Strength::Weak,
-            None if may_be_returning_phone && self.protected.spares_return(path, attempt, seen.now) => return,
+            None if may_be_returning_phone && self.protected.record_refused_return(path, attempt, seen.now) => return,
             // The failure may be a refused call of a phone that is missing from the list of phones.
             None if facts.is_known
                 && facts.neighbours.is_unsure
@@ -133,7 +133,7 @@ impl Engine {
             )
         {
             let detection = self.detection_of(rejected, Rule::AccountUnderAttack);
-            self.note(
+            self.report_note(
                 rejected.flow(),
                 (NoteKind::AccountUnderAttack, attempt.account),
                 &detection,
@@ -153,22 +153,22 @@ impl Engine {
             .use_rules_of(policy.systems.get(&path.victim));
         let Some(outcome) = self
             .bad_registrations
-            .auth_failure(ends, auth_failure, facts, is_on)
+            .record_auth_failure(ends, auth_failure, facts, is_on)
         else {
             return;
         };
         self.statistics.auth_failures += u64::from(outcome.is_new);
-        self.has_suspect |= outcome.is_near_limit;
+        self.has_source_near_limit |= outcome.is_near_limit;
         if facts.is_known {
             self.bad_registrations
-                .note_user(ends, facts, rejected.owner().user);
+                .record_failed_user(ends, facts, rejected.account_uri().user);
         }
         if outcome.is_stale {
-            self.note_stale_device(rejected, findings);
+            self.report_stale_device(rejected, findings);
         }
         if outcome.may_be_forged {
             let detection = self.detection_of(rejected, Rule::BadRegistrations);
-            self.note(
+            self.report_note(
                 rejected.flow(),
                 (NoteKind::SpoofSuspected, detection.rule as u64),
                 &detection,
@@ -177,9 +177,9 @@ impl Engine {
             );
         }
         if let Some(triggered) = outcome.triggered {
-            self.act_on(rejected, facts, triggered, &outcome, findings);
+            self.act_on_triggered_rule(rejected, facts, triggered, &outcome, findings);
         } else if is_certain && !facts.is_known && outcome.is_new {
-            self.unknown_sources_failed(rejected, &outcome, auth_failure.is_in_use, findings);
+            self.check_distributed_guessing(rejected, &outcome, auth_failure.is_in_use, findings);
         }
     }
 
@@ -188,7 +188,7 @@ impl Engine {
         rejected: &Rejected<'_, '_>,
         strength: Strength,
         ambiguity: Ambiguity,
-        port: Port,
+        port: PortUsage,
     ) -> AuthFailure {
         let Rejected {
             seen,
@@ -196,14 +196,14 @@ impl Engine {
             message,
             ..
         } = *rejected;
-        let request = self.key.hash(Purpose::Attempt).long(attempt.fingerprint);
+        let request = self.key.hash(Purpose::Attempt).add_u64(attempt.fingerprint);
         let request = request.bytes(message.and_then(Message::branch).unwrap_or_default());
         AuthFailure {
             at: seen.now,
             account: attempt.account as u32,
-            users: attempt.users,
+            users: attempt.users_hash,
             message: request
-                .number(
+                .add_u32(
                     message
                         .and_then(Message::cseq)
                         .map_or(0, |cseq| cseq.number),
@@ -214,23 +214,23 @@ impl Engine {
             strength,
             ambiguity,
             is_connected: attempt.is_proven,
-            is_at_phone: port != Port::Idle,
+            is_at_phone: port != PortUsage::Idle,
             is_in_use: self.accounts.is_in_use(attempt.account, seen.now),
-            earlier: 0,
+            earlier_failures: 0,
         }
     }
 
     /// Reports a device with stale credentials by its account.
-    fn note_stale_device(&mut self, rejected: &Rejected<'_, '_>, findings: &mut Vec<Finding>) {
+    fn report_stale_device(&mut self, rejected: &Rejected<'_, '_>, findings: &mut Vec<Finding>) {
         if rejected.message.is_some() {
             let detection = self.detection_of(rejected, Rule::SlowGuessing);
             let topic = (NoteKind::StaleCredential, rejected.attempt.account);
-            self.note(rejected.flow(), topic, &detection, rejected.seen, findings);
+            self.report_note(rejected.flow(), topic, &detection, rejected.seen, findings);
         }
     }
 
     /// Raises a detection against a source whose budget is used up.
-    fn act_on(
+    fn act_on_triggered_rule(
         &mut self,
         rejected: &Rejected<'_, '_>,
         facts: SourceFacts,
@@ -249,19 +249,19 @@ impl Engine {
         } = triggered;
         // In a flood most senders are forged, and each gets the budget of a day.
         let is_in_flood = self.targets.is_flooded(path.victim, seen.now)
-            && outcome.failures < self.prepared.policy.limits.very_slow.count;
-        if let Scope::Prefix(length @ ..Subject::OWN) = scope
-            && self.protected.has_within(path.source, length, seen.now)
+            && outcome.failures_in_day < self.prepared.policy.limits.very_slow.count;
+        if let Scope::Prefix(length @ ..Subject::PREFIX_LENGTH) = scope
+            && self.protected.has_phones_within(path.source, length, seen.now)
         {
             // A network with phones stays open, but its unknown sources have only one try.
-            scope = if outcome.failures > 1 {
-                Scope::Prefix(Subject::OWN)
+            scope = if outcome.failures_in_day > 1 {
+                Scope::Prefix(Subject::PREFIX_LENGTH)
             } else {
                 return;
             };
         }
         // Do not build a quotation for each further guess of an attack that is already reported.
-        let is_exempted = max_sanction == Sanction::Observe || self.is_exempted(path);
+        let is_exempted = max_sanction == Sanction::Observe || self.is_unsanctioned(path);
         let verdict_scope = VerdictScope::of(
             self.scope_for(path, scope, max_sanction, seen),
             path.victim,
@@ -281,19 +281,19 @@ impl Engine {
             evidence,
             count,
             scope,
-            most: max_sanction,
+            max_sanction,
             is_over_budget: true,
             ..self.detection_of(rejected, rule)
         };
         if max_sanction == Sanction::Observe {
             let users = self
                 .bad_registrations
-                .note_user((path.source, path.victim), facts, &[]);
+                .record_failed_user((path.source, path.victim), facts, &[]);
             detection.account =
                 Text::new(&Vec::from_iter(users.iter().map(Text::as_bytes)).join(&b", "[..]));
         }
         if outcome.awaits_success {
-            return self.await_success(flow, detection, seen, findings);
+            return self.defer_until_success(flow, detection, seen, findings);
         }
         let seen = self.stop_waiting(path, rule, seen);
         let mut further_ports = Vec::from_iter(
@@ -302,7 +302,7 @@ impl Engine {
                 .iter()
                 .map(|port| SocketAddr::new(path.source, *port)),
         );
-        if facts.neighbours.port == Port::Phone && scope == Scope::AddressPort(flow.1) {
+        if facts.neighbours.port == PortUsage::Phone && scope == Scope::AddressPort(flow.1) {
             further_ports.extend(self.protected.close_phone(path, flow.1, seen.now));
         }
         self.handle_detection(flow, detection.clone(), seen, findings);
@@ -328,7 +328,7 @@ impl Engine {
     }
 
     /// Collects what is known about an attempt's source.
-    fn facts(&self, rejected: &Rejected<'_, '_>) -> SourceFacts {
+    fn source_facts(&self, rejected: &Rejected<'_, '_>) -> SourceFacts {
         let Rejected {
             path,
             seen,
@@ -344,14 +344,14 @@ impl Engine {
                 && !self.is_partner(path, seen.now),
             neighbours,
             is_account_attacked: false,
-            is_from_sip_port: self.prepared.sip.has(attempt.source_port),
+            is_from_sip_port: self.prepared.sip_udp_ports.contains(attempt.source_port),
             is_registration: attempt.kind == AttackKind::Register,
             is_system_new: !self.protected.has_system(path.victim),
             checks_old_nonces: rejected.is_by_asterisk(),
             may_have_valid_nonce: attempt.may_have_valid_nonce,
-            may_be_ours: self.prepared.sip.has(attempt.source_port)
+            may_be_own_system: self.prepared.sip_udp_ports.contains(attempt.source_port)
                 && self.visibility.has_one_client(path.victim)
-                && rejected.owner().user.len() > MAX_EXTENSION_LENGTH
+                && rejected.account_uri().user.len() > MAX_EXTENSION_LENGTH
                 && !self.prepared.is_protected(path.victim),
         }
     }
@@ -359,7 +359,7 @@ impl Engine {
     /// Handles the rejection of an unknown source. If more of them fail than usual, each has only
     /// one try. An office's stale devices may come just before its working phones, so a few
     /// verdicts wait for a success.
-    fn unknown_sources_failed(
+    fn check_distributed_guessing(
         &mut self,
         rejected: &Rejected<'_, '_>,
         outcome: &Outcome,
@@ -373,7 +373,7 @@ impl Engine {
             is_first_report,
         } = self
             .targets
-            .failed(path.source, path.victim, limit, seen.now)
+            .record_failure(path.source, path.victim, limit, seen.now)
         else {
             return;
         };
@@ -382,10 +382,10 @@ impl Engine {
             ..self.detection_of(rejected, Rule::DistributedGuessing)
         };
         if is_first_report {
-            self.alarm(rejected.flow(), &detection, seen, findings);
+            self.report_target_under_attack(rejected.flow(), &detection, seen, findings);
         }
-        let limit = 1 + if is_in_use { TRIES_OF_OWNERS } else { 1 };
-        if outcome.failures < limit {
+        let limit = 1 + if is_in_use { OWNER_TRIES_ALLOWED } else { 1 };
+        if outcome.failures_in_day < limit {
             return;
         }
         let detection = Detection {
@@ -394,8 +394,8 @@ impl Engine {
         };
         let may_be_start =
             outcome.has_only_first_failures && rejected.attempt.kind == AttackKind::Register;
-        if may_be_start && outcome.failures < limit * LENIENCE {
-            return self.await_success(rejected.flow(), detection, seen, findings);
+        if may_be_start && outcome.failures_in_day < limit * LENIENCE_FACTOR {
+            return self.defer_until_success(rejected.flow(), detection, seen, findings);
         }
         let seen = self.stop_waiting(path, detection.rule, seen);
         self.handle_detection(rejected.flow(), detection, seen, findings);
@@ -404,7 +404,7 @@ impl Engine {
     fn detection_of(&self, rejected: &Rejected<'_, '_>, rule: Rule) -> Detection {
         Detection {
             agent: self.agents.name(rejected.attempt.agent),
-            account: line::account(rejected.owner()),
+            account: line::account_text(rejected.account_uri()),
             line: rejected.message.map(line::first_line).unwrap_or_default(),
             ..Detection::new(rule, rejected.attempt.kind, false, 1)
         }

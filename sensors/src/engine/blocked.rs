@@ -18,7 +18,7 @@ use crate::table::{Fill, Table};
 const CAPACITY: usize = 65_536;
 /// The maximum number of verdicts kept for repeated reports. With its quoted message, a verdict is
 /// several times as large as a blocked source's entry.
-const VERDICTS: usize = 16_384;
+const MAX_VERDICTS: usize = 16_384;
 
 #[derive(Default)]
 struct Blocked {
@@ -28,7 +28,7 @@ struct Blocked {
 }
 
 /// Result of the first check.
-pub(super) enum FirstCheck {
+pub(super) enum BlockCheck {
     /// Not blocked: analyse the packet.
     NotBlocked,
     /// The block has expired.
@@ -39,7 +39,7 @@ pub(super) enum FirstCheck {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Switch {
+enum Enforcement {
     On,
     Off,
 }
@@ -48,7 +48,7 @@ pub(super) struct BlockedSources {
     table: Table<IpAddr, Blocked>,
     /// The latest verdicts of this sensor.
     verdicts: Table<IpAddr, Verdict>,
-    switch: Switch,
+    enforcement: Enforcement,
     skipped: u64,
 }
 
@@ -56,15 +56,15 @@ impl BlockedSources {
     pub(super) fn new(key: Key) -> Self {
         Self {
             table: Table::new(CAPACITY, key),
-            verdicts: Table::new(VERDICTS, key),
-            switch: Switch::Off,
+            verdicts: Table::new(MAX_VERDICTS, key),
+            enforcement: Enforcement::Off,
             skipped: 0,
         }
     }
 
     /// Sets whether the kernel carries out blocks. While it does not, all packets are analysed.
     pub(super) fn set_enforcing(&mut self, is_enforced: bool) {
-        self.switch = if is_enforced { Switch::On } else { Switch::Off };
+        self.enforcement = if is_enforced { Enforcement::On } else { Enforcement::Off };
     }
 
     /// Records that the kernel drops this source until `until`. A source that is blocked already
@@ -133,31 +133,31 @@ impl BlockedSources {
         source: IpAddr,
         now: Timestamp,
         passes: impl FnOnce() -> bool,
-    ) -> FirstCheck {
-        if self.switch == Switch::Off || self.table.len() == 0 {
-            return FirstCheck::NotBlocked;
+    ) -> BlockCheck {
+        if self.enforcement == Enforcement::Off || self.table.len() == 0 {
+            return BlockCheck::NotBlocked;
         }
         let Some(blocked) = self.table.get_mut(&source) else {
-            return FirstCheck::NotBlocked;
+            return BlockCheck::NotBlocked;
         };
         if blocked.until <= now {
-            return FirstCheck::Expired;
+            return BlockCheck::Expired;
         }
         if passes() {
-            return FirstCheck::NotBlocked;
+            return BlockCheck::NotBlocked;
         }
         self.skipped += 1;
         blocked.packets = blocked.packets.saturating_add(1);
         let is_half_over = blocked.until.since(blocked.since) / 2 <= now.since(blocked.since);
         if !is_half_over {
-            return FirstCheck::Blocked;
+            return BlockCheck::Blocked;
         }
         let Some(verdict) = self.verdicts.get_mut(&source) else {
-            return FirstCheck::Blocked;
+            return BlockCheck::Blocked;
         };
         verdict.observed.count = std::mem::take(&mut blocked.packets);
         blocked.since = now;
         blocked.until = now.after(Duration::from_secs(verdict.seconds));
-        FirstCheck::StillSending(Box::new(verdict.clone()))
+        BlockCheck::StillSending(Box::new(verdict.clone()))
     }
 }

@@ -56,7 +56,7 @@ pub struct LocalNetworks {
 pub(super) struct CoverageHints(BTreeSet<Coverage>);
 
 impl CoverageHints {
-    pub(super) fn note(&mut self, coverage_hint: Coverage) {
+    pub(super) fn insert(&mut self, coverage_hint: Coverage) {
         if self.0.len() < Coverage::MAX_PER_DRAIN {
             self.0.insert(coverage_hint);
         }
@@ -81,9 +81,9 @@ impl Engine {
             payload,
             ..
         } = *datagram;
-        if is_response(payload) && self.is_exposed(source, destination, seen) {
+        if is_response(payload) && self.talks_to_outside(source, destination, seen) {
             self.coverage_hints
-                .note(Coverage::UnwatchedUdp((source, source_port).into()));
+                .insert(Coverage::UnwatchedUdp((source, source_port).into()));
         }
     }
 
@@ -99,21 +99,21 @@ impl Engine {
         } = *segment;
         if is_response(payload) {
             let is_unwatched =
-                source_port < FIRST_EPHEMERAL_PORT && !self.prepared.watched_tcp.has(source_port);
-            if is_unwatched && self.is_exposed(source, destination, seen) {
+                source_port < FIRST_EPHEMERAL_PORT && !self.prepared.watched_tcp_ports.contains(source_port);
+            if is_unwatched && self.talks_to_outside(source, destination, seen) {
                 self.coverage_hints
-                    .note(Coverage::UnwatchedTcp((source, source_port).into()));
+                    .insert(Coverage::UnwatchedTcp((source, source_port).into()));
             }
         } else if !payload.is_empty()
-            && self.prepared.tls.has(destination_port)
+            && self.prepared.tls_ports.contains(destination_port)
             && self.streams.has_tls_data(&segment.direction())
-            && self.is_exposed(destination, source, seen)
+            && self.talks_to_outside(destination, source, seen)
         {
             self.coverage_hints
-                .note(Coverage::Encrypted((destination, destination_port).into()));
+                .insert(Coverage::Encrypted((destination, destination_port).into()));
             if self.service.follows(destination) && !tls::may_be_alert(payload) {
                 self.service
-                    .visited(destination, (source, source_port).into(), seen.now);
+                    .note_tls_visit(destination, (source, source_port).into(), seen.now);
             }
         }
     }
@@ -122,16 +122,16 @@ impl Engine {
     pub(super) fn check_report_coverage(&mut self, report: &Report<'_>) {
         if report.transport.is_connection()
             && !is_response(report.payload)
-            && self.prepared.watched_tcp.has(report.destination_port)
+            && self.prepared.watched_tcp_ports.contains(report.destination_port)
         {
             self.coverage_hints
-                .note(Coverage::Reported(report.destination.to_canonical()));
+                .insert(Coverage::Reported(report.destination.to_canonical()));
         }
     }
 
     /// Whether one of our systems talks to an outside address. A port that only our own proxy uses
     /// needs no watching.
-    fn is_exposed(&self, system: IpAddr, peer: IpAddr, seen: PacketContext) -> bool {
+    fn talks_to_outside(&self, system: IpAddr, peer: IpAddr, seen: PacketContext) -> bool {
         !seen.is_tunnelled
             && !system.is_loopback()
             && self.is_our_system(system)

@@ -11,16 +11,16 @@ use super::request::Parties;
 use super::{CapturedMessage, Engine};
 use crate::detect::one_way::Sent;
 use crate::detect::prefix_walk::is_foreign;
-use crate::detect::sources::{Callee, Count};
-use crate::detect::{Ambiguity, Attempt, CredentialState, Masking, Name, Realms, Strength};
+use crate::detect::sources::{Callee, ViolationCounter};
+use crate::detect::{Ambiguity, Attempt, CredentialState, Masking, AccountName, Realms, Strength};
 use crate::keyed::{Folded, Hash, Purpose};
 use crate::observation::Finding;
-use crate::proof::Repeated;
+use crate::proof::EchoHashes;
 use crate::transaction::Path;
 
 impl Engine {
     /// Handles a request with credentials, which is judged by its response.
-    pub(super) fn credentials(
+    pub(super) fn handle_credentials(
         &mut self,
         captured: &CapturedMessage<'_, '_>,
         parties: &Parties<'_>,
@@ -33,8 +33,8 @@ impl Engine {
             user,
             victim,
             port: _,
-        } = self.callee(captured, parties.asked);
-        let sees_responses = self.visibility.seen(path.victim, seen.now).answers;
+        } = self.callee(captured, parties.to_user);
+        let sees_responses = self.visibility.directions_seen(path.victim, seen.now).answers;
         let mut previous_key = 0;
         if let Some(source) = self.sources.get(path.source) {
             previous_key = source.attempt;
@@ -43,11 +43,11 @@ impl Engine {
             let has_relationship =
                 !sees_responses || attempt.credentials != CredentialState::Unknown;
             source.note_credentials();
-            source.answer_challenge(user, has_relationship.then_some(victim));
+            source.clear_open_request(user, has_relationship.then_some(victim));
             let is_echo = attempt.credentials == CredentialState::Echoed;
             if is_echo && !std::mem::replace(&mut source.has_proved, true) {
                 self.targets
-                    .proved(path.victim, self.prepared.policy.limits.flood, seen.now);
+                    .record_proven_source(path.victim, self.prepared.policy.limits.flood, seen.now);
             }
             if attempt.calls_abroad {
                 source.refund_points(FOREIGN_CALL_POINTS);
@@ -55,7 +55,7 @@ impl Engine {
         }
         if sees_responses && attempt.credentials == CredentialState::Unknown {
             let limits = &self.prepared.policy.limits;
-            let source = self.sources.enter(path.source, seen.now);
+            let source = self.sources.entry_or_insert(path.source, seen.now);
             let needs_check = source.is_some_and(|source| {
                 source.note_invented_credentials(victim, limits, seen.now);
                 source.claim_check(limits)
@@ -65,7 +65,7 @@ impl Engine {
             }
         }
         let attempt = Attempt {
-            is_watched: sees_responses && self.start_watching(captured, &attempt),
+            is_presumed_rejected: sees_responses && self.start_watching(captured, &attempt),
             ..attempt
         };
         let unanswered = if previous_key == 0 {
@@ -90,7 +90,7 @@ impl Engine {
             );
         }
         if attempt.kind == AttackKind::Register && !sees_responses {
-            self.request_only(captured, &attempt, findings);
+            self.handle_request_without_responses(captured, &attempt, findings);
         }
     }
 
@@ -119,14 +119,14 @@ impl Engine {
         };
         let key = self
             .transactions
-            .asked(path, (message, branch.value), *attempt, seen.now)?;
+            .record_request(path, (message, branch.value), *attempt, seen.now)?;
         // If the victim's successes are not seen, nothing could clear the failed authentication. An
         // ACK has no response.
         if branch.is_odd
             && self.visibility.has_responded(path.victim)
             && !matches!(message.method(), Some(b"ACK" | b"CANCEL"))
         {
-            self.auth_failure(
+            self.handle_auth_failure(
                 &Rejected::of(captured, attempt),
                 attempt.strength(),
                 Ambiguity::None,
@@ -138,7 +138,7 @@ impl Engine {
 
     /// Handles credentials for a victim whose responses are not seen.
     #[cold]
-    fn request_only(
+    fn handle_request_without_responses(
         &mut self,
         captured: &CapturedMessage<'_, '_>,
         attempt: &Attempt,
@@ -147,11 +147,11 @@ impl Engine {
         let CapturedMessage { path, seen, .. } = *captured;
         match self
             .one_way
-            .sent(path.source, attempt.account, attempt.nonce.into(), seen.now)
+            .record_credentials(path.source, attempt.account, attempt.nonce.into(), seen.now)
         {
             Sent::Once => return,
             Sent::Again => {}
-            Sent::Rejected => self.auth_failure(
+            Sent::Rejected => self.handle_auth_failure(
                 &Rejected::of(captured, attempt),
                 Strength::Weak,
                 Ambiguity::None,
@@ -159,9 +159,9 @@ impl Engine {
             ),
         }
         let limit = self.prepared.policy.limits.volume;
-        let source = self.sources.enter(path.source, seen.now);
+        let source = self.sources.entry_or_insert(path.source, seen.now);
         let count =
-            source.and_then(|source| source.count_violation(Count::Unanswered, 1, limit, seen.now));
+            source.and_then(|source| source.count_violation(ViolationCounter::Unanswered, 1, limit, seen.now));
         if let Some(count) = count {
             let detection = Detection::new(Rule::Volume, attempt.kind, captured.is_proven, count);
             self.detect_in_message(captured, detection, findings);
@@ -169,31 +169,31 @@ impl Engine {
     }
 
     /// The nonce of credentials, if it can prove anything.
-    pub(super) fn repeated_nonce(
+    pub(super) fn echoed_nonce(
         &self,
         captured: &CapturedMessage<'_, '_>,
         credentials: &Credentials<'_>,
-    ) -> Option<Repeated> {
+    ) -> Option<EchoHashes> {
         let CapturedMessage { path, seen, .. } = *captured;
         let nonce = credentials
             .nonce
             .filter(|nonce| !nonce.is_empty() && !seen.is_tunnelled)?;
-        Some(self.proofs.repeated(path.source, path.victim, nonce))
+        Some(self.proofs.hash_echo(path.source, path.victim, nonce))
     }
 
     /// What a nonce proves.
-    fn state_of(&mut self, nonce: Option<Repeated>, now: Timestamp) -> CredentialState {
+    fn credential_state(&mut self, nonce: Option<EchoHashes>, now: Timestamp) -> CredentialState {
         nonce.map_or(CredentialState::Unknown, |nonce| {
-            self.proofs.proves(nonce, now).into()
+            self.proofs.check_echo(nonce, now).into()
         })
     }
 
-    pub(super) fn attempt<'a>(
+    pub(super) fn build_attempt<'a>(
         &mut self,
         captured: &CapturedMessage<'_, '_>,
         parties: &Parties<'_>,
         kind: AttackKind,
-        first: Option<(&Credentials<'a>, Option<Repeated>)>,
+        first: Option<(&Credentials<'a>, Option<EchoHashes>)>,
         others: impl Iterator<Item = Credentials<'a>>,
     ) -> Attempt {
         let CapturedMessage {
@@ -203,19 +203,19 @@ impl Engine {
             is_proven,
             seen,
         } = *captured;
-        let sees_responses = self.visibility.seen(path.victim, seen.now).answers;
+        let sees_responses = self.visibility.directions_seen(path.victim, seen.now).answers;
         let mut credentials = first.map(|(first, _)| *first).unwrap_or_default();
         let first_nonce = first.and_then(|(_, nonce)| nonce);
-        let mut state = self.state_of(first_nonce, seen.now);
+        let mut state = self.credential_state(first_nonce, seen.now);
         let mut may_have_valid_nonce =
             first_nonce.is_none_or(|nonce| self.proofs.may_be_valid(nonce));
         let mut fingerprint = with_credentials(self.key.hash(Purpose::Attempt), &credentials);
         let username = credentials.username.unwrap_or_default();
-        let first_realm = self.realm(credentials.realm.unwrap_or_default());
+        let first_realm = self.realm_hash(credentials.realm.unwrap_or_default());
         let owner = if kind == AttackKind::Register {
-            parties.asked
+            parties.to_user
         } else {
-            parties.sender
+            parties.from_user
         };
         let address = parties.owner.map(|owner| owner.uri).unwrap_or_default();
         let mut account = self
@@ -227,31 +227,31 @@ impl Engine {
         let login = (self
             .key
             .hash(Purpose::Name)
-            .number(first_realm)
+            .add_u32(first_realm)
             .bytes(username)
             .finish() as u16)
             .max(1);
-        let user = self.name(username);
-        let mut name = Name {
+        let user = self.user_name_hash(username);
+        let mut name = AccountName {
             user,
             owner: if owner == username {
                 user
             } else {
-                self.name(owner)
+                self.user_name_hash(owner)
             },
             login,
         };
         let mut realms = Realms::of(first_realm);
         let mut is_reused = credentials.nc.is_some_and(|count| count > 1);
         for other in others {
-            let other_state = self.state_of(self.repeated_nonce(captured, &other), seen.now);
-            let realm = self.realm(other.realm.unwrap_or_default());
+            let other_state = self.credential_state(self.echoed_nonce(captured, &other), seen.now);
+            let realm = self.realm_hash(other.realm.unwrap_or_default());
             // It is unknown which of several names the victim checks, so together they are another
             // account: the success of one must not clear the guesses at the other.
             if other.username.unwrap_or_default() != username {
                 account = account
-                    .number(first_realm)
-                    .number(realm)
+                    .add_u32(first_realm)
+                    .add_u32(realm)
                     .bytes(other.username.unwrap_or_default());
                 name.user = 0;
             }
@@ -264,12 +264,12 @@ impl Engine {
             may_have_valid_nonce = true;
             is_reused |= other.nc.is_some_and(|count| count > 1);
             fingerprint = with_credentials(fingerprint, &other);
-            realms = realms.and(realm);
+            realms = realms.with_realm(realm);
         }
         if credentials.response.is_none_or(<[u8]>::is_empty) {
             fingerprint = fingerprint
                 .bytes(message.call_id().unwrap_or_default())
-                .number(message.cseq().map_or(0, |cseq| cseq.number));
+                .add_u32(message.cseq().map_or(0, |cseq| cseq.number));
         }
         Attempt {
             kind,
@@ -277,53 +277,53 @@ impl Engine {
             realms,
             account: account.finish(),
             name,
-            users: self.users(message, parties, kind),
+            users_hash: self.users_hash(message, parties, kind),
             nonce: if sees_responses {
                 0
             } else {
-                self.nonce(credentials.nonce.unwrap_or_default())
+                self.nonce_hash(credentials.nonce.unwrap_or_default())
             },
             fingerprint: fingerprint.finish(),
             source_port,
             is_proven,
             is_tunnelled: seen.is_tunnelled,
-            is_reused,
+            is_nonce_reused: is_reused,
             may_have_valid_nonce,
             is_challenged: matches!(kind, AttackKind::Invite | AttackKind::Other)
-                && self.challenged.has(self.challenge_of(message, path, kind)),
-            is_watched: false,
+                && self.challenged.contains(self.challenge_hash(message, path, kind)),
+            is_presumed_rejected: false,
             masking: Masking::None,
             calls_abroad: kind == AttackKind::Invite
-                && is_foreign(parties.asked)
+                && is_foreign(parties.to_user)
                 && credentials.username.is_some(),
-            agent: self.agents.id(message.user_agents.first()),
+            agent: self.agents.intern(message.user_agents.first()),
         }
     }
 
     /// Hash of the users that a request names, and outside REGISTER of what it wants from them.
     #[inline]
-    fn users(&self, message: &Message<'_>, parties: &Parties<'_>, kind: AttackKind) -> u32 {
+    fn users_hash(&self, message: &Message<'_>, parties: &Parties<'_>, kind: AttackKind) -> u32 {
         let users = self
             .key
             .hash(Purpose::User)
-            .bytes(parties.sender)
-            .bytes(parties.asked);
+            .bytes(parties.from_user)
+            .bytes(parties.to_user);
         if kind == AttackKind::Register {
             return users.finish() as u32;
         }
         let method = message.method().unwrap_or_default();
         users
-            .bytes(parties.called)
+            .bytes(parties.request_uri_user)
             .bytes(method)
-            .number(parties.tag.is_some().into())
+            .add_u32(parties.to_tag.is_some().into())
             .finish() as u32
     }
 
     /// Hash of the fact that the victim challenges such requests of this sender. Servers decide by
     /// From and To whether they want a password. They may write From differently in their response:
     /// Asterisk leaves the port out.
-    pub(super) fn challenge_of(&self, message: &Message<'_>, path: Path, kind: AttackKind) -> u64 {
-        let from = message.from().map(|from| from.parts()).unwrap_or_default();
+    pub(super) fn challenge_hash(&self, message: &Message<'_>, path: Path, kind: AttackKind) -> u64 {
+        let from = message.from().map(|from| from.parsed_uri()).unwrap_or_default();
         let hash = self
             .key
             .hash(Purpose::Challenged)
@@ -335,7 +335,7 @@ impl Engine {
             None
         };
         let hash = hash.bytes(message.to().map(|to| to.user()).unwrap_or_default());
-        hash.number(kind as u32)
+        hash.add_u32(kind as u32)
             .bytes(method.unwrap_or_default())
             .bytes(from.user)
             .lower_case(from.host)
@@ -343,17 +343,17 @@ impl Engine {
     }
 
     /// Hash of a realm. Servers ignore its case.
-    pub(super) fn realm(&self, realm: &[u8]) -> u32 {
+    pub(super) fn realm_hash(&self, realm: &[u8]) -> u32 {
         self.key.hash(Purpose::Account).lower_case(realm).finish() as u32
     }
 
-    fn nonce(&self, nonce: &[u8]) -> u32 {
+    fn nonce_hash(&self, nonce: &[u8]) -> u32 {
         self.key.hash(Purpose::Nonce).bytes(nonce).finish() as u32
     }
 
     /// Hash of a user name without what servers may ignore: case, a domain, blanks and escapes.
     #[inline]
-    pub(super) fn name(&self, name: &[u8]) -> u32 {
+    pub(super) fn user_name_hash(&self, name: &[u8]) -> u32 {
         let hash = self.key.hash(Purpose::Name);
         let hash = if name.iter().all(u8::is_ascii_alphanumeric) {
             hash.lower_case(name)

@@ -6,7 +6,7 @@ use std::time::Duration;
 use log_format::event::{AttackKind, Rule, Text};
 use log_format::time::Timestamp;
 
-use super::answer::registration_of;
+use super::answer::registration_hash;
 use super::detection::Detection;
 use super::{CapturedMessage, Engine, PacketContext};
 use crate::detect::line;
@@ -19,9 +19,9 @@ use crate::transaction::Path;
 pub(super) const MAX_CHECKS: usize = 4_096;
 /// Part of the grace time that is waived at the end of a recording: phones answer within a second,
 /// and a recording of a tool often ends with its run.
-const WAIVED: Duration = Duration::from_secs(1);
+const GRACE_WAIVED_AT_END: Duration = Duration::from_secs(1);
 /// Time for the victim's response.
-const MARGIN: Duration = Duration::from_millis(1_100);
+const RESPONSE_MARGIN: Duration = Duration::from_millis(1_100);
 
 /// A source to check, and the message that caused the check.
 pub(super) struct DelayedCheck {
@@ -62,12 +62,12 @@ impl Engine {
         if self.checks.len() >= MAX_CHECKS {
             // The source's next request may schedule a check again.
             if let Some(source) = self.sources.get(path.source) {
-                source.check_done();
+                source.mark_check_done();
             }
             return;
         }
         self.checks.push_back(DelayedCheck {
-            due: seen.now.after(GRACE + MARGIN),
+            due: seen.now.after(GRACE + RESPONSE_MARGIN),
             path,
             source_port,
             attack,
@@ -83,7 +83,7 @@ impl Engine {
     #[inline(always)]
     pub(super) fn run_due_checks(&mut self, now: Timestamp, findings: &mut Vec<Finding>) {
         if self.waiting.has_due(now) {
-            self.run_waiting(now, now, findings);
+            self.judge_deferred_detections(now, now, findings);
         }
         if self.silence.has_due(now) || !self.transactions.expired.is_empty() {
             self.count_overdue(now, findings);
@@ -108,8 +108,8 @@ impl Engine {
         now: Timestamp,
         findings: &mut Vec<Finding>,
     ) {
-        let [users, _] = self.unsuccessful_requests(check.path, now.after(WAIVED));
-        let [_, victims] = self.unsuccessful_requests(check.path, now.after(GRACE + MARGIN));
+        let [users, _] = self.unsuccessful_requests(check.path, now.after(GRACE_WAIVED_AT_END));
+        let [_, victims] = self.unsuccessful_requests(check.path, now.after(GRACE + RESPONSE_MARGIN));
         self.run_check(check, now, [users, victims], findings);
     }
 
@@ -132,9 +132,9 @@ impl Engine {
             at,
             packet,
         } = check;
-        let seen = PacketContext::later(now, at, packet);
+        let seen = PacketContext::without_frame(now, at, packet);
         if let Some(source) = self.sources.get(path.source) {
-            source.check_done();
+            source.mark_check_done();
         }
         for (rule, count, has_received_responses) in triggered.into_iter().flatten() {
             let detection = Detection {
@@ -144,7 +144,7 @@ impl Engine {
                 ..Detection::new(
                     rule,
                     attack,
-                    has_received_responses || (is_proven && self.is_answered(rule, path)),
+                    has_received_responses || (is_proven && self.has_needed_responses(rule, path)),
                     count,
                 )
             };
@@ -173,7 +173,7 @@ impl Engine {
             && !self.visibility.is_down(path.victim, now);
         let has_registered = |user| {
             self.proofs
-                .is_marked(registration_of(self.key, victim, user))
+                .is_marked(registration_hash(self.key, victim, user))
         };
         let users = source.unsuccessful_users(victim, limits.users, is_unseen, has_registered, now);
         let victims = source.unsuccessful_victims(limits, now);

@@ -50,7 +50,7 @@ pub(super) struct Detection {
     pub(super) is_over_budget: bool,
     /// The highest sanction of the rule. Where the source address is often forged, that is
     /// rate-limiting the answers.
-    pub(super) most: Sanction,
+    pub(super) max_sanction: Sanction,
 }
 
 impl Detection {
@@ -78,12 +78,12 @@ impl Detection {
             account: Text::default(),
             line: Text::default(),
             is_over_budget: false,
-            most: max_sanction,
+            max_sanction,
         }
     }
 
     /// Adds the first line, account and user agent of the message that triggered the rule.
-    pub(super) fn quoting(mut self, captured: &CapturedMessage<'_, '_>) -> Self {
+    pub(super) fn with_message_details(mut self, captured: &CapturedMessage<'_, '_>) -> Self {
         let message = captured.message;
         self.line = line::first_line(message);
         self.account = line::addressee(message);
@@ -103,13 +103,13 @@ impl Engine {
         detection: Detection,
         findings: &mut Vec<Finding>,
     ) {
-        self.detect_quoting(captured, detection, None, findings);
+        self.detect_with_agent(captured, detection, None, findings);
     }
 
     /// Raises a detection against the source of a message, quoting `agent` if the message has
     /// several user agents.
     #[cold]
-    pub(super) fn detect_quoting(
+    pub(super) fn detect_with_agent(
         &mut self,
         captured: &CapturedMessage<'_, '_>,
         mut detection: Detection,
@@ -119,7 +119,7 @@ impl Engine {
         self.corroborate(captured.path.source, &mut detection);
         // Do not build a quotation for each further packet of an attack that is already reported.
         let source = captured.path.source;
-        let is_exempted = detection.most == Sanction::Observe || self.is_exempted(captured.path);
+        let is_exempted = detection.max_sanction == Sanction::Observe || self.is_unsanctioned(captured.path);
         let scope = if is_exempted {
             VerdictScope::Exempted
         } else {
@@ -141,7 +141,7 @@ impl Engine {
             .is_on_for(detection.rule, captured.path.victim)
             && should_report()
         {
-            let mut detection = detection.quoting(captured);
+            let mut detection = detection.with_message_details(captured);
             if let Some(agent) = agent {
                 detection.agent = Text::new(agent);
             }
@@ -170,7 +170,7 @@ impl Engine {
     ) {
         if detection.rule == Rule::Enumeration {
             if self.may_be_removed_accounts(flow.0, &detection, seen) {
-                return self.await_success(flow, detection, seen, findings);
+                return self.defer_until_success(flow, detection, seen, findings);
             }
             seen = self.stop_waiting(flow.0, Rule::Enumeration, seen);
         }
@@ -190,19 +190,19 @@ impl Engine {
             Mode::Off => return,
             Mode::Observe => {
                 let topic = (NoteKind::RuleObserved, detection.rule as u64);
-                return self.note((path, source_port), topic, &detection, seen, findings);
+                return self.report_note((path, source_port), topic, &detection, seen, findings);
             }
             Mode::Enforce => {}
         }
         if detection.rule == Rule::Sweep
-            && self.may_be_monitoring((path, source_port), &detection, seen)
+            && self.excuse_as_monitoring((path, source_port), &detection, seen)
         {
             if !self
                 .sources
                 .get(path.source)
                 .is_some_and(|source| source.seeks_registrar())
             {
-                self.note(
+                self.report_note(
                     (path, source_port),
                     (NoteKind::Monitoring, 0),
                     &detection,
@@ -228,12 +228,12 @@ impl Engine {
             Consequence::Verdict(scope) => detection.scope = scope,
             Consequence::Note(kind) => {
                 let topic = (kind, detection.rule as u64);
-                return self.note(flow, topic, &detection, seen, findings);
+                return self.report_note(flow, topic, &detection, seen, findings);
             }
             Consequence::Nothing => return,
         }
         self.corroborate(path.source, &mut detection);
-        let spared = self.narrow(path, &mut detection, seen);
+        let spared = self.narrow_scope(path, &mut detection, seen);
         let (sanction, seconds) = self.sanction_for(path, &detection);
         let scope = VerdictScope::of(detection.scope, path.victim, sanction == Sanction::Observe);
         let subject = Subject::around(
@@ -241,10 +241,10 @@ impl Engine {
             if let VerdictScope::Network(length) = scope {
                 length
             } else {
-                Subject::OWN
+                Subject::PREFIX_LENGTH
             },
         );
-        let Some(seconds) = self.reports.verdict(
+        let Some(seconds) = self.reports.record_verdict(
             subject,
             scope,
             detection.rule,
@@ -255,13 +255,13 @@ impl Engine {
             return;
         };
         self.statistics.attacks += 1;
-        if let Some(source) = self.sources.enter(path.source, seen.now) {
+        if let Some(source) = self.sources.entry_or_insert(path.source, seen.now) {
             source.is_detected = true;
         }
-        let wider = self.port_closed(path, &detection, seen);
+        let wider = self.record_closed_port(path, &detection, seen);
         let verdict = Verdict {
             spared,
-            ..self.verdict(flow, detection, sanction, seconds, seen)
+            ..self.build_verdict(flow, detection, sanction, seconds, seen)
         };
         self.blocked.block_for(&verdict, seen.now);
         findings.push(Finding::Attack(verdict));
@@ -280,7 +280,7 @@ impl Engine {
         seen: PacketContext,
     ) -> Scope {
         let drops = Sanction::SoftBlock <= max_sanction
-            && !self.is_exempted(path)
+            && !self.is_unsanctioned(path)
             && !self.is_between_servers;
         // A system's report may name an address that no packet on the wire has.
         let has_address = !path.victim.is_unspecified() && !path.victim.is_loopback();
@@ -293,13 +293,13 @@ impl Engine {
 
     /// Narrows the scope of a detection with [`Self::scope_for`]. Returns the phones that its block
     /// spares.
-    fn narrow(
+    fn narrow_scope(
         &self,
         path: Path,
         detection: &mut Detection,
         seen: PacketContext,
     ) -> Vec<SocketAddr> {
-        detection.scope = self.scope_for(path, detection.scope, detection.most, seen);
+        detection.scope = self.scope_for(path, detection.scope, detection.max_sanction, seen);
         if detection.scope != Scope::AroundPhones {
             return Vec::new();
         }
@@ -308,11 +308,11 @@ impl Engine {
         let spared = if is_unsure {
             None
         } else {
-            self.protected.spared(path, seen.now)
+            self.protected.phones_to_spare(path, seen.now)
         };
         let Some(mut spared) = spared else {
             detection.scope = Scope::Address;
-            detection.most = Sanction::Observe;
+            detection.max_sanction = Sanction::Observe;
             detection.is_over_budget = true;
             return Vec::new();
         };
@@ -327,7 +327,7 @@ impl Engine {
 
     /// Records the port that a verdict closes. If too many of the source's ports are closed,
     /// returns a detection against all its ports without a working phone.
-    fn port_closed(
+    fn record_closed_port(
         &mut self,
         path: Path,
         detection: &Detection,
@@ -350,7 +350,7 @@ impl Engine {
         self.protected.close(path, port, seen.now).then_some(wider)
     }
 
-    pub(super) fn verdict(
+    pub(super) fn build_verdict(
         &self,
         flow: SourceFlow,
         detection: Detection,
@@ -368,7 +368,7 @@ impl Engine {
             agent,
             account,
             line,
-            most: _,
+            max_sanction: _,
             is_over_budget: _,
         } = detection;
         Verdict {
@@ -381,7 +381,7 @@ impl Engine {
                 rule,
                 evidence,
                 sanction,
-                known_user_agent: self.user_agents.is_known(agent.as_bytes()),
+                known_user_agent: self.user_agents.is_known_tool(agent.as_bytes()),
                 user_agent: agent,
                 count,
                 scope,
@@ -403,7 +403,7 @@ impl Engine {
 
     /// Reports something without blocking, once an hour for each source and topic.
     #[cold]
-    pub(super) fn note(
+    pub(super) fn report_note(
         &mut self,
         flow: SourceFlow,
         topic: NoteTopic,
@@ -425,7 +425,7 @@ impl Engine {
         } else {
             path.source
         });
-        if !self.reports.note(subject, about, kind as u8, seen.now) {
+        if !self.reports.record_note(subject, about, kind as u8, seen.now) {
             return;
         }
         self.statistics.notes += 1;
@@ -456,27 +456,27 @@ impl Engine {
     /// Whether source and victim have a legitimate relationship. Unproven evidence against such a
     /// source may be forged.
     pub(super) fn has_relationship(&self, path: Path, seen: PacketContext) -> bool {
-        self.protected.knows(path.source, path.victim, seen.now) || self.is_partner(path, seen.now)
+        self.protected.is_known_source(path.source, path.victim, seen.now) || self.is_partner(path, seen.now)
     }
 
     /// Whether phones or a trunk work from the source, at this system or another.
     pub(super) fn has_phones(&self, path: Path, now: Timestamp) -> bool {
-        let is_listed = self.protected.has_within(path.source, Subject::OWN, now)
+        let is_listed = self.protected.has_phones_within(path.source, Subject::PREFIX_LENGTH, now)
             || self.prepared.is_any_partner(path.source);
         is_listed
-            || self.protected.knows(path.source, path.victim, now)
+            || self.protected.is_known_source(path.source, path.victim, now)
             || self.is_partner(path, now)
     }
 
     /// Whether offences on this path are reported but never sanctioned.
-    pub(super) fn is_exempted(&self, path: Path) -> bool {
+    pub(super) fn is_unsanctioned(&self, path: Path) -> bool {
         self.prepared.is_allowed(path.source)
             || self.is_from_inside(path)
             || self
                 .prepared
                 .policy
                 .customers
-                .allows(path.source, path.victim)
+                .is_allowlisted(path.source, path.victim)
     }
 
     /// A decoy corroborates the evidence: no customer with a proven address asks for what does not
@@ -508,14 +508,14 @@ impl Engine {
                 Scope::Address | Scope::Prefix(_) => (Sanction::Block, policy.block_seconds),
             },
         };
-        if self.is_exempted(path) {
+        if self.is_unsanctioned(path) {
             return (Sanction::Observe, policy.soft_block_seconds);
         }
-        if detection.is_over_budget && detection.most == Sanction::Observe {
+        if detection.is_over_budget && detection.max_sanction == Sanction::Observe {
             return (Sanction::Observe, REPORT_SECONDS);
         }
-        if detection.most < sanction {
-            (detection.most, policy.soft_block_seconds)
+        if detection.max_sanction < sanction {
+            (detection.max_sanction, policy.soft_block_seconds)
         } else {
             (sanction, seconds)
         }

@@ -35,7 +35,7 @@ const SLOT_BITS: u32 = 12;
 /// T1).
 const PERIOD: Duration = Duration::from_secs(40);
 /// This many responses beyond the counted requests are tolerated, since a capture can lose a frame.
-const SLACK: u32 = 3;
+const TOLERATED_RESPONSES: u32 = 3;
 /// Once a block is this old, no earlier request is still open, and a fixed number of responses
 /// proves its failure.
 const SETTLED_AFTER: Duration = Duration::from_secs(60);
@@ -121,7 +121,7 @@ impl Block {
             self.settled_answers = self.settled_answers.saturating_add(1);
         }
         self.owed_responses
-            .is_some_and(|owed| owed + SLACK < self.answers)
+            .is_some_and(|owed| owed + TOLERATED_RESPONSES < self.answers)
             || self.settled_answers >= SETTLED_ANSWERS
     }
 }
@@ -145,9 +145,9 @@ pub(super) struct Effects {
     spared: HashSet<(SocketAddr, IpAddr), Key>,
     counted: Table<u64, ()>,
     /// The responses that show a failed block and wait for confirmation, by system.
-    waiting: BTreeMap<SocketAddr, (Answer, Timestamp)>,
+    unconfirmed_failures: BTreeMap<SocketAddr, (Answer, Timestamp)>,
     /// The systems that answer blocked sources, each with the time until which that is assumed.
-    answering: BTreeMap<IpAddr, Timestamp>,
+    answering_systems: BTreeMap<IpAddr, Timestamp>,
     /// How long the fast path should pause, because of blocks that failed since the host last
     /// fetched this value.
     pause: Option<Duration>,
@@ -163,8 +163,8 @@ impl Effects {
             block_count: 0,
             spared: HashSet::with_hasher(key),
             counted: Table::new(MAX_COUNTED, key),
-            waiting: BTreeMap::new(),
-            answering: BTreeMap::new(),
+            unconfirmed_failures: BTreeMap::new(),
+            answering_systems: BTreeMap::new(),
             pause: None,
         }
     }
@@ -192,11 +192,11 @@ impl Effects {
 
     /// Whether packets of blocked sources are known to reach this system.
     #[inline]
-    pub(super) fn is_reached(&self, system: IpAddr) -> bool {
-        self.answering.contains_key(&system)
+    pub(super) fn answers_blocked_sources(&self, system: IpAddr) -> bool {
+        self.answering_systems.contains_key(&system)
     }
 
-    fn follow(&mut self, change: BlockChange, now: Timestamp) {
+    fn apply_change(&mut self, change: BlockChange, now: Timestamp) {
         match change {
             BlockChange::Began(source, reach, duration) => {
                 self.begin(source, reach, now, now.after(duration))
@@ -288,7 +288,7 @@ impl Effects {
                 blocks.push(earlier.swap_remove(index));
                 self.block_count += 1;
             }
-            self.follow(*change, now);
+            self.apply_change(*change, now);
         }
     }
 
@@ -339,7 +339,7 @@ impl Effects {
     }
 
     fn forget_old(&mut self, now: Timestamp) {
-        self.answering.retain(|_, until| now < *until);
+        self.answering_systems.retain(|_, until| now < *until);
         if now.since(self.period_began) >= PERIOD {
             self.period_began = now;
             for slot in self.slots.iter_mut() {
@@ -351,16 +351,16 @@ impl Effects {
 
 impl Engine {
     /// Applies changes that the kernel has accepted. `at` is the current time.
-    pub fn follow_blocks(&mut self, changes: &[BlockChange], at: Timestamp) {
-        let now = self.timeline.at(at);
+    pub fn apply_block_changes(&mut self, changes: &[BlockChange], at: Timestamp) {
+        let now = self.timeline.engine_time_at(at);
         for change in changes {
-            self.effects.follow(*change, now);
+            self.effects.apply_change(*change, now);
         }
     }
 
     /// Replaces all blocks and spared phones with those that the kernel holds.
     pub fn replace_blocks(&mut self, changes: &[BlockChange], at: Timestamp) {
-        let now = self.timeline.at(at);
+        let now = self.timeline.engine_time_at(at);
         self.effects.replace(changes, now);
     }
 
@@ -373,7 +373,7 @@ impl Engine {
 
     /// Examines a final response to a source that may be blocked.
     #[inline(never)]
-    pub(super) fn check_effect(
+    pub(super) fn check_block_effect(
         &mut self,
         captured: &CapturedMessage<'_, '_>,
         status: u16,
@@ -392,7 +392,7 @@ impl Engine {
         let answer = Answer {
             system: SocketAddr::new(path.victim, path.victim_port),
             client: SocketAddr::new(path.source, source_port),
-            is_from_sip_port: self.prepared.sip.has(path.victim_port),
+            is_from_sip_port: self.prepared.sip_udp_ports.contains(path.victim_port),
         };
         if !is_prompt || seen.is_tunnelled || !self.should_be_dropped(answer, seen.now) {
             return;
@@ -401,28 +401,28 @@ impl Engine {
             .key
             .hash(Purpose::Transaction)
             .address(path.source)
-            .number(cseq.number);
+            .add_u32(cseq.number);
         let hash = hash.bytes(message.call_id().unwrap_or_default());
         let transaction = hash.bytes(message.branch().unwrap_or_default()).finish();
         if self.effects.count(answer, transaction, origin, seen.now) {
-            if self.effects.waiting.len() < MAX_SYSTEMS {
+            if self.effects.unconfirmed_failures.len() < MAX_SYSTEMS {
                 self.effects
-                    .waiting
+                    .unconfirmed_failures
                     .entry(answer.system)
                     .or_insert((answer, seen.now));
             }
-            self.read_blocked_sources(path.victim, DOUBT_LASTS, seen.now);
+            self.analyse_blocked_sources(path.victim, DOUBT_LASTS, seen.now);
         }
     }
 
     /// Analyses the packets of blocked sources to this system for some time.
-    fn read_blocked_sources(&mut self, system: IpAddr, duration: Duration, now: Timestamp) {
-        if self.effects.answering.len() < MAX_SYSTEMS || self.effects.is_reached(system) {
-            let until = self.effects.answering.entry(system).or_insert(now);
+    fn analyse_blocked_sources(&mut self, system: IpAddr, duration: Duration, now: Timestamp) {
+        if self.effects.answering_systems.len() < MAX_SYSTEMS || self.effects.answers_blocked_sources(system) {
+            let until = self.effects.answering_systems.entry(system).or_insert(now);
             *until = now.after(duration).max(*until);
         }
         // A server's root can send any response, and must not slow down its host's firewall.
-        if !self.servers.has(system) {
+        if !self.servers.has_address(system) {
             self.effects.pause = self.effects.pause.max(Some(duration));
         }
     }
@@ -441,14 +441,14 @@ impl Engine {
     }
 
     /// Reports the failed blocks that are still in force after [`CONFIRMED_AFTER`].
-    pub(super) fn confirm_effects(&mut self, now: Timestamp) {
+    pub(super) fn confirm_failed_blocks(&mut self, now: Timestamp) {
         self.effects.forget_old(now);
         let is_due =
             |_: &SocketAddr, (_, at): &mut (Answer, Timestamp)| now.since(*at) >= CONFIRMED_AFTER;
-        for (system, (answer, _)) in Vec::from_iter(self.effects.waiting.extract_if(.., is_due)) {
+        for (system, (answer, _)) in Vec::from_iter(self.effects.unconfirmed_failures.extract_if(.., is_due)) {
             if self.should_be_dropped(answer, now) {
-                self.coverage_hints.note(Coverage::AnswersBlocked(system));
-                self.read_blocked_sources(system.ip(), BlockChange::PROOF_LASTS, now);
+                self.coverage_hints.insert(Coverage::AnswersBlocked(system));
+                self.analyse_blocked_sources(system.ip(), BlockChange::PROOF_LASTS, now);
             }
         }
     }

@@ -30,7 +30,7 @@ type ClientEnd = (IpAddr, u16);
 const MAX_CLIENTS: usize = 32_768;
 /// How long after a client's last segment a report about the client counts. A phone may ring for
 /// three minutes before the server responds.
-const LASTS: Duration = Duration::from_secs(200);
+const REPORT_VALID_FOR: Duration = Duration::from_secs(200);
 
 /// A server's address, and a client's address and port.
 type ConnectionKey = (IpAddr, IpAddr, u16);
@@ -66,7 +66,7 @@ impl TlsClients {
         let preferred = addresses.iter().filter(|address| **address == reported);
         preferred.chain(addresses).find_map(|&server| {
             let known = self.0.get(&(server, client, port))?;
-            (now.since(known.last_segment) < LASTS).then_some((server, known.server_port).into())
+            (now.since(known.last_segment) < REPORT_VALID_FOR).then_some((server, known.server_port).into())
         })
     }
 }
@@ -75,7 +75,7 @@ impl Engine {
     /// Handles a message that the server with these addresses reports over HEP, at `at` by this
     /// host's clock. Call it after the frames that were captured before the report arrived.
     /// Messages over UDP and plain TCP are ignored, since the wire shows them.
-    pub fn guest_report(
+    pub fn process_guest_report(
         &mut self,
         report: &Report<'_>,
         addresses: &[IpAddr],
@@ -110,7 +110,7 @@ impl Engine {
             at,
             packet,
             is_tunnelled: false,
-            is_cut: true,
+            is_truncated: true,
             leaves_guest: false,
             nic: None,
         };
@@ -123,7 +123,7 @@ impl Engine {
             datagram.source = server.ip();
             datagram.source_port = server.port();
         } else {
-            return self.record_trunk(&datagram, addresses, seen);
+            return self.record_outgoing_tls_message(&datagram, addresses, seen);
         }
         self.message(
             &datagram,
@@ -134,7 +134,7 @@ impl Engine {
     }
 
     /// Records a message on a TLS connection that the server has opened. It accuses no source.
-    fn record_trunk(&mut self, datagram: &Datagram<'_>, addresses: &[IpAddr], seen: PacketContext) {
+    fn record_outgoing_tls_message(&mut self, datagram: &Datagram<'_>, addresses: &[IpAddr], seen: PacketContext) {
         let from = SocketAddr::new(datagram.source, datagram.source_port);
         let to = SocketAddr::new(datagram.destination, datagram.destination_port);
         let is_sent = from.ip().is_unspecified() || addresses.contains(&from.ip());
@@ -144,9 +144,9 @@ impl Engine {
             .filter(|address| address.is_ipv4() == peer.is_ipv4())
             .min_by_key(|address| **address != system.ip());
         // The wire shows what is not encrypted.
-        let is_plain = |port| self.prepared.watched_tcp.has(port) && !self.prepared.tls.has(port);
+        let is_plain = |port| self.prepared.watched_tcp_ports.contains(port) && !self.prepared.tls_ports.contains(port);
         let is_opened_by_server =
-            !self.prepared.watched_tcp.has(system.port()) || self.prepared.tls.has(peer.port());
+            !self.prepared.watched_tcp_ports.contains(system.port()) || self.prepared.tls_ports.contains(peer.port());
         if let Some(address) = own_address.filter(|address| {
             is_opened_by_server && !is_plain(peer.port()) && self.service.follows(**address)
         }) && let Ok(message) = sip::parse(datagram.payload)
@@ -159,9 +159,9 @@ impl Engine {
                 is_sent,
                 transport: Transport::Reported,
             };
-            let is_known = self.prepared.is_listed_for(peer.ip(), *address);
+            let is_known = self.prepared.is_allowlisted_for(peer.ip(), *address);
             let is_own_number = |user: &[u8]| self.service.is_own_number(*address, user);
-            self.recorder.take(
+            self.recorder.record(
                 &message,
                 datagram.payload,
                 hop,
@@ -176,7 +176,7 @@ impl Engine {
 
     /// Remembers the sender of a segment to a TLS port, which the stream reader has read.
     /// `has_hello`: the segment has completed the beginning of a ClientHello.
-    pub(super) fn note_tls_client(
+    pub(super) fn record_tls_client(
         &mut self,
         segment: &Segment<'_>,
         has_hello: bool,

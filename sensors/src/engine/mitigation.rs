@@ -12,7 +12,7 @@ use sip::Message;
 
 use super::detection::{Detection, SourceFlow};
 use super::{CapturedMessage, Engine, PacketContext};
-use crate::detect::office::Port;
+use crate::detect::office::PortUsage;
 use crate::detect::protected::{Neighbours, TRUNK_PORTS};
 use crate::detect::{Subject, walks};
 use crate::keyed::Purpose;
@@ -49,7 +49,7 @@ impl Engine {
         if detection.is_over_budget {
             return Consequence::Verdict(detection.scope);
         }
-        let may_hurt = detection.most > Sanction::Shape;
+        let may_hurt = detection.max_sanction > Sanction::Shape;
         if is_unproven
             && may_hurt
             && (self.has_relationship(path, seen)
@@ -65,7 +65,7 @@ impl Engine {
         }
         if !may_hurt || !self.has_relationship(path, seen) {
             Consequence::Verdict(detection.scope)
-        } else if self.neighbours((path, source_port), seen).port == Port::Shared {
+        } else if self.neighbours((path, source_port), seen).port == PortUsage::Shared {
             Consequence::Note(NoteKind::RuleObserved)
         } else {
             Consequence::Verdict(Scope::AddressPort(source_port))
@@ -99,14 +99,14 @@ impl Engine {
     pub(super) fn neighbours(&self, flow: SourceFlow, seen: PacketContext) -> Neighbours {
         let (path, port) = flow;
         let neighbours = self.protected.neighbours(path, port, seen.now);
-        let is_trunk = neighbours.port == Port::Idle
-            && self.prepared.sip.has(port)
+        let is_trunk = neighbours.port == PortUsage::Idle
+            && self.prepared.sip_udp_ports.contains(port)
             && self
                 .trunk_ports(path, seen)
                 .any(|trunk_port| trunk_port == port);
         if is_trunk {
             Neighbours {
-                port: Port::Trunk,
+                port: PortUsage::Trunk,
                 ..neighbours
             }
         } else {
@@ -120,7 +120,7 @@ impl Engine {
             || self
                 .protected
                 .callers
-                .has(path.source, path.victim, seen.now);
+                .is_trunk(path.source, path.victim, seen.now);
         let ports = self
             .prepared
             .policy
@@ -145,7 +145,7 @@ impl Engine {
                 0,
             );
             let detection = Detection::new(Rule::Volume, AttackKind::Register, false, 1);
-            self.note(
+            self.report_note(
                 flow,
                 (NoteKind::TooManyPhones, 0),
                 &detection,
@@ -186,7 +186,7 @@ impl Engine {
         let address = path.source;
         // Counters hold only the /64 of an IPv6 address, which source and victim may share.
         let are_apart = Subject::of(system) != Subject::of(address);
-        let is_known = (are_apart && self.partners.has(system, address, now))
+        let is_known = (are_apart && self.partners.is_partner(system, address, now))
             || self.prepared.is_partner(system, address)
             || self.visibility.is_system(address);
         // A system also calls its phones. Their registrations decide what they may do.
@@ -212,7 +212,7 @@ impl Engine {
     /// Notes a request outside a dialog to an address that is not known as one of our systems. If a
     /// telephone system sent it, the receiver may become a partner. A new source may be such a
     /// system.
-    pub(super) fn note_partner(
+    pub(super) fn record_request_to_partner(
         &mut self,
         captured: &CapturedMessage<'_, '_>,
         kind: AttackKind,
@@ -234,12 +234,12 @@ impl Engine {
             && !self.prepared.is_protected(path.victim)
         {
             self.partners
-                .asked(path.source, path.victim, self.branch(message), seen.now);
+                .record_request(path.source, path.victim, self.branch_hash(message), seen.now);
         }
     }
 
     /// Notes a final response of an address that is not known as one of our systems.
-    pub(super) fn partner_answered(
+    pub(super) fn record_partner_response(
         &mut self,
         captured: &CapturedMessage<'_, '_>,
         kind: AttackKind,
@@ -254,18 +254,18 @@ impl Engine {
         // A system also sends OPTIONS to its phones.
         let is_checked =
             kind == AttackKind::Options && !self.protected.has(path.victim, path.source, seen.now);
-        let branch = self.branch(message);
+        let branch = self.branch_hash(message);
         let is_carrier = kind == AttackKind::Register || is_checked;
         if !seen.is_tunnelled
             && self
                 .partners
-                .answered(path.source, path.victim, branch, is_carrier, seen.now)
+                .record_response(path.source, path.victim, branch, is_carrier, seen.now)
         {
             self.report_partner(captured, findings);
         }
     }
 
-    fn branch(&self, message: &Message<'_>) -> u32 {
+    fn branch_hash(&self, message: &Message<'_>) -> u32 {
         self.key
             .hash(Purpose::Branch)
             .bytes(message.branch().unwrap_or_default())
@@ -274,7 +274,7 @@ impl Engine {
 
     /// Counts a nonexistent user against a source whose refused requests are each exempt.
     #[cold]
-    pub(super) fn walk(
+    pub(super) fn count_unknown_user(
         &mut self,
         captured: &CapturedMessage<'_, '_>,
         kind: AttackKind,
@@ -303,28 +303,28 @@ impl Engine {
         }
         let Some(walked) =
             self.walks
-                .refused(path.source, source_port, path.victim, user, seen.now)
+                .record_unknown_user(path.source, source_port, path.victim, user, seen.now)
         else {
             return;
         };
         let mut detection = Detection::new(Rule::Enumeration, kind, is_proven, walks::USERS);
         let port = self.neighbours((path, source_port), seen).port;
-        let is_shared = port == Port::Shared;
+        let is_shared = port == PortUsage::Shared;
         // A blind forger does not know what the phone at this port calls itself.
         let is_forged = !is_proven
-            && port != Port::Idle
+            && port != PortUsage::Idle
             && self
                 .sources
                 .get(path.source)
                 .is_some_and(|source| source.has_changed_agent);
-        if walked.keeps_port && !is_shared && !is_forged {
+        if walked.is_from_one_port && !is_shared && !is_forged {
             detection.scope = Scope::AddressPort(source_port);
         } else if is_shared || (!is_proven && has_relationship) {
-            detection.most = Sanction::Observe;
+            detection.max_sanction = Sanction::Observe;
         }
         let detection = Detection {
             is_over_budget: true,
-            ..detection.quoting(captured)
+            ..detection.with_message_details(captured)
         };
         self.handle_detection((path, source_port), detection, seen, findings);
     }
@@ -345,18 +345,18 @@ impl Engine {
         {
             return;
         }
-        self.protected.report_address(path.victim);
+        self.protected.queue_address_report(path.victim);
         // A system also sends OPTIONS to its phones. They are known by their registrations.
         let is_phone = self.protected.has(path.victim, path.source, seen.now);
         let is_guest =
-            self.is_between_servers || self.outbound.has(path.source, path.victim, seen.now);
+            self.is_between_servers || self.outbound.has_recent_request(path.source, path.victim, seen.now);
         if is_phone || !(is_guest || self.is_own_system(path.source)) {
             return;
         }
         self.protected
             .record_working_trunk(path.victim, path.victim_port, path.source, seen.now);
-        self.partners.reported(path.source, path.victim, seen.now);
-        if !self.reports.note(
+        self.partners.mark_reported(path.source, path.victim, seen.now);
+        if !self.reports.record_note(
             Subject::of(path.victim),
             Subject::of(path.source).number(),
             NoteKind::BusinessPartner as u8,
@@ -373,7 +373,7 @@ impl Engine {
                 source_port: path.victim_port,
                 victim: path.source,
                 victim_port: captured.source_port,
-                attack: super::kind_of(method),
+                attack: super::attack_kind_of_method(method),
                 rule: None,
                 account: Text::default(),
                 user_agent: Text::default(),
@@ -387,7 +387,7 @@ impl Engine {
 
     /// Reports once an hour that many sources attack a system. No source is blocked for this alone.
     #[cold]
-    pub(super) fn alarm(
+    pub(super) fn report_target_under_attack(
         &mut self,
         flow: SourceFlow,
         detection: &Detection,
@@ -400,13 +400,13 @@ impl Engine {
             .is_on_for(detection.rule, flow.0.victim)
         {
             let topic = (NoteKind::TargetUnderAttack, detection.rule as u64);
-            self.note(flow, topic, detection, seen, findings);
+            self.report_note(flow, topic, detection, seen, findings);
         }
     }
 
     /// Counts a new source for the flood rule.
     #[cold]
-    pub(super) fn new_source(
+    pub(super) fn count_new_source(
         &mut self,
         captured: &CapturedMessage<'_, '_>,
         attack: AttackKind,
@@ -417,9 +417,9 @@ impl Engine {
             return;
         }
         let limit = self.prepared.policy.limits.flood;
-        if let Some(count) = self.targets.new_source(path.victim, limit, seen.now) {
-            let detection = Detection::new(Rule::Flood, attack, false, count).quoting(captured);
-            self.alarm((path, captured.source_port), &detection, seen, findings);
+        if let Some(count) = self.targets.record_new_source(path.victim, limit, seen.now) {
+            let detection = Detection::new(Rule::Flood, attack, false, count).with_message_details(captured);
+            self.report_target_under_attack((path, captured.source_port), &detection, seen, findings);
         }
     }
 }

@@ -29,7 +29,7 @@ const MAX_REPORTED: usize = 16_384;
 /// The number of nonces that servers are expected to send each other in five minutes.
 const NONCES: usize = 100_000;
 /// The rate limit for verdicts about one server, for each sanction.
-const VERDICTS: Rate = Rate {
+const VERDICT_RATE: Rate = Rate {
     every: Duration::from_secs(1),
     burst: 16,
 };
@@ -59,7 +59,7 @@ impl Neighbours {
             && self
                 .rates
                 .entry((source, sanction))
-                .is_some_and(|rate| rate.take(VERDICTS, now));
+                .is_some_and(|rate| rate.try_consume(VERDICT_RATE, now));
         if should_report {
             let quiet_time = match verdict.seconds {
                 0 => OBSERVED_EVERY,
@@ -74,7 +74,7 @@ impl Neighbours {
 impl Engine {
     /// Updates the policy of the engine for messages between servers. That engine exists only while
     /// there are servers.
-    pub(super) fn follow_servers(&mut self) {
+    pub(super) fn update_engine_for_servers(&mut self) {
         if self.prepared.policy.servers.is_empty() {
             self.neighbours = None;
             return;
@@ -97,7 +97,7 @@ impl Engine {
 
     fn policy_between_servers(&self) -> Policy {
         let main_policy = &self.prepared.policy;
-        let alias = |address: &IpAddr| alias(self.key, *address);
+        let alias = |address: &IpAddr| toggle_alias(self.key, *address);
         let addresses = main_policy
             .servers
             .iter()
@@ -134,7 +134,7 @@ impl Engine {
     }
 
     /// Passes a message to the engine for servers, if it goes from one server to another.
-    pub(super) fn between_servers(
+    pub(super) fn pass_to_engine_for_servers(
         &mut self,
         captured: &CapturedMessage<'_, '_>,
         findings: &mut Vec<Finding>,
@@ -145,12 +145,12 @@ impl Engine {
             return;
         }
         let path = Path {
-            source: alias(self.key, path.source),
-            victim: alias(self.key, path.victim),
+            source: toggle_alias(self.key, path.source),
+            victim: toggle_alias(self.key, path.victim),
             ..path
         };
         seen.leaves_guest = false;
-        self.run_neighbours(seen.now, findings, |engine, findings| {
+        self.run_engine_for_servers(seen.now, findings, |engine, findings| {
             engine.run_due_checks(seen.now, findings);
             handle(
                 engine,
@@ -165,7 +165,7 @@ impl Engine {
     }
 
     /// Runs the engine for servers, and appends its findings with the servers' real addresses.
-    pub(super) fn run_neighbours(
+    pub(super) fn run_engine_for_servers(
         &mut self,
         now: Timestamp,
         findings: &mut Vec<Finding>,
@@ -177,8 +177,8 @@ impl Engine {
             return;
         };
         run(engine, &mut neighbour_findings);
-        let is_near_limit = engine.take_suspicion();
-        self.has_suspect |= is_near_limit;
+        let is_near_limit = engine.take_near_limit_flag();
+        self.has_source_near_limit |= is_near_limit;
         for finding in neighbour_findings {
             match finding {
                 Finding::Attack(verdict) => {
@@ -189,8 +189,8 @@ impl Engine {
                     packet,
                     at,
                 }) => {
-                    let source = alias(key, observed.source);
-                    let victim = alias(key, observed.victim);
+                    let source = toggle_alias(key, observed.source);
+                    let victim = toggle_alias(key, observed.victim);
                     self.statistics.notes += 1;
                     let observed = NoteObserved {
                         source,
@@ -212,15 +212,15 @@ impl Engine {
         let neighbours = self.neighbours.as_mut()?;
         let observed = &mut verdict.observed;
         let attacker = observed.source;
-        observed.source = alias(self.key, attacker);
-        observed.victim = alias(self.key, observed.victim);
+        observed.source = toggle_alias(self.key, attacker);
+        observed.victim = toggle_alias(self.key, observed.victim);
         // A blocked server can still reach its customer's other servers and its trunks, so it can
         // attack them next.
         if Sanction::SoftBlock <= observed.sanction {
             neighbours
                 .engine
                 .reports
-                .take_back(Subject::of(attacker), now);
+                .withdraw_verdict(Subject::of(attacker), now);
         }
         let is_guessing = matches!(
             observed.rule,
@@ -259,7 +259,7 @@ impl Engine {
             neighbours
                 .engine
                 .forged
-                .note(alias(self.key, source), alias(self.key, victim), now);
+                .record_request(toggle_alias(self.key, source), toggle_alias(self.key, victim), now);
         }
     }
 
@@ -268,10 +268,10 @@ impl Engine {
         let Some(neighbours) = self.neighbours.as_mut() else {
             return;
         };
-        if !self.servers.has(source) {
+        if !self.servers.has_address(source) {
             return;
         }
-        neighbours.engine.mark_unblocked(alias(self.key, source));
+        neighbours.engine.mark_unblocked(toggle_alias(self.key, source));
         let topics: Vec<_> = neighbours
             .reported
             .keys()
@@ -317,7 +317,7 @@ impl Engine {
         if let Some(neighbours) = &mut self.neighbours {
             neighbours
                 .engine
-                .withdraw_known_sources(alias(self.key, source));
+                .withdraw_known_sources(toggle_alias(self.key, source));
         }
     }
 
@@ -331,18 +331,18 @@ impl Engine {
 
 /// Maps an address to its alias, and an alias back to its address. The first byte stays, so that no
 /// alias is a multicast address.
-fn alias(key: Key, address: IpAddr) -> IpAddr {
-    let (IpAddr::V6(v6), Some(host)) = (address, Subject::host(address)) else {
+fn toggle_alias(key: Key, address: IpAddr) -> IpAddr {
+    let (IpAddr::V6(v6), Some(host)) = (address, Subject::interface_id(address)) else {
         return address;
     };
-    let network = key.hash(Purpose::Source).long(host).finish() >> 8;
+    let network = key.hash(Purpose::Source).add_u64(host).finish() >> 8;
     Ipv6Addr::from_bits(v6.to_bits() ^ (u128::from(network) << 64)).into()
 }
 
 fn with_aliases(key: Key, known_source: &KnownSource) -> KnownSource {
     KnownSource {
-        source: alias(key, known_source.source),
-        system: alias(key, known_source.system),
+        source: toggle_alias(key, known_source.source),
+        system: toggle_alias(key, known_source.system),
         ..*known_source
     }
 }
@@ -356,7 +356,7 @@ mod tests {
         let key = Key::new([1; 16]);
         let [one, other, v4]: [IpAddr; 3] =
             ["fd77::2", "fd77::3", "192.0.2.1"].map(|text| text.parse().unwrap());
-        assert_ne!(Subject::of(alias(key, one)), Subject::of(alias(key, other)));
-        assert_eq!((alias(key, alias(key, one)), alias(key, v4)), (one, v4));
+        assert_ne!(Subject::of(toggle_alias(key, one)), Subject::of(toggle_alias(key, other)));
+        assert_eq!((toggle_alias(key, toggle_alias(key, one)), toggle_alias(key, v4)), (one, v4));
     }
 }

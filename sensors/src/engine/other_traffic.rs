@@ -6,8 +6,8 @@ use log_format::event::{AttackKind, NoteKind, Rule, Text};
 use super::detection::{Detection, SourceFlow};
 use super::prepared::Origin;
 use super::{Engine, PacketContext};
-use crate::detect::dns_flood::Flow;
-use crate::detect::sources::Count;
+use crate::detect::dns_flood::RateVerdict;
+use crate::detect::sources::ViolationCounter;
 use crate::observation::Finding;
 use crate::packet::Datagram;
 use crate::policy::{DNS, Limit};
@@ -22,7 +22,7 @@ impl Engine {
     /// Handles an unreadable request, or another protocol. In a HEP report this is the reporter's
     /// fault, not the caller's.
     #[cold]
-    pub(super) fn malformed(
+    pub(super) fn handle_malformed(
         &mut self,
         datagram: &Datagram<'_>,
         origin: Origin,
@@ -32,11 +32,11 @@ impl Engine {
         let path = datagram.path();
         let limits = &self.prepared.policy.limits;
         let (count, limit) = match origin {
-            Origin::Datagram => (Count::Malformed, limits.malformed),
-            Origin::Connection { .. } => (Count::MalformedTcp, limits.malformed_tcp),
+            Origin::Datagram => (ViolationCounter::Malformed, limits.malformed),
+            Origin::Connection { .. } => (ViolationCounter::MalformedTcp, limits.malformed_tcp),
             Origin::Report { .. } => return,
         };
-        if !self.prepared.ports(origin).has(path.victim_port) || self.is_exempt(path) {
+        if !self.prepared.ports(origin).contains(path.victim_port) || self.is_never_blamed(path) {
             return;
         }
         let detection = |count| {
@@ -59,7 +59,7 @@ impl Engine {
 
     /// Handles another protocol on a SIP port over TCP.
     #[cold]
-    pub(super) fn not_sip(
+    pub(super) fn handle_not_sip(
         &mut self,
         flow: SourceFlow,
         line: &[u8],
@@ -69,7 +69,7 @@ impl Engine {
     ) {
         let (path, port) = flow;
         self.statistics.not_sip += 1;
-        if self.is_exempt(path) {
+        if self.is_never_blamed(path) {
             return;
         }
         if is_proven && PROXY_PROTOCOL.iter().any(|start| line.starts_with(start)) {
@@ -82,7 +82,7 @@ impl Engine {
         };
         self.count_violation(
             (path, port),
-            Count::NotSip,
+            ViolationCounter::NotSip,
             limit,
             seen,
             detection,
@@ -92,18 +92,18 @@ impl Engine {
 
     /// A router or the receiver's kernel reported that the receiver of a request cannot be reached.
     #[cold]
-    pub(super) fn unreachable(&mut self, path: Path, seen: PacketContext) {
-        if !seen.is_tunnelled && !self.visibility.seen(path.victim, seen.now).answers {
-            self.visibility.refused(path.victim, seen.now);
+    pub(super) fn handle_unreachable(&mut self, path: Path, seen: PacketContext) {
+        if !seen.is_tunnelled && !self.visibility.directions_seen(path.victim, seen.now).answers {
+            self.visibility.record_unreachable(path.victim, seen.now);
             let victim = self.sources.victim_hash(path.victim);
             if let Some(source) = self.sources.get(path.source) {
-                source.exempt(victim);
+                source.clear_unreachable_victim(victim);
             }
         }
     }
 
     /// Handles the end of a TLS session. A session without data is a probe.
-    pub(super) fn tls_ended(
+    pub(super) fn handle_tls_ended(
         &mut self,
         ended: &TlsEnded,
         seen: PacketContext,
@@ -122,17 +122,17 @@ impl Engine {
         };
         if ended.is_refused_by_client {
             // The certificate or the client's clock is wrong.
-            if let Some(count) = self.visibility.certificate_refused(victim) {
+            if let Some(count) = self.visibility.record_refused_certificate(victim) {
                 let detection =
                     Detection::new(Rule::TlsSessions, AttackKind::Other, is_proven, count);
                 let topic = (NoteKind::CertificateRefused, 0);
-                self.note((path, port), topic, &detection, seen, findings);
+                self.report_note((path, port), topic, &detection, seen, findings);
             }
             return;
         }
         let is_real_use = ended.has_data && !ended.has_failed;
         if is_real_use
-            && let Some(source) = self.sources.enter(source, seen.now)
+            && let Some(source) = self.sources.entry_or_insert(source, seen.now)
             && is_proven
         {
             source.uses_tls = true;
@@ -141,7 +141,7 @@ impl Engine {
             .sources
             .get(source)
             .is_some_and(|source| source.uses_tls);
-        if is_real_use || uses_tls || self.is_exempt(path) || self.has_relationship(path, seen) {
+        if is_real_use || uses_tls || self.is_never_blamed(path) || self.has_relationship(path, seen) {
             return;
         }
         let limit = self.prepared.policy.limits.tls_sessions;
@@ -149,7 +149,7 @@ impl Engine {
             |count| Detection::new(Rule::TlsSessions, AttackKind::Other, is_proven, count);
         self.count_violation(
             (path, port),
-            Count::TlsSessions,
+            ViolationCounter::TlsSessions,
             limit,
             seen,
             detection,
@@ -161,14 +161,14 @@ impl Engine {
     pub(super) fn count_violation(
         &mut self,
         flow: SourceFlow,
-        count: Count,
+        count: ViolationCounter,
         limit: Limit,
         seen: PacketContext,
         detection: impl FnOnce(u32) -> Detection,
         findings: &mut Vec<Finding>,
     ) {
         let (path, port) = flow;
-        let source = self.sources.enter(path.source, seen.now);
+        let source = self.sources.entry_or_insert(path.source, seen.now);
         if let Some(count) =
             source.and_then(|source| source.count_violation(count, 1, limit, seen.now))
         {
@@ -176,7 +176,7 @@ impl Engine {
         }
     }
 
-    pub(super) fn dns(
+    pub(super) fn handle_dns(
         &mut self,
         datagram: &Datagram<'_>,
         seen: PacketContext,
@@ -188,27 +188,27 @@ impl Engine {
         } else {
             (datagram.path(), datagram.source_port)
         };
-        if !self.prepared.policy.is_on_for(Rule::Dns, path.victim) || self.is_exempt(path) {
+        if !self.prepared.policy.is_on_for(Rule::Dns, path.victim) || self.is_never_blamed(path) {
             return;
         }
         let limits = &self.prepared.policy.limits;
         match self
             .dns
-            .seen(path.source, is_answer, datagram.payload, limits, seen.now)
+            .count_datagram(path.source, is_answer, datagram.payload, limits, seen.now)
         {
-            Flow::Usual => {}
-            Flow::TooMuch => {
+            RateVerdict::Usual => {}
+            RateVerdict::TooMuch => {
                 let detection = Detection::new(Rule::Dns, AttackKind::Dns, false, limits.dns.burst);
                 self.handle_detection((path, port), detection, seen, findings);
             }
             // The client sent no queries: it is the victim of abused name servers.
-            Flow::Unasked { answers } => {
+            RateVerdict::Unasked { answers } => {
                 let detection = Detection::new(Rule::Reflection, AttackKind::Dns, false, answers);
                 let reflected = Path {
                     victim_port: port,
                     ..datagram.path()
                 };
-                self.alarm(
+                self.report_target_under_attack(
                     (reflected, datagram.source_port),
                     &detection,
                     seen,

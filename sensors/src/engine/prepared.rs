@@ -34,17 +34,17 @@ impl Origin {
 pub(super) struct PreparedPolicy {
     pub(super) policy: Policy,
     /// SIP over UDP.
-    pub(super) sip: Ports,
+    pub(super) sip_udp_ports: Ports,
     /// SIP over TCP and WebSocket.
-    sip_tcp: Ports,
+    sip_tcp_ports: Ports,
     /// SIP over TLS, which the sensor cannot read.
-    pub(super) tls: Ports,
+    pub(super) tls_ports: Ports,
     /// All TCP ports that are analysed, also for reports of telephone systems.
-    pub(super) watched_tcp: Ports,
+    pub(super) watched_tcp_ports: Ports,
     /// The TFTP rule is on for at least one system.
     pub(super) watches_tftp: bool,
     /// The addresses that are never blamed, sorted.
-    never: Vec<IpAddr>,
+    never_blamed: Vec<IpAddr>,
     /// The decoy user names, sorted.
     canaries: Vec<Box<[u8]>>,
     /// Business partners, each with its system, sorted.
@@ -92,12 +92,12 @@ impl PreparedPolicy {
         Self {
             decoys: disjoint(&policy.decoys),
             allowlist: disjoint(&policy.allowlist),
-            sip: Ports::new(&policy.sip_ports),
-            sip_tcp: Ports::new(&tcp),
-            tls: Ports::new(&policy.tls_ports),
-            watched_tcp: Ports::new(&watched),
+            sip_udp_ports: Ports::new(&policy.sip_ports),
+            sip_tcp_ports: Ports::new(&tcp),
+            tls_ports: Ports::new(&policy.tls_ports),
+            watched_tcp_ports: Ports::new(&watched),
             watches_tftp: policy.is_on(Rule::Tftp),
-            never,
+            never_blamed: never,
             canaries,
             partners,
             guests,
@@ -119,7 +119,7 @@ impl PreparedPolicy {
                     (ports.address, ports.protocol, ports.ports.last) < (address, protocol, port)
                 });
                 forwards.get(next).is_some_and(|ports| {
-                    (ports.address, ports.protocol) == (address, protocol) && ports.ports.has(port)
+                    (ports.address, ports.protocol) == (address, protocol) && ports.ports.contains(port)
                 })
             })
     }
@@ -127,32 +127,32 @@ impl PreparedPolicy {
     /// The ports where SIP is expected.
     pub(super) const fn ports(&self, origin: Origin) -> &Ports {
         match origin {
-            Origin::Datagram => &self.sip,
-            Origin::Connection { .. } => &self.sip_tcp,
-            Origin::Report { .. } => &self.watched_tcp,
+            Origin::Datagram => &self.sip_udp_ports,
+            Origin::Connection { .. } => &self.sip_tcp_ports,
+            Origin::Report { .. } => &self.watched_tcp_ports,
         }
     }
 
     pub(super) fn is_never_blamed(&self, address: IpAddr) -> bool {
-        self.never.binary_search(&address).is_ok()
+        self.never_blamed.binary_search(&address).is_ok()
     }
 
     pub(super) fn is_allowed(&self, address: IpAddr) -> bool {
-        has(&self.policy.allowed, address)
+        any_contains(&self.policy.allowed, address)
     }
 
     pub(super) fn is_on_allowlist(&self, address: IpAddr) -> bool {
-        has_sorted(&self.allowlist, address)
+        sorted_contains(&self.allowlist, address)
     }
 
     /// Whether an administrator or the system's customer has put a source on an allowlist.
-    pub(super) fn is_listed_for(&self, source: IpAddr, system: IpAddr) -> bool {
-        self.is_on_allowlist(source) || self.policy.customers.allows(source, system)
+    pub(super) fn is_allowlisted_for(&self, source: IpAddr, system: IpAddr) -> bool {
+        self.is_on_allowlist(source) || self.policy.customers.is_allowlisted(source, system)
     }
 
     /// Whether this is the address of a protected system.
     pub(super) fn is_protected(&self, address: IpAddr) -> bool {
-        self.is_never_blamed(address) || has(&self.policy.protected, address)
+        self.is_never_blamed(address) || any_contains(&self.policy.protected, address)
     }
 
     /// Whether the cluster's log lists this address as a business partner of the system.
@@ -169,7 +169,7 @@ impl PreparedPolicy {
 
     /// Whether the victim's address or the user is a decoy.
     pub(super) fn is_decoy(&self, victim: IpAddr, user: &[u8]) -> bool {
-        has_sorted(&self.decoys, victim)
+        sorted_contains(&self.decoys, victim)
             || (!self.canaries.is_empty()
                 && self
                     .canaries
@@ -178,7 +178,7 @@ impl PreparedPolicy {
     }
 }
 
-fn has(networks: &[IpNet], address: IpAddr) -> bool {
+fn any_contains(networks: &[IpNet], address: IpAddr) -> bool {
     networks.iter().any(|network| network.contains(&address))
 }
 
@@ -189,7 +189,7 @@ fn disjoint(networks: &Vec<IpNet>) -> Vec<IpNet> {
     disjoint
 }
 
-fn has_sorted(disjoint: &[IpNet], address: IpAddr) -> bool {
+fn sorted_contains(disjoint: &[IpNet], address: IpAddr) -> bool {
     let index = disjoint.partition_point(|network| network.broadcast() < address);
     disjoint
         .get(index)

@@ -9,9 +9,9 @@ use super::detection::Detection;
 use super::{CapturedMessage, Engine, PacketContext};
 use crate::detect::prefix_walk::is_foreign;
 use crate::detect::protected::Protected;
-use crate::detect::sources::{Callee, Count, PlainRequest, Source};
+use crate::detect::sources::{Callee, ViolationCounter, PlainRequest, Source};
 use crate::detect::tftp::TftpFinding;
-use crate::detect::user_agents::Claim;
+use crate::detect::user_agents::AgentMatch;
 use crate::detect::visibility::VictimState;
 use crate::detect::{CredentialState, fingerprints, injection};
 use crate::fragments::Fragment;
@@ -22,7 +22,7 @@ use crate::proof::TagOrigin;
 use crate::transaction::Path;
 
 /// The user name that carriers' SBCs put into keepalives. Other keepalives name no user.
-const KEEPALIVE: &[u8] = b"ping";
+const KEEPALIVE_USER: &[u8] = b"ping";
 /// A blocked user agent that administrators also use to test a system.
 const DIAGNOSTIC_AGENT: &[u8] = b"sipsak";
 /// The offence points for an injection. A refused call to a foreign number has 2.
@@ -30,7 +30,7 @@ const INJECTION_POINTS: u16 = 3;
 
 impl Engine {
     #[inline]
-    pub(super) fn request(
+    pub(super) fn handle_request(
         &mut self,
         captured: &CapturedMessage<'_, '_>,
         kind: AttackKind,
@@ -43,16 +43,16 @@ impl Engine {
             ..
         } = *captured;
         if seen.leaves_guest && !self.is_own_system(path.victim) {
-            self.outbound.note(path.source, path.victim, seen.now);
+            self.outbound.record_request(path.source, path.victim, seen.now);
         }
-        if self.is_exempt(path) {
+        if self.is_never_blamed(path) {
             self.statistics.exempt += 1;
             if seen.nic.is_none() {
-                self.note_forged(captured, kind, findings);
+                self.report_spoofed_exempt_source(captured, kind, findings);
             }
-            self.server_request(captured, kind, findings);
+            self.handle_server_request(captured, kind, findings);
             if is_opening_request(message) && !self.visibility.has_clients(path.victim) {
-                self.note_partner(captured, kind, true);
+                self.record_request_to_partner(captured, kind, true);
             }
             return;
         }
@@ -61,16 +61,16 @@ impl Engine {
         let first = other_credentials.next();
         let first = first
             .as_ref()
-            .map(|first| (first, self.repeated_nonce(captured, first)));
+            .map(|first| (first, self.echoed_nonce(captured, first)));
         let parties = Parties::of(message);
         let is_new = self.count_source(path.source);
-        self.note_receiver(captured, kind, parties.tag.is_none(), is_new, findings);
+        self.record_receiver(captured, kind, parties.to_tag.is_none(), is_new, findings);
         let attempt = message
             .has_credentials()
-            .then(|| self.attempt(captured, &parties, kind, first, other_credentials));
+            .then(|| self.build_attempt(captured, &parties, kind, first, other_credentials));
         let is_echo = attempt.is_some_and(|attempt| attempt.credentials == CredentialState::Echoed);
         let is_proven = captured.is_proven || is_echo;
-        self.check_marks(
+        self.check_single_message_rules(
             &CapturedMessage {
                 is_proven,
                 ..*captured
@@ -80,23 +80,23 @@ impl Engine {
             findings,
         );
         if attempt.is_none() && captured.may_lack_headers() {
-            return self.truncated_request(path, seen);
+            return self.handle_truncated_request(path, seen);
         }
         // Invented credentials may be a guess, and do not make the request any better.
         let attempt = attempt.filter(|attempt| {
             let is_plain =
-                attempt.is_invented() && self.visibility.seen(path.victim, seen.now).answers;
+                attempt.has_invented_nonce() && self.visibility.directions_seen(path.victim, seen.now).answers;
             if is_plain {
                 self.await_response(captured, attempt, findings);
-                if let Some(source) = self.sources.enter(path.source, seen.now) {
+                if let Some(source) = self.sources.entry_or_insert(path.source, seen.now) {
                     source.note_credentials();
                 }
             }
             !is_plain
         });
-        if let (AttackKind::Invite, Some(tag), false) = (kind, parties.tag, seen.is_tunnelled) {
+        if let (AttackKind::Invite, Some(tag), false) = (kind, parties.to_tag, seen.is_tunnelled) {
             // The response will repeat this tag, which its sender has chosen or has shown already.
-            self.proofs.sent_tag(
+            self.proofs.record_sent_tag(
                 path.source,
                 path.victim,
                 tag,
@@ -104,22 +104,22 @@ impl Engine {
                 seen.now,
             );
         }
-        match (attempt, parties.tag) {
-            (Some(attempt), _) => self.credentials(captured, &parties, attempt, findings),
+        match (attempt, parties.to_tag) {
+            (Some(attempt), _) => self.handle_credentials(captured, &parties, attempt, findings),
             (None, None) => {
                 if is_new {
-                    self.new_source(captured, kind, findings);
+                    self.count_new_source(captured, kind, findings);
                 }
-                self.plain_request(captured, &parties, kind, findings);
+                self.handle_plain_request(captured, &parties, kind, findings);
             }
-            (None, Some(tag)) => self.within_call(captured, &parties, tag, findings),
+            (None, Some(tag)) => self.handle_in_dialog_request(captured, &parties, tag, findings),
         }
     }
 
     /// Notes what a request shows of its receiver: a partner, a system with one more client, or one
     /// that has fallen silent.
     #[inline]
-    fn note_receiver(
+    fn record_receiver(
         &mut self,
         captured: &CapturedMessage<'_, '_>,
         kind: AttackKind,
@@ -131,7 +131,7 @@ impl Engine {
         let has_clients = self.visibility.has_clients(path.victim);
         let is_opening = is_outside_dialog && !seen.is_tunnelled;
         if is_opening && !has_clients {
-            self.note_partner(captured, kind, is_new);
+            self.record_request_to_partner(captured, kind, is_new);
         }
         // Systems that send requests to the same carrier or office are not its clients.
         let is_client = is_opening
@@ -144,7 +144,7 @@ impl Engine {
         {
             let detection = Detection::new(Rule::Volume, kind, false, 0);
             let topic = (NoteKind::VictimSilent, 0);
-            self.note(
+            self.report_note(
                 (path, captured.source_port),
                 topic,
                 &detection,
@@ -157,8 +157,8 @@ impl Engine {
     /// Handles a request whose credentials may have been cut off, so that its response does not
     /// count either.
     #[cold]
-    fn truncated_request(&mut self, path: Path, seen: PacketContext) {
-        if let Some(source) = self.sources.enter(path.source, seen.now) {
+    fn handle_truncated_request(&mut self, path: Path, seen: PacketContext) {
+        if let Some(source) = self.sources.entry_or_insert(path.source, seen.now) {
             source.is_truncated = true;
         }
     }
@@ -167,17 +167,17 @@ impl Engine {
     /// by port drops them. Credentials in the fragment answer a challenge, although they cannot be
     /// judged.
     #[cold]
-    pub(super) fn first_fragment(&mut self, fragment: &Fragment<'_>) {
+    pub(super) fn handle_first_fragment(&mut self, fragment: &Fragment<'_>) {
         let Some(([_, _, high, low, ..], payload)) = fragment.bytes.split_first_chunk::<8>() else {
             return;
         };
-        if fragment.protocol != UDP || !self.prepared.sip.has(u16::from_be_bytes([*high, *low])) {
+        if fragment.protocol != UDP || !self.prepared.sip_udp_ports.contains(u16::from_be_bytes([*high, *low])) {
             return;
         }
         let Ok(message) = &sip::parse(payload) else {
             return;
         };
-        let to_user = Parties::of(message).asked;
+        let to_user = Parties::of(message).to_user;
         let user = self.sources.user_hash(to_user);
         if message.has_credentials()
             && let Some(source) = self.sources.get(fragment.source)
@@ -189,7 +189,7 @@ impl Engine {
     }
 
     /// Checks what a single message shows: user agent, format, decoys and injections.
-    fn check_marks(
+    fn check_single_message_rules(
         &mut self,
         captured: &CapturedMessage<'_, '_>,
         parties: &Parties<'_>,
@@ -204,32 +204,32 @@ impl Engine {
             ..
         } = *captured;
         match self.user_agents.find(message.user_agents.iter()) {
-            Some(Claim::Blocked(agent)) => {
+            Some(AgentMatch::Blocked(agent)) => {
                 let mut detection = Detection::new(Rule::BlockedUserAgent, kind, is_proven, 1);
                 let may_be_monitoring = self.prepared.policy.limits.spares_monitoring
                     && agent.starts_with(DIAGNOSTIC_AGENT);
                 if may_be_monitoring && self.is_only_probing(captured, kind) {
-                    detection.most = Sanction::Observe;
+                    detection.max_sanction = Sanction::Observe;
                 }
-                self.detect_quoting(captured, detection, Some(agent), findings);
+                self.detect_with_agent(captured, detection, Some(agent), findings);
             }
-            None if !fingerprints::is_tool(parties.sender_tag, message) => {}
-            Some(Claim::Known(_)) | None => {
+            None if !fingerprints::is_from_attack_tool(parties.from_tag, message) => {}
+            Some(AgentMatch::Known(_)) | None => {
                 let detection = Detection::new(Rule::ToolFingerprint, kind, is_proven, 1);
                 self.detect_in_message(captured, detection, findings);
             }
         }
         let Parties {
-            called,
-            asked: to_user,
-            sender,
+            request_uri_user: called,
+            to_user,
+            from_user: sender,
             ..
         } = *parties;
         if self.prepared.is_decoy(
             path.victim,
             if called.is_empty() { to_user } else { called },
         ) {
-            if let Some(source) = self.sources.enter(path.source, seen.now) {
+            if let Some(source) = self.sources.entry_or_insert(path.source, seen.now) {
                 source.is_decoyed = true;
             }
             self.detect_in_message(
@@ -243,12 +243,12 @@ impl Engine {
             .any(injection::is_injection)
         {
             let limit = self.prepared.policy.limits.points;
-            let Some(source) = self.sources.enter(path.source, seen.now) else {
+            let Some(source) = self.sources.entry_or_insert(path.source, seen.now) else {
                 return;
             };
-            let is_proven = source.note_proof(is_proven, seen.now);
+            let is_proven = source.record_and_check_proof(is_proven, seen.now);
             if let Some(count) =
-                source.count_violation(Count::Points, INJECTION_POINTS, limit, seen.now)
+                source.count_violation(ViolationCounter::Points, INJECTION_POINTS, limit, seen.now)
             {
                 self.detect_in_message(
                     captured,
@@ -264,17 +264,17 @@ impl Engine {
         let CapturedMessage { path, seen, .. } = *captured;
         let victim = self.sources.victim_hash(path.victim);
         self.sources
-            .enter(path.source, seen.now)
+            .entry_or_insert(path.source, seen.now)
             .is_some_and(|source| {
                 // The request itself is noted later.
                 let mut after = *source;
-                after.probe(kind, victim, seen.now);
+                after.record_probe(kind, victim, seen.now);
                 after.is_only_probing()
             })
     }
 
     /// Handles a request outside a dialog without credentials.
-    fn plain_request(
+    fn handle_plain_request(
         &mut self,
         captured: &CapturedMessage<'_, '_>,
         parties: &Parties<'_>,
@@ -288,37 +288,37 @@ impl Engine {
             ..
         } = *captured;
         match message.method() {
-            Some(b"ACK") => return self.unknown_dialog(captured, AttackKind::Invite, findings),
+            Some(b"ACK") => return self.count_unknown_dialog(captured, AttackKind::Invite, findings),
             Some(b"CANCEL" | b"BYE" | b"PRACK" | b"UPDATE" | b"INFO") => return,
             Some(_) | None => {}
         }
-        let to_user = parties.asked;
+        let to_user = parties.to_user;
         let callee = self.callee(captured, to_user);
         let victim = self.visibility.state_of(path.victim, seen.now);
         let limits = &self.prepared.policy.limits;
-        let Some(source) = self.sources.enter(path.source, seen.now) else {
+        let Some(source) = self.sources.entry_or_insert(path.source, seen.now) else {
             return;
         };
         if source.agent.is_none() {
-            source.agent = self.agents.id(message.user_agents.first());
+            source.agent = self.agents.intern(message.user_agents.first());
         }
         let captured = &CapturedMessage {
-            is_proven: source.note_proof(captured.is_proven, seen.now),
+            is_proven: source.record_and_check_proof(captured.is_proven, seen.now),
             ..*captured
         };
-        source.probe(kind, callee.victim, seen.now);
+        source.record_probe(kind, callee.victim, seen.now);
         let is_steady = source.has_called && kind == AttackKind::Options && source.is_steady();
         source.has_called &= !is_steady;
-        let is_within_limit = is_within_rate(source, limits, &self.protected, path, seen.now);
+        let is_within_limit = consume_request_rate(source, limits, &self.protected, path, seen.now);
         let is_for_nobody =
-            to_user.is_empty() || (kind == AttackKind::Options && to_user == KEEPALIVE);
+            to_user.is_empty() || (kind == AttackKind::Options && to_user == KEEPALIVE_USER);
         if !is_for_nobody {
             let VictimState {
                 has_responded,
                 is_down,
                 is_registrar,
             } = victim;
-            source.ask(
+            source.record_plain_request(
                 PlainRequest {
                     callee,
                     is_heard: has_responded,
@@ -332,7 +332,7 @@ impl Engine {
         let needs_check = source.claim_check(limits);
         let has_enough_to_judge = source.has_enough_to_judge(limits);
         if has_enough_to_judge && kind == AttackKind::Register {
-            source.has_changed_agent |= self.agents.id(message.user_agents.first()) != source.agent;
+            source.has_changed_agent |= self.agents.intern(message.user_agents.first()) != source.agent;
         }
         if is_steady
             && self
@@ -340,7 +340,7 @@ impl Engine {
                 .callers
                 .record_steady_checks(path.source, path.victim, seen.now)
         {
-            self.protected.report_trunk(path.source, path.victim);
+            self.protected.queue_trunk_report(path.source, path.victim);
             self.protected.record_working_trunk(
                 path.source,
                 captured.source_port,
@@ -391,7 +391,7 @@ impl Engine {
         let triggered = self.unsuccessful_requests(captured.path, captured.seen.now);
         for (rule, count, has_received_responses) in triggered.into_iter().flatten() {
             let is_proven = has_received_responses
-                || (captured.is_proven && self.is_answered(rule, captured.path));
+                || (captured.is_proven && self.has_needed_responses(rule, captured.path));
             self.detect_in_message(
                 captured,
                 Detection::new(rule, kind, is_proven, count),
@@ -402,13 +402,13 @@ impl Engine {
 
     /// Whether the rule can rely on this victim: enumeration needs a victim whose responses are
     /// seen.
-    pub(super) fn is_answered(&self, rule: Rule, path: Path) -> bool {
+    pub(super) fn has_needed_responses(&self, rule: Rule, path: Path) -> bool {
         rule != Rule::Enumeration || self.visibility.has_responded(path.victim)
     }
 
     /// Handles a request with the victim's tag: within a dialog, or the ACK of a refusal. Knowing
     /// the tag proves that the source received the response.
-    fn within_call(
+    fn handle_in_dialog_request(
         &mut self,
         captured: &CapturedMessage<'_, '_>,
         parties: &Parties<'_>,
@@ -428,17 +428,17 @@ impl Engine {
             .proofs
             .tag_echo(path.source, path.victim, tag, seen.now)
         else {
-            return self.unknown_dialog(captured, AttackKind::Invite, findings);
+            return self.count_unknown_dialog(captured, AttackKind::Invite, findings);
         };
         if origin == TagOrigin::Predictable {
             return;
         }
-        let to_user = parties.asked;
+        let to_user = parties.to_user;
         let user = self.sources.user_hash(to_user);
         let mut is_detected = false;
         let mut was_unsuccessful = false;
         if let Some(source) = self.sources.get(path.source) {
-            was_unsuccessful = source.received(user);
+            was_unsuccessful = source.record_receipt(user);
             is_detected = source.is_detected;
             source.has_called |= origin == TagOrigin::Answered;
         }
@@ -449,15 +449,15 @@ impl Engine {
             && self
                 .protected
                 .callers
-                .answered(path.source, path.victim, seen.now);
+                .record_answered_call(path.source, path.victim, seen.now);
         if is_trunk {
-            self.protected.report_trunk(path.source, path.victim);
+            self.protected.queue_trunk_report(path.source, path.victim);
         }
         if origin == TagOrigin::Answered
             && self
                 .protected
                 .callers
-                .has(path.source, path.victim, seen.now)
+                .is_trunk(path.source, path.victim, seen.now)
         {
             self.protected.record_working_trunk(
                 path.source,
@@ -478,7 +478,7 @@ impl Engine {
             && is_foreign(to_user)
             && !self.has_relationship(path, seen)
         {
-            self.foreign_call_refused(captured, Count::PointsProven, findings);
+            self.count_refused_foreign_call(captured, ViolationCounter::PointsProven, findings);
         }
     }
 
@@ -509,7 +509,7 @@ impl Engine {
         };
         if let Some(walked) =
             self.prefix_walk
-                .called(path.source, user, is_proven, is_forbidden, limit, seen.now)
+                .record_refused_call(path.source, user, is_proven, is_forbidden, limit, seen.now)
         {
             let detection = Detection::new(
                 Rule::PrefixWalk,
@@ -524,7 +524,7 @@ impl Engine {
     /// Reports a scanner's packet with the address of an exempt source, which is an attempt to get
     /// that address blocked.
     #[cold]
-    fn note_forged(
+    fn report_spoofed_exempt_source(
         &mut self,
         captured: &CapturedMessage<'_, '_>,
         kind: AttackKind,
@@ -542,9 +542,9 @@ impl Engine {
             return;
         }
         let detection =
-            Detection::new(Rule::BlockedUserAgent, kind, captured.is_proven, 1).quoting(captured);
+            Detection::new(Rule::BlockedUserAgent, kind, captured.is_proven, 1).with_message_details(captured);
         let topic = (NoteKind::SpoofSuspected, detection.rule as u64);
-        self.note(
+        self.report_note(
             (path, captured.source_port),
             topic,
             &detection,
@@ -554,7 +554,7 @@ impl Engine {
     }
 
     /// Handles a datagram to a TFTP server, or between the ports of a transfer.
-    pub(super) fn tftp(
+    pub(super) fn handle_tftp(
         &mut self,
         datagram: &Datagram<'_>,
         seen: PacketContext,
@@ -573,14 +573,14 @@ impl Engine {
         let path = datagram.path();
         let back = datagram.path_back();
         let (path, port, finding) = if destination_port == TFTP {
-            if self.is_exempt(path) {
+            if self.is_never_blamed(path) {
                 return;
             }
             (
                 path,
                 source_port,
                 self.tftp
-                    .asked((path.source, source_port), payload, limits, seen.now),
+                    .on_request((path.source, source_port), payload, limits, seen.now),
             )
         } else {
             // DATA and ERROR have four bytes of header. An ACK has nothing else.
@@ -593,10 +593,10 @@ impl Engine {
             let to_client = (destination_end, source_end);
             let finding = self
                 .tftp
-                .transferred(from_client, true, payload, limits, seen.now)
+                .on_transfer_packet(from_client, true, payload, limits, seen.now)
                 .or_else(|| {
                     self.tftp
-                        .transferred(to_client, false, payload, limits, seen.now)
+                        .on_transfer_packet(to_client, false, payload, limits, seen.now)
                 });
             (back, destination_port, finding)
         };
@@ -618,7 +618,7 @@ impl Engine {
             }
             Some(TftpFinding::Unsuccessful { phones }) => {
                 let topic = (NoteKind::RuleObserved, Rule::Tftp as u64);
-                self.note(
+                self.report_note(
                     (path, port),
                     topic,
                     &detection(false, phones),
@@ -637,7 +637,7 @@ pub(super) fn is_opening_request(message: &Message<'_>) -> bool {
 }
 
 /// Counts a request without credentials or of an unknown dialog; false if there are too many.
-pub(super) fn is_within_rate(
+pub(super) fn consume_request_rate(
     source: &mut Source,
     limits: &Limits,
     protected: &Protected,
@@ -647,7 +647,7 @@ pub(super) fn is_within_rate(
     source.count_plain_request(
         limits.requests,
         limits.protected_requests,
-        || protected.knows(path.source, path.victim, now),
+        || protected.is_known_source(path.source, path.victim, now),
         now,
     )
 }
@@ -656,14 +656,14 @@ pub(super) fn is_within_rate(
 #[derive(Clone, Copy)]
 pub(super) struct Parties<'a> {
     /// The user in the Request-URI.
-    pub(super) called: &'a [u8],
+    pub(super) request_uri_user: &'a [u8],
     /// The user in To.
-    pub(super) asked: &'a [u8],
+    pub(super) to_user: &'a [u8],
     /// The victim's tag, within a dialog.
-    pub(super) tag: Option<&'a [u8]>,
+    pub(super) to_tag: Option<&'a [u8]>,
     /// The user in From.
-    pub(super) sender: &'a [u8],
-    sender_tag: &'a [u8],
+    pub(super) from_user: &'a [u8],
+    from_tag: &'a [u8],
     /// The owner of the password that would be tried: To in a REGISTER, From in any other request.
     pub(super) owner: Option<NameAddr<'a>>,
 }
@@ -677,11 +677,11 @@ impl<'a> Parties<'a> {
             StartLine::Response { .. } => (&[][..], false),
         };
         Self {
-            called,
-            asked: to.map(|to| to.user()).unwrap_or_default(),
-            tag: to.and_then(|to| to.tag()),
-            sender: from.map(|from| from.user()).unwrap_or_default(),
-            sender_tag: from.and_then(|from| from.tag()).unwrap_or_default(),
+            request_uri_user: called,
+            to_user: to.map(|to| to.user()).unwrap_or_default(),
+            to_tag: to.and_then(|to| to.tag()),
+            from_user: from.map(|from| from.user()).unwrap_or_default(),
+            from_tag: from.and_then(|from| from.tag()).unwrap_or_default(),
             owner: if is_registration { to } else { from },
         }
     }

@@ -12,7 +12,7 @@ use sip::StartLine;
 
 use super::detection::Detection;
 use super::request::is_opening_request;
-use super::{CapturedMessage, Engine, PacketContext, kind_of};
+use super::{CapturedMessage, Engine, PacketContext, attack_kind_of_method};
 use crate::detect::Answer;
 use crate::detect::outgoing::{Origin, OutgoingAttack, Request, Sender};
 use crate::detect::sources::GRACE;
@@ -37,19 +37,19 @@ pub(super) struct Suspicion {
 
 impl Engine {
     /// Handles a frame that a port filter has marked as forged, instead of [`Engine::frame`].
-    pub fn marked_frame(&mut self, frame: &Frame<'_>, findings: &mut Vec<Finding>) {
-        let seen = self.begin(frame, findings);
-        self.forged_packet(&packet::decode(frame).0, seen);
+    pub fn process_marked_frame(&mut self, frame: &Frame<'_>, findings: &mut Vec<Finding>) {
+        let seen = self.begin_frame(frame, findings);
+        self.handle_forged_packet(&packet::decode(frame).0, seen);
     }
 
     /// Handles a packet that a server has sent with a foreign address. Neither the packet nor the
     /// responses to it count for or against that address.
     #[cold]
-    pub(super) fn forged_packet(&mut self, packet: &Packet<'_>, seen: PacketContext) {
-        let Some(ends @ (source, destination)) = packet.ends() else {
+    pub(super) fn handle_forged_packet(&mut self, packet: &Packet<'_>, seen: PacketContext) {
+        let Some(ends @ (source, destination)) = packet.addresses() else {
             return;
         };
-        self.forged.note(source, destination, seen.now);
+        self.forged.record_request(source, destination, seen.now);
         self.note_forged_neighbour(ends, seen.now);
         let (path, source_port, payload) = match packet {
             Packet::Udp(datagram) => (datagram.path(), datagram.source_port, datagram.payload),
@@ -60,7 +60,7 @@ impl Engine {
         // A marked frame may have the NIC and the address of a neighbour.
         let nic = seen.nic.filter(|nic| self.servers.is_forged(*nic, ends));
         if let Some(&address) = nic.and_then(|nic| self.servers.addresses_of(nic).first())
-            && self.prepared.watched_tcp.has(path.victim_port)
+            && self.prepared.watched_tcp_ports.contains(path.victim_port)
             && let Ok(message) = &sip::parse(payload)
             && let StartLine::Request { method, .. } = message.start
         {
@@ -71,9 +71,9 @@ impl Engine {
                 is_proven: false,
                 seen,
             };
-            self.outgoing_request(
+            self.handle_outgoing_request(
                 &captured,
-                kind_of(method),
+                attack_kind_of_method(method),
                 Sender {
                     address,
                     origin: Origin::NicOnly,
@@ -83,7 +83,7 @@ impl Engine {
     }
 
     /// Handles a request of an exempt source, which may be a server.
-    pub(super) fn server_request(
+    pub(super) fn handle_server_request(
         &mut self,
         captured: &CapturedMessage<'_, '_>,
         kind: AttackKind,
@@ -95,12 +95,12 @@ impl Engine {
             seen,
             ..
         } = *captured;
-        if !self.servers.has(path.source) {
+        if !self.servers.has_address(path.source) {
             return;
         }
-        if self.servers.has(path.victim) {
-            return self.between_servers(captured, findings, |engine, captured, findings| {
-                engine.request(captured, kind, findings);
+        if self.servers.has_address(path.victim) {
+            return self.pass_to_engine_for_servers(captured, findings, |engine, captured, findings| {
+                engine.handle_request(captured, kind, findings);
             });
         }
         // A server checks and calls its phones, and a proxy passes on what others send.
@@ -118,7 +118,7 @@ impl Engine {
         } else {
             Origin::AddressOnly
         };
-        self.outgoing_request(
+        self.handle_outgoing_request(
             captured,
             kind,
             Sender {
@@ -129,7 +129,7 @@ impl Engine {
     }
 
     /// Handles a final response to an exempt source, or to one whose address a server has forged.
-    pub(super) fn answer_to_server(
+    pub(super) fn handle_response_to_server(
         &mut self,
         captured: &CapturedMessage<'_, '_>,
         answer: Answer,
@@ -144,16 +144,16 @@ impl Engine {
         if self.neighbours.is_none() {
             return;
         }
-        self.between_servers(captured, findings, |engine, captured, findings| {
-            engine.answer(captured, answer.status, findings);
+        self.pass_to_engine_for_servers(captured, findings, |engine, captured, findings| {
+            engine.handle_response(captured, answer.status, findings);
         });
         let branch = message.branch().unwrap_or_default();
-        if let Some((request, offence)) = self.outgoing.answered(path, branch, answer, seen.now) {
-            self.suspect(captured, request, offence);
+        if let Some((request, offence)) = self.outgoing.record_response(path, branch, answer, seen.now) {
+            self.queue_suspicion(captured, request, offence);
         }
     }
 
-    fn outgoing_request(
+    fn handle_outgoing_request(
         &mut self,
         captured: &CapturedMessage<'_, '_>,
         kind: AttackKind,
@@ -170,11 +170,11 @@ impl Engine {
         }
         let credentials = message.credentials();
         let user = credentials.and_then(|credentials| credentials.username);
-        let user = self.name(
+        let user = self.user_name_hash(
             user.or_else(|| Some(message.to()?.user()))
                 .unwrap_or_default(),
         );
-        let agent = self.agents.id(message.user_agents.first());
+        let agent = self.agents.intern(message.user_agents.first());
         let request = Request {
             sender,
             kind,
@@ -188,12 +188,12 @@ impl Engine {
             request,
             seen.now,
         ) {
-            self.suspect(captured, request, OutgoingAttack::Scan);
+            self.queue_suspicion(captured, request, OutgoingAttack::Scan);
         }
     }
 
     #[cold]
-    fn suspect(
+    fn queue_suspicion(
         &mut self,
         captured: &CapturedMessage<'_, '_>,
         request: Request,
@@ -215,7 +215,7 @@ impl Engine {
             && self.prepared.policy.is_on_for(offence.rule(), path.victim)
         {
             let detection = Detection::new(offence.rule(), kind, sender.origin == Origin::Own, 0)
-                .quoting(captured);
+                .with_message_details(captured);
             let detection = Detection {
                 agent: self.agents.name(agent),
                 ..detection
@@ -243,13 +243,13 @@ impl Engine {
                 detection,
                 seen,
             } = due;
-            let Some(count) = self.outgoing.confirm(sender, offence, path, now) else {
+            let Some(count) = self.outgoing.recheck_offence(sender, offence, path, now) else {
                 continue;
             };
             let detection = Detection { count, ..detection };
             if sender.origin == Origin::NicOnly {
                 let topic = (NoteKind::SpoofSuspected, detection.rule as u64);
-                self.note((path, port), topic, &detection, seen, findings);
+                self.report_note((path, port), topic, &detection, seen, findings);
             }
             self.statistics.attacks += 1;
             let flow = (
@@ -259,7 +259,7 @@ impl Engine {
                 },
                 port,
             );
-            findings.push(Finding::Attack(self.verdict(
+            findings.push(Finding::Attack(self.build_verdict(
                 flow,
                 detection,
                 Sanction::Observe,

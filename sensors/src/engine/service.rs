@@ -9,7 +9,7 @@ use super::prepared::Origin;
 use super::{Engine, PacketContext};
 use crate::packet::Datagram;
 use crate::service::Activity;
-use crate::service::reader::{MessageInTransit, Sent, Source};
+use crate::service::reader::{MessageInTransit, Sent, MessageSource};
 use crate::signalling::recorder::Trust;
 use crate::signalling::{Hop, Signals, Transport};
 use crate::streams::Segment;
@@ -26,7 +26,7 @@ impl Engine {
         self.recorder.drain(at_least)
     }
 
-    fn record(
+    fn record_signalling(
         &mut self,
         in_transit: &MessageInTransit<'_, '_>,
         bytes: &[u8],
@@ -39,13 +39,13 @@ impl Engine {
             (in_transit.to, in_transit.from)
         };
         let transport = match in_transit.origin {
-            Source::Datagram => Transport::Udp,
-            Source::Connection => Transport::Tcp,
-            Source::ReportedConnection | Source::Other => Transport::Reported,
+            MessageSource::Datagram => Transport::Udp,
+            MessageSource::Connection => Transport::Tcp,
+            MessageSource::ReportedConnection | MessageSource::Other => Transport::Reported,
         };
-        let is_known = self.protected.knows(peer.ip(), system.ip(), seen.now)
+        let is_known = self.protected.is_known_source(peer.ip(), system.ip(), seen.now)
             || self.prepared.is_allowed(peer.ip())
-            || self.prepared.is_listed_for(peer.ip(), system.ip());
+            || self.prepared.is_allowlisted_for(peer.ip(), system.ip());
         let hop = Hop {
             at: seen.at,
             system,
@@ -54,7 +54,7 @@ impl Engine {
             transport,
         };
         let is_own_number = |user: &[u8]| self.service.is_own_number(system.ip(), user);
-        self.recorder.take(
+        self.recorder.record(
             in_transit.message,
             bytes,
             hop,
@@ -68,7 +68,7 @@ impl Engine {
 
     /// A provisional response is worth parsing only if a followed system sends or gets it.
     #[inline(never)]
-    pub(super) fn follow_provisional(
+    pub(super) fn pass_provisional_to_service(
         &mut self,
         datagram: &Datagram<'_>,
         origin: Origin,
@@ -77,12 +77,12 @@ impl Engine {
         if (self.service.follows(datagram.source) || self.service.follows(datagram.destination))
             && let Ok(message) = &sip::parse(datagram.payload)
         {
-            self.follow_service(message, datagram, origin, seen);
+            self.pass_message_to_service(message, datagram, origin, seen);
         }
     }
 
     #[inline(never)]
-    pub(super) fn follow_service(
+    pub(super) fn pass_message_to_service(
         &mut self,
         message: &Message<'_>,
         datagram: &Datagram<'_>,
@@ -99,44 +99,44 @@ impl Engine {
             sender: if matches!(origin, Origin::Report { .. }) {
                 0
             } else {
-                self.sender
+                self.sender_mac
             },
             origin: match origin {
-                Origin::Datagram => Source::Datagram,
-                Origin::Connection { .. } => Source::Connection,
-                Origin::Report { is_proven: false } => Source::Other,
-                Origin::Report { is_proven: true } => Source::ReportedConnection,
+                Origin::Datagram => MessageSource::Datagram,
+                Origin::Connection { .. } => MessageSource::Connection,
+                Origin::Report { is_proven: false } => MessageSource::Other,
+                Origin::Report { is_proven: true } => MessageSource::ReportedConnection,
             },
         };
         if self.service.follows(datagram.source) && self.is_genuine(&in_transit, origin, seen) {
             let is_known_source = || {
                 self.protected
-                    .knows(datagram.destination, datagram.source, seen.now)
+                    .is_known_source(datagram.destination, datagram.source, seen.now)
                     || self
                         .prepared
-                        .is_listed_for(datagram.destination, datagram.source)
+                        .is_allowlisted_for(datagram.destination, datagram.source)
             };
-            let is_from_sip_port = self.prepared.ports(origin).has(datagram.source_port);
+            let is_from_sip_port = self.prepared.ports(origin).contains(datagram.source_port);
             self.service
-                .sent(&in_transit, is_from_sip_port, is_known_source);
-            self.record(&in_transit, datagram.payload, true, seen);
+                .on_sent(&in_transit, is_from_sip_port, is_known_source);
+            self.record_signalling(&in_transit, datagram.payload, true, seen);
         }
         if self.service.follows(datagram.destination) {
             let is_known_source = || {
                 self.protected
-                    .knows(datagram.source, datagram.destination, seen.now)
+                    .is_known_source(datagram.source, datagram.destination, seen.now)
                     || self
                         .prepared
-                        .is_listed_for(datagram.source, datagram.destination)
+                        .is_allowlisted_for(datagram.source, datagram.destination)
             };
-            self.service.received(&in_transit, is_known_source);
-            self.record(&in_transit, datagram.payload, false, seen);
+            self.service.on_received(&in_transit, is_known_source);
+            self.record_signalling(&in_transit, datagram.payload, false, seen);
         }
     }
 
     /// Notes a TCP segment that a followed system sends. A phone's segment could be forged.
     #[inline(never)]
-    pub(super) fn follow_segment(&mut self, segment: &Segment<'_>, seen: PacketContext) {
+    pub(super) fn pass_segment_to_service(&mut self, segment: &Segment<'_>, seen: PacketContext) {
         let Segment {
             source,
             destination,
@@ -150,7 +150,7 @@ impl Engine {
         }
         let is_genuine = match seen.nic {
             Some(nic) => self.servers.addresses_of(nic).contains(&source),
-            None => self.service.has_sender(source, self.sender) || !self.is_near(destination),
+            None => self.service.has_mac_address(source, self.sender_mac) || !self.is_behind_watched_device(destination),
         };
         if !is_genuine {
             return;
@@ -158,10 +158,10 @@ impl Engine {
         let system = (source, segment.source_port).into();
         let peer = (destination, segment.destination_port).into();
         let sent = if segment.is_closing() {
-            self.service.closed(
+            self.service.note_closed_connection(
                 system,
                 peer,
-                self.protected.knows(destination, source, seen.now),
+                self.protected.is_known_source(destination, source, seen.now),
             );
             Sent::Close
         } else if payload.is_empty() {
@@ -172,7 +172,7 @@ impl Engine {
                 acknowledged,
             }
         };
-        self.service.segment(system, peer, sent);
+        self.service.note_segment(system, peer, sent);
     }
 
     /// Whether a message with a system's source address was really sent by that system. A packet
@@ -191,12 +191,12 @@ impl Engine {
                 .servers
                 .addresses_of(nic)
                 .contains(&in_transit.from.ip()),
-            None => self.service.is_own_sender(in_transit) || !self.is_near(in_transit.to.ip()),
+            None => self.service.check_and_learn_sender(in_transit) || !self.is_behind_watched_device(in_transit.to.ip()),
         }
     }
 
     /// Whether packets from outside to this address may pass the watched device.
-    fn is_near(&self, address: IpAddr) -> bool {
+    fn is_behind_watched_device(&self, address: IpAddr) -> bool {
         let local_networks = &self.prepared.policy.local_networks;
         self.prepared.is_protected(address)
             || self.service.follows(address)

@@ -17,7 +17,7 @@ use crate::packet::Datagram;
 use crate::transaction::Unanswered;
 
 /// Attempts that are closer together may be those of phones that start at once.
-const APART: Duration = Duration::from_millis(80);
+const MIN_ATTEMPT_GAP: Duration = Duration::from_millis(80);
 /// How long attempts that are closer together than that wait for their response: normally, and at a
 /// system that answers no client. At an overloaded system they wait until they expire.
 const WAIT: Duration = Duration::from_secs(1);
@@ -30,7 +30,7 @@ pub(super) struct Silence {
     /// The transactions to check again, soonest first.
     waiting: VecDeque<(Timestamp, u64)>,
     /// Until when provisional responses are read, because a watched call may wait for one.
-    reads_until: Timestamp,
+    reads_provisional_until: Timestamp,
 }
 
 impl Silence {
@@ -39,7 +39,7 @@ impl Silence {
         self.waiting.front().is_some_and(|(due, _)| *due <= now)
     }
 
-    fn wait(&mut self, key: u64, now: Timestamp) {
+    fn schedule_recheck(&mut self, key: u64, now: Timestamp) {
         if self.waiting.len() < MAX_WAITING {
             self.waiting.push_back((now.after(WAIT), key));
         }
@@ -62,9 +62,9 @@ impl Engine {
         } = *captured;
         match attempt.kind {
             _ if attempt.credentials == CredentialState::Unknown => false,
-            AttackKind::Invite if self.protected.works(path, attempt, seen.now) => false,
+            AttackKind::Invite if self.protected.has_succeeded_from_port(path, attempt, seen.now) => false,
             AttackKind::Invite => {
-                self.silence.reads_until = seen.now.after(LONGEST_WAIT);
+                self.silence.reads_provisional_until = seen.now.after(LONGEST_WAIT);
                 true
             }
             AttackKind::Other => !matches!(message.method(), Some(b"ACK" | b"CANCEL")),
@@ -76,7 +76,7 @@ impl Engine {
     #[inline]
     pub(super) fn note_provisional(&mut self, datagram: &Datagram<'_>, seen: PacketContext) {
         let path = datagram.path_back();
-        if seen.now < self.silence.reads_until
+        if seen.now < self.silence.reads_provisional_until
             && !seen.is_tunnelled
             && let Ok(message) = &sip::parse(datagram.payload)
         {
@@ -104,16 +104,16 @@ impl Engine {
         } = last;
         let seen = captured.seen;
         // No phone repeats a request with another password before it has an answer.
-        let is_same_account = (attempt.account, attempt.users) == (next.account, next.users);
-        let is_overdue = seen.now.since(since) >= APART && self.is_passed_over(&last, seen.now);
+        let is_same_account = (attempt.account, attempt.users_hash) == (next.account, next.users_hash);
+        let is_overdue = seen.now.since(since) >= MIN_ATTEMPT_GAP && self.has_victim_answered_others(&last, seen.now);
         let is_third = is_replaced && attempt.masking == Masking::SameBranch;
-        if !self.protected.serves(path.victim) {
+        if !self.protected.is_serving_phones(path.victim) {
             return;
         }
         if !(is_same_account || is_overdue || is_third) {
-            return self.silence.wait(key, seen.now);
+            return self.silence.schedule_recheck(key, seen.now);
         }
-        self.transactions.count(key, is_replaced);
+        self.transactions.mark_counted_as_rejected(key, is_replaced);
         let ambiguity = if is_same_account && attempt.kind == AttackKind::Register {
             Ambiguity::None
         } else {
@@ -125,11 +125,11 @@ impl Engine {
             attempt: &attempt,
             message: is_same_account.then_some(captured.message),
         };
-        self.auth_failure(&rejected, attempt.strength(), ambiguity, findings);
+        self.handle_auth_failure(&rejected, attempt.strength(), ambiguity, findings);
     }
 
     /// Whether the victim has promptly answered other requests since this attempt.
-    fn is_passed_over(&self, last: &Unanswered, now: Timestamp) -> bool {
+    fn has_victim_answered_others(&self, last: &Unanswered, now: Timestamp) -> bool {
         self.visibility
             .has_answered_since(last.path.victim, last.since)
             && !self.transactions.is_overloaded(now)
@@ -141,21 +141,21 @@ impl Engine {
         let mut overdue = std::mem::take(&mut self.transactions.expired);
         while let Some((_, key)) = self.silence.waiting.pop_front_if(|(due, _)| *due <= now) {
             let last = self.transactions.unanswered_attempt(key);
-            let Some(last) = last.filter(|last| self.protected.serves(last.path.victim)) else {
+            let Some(last) = last.filter(|last| self.protected.is_serving_phones(last.path.victim)) else {
                 continue;
             };
             if self.transactions.is_overloaded(now) {
                 continue;
             }
-            if self.is_passed_over(&last, now) || now.since(last.since) >= LONGEST_WAIT {
-                self.transactions.count(key, false);
+            if self.has_victim_answered_others(&last, now) || now.since(last.since) >= LONGEST_WAIT {
+                self.transactions.mark_counted_as_rejected(key, false);
                 overdue.push(last);
             } else {
-                self.silence.wait(key, now);
+                self.silence.schedule_recheck(key, now);
             }
         }
         let seen =
-            PacketContext::later(now, self.timeline.frame_time(now), self.statistics.packets);
+            PacketContext::without_frame(now, self.timeline.frame_time(now), self.statistics.packets);
         for Unanswered { path, attempt, .. } in overdue {
             let rejected = Rejected {
                 path,
@@ -163,7 +163,7 @@ impl Engine {
                 attempt: &attempt,
                 message: None,
             };
-            self.auth_failure(&rejected, attempt.strength(), Ambiguity::Unsaid, findings);
+            self.handle_auth_failure(&rejected, attempt.strength(), Ambiguity::Unsaid, findings);
         }
     }
 }

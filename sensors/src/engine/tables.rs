@@ -1,12 +1,12 @@
 //! Fill levels of the engine's tables.
 
 use super::delayed_checks::MAX_CHECKS;
-use super::{Engine, SOURCES_COUNTED};
+use super::{Engine, MAX_COUNTED_SOURCES};
 use crate::table::Fill;
 
 impl Engine {
     /// Fill level of each table by name. The unit is bytes where the name says so.
-    pub fn tables(&self) -> Vec<(&'static str, Fill)> {
+    pub fn table_fill_levels(&self) -> Vec<(&'static str, Fill)> {
         let [proven, unproven, known, deltas] = self.bad_registrations.fill();
         let [
             half_open,
@@ -67,8 +67,8 @@ impl Engine {
             (
                 "sources-counted",
                 Fill {
-                    held: self.counted.len(),
-                    capacity: SOURCES_COUNTED,
+                    held: self.counted_sources.len(),
+                    capacity: MAX_COUNTED_SOURCES,
                 },
             ),
         ]

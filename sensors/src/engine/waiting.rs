@@ -10,7 +10,7 @@ use log_format::time::Timestamp;
 
 use super::detection::{Detection, SourceFlow};
 use super::{Engine, PacketContext};
-use crate::detect::budgets::LENIENCE;
+use crate::detect::budgets::LENIENCE_FACTOR;
 use crate::detect::probes::{MONITORING_RETURN_SECONDS, Monitoring};
 use crate::detect::protected::Neighbours;
 use crate::observation::Finding;
@@ -76,7 +76,7 @@ impl Waiting {
 impl Engine {
     /// Applies the detection unless, soon after the source's last failure, another account works
     /// from its address or its port.
-    pub(super) fn await_success(
+    pub(super) fn defer_until_success(
         &mut self,
         flow: SourceFlow,
         detection: Detection,
@@ -129,7 +129,7 @@ impl Engine {
                     .limits
                     .users
                     .count
-                    .saturating_mul(LENIENCE)
+                    .saturating_mul(LENIENCE_FACTOR)
             && !self.has_relationship(path, seen)
             && self
                 .sources
@@ -158,7 +158,7 @@ impl Engine {
 
     /// Whether a source that was detected as a sweep is monitoring, or may yet show that it is. In
     /// that case the detection is queued to be judged later.
-    pub(super) fn may_be_monitoring(
+    pub(super) fn excuse_as_monitoring(
         &mut self,
         flow: SourceFlow,
         detection: &Detection,
@@ -172,9 +172,9 @@ impl Engine {
         }
         match source.monitoring() {
             Monitoring::Yes => true,
-            Monitoring::Perhaps if source.is_awaited => true,
+            Monitoring::Perhaps if source.is_verdict_deferred => true,
             Monitoring::Perhaps if self.waiting.for_return.len() < MAX_WAITING => {
-                source.is_awaited = true;
+                source.is_verdict_deferred = true;
                 let due = seen
                     .now
                     .after(Duration::from_secs(MONITORING_RETURN_SECONDS.into()));
@@ -193,7 +193,7 @@ impl Engine {
 
     /// Judges the detections that have waited until `due`.
     #[cold]
-    pub(super) fn run_waiting(
+    pub(super) fn judge_deferred_detections(
         &mut self,
         due: Timestamp,
         now: Timestamp,
@@ -236,7 +236,7 @@ impl Engine {
             } = pending;
             let source = self.sources.get(flow.0.source);
             let is_scan = source.is_some_and(|source| {
-                source.is_awaited = false;
+                source.is_verdict_deferred = false;
                 source.monitoring() == Monitoring::Perhaps
             });
             if is_scan {

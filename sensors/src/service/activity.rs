@@ -50,7 +50,7 @@ impl Activity {
     }
 
     /// The phones that have registered.
-    pub fn registered(&self) -> impl Iterator<Item = Registered> {
+    pub fn registered_phones(&self) -> impl Iterator<Item = Registered> {
         self.facts.iter().filter_map(|fact| {
             let Fact::Registration(registration) = fact else {
                 return None;
@@ -67,7 +67,7 @@ impl Activity {
     }
 
     /// The number of facts that may add a phone, a call or a trunk.
-    pub(super) fn changes(&self) -> usize {
+    pub(super) fn change_count(&self) -> usize {
         self.facts
             .iter()
             .filter(|fact| !matches!(fact, Fact::Indicator(_)))

@@ -18,7 +18,7 @@ const DEFAULT_SECONDS: u32 = 3_600;
 const FIRST_CSEQ: u32 = 2;
 
 /// Truncates a name to [`MAX_NAME`] bytes.
-pub(super) fn name(bytes: &[u8]) -> Text {
+pub(super) fn truncated_name(bytes: &[u8]) -> Text {
     Text::new(bytes.get(..MAX_NAME).unwrap_or(bytes))
 }
 
@@ -44,7 +44,7 @@ impl RequestedBinding {
     }
 
     /// The contacts that a successful response lists, each with its seconds.
-    fn listed<'b>(self, response: &Message<'b>) -> Vec<(NameAddr<'b>, u32)> {
+    fn listed_contacts<'b>(self, response: &Message<'b>) -> Vec<(NameAddr<'b>, u32)> {
         let default_seconds = response
             .expires()
             .or(self.seconds)
@@ -57,12 +57,12 @@ impl RequestedBinding {
 
     /// The contact that a successful response has granted, with its seconds. A registrar may have
     /// rewritten it to the request's source; failing that, it is the one with the most time left.
-    pub(super) fn granted(self, response: &Message<'_>, source: SocketAddr) -> (Id, u32) {
+    pub(super) fn granted_contact(self, response: &Message<'_>, source: SocketAddr) -> (Id, u32) {
         let host = source.ip().to_string();
         let port = source.port().to_string();
-        let ranked = self.listed(response).into_iter().map(|(contact, seconds)| {
+        let ranked = self.listed_contacts(response).into_iter().map(|(contact, seconds)| {
             let id = ids::of(&[contact.uri]);
-            let uri = contact.parts();
+            let uri = contact.parsed_uri();
             let bare = uri
                 .host
                 .strip_prefix(b"[")
@@ -90,7 +90,7 @@ pub(super) struct Request {
     requested: RequestedBinding,
     pub(super) source: SocketAddr,
     /// The MAC address that sent the request.
-    pub(super) sender: u64,
+    pub(super) sender_mac: u64,
     pub(super) has_credentials: bool,
     user_agent: [u8; MAX_NAME],
     user_agent_length: usize,
@@ -109,7 +109,7 @@ impl Request {
         Some(Self {
             requested,
             source,
-            sender,
+            sender_mac: sender,
             has_credentials,
             user_agent,
             user_agent_length,
@@ -118,19 +118,19 @@ impl Request {
 
     /// Builds the registration from a successful response. `connection` is the system's port if the
     /// phone uses a connection.
-    pub(super) fn accepted(
+    pub(super) fn registration_from(
         &self,
         response: &Message<'_>,
         connection: Option<u16>,
     ) -> Option<Registration> {
-        let record = response.to()?.parts();
-        let listed = self.requested.listed(response);
-        let (contact, seconds) = self.requested.granted(response, self.source);
+        let record = response.to()?.parsed_uri();
+        let listed = self.requested.listed_contacts(response);
+        let (contact, seconds) = self.requested.granted_contact(response, self.source);
         let granted = (!self.requested.is_removal() && seconds != 0).then(|| Grant {
             contact,
-            account: name(record.user),
+            account: truncated_name(record.user),
             address: self.source,
-            user_agent: name(
+            user_agent: truncated_name(
                 self.user_agent
                     .get(..self.user_agent_length)
                     .unwrap_or_default(),
@@ -145,7 +145,7 @@ impl Request {
         let contacts =
             is_list_complete.then(|| active.map(|(contact, _)| ids::of(&[contact.uri])).collect());
         Some(Registration {
-            record: ids::record(record),
+            record: ids::address_of_record(record),
             granted,
             contacts,
         })

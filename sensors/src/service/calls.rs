@@ -19,7 +19,7 @@ const LONGEST_AFTER_GAP: Duration = Duration::from_secs(30 * 60);
 /// How long a response may be repeated (64 x T1). An ended call is remembered for this long.
 const RETRANSMISSION_TIME: Duration = Duration::from_secs(32);
 /// The number of minutes over which the failure rate is computed.
-const MINUTES: u64 = 15;
+const FAILURE_RATE_MINUTES: u64 = 15;
 
 /// The stage of a call leg. A leg that times out is forgotten, whatever its stage.
 ///
@@ -125,7 +125,7 @@ impl Calls {
     }
 
     /// Applies an event of a dialog. Returns false if a call is lost because `has_room` is false.
-    pub(super) fn step(
+    pub(super) fn apply_step(
         &mut self,
         dialog: Dialog,
         step: CallStep,
@@ -197,11 +197,11 @@ impl Calls {
         stage == Stage::Ended
     }
 
-    fn minute(&mut self, now: Timestamp) -> Option<&mut Minute> {
+    fn current_minute(&mut self, now: Timestamp) -> Option<&mut Minute> {
         let number = minute_of(now);
         if self.minutes.back().is_none_or(|last| last.number != number) {
             self.minutes
-                .retain(|minute| minute.number < number && number < minute.number + MINUTES);
+                .retain(|minute| minute.number < number && number < minute.number + FAILURE_RATE_MINUTES);
             self.minutes.push_back(Minute {
                 number,
                 ended: 0,
@@ -216,7 +216,7 @@ impl Calls {
     /// Counts calls to carriers.
     pub(super) fn count_placed(&mut self, calls: u32, have_failed: bool, now: Timestamp) {
         if calls != 0
-            && let Some(last) = self.minute(now)
+            && let Some(last) = self.current_minute(now)
         {
             last.placed = last.placed.saturating_add(calls);
             last.failed_at_carriers =
@@ -226,7 +226,7 @@ impl Calls {
     }
 
     fn count_end(&mut self, has_failed: bool, now: Timestamp) {
-        if let Some(last) = self.minute(now) {
+        if let Some(last) = self.current_minute(now) {
             last.ended = last.ended.saturating_add(1);
             last.failed = last.failed.saturating_add(has_failed.into());
         }
@@ -240,7 +240,7 @@ impl Calls {
         for minute in self
             .minutes
             .iter()
-            .filter(|minute| minute_of(now) < minute.number + MINUTES)
+            .filter(|minute| minute_of(now) < minute.number + FAILURE_RATE_MINUTES)
         {
             tally.ended += u64::from(minute.ended);
             tally.failed += u64::from(minute.failed);
@@ -250,7 +250,7 @@ impl Calls {
     }
 
     /// Handles a short gap in the capture.
-    pub(super) fn bridge_gap(&mut self, now: Timestamp) {
+    pub(super) fn handle_capture_gap(&mut self, now: Timestamp) {
         for leg in self.legs.values_mut() {
             leg.until = leg.until.min(now.after(LONGEST_AFTER_GAP));
         }
@@ -266,8 +266,8 @@ impl Calls {
             .minutes
             .front()
             .map_or(u64::MAX, |minute| minute.number);
-        for minute in former.minutes.into_iter().rev().take(MINUTES as usize) {
-            if minute.number <= first && self.minutes.len() <= MINUTES as usize {
+        for minute in former.minutes.into_iter().rev().take(FAILURE_RATE_MINUTES as usize) {
+            if minute.number <= first && self.minutes.len() <= FAILURE_RATE_MINUTES as usize {
                 self.minutes.push_front(minute);
             }
         }
@@ -277,7 +277,7 @@ impl Calls {
         self.legs.clear();
     }
 
-    pub(super) fn sweep(&mut self, now: Timestamp) {
+    pub(super) fn remove_expired(&mut self, now: Timestamp) {
         self.legs.retain(|_, leg| now < leg.until);
     }
 }

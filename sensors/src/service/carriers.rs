@@ -70,7 +70,7 @@ impl Carrier {
         }
     }
 
-    fn answered_check(&mut self) {
+    fn record_options_response(&mut self) {
         // If the carrier was entirely unreachable, any response ends the failure. Otherwise only a
         // call shows that calls get through again.
         if self.checks.is_silent() {
@@ -82,7 +82,7 @@ impl Carrier {
     }
 
     /// Returns whether the call has failed, if this response ends it.
-    fn answered_call(&mut self, number: Id, status: u16, now: Timestamp) -> Option<bool> {
+    fn record_call_response(&mut self, number: Id, status: u16, now: Timestamp) -> Option<bool> {
         self.answers_checks &= !self.checks.is_silent();
         self.checks = Wait::default();
         self.calls = Wait::default();
@@ -111,7 +111,7 @@ impl Carrier {
 pub(super) struct Carriers(BTreeMap<Text, Carrier>);
 
 impl Carriers {
-    fn enter(&mut self, host: &Text, now: Timestamp) -> Option<&mut Carrier> {
+    fn entry_or_insert(&mut self, host: &Text, now: Timestamp) -> Option<&mut Carrier> {
         if self.0.len() >= MAX_CARRIERS && !self.0.contains_key(host) {
             let healthy = self.0.iter().filter(|(_, peer)| peer.fault().is_none());
             let evicted = healthy
@@ -125,7 +125,7 @@ impl Carriers {
         Some(carrier)
     }
 
-    pub(super) fn knows(&self, host: &Text) -> bool {
+    pub(super) fn is_known_carrier(&self, host: &Text) -> bool {
         self.0.get(host).is_some_and(|carrier| carrier.is_known)
     }
 
@@ -140,7 +140,7 @@ impl Carriers {
     }
 
     /// Notes a request of the system. `is_new` is false for a retransmission.
-    pub(super) fn asked(&mut self, target: &Target, is_new: bool, now: Timestamp) {
+    pub(super) fn record_request(&mut self, target: &Target, is_new: bool, now: Timestamp) {
         let Some(carrier) = self
             .0
             .get_mut(&target.host)
@@ -160,7 +160,7 @@ impl Carriers {
 
     /// Notes a peer's response. `is_proof`: the response shows that the peer is a carrier. Returns
     /// whether a call has failed, if this response ends one.
-    pub(super) fn replied(
+    pub(super) fn record_response(
         &mut self,
         target: &Target,
         status: u16,
@@ -168,15 +168,15 @@ impl Carriers {
         now: Timestamp,
     ) -> Option<bool> {
         let is_own_call = target.purpose == Purpose::Call { is_relayed: false };
-        if !is_proof && !is_own_call && !self.knows(&target.host) {
+        if !is_proof && !is_own_call && !self.is_known_carrier(&target.host) {
             return None;
         }
-        let carrier = self.enter(&target.host, now)?;
+        let carrier = self.entry_or_insert(&target.host, now)?;
         carrier.is_known |= is_proof;
         carrier.record_address(target.address);
         match target.purpose {
-            Purpose::Check => carrier.answered_check(),
-            Purpose::Call { .. } => return carrier.answered_call(target.user, status, now),
+            Purpose::Check => carrier.record_options_response(),
+            Purpose::Call { .. } => return carrier.record_call_response(target.user, status, now),
             Purpose::Registration => {}
         }
         None
@@ -199,7 +199,7 @@ impl Carriers {
 
     /// Expires unanswered requests, and returns the number of calls that failed without a response.
     /// Call it only when all facts up to `now` have arrived.
-    pub(super) fn settle(&mut self, now: Timestamp) -> u32 {
+    pub(super) fn expire_requests(&mut self, now: Timestamp) -> u32 {
         let failed = self.0.values_mut().map(|carrier| {
             carrier.checks.settle(now);
             carrier.calls.settle(now);
@@ -215,8 +215,8 @@ impl Carriers {
     /// Handles a gap in the capture, in which a response may have been missed.
     pub(super) fn bridge_gap(&mut self) {
         for carrier in self.0.values_mut() {
-            carrier.checks.bridge_gap();
-            carrier.calls.bridge_gap();
+            carrier.checks.handle_capture_gap();
+            carrier.calls.handle_capture_gap();
             carrier.unanswered = 0;
         }
     }
@@ -240,7 +240,7 @@ impl Carriers {
     /// working.
     pub(super) fn merge(&mut self, former: Self) {
         for (host, former) in former.0 {
-            let Some(carrier) = self.enter(&host, former.used_at) else {
+            let Some(carrier) = self.entry_or_insert(&host, former.used_at) else {
                 continue;
             };
             if !carrier.takes_calls && carrier.refused.count < former.refused.count {
@@ -274,6 +274,6 @@ impl Carriers {
             .0
             .values()
             .any(|carrier| carrier.takes_calls || carrier.answers_checks);
-        super::outcome((!failures.is_empty()).then_some(failures), works)
+        super::outcome_from((!failures.is_empty()).then_some(failures), works)
     }
 }

@@ -15,11 +15,11 @@ const LONGEST_WAIT: Duration = Duration::from_secs(2 * 3_600);
 /// reported.
 const REPORT_LASTS: Duration = Duration::from_secs(2 * 3_600);
 /// How long after a packet its HEP report may arrive.
-const REPORT_TAKES: Duration = Duration::from_secs(10);
+const MAX_REPORT_DELAY: Duration = Duration::from_secs(10);
 /// How much later than its activity a sensor's hint about the same packet may come.
-const COVERAGE_HINT_TAKES: Duration = Duration::from_secs(5);
+const MAX_COVERAGE_HINT_DELAY: Duration = Duration::from_secs(5);
 /// A system accepts no call within this time after its start.
-const BOOT_TAKES: Duration = Duration::from_secs(2);
+const MIN_BOOT_TIME: Duration = Duration::from_secs(2);
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Completeness {
@@ -90,21 +90,21 @@ impl Completeness {
         self.has_restarted = false;
     }
 
-    pub(super) const fn restarted(&mut self) {
+    pub(super) const fn record_restart(&mut self) {
         self.has_restarted = true;
     }
 
     /// Notes when the system's run began. If it has been watched since, it has no unseen calls.
-    pub(super) fn started(&mut self, began: Timestamp) {
+    pub(super) fn record_run_start(&mut self, began: Timestamp) {
         self.has_restarted |= self
             .since
-            .is_none_or(|since| since <= began.after(BOOT_TAKES));
+            .is_none_or(|since| since <= began.after(MIN_BOOT_TIME));
     }
 
     /// Records a registration. Once the wait for all phones is over, only a refresh by an unseen
     /// phone prolongs it.
-    pub(super) fn granted(&mut self, grant: &Grant, is_new: bool, now: Timestamp) {
-        if !self.has_waited(now) || (is_new && grant.is_refresh) {
+    pub(super) fn record_grant(&mut self, grant: &Grant, is_new: bool, now: Timestamp) {
+        if !self.has_seen_all_phones(now) || (is_new && grant.is_refresh) {
             self.interval = self.interval.max(Some(
                 LONGEST_WAIT.min(Duration::from_secs(grant.seconds.into())),
             ));
@@ -121,7 +121,7 @@ impl Completeness {
         self.unwatched_at = self.unwatched_at.or(former.unwatched_at);
     }
 
-    pub(super) const fn has_tls_client(&mut self, now: Timestamp) {
+    pub(super) const fn record_tls_client(&mut self, now: Timestamp) {
         self.client_at = Some(now);
     }
 
@@ -129,7 +129,7 @@ impl Completeness {
     pub(super) fn encrypted(&mut self, now: Timestamp) {
         let is_client = self
             .client_at
-            .is_some_and(|at| now.since(at) <= COVERAGE_HINT_TAKES);
+            .is_some_and(|at| now.since(at) <= MAX_COVERAGE_HINT_DELAY);
         if is_client
             && self
                 .reported_at
@@ -145,18 +145,18 @@ impl Completeness {
 
     /// Records a HEP report. If TLS data went unreported for a while before it, phones may have
     /// been missed, and the wait for them begins again.
-    pub(super) fn reported(&mut self, now: Timestamp) {
+    pub(super) fn record_hep_report(&mut self, now: Timestamp) {
         self.reported_at = Some(now);
         let unseen = self
             .encrypted
             .take()
             .filter(|(_, last)| now.since(*last) < HOUR);
-        if unseen.is_some_and(|(first, _)| now.since(first) > REPORT_TAKES) {
+        if unseen.is_some_and(|(first, _)| now.since(first) > MAX_REPORT_DELAY) {
             self.restart_observation(now);
         }
     }
 
-    pub(super) const fn unwatched(&mut self, now: Timestamp) {
+    pub(super) const fn record_unwatched_port(&mut self, now: Timestamp) {
         self.unwatched_at = Some(now);
     }
 
@@ -167,12 +167,12 @@ impl Completeness {
     }
 
     /// Whether every phone has had to refresh since the watch began.
-    pub(super) fn has_waited(&self, now: Timestamp) -> bool {
+    pub(super) fn has_seen_all_phones(&self, now: Timestamp) -> bool {
         self.since
             .is_none_or(|since| self.interval.unwrap_or(HOUR) <= now.since(since))
     }
 
     pub(super) fn knows_calls(&self, now: Timestamp) -> bool {
-        self.has_restarted || self.has_waited(now)
+        self.has_restarted || self.has_seen_all_phones(now)
     }
 }

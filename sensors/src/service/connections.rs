@@ -78,7 +78,7 @@ impl Connections {
     }
 
     /// The connections that the system at this address has not used since its run began.
-    pub(super) fn dead(
+    pub(super) fn dead_connections(
         &self,
         system: IpAddr,
         began: Timestamp,

@@ -17,13 +17,13 @@ const KEY: Key = Key::new(*b"palisade service");
 pub(super) fn of(parts: &[&[u8]]) -> Id {
     parts
         .iter()
-        .fold(KEY.seal(Purpose::Service), |hash, part| hash.bytes(part))
+        .fold(KEY.sip_hash(Purpose::Service), |hash, part| hash.bytes(part))
         .finish()
 }
 
 /// The id of an address of record.
-pub(super) fn record(uri: Uri<'_>) -> Id {
-    KEY.seal(Purpose::Service)
+pub(super) fn address_of_record(uri: Uri<'_>) -> Id {
+    KEY.sip_hash(Purpose::Service)
         .bytes(uri.user)
         .lower_case(uri.host)
         .finish()
@@ -62,10 +62,10 @@ pub(super) fn transaction(message: &Message<'_>) -> Id {
         .map_or((0, &[][..]), |cseq| (cseq.number, cseq.method));
     let call = message.call_id().unwrap_or_default();
     let branch = message.branch().unwrap_or_default();
-    KEY.seal(Purpose::Service)
+    KEY.sip_hash(Purpose::Service)
         .bytes(call)
         .bytes(branch)
         .bytes(method)
-        .number(number)
+        .add_u32(number)
         .finish()
 }

@@ -70,7 +70,7 @@ pub(super) struct Incoming {
 impl Incoming {
     /// Judges a call that was not accepted. `is_proven` means that the system itself has used that
     /// carrier.
-    pub(super) fn refused(
+    pub(super) fn record_refused_call(
         &mut self,
         attempt: &Attempt,
         is_proven: bool,
@@ -102,11 +102,11 @@ impl Incoming {
             Response::NoCallee if attempt.is_to_other_number => {
                 let former = self.last_misdialler.replace(caller);
                 if former != Some(caller) {
-                    refusals.refused(callee, status, now);
+                    refusals.record_refusal(callee, status, now);
                 }
             }
             Response::NoCallee | Response::Fault | Response::Refusal => {
-                refusals.refused(caller, status, now)
+                refusals.record_refusal(caller, status, now)
             }
             Response::Taken | Response::Challenge | Response::Neutral => {}
         }
@@ -114,14 +114,14 @@ impl Incoming {
 
     /// Notes that a call was repeated with credentials. A copy of that request answers no later
     /// challenge.
-    pub(super) fn authenticates(&mut self, call: Id, cseq: u32) {
+    pub(super) fn record_credentials(&mut self, call: Id, cseq: u32) {
         self.challenges
             .retain(|challenge| challenge.call != call || cseq <= challenge.cseq);
     }
 
     /// Counts the challenges that were not answered. Call it only when all facts up to `now` have
     /// arrived.
-    pub(super) fn settle(&mut self, refusals: &mut Refusals, now: Timestamp) {
+    pub(super) fn count_unanswered_challenges(&mut self, refusals: &mut Refusals, now: Timestamp) {
         let due = self
             .challenges
             .iter()
@@ -131,7 +131,7 @@ impl Incoming {
             party, status, at, ..
         } in self.challenges.drain(..due)
         {
-            refusals.refused(party, status, at);
+            refusals.record_refusal(party, status, at);
         }
     }
 }

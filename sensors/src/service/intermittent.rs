@@ -19,13 +19,13 @@ const REMEMBERED_FOR: Duration = Duration::from_secs(30 * 24 * 3_600);
 pub(super) struct IntermittentPhones(BTreeMap<Id, Timestamp>);
 
 impl IntermittentPhones {
-    pub(super) fn note(&mut self, device: Id, now: Timestamp) {
-        if self.0.len() < MAX_INTERMITTENT || self.has(device) {
+    pub(super) fn record_absence(&mut self, device: Id, now: Timestamp) {
+        if self.0.len() < MAX_INTERMITTENT || self.contains(device) {
             self.0.insert(device, now);
         }
     }
 
-    pub(super) fn has(&self, device: Id) -> bool {
+    pub(super) fn contains(&self, device: Id) -> bool {
         self.0.contains_key(&device)
     }
 
@@ -33,13 +33,13 @@ impl IntermittentPhones {
         self.0.is_empty()
     }
 
-    pub(super) fn sweep(&mut self, now: Timestamp) {
+    pub(super) fn remove_expired(&mut self, now: Timestamp) {
         self.0.retain(|_, at| now.since(*at) < REMEMBERED_FOR);
     }
 
     pub(super) fn merge(&mut self, former: Self) {
         for (device, at) in former.0 {
-            self.note(device, at);
+            self.record_absence(device, at);
         }
     }
 }

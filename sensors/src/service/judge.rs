@@ -26,7 +26,7 @@ pub(super) struct Counted(VecDeque<Id>);
 
 impl Counted {
     /// Remembers a transaction. Returns whether it is new.
-    fn is_new(&mut self, id: Id) -> bool {
+    fn insert(&mut self, id: Id) -> bool {
         let is_new = !self.0.contains(&id);
         if is_new {
             self.0.push_back(id);
@@ -59,42 +59,42 @@ impl System {
                 source,
                 status,
             } => {
-                if self.phones.has_record_at(record, source) && self.counted.is_new(id) {
+                if self.phones.has_record_at(record, source) && self.counted.insert(id) {
                     let phones = || self.phones.present(now).count();
                     self.registrations
                         .refused((record, source), status, phones, now);
                 }
             }
-            Indicator::Called(attempt) => self.called(&attempt, now),
-            Indicator::Authenticates { call, cseq } => self.incoming.authenticates(call, cseq),
+            Indicator::Called(attempt) => self.judge_call(&attempt, now),
+            Indicator::Authenticates { call, cseq } => self.incoming.record_credentials(call, cseq),
             // The network may not yet know where a server has moved.
             Indicator::Asked(_) if now < self.settled_at => {}
             Indicator::Asked(target) if self.phones.has_peer(target.address, target.user) => {
                 if target.purpose == Purpose::Check {
-                    self.phones.checked(target.address, now);
+                    self.phones.record_options_sent(target.address, now);
                 }
             }
             Indicator::Asked(target) => {
                 let is_new = matches!(target.purpose, Purpose::Call { .. })
                     // The inverted id keeps the request apart from its response, which counts under
                     // the id itself.
-                    && self.counted.is_new(!target.id);
-                self.carriers.asked(&target, is_new, now);
+                    && self.counted.insert(!target.id);
+                self.carriers.record_request(&target, is_new, now);
             }
-            Indicator::Replied(target, status) => self.replied(&target, status, now),
-            Indicator::Closed { peer, port } => self.phones.closed(peer, port, now),
+            Indicator::Replied(target, status) => self.judge_reply(&target, status, now),
+            Indicator::Closed { peer, port } => self.phones.record_closed_connection(peer, port, now),
         }
     }
 
-    fn called(&mut self, attempt: &Attempt, now: Timestamp) {
+    fn judge_call(&mut self, attempt: &Attempt, now: Timestamp) {
         if self.phones.has_peer(attempt.source, attempt.caller) {
-            self.called_by_phone(attempt, now);
+            self.judge_call_from_phone(attempt, now);
         } else if self.is_carrier(attempt.source, attempt.is_known_source) {
-            self.called_by_carrier(attempt, now);
+            self.judge_call_from_carrier(attempt, now);
         }
     }
 
-    fn called_by_phone(&mut self, attempt: &Attempt, now: Timestamp) {
+    fn judge_call_from_phone(&mut self, attempt: &Attempt, now: Timestamp) {
         let Attempt {
             id,
             callee,
@@ -103,32 +103,32 @@ impl System {
             ..
         } = *attempt;
         if status < 300 {
-            return self.phones_calls.taken();
+            return self.phones_calls.record_accepted_call();
         }
         // A system answers 503 for a callee that it cannot reach.
         if Response::of(status) == Response::Fault
             && !self.phones.is_away(record, now)
-            && self.counted.is_new(id)
+            && self.counted.insert(id)
             && !self.carriers.may_explain_refusal(now)
         {
-            self.phones_calls.refused(callee, status, now);
+            self.phones_calls.record_refusal(callee, status, now);
         }
     }
 
-    fn called_by_carrier(&mut self, attempt: &Attempt, now: Timestamp) {
+    fn judge_call_from_carrier(&mut self, attempt: &Attempt, now: Timestamp) {
         match Response::of(attempt.status) {
             Response::Taken => {
                 self.incoming = Incoming::default();
-                self.carriers_calls.taken();
+                self.carriers_calls.record_accepted_call();
             }
             Response::Neutral => {}
             // A registrar answers 404 for an account without a phone.
             Response::NoCallee | Response::Fault if self.phones.is_away(attempt.record, now) => {}
             Response::Challenge | Response::NoCallee | Response::Fault | Response::Refusal => {
                 let is_proven = self.carriers.has_address(attempt.source.ip());
-                if self.counted.is_new(attempt.id) {
+                if self.counted.insert(attempt.id) {
                     self.incoming
-                        .refused(attempt, is_proven, &mut self.carriers_calls, now);
+                        .record_refused_call(attempt, is_proven, &mut self.carriers_calls, now);
                 }
             }
         }
@@ -139,12 +139,12 @@ impl System {
             || (is_known_source && !self.phones.has_address(source.ip()))
     }
 
-    fn replied(&mut self, target: &Target, status: u16, now: Timestamp) {
+    fn judge_reply(&mut self, target: &Target, status: u16, now: Timestamp) {
         let address = target.address;
         if self.phones.has_peer(address, target.user) {
             self.phones.responded(address);
-            let is_missed = self.offices.misses(address.ip());
-            if target.purpose == Purpose::Check && self.phones.answered(address, is_missed, now) {
+            let is_missed = self.offices.is_missing(address.ip());
+            if target.purpose == Purpose::Check && self.phones.record_options_response(address, is_missed, now) {
                 self.offices.mark_back(address.ip());
             }
             return;
@@ -156,12 +156,12 @@ impl System {
             Purpose::Call { .. } => {
                 matches!(status, 200..=299)
                     && !self.phones.has_address(address.ip())
-                    && (target.is_number || self.completeness.has_waited(now))
+                    && (target.is_number || self.completeness.has_seen_all_phones(now))
             }
         };
         let ends_call = matches!(target.purpose, Purpose::Call { .. }) && status >= 200;
-        if (!ends_call || self.counted.is_new(target.id))
-            && let Some(has_failed) = self.carriers.replied(target, status, is_proof, now)
+        if (!ends_call || self.counted.insert(target.id))
+            && let Some(has_failed) = self.carriers.record_response(target, status, is_proof, now)
         {
             self.calls.count_placed(1, has_failed, now);
         }
@@ -169,14 +169,14 @@ impl System {
 
     /// Evaluates the requests whose timeout has passed. Call it only when all facts up to `now`
     /// have arrived.
-    pub(super) fn settle(&mut self, now: Timestamp) {
+    pub(super) fn evaluate_timeouts(&mut self, now: Timestamp) {
         if self.is_stopped {
-            self.trunks.postpone(now);
+            self.trunks.postpone_expiry(now);
         }
         self.trunks.settle(now);
-        self.responses.settle(now);
-        self.incoming.settle(&mut self.carriers_calls, now);
-        let unanswered_calls = self.carriers.settle(now);
+        self.responses.forget_stale_requests(now);
+        self.incoming.count_unanswered_challenges(&mut self.carriers_calls, now);
+        let unanswered_calls = self.carriers.expire_requests(now);
         self.calls.count_placed(unanswered_calls, true, now);
         if now.since(self.judged_at).max(self.judged_at.since(now)) < JUDGE_EVERY {
             return;
@@ -184,8 +184,8 @@ impl System {
         if self.is_stopped || self.registrations.outcome().failure().is_some() {
             self.phones.exempt(self.judged_at, now);
         }
-        for address in self.responses.failing() {
-            self.phones.exempt_at(address, now);
+        for address in self.responses.failing_addresses() {
+            self.phones.exempt_lapses_at(address, now);
         }
         self.phones.settle(now);
         self.offices.judge(&self.phones, now);
@@ -220,30 +220,30 @@ impl System {
     /// Adds the outcomes at this address to those at the system's other addresses.
     pub(super) fn add_outcomes(&self, outcomes: &mut Outcomes, now: Timestamp) {
         let concat = |one: Vec<_>, other: Vec<_>| [one, other].concat();
-        add(
+        merge_outcome(
             &mut outcomes.responses,
             self.responses.outcome(),
             |(), ()| (),
         );
-        add(
+        merge_outcome(
             &mut outcomes.registrations,
             self.registrations.outcome(),
             u16::max,
         );
-        add(&mut outcomes.calls, self.phones_calls.outcome(), u16::max);
-        add(&mut outcomes.calls, self.carriers_calls.outcome(), u16::max);
-        add(&mut outcomes.carriers, self.carriers.outcome(), concat);
-        add(&mut outcomes.trunks, self.trunks.outcome(), concat);
+        merge_outcome(&mut outcomes.calls, self.phones_calls.outcome(), u16::max);
+        merge_outcome(&mut outcomes.calls, self.carriers_calls.outcome(), u16::max);
+        merge_outcome(&mut outcomes.carriers, self.carriers.outcome(), concat);
+        merge_outcome(&mut outcomes.trunks, self.trunks.outcome(), concat);
         let has_phones = self.phones.present(now).next().is_some();
-        add(
+        merge_outcome(
             &mut outcomes.offices,
             self.offices.outcome(has_phones),
-            super::offices::sum,
+            super::offices::add_sizes,
         );
     }
 }
 
-fn add<Failure>(
+fn merge_outcome<Failure>(
     combined: &mut Outcome<Failure>,
     outcome: Outcome<Failure>,
     join: impl Fn(Failure, Failure) -> Failure,

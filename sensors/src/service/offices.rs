@@ -58,8 +58,8 @@ impl Gone {
         let offices = BTreeSet::from_iter(absences.iter().map(|absence| absence.address)).len();
         Some(Self {
             size: OfficesGone {
-                offices: super::count(offices),
-                phones: super::count(absences.len()),
+                offices: super::saturating_u32(offices),
+                phones: super::saturating_u32(absences.len()),
             },
             devices: relevant()
                 .map(|absence| absence.device)
@@ -80,7 +80,7 @@ pub(super) struct Offices {
 impl Offices {
     /// Finds the offices that have gone.
     pub(super) fn judge(&mut self, phones: &Phones, now: Timestamp) {
-        let (absences, is_none_left) = phones.of_empty_addresses(now);
+        let (absences, is_none_left) = phones.absences_at_empty_addresses(now);
         for office in absences.chunk_by(|one, other| one.address == other.address) {
             if let Some(first) = office.first()
                 && self.gone.len() < MAX_GONE
@@ -97,7 +97,7 @@ impl Offices {
     }
 
     /// Whether the phones of this address are missed.
-    pub(super) fn misses(&self, address: IpAddr) -> bool {
+    pub(super) fn is_missing(&self, address: IpAddr) -> bool {
         self.all.is_some() || self.gone.contains_key(&address)
     }
 
@@ -131,15 +131,15 @@ impl Offices {
     }
 
     pub(super) fn outcome(&self, has_phones: bool) -> Outcome<OfficesGone> {
-        let single = self.gone.values().map(|gone| gone.size).reduce(sum);
+        let single = self.gone.values().map(|gone| gone.size).reduce(add_sizes);
         let sizes = single
             .into_iter()
             .chain(self.all.as_ref().map(|all| all.size));
-        super::outcome(sizes.max_by_key(|size| size.phones), has_phones)
+        super::outcome_from(sizes.max_by_key(|size| size.phones), has_phones)
     }
 }
 
-pub(super) const fn sum(one: OfficesGone, other: OfficesGone) -> OfficesGone {
+pub(super) const fn add_sizes(one: OfficesGone, other: OfficesGone) -> OfficesGone {
     OfficesGone {
         offices: one.offices.saturating_add(other.offices),
         phones: one.phones.saturating_add(other.phones),

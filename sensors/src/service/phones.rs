@@ -25,7 +25,7 @@ const JITTER: Duration = Duration::from_secs(1);
 const MIN_ABSENCE: Duration = Duration::from_secs(300);
 /// A phone that disappeared within this time before the system stopped counts as cut off by the
 /// stop.
-const STOP_TAKES: Duration = Duration::from_secs(60);
+const MAX_STOP_TIME: Duration = Duration::from_secs(60);
 /// A phone that was absent for this long counts as intermittent, even if its whole office was gone.
 const LONG_ABSENCE: Duration = Duration::from_secs(4 * 3_600);
 
@@ -82,7 +82,7 @@ impl Binding {
     }
 
     /// Notes that the phone is back. Returns since when it has been present without a break.
-    fn come_back(
+    fn record_return(
         &self,
         intermittent: &mut IntermittentPhones,
         is_missed: bool,
@@ -95,7 +95,7 @@ impl Binding {
             return self.presence.since;
         }
         if !is_missed || away >= LONG_ABSENCE {
-            intermittent.note(self.device, now);
+            intermittent.record_absence(self.device, now);
         }
         now
     }
@@ -157,7 +157,7 @@ const fn address_key(key: Key, binding: &Binding) -> (IpAddr, u16, Key) {
     )
 }
 
-const ALL: RangeInclusive<Key> = (Id::MIN, Id::MIN)..=(Id::MAX, Id::MAX);
+const ALL_KEYS: RangeInclusive<Key> = (Id::MIN, Id::MIN)..=(Id::MAX, Id::MAX);
 
 const fn contacts_of(record: Id) -> RangeInclusive<Key> {
     (record, Id::MIN)..=(record, Id::MAX)
@@ -169,7 +169,7 @@ const fn address_keys(address: IpAddr, port: Option<u16>) -> RangeInclusive<(IpA
     } else {
         (u16::MIN, u16::MAX)
     };
-    (address, first, *ALL.start())..=(address, last, *ALL.end())
+    (address, first, *ALL_KEYS.start())..=(address, last, *ALL_KEYS.end())
 }
 
 impl Phones {
@@ -199,13 +199,13 @@ impl Phones {
         present.map(|binding| (binding.phone.address.ip(), binding.device))
     }
 
-    fn at(&self, address: IpAddr, port: Option<u16>) -> impl Iterator<Item = &Binding> {
+    fn bindings_at(&self, address: IpAddr, port: Option<u16>) -> impl Iterator<Item = &Binding> {
         self.by_address
             .range(address_keys(address, port))
             .filter_map(|(_, _, key)| self.bindings.get(key))
     }
 
-    fn change_at(
+    fn update_bindings_at(
         &mut self,
         address: IpAddr,
         port: Option<u16>,
@@ -219,16 +219,16 @@ impl Phones {
     }
 
     pub(super) fn has_address(&self, address: IpAddr) -> bool {
-        self.at(address, None).next().is_some()
+        self.bindings_at(address, None).next().is_some()
     }
 
     pub(super) fn has_port(&self, address: SocketAddr) -> bool {
-        self.at(address.ip(), Some(address.port())).next().is_some()
+        self.bindings_at(address.ip(), Some(address.port())).next().is_some()
     }
 
     /// Whether a phone has this address and port, and this account.
     pub(super) fn has_requester(&self, address: SocketAddr, user: Id) -> bool {
-        self.at(address.ip(), Some(address.port()))
+        self.bindings_at(address.ip(), Some(address.port()))
             .any(|binding| binding.user == user)
     }
 
@@ -236,7 +236,7 @@ impl Phones {
     pub(super) fn has_peer(&self, address: SocketAddr, user: Id) -> bool {
         self.has_port(address)
             || self
-                .at(address.ip(), None)
+                .bindings_at(address.ip(), None)
                 .any(|binding| binding.user == user)
     }
 
@@ -250,7 +250,7 @@ impl Phones {
     /// phones count instead.
     pub(super) fn is_away(&self, record: Id, now: Timestamp) -> bool {
         let mut phones = self.bindings.range(contacts_of(record)).peekable();
-        if phones.peek().is_some() || self.intermittent.has(record) {
+        if phones.peek().is_some() || self.intermittent.contains(record) {
             return phones.all(|(_, binding)| binding.gone_since(now).is_some());
         }
         (self.len() != 0 || !self.intermittent.is_empty()) && self.present(now).next().is_none()
@@ -258,7 +258,7 @@ impl Phones {
 
     /// The phones of the addresses where no phone is left, sorted by address, and whether that
     /// applies to all addresses.
-    pub(super) fn of_empty_addresses(&self, now: Timestamp) -> (Vec<Absence>, bool) {
+    pub(super) fn absences_at_empty_addresses(&self, now: Timestamp) -> (Vec<Absence>, bool) {
         let counted = || {
             self.bindings
                 .values()
@@ -271,13 +271,13 @@ impl Phones {
                 since,
                 stayed: since.since(binding.presence.since),
                 is_exempted: binding.is_exempted(now),
-                comes_and_goes: self.intermittent.has(binding.device),
+                comes_and_goes: self.intermittent.contains(binding.device),
             })
         }));
         let is_none_left = absences.len() == counted().count();
         let mut empty = BTreeSet::from_iter(absences.iter().map(|absence| absence.address));
         empty.retain(|address| {
-            self.at(*address, None)
+            self.bindings_at(*address, None)
                 .all(|binding| binding.presence.is_left_out || binding.gone_since(now).is_some())
         });
         absences.retain(|absence| empty.contains(&absence.address));
@@ -307,9 +307,9 @@ impl Phones {
 
     /// Removes the registered contacts of an address of record that the system no longer lists. If
     /// it lists none, the account has signed off, and its lapsed contacts go too.
-    pub(super) fn keep_only(&mut self, record: Id, contacts: &[Id], now: Timestamp) {
+    pub(super) fn retain_contacts(&mut self, record: Id, contacts: &[Id], now: Timestamp) {
         if contacts.is_empty() {
-            self.intermittent.note(record, now);
+            self.intermittent.record_absence(record, now);
         }
         // An awaited phone whose registration the system has lost is still awaited.
         for ((_, contact), binding) in self.bindings.range_mut(contacts_of(record)) {
@@ -328,13 +328,13 @@ impl Phones {
         let same = self
             .bindings
             .get(&(record, grant.contact))
-            .or_else(|| self.twin(record, grant));
+            .or_else(|| self.same_device_binding(record, grant));
         same.map(|binding| binding.phone.address)
     }
 
     /// The latest contact with the same account and user agent as the grant, preferring one at the
     /// grant's address.
-    fn twin(&self, record: Id, grant: &Grant) -> Option<&Binding> {
+    fn same_device_binding(&self, record: Id, grant: &Grant) -> Option<&Binding> {
         let contacts = self
             .bindings
             .range(contacts_of(record))
@@ -359,7 +359,7 @@ impl Phones {
             .map(|(_, binding)| binding);
         let same_device = previous
             .clone()
-            .or_else(|| self.twin(record, &grant).cloned());
+            .or_else(|| self.same_device_binding(record, &grant).cloned());
         let Grant {
             account,
             address,
@@ -371,7 +371,7 @@ impl Phones {
         let device = ids::device(record, &user_agent);
         let mut presence = Presence::new(now, connection.map(|port| (port, now)));
         if let Some(binding) = same_device {
-            let since = binding.come_back(&mut self.intermittent, is_missed, now);
+            let since = binding.record_return(&mut self.intermittent, is_missed, now);
             if binding.phone.address.ip() == address.ip() {
                 presence.since = since;
             }
@@ -444,7 +444,7 @@ impl Phones {
 
     /// Marks as awaited the phones that were present at `at` and have not registered since `next`.
     /// Returns how many phones were present.
-    pub(super) fn await_all(&mut self, at: Timestamp, next: Timestamp) -> u32 {
+    pub(super) fn mark_present_as_awaited(&mut self, at: Timestamp, next: Timestamp) -> u32 {
         let mut phones = 0;
         for binding in self
             .bindings
@@ -454,7 +454,7 @@ impl Phones {
             let is_reachable = binding
                 .presence
                 .unreachable_since(at)
-                .is_none_or(|since| at.since(since) < STOP_TAKES);
+                .is_none_or(|since| at.since(since) < MAX_STOP_TIME);
             let was_there = binding.is_awaited || (at < binding.phone.until && is_reachable);
             binding.is_awaited = was_there && binding.refreshed_at <= next;
             phones += u32::from(was_there);
@@ -469,7 +469,7 @@ impl Phones {
         let is_unknown = |binding: &&mut Binding| {
             binding.is_awaited
                 && data_at < binding.refreshed_at
-                && binding.phone.until.since(binding.refreshed_at) > PhonesBack::WAIT
+                && binding.phone.until.since(binding.refreshed_at) > PhonesBack::MAX_WAIT
         };
         for binding in self.bindings.values_mut().filter(is_unknown) {
             let period = Duration::from_secs(binding.period.into());
@@ -483,7 +483,7 @@ impl Phones {
         }
     }
 
-    pub(super) fn await_none(&mut self) {
+    pub(super) fn clear_awaited(&mut self) {
         for binding in self.bindings.values_mut() {
             binding.is_awaited = false;
         }
@@ -505,33 +505,33 @@ impl Phones {
 
     /// Notes that this address has responded to a request of the system, so it can be called.
     pub(super) fn responded(&mut self, address: SocketAddr) {
-        self.change_at(address.ip(), Some(address.port()), |binding, _| {
+        self.update_bindings_at(address.ip(), Some(address.port()), |binding, _| {
             binding.is_awaited &= binding.is_lost
         });
     }
 
     /// Notes that the system has sent OPTIONS to this address.
-    pub(super) fn checked(&mut self, address: SocketAddr, now: Timestamp) {
-        self.change_at(address.ip(), Some(address.port()), |binding, _| {
+    pub(super) fn record_options_sent(&mut self, address: SocketAddr, now: Timestamp) {
+        self.update_bindings_at(address.ip(), Some(address.port()), |binding, _| {
             binding.presence.checked(now)
         });
     }
 
     /// Notes that this address has responded to the system's OPTIONS. Returns whether it is
     /// registered.
-    pub(super) fn answered(
+    pub(super) fn record_options_response(
         &mut self,
         address: SocketAddr,
         is_missed: bool,
         now: Timestamp,
     ) -> bool {
         let mut is_registered = false;
-        self.change_at(
+        self.update_bindings_at(
             address.ip(),
             Some(address.port()),
             |binding, intermittent| {
                 if now < binding.phone.until {
-                    binding.presence.since = binding.come_back(intermittent, is_missed, now);
+                    binding.presence.since = binding.record_return(intermittent, is_missed, now);
                     binding.presence.answered();
                     is_registered = true;
                 }
@@ -541,8 +541,8 @@ impl Phones {
     }
 
     /// Notes that the system has closed the connection between this address and its own port.
-    pub(super) fn closed(&mut self, address: SocketAddr, port: u16, now: Timestamp) {
-        self.change_at(address.ip(), Some(address.port()), |binding, _| {
+    pub(super) fn record_closed_connection(&mut self, address: SocketAddr, port: u16, now: Timestamp) {
+        self.update_bindings_at(address.ip(), Some(address.port()), |binding, _| {
             binding.presence.closed(port, now)
         });
     }
@@ -551,12 +551,12 @@ impl Phones {
     /// arrived.
     pub(super) fn settle(&mut self, now: Timestamp) {
         for binding in self.bindings.values_mut() {
-            binding.presence.settle(now);
+            binding.presence.evaluate_timeouts(now);
         }
     }
 
     /// Assumes that the phones whose refresh was due while no sensor watched have refreshed.
-    pub(super) fn bridge_gap(&mut self, from: Timestamp, to: Timestamp) {
+    pub(super) fn assume_refreshed_in_gap(&mut self, from: Timestamp, to: Timestamp) {
         for binding in self
             .bindings
             .values_mut()
@@ -583,8 +583,8 @@ impl Phones {
 
     /// Exempts the phones of this address, which cannot refresh, and whose answers may not reach
     /// the system.
-    pub(super) fn exempt_at(&mut self, address: IpAddr, now: Timestamp) {
-        self.change_at(address, None, |binding, _| {
+    pub(super) fn exempt_lapses_at(&mut self, address: IpAddr, now: Timestamp) {
+        self.update_bindings_at(address, None, |binding, _| {
             binding.exempt(now, now);
             binding.presence.bridge_gap();
         });
@@ -598,15 +598,15 @@ impl Phones {
 
     /// Notes that the office at this address has moved, so the phones that are gone there are not
     /// missed.
-    pub(super) fn leave_out(&mut self, address: IpAddr, now: Timestamp) {
-        self.change_at(address, None, |binding, _| {
+    pub(super) fn ignore_absences_at(&mut self, address: IpAddr, now: Timestamp) {
+        self.update_bindings_at(address, None, |binding, _| {
             binding.presence.is_left_out |= binding.gone_since(now).is_some()
         });
     }
 
     /// Forgets the phones that were gone at this time. Registered ones stay, but are not missed.
     pub(super) fn dismiss(&mut self, at: Timestamp) {
-        self.remove(ALL, |_, binding| binding.phone.until <= at);
+        self.remove(ALL_KEYS, |_, binding| binding.phone.until <= at);
         for binding in self.bindings.values_mut() {
             binding.presence.is_left_out |= binding.gone_since(at).is_some_and(|since| since <= at);
         }
@@ -620,15 +620,15 @@ impl Phones {
         now: Timestamp,
     ) {
         let is_due = |binding: &Binding| binding.phone.until.after(min_lapse) <= now;
-        for ((record, _), binding) in self.remove(ALL, |_, binding| {
+        for ((record, _), binding) in self.remove(ALL_KEYS, |_, binding| {
             is_due(binding) && !is_missed(binding.phone.address.ip())
         }) {
-            self.intermittent.note(record, now);
+            self.intermittent.record_absence(record, now);
             if now.since(binding.phone.until) >= LONG_ABSENCE {
-                self.intermittent.note(binding.device, now);
+                self.intermittent.record_absence(binding.device, now);
             }
         }
-        self.intermittent.sweep(now);
+        self.intermittent.remove_expired(now);
     }
 
     pub(super) fn forget_all(&mut self) {

@@ -85,17 +85,17 @@ impl Presence {
         }
     }
 
-    pub(super) fn settle(&mut self, now: Timestamp) {
+    pub(super) fn evaluate_timeouts(&mut self, now: Timestamp) {
         self.checks.settle(now);
     }
 
     /// Handles a gap in the capture, in which an answer may have been missed.
     pub(super) const fn bridge_gap(&mut self) {
-        self.checks.bridge_gap();
+        self.checks.handle_capture_gap();
     }
 
     /// Notes that the system has stopped, which ends its connections through no fault of the phone.
-    pub(super) const fn restarted(&mut self) {
+    pub(super) const fn record_system_restart(&mut self) {
         self.connection = None;
         self.closed_at = None;
         self.bridge_gap();

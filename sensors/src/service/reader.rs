@@ -43,7 +43,7 @@ type Waiting<V> = Table<(IpAddr, Id), V>;
 
 /// How the sensor has learnt of a message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Source {
+pub(crate) enum MessageSource {
     Datagram,
     Connection,
     ReportedConnection,
@@ -57,7 +57,7 @@ pub(crate) struct MessageInTransit<'m, 'b> {
     pub(crate) to: SocketAddr,
     /// The MAC address that sent the message; 0 if that is not known.
     pub(crate) sender: u64,
-    pub(crate) origin: Source,
+    pub(crate) origin: MessageSource,
 }
 
 /// A request of the system itself.
@@ -72,7 +72,7 @@ enum OwnRequest {
 struct Followed {
     activity: Activity,
     /// The system is followed as part of a network.
-    is_member: bool,
+    is_network_member: bool,
     /// The MAC address from which the system answers; 0 if that is not known.
     sender: u64,
     /// The slots that are in use in the system's report.
@@ -85,7 +85,7 @@ impl Followed {
     const fn new(address: IpAddr, is_member: bool) -> Self {
         Self {
             activity: Activity::new(address),
-            is_member,
+            is_network_member: is_member,
             sender: 0,
             facts: 0,
             provoked: 0,
@@ -136,12 +136,12 @@ impl Reader {
             peers: 0,
             segments: 0,
         };
-        reader.follow(followed);
+        reader.set_followed(followed);
         reader
     }
 
     /// Replaces the systems that are followed, and keeps what is known of those that stay.
-    pub(crate) fn follow(&mut self, followed: &[IpNet]) {
+    pub(crate) fn set_followed(&mut self, followed: &[IpNet]) {
         let (singles, networks): (Vec<IpNet>, Vec<IpNet>) = followed
             .iter()
             .partition(|network| network.prefix_len() == network.max_prefix_len());
@@ -155,10 +155,10 @@ impl Reader {
             self.systems
                 .entry(address)
                 .or_insert_with(existing_or_new)
-                .is_member = false;
+                .is_network_member = false;
         }
         old_systems.retain(|address, system| {
-            system.is_member && networks.iter().any(|network| network.contains(address))
+            system.is_network_member && networks.iter().any(|network| network.contains(address))
         });
         self.members = old_systems.len();
         self.networks = networks;
@@ -187,24 +187,24 @@ impl Reader {
     /// Whether a message has the MAC address of the system that is its source. The system's MAC
     /// address is learnt when it answers a REGISTER from another one: a forger has only the
     /// router's for both.
-    pub(crate) fn is_own_sender(&mut self, transit: &MessageInTransit<'_, '_>) -> bool {
+    pub(crate) fn check_and_learn_sender(&mut self, transit: &MessageInTransit<'_, '_>) -> bool {
         let message = transit.message;
         let address = transit.from.ip();
-        if self.has_sender(address, transit.sender) {
+        if self.has_mac_address(address, transit.sender) {
             return true;
         }
         let is_answer = message.status().is_some()
             && method_of(message) == b"REGISTER"
             && (self.registers.get(&(address, ids::transaction(message)))).is_some_and(|request| {
-                request.source.ip() == transit.to.ip() && request.sender != transit.sender
+                request.source.ip() == transit.to.ip() && request.sender_mac != transit.sender
             });
-        if is_answer && let Some(system) = self.enter(address) {
+        if is_answer && let Some(system) = self.entry_or_insert(address) {
             system.sender = transit.sender;
         }
         is_answer
     }
 
-    fn enter(&mut self, address: IpAddr) -> Option<&mut Followed> {
+    fn entry_or_insert(&mut self, address: IpAddr) -> Option<&mut Followed> {
         if self.members < MAX_MEMBERS && !self.systems.contains_key(&address) {
             self.members += 1;
             self.systems.insert(address, Followed::new(address, true));
@@ -213,36 +213,36 @@ impl Reader {
     }
 
     /// Reads a message that a followed system has sent.
-    pub(crate) fn sent(
+    pub(crate) fn on_sent(
         &mut self,
         transit: &MessageInTransit<'_, '_>,
         is_from_sip_port: bool,
         is_known_source: impl Fn() -> bool,
     ) {
-        let Some(Followed { activity, .. }) = self.enter(transit.from.ip()) else {
+        let Some(Followed { activity, .. }) = self.entry_or_insert(transit.from.ip()) else {
             return;
         };
         activity.has_sent = true;
-        activity.has_reported |= transit.origin == Source::ReportedConnection;
+        activity.has_reported |= transit.origin == MessageSource::ReportedConnection;
         match transit.message.start {
-            StartLine::Request { method, uri, .. } => self.own_request(transit, method, uri),
+            StartLine::Request { method, uri, .. } => self.on_own_request(transit, method, uri),
             StartLine::Response { status, .. } => {
                 // The host's health checks use UDP, so a UDP port is the most useful one to report.
-                if is_from_sip_port && (transit.origin == Source::Datagram || activity.served_on.is_none()) {
+                if is_from_sip_port && (transit.origin == MessageSource::Datagram || activity.served_on.is_none()) {
                     activity.served_on = Some(transit.from.port());
                 }
-                if let Some(peer) = self.peer(transit.from.ip(), transit.to.ip(), &is_known_source)
+                if let Some(peer) = self.peer_entry(transit.from.ip(), transit.to.ip(), &is_known_source)
                 {
                     peer.requesters.clear();
                     peer.has_response = true;
                 }
-                self.own_response(transit, status, is_known_source);
+                self.on_own_response(transit, status, is_known_source);
             }
         }
     }
 
     /// Reads a message to a followed system.
-    pub(crate) fn received(
+    pub(crate) fn on_received(
         &mut self,
         transit: &MessageInTransit<'_, '_>,
         is_known_source: impl Fn() -> bool,
@@ -251,7 +251,7 @@ impl Reader {
         let system = transit.to.ip();
         let method = match message.start {
             StartLine::Request { method, .. } => method,
-            StartLine::Response { status, .. } => return self.peer_response(transit, status),
+            StartLine::Response { status, .. } => return self.on_peer_response(transit, status),
         };
         if method == b"REGISTER"
             && let Some(request) = Request::of(message, transit.from, transit.sender)
@@ -275,7 +275,7 @@ impl Reader {
         }
     }
 
-    fn own_request(&mut self, transit: &MessageInTransit<'_, '_>, method: &[u8], uri: &[u8]) {
+    fn on_own_request(&mut self, transit: &MessageInTransit<'_, '_>, method: &[u8], uri: &[u8]) {
         let message = transit.message;
         let system = transit.from.ip();
         if !is_in_dialog(message) {
@@ -284,7 +284,7 @@ impl Reader {
         let own_request = match method {
             // A proxy passes on an unknown source's BYE, too.
             b"BYE" => {
-                return self.note(
+                return self.push_fact(
                     system,
                     Fact::Call(ids::dialog(message), CallStep::Ended),
                     is_relayed(message),
@@ -315,19 +315,19 @@ impl Reader {
         self.own_requests.insert(key, own_request);
         if let OwnRequest::Register(trunk, requested) = own_request {
             let asked = || TrunkStep::Asked {
-                registrar: bindings::name(Uri::read(uri).host),
-                account: bindings::name(message.to().map(|to| to.user()).unwrap_or_default()),
+                registrar: bindings::truncated_name(Uri::read(uri).host),
+                account: bindings::truncated_name(message.to().map(|to| to.user()).unwrap_or_default()),
             };
             let step = if requested.is_removal() {
                 TrunkStep::Withdrawn
             } else {
                 asked()
             };
-            self.note(system, Fact::Trunk(trunk, step), false);
+            self.push_fact(system, Fact::Trunk(trunk, step), false);
         }
     }
 
-    fn own_response(
+    fn on_own_response(
         &mut self,
         transit: &MessageInTransit<'_, '_>,
         status: u16,
@@ -349,22 +349,22 @@ impl Reader {
             {
                 self.numbers.called(system, to.user());
             }
-            self.note_called(transit, status, is_known_source());
+            self.note_incoming_call(transit, status, is_known_source());
         }
         let opens_call = opening.is_some();
         let (step, is_provoked) = match (status, method) {
             (200..=299, b"REGISTER") => {
                 let is_connected = matches!(
                     transit.origin,
-                    Source::Connection | Source::ReportedConnection
+                    MessageSource::Connection | MessageSource::ReportedConnection
                 );
                 let port = is_connected.then_some(transit.from.port());
                 let accepted = self
                     .registers
                     .remove(&key())
-                    .and_then(|request| request.accepted(message, port));
+                    .and_then(|request| request.registration_from(message, port));
                 if let Some(registration) = accepted {
-                    self.note(system, Fact::Registration(Box::new(registration)), false);
+                    self.push_fact(system, Fact::Registration(Box::new(registration)), false);
                 }
                 return;
             }
@@ -408,12 +408,12 @@ impl Reader {
             }
             _ => return,
         };
-        self.note(system, Fact::Call(ids::dialog(message), step), is_provoked);
+        self.push_fact(system, Fact::Call(ids::dialog(message), step), is_provoked);
     }
 
     /// Handles a peer's response. It counts only if it repeats the branch of the system's request,
     /// which no third party knows.
-    fn peer_response(&mut self, transit: &MessageInTransit<'_, '_>, status: u16) {
+    fn on_peer_response(&mut self, transit: &MessageInTransit<'_, '_>, status: u16) {
         let message = transit.message;
         let system = transit.to.ip();
         self.note_reply(transit, status);
@@ -432,7 +432,7 @@ impl Reader {
             (OwnRequest::Register(trunk, requested), 200..=299) => Fact::Trunk(
                 trunk,
                 TrunkStep::Accepted {
-                    seconds: requested.granted(message, transit.to).1,
+                    seconds: requested.granted_contact(message, transit.to).1,
                 },
             ),
             (OwnRequest::Register(trunk, _), _) => {
@@ -447,10 +447,10 @@ impl Reader {
             (OwnRequest::InDialog, 408 | 481) => call(CallStep::Ended),
             (OwnRequest::Call | OwnRequest::InDialog | OwnRequest::Answered, _) => return,
         };
-        self.note(system, fact, false);
+        self.push_fact(system, fact, false);
     }
 
-    fn note(&mut self, address: IpAddr, fact: Fact, is_provoked: bool) {
+    fn push_fact(&mut self, address: IpAddr, fact: Fact, is_provoked: bool) {
         let Some(system) = self.systems.get_mut(&address) else {
             return;
         };
@@ -473,12 +473,12 @@ impl Reader {
     pub(crate) fn drain(&mut self) -> Vec<Activity> {
         if self.members >= MAX_MEMBERS {
             self.systems.retain(|_, system| {
-                !system.is_member || system.activity != Activity::new(system.activity.system)
+                !system.is_network_member || system.activity != Activity::new(system.activity.system)
             });
             self.members = self
                 .systems
                 .values()
-                .filter(|system| system.is_member)
+                .filter(|system| system.is_network_member)
                 .count();
         }
         self.facts = 0;

@@ -30,7 +30,7 @@ pub(super) struct Refusals {
 }
 
 impl Refusals {
-    pub(super) fn refused(&mut self, party: Id, status: u16, now: Timestamp) {
+    pub(super) fn record_refusal(&mut self, party: Id, status: u16, now: Timestamp) {
         self.row.push_back((now, party));
         self.row
             .drain(..self.row.len().saturating_sub(CONSECUTIVE_REFUSALS));
@@ -47,7 +47,7 @@ impl Refusals {
         }
     }
 
-    pub(super) fn taken(&mut self) {
+    pub(super) fn record_accepted_call(&mut self) {
         *self = Self {
             works: true,
             ..Self::default()
@@ -69,6 +69,6 @@ impl Refusals {
     }
 
     pub(super) fn outcome(&self) -> Outcome<u16> {
-        super::outcome(self.failure, self.works)
+        super::outcome_from(self.failure, self.works)
     }
 }

@@ -13,8 +13,8 @@ use super::ids::Id;
 const MAX_REFUSED: usize = 1_024;
 /// This many refusals without a success are a failure. Refusals with 5xx may all be for one phone;
 /// others must be for different phones.
-const REFUSALS: u32 = 3;
-const PHONES: usize = 3;
+const MIN_REFUSALS: u32 = 3;
+const MIN_REFUSED_PHONES: usize = 3;
 
 /// An address of record, and the address of its phone.
 type Registrant = (Id, IpAddr);
@@ -55,19 +55,19 @@ impl Registrations {
         self.faults = self
             .faults
             .saturating_add(matches!(status, 500..=599).into());
-        if self.failure.is_some() || self.faults >= REFUSALS || self.are_many(phones) {
+        if self.failure.is_some() || self.faults >= MIN_REFUSALS || self.are_many_phones_refused(phones) {
             self.failure = Some(status);
         }
     }
 
-    fn are_many(&self, phones: impl Fn() -> usize) -> bool {
+    fn are_many_phones_refused(&self, phones: impl Fn() -> usize) -> bool {
         let counts = || self.refused.values().copied().filter(|count| *count != 0);
         let refused = counts().count();
         let refusals = counts().fold(0, u32::saturating_add);
-        refusals >= REFUSALS && (refused >= PHONES || (refused == 2 && phones() <= 2 * refused))
+        refusals >= MIN_REFUSALS && (refused >= MIN_REFUSED_PHONES || (refused == 2 && phones() <= 2 * refused))
     }
 
-    pub(super) fn accepted(&mut self, requester: Registrant) {
+    pub(super) fn record_success(&mut self, requester: Registrant) {
         let refused = std::mem::take(&mut self.refused)
             .into_iter()
             .filter(|(_, count)| *count != 0);
@@ -103,6 +103,6 @@ impl Registrations {
     }
 
     pub(super) fn outcome(&self) -> Outcome<u16> {
-        super::outcome(self.failure, self.works)
+        super::outcome_from(self.failure, self.works)
     }
 }

@@ -9,13 +9,13 @@ use log_format::outcomes::Outcome;
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use super::wait::APART;
+use super::wait::MIN_REQUEST_GAP;
 
 /// The maximum number of addresses that wait for a response. Further ones are not followed.
 const MAX_IGNORED: usize = 1_024;
 /// This many unanswered requests are a failure, if they span the time in the next constant.
-const REQUESTS: u8 = 3;
-const SPAN: Duration = Duration::from_secs(3);
+const MIN_UNANSWERED_REQUESTS: u8 = 3;
+const MIN_UNANSWERED_SPAN: Duration = Duration::from_secs(3);
 /// How soon a request must follow another to count with it. A phone repeats one for 32 seconds.
 const REPEATED_WITHIN: Duration = Duration::from_secs(64);
 
@@ -31,7 +31,7 @@ struct Ignored {
 
 impl Ignored {
     fn fails(&self) -> bool {
-        self.requests >= REQUESTS && self.last.since(self.first) >= SPAN
+        self.requests >= MIN_UNANSWERED_REQUESTS && self.last.since(self.first) >= MIN_UNANSWERED_SPAN
     }
 }
 
@@ -55,13 +55,13 @@ impl Responses {
             is_singled_out: false,
         };
         let entry = self.ignored.entry(address).or_insert(new);
-        if now.since(entry.last) >= APART {
+        if now.since(entry.last) >= MIN_REQUEST_GAP {
             entry.last = now;
             entry.requests = entry.requests.saturating_add(1);
             // A response in the same report may be the first after a total outage.
             entry.is_singled_out |= self
                 .responded_at
-                .is_some_and(|at| entry.first.after(APART) < at && at.after(APART) <= now);
+                .is_some_and(|at| entry.first.after(MIN_REQUEST_GAP) < at && at.after(MIN_REQUEST_GAP) <= now);
         }
     }
 
@@ -78,19 +78,19 @@ impl Responses {
     }
 
     /// Notes that the phones of this address have registered from another one.
-    pub(super) fn moved(&mut self, address: IpAddr) {
+    pub(super) fn forget_address(&mut self, address: IpAddr) {
         self.ignored.remove(&address);
     }
 
     /// Forgets requests that were not repeated, and a total outage after which others are served.
-    pub(super) fn settle(&mut self, now: Timestamp) {
+    pub(super) fn forget_stale_requests(&mut self, now: Timestamp) {
         self.ignored.retain(|_, entry| {
             let is_over = !entry.is_singled_out && Some(entry.last) < self.responded_at;
             now.since(entry.last) < REPEATED_WITHIN || (entry.fails() && !is_over)
         });
     }
 
-    pub(super) fn failing(&self) -> impl Iterator<Item = IpAddr> {
+    pub(super) fn failing_addresses(&self) -> impl Iterator<Item = IpAddr> {
         self.ignored
             .iter()
             .filter(|(_, entry)| entry.fails())
@@ -121,6 +121,6 @@ impl Responses {
     }
 
     pub(super) fn outcome(&self) -> Outcome<()> {
-        super::outcome(self.failing().next().map(drop), self.responded_at.is_some())
+        super::outcome_from(self.failing_addresses().next().map(drop), self.responded_at.is_some())
     }
 }

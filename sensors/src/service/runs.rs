@@ -13,7 +13,7 @@ use super::connections::Connections;
 use super::system::System;
 
 /// Two measurements of the start of one run differ by less than this.
-const SAME_RUN: Duration = Duration::from_secs(5);
+const SAME_RUN_TOLERANCE: Duration = Duration::from_secs(5);
 /// How long after a start the connections of earlier runs are kept. A machine may boot for five
 /// minutes.
 const DEAD_CONNECTIONS_LAST: Duration = Duration::from_secs(600);
@@ -47,7 +47,7 @@ impl System {
     pub(super) fn end_run(&mut self, at: Timestamp, next: Timestamp) -> u32 {
         let phones = match self.run {
             Run::Ended { phones } => phones,
-            Run::Steady | Run::Began { .. } => self.phones.await_all(at, next),
+            Run::Steady | Run::Began { .. } => self.phones.mark_present_as_awaited(at, next),
         };
         self.run = Run::Ended { phones };
         phones
@@ -55,7 +55,7 @@ impl System {
 
     /// Notes when the system's present run began. Returns whether that is a new run.
     pub(super) fn begin_run(&mut self, began: Timestamp) -> bool {
-        if matches!(self.run, Run::Began { at, .. } if at.since(began).max(began.since(at)) < SAME_RUN)
+        if matches!(self.run, Run::Began { at, .. } if at.since(began).max(began.since(at)) < SAME_RUN_TOLERANCE)
         {
             return false;
         }
@@ -65,7 +65,7 @@ impl System {
             began,
         );
         self.run = Run::Began { at: began, phones };
-        self.completeness.started(began);
+        self.completeness.record_run_start(began);
         true
     }
 
@@ -76,11 +76,11 @@ impl System {
         } else {
             Timestamp::ZERO
         };
-        self.connections.dead(address, began)
+        self.connections.dead_connections(address, began)
     }
 
     /// Adds the system's phones to a count, and the missing ones to their offices.
-    pub(super) fn count_back(
+    pub(super) fn count_returned_phones(
         &self,
         count: &mut PhonesBack,
         offices: &mut BTreeMap<IpAddr, u32>,
@@ -90,7 +90,7 @@ impl System {
             return;
         };
         let mut away = 0;
-        for (address, is_due) in self.phones.awaited(now.max(at.after(PhonesBack::WAIT))) {
+        for (address, is_due) in self.phones.awaited(now.max(at.after(PhonesBack::MAX_WAIT))) {
             *(if is_due {
                 offices.entry(address).or_default()
             } else {
@@ -112,7 +112,7 @@ impl System {
             };
             if now.since(at) >= RETURN_LASTS {
                 self.run = Run::Steady;
-                self.phones.await_none();
+                self.phones.clear_awaited();
             }
         }
         let capacity = Connections::capacity(self.phones.len(), has_spare_capacity);

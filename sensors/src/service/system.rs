@@ -119,20 +119,20 @@ impl System {
         } = activity;
         self.is_stopped &= !activity.has_sent;
         if activity.has_tls_client {
-            self.completeness.has_tls_client(now);
+            self.completeness.record_tls_client(now);
         }
         self.served = served_on.map(|port| (now, port)).or(self.served);
         if has_reported {
-            self.completeness.reported(now);
+            self.completeness.record_hep_report(now);
         }
         for fact in facts.into_iter().take(MAX_REPORTED) {
             let has_room = self.len() < max_entries;
             match fact {
                 Fact::Registration(registration) => {
-                    has_lost |= !self.register(*registration, has_room, now)
+                    has_lost |= !self.apply_registration(*registration, has_room, now)
                 }
                 Fact::Call(dialog, step) => {
-                    has_lost |= !self.calls.step(
+                    has_lost |= !self.calls.apply_step(
                         dialog,
                         step,
                         has_room && self.calls.len() < MAX_LEGS,
@@ -152,41 +152,41 @@ impl System {
         }
         if has_lost {
             self.phones.forget_lapsed(Duration::ZERO, |_| false, now);
-            self.lose(now, now);
+            self.handle_long_gap(now, now);
         } else if activity.has_lost_indicators {
             self.forget_open_requests();
         }
     }
 
     /// Applies a registration. Returns false if the phone is lost because `has_room` is false.
-    fn register(&mut self, registration: Registration, has_room: bool, now: Timestamp) -> bool {
+    fn apply_registration(&mut self, registration: Registration, has_room: bool, now: Timestamp) -> bool {
         let Registration {
             record,
             granted,
             contacts,
         } = registration;
-        let fits = granted.is_none_or(|grant| self.grant(record, grant, has_room, now));
+        let fits = granted.is_none_or(|grant| self.apply_grant(record, grant, has_room, now));
         if let Some(contacts) = contacts {
-            self.phones.keep_only(record, &contacts, now);
+            self.phones.retain_contacts(record, &contacts, now);
         }
         fits
     }
 
-    fn grant(&mut self, record: Id, grant: Grant, has_room: bool, now: Timestamp) -> bool {
+    fn apply_grant(&mut self, record: Id, grant: Grant, has_room: bool, now: Timestamp) -> bool {
         let address = grant.address.ip();
         let is_new = !self.phones.has(record, grant.contact);
         let former = self
             .phones
             .former_address(record, &grant)
             .map(|former| former.ip());
-        let is_missed = self.offices.misses(former.unwrap_or(address));
-        self.completeness.granted(&grant, is_new, now);
-        self.registrations.accepted((record, address));
+        let is_missed = self.offices.is_missing(former.unwrap_or(address));
+        self.completeness.record_grant(&grant, is_new, now);
+        self.registrations.record_success((record, address));
         self.offices.mark_back(address);
         if former != Some(address) {
-            self.has_moved(ids::device(record, &grant.user_agent), now);
+            self.record_device_moved(ids::device(record, &grant.user_agent), now);
             if let Some(former) = former {
-                self.responses.moved(former);
+                self.responses.forget_address(former);
             }
         }
         if is_new {
@@ -200,9 +200,9 @@ impl System {
     }
 
     /// Stops missing the offices that this device has left.
-    fn has_moved(&mut self, device: Id, now: Timestamp) {
+    fn record_device_moved(&mut self, device: Id, now: Timestamp) {
         for former in self.offices.take_former_offices(device) {
-            self.phones.leave_out(former, now);
+            self.phones.ignore_absences_at(former, now);
         }
     }
 
@@ -217,16 +217,16 @@ impl System {
     }
 
     /// Handles a short gap between these times, in which no sensor watched.
-    pub(super) fn bridge_gap(&mut self, from: Timestamp, to: Timestamp) {
-        self.phones.bridge_gap(from, to);
+    pub(super) fn handle_short_gap(&mut self, from: Timestamp, to: Timestamp) {
+        self.phones.assume_refreshed_in_gap(from, to);
         self.phones.exempt(from, to);
-        self.calls.bridge_gap(to);
+        self.calls.handle_capture_gap(to);
         self.trunks.bridge_gap(to);
         self.forget_open_requests();
     }
 
     /// Handles a gap between these times that is so long that the counts are unknown.
-    pub(super) fn lose(&mut self, from: Timestamp, to: Timestamp) {
+    pub(super) fn handle_long_gap(&mut self, from: Timestamp, to: Timestamp) {
         self.completeness.restart_observation(to);
         self.phones.exempt(from, to);
         self.calls.end_all();
@@ -238,12 +238,12 @@ impl System {
     pub(super) fn forget_phones_and_calls(&mut self, now: Timestamp) -> usize {
         let entries_before = self.len();
         self.phones.forget_all();
-        self.lose(now, now);
+        self.handle_long_gap(now, now);
         entries_before - self.len()
     }
 
     /// Notes that the system's run had ended by this time.
-    pub(super) fn restarted(&mut self, now: Timestamp) {
+    pub(super) fn record_run_ended(&mut self, now: Timestamp) {
         // The end of a run may be reported twice.
         if !self.is_stopped {
             let mut tally = super::calls::Tally::default();
@@ -251,10 +251,10 @@ impl System {
             self.calls_cut = self.completeness.knows_calls(now).then(|| tally.calls());
         }
         self.end_run(now, now);
-        self.completeness.restarted();
+        self.completeness.record_restart();
         self.calls.end_all();
         for presence in self.phones.presences() {
-            presence.restarted();
+            presence.record_system_restart();
         }
         self.trunks.restarted(now);
         self.forget_open_requests();
@@ -291,7 +291,7 @@ impl System {
         self.merge_connections(former.connections, is_same_run, now);
         for (address, device) in present {
             self.offices.mark_back(address);
-            self.has_moved(device, now);
+            self.record_device_moved(device, now);
         }
         // The system may not run yet.
         self.is_stopped |= self.served.is_none();
@@ -322,8 +322,8 @@ impl System {
     pub(super) fn sweep(&mut self, has_spare_capacity: bool, now: Timestamp) {
         self.sweep_runs(has_spare_capacity, now);
         self.phones
-            .forget_lapsed(LAPSED_LASTS, |address| self.offices.misses(address), now);
-        self.calls.sweep(now);
+            .forget_lapsed(LAPSED_LASTS, |address| self.offices.is_missing(address), now);
+        self.calls.remove_expired(now);
     }
 
     /// Whether the system has phones, calls or trunks, or has had phones.

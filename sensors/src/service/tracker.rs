@@ -21,7 +21,7 @@ use super::activity::Activity;
 use super::calls::Tally;
 use super::reader::MAX_MEMBERS;
 use super::system::System;
-use super::{Connection, Phone, Registered, Summary, count, ids};
+use super::{Connection, Phone, Registered, Summary, saturating_u32, ids};
 use crate::Coverage;
 pub use transfer::Arrival;
 
@@ -30,7 +30,7 @@ const MAX_ENTRIES: usize = 131_072;
 /// Once all systems together have this many connections, each gets only its guaranteed number.
 const MAX_CONNECTIONS: usize = 65_536;
 /// How long the systems of a departed server are kept, so that its next host can still fetch them.
-const DEPARTED_LAST: Duration = Duration::from_secs(30);
+const DEPARTED_KEPT_FOR: Duration = Duration::from_secs(30);
 /// After a longer time without a sensor, the counts are unknown.
 const MAX_GAP: Duration = Duration::from_secs(120);
 /// How often expired entries are removed.
@@ -87,7 +87,7 @@ impl Tracker {
     }
 
     /// Follows these servers and named systems from now on, and forgets all others.
-    pub fn follow(&mut self, servers: &[TrackedServer], named: &[IpNet], now: Timestamp) {
+    pub fn set_followed(&mut self, servers: &[TrackedServer], named: &[IpNet], now: Timestamp) {
         self.customers = servers
             .iter()
             .map(|server| (server.id, server.customer.clone()))
@@ -126,7 +126,7 @@ impl Tracker {
     }
 
     /// The system at this address. A named system is added when it is first seen.
-    fn enter(&mut self, address: IpAddr) -> Option<&mut System> {
+    fn entry_or_insert(&mut self, address: IpAddr) -> Option<&mut System> {
         if !self.systems.contains_key(&address) {
             let containing = || {
                 self.named
@@ -153,16 +153,16 @@ impl Tracker {
 
     /// Applies a sensor's report. An empty one shows that the sensor is watching.
     pub fn ingest(&mut self, activities: Vec<Activity>, now: Timestamp) {
-        self.resume(now);
+        self.handle_gap_since_last_report(now);
         let mut entries: usize = self.systems.values().map(System::len).sum();
-        let mut connections = self.connections();
+        let mut connections = self.connection_count();
         for activity in activities {
-            let changes = activity.changes();
+            let changes = activity.change_count();
             self.has_changed |= changes != 0;
             if entries + changes > MAX_ENTRIES {
                 entries -= self.free_slots_for(activity.system, changes, now);
             }
-            let Some(system) = self.enter(activity.system) else {
+            let Some(system) = self.entry_or_insert(activity.system) else {
                 continue;
             };
             entries -= system.len();
@@ -179,14 +179,14 @@ impl Tracker {
             self.has_changed |= before < after;
         }
         for system in self.systems.values_mut() {
-            system.settle(now);
+            system.evaluate_timeouts(now);
         }
         if now.since(self.swept_at) >= SWEEP_EVERY || now < self.swept_at {
             self.sweep(now);
         }
     }
 
-    fn connections(&self) -> usize {
+    fn connection_count(&self) -> usize {
         self.systems
             .values()
             .map(|system| system.connections.len())
@@ -222,7 +222,7 @@ impl Tracker {
     }
 
     /// Handles the gap since the last report.
-    fn resume(&mut self, now: Timestamp) {
+    fn handle_gap_since_last_report(&mut self, now: Timestamp) {
         let last = self.heard_at;
         let is_interrupted = std::mem::take(&mut self.is_interrupted);
         if is_interrupted || !self.is_current(now) {
@@ -233,11 +233,11 @@ impl Tracker {
         if !self.is_current(now) {
             self.began_at = now;
             for system in self.systems.values_mut() {
-                system.lose(last, now);
+                system.handle_long_gap(last, now);
             }
         } else if is_interrupted {
             for system in self.systems.values_mut() {
-                system.bridge_gap(last, now);
+                system.handle_short_gap(last, now);
             }
         }
         self.heard_at = now;
@@ -250,12 +250,12 @@ impl Tracker {
 
     fn sweep(&mut self, now: Timestamp) {
         self.swept_at = now;
-        let has_spare_capacity = self.connections() < MAX_CONNECTIONS;
+        let has_spare_capacity = self.connection_count() < MAX_CONNECTIONS;
         for system in self.systems.values_mut() {
             system.sweep(has_spare_capacity, now);
         }
         self.departed
-            .retain(|_, (at, _)| now.since(*at).max(at.since(now)) < DEPARTED_LAST);
+            .retain(|_, (at, _)| now.since(*at).max(at.since(now)) < DEPARTED_KEPT_FOR);
         if self
             .systems
             .values()
@@ -270,7 +270,7 @@ impl Tracker {
     }
 
     /// Notes that a sensor has ended, so messages are missed until the next report.
-    pub const fn interrupt(&mut self) {
+    pub const fn mark_interrupted(&mut self) {
         self.is_interrupted = true;
     }
 
@@ -279,13 +279,13 @@ impl Tracker {
         for coverage_hint in coverage_hints.iter().take(Coverage::MAX_PER_DRAIN) {
             match *coverage_hint {
                 Coverage::Encrypted(port) => {
-                    if let Some(system) = self.enter(port.ip()) {
+                    if let Some(system) = self.entry_or_insert(port.ip()) {
                         system.completeness.encrypted(now);
                     }
                 }
                 Coverage::UnwatchedUdp(port) | Coverage::UnwatchedTcp(port) => {
-                    if let Some(system) = self.enter(port.ip()) {
-                        system.completeness.unwatched(now);
+                    if let Some(system) = self.entry_or_insert(port.ip()) {
+                        system.completeness.record_unwatched_port(now);
                     }
                 }
                 Coverage::Reported(_) | Coverage::AnswersBlocked(_) => {}
@@ -298,7 +298,7 @@ impl Tracker {
     pub fn restarted(&mut self, addresses: &[IpAddr], now: Timestamp) {
         for address in addresses {
             if let Some(system) = self.systems.get_mut(address) {
-                system.restarted(now);
+                system.record_run_ended(now);
             }
         }
         self.has_changed = true;
@@ -372,7 +372,7 @@ impl Tracker {
         let mut count = PhonesBack::default();
         let mut offices = BTreeMap::new();
         for system in self.systems_at(addresses) {
-            system.count_back(&mut count, &mut offices, now);
+            system.count_returned_phones(&mut count, &mut offices, now);
         }
         count.offices = offices
             .into_iter()
@@ -412,7 +412,7 @@ impl Tracker {
     /// The registered phones of all systems. The list is empty unless phones were imported from
     /// another host since the call that set `seen_imports`, because sensors see all other
     /// registrations themselves.
-    pub fn registered(&self, seen_imports: &mut Option<u64>, now: Timestamp) -> Vec<Registered> {
+    pub fn registered_after_import(&self, seen_imports: &mut Option<u64>, now: Timestamp) -> Vec<Registered> {
         if seen_imports.replace(self.imports) == Some(self.imports) {
             return Vec::new();
         }
@@ -460,7 +460,7 @@ impl Tracker {
             (&one.registrar, &one.account).cmp(&(&other.registrar, &other.account))
         });
         summary.served = systems().filter_map(|system| system.served).max();
-        summary.known_phones = count(registered_addresses.len());
+        summary.known_phones = saturating_u32(registered_addresses.len());
         summary.longest_registration = systems()
             .filter_map(|system| system.phones.longest_registration(now))
             .max();
@@ -476,11 +476,11 @@ impl Tracker {
         }
         // An address that has never served has nothing to wait for.
         let serving = || systems().filter(|system| system.served.is_some());
-        if summary.served.is_some() && serving().all(|system| system.completeness.has_waited(now)) {
+        if summary.served.is_some() && serving().all(|system| system.completeness.has_seen_all_phones(now)) {
             summary.phones = Some(summary.known_phones);
             registered_addresses.sort_unstable();
             registered_addresses.dedup();
-            summary.addresses = Some(count(registered_addresses.len()));
+            summary.addresses = Some(saturating_u32(registered_addresses.len()));
         }
         if summary.served.is_some() && serving().all(|system| system.completeness.knows_calls(now))
         {
@@ -513,7 +513,7 @@ impl Tracker {
             ..saved?
         };
         if !tracker.is_current(now) {
-            tracker.resume(now);
+            tracker.handle_gap_since_last_report(now);
         }
         Some(tracker)
     }

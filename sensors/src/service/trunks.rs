@@ -40,7 +40,7 @@ struct Held {
 }
 
 impl Held {
-    fn enter(&mut self, state: TrunkState, since: Timestamp) {
+    fn set_state(&mut self, state: TrunkState, since: Timestamp) {
         self.waits_since = None;
         self.refusal = None;
         if self.state.is_none_or(|(before, _)| before != state) {
@@ -121,7 +121,7 @@ impl Trunks {
                 let Some(trunk) = self.held.get_mut(&id) else {
                     return;
                 };
-                trunk.enter(TrunkState::Registered, now);
+                trunk.set_state(TrunkState::Registered, now);
                 trunk.lasts = Duration::from_secs(seconds.into());
                 trunk.until = now.after(trunk.lasts);
             }
@@ -141,15 +141,15 @@ impl Trunks {
         for trunk in self.held.values_mut() {
             match (trunk.waits_since, trunk.refusal) {
                 (Some(since), _) if now.since(since) >= RESPONSE_TIMEOUT => {
-                    trunk.enter(TrunkState::Unanswered, since)
+                    trunk.set_state(TrunkState::Unanswered, since)
                 }
                 (None, Some((status, since))) if now.since(since) >= GRACE => {
-                    trunk.enter(TrunkState::Refused(status), since);
+                    trunk.set_state(TrunkState::Refused(status), since);
                 }
                 (None, None)
                     if trunk.is_registered() && now.since(trunk.until) >= RENEWED_WITHIN =>
                 {
-                    trunk.enter(TrunkState::Expired, trunk.until);
+                    trunk.set_state(TrunkState::Expired, trunk.until);
                 }
                 _ => {}
             }
@@ -179,7 +179,7 @@ impl Trunks {
     }
 
     /// Gives a system that is not running time to register once it has started.
-    pub(super) fn postpone(&mut self, now: Timestamp) {
+    pub(super) fn postpone_expiry(&mut self, now: Timestamp) {
         for trunk in self.held.values_mut() {
             trunk.until = trunk.until.max(now.after(STARTS_WITHIN));
         }
@@ -235,6 +235,6 @@ impl Trunks {
         let mut failures = Vec::from_iter(self.held.values().filter_map(failure));
         failures.sort_by(|one, other| one.carrier.cmp(&other.carrier));
         let works = !self.withdrawn.is_empty() || self.held.values().any(Held::is_registered);
-        super::outcome((!failures.is_empty()).then_some(failures), works)
+        super::outcome_from((!failures.is_empty()).then_some(failures), works)
     }
 }

@@ -9,9 +9,9 @@ use serde::{Deserialize, Serialize};
 /// request must have gone unanswered too.
 const SILENT_AFTER: Duration = Duration::from_secs(10);
 /// A request that follows sooner may be the same packet, reported by a second sensor.
-pub(super) const APART: Duration = Duration::from_secs(1);
+pub(super) const MIN_REQUEST_GAP: Duration = Duration::from_secs(1);
 /// How long the response to the second request may take.
-const RESPONSE_TAKES: Duration = Duration::from_secs(2);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The requests since the peer's last response.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
@@ -25,7 +25,7 @@ pub(super) struct Wait {
 impl Wait {
     pub(super) fn ask(&mut self, now: Timestamp) {
         let (first, second) = self.open.get_or_insert((now, None));
-        if now.since(*first) >= APART {
+        if now.since(*first) >= MIN_REQUEST_GAP {
             second.get_or_insert(now);
         }
         self.asked_at = now;
@@ -35,7 +35,7 @@ impl Wait {
     /// `now` have arrived.
     pub(super) fn settle(&mut self, now: Timestamp) {
         if let Some((first, Some(second))) = self.open
-            && first.after(SILENT_AFTER).max(second.after(RESPONSE_TAKES)) <= now
+            && first.after(SILENT_AFTER).max(second.after(RESPONSE_TIMEOUT)) <= now
         {
             self.silent_since.get_or_insert(first);
         }
@@ -52,7 +52,7 @@ impl Wait {
 
     /// Handles a gap in the capture, in which a response may have been missed. A silent peer stays
     /// silent.
-    pub(super) const fn bridge_gap(&mut self) {
+    pub(super) const fn handle_capture_gap(&mut self) {
         self.open = None;
     }
 

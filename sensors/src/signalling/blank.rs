@@ -10,7 +10,7 @@ const CREDENTIAL_HEADERS: [&str; 4] = [
     "proxy-authentication-info",
 ];
 /// The parameters of those headers that are kept.
-const HARMLESS: [&str; 9] = [
+const HARMLESS_PARAMETERS: [&str; 9] = [
     "username",
     "realm",
     "nonce",
@@ -22,16 +22,16 @@ const HARMLESS: [&str; 9] = [
     "opaque",
 ];
 /// Headers with text that people have written.
-const TEXTS: [&str; 3] = ["subject", "s", "user-to-user"];
+const FREE_TEXT_HEADERS: [&str; 3] = ["subject", "s", "user-to-user"];
 /// Parameters of URIs with digits after a number (RFC 3966), push tokens (RFC 8599) or passwords.
-const PRIVATE: [&str; 10] = [
+const PRIVATE_PARAMETERS: [&str; 10] = [
     "postd", "pn-prid", "pn-param", "pn-tok", "pn-token", "password", "passwd", "pwd", "secret",
     "token",
 ];
 /// The prefixes that precede the user part of a URI.
 const SCHEMES: [&str; 3] = ["sip:", "sips:", "://"];
 /// The prefixes of SDP lines that contain a key.
-const KEYS: [&str; 3] = ["k=", "a=key-mgmt:", "a=ice-pwd:"];
+const SDP_KEY_PREFIXES: [&str; 3] = ["k=", "a=key-mgmt:", "a=ice-pwd:"];
 
 /// Blanks a message. Of a body only SDP is kept, and only if the message's method can carry it.
 pub(super) fn blanked(message: &[u8], may_have_sdp: bool) -> String {
@@ -75,14 +75,14 @@ pub(super) fn blanked(message: &[u8], may_have_sdp: bool) -> String {
 }
 
 fn blank_header(header: &mut [u8]) {
-    let Some((name, value)) = split(header, b':') else {
+    let Some((name, value)) = split_name_and_value(header, b':') else {
         return;
     };
-    if is_among(name, &TEXTS) {
+    if is_among(name, &FREE_TEXT_HEADERS) {
         blank(value);
     } else if is_among(name, &CREDENTIAL_HEADERS) {
         let blanks = value.len() - value.trim_ascii_start().len();
-        let scheme = if begins(value.trim_ascii_start(), "digest") {
+        let scheme = if starts_with_ignore_case(value.trim_ascii_start(), "digest") {
             "digest".len()
         } else {
             0
@@ -101,7 +101,7 @@ fn blank_uris(header: &mut [u8]) {
         }
         for parameter in uri.split_mut(|byte| b";?&@".contains(byte)).skip(1) {
             if let Some((_, value)) =
-                split(parameter, b'=').filter(|(name, _)| is_among(name, &PRIVATE))
+                split_name_and_value(parameter, b'=').filter(|(name, _)| is_among(name, &PRIVATE_PARAMETERS))
             {
                 blank(value);
             }
@@ -114,7 +114,7 @@ fn blank_user(uri: &mut [u8]) -> Option<()> {
     let scheme = |start| {
         SCHEMES
             .into_iter()
-            .find(|scheme| uri.get(start..).is_some_and(|rest| begins(rest, scheme)))
+            .find(|scheme| uri.get(start..).is_some_and(|rest| starts_with_ignore_case(rest, scheme)))
     };
     let (start, scheme) = (0..uri.len()).find_map(|start| Some((start, scheme(start)?)))?;
     let is_url = scheme == "://";
@@ -133,8 +133,8 @@ fn blank_user(uri: &mut [u8]) -> Option<()> {
 }
 
 fn blank_parameter(parameter: &mut [u8]) {
-    match split(parameter, b'=') {
-        Some((name, _)) if is_among(name, &HARMLESS) => {}
+    match split_name_and_value(parameter, b'=') {
+        Some((name, _)) if is_among(name, &HARMLESS_PARAMETERS) => {}
         Some((name, value)) if is_among(name, &["response", "rspauth"]) => {
             for part in value.split_mut(|byte| *byte == b'"') {
                 blank(part);
@@ -149,7 +149,7 @@ fn blank_around_sdp(body: &mut [u8]) {
     for line in body.split_mut(|byte| *byte == b'\n') {
         is_sdp = line.trim_ascii() == b"v=0" || (is_sdp && line.get(1) == Some(&b'='));
         let kept_length = if !is_sdp {
-            if begins(line, "--") || begins(line, "content-") {
+            if starts_with_ignore_case(line, "--") || starts_with_ignore_case(line, "content-") {
                 line.len()
             } else {
                 0
@@ -160,9 +160,9 @@ fn blank_around_sdp(body: &mut [u8]) {
         {
             start + 7
         } else {
-            KEYS.iter()
+            SDP_KEY_PREFIXES.iter()
                 .chain(&["a=crypto:"])
-                .find(|key| begins(line, key))
+                .find(|key| starts_with_ignore_case(line, key))
                 .map_or(line.len(), |key| key.len())
         };
         blank(line.get_mut(kept_length..).unwrap_or_default());
@@ -178,7 +178,7 @@ fn blank(bytes: &mut [u8]) {
     }
 }
 
-fn split(bytes: &mut [u8], separator: u8) -> Option<(&[u8], &mut [u8])> {
+fn split_name_and_value(bytes: &mut [u8], separator: u8) -> Option<(&[u8], &mut [u8])> {
     let (before, rest) = bytes.split_at_mut(bytes.iter().position(|byte| *byte == separator)?);
     Some((before.trim_ascii(), rest.get_mut(1..)?))
 }
@@ -189,7 +189,7 @@ fn is_among(name: &[u8], names: &[&str]) -> bool {
         .any(|known| name.eq_ignore_ascii_case(known.as_bytes()))
 }
 
-fn begins(bytes: &[u8], start: &str) -> bool {
+fn starts_with_ignore_case(bytes: &[u8], start: &str) -> bool {
     bytes
         .get(..start.len())
         .is_some_and(|head| head.eq_ignore_ascii_case(start.as_bytes()))

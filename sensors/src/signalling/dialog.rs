@@ -37,7 +37,7 @@ impl Dialog {
             .filter(|cseq| cseq.method == b"INVITE")?
             .number;
         let contact = if hop.is_sent { None } else { message.contact() };
-        let contact = contact.map(|addr| line(addr.uri)).unwrap_or_default();
+        let contact = contact.map(|addr| single_line(addr.uri)).unwrap_or_default();
         let mut dialog = Self::default();
         match message.start {
             StartLine::Request { uri, .. } if hop.is_sent => {
@@ -46,14 +46,14 @@ impl Dialog {
                     "p-preferred-identity",
                     "remote-party-id",
                 ];
-                let asserted = values(message, &identity).next().unwrap_or_default();
+                let asserted = header_values(message, &identity).next().unwrap_or_default();
                 let inside = asserted.split(['<', '>']).nth(1).unwrap_or(&asserted);
                 dialog.asserted = number_in(inside.as_bytes());
-                let routes = Vec::from_iter(values(message, &["route"]));
-                dialog.for_peer = request(
+                let routes = Vec::from_iter(header_values(message, &["route"]));
+                dialog.for_peer = build_request(
                     message,
                     "CANCEL",
-                    &line(uri),
+                    &single_line(uri),
                     cseq,
                     top_via(message),
                     &routes,
@@ -62,7 +62,7 @@ impl Dialog {
             StartLine::Response {
                 status: 200..300, ..
             } if !hop.is_sent => {
-                let recorded = Vec::from_iter(values(message, &["record-route"])).join(",");
+                let recorded = Vec::from_iter(header_values(message, &["record-route"])).join(",");
                 let entries = recorded
                     .split_inclusive('>')
                     .map(|entry| entry.trim_matches([',', ' ']));
@@ -76,21 +76,21 @@ impl Dialog {
                 );
                 routes.reverse();
                 let number = cseq.saturating_add(CSEQ_AHEAD).min(LAST_CSEQ);
-                dialog.for_peer = request(
+                dialog.for_peer = build_request(
                     message,
                     "BYE",
                     &contact,
                     number,
-                    via(hop.system, message),
+                    new_via(hop.system, message),
                     &routes,
                 );
                 let target = format!("sip:{}", hop.system);
-                dialog.for_system = reversed(&request(
+                dialog.for_system = with_from_and_to_swapped(&build_request(
                     message,
                     "BYE",
                     &target,
                     LAST_CSEQ,
-                    via(hop.peer, message),
+                    new_via(hop.peer, message),
                     &[],
                 ));
             }
@@ -113,11 +113,11 @@ impl Dialog {
 }
 
 /// Joins a header value into one line.
-fn line(bytes: &[u8]) -> String {
+fn single_line(bytes: &[u8]) -> String {
     String::from_utf8_lossy(bytes.get(..MAX_BYTES).unwrap_or(bytes)).replace(char::is_control, " ")
 }
 
-pub(super) fn values<'a>(
+pub(super) fn header_values<'a>(
     message: &Message<'a>,
     names: &'a [&str],
 ) -> impl Iterator<Item = String> + use<'a> {
@@ -129,11 +129,11 @@ pub(super) fn values<'a>(
     message
         .headers()
         .filter(move |header| is_named(header.name))
-        .map(|header| line(header.value))
+        .map(|header| single_line(header.value))
 }
 
 fn top_via(message: &Message<'_>) -> String {
-    values(message, &["via", "v"])
+    header_values(message, &["via", "v"])
         .next()
         .unwrap_or_default()
         .split(',')
@@ -143,15 +143,15 @@ fn top_via(message: &Message<'_>) -> String {
 }
 
 /// The Via of a new transaction.
-fn via(sender: SocketAddr, message: &Message<'_>) -> String {
+fn new_via(sender: SocketAddr, message: &Message<'_>) -> String {
     format!(
         "SIP/2.0/UDP {sender};rport;branch={}.end",
-        line(message.branch().unwrap_or(b"z9hG4bK"))
+        single_line(message.branch().unwrap_or(b"z9hG4bK"))
     )
 }
 
 /// A request with the From, To and Call-ID of a message.
-fn request(
+fn build_request(
     message: &Message<'_>,
     method: &str,
     uri: &str,
@@ -160,7 +160,7 @@ fn request(
     routes: &[String],
 ) -> String {
     let [from, to, id] = [&["from", "f"], &["to", "t"], &["call-id", "i"]]
-        .map(|names| values(message, names).next().unwrap_or_default());
+        .map(|names| header_values(message, names).next().unwrap_or_default());
     let routes = String::from_iter(
         routes
             .iter()
@@ -173,7 +173,7 @@ fn request(
 }
 
 /// The same request from the other end.
-fn reversed(request: &str) -> String {
+fn with_from_and_to_swapped(request: &str) -> String {
     request
         .replacen("\r\nTo: ", "\r\nf: ", 1)
         .replacen("\r\nFrom: ", "\r\nt: ", 1)

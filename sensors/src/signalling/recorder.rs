@@ -40,7 +40,7 @@ const MAX_PEERS: usize = 32_768;
 const PEER_LASTS: Duration = Duration::from_secs(24 * 3_600);
 /// How many failed registrations of unknown sources are kept in ten minutes: of one source, and at
 /// one system. The same limits apply to their refused calls.
-const FAILURES: [u8; 2] = [12, 120];
+const FAILURE_LIMITS: [u8; 2] = [12, 120];
 const FAILURES_WITHIN: Duration = Duration::from_secs(600);
 
 /// A system and its peer.
@@ -56,18 +56,18 @@ pub(crate) struct Trust<F> {
 
 /// The budgets for failures of one kind: by unknown source, and by system, which is then both ends
 /// of its pair.
-struct Failures([Table<Pair, (Timestamp, u8)>; 2]);
+struct FailureBudgets([Table<Pair, (Timestamp, u8)>; 2]);
 
-impl Failures {
+impl FailureBudgets {
     fn new(key: Key) -> Self {
         Self([MAX_SYSTEMS; 2].map(|capacity| Table::new(capacity, key)))
     }
 
-    fn count_and_check(&mut self, pair @ (system, _): Pair, now: Timestamp) -> bool {
+    fn count_and_is_within_limit(&mut self, pair @ (system, _): Pair, now: Timestamp) -> bool {
         self.0
             .iter_mut()
             .zip([pair, (system, system)])
-            .zip(FAILURES)
+            .zip(FAILURE_LIMITS)
             .all(|((table, key), limit)| {
                 let known = table
                     .get(&key)
@@ -80,7 +80,7 @@ impl Failures {
 }
 
 #[derive(Default)]
-struct Held {
+struct HeldExchange {
     messages: Vec<(Hop, Box<[u8]>)>,
     bytes: usize,
     has_credentials: bool,
@@ -92,10 +92,10 @@ pub(crate) struct Recorder {
     /// Peers that a system has accepted or approached.
     peers: Table<Pair, Timestamp>,
     /// The held exchanges, by the hash of their Call-ID.
-    held: Table<(Pair, u64), Held>,
-    failed_registrations: Failures,
-    refused_calls: Failures,
-    second: Timestamp,
+    held: Table<(Pair, u64), HeldExchange>,
+    failed_registrations: FailureBudgets,
+    refused_calls: FailureBudgets,
+    second_started_at: Timestamp,
     spent: BTreeMap<IpAddr, [usize; 2]>,
     spent_in_all: usize,
     signals: Vec<Signal>,
@@ -108,9 +108,9 @@ impl Recorder {
             key,
             peers: Table::new(MAX_PEERS, key),
             held: Table::new(MAX_HELD, key),
-            failed_registrations: Failures::new(key),
-            refused_calls: Failures::new(key),
-            second: Timestamp::ZERO,
+            failed_registrations: FailureBudgets::new(key),
+            refused_calls: FailureBudgets::new(key),
+            second_started_at: Timestamp::ZERO,
             spent: BTreeMap::new(),
             spent_in_all: 0,
             signals: Vec::new(),
@@ -119,7 +119,7 @@ impl Recorder {
     }
 
     /// Takes a message of a followed system. `now` never runs backwards.
-    pub(crate) fn take(
+    pub(crate) fn record(
         &mut self,
         message: &Message<'_>,
         bytes: &[u8],
@@ -166,14 +166,14 @@ impl Recorder {
             if is_refusal
                 && message.to().is_some_and(|to| is_own_number(to.user()))
                 && self.held.get(&id).is_some()
-                && self.refused_calls.count_and_check(pair, now)
+                && self.refused_calls.count_and_is_within_limit(pair, now)
             {
                 self.release(id, now, true);
             }
             return;
         }
         self.release(id, now, false);
-        if self.spend(hop, cseq.method, bytes, now) {
+        if self.consume_budget(hop, cseq.method, bytes, now) {
             self.signals.extend(Signal::of(message, bytes, hop));
         }
     }
@@ -183,7 +183,7 @@ impl Recorder {
     /// if it had credentials, or after its third without.
     fn hold(&mut self, id: HeldKey, message: &Message<'_>, bytes: &[u8], hop: Hop, now: Timestamp) {
         if !hop.is_sent && message.method() != Some(b"ACK") && self.held.get(&id).is_none() {
-            self.held.insert(id, Held::default());
+            self.held.insert(id, HeldExchange::default());
         }
         let Some(held) = self.held.get_mut(&id) else {
             return;
@@ -208,7 +208,7 @@ impl Recorder {
                 self.release(id, now, false);
             }
         } else if (!is_challenge || 2 - u8::from(held.has_credentials) < held.challenges)
-            && self.failed_registrations.count_and_check(id.0, now)
+            && self.failed_registrations.count_and_is_within_limit(id.0, now)
         {
             self.release(id, now, true);
         }
@@ -223,7 +223,7 @@ impl Recorder {
             .flat_map(|held| held.messages)
         {
             if let Some(signal) = Signal::read(&bytes, hop)
-                && self.spend(hop, signal.method.as_bytes(), &bytes, now)
+                && self.consume_budget(hop, signal.method.as_bytes(), &bytes, now)
             {
                 self.signals.push(Signal {
                     is_unknown_source,
@@ -234,9 +234,9 @@ impl Recorder {
     }
 
     /// Counts a message against the budget. Returns whether it fits.
-    fn spend(&mut self, hop: Hop, method: &[u8], bytes: &[u8], now: Timestamp) -> bool {
-        if now.since(self.second) >= Duration::from_secs(1) || self.spent.len() >= MAX_SYSTEMS {
-            self.second = now;
+    fn consume_budget(&mut self, hop: Hop, method: &[u8], bytes: &[u8], now: Timestamp) -> bool {
+        if now.since(self.second_started_at) >= Duration::from_secs(1) || self.spent.len() >= MAX_SYSTEMS {
+            self.second_started_at = now;
             self.spent = BTreeMap::new();
             self.spent_in_all = 0;
         }
@@ -313,7 +313,7 @@ mod tests {
                     is_known: false,
                     is_own_number: |_: &[u8]| system == WITH_NUMBER,
                 };
-                recorder.take(
+                recorder.record(
                     &sip::parse(text.as_bytes()).unwrap(),
                     text.as_bytes(),
                     hop,

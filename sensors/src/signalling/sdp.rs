@@ -86,7 +86,7 @@ pub(super) fn read(body: &[u8]) -> Option<Media> {
             }
             ("a", name) if name.starts_with("crypto:") => media.is_encrypted = true,
             ("a", name) if media.codecs.len() < MAX_CODECS => {
-                media.codecs.extend(codec(name, fields))
+                media.codecs.extend(parse_rtpmap(name, fields))
             }
             _ => {}
         }
@@ -96,7 +96,7 @@ pub(super) fn read(body: &[u8]) -> Option<Media> {
     has_media.then_some(media)
 }
 
-fn codec<'a>(attribute: &str, mut fields: impl Iterator<Item = &'a str>) -> Option<Codec> {
+fn parse_rtpmap<'a>(attribute: &str, mut fields: impl Iterator<Item = &'a str>) -> Option<Codec> {
     Some(Codec {
         payload_type: attribute.strip_prefix("rtpmap:")?.parse().ok()?,
         name: fields

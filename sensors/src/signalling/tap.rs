@@ -32,12 +32,12 @@ impl Default for Tap {
 
 impl Tap {
     /// Calls `on_message` for each datagram or message that this frame completes.
-    pub fn frame(&mut self, frame: &Frame<'_>, on_message: &mut dyn FnMut(Tapped<'_>)) {
-        self.packet(packet::decode(frame).0, frame.at, on_message);
+    pub fn process_frame(&mut self, frame: &Frame<'_>, on_message: &mut dyn FnMut(Tapped<'_>)) {
+        self.process_packet(packet::decode(frame).0, frame.at, on_message);
     }
 
-    fn packet(&mut self, packet: Packet<'_>, at: Timestamp, on_message: &mut dyn FnMut(Tapped<'_>)) {
-        let Some((source, destination)) = packet.ends() else {
+    fn process_packet(&mut self, packet: Packet<'_>, at: Timestamp, on_message: &mut dyn FnMut(Tapped<'_>)) {
+        let Some((source, destination)) = packet.addresses() else {
             return;
         };
         let hop = |from, to, transport| {
@@ -77,7 +77,7 @@ impl Tap {
         } else if let Packet::Fragment(fragment) = packet
             && let Some(whole) = self.fragments.add(&fragment, at)
         {
-            self.packet(packet::decode_whole(&whole).0, at, on_message);
+            self.process_packet(packet::decode_reassembled(&whole).0, at, on_message);
         }
     }
 }

@@ -33,7 +33,7 @@ pub(super) struct HalfOpen {
     pub(super) client: Side,
     /// Sequence numbers of both SYNs.
     pub(super) opened: u32,
-    pub(super) answered: Option<u32>,
+    pub(super) syn_ack_sequence: Option<u32>,
 }
 
 pub(super) struct Connection {
@@ -56,7 +56,7 @@ pub(super) struct Half {
 }
 
 impl Connection {
-    pub(super) fn held(&self) -> usize {
+    pub(super) fn buffered_bytes(&self) -> usize {
         let buffered_bytes = |half: &Half| half.order.held() + half.framer.held();
         buffered_bytes(&self.low) + buffered_bytes(&self.high)
     }
@@ -89,7 +89,7 @@ impl Connection {
     }
 
     /// The next part that this side sent.
-    pub(super) fn take(&mut self, side: Side) -> Option<StreamItem> {
+    pub(super) fn next_item(&mut self, side: Side) -> Option<StreamItem> {
         let is_client = self.client == side;
         let (sender, other) = self.halves_mut(side);
         loop {
@@ -99,7 +99,7 @@ impl Connection {
                 is_proven,
                 transport,
             };
-            return Some(match sender.framer.take(sender.order.is_over())? {
+            return Some(match sender.framer.next_part(sender.order.is_over())? {
                 Framed::Message(bytes) => message(bytes, Transport::Tcp),
                 Framed::WebSocketMessage(bytes) => message(bytes, Transport::WebSocket),
                 Framed::NotSip(line) if is_client => StreamItem::NotSip { line, is_proven },
@@ -107,7 +107,7 @@ impl Connection {
                 // The client began with that protocol, so the server is not to blame.
                 Framed::NotSip(_) | Framed::ClientHello => continue,
                 Framed::UpgradeAsked => {
-                    other.framer.expect_answer();
+                    other.framer.expect_upgrade_response();
                     continue;
                 }
                 Framed::UpgradeRefused(status) => {
@@ -122,7 +122,7 @@ impl Connection {
     }
 
     /// The TLS session that ends now. Returned once.
-    pub(super) fn tls_ended(&mut self, ends: &Ends) -> Option<TlsEnded> {
+    pub(super) fn take_tls_end(&mut self, ends: &Ends) -> Option<TlsEnded> {
         let client = self.client;
         let server = self.client.other();
         let (client_half, other) = self.halves_mut(client);
@@ -136,8 +136,8 @@ impl Connection {
         let has_failed = server_has_alert || records.has_fatal_alert();
         let is_refused_by_client = records.has_fatal_alert() && !server_has_alert;
         let is_reported = std::mem::replace(&mut self.is_tls_reported, true);
-        let client = end(ends, client);
-        let server = end(ends, server);
+        let client = end_at(ends, client);
+        let server = end_at(ends, server);
         (!is_reported).then_some(TlsEnded {
             client,
             server,
@@ -159,7 +159,7 @@ pub(super) fn ends_of(direction: &Direction) -> (Ends, Side) {
     }
 }
 
-pub(super) const fn end(ends: &Ends, side: Side) -> End {
+pub(super) const fn end_at(ends: &Ends, side: Side) -> End {
     match side {
         Side::Low => ends.0,
         Side::High => ends.1,

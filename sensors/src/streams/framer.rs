@@ -50,16 +50,16 @@ pub(super) struct Framer {
     is_from_start: bool,
     reading: Reading,
     /// The other end requested SIP over WebSocket.
-    is_asked: bool,
+    is_upgrade_requested: bool,
     buffer: Vec<u8>,
     /// Bytes at the start of the buffer that were read.
-    read: usize,
+    read_offset: usize,
     /// Bytes of the buffer that were searched for the end of a header.
     scanned: usize,
     /// Length of the first message, once its header is complete.
     length: Option<usize>,
     /// Bytes of a long body that are still to be skipped.
-    skipped: usize,
+    body_bytes_to_skip: usize,
     /// The buffer begins with a message.
     is_aligned: bool,
     /// The buffer begins within a line that is too long for a start line.
@@ -96,7 +96,7 @@ impl Framer {
     /// Buffered bytes.
     pub(super) fn held(&self) -> usize {
         let message = match &self.reading {
-            Reading::Frames(deframer) => deframer.held(),
+            Reading::Frames(deframer) => deframer.buffered_bytes(),
             Reading::Start | Reading::Sip | Reading::Tls(_) | Reading::Ignored => 0,
         };
         self.buffer.len() + message
@@ -111,10 +111,10 @@ impl Framer {
     }
 
     /// Notes that the other end requested SIP over WebSocket, so the next bytes answer that.
-    pub(super) fn expect_answer(&mut self) {
+    pub(super) fn expect_upgrade_response(&mut self) {
         if !matches!(self.reading, Reading::Frames(_)) {
             self.reading = Reading::Start;
-            self.is_asked = true;
+            self.is_upgrade_requested = true;
             self.is_aligned = true;
         }
     }
@@ -128,9 +128,9 @@ impl Framer {
     }
 
     pub(super) fn append(&mut self, bytes: &[u8]) {
-        let skipped = self.skipped.min(bytes.len());
-        self.skipped -= skipped;
-        self.trim();
+        let skipped = self.body_bytes_to_skip.min(bytes.len());
+        self.body_bytes_to_skip -= skipped;
+        self.discard_read_bytes();
         self.buffer
             .extend_from_slice(bytes.get(skipped..).unwrap_or_default());
     }
@@ -138,10 +138,10 @@ impl Framer {
     /// Notes that bytes are missing before the next ones.
     pub(super) fn skip_gap(&mut self) {
         self.buffer = Vec::new();
-        self.read = 0;
+        self.read_offset = 0;
         self.scanned = 0;
         self.length = None;
-        self.skipped = 0;
+        self.body_bytes_to_skip = 0;
         self.is_aligned = false;
         self.is_in_long_line = false;
         self.is_from_start = false;
@@ -153,12 +153,12 @@ impl Framer {
     }
 
     /// The next part of the stream. `is_over` says that no more bytes follow.
-    pub(super) fn take(&mut self, is_over: bool) -> Option<Framed> {
+    pub(super) fn next_part(&mut self, is_over: bool) -> Option<Framed> {
         loop {
             let progress = match &self.reading {
                 Reading::Start => self.read_start(is_over),
                 Reading::Sip => return self.take_message(),
-                Reading::Frames(_) | Reading::Tls(_) | Reading::Ignored => return self.follow(),
+                Reading::Frames(_) | Reading::Tls(_) | Reading::Ignored => return self.read_frames_or_records(),
             };
             match progress {
                 Progress::Wait => return None,
@@ -169,23 +169,23 @@ impl Framer {
     }
 
     /// The unread bytes.
-    fn rest(&self) -> &[u8] {
-        self.buffer.get(self.read..).unwrap_or_default()
+    fn unread(&self) -> &[u8] {
+        self.buffer.get(self.read_offset..).unwrap_or_default()
     }
 
     /// Removes all read messages at once. An empty stream frees its buffer.
-    fn trim(&mut self) {
-        if self.read == self.buffer.len() {
+    fn discard_read_bytes(&mut self) {
+        if self.read_offset == self.buffer.len() {
             self.buffer = Vec::new();
         } else {
-            self.buffer.drain(..self.read);
+            self.buffer.drain(..self.read_offset);
         }
-        self.read = 0;
+        self.read_offset = 0;
     }
 
     /// Reads frames and records, and skips ignored bytes.
-    fn follow(&mut self) -> Option<Framed> {
-        let mut rest = self.buffer.get(self.read..).unwrap_or_default();
+    fn read_frames_or_records(&mut self) -> Option<Framed> {
+        let mut rest = self.buffer.get(self.read_offset..).unwrap_or_default();
         let mut step = None;
         match &mut self.reading {
             Reading::Frames(deframer) => step = deframer.feed(&mut rest),
@@ -195,9 +195,9 @@ impl Framer {
             }
             Reading::Start | Reading::Sip | Reading::Ignored => rest = &[],
         }
-        self.read = self.buffer.len() - rest.len();
+        self.read_offset = self.buffer.len() - rest.len();
         if rest.is_empty() {
-            self.trim();
+            self.discard_read_bytes();
         }
         match step? {
             Step::Message(message) => Some(Framed::WebSocketMessage(message)),
@@ -210,12 +210,12 @@ impl Framer {
 
     fn read_start(&mut self, is_over: bool) -> Progress {
         // Line ends before the first message are keepalives (RFC 5626, 3.5.1).
-        self.read += self
-            .rest()
+        self.read_offset += self
+            .unread()
             .iter()
             .take_while(|byte| matches!(byte, b'\r' | b'\n'))
             .count();
-        let rest = self.rest();
+        let rest = self.unread();
         if rest.is_empty() {
             return Progress::Wait;
         }
@@ -227,7 +227,7 @@ impl Framer {
         if may_grow(b"GET ") || may_grow(b"HTTP/") {
             return Progress::Wait;
         }
-        match tls::beginning(rest) {
+        match tls::classify_beginning(rest) {
             Beginning::Unknown if !is_over => Progress::Wait,
             Beginning::ClientHello => {
                 self.reading = Reading::Tls(Records::default());
@@ -249,17 +249,17 @@ impl Framer {
             return Progress::Again;
         }
         // The start is missing, and a data frame begins the segment.
-        if is_web && !self.is_from_start && matches!(self.rest(), [0x81 | 0x82 | 0x01 | 0x02, ..]) {
+        if is_web && !self.is_from_start && matches!(self.unread(), [0x81 | 0x82 | 0x01 | 0x02, ..]) {
             self.reading = Reading::Frames(Box::default());
             return Progress::Again;
         }
-        let rest = self.rest().get(..MAX_LINE).unwrap_or(self.rest());
+        let rest = self.unread().get(..MAX_LINE).unwrap_or(self.unread());
         let end = rest.iter().position(|byte| *byte == b'\n');
         let line = rest.get(..end.unwrap_or(rest.len())).unwrap_or_default();
         if end.is_none() && rest.len() < MAX_LINE && could_be_sip(line) && !is_over {
             return Progress::Wait;
         }
-        if end.is_some() && could_be_sip(line) && names_sip(line) {
+        if end.is_some() && could_be_sip(line) && mentions_sip(line) {
             self.reading = Reading::Sip;
             self.is_aligned = true;
             return Progress::Again;
@@ -285,15 +285,15 @@ impl Framer {
 
     fn read_head(&mut self, is_over: bool) -> Progress {
         let Some(end) = self.find_empty_line(MAX_HEAD) else {
-            return if self.rest().len() >= MAX_HEAD || is_over {
+            return if self.unread().len() >= MAX_HEAD || is_over {
                 self.reject_head()
             } else {
                 Progress::Wait
             };
         };
-        let head = self.rest().get(..end).unwrap_or_default();
-        let Some(response) = websocket::response(head) else {
-            return match websocket::request(head) {
+        let head = self.unread().get(..end).unwrap_or_default();
+        let Some(response) = websocket::parse_response(head) else {
+            return match websocket::parse_request(head) {
                 websocket::Request::Sip => {
                     self.read_frames_after(end);
                     Progress::Framed(Framed::UpgradeAsked)
@@ -301,32 +301,32 @@ impl Framer {
                 websocket::Request::Other => self.reject_head(),
             };
         };
-        if response.opens(self.is_asked) {
+        if response.starts_sip(self.is_upgrade_requested) {
             self.read_frames_after(end);
             return Progress::Again;
         }
-        if !self.is_asked {
+        if !self.is_upgrade_requested {
             return self.reject_head();
         }
-        self.read += end;
+        self.read_offset += end;
         self.scanned = 0;
         if response.status < 200 && response.status != 101 {
             return Progress::Again;
         }
         self.reading = Reading::Ignored;
-        self.is_asked = false;
+        self.is_upgrade_requested = false;
         Progress::Framed(Framed::UpgradeRefused(response.status))
     }
 
     fn read_frames_after(&mut self, end: usize) {
-        self.read += end;
+        self.read_offset += end;
         self.scanned = 0;
         self.reading = Reading::Frames(Box::default());
     }
 
     fn reject_head(&mut self) -> Progress {
         let line = self
-            .rest()
+            .unread()
             .split(|byte| *byte == b'\n')
             .next()
             .unwrap_or_default();
@@ -342,7 +342,7 @@ impl Framer {
     /// The first message, if it is complete.
     fn take_message(&mut self) -> Option<Framed> {
         let length = loop {
-            if !self.is_aligned && !self.align() {
+            if !self.is_aligned && !self.skip_to_start_line() {
                 return None;
             }
             match self.length.or_else(|| self.find_length()) {
@@ -352,29 +352,29 @@ impl Framer {
             }
         };
         self.length = Some(length);
-        let message = self.rest().get(..length)?.to_vec();
-        self.read += length;
+        let message = self.unread().get(..length)?.to_vec();
+        self.read_offset += length;
         self.length = None;
         self.scanned = 0;
         Some(Framed::Message(message))
     }
 
     /// Finds the start of a message and drops the bytes before it.
-    fn align(&mut self) -> bool {
-        while let Some(end) = self.rest().iter().position(|byte| *byte == b'\n') {
-            let line = self.rest().get(..=end).unwrap_or_default();
+    fn skip_to_start_line(&mut self) -> bool {
+        while let Some(end) = self.unread().iter().position(|byte| *byte == b'\n') {
+            let line = self.unread().get(..=end).unwrap_or_default();
             let text = line.trim_ascii_end();
             let is_start = text.ends_with(b" SIP/2.0") || text.starts_with(b"SIP/2.0 ");
             if is_start && line.len() <= MAX_LINE && !self.is_in_long_line {
                 self.is_aligned = true;
                 return true;
             }
-            self.read += end + 1;
+            self.read_offset += end + 1;
             self.is_in_long_line = false;
         }
-        self.is_in_long_line |= self.rest().len() > MAX_LINE;
+        self.is_in_long_line |= self.unread().len() > MAX_LINE;
         if self.is_in_long_line {
-            self.read = self.buffer.len();
+            self.read_offset = self.buffer.len();
         }
         false
     }
@@ -382,8 +382,8 @@ impl Framer {
     /// The length of the first message, once its header is complete. Skips line ends before it.
     fn find_length(&mut self) -> Option<usize> {
         if self.scanned == 0 {
-            self.read += self
-                .rest()
+            self.read_offset += self
+                .unread()
                 .iter()
                 .take_while(|byte| matches!(byte, b'\r' | b'\n'))
                 .count();
@@ -393,14 +393,14 @@ impl Framer {
             }
         }
         let Some(header) = self.find_empty_line(MAX_MESSAGE) else {
-            if self.rest().len() >= MAX_MESSAGE {
+            if self.unread().len() >= MAX_MESSAGE {
                 self.is_aligned = false;
                 self.scanned = 0;
-                self.read += MAX_MESSAGE;
+                self.read_offset += MAX_MESSAGE;
             }
             return None;
         };
-        let message = sip::parse(self.rest().get(..header)?).ok();
+        let message = sip::parse(self.unread().get(..header)?).ok();
         let body = message
             .and_then(|message| message.content_length())
             .unwrap_or_default();
@@ -409,26 +409,26 @@ impl Framer {
             return Some(header + body);
         }
         // Only the header is read. The body is skipped, as far as it is buffered and as it arrives.
-        let buffered_body = self.rest().len().saturating_sub(header).min(body);
+        let buffered_body = self.unread().len().saturating_sub(header).min(body);
         self.buffer
-            .drain(self.read + header..self.read + header + buffered_body);
-        self.skipped = body - buffered_body;
+            .drain(self.read_offset + header..self.read_offset + header + buffered_body);
+        self.body_bytes_to_skip = body - buffered_body;
         Some(header)
     }
 
     /// Whether the first line may be a start line, even a wrong one; `None` if the line is
     /// incomplete.
     fn has_start_line(&self) -> Option<bool> {
-        let rest = self.rest().get(..MAX_LINE).unwrap_or(self.rest());
+        let rest = self.unread().get(..MAX_LINE).unwrap_or(self.unread());
         match rest.iter().position(|byte| *byte == b'\n') {
-            Some(end) => Some(names_sip(rest.get(..end)?)),
+            Some(end) => Some(mentions_sip(rest.get(..end)?)),
             None => (rest.len() == MAX_LINE).then_some(false),
         }
     }
 
     /// The end of the first header within the limit. No byte is searched twice.
     fn find_empty_line(&mut self, limit: usize) -> Option<usize> {
-        let rest = self.rest();
+        let rest = self.unread();
         let rest = rest.get(..limit).unwrap_or(rest);
         let from = self.scanned.saturating_sub(3);
         // Kamailio also takes lines that end without a carriage return.
@@ -445,7 +445,7 @@ impl Framer {
 }
 
 /// Whether a start line names SIP, in any version.
-fn names_sip(line: &[u8]) -> bool {
+fn mentions_sip(line: &[u8]) -> bool {
     line.windows(4)
         .any(|word| word.eq_ignore_ascii_case(b"SIP/"))
 }

@@ -20,7 +20,7 @@ pub(super) struct Order {
     next: Option<u32>,
     /// Sequence number of the first captured byte.
     first: Option<u32>,
-    early: Vec<(u32, Vec<u8>)>,
+    early_segments: Vec<(u32, Vec<u8>)>,
     early_bytes: usize,
     /// Sequence number after the last byte of the stream.
     end: Option<u32>,
@@ -36,7 +36,7 @@ pub(super) enum Placed {
 
 impl Order {
     /// A direction whose SYN has this number.
-    pub(super) fn opened(sequence: u32) -> Self {
+    pub(super) fn after_syn(sequence: u32) -> Self {
         Self {
             next: Some(sequence.wrapping_add(1)),
             ..Self::default()
@@ -71,7 +71,7 @@ impl Order {
     }
 
     /// Whether an acknowledgement of this number proves that the other end received captured data.
-    pub(super) fn has_sent_before(&self, acknowledged: u32) -> bool {
+    pub(super) fn acknowledges_captured_data(&self, acknowledged: u32) -> bool {
         self.first
             .is_some_and(|first| (1..MAX_DISTANCE).contains(&acknowledged.wrapping_sub(first)))
     }
@@ -79,7 +79,7 @@ impl Order {
     /// Whether an acknowledgement of this number proves that the other end received the SYN or
     /// later data. Numbers beyond the captured data prove nothing. Right after a SYN, a forger must
     /// guess one number in four billion, the same as to fool the other end.
-    pub(super) fn has_sent_since(&self, opened: u32, acknowledged: u32) -> bool {
+    pub(super) fn acknowledges_syn_or_later(&self, opened: u32, acknowledged: u32) -> bool {
         let sent = self.next.map_or(0, |next| next.wrapping_sub(opened));
         sent <= MAX_DISTANCE && (1..=sent).contains(&acknowledged.wrapping_sub(opened))
     }
@@ -100,12 +100,12 @@ impl Order {
 
     /// Drops the early segments.
     pub(super) fn drop_early(&mut self) {
-        self.early = Vec::new();
+        self.early_segments = Vec::new();
         self.early_bytes = 0;
     }
 
     /// Sets the end of the stream. The first one counts.
-    pub(super) fn ends(&mut self, sequence: u32) {
+    pub(super) fn set_end(&mut self, sequence: u32) {
         self.end.get_or_insert(sequence);
         self.next.get_or_insert(sequence);
     }
@@ -125,16 +125,16 @@ impl Order {
                 .unwrap_or(usize::MAX)
                 .min(payload.len());
             framer.append(payload.get(seen..).unwrap_or_default());
-            self.join_early(next_of(sequence, payload.len(), next), framer);
+            self.join_early(next_sequence_after(sequence, payload.len(), next), framer);
             return Placed::InOrder;
         }
         let has_room =
-            self.early.len() < MAX_EARLY && self.early_bytes + payload.len() <= MAX_EARLY_BYTES;
+            self.early_segments.len() < MAX_EARLY && self.early_bytes + payload.len() <= MAX_EARLY_BYTES;
         if ahead <= MAX_DISTANCE && has_room {
             let index = self
-                .early
+                .early_segments
                 .partition_point(|(known, _)| known.wrapping_sub(next) <= ahead);
-            self.early.insert(index, (sequence, payload.to_vec()));
+            self.early_segments.insert(index, (sequence, payload.to_vec()));
             self.early_bytes += payload.len();
             return Placed::InOrder;
         }
@@ -146,7 +146,7 @@ impl Order {
     fn continue_at(&mut self, sequence: u32, payload: &[u8], framer: &mut Framer) {
         framer.skip_gap();
         let is_near = self.is_near(sequence);
-        if !is_near || self.early.is_empty() {
+        if !is_near || self.early_segments.is_empty() {
             self.drop_early();
             self.first = if is_near {
                 self.first.or(Some(sequence))
@@ -157,37 +157,37 @@ impl Order {
             self.next = Some(sequence.wrapping_add(length_of(payload)));
             return;
         }
-        let mut early = std::mem::take(&mut self.early);
+        let mut early = std::mem::take(&mut self.early_segments);
         let (first, bytes) = early.remove(0);
         framer.append(&bytes);
         early.push((sequence, payload.to_vec()));
         early.sort_by_key(|(sequence, _)| sequence.wrapping_sub(first));
         self.early_bytes = self.early_bytes + payload.len() - bytes.len();
-        self.early = early;
+        self.early_segments = early;
         self.join_early(first.wrapping_add(length_of(&bytes)), framer);
     }
 
     /// Adds the early segments that continue at `next`.
     fn join_early(&mut self, mut next: u32, framer: &mut Framer) {
-        while let Some((sequence, _)) = self.early.first() {
+        while let Some((sequence, _)) = self.early_segments.first() {
             let behind = next.wrapping_sub(*sequence);
             if behind > MAX_DISTANCE {
                 break;
             }
-            let (sequence, bytes) = self.early.remove(0);
+            let (sequence, bytes) = self.early_segments.remove(0);
             self.early_bytes -= bytes.len();
             let seen = usize::try_from(behind)
                 .unwrap_or(usize::MAX)
                 .min(bytes.len());
             framer.append(bytes.get(seen..).unwrap_or_default());
-            next = next_of(sequence, bytes.len(), next);
+            next = next_sequence_after(sequence, bytes.len(), next);
         }
         self.next = Some(next);
     }
 }
 
 /// The sequence number after a segment, or `next` if the segment ends before that.
-fn next_of(sequence: u32, length: usize, next: u32) -> u32 {
+fn next_sequence_after(sequence: u32, length: usize, next: u32) -> u32 {
     let end = sequence.wrapping_add(u32::try_from(length).unwrap_or_default());
     if end.wrapping_sub(next) <= MAX_DISTANCE {
         end

@@ -139,7 +139,7 @@ fn case_2_a_hundred_phones_may_reconnect_at_once() {
 }
 
 /// A packet of friendly-scanner.
-fn scan(from: SocketAddrV4) -> Vec<u8> {
+fn scanner_request(from: SocketAddrV4) -> Vec<u8> {
     Request::new("OPTIONS", "sip:100@198.51.100.10")
         .header("Via", format!("SIP/2.0/UDP {from};branch=z9hG4bK-1"))
         .header("From", "<sip:100@1.1.1.1>;tag=t")
@@ -164,7 +164,7 @@ fn case_3_one_forged_packet_in_the_trunks_name_is_only_reported() {
             wire.try_to_register(&trunk, PASSWORD, Registrar::Checks);
         }
         for _ in 0..3 {
-            wire.send(trunk.at, PBX, &scan(trunk.at));
+            wire.send(trunk.at, PBX, &scanner_request(trunk.at));
         }
         assert_eq!(wire.verdicts, []);
         let kinds: Vec<NoteKind> = wire.notes.iter().map(|note| note.observed.kind).collect();
@@ -176,7 +176,7 @@ fn case_3_one_forged_packet_in_the_trunks_name_is_only_reported() {
         ..Policy::default()
     };
     let mut wire = Wire::new(allowed);
-    wire.send(trunk.at, PBX, &scan(trunk.at));
+    wire.send(trunk.at, PBX, &scanner_request(trunk.at));
     let seen = wire
         .verdicts
         .iter()
@@ -372,7 +372,7 @@ fn case_11_a_large_call_in_fragments_is_read_without_a_verdict() {
     let statistics = wire.engine.statistics();
     assert_eq!((statistics.reassembled, statistics.sip_messages), (2, 4));
     // The call was authenticated, so packets forged in the caller's name are only reported.
-    wire.send(caller.at, PBX, &scan(caller.at));
+    wire.send(caller.at, PBX, &scanner_request(caller.at));
     assert_eq!((wire.verdicts.len(), wire.notes.len()), (0, 1));
 }
 
@@ -398,7 +398,7 @@ fn a_million_forged_packets_block_no_customer_and_are_reported_once() {
             let user = |number: u32| phone(at.ip().octets(), at.port(), &number.to_string());
             let guesses = (0..10).map(|number| wire.register(&user(number), Some(signed)));
             guesses
-                .chain(std::iter::repeat_n(scan(at), 10))
+                .chain(std::iter::repeat_n(scanner_request(at), 10))
                 .map(|packet| (at, packet))
                 .collect::<Vec<_>>()
         })

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use log_format::event::{Rule, Sanction};
 use sensors::Verdict;
 
-use crate::playback::{Played, files, line, play, recordings};
+use crate::playback::{Played, sorted_files, verdict_line, play, recordings_folder};
 use crate::truth::{Row, rows};
 
 /// Attacks that stay below the limits and must not be blocked.
@@ -16,12 +16,12 @@ const BELOW_THE_LIMITS: [&str; 2] = [
 
 #[test]
 fn verdicts_on_live_captures_agree_with_the_truth() {
-    let Some(folder) = recordings("live") else {
+    let Some(folder) = recordings_folder("live") else {
         return;
     };
     let mut played: BTreeMap<String, Played> = BTreeMap::new();
     let mut mismatches = Vec::new();
-    let mut table = Confusion::default();
+    let mut table = ConfusionMatrix::default();
     for row in rows(&folder.join("TRUTH.tsv")) {
         let played = played
             .entry(row.file.clone())
@@ -33,7 +33,7 @@ fn verdicts_on_live_captures_agree_with_the_truth() {
             played.stopped
         );
         let verdicts: Vec<&Verdict> = verdicts_of_source(played, &row.source);
-        table.note(&row, &verdicts);
+        table.count_source(&row, &verdicts);
         mismatches.extend(
             disagreements(&row, &verdicts)
                 .map(|mismatch| format!("{} {}: {mismatch}", row.file, row.source)),
@@ -42,7 +42,7 @@ fn verdicts_on_live_captures_agree_with_the_truth() {
     eprintln!("{table}");
     assert_eq!(mismatches, Vec::<String>::new());
     assert_eq!(
-        (table.honest.1, table.wanted.0),
+        (table.honest.1, table.must_be_found.0),
         (0, 0),
         "no innocent accused, nothing missed"
     );
@@ -51,14 +51,14 @@ fn verdicts_on_live_captures_agree_with_the_truth() {
 
 /// Number of sources of each kind without and with a verdict.
 #[derive(Default)]
-struct Confusion {
+struct ConfusionMatrix {
     honest: (u32, u32),
-    wanted: (u32, u32),
-    optional: (u32, u32),
+    must_be_found: (u32, u32),
+    may_be_found: (u32, u32),
 }
 
-impl Confusion {
-    fn note(&mut self, row: &Row, verdicts: &[&Verdict]) {
+impl ConfusionMatrix {
+    fn count_source(&mut self, row: &Row, verdicts: &[&Verdict]) {
         let is_found = if row.is_attack {
             verdicts
                 .iter()
@@ -70,14 +70,14 @@ impl Confusion {
         };
         let (clear, found) = match (row.is_attack, row.must_detect) {
             (false, _) => &mut self.honest,
-            (true, true) => &mut self.wanted,
-            (true, false) => &mut self.optional,
+            (true, true) => &mut self.must_be_found,
+            (true, false) => &mut self.may_be_found,
         };
         *(if is_found { found } else { clear }) += 1;
     }
 }
 
-impl std::fmt::Display for Confusion {
+impl std::fmt::Display for ConfusionMatrix {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         writeln!(
             f,
@@ -86,8 +86,8 @@ impl std::fmt::Display for Confusion {
         )?;
         for (kind, (clear, found)) in [
             ("honest", self.honest),
-            ("attack, must be found", self.wanted),
-            ("attack, may be found", self.optional),
+            ("attack, must be found", self.must_be_found),
+            ("attack, may be found", self.may_be_found),
         ] {
             writeln!(f, "{kind:<28}{clear:>10}{found:>10}")?;
         }
@@ -102,7 +102,7 @@ fn disagreements(row: &Row, verdicts: &[&Verdict]) -> impl Iterator<Item = Strin
         .iter()
         .find(|verdict| verdict.observed.sanction > Sanction::Observe);
     let false_alarm = if must_stay_clear {
-        sanctioned.map(|verdict| format!("blocked: {}", line(verdict)))
+        sanctioned.map(|verdict| format!("blocked: {}", verdict_line(verdict)))
     } else {
         None
     };
@@ -173,10 +173,10 @@ const BLOCKED_IN_PUBLISHED_CAPTURES: [(&str, &str, u64); 2] = [
 
 #[test]
 fn verdicts_on_published_captures_agree_with_their_description() {
-    let Some(folder) = recordings("pcap") else {
+    let Some(folder) = recordings_folder("pcap") else {
         return;
     };
-    let files = files(&folder);
+    let files = sorted_files(&folder);
     for path in &files {
         let file = path.file_name().unwrap().to_string_lossy();
         let played = play(path);
@@ -190,7 +190,7 @@ fn verdicts_on_published_captures_agree_with_their_description() {
             assert!(
                 expected.clone().any(|(_, blamed, _)| *blamed == source),
                 "{file}: {}",
-                line(verdict)
+                verdict_line(verdict)
             );
         }
         let first = played.verdicts.first().map(|verdict| verdict.packet);

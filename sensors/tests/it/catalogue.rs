@@ -44,7 +44,7 @@ pub(crate) fn initial_request(
 
 /// A refused call. The ACK proves that the caller received the refusal.
 pub(crate) fn refused_call(wire: &mut Wire, from: SocketAddrV4, user: &str, status: u16) {
-    let number = wire.fresh();
+    let number = wire.fresh_number();
     let invite = initial_request("INVITE", from, (PBX, user), number);
     wire.send(from, PBX, &invite);
     let answer = Response::to(&sip::parse(&invite).unwrap(), status, "No").build();
@@ -74,7 +74,7 @@ pub(crate) fn acknowledge(
 }
 
 /// Rule, evidence and sanction of each verdict.
-pub(crate) fn reported(wire: &Wire) -> Vec<(Rule, Evidence, Sanction)> {
+pub(crate) fn verdict_summaries(wire: &Wire) -> Vec<(Rule, Evidence, Sanction)> {
     wire.verdicts
         .iter()
         .map(|verdict| {
@@ -94,7 +94,7 @@ fn a4_calls_to_many_users_are_proven_by_the_acks() {
         refused_call(&mut wire, ATTACKER, &user.to_string(), 404);
     }
     assert_eq!(
-        reported(&wire)[..2],
+        verdict_summaries(&wire)[..2],
         [
             (Rule::Enumeration, Evidence::Unproven, Sanction::SoftBlock),
             (Rule::Enumeration, Evidence::Proven, Sanction::Block),
@@ -114,7 +114,7 @@ fn a3_registrations_that_never_send_credentials_are_enumeration() {
     assert_eq!(wire.verdicts, [], "credentials may still come");
     wire.idle(Duration::from_secs(5));
     assert_eq!(
-        reported(&wire),
+        verdict_summaries(&wire),
         [(Rule::Enumeration, Evidence::Unproven, Sanction::SoftBlock)]
     );
     assert_eq!(
@@ -134,7 +134,7 @@ fn a1_a_sweep_over_protected_addresses_is_seen_even_if_nothing_follows() {
     assert_eq!(wire.verdicts, []);
     wire.idle(Duration::from_secs(5));
     assert_eq!(
-        reported(&wire),
+        verdict_summaries(&wire),
         [(Rule::Sweep, Evidence::Unproven, Sanction::SoftBlock)]
     );
 }
@@ -163,7 +163,7 @@ fn a1_a_sweep_over_registrars_counts_for_any_user() {
     }
     wire.idle(Duration::from_secs(5));
     assert_eq!(
-        reported(&wire),
+        verdict_summaries(&wire),
         [(Rule::Sweep, Evidence::Unproven, Sanction::SoftBlock)]
     );
 }
@@ -256,7 +256,7 @@ fn a10_a_prefix_walk_is_seen_at_a_slow_pace() {
         wire.wait(Duration::from_secs(600));
     }
     assert_eq!(
-        reported(&wire),
+        verdict_summaries(&wire),
         [
             (Rule::PrefixWalk, Evidence::Unproven, Sanction::SoftBlock),
             (Rule::PrefixWalk, Evidence::Proven, Sanction::Block),
@@ -271,7 +271,7 @@ fn a9_refused_calls_to_foreign_numbers_add_up() {
         refused_call(&mut wire, ATTACKER, &format!("0044203996779{number}"), 403);
     }
     assert_eq!(
-        reported(&wire),
+        verdict_summaries(&wire),
         [
             (Rule::TollFraud, Evidence::Unproven, Sanction::SoftBlock),
             (Rule::TollFraud, Evidence::Proven, Sanction::Block),
@@ -343,7 +343,7 @@ fn a13_a_challenge_to_a_bye_is_a_digest_leak() {
         } else {
             &[(Rule::DigestLeak, Evidence::Proven, Sanction::Block)]
         };
-        assert_eq!(reported(&wire), expected);
+        assert_eq!(verdict_summaries(&wire), expected);
     }
 }
 
@@ -373,7 +373,7 @@ fn a14_unknown_sources_have_two_tries_at_an_account_under_attack() {
         );
     }
     assert_eq!(
-        reported(&wire),
+        verdict_summaries(&wire),
         [(Rule::DistributedGuessing, Evidence::Proven, Sanction::Block)]
     );
 }
@@ -387,7 +387,7 @@ fn a15_a_flood_of_requests_without_credentials_is_shaped_and_with_a_proof_softly
         wire.wait(Duration::from_millis(10));
     }
     assert_eq!(
-        reported(&wire),
+        verdict_summaries(&wire),
         [(Rule::RequestRate, Evidence::Unproven, Sanction::Shape)]
     );
 }
@@ -400,7 +400,7 @@ fn a18_unreadable_messages_count_and_valid_ones_of_rfc_4475_do_not() {
         wire.send(ATTACKER, PBX, broken.as_bytes());
     }
     assert_eq!(
-        reported(&wire),
+        verdict_summaries(&wire),
         [(Rule::Malformed, Evidence::Unproven, Sanction::SoftBlock)]
     );
     assert_eq!(wire.verdicts[0].packet, 25);
@@ -436,7 +436,7 @@ fn a19_injections_in_the_user_part_add_up_and_parameters_do_not_count() {
         );
     }
     assert_eq!(
-        reported(&wire),
+        verdict_summaries(&wire),
         [(Rule::UriInjection, Evidence::Unproven, Sanction::SoftBlock)]
     );
     assert_eq!(wire.verdicts[0].observed.count, 12);
@@ -457,7 +457,7 @@ fn one_packet_to_a_decoy_triggers_and_corroborates_proven_evidence() {
         &initial_request("OPTIONS", ATTACKER, (decoy, "100"), 1),
     );
     assert_eq!(
-        reported(&wire),
+        verdict_summaries(&wire),
         [(Rule::Decoy, Evidence::Unproven, Sanction::SoftBlock)]
     );
     for guess in 0..10 {
@@ -468,7 +468,7 @@ fn one_packet_to_a_decoy_triggers_and_corroborates_proven_evidence() {
         );
     }
     assert_eq!(
-        reported(&wire)[1],
+        verdict_summaries(&wire)[1],
         (
             Rule::BadRegistrations,
             Evidence::Corroborated,
@@ -482,7 +482,7 @@ fn one_packet_to_a_decoy_triggers_and_corroborates_proven_evidence() {
         &initial_request("INVITE", ATTACKER, (PBX, "9999"), 1),
     );
     assert_eq!(
-        reported(&wire),
+        verdict_summaries(&wire),
         [(Rule::Decoy, Evidence::Unproven, Sanction::SoftBlock)]
     );
 }
@@ -497,9 +497,9 @@ fn where_only_requests_are_seen_repeated_challenges_are_inferred() {
         wire.send(attacker.at, PBX, &signed);
         wire.wait(Duration::from_millis(500));
     }
-    let rules: Vec<Rule> = reported(&wire).iter().map(|(rule, ..)| *rule).collect();
+    let rules: Vec<Rule> = verdict_summaries(&wire).iter().map(|(rule, ..)| *rule).collect();
     assert!(rules.contains(&Rule::BadRegistrations), "{rules:?}");
-    assert!(reported(&wire).iter().all(|(_, evidence, sanction)| {
+    assert!(verdict_summaries(&wire).iter().all(|(_, evidence, sanction)| {
         (*evidence, *sanction) == (Evidence::Unproven, Sanction::SoftBlock)
     }));
 }
@@ -532,7 +532,7 @@ fn where_only_responses_are_seen_their_receiver_is_charged() {
         wire.wait(Duration::from_millis(100 + guess));
     }
     assert_eq!(
-        reported(&wire),
+        verdict_summaries(&wire),
         [(
             Rule::BadRegistrations,
             Evidence::Unproven,
@@ -552,18 +552,18 @@ fn guesses_over_tls_are_seen_where_the_telephone_system_reports_them() {
         let signed = wire.register(&attacker, Some(&authorization));
         for request in [plain, signed] {
             let answer = challenged(&sip::parse(&request).unwrap(), &nonce, "");
-            report(&mut wire, attacker.at, true, &request);
-            report(&mut wire, attacker.at, false, &answer);
+            send_hep_report(&mut wire, attacker.at, true, &request);
+            send_hep_report(&mut wire, attacker.at, false, &answer);
         }
     }
     assert_eq!(
-        reported(&wire),
+        verdict_summaries(&wire),
         [(Rule::BadRegistrations, Evidence::Proven, Sanction::Block)]
     );
 }
 
 /// A HEP report of a message over TLS.
-pub(crate) fn report(wire: &mut Wire, client: SocketAddrV4, is_request: bool, payload: &[u8]) {
+pub(crate) fn send_hep_report(wire: &mut Wire, client: SocketAddrV4, is_request: bool, payload: &[u8]) {
     let server = SocketAddrV4::new(*PBX.ip(), 5061);
     let (from, to) = if is_request {
         (client, server)
@@ -720,7 +720,7 @@ fn invented_credentials_hide_no_enumeration() {
             Registrar::Checks,
         );
         for user in 100..112 {
-            let number = wire.fresh();
+            let number = wire.fresh_number();
             let made_up = wire.authorize(&phone(ATTACKER.ip().octets(), 5060, "x"), "x", "made up");
             let probe = request(method, ATTACKER, (PBX, &user.to_string()), number)
                 .header("To", format!("<sip:{user}@{}>", PBX.ip()))
@@ -731,7 +731,7 @@ fn invented_credentials_hide_no_enumeration() {
             });
         }
         assert_eq!(
-            reported(&wire),
+            verdict_summaries(&wire),
             [(Rule::Enumeration, Evidence::Unproven, Sanction::SoftBlock)],
             "{method}"
         );
@@ -743,7 +743,7 @@ fn invented_credentials_at_one_system_excuse_no_sweep() {
     let mut wire = wire();
     for (iteration, host) in [10, 10, 11, 12, 13, 14].into_iter().enumerate() {
         let victim = SocketAddrV4::new([198, 51, 100, host].into(), 5060);
-        let number = wire.fresh();
+        let number = wire.fresh_number();
         let mut options = request("OPTIONS", ATTACKER, (victim, "100"), number)
             .header("To", format!("<sip:100@{}>", victim.ip()));
         if iteration == 1 {
@@ -757,7 +757,7 @@ fn invented_credentials_at_one_system_excuse_no_sweep() {
     }
     wire.idle(Duration::from_secs(5));
     assert_eq!(
-        reported(&wire),
+        verdict_summaries(&wire),
         [(Rule::Sweep, Evidence::Unproven, Sanction::SoftBlock)]
     );
 }
@@ -772,7 +772,7 @@ fn the_method_in_cseq_must_be_the_requests() {
             .replace("CSeq: 1 OPTIONS", "CSeq: 1 INVITE");
         wire.send(ATTACKER, PBX, text.as_bytes());
     }
-    assert!(reported(&wire).contains(&(Rule::Malformed, Evidence::Unproven, Sanction::SoftBlock)));
+    assert!(verdict_summaries(&wire).contains(&(Rule::Malformed, Evidence::Unproven, Sanction::SoftBlock)));
 }
 
 #[test]
@@ -849,7 +849,7 @@ fn a_registrar_that_fails_to_register_elsewhere_is_only_noted() {
         wire.send(provider, PBX, &answer);
         wire.wait(Duration::from_secs(3));
     }
-    assert_eq!(reported(&wire), []);
+    assert_eq!(verdict_summaries(&wire), []);
     let rules: Vec<_> = wire
         .notes
         .iter()
@@ -944,7 +944,7 @@ fn a32_requests_of_unknown_dialogs_are_a_flood() {
             wire.wait(Duration::from_millis(5));
         }
         assert_eq!(
-            reported(&wire),
+            verdict_summaries(&wire),
             [(Rule::RequestRate, Evidence::Unproven, Sanction::Shape)],
             "{method}"
         );
@@ -971,7 +971,7 @@ fn a32_acks_of_unknown_calls_are_a_flood_even_without_answers() {
             wire.wait(Duration::from_millis(1));
         }
         assert_eq!(
-            reported(&wire),
+            verdict_summaries(&wire),
             [(Rule::RequestRate, Evidence::Unproven, Sanction::Shape)],
             "{are_responses_seen}"
         );
@@ -989,7 +989,7 @@ fn messages_and_subscriptions_for_many_unknown_users_are_enumeration() {
             });
         }
         assert_eq!(
-            reported(&wire),
+            verdict_summaries(&wire),
             [(Rule::Enumeration, Evidence::Unproven, Sanction::SoftBlock)],
             "{method}"
         );
@@ -1021,7 +1021,7 @@ fn asking_for_each_extension_in_its_own_name_from_one_port_is_enumeration() {
             });
         }
         assert_eq!(
-            reported(&wire),
+            verdict_summaries(&wire),
             expected,
             "{method}, one port: {is_one_port}"
         );
@@ -1043,7 +1043,7 @@ fn an_enumeration_is_found_at_the_end_of_a_recording_and_new_phones_are_not() {
         wire.send(PBX, ATTACKER, b"\r\n\r\n");
         wire.end();
         assert_eq!(
-            reported(&wire).len(),
+            verdict_summaries(&wire).len(),
             usize::from(is_seen),
             "{seconds} s later"
         );
@@ -1069,7 +1069,7 @@ fn registrations_with_invented_credentials_at_many_systems_are_a_sweep() {
     }
     wire.idle(Duration::from_secs(5));
     assert_eq!(
-        reported(&wire),
+        verdict_summaries(&wire),
         [(Rule::Sweep, Evidence::Unproven, Sanction::SoftBlock)]
     );
 }

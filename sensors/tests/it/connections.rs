@@ -17,7 +17,7 @@ pub(crate) const SYN: u8 = 0x02;
 pub(crate) const ACK: u8 = 0x10;
 
 /// An IPv4 packet with a TCP segment.
-pub(crate) fn packet(ends: Ends, numbers: SequenceNumbers, flags: u8, payload: &[u8]) -> Vec<u8> {
+pub(crate) fn tcp_packet(ends: Ends, numbers: SequenceNumbers, flags: u8, payload: &[u8]) -> Vec<u8> {
     let (from, to) = ends;
     let (sequence, acknowledged) = numbers;
     let length = u16::try_from(40 + payload.len()).unwrap().to_be_bytes();
@@ -36,7 +36,7 @@ fn verdicts(packets: &[Vec<u8>]) -> Vec<Verdict> {
     for (packet, number) in packets.iter().zip(1..) {
         let original_length = u32::try_from(packet.len()).unwrap();
         let at = Timestamp::from_seconds(1_000);
-        engine.frame(
+        engine.process_frame(
             &Frame {
                 at,
                 link: LinkType::RawIp,
@@ -70,13 +70,13 @@ fn a_blocked_agent_in_a_connection_is_proven_and_in_a_forged_segment_is_not() {
     let to_server = (SCANNER, PBX);
     let to_client = (PBX, SCANNER);
     let opening = [
-        packet(to_server, (100, 0), SYN, b""),
-        packet(to_client, (9_000, 101), SYN | ACK, b""),
+        tcp_packet(to_server, (100, 0), SYN, b""),
+        tcp_packet(to_client, (9_000, 101), SYN | ACK, b""),
     ];
     let data = |acknowledged| {
         [
-            packet(to_server, (101, acknowledged), ACK, head),
-            packet(to_server, (201, acknowledged), ACK, tail),
+            tcp_packet(to_server, (101, acknowledged), ACK, head),
+            tcp_packet(to_server, (201, acknowledged), ACK, tail),
         ]
     };
     let connected = verdicts(&[&opening[..], &data(9_001)].concat());
@@ -103,7 +103,7 @@ fn a_blocked_agent_in_a_connection_is_proven_and_in_a_forged_segment_is_not() {
 }
 
 /// Connections of a client. Each is opened, used for one text and closed.
-fn connections(count: u32, port: u16, text: &[u8]) -> Vec<Vec<u8>> {
+fn short_connections(count: u32, port: u16, text: &[u8]) -> Vec<Vec<u8>> {
     const FIN: u8 = 0x01;
     let mut packets = Vec::new();
     for number in 0..count {
@@ -112,12 +112,12 @@ fn connections(count: u32, port: u16, text: &[u8]) -> Vec<Vec<u8>> {
         let to_server = (client, server);
         let to_client = (server, client);
         let end = 101 + u32::try_from(text.len()).unwrap();
-        packets.push(packet(to_server, (100, 0), SYN, &[]));
-        packets.push(packet(to_client, (900, 101), SYN | ACK, &[]));
-        packets.push(packet(to_server, (101, 901), ACK, text));
-        packets.push(packet(to_client, (901, end), ACK | FIN, &[]));
-        packets.push(packet(to_server, (end, 902), ACK | FIN, &[]));
-        packets.push(packet(to_client, (902, end + 1), ACK, &[]));
+        packets.push(tcp_packet(to_server, (100, 0), SYN, &[]));
+        packets.push(tcp_packet(to_client, (900, 101), SYN | ACK, &[]));
+        packets.push(tcp_packet(to_server, (101, 901), ACK, text));
+        packets.push(tcp_packet(to_client, (901, end), ACK | FIN, &[]));
+        packets.push(tcp_packet(to_server, (end, 902), ACK | FIN, &[]));
+        packets.push(tcp_packet(to_client, (902, end + 1), ACK, &[]));
     }
     packets
 }
@@ -135,14 +135,14 @@ fn findings(policy: Policy, packets: &[Vec<u8>]) -> Vec<Finding> {
             original_length,
             number,
         };
-        engine.frame(&frame, &mut findings);
+        engine.process_frame(&frame, &mut findings);
     }
     findings
 }
 
 #[test]
 fn other_protocols_on_a_sip_port_are_noted_and_can_be_enforced() {
-    let packets = connections(5, 5060, b"GET /phpinfo.php HTTP/1.1\r\nHost: x\r\n\r\n");
+    let packets = short_connections(5, 5060, b"GET /phpinfo.php HTTP/1.1\r\nHost: x\r\n\r\n");
     let default_findings = findings(Policy::default(), &packets);
     let [Finding::Note(note)] = &default_findings[..] else {
         panic!("{default_findings:?}")
@@ -170,7 +170,7 @@ fn tls_sessions_without_data_are_probes() {
         &[0, 0, 2, 0x13, 1, 1, 0],
     ]
     .concat();
-    let reported = findings(Policy::default(), &connections(12, 5061, &hello));
+    let reported = findings(Policy::default(), &short_connections(12, 5061, &hello));
     let rules: Vec<_> = reported
         .iter()
         .map(|finding| match finding {
@@ -183,7 +183,7 @@ fn tls_sessions_without_data_are_probes() {
     // A client that has used a session may see later ones fail. For example, a certificate expires
     // for a whole office at once.
     let data = [&hello[..], &[0x17, 3, 3, 0, 100], &[7; 100]].concat();
-    let packets = [connections(1, 5061, &data), connections(12, 5061, &hello)].concat();
+    let packets = [short_connections(1, 5061, &data), short_connections(12, 5061, &hello)].concat();
     assert_eq!(findings(Policy::default(), &packets), []);
 }
 
@@ -217,11 +217,11 @@ fn a_guess_over_websocket_is_a_guess() {
     );
     let upgrade_end = 101 + u32::try_from(upgrade.len()).unwrap();
     let packets = [
-        packet(to_server, (100, 0), SYN, &[]),
-        packet(to_client, (900, 101), SYN | ACK, &[]),
-        packet(to_server, (101, 901), ACK, upgrade),
-        packet(to_client, (901, upgrade_end), ACK, accepted),
-        packet(
+        tcp_packet(to_server, (100, 0), SYN, &[]),
+        tcp_packet(to_client, (900, 101), SYN | ACK, &[]),
+        tcp_packet(to_server, (101, 901), ACK, upgrade),
+        tcp_packet(to_client, (901, upgrade_end), ACK, accepted),
+        tcp_packet(
             to_server,
             (upgrade_end, 901 + u32::try_from(accepted.len()).unwrap()),
             ACK,

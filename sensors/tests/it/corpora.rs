@@ -3,7 +3,7 @@
 
 use std::path::Path;
 
-use crate::playback::files;
+use crate::playback::sorted_files;
 
 #[path = "../../fuzz/src/authorization.rs"]
 mod authorization;
@@ -38,7 +38,7 @@ fn folder() -> &'static Path {
 )]
 fn every_input_that_the_fuzzer_kept_is_taken() {
     for (name, run) in TARGETS {
-        let inputs = files(&folder().join("corpus").join(name));
+        let inputs = sorted_files(&folder().join("corpus").join(name));
         assert!(inputs.len() >= 5, "{name}: {} inputs", inputs.len());
         for input in inputs {
             let bytes = std::fs::read(&input).unwrap();
@@ -63,7 +63,7 @@ fn the_fuzz_package_has_these_targets() {
     let stems = |folder: &str| -> Vec<String> {
         let stem =
             |path: &std::path::PathBuf| path.file_stem().unwrap().to_str().unwrap().to_owned();
-        files(&self::folder().join(folder))
+        sorted_files(&self::folder().join(folder))
             .iter()
             .map(stem)
             .collect()

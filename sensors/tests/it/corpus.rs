@@ -6,7 +6,7 @@
 
 use std::path::Path;
 
-use crate::playback::{files, line, play};
+use crate::playback::{sorted_files, verdict_line, play};
 
 #[test]
 #[expect(
@@ -14,11 +14,11 @@ use crate::playback::{files, line, play};
     reason = "a test is a shell: it reads the expected verdicts, or updates them"
 )]
 fn every_scenario_brings_its_verdicts() {
-    let scenarios = files(&Path::new(env!("CARGO_MANIFEST_DIR")).join("corpus"));
+    let scenarios = sorted_files(&Path::new(env!("CARGO_MANIFEST_DIR")).join("corpus"));
     let is_writing = std::env::var_os("PALISADE_CORPUS").is_some_and(|value| value == "write");
     let mut checked = 0;
     for scenario in scenarios.iter().filter(|path| path.is_dir()) {
-        let capture = files(scenario)
+        let capture = sorted_files(scenario)
             .into_iter()
             .find(|file| file.file_stem().is_some_and(|stem| stem == "capture"))
             .unwrap_or_else(|| panic!("{}: no capture", scenario.display()));
@@ -41,7 +41,7 @@ fn every_scenario_brings_its_verdicts() {
         let verdicts: String = played
             .verdicts
             .iter()
-            .map(|verdict| line(verdict) + "\n")
+            .map(|verdict| verdict_line(verdict) + "\n")
             .chain(notes)
             .collect();
         let expected = scenario.join("verdicts.txt");

@@ -8,7 +8,7 @@ use pcap::{Capture, Linktype};
 use sensors::hep::{Report, Transport};
 use sensors::{Coverage, Engine, Frame, LinkType, LocalNetworks, Policy};
 
-use crate::connections::{ACK, SYN, packet};
+use crate::connections::{ACK, SYN, tcp_packet};
 use crate::wire::ipv4;
 
 type End = ([u8; 4], u16);
@@ -41,7 +41,7 @@ fn coverage_hints(packets: &[Vec<u8>]) -> Vec<Coverage> {
     for (bytes, number) in packets.iter().zip(1..) {
         let at = Timestamp::from_seconds(1_000);
         let original_length = u32::try_from(bytes.len()).unwrap();
-        engine.frame(
+        engine.process_frame(
             &Frame {
                 at,
                 link: LinkType::RawIp,
@@ -63,7 +63,7 @@ fn udp(from: End, to: End, payload: &[u8]) -> Vec<u8> {
 }
 
 fn tcp(from: End, to: End, payload: &[u8]) -> Vec<u8> {
-    packet((from, to), (1, 1), ACK, payload)
+    tcp_packet((from, to), (1, 1), ACK, payload)
 }
 
 #[test]
@@ -109,9 +109,9 @@ fn a_tls_session_counts_from_its_first_data_if_its_server_is_ours() {
     let session = |client: End, server: End, records: usize| {
         let sent = [hello.clone(), record.repeat(records)].concat();
         vec![
-            packet((client, server), (100, 0), SYN, b""),
-            packet((server, client), (900, 101), SYN | ACK, b""),
-            packet((client, server), (101, 901), ACK, &sent),
+            tcp_packet((client, server), (100, 0), SYN, b""),
+            tcp_packet((server, client), (900, 101), SYN | ACK, b""),
+            tcp_packet((client, server), (101, 901), ACK, &sent),
         ]
     };
     let phone = (OUTSIDE, 40_000);
@@ -158,7 +158,7 @@ fn a_report_covers_the_system_that_received_a_request_over_a_connection() {
             payload,
         };
         let mut engine = engine();
-        engine.hep(&report, Timestamp::from_seconds(1_000), &mut Vec::new());
+        engine.process_hep_report(&report, Timestamp::from_seconds(1_000), &mut Vec::new());
         let expected = counts.then_some(Coverage::Reported(MACHINE.into()));
         assert_eq!(
             engine.drain_coverage(),
@@ -170,7 +170,7 @@ fn a_report_covers_the_system_that_received_a_request_over_a_connection() {
 
 #[test]
 fn the_capture_filter_accepts_responses_on_any_port() {
-    let filter = sensors::filter(
+    let filter = sensors::filter_expression(
         LinkType::Ethernet,
         &[PortRange {
             first: 5060,

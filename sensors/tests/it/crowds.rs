@@ -5,39 +5,39 @@ use std::time::Duration;
 
 use log_format::event::{Rule, Scope};
 
-use crate::pjsip::{RequestSpec, Scenario, WHO, ask, dropped, line, serve};
+use crate::pjsip::{RequestSpec, Scenario, TESTED_SOURCE, request_spec, drops_of_source, wire_with_customers, register_customers};
 use crate::wire::{PBX, Wire};
 
 fn phones(count: u16) -> impl Iterator<Item = RequestSpec> {
-    (0..count).map(|index| ask("REGISTER", 3_000 + index, 50 + index))
+    (0..count).map(|index| request_spec("REGISTER", 3_000 + index, 50 + index))
 }
 
 fn call(number: impl ToString) -> RequestSpec {
     RequestSpec {
         called: number.to_string(),
-        ..ask("INVITE", 5060, "+14155550123")
+        ..request_spec("INVITE", 5060, "+14155550123")
     }
 }
 
 /// Four systems with customers.
-fn systems(wire: &mut Wire) -> [SocketAddrV4; 4] {
+fn start_four_systems(wire: &mut Wire) -> [SocketAddrV4; 4] {
     let systems = [20, 21, 22, 23]
         .map(|last_octet| SocketAddrV4::new([198, 51, 100, last_octet].into(), 5060));
     for system in systems.iter() {
-        serve(wire, *system);
+        register_customers(wire, *system);
     }
     systems
 }
 
-fn monitor(wire: &mut Wire, method: &'static str, status: u16, rounds: u32) {
-    let systems = systems(wire);
+fn poll_four_systems(wire: &mut Wire, method: &'static str, status: u16, rounds: u32) {
+    let systems = start_four_systems(wire);
     for _ in 0..rounds {
         for to in &systems {
             RequestSpec {
                 to: *to,
-                ..ask(method, 7_000, "watch")
+                ..request_spec(method, 7_000, "watch")
             }
-            .gets(wire, status);
+            .exchange(wire, status);
         }
         for _ in 0..120 {
             wire.idle(Duration::from_secs(1));
@@ -55,7 +55,7 @@ const CROWDS: [(&str, Scenario); 11] = [
                         realm: "edge",
                         ..phone
                     }
-                    .challenged(wire)
+                    .answering_challenge(wire)
                 })
                 .collect();
             let second: Vec<RequestSpec> = first
@@ -65,26 +65,26 @@ const CROWDS: [(&str, Scenario); 11] = [
                         realm: "pbx",
                         ..phone
                     }
-                    .challenged(wire)
+                    .answering_challenge(wire)
                 })
                 .collect();
             for phone in &second {
-                phone.gets(wire, 200);
+                phone.exchange(wire, 200);
             }
         },
     ),
     ("phones bring old nonces", |wire| {
         let nonces: Vec<String> = phones(25)
-            .map(|phone| phone.signed(wire, "pbx", "old", 7).gets(wire, 401))
+            .map(|phone| phone.with_credentials(wire, "pbx", "old", 7).exchange(wire, 401))
             .collect();
         wire.idle(Duration::from_secs(2));
         for (phone, nonce) in phones(25).zip(nonces) {
-            phone.signed(wire, "pbx", &nonce, 1).gets(wire, 200);
+            phone.with_credentials(wire, "pbx", &nonce, 1).exchange(wire, 200);
         }
     }),
     ("the first ten lines of a gateway are dead", |wire| {
         for line in 0..10 {
-            ask("REGISTER", 5060, line).attempt(wire, 401);
+            request_spec("REGISTER", 5060, line).authenticate(wire, 401);
         }
         wire.idle(Duration::from_secs(2));
         let sent: u32 = wire
@@ -94,15 +94,15 @@ const CROWDS: [(&str, Scenario); 11] = [
             .sum();
         assert_eq!(sent, 9, "the leader must not block them meanwhile");
         for line in 10..32 {
-            ask("REGISTER", 5060, line).attempt(wire, 200);
+            request_spec("REGISTER", 5060, line).authenticate(wire, 200);
         }
     }),
     (
         "its first line works, and the next twelve are dead",
         |wire| {
             for line in 0..32 {
-                ask("REGISTER", 5060, line)
-                    .attempt(wire, if (1..=12).contains(&line) { 401 } else { 200 })
+                request_spec("REGISTER", 5060, line)
+                    .authenticate(wire, if (1..=12).contains(&line) { 401 } else { 200 })
             }
         },
     ),
@@ -114,7 +114,7 @@ const CROWDS: [(&str, Scenario); 11] = [
                     method: "NOTIFY",
                     ..phone
                 }
-                .gets(wire, 401);
+                .exchange(wire, 401);
             }
         },
     ),
@@ -122,9 +122,9 @@ const CROWDS: [(&str, Scenario); 11] = [
         for phone in phones(12) {
             RequestSpec {
                 from: "192.0.2.9:4000".parse().unwrap(),
-                ..phone.challenged(wire)
+                ..phone.answering_challenge(wire)
             }
-            .gets(wire, 200);
+            .exchange(wire, 200);
         }
     }),
     ("a new trunk tries the forms of one number", |wire| {
@@ -135,7 +135,7 @@ const CROWDS: [(&str, Scenario); 11] = [
             "030901820",
             "0114930901820",
         ] {
-            call(number).gets(wire, 404);
+            call(number).exchange(wire, 404);
             wire.idle(Duration::from_secs(90));
         }
     }),
@@ -145,64 +145,64 @@ const CROWDS: [(&str, Scenario); 11] = [
             RequestSpec {
                 from: PBX,
                 to: "203.0.113.43:5060".parse().unwrap(),
-                ..ask("REGISTER", 0, "trunk")
+                ..request_spec("REGISTER", 0, "trunk")
             }
-            .attempt(wire, 200);
+            .authenticate(wire, 200);
             for number in 0..20 {
-                call(5_550_100 + number).gets(wire, 404);
+                call(5_550_100 + number).exchange(wire, 404);
             }
         },
     ),
     (
         "a scanner's name is forged for a steady trunk with one call",
         |wire| {
-            call(101).gets(wire, 200);
+            call(101).exchange(wire, 200);
             for _ in 0..25 {
-                ask("OPTIONS", 5060, "ping").gets(wire, 200);
+                request_spec("OPTIONS", 5060, "ping").exchange(wire, 200);
                 wire.idle(Duration::from_secs(30));
             }
             RequestSpec {
                 headers: vec!["User-Agent: friendly-scanner".to_owned()],
-                ..ask("OPTIONS", 5060, 100)
+                ..request_spec("OPTIONS", 5060, 100)
             }
-            .gets(wire, 200);
+            .exchange(wire, 200);
         },
     ),
     ("monitoring asks four systems at once", |wire| {
-        monitor(wire, "OPTIONS", 200, 7)
+        poll_four_systems(wire, "OPTIONS", 200, 7)
     }),
     ("monitoring asks them by REGISTER", |wire| {
-        monitor(wire, "REGISTER", 401, 7)
+        poll_four_systems(wire, "REGISTER", 401, 7)
     }),
 ];
 
 #[test]
 fn honest_crowds_are_spared() {
     for (name, crowd) in CROWDS {
-        let mut wire = line();
+        let mut wire = wire_with_customers();
         crowd(&mut wire);
         wire.idle(Duration::from_secs(5));
         wire.end();
-        assert_eq!(dropped(&wire), [], "{name}");
+        assert_eq!(drops_of_source(&wire), [], "{name}");
     }
 }
 
 #[test]
 fn first_failures_without_a_success_beside_them_are_charged_after_their_wait() {
-    let mut wire = line();
+    let mut wire = wire_with_customers();
     for phone in phones(10) {
-        phone.attempt(&mut wire, 401);
+        phone.authenticate(&mut wire, 401);
     }
-    assert_eq!(dropped(&wire), []);
+    assert_eq!(drops_of_source(&wire), []);
     wire.idle(Duration::from_secs(10));
-    assert_eq!(dropped(&wire).len(), 1);
+    assert_eq!(drops_of_source(&wire).len(), 1);
 }
 
 #[test]
 fn a_source_that_asks_several_systems_at_once_and_never_again_was_a_scan() {
-    let mut wire = line();
-    monitor(&mut wire, "OPTIONS", 200, 1);
-    assert_eq!(dropped(&wire), []);
+    let mut wire = wire_with_customers();
+    poll_four_systems(&mut wire, "OPTIONS", 200, 1);
+    assert_eq!(drops_of_source(&wire), []);
     wire.idle(Duration::from_secs(600));
     assert_eq!(
         wire.verdicts
@@ -218,14 +218,14 @@ fn a_lone_system_with_a_wrong_password_for_its_trunk_keeps_its_address() {
     let mut wire = Wire::new(sensors::Policy::default());
     for _ in 0..12 {
         RequestSpec {
-            from: SocketAddrV4::new(WHO.into(), 5060),
-            ..ask("REGISTER", 0, "4930901820")
+            from: SocketAddrV4::new(TESTED_SOURCE.into(), 5060),
+            ..request_spec("REGISTER", 0, "4930901820")
         }
-        .attempt(&mut wire, 403);
+        .authenticate(&mut wire, 403);
         wire.idle(Duration::from_secs(3));
     }
     assert_eq!(
-        dropped(&wire)
+        drops_of_source(&wire)
             .iter()
             .map(|(scope, _)| *scope)
             .collect::<Vec<_>>(),

@@ -6,7 +6,7 @@ use std::time::Duration;
 use sensors::{BlockChange, Coverage, Policy, Reach};
 use sip::builder::{Request, Response};
 
-use crate::connections::{ACK, SYN, packet};
+use crate::connections::{ACK, SYN, tcp_packet};
 use crate::wire::{PBX, Wire};
 
 const GUESSER: SocketAddrV4 = SocketAddrV4::new(Ipv4Addr::new(203, 0, 113, 66), 40_000);
@@ -15,8 +15,8 @@ const SYSTEM: IpAddr = IpAddr::V4(*PBX.ip());
 const HOUR: Duration = Duration::from_secs(3_600);
 
 /// A new request of the guesser, and the system's challenge.
-fn messages(wire: &mut Wire, method: &str) -> [Vec<u8>; 2] {
-    let number = wire.fresh();
+fn request_and_challenge(wire: &mut Wire, method: &str) -> [Vec<u8>; 2] {
+    let number = wire.fresh_number();
     let request = Request::new(method, "sip:pbx")
         .header(
             "Via",
@@ -32,9 +32,9 @@ fn messages(wire: &mut Wire, method: &str) -> [Vec<u8>; 2] {
 }
 
 /// Only the responses are seen, as where the fast path drops the copies of the requests.
-fn answer(wire: &mut Wire, count: usize) {
+fn send_responses_only(wire: &mut Wire, count: usize) {
     for _ in 0..count {
-        let [_, response] = messages(wire, "REGISTER");
+        let [_, response] = request_and_challenge(wire, "REGISTER");
         wire.wait(Duration::from_millis(5));
         wire.send(PBX, GUESSER, &response);
     }
@@ -42,7 +42,7 @@ fn answer(wire: &mut Wire, count: usize) {
 
 fn block(wire: &mut Wire, reach: Reach) {
     wire.engine
-        .follow_blocks(&[BlockChange::Began(SOURCE, reach, HOUR)], wire.now);
+        .apply_block_changes(&[BlockChange::Began(SOURCE, reach, HOUR)], wire.now);
 }
 
 fn is_unprotected(wire: &mut Wire) -> bool {
@@ -70,7 +70,7 @@ fn answers_prove_the_failure_of_a_block_that_covers_their_receiver() {
     ] {
         let mut wire = Wire::new(Policy::default());
         block(&mut wire, reach);
-        answer(&mut wire, 10);
+        send_responses_only(&mut wire, 10);
         assert_eq!(is_unprotected(&mut wire), is_covered, "{reach:?}");
         assert_eq!(
             wire.engine.take_pause_of_fast_path(),
@@ -88,11 +88,11 @@ fn answers_over_tcp_count_although_the_other_direction_is_hidden() {
         (PBX.ip().octets(), PBX.port()),
         (GUESSER.ip().octets(), GUESSER.port()),
     );
-    wire.frame(&packet(ends, (900, 101), SYN | ACK, b""));
+    wire.frame(&tcp_packet(ends, (900, 101), SYN | ACK, b""));
     let mut sequence = 901;
     for number in 1..10 {
-        let [_, response] = messages(&mut wire, "REGISTER");
-        wire.frame(&packet(
+        let [_, response] = request_and_challenge(&mut wire, "REGISTER");
+        wire.frame(&tcp_packet(
             ends,
             (sequence, 101 + 300 * number),
             ACK,
@@ -111,10 +111,10 @@ fn a_spared_phone_is_answered_until_it_is_no_longer_spared() {
         BlockChange::Spared(GUESSER.into(), SYSTEM),
     ];
     wire.engine.replace_blocks(&changes, wire.now);
-    answer(&mut wire, 100);
+    send_responses_only(&mut wire, 100);
     assert!(!is_unprotected(&mut wire));
     wire.engine.replace_blocks(&changes[..1], wire.now);
-    answer(&mut wire, 10);
+    send_responses_only(&mut wire, 10);
     assert!(is_unprotected(&mut wire));
 }
 
@@ -122,7 +122,7 @@ fn a_spared_phone_is_answered_until_it_is_no_longer_spared() {
 fn late_and_repeated_responses_to_earlier_requests_prove_nothing() {
     for method in ["REGISTER", "INVITE"] {
         let mut wire = Wire::new(Policy::default());
-        let exchanges = Vec::from_iter((0..200).map(|_| messages(&mut wire, method)));
+        let exchanges = Vec::from_iter((0..200).map(|_| request_and_challenge(&mut wire, method)));
         for [request, _] in exchanges.iter() {
             wire.send(GUESSER, PBX, request);
         }
@@ -143,7 +143,7 @@ fn late_and_repeated_responses_to_earlier_requests_prove_nothing() {
             &[BlockChange::Began(SOURCE, Reach::Signalling, HOUR)],
             wire.now,
         );
-        answer(&mut wire, 2);
+        send_responses_only(&mut wire, 2);
         assert!(is_unprotected(&mut wire), "{method}");
     }
 }
@@ -153,7 +153,7 @@ fn a_release_or_an_allowance_of_which_the_sensor_learns_late_voids_the_proof() {
     let changes: [fn(&mut Wire); 3] = [
         |wire| {
             wire.engine
-                .follow_blocks(&[BlockChange::Ended(SOURCE, Reach::Sip)], wire.now)
+                .apply_block_changes(&[BlockChange::Ended(SOURCE, Reach::Sip)], wire.now)
         },
         |wire| wire.engine.replace_blocks(&[], wire.now),
         |wire| {
@@ -166,10 +166,10 @@ fn a_release_or_an_allowance_of_which_the_sensor_learns_late_voids_the_proof() {
     for change in changes {
         let mut wire = Wire::new(Policy::default());
         block(&mut wire, Reach::Sip);
-        answer(&mut wire, 10);
+        send_responses_only(&mut wire, 10);
         wire.idle(Duration::from_secs(1));
         change(&mut wire);
-        answer(&mut wire, 10);
+        send_responses_only(&mut wire, 10);
         assert!(!is_unprotected(&mut wire));
         assert!(wire.engine.take_pause_of_fast_path() < Some(HOUR));
     }
@@ -181,7 +181,7 @@ fn reports_are_proof_once_the_system_has_had_time_to_read_what_had_arrived() {
     let tls = SocketAddrV4::new(*PBX.ip(), 5_061);
     let guess = |wire: &mut Wire| {
         for _ in 0..50 {
-            let [request, response] = messages(wire, "REGISTER");
+            let [request, response] = request_and_challenge(wire, "REGISTER");
             wire.report_tls(None, (GUESSER, tls), &request);
             wire.report_tls(None, (tls, GUESSER), &response);
         }
@@ -191,7 +191,7 @@ fn reports_are_proof_once_the_system_has_had_time_to_read_what_had_arrived() {
     block(&mut wire, Reach::AroundPhones(SYSTEM));
     assert!(!guess(&mut wire));
     assert!(guess(&mut wire));
-    wire.engine.follow_blocks(
+    wire.engine.apply_block_changes(
         &[BlockChange::Ended(SOURCE, Reach::AroundPhones(SYSTEM))],
         wire.now,
     );
@@ -206,7 +206,7 @@ fn the_sensor_reads_a_blocked_source_that_reaches_a_system() {
     let mut wire = Wire::new(Policy::default());
     let is_read = |wire: &mut Wire| {
         let before = wire.engine.statistics().sip_messages;
-        let [request, _] = messages(wire, "INVITE");
+        let [request, _] = request_and_challenge(wire, "INVITE");
         wire.send(GUESSER, PBX, &request);
         before < wire.engine.statistics().sip_messages
     };
@@ -215,6 +215,6 @@ fn the_sensor_reads_a_blocked_source_that_reaches_a_system() {
         .mark_blocked(SOURCE, wire.now, wire.now.after(HOUR));
     block(&mut wire, Reach::Signalling);
     assert!(!is_read(&mut wire));
-    answer(&mut wire, 10);
+    send_responses_only(&mut wire, 10);
     assert!(is_read(&mut wire));
 }

@@ -125,9 +125,9 @@ fn play(seed: u64) -> (Vec<SourceOutcome>, BTreeSet<IpAddr>) {
     let mut number = 0;
     while let Some(record) = generator.next_record().unwrap() {
         number += 1;
-        engine.frame(&frame(record, number), &mut findings);
+        engine.process_frame(&frame(record, number), &mut findings);
     }
-    engine.end(&mut findings);
+    engine.finish_recording(&mut findings);
     assert_eq!(engine.statistics().sip_messages, MESSAGES);
     let mut verdicts: BTreeMap<IpAddr, Vec<Verdict>> = BTreeMap::new();
     for verdict in verdicts_of(findings) {

@@ -7,7 +7,7 @@ use log_format::event::{Evidence, Rule, Sanction};
 use sensors::hep::{Report, Transport};
 use sensors::{Finding, Policy};
 
-use crate::connections::{ACK, SYN, packet};
+use crate::connections::{ACK, SYN, tcp_packet};
 use crate::wire::{Wire, challenged, phone};
 
 type End = ([u8; 4], u16);
@@ -19,15 +19,15 @@ const CLIENT: End = ([203, 0, 113, 7], 40_000);
 /// A client behind NAT may have a port that services have too.
 const LOW_CLIENT: End = ([203, 0, 113, 7], 8443);
 
-fn hello() -> Vec<u8> {
+fn client_hello() -> Vec<u8> {
     [&[0x16, 3, 1, 0, 80, 1][..], &[7; 79]].concat()
 }
 
 fn connection(client: End, server: End, data: &[u8]) -> Vec<Vec<u8>> {
     vec![
-        packet((client, server), (100, 0), SYN, b""),
-        packet((server, client), (900, 101), SYN | ACK, b""),
-        packet((client, server), (101, 901), ACK, data),
+        tcp_packet((client, server), (100, 0), SYN, b""),
+        tcp_packet((server, client), (900, 101), SYN | ACK, b""),
+        tcp_packet((client, server), (101, 901), ACK, data),
     ]
 }
 
@@ -45,7 +45,7 @@ fn wire_with(packets: &[Vec<u8>]) -> Wire {
 
 /// Whether the client is blocked after [`SERVER`] has reported 30 wrong passwords of the client.
 /// The reports name `server_end` as the server's end.
-fn is_blocked(mut wire: Wire, client: End, server_end: End, transport: Transport) -> bool {
+fn is_blocked_after_reports(mut wire: Wire, client: End, server_end: End, transport: Transport) -> bool {
     let guesser = phone(client.0, client.1, "100");
     let mut findings = Vec::new();
     let server_end = SocketAddrV4::new(server_end.0.into(), server_end.1);
@@ -78,7 +78,7 @@ fn is_blocked(mut wire: Wire, client: End, server_end: End, transport: Transport
                 payload,
             };
             wire.engine
-                .guest_report(&report, &[SERVER.0.into()], wire.now, &mut findings);
+                .process_guest_report(&report, &[SERVER.0.into()], wire.now, &mut findings);
         }
     }
     let expected = (
@@ -113,9 +113,9 @@ fn guesses_over_tls_are_blocked_whatever_the_server_reports_as_its_own_end() {
             (SERVER.0, 51_234),
             ([127, 0, 1, 1], 0),
         ] {
-            let wire = wire_with(&connection(client, SERVER, &hello()));
+            let wire = wire_with(&connection(client, SERVER, &client_hello()));
             assert!(
-                is_blocked(wire, client, server_end, Transport::Tcp),
+                is_blocked_after_reports(wire, client, server_end, Transport::Tcp),
                 "{client:?} at {server_end:?}"
             );
         }
@@ -124,16 +124,16 @@ fn guesses_over_tls_are_blocked_whatever_the_server_reports_as_its_own_end() {
 
 #[test]
 fn a_connection_counts_after_its_end_and_if_it_is_older_than_the_sensor() {
-    let mut closed = connection(CLIENT, SERVER, &hello());
-    closed.push(packet((CLIENT, SERVER), (186, 901), RST, b""));
+    let mut closed = connection(CLIENT, SERVER, &client_hello());
+    closed.push(tcp_packet((CLIENT, SERVER), (186, 901), RST, b""));
     let record = [&[0x17, 3, 3, 0, 95][..], &[7; 95]].concat();
     let older = vec![
-        packet((CLIENT, SERVER), (5_000, 9_000), ACK, &record),
-        packet((SERVER, CLIENT), (9_000, 5_100), ACK, &record),
-        packet((CLIENT, SERVER), (5_100, 9_100), ACK, b""),
+        tcp_packet((CLIENT, SERVER), (5_000, 9_000), ACK, &record),
+        tcp_packet((SERVER, CLIENT), (9_000, 5_100), ACK, &record),
+        tcp_packet((CLIENT, SERVER), (5_100, 9_100), ACK, b""),
     ];
     for packets in [closed, older] {
-        assert!(is_blocked(
+        assert!(is_blocked_after_reports(
             wire_with(&packets),
             CLIENT,
             SERVER,
@@ -144,7 +144,7 @@ fn a_connection_counts_after_its_end_and_if_it_is_older_than_the_sensor() {
 
 #[test]
 fn a_server_cannot_accuse_an_address_that_is_not_its_tls_client() {
-    let full_connection = connection(CLIENT, SERVER, &hello());
+    let full_connection = connection(CLIENT, SERVER, &client_hello());
     for (case, packets, accused) in [
         ("no connection", Vec::new(), CLIENT),
         ("no handshake", full_connection[..2].to_vec(), CLIENT),
@@ -160,7 +160,7 @@ fn a_server_cannot_accuse_an_address_that_is_not_its_tls_client() {
         ),
         (
             "a neighbour's client",
-            connection(CLIENT, NEIGHBOUR, &hello()),
+            connection(CLIENT, NEIGHBOUR, &client_hello()),
             CLIENT,
         ),
         (
@@ -170,7 +170,7 @@ fn a_server_cannot_accuse_an_address_that_is_not_its_tls_client() {
         ),
         (
             "the server has connected",
-            connection(SERVER, CLIENT, &hello()),
+            connection(SERVER, CLIENT, &client_hello()),
             CLIENT,
         ),
         (
@@ -181,21 +181,21 @@ fn a_server_cannot_accuse_an_address_that_is_not_its_tls_client() {
     ] {
         for server_end in [SERVER, NEIGHBOUR] {
             assert!(
-                !is_blocked(wire_with(&packets), accused, server_end, Transport::Tls),
+                !is_blocked_after_reports(wire_with(&packets), accused, server_end, Transport::Tls),
                 "{case}"
             );
         }
     }
     assert!(
-        !is_blocked(wire_with(&full_connection), CLIENT, SERVER, Transport::Udp),
+        !is_blocked_after_reports(wire_with(&full_connection), CLIENT, SERVER, Transport::Udp),
         "the wire shows UDP"
     );
 
     let mut wire = wire_with(&full_connection);
     wire.wait(Duration::from_secs(200));
-    wire.frame(&packet((SERVER, CLIENT), (901, 186), ACK, b""));
+    wire.frame(&tcp_packet((SERVER, CLIENT), (901, 186), ACK, b""));
     assert!(
-        !is_blocked(wire, CLIENT, SERVER, Transport::Tls),
+        !is_blocked_after_reports(wire, CLIENT, SERVER, Transport::Tls),
         "only the client keeps its entry fresh"
     );
 }

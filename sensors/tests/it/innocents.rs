@@ -7,7 +7,7 @@ use log_format::event::{AttackKind, NoteKind, Rule, Sanction, Scope};
 use sip::builder::{Request, Response};
 
 use crate::catalogue::{
-    acknowledge, initial_request, refused_call, report, reported, request, wire,
+    acknowledge, initial_request, refused_call, send_hep_report, verdict_summaries, request, wire,
 };
 use crate::wire::{PASSWORD, PBX, Phone, Registrar, Wire, challenged, phone};
 
@@ -16,7 +16,7 @@ pub(crate) const TRUNK: SocketAddrV4 =
 
 /// An answered and acknowledged call.
 pub(crate) fn answered_call(wire: &mut Wire, from: SocketAddrV4, user: &str) {
-    let number = wire.fresh();
+    let number = wire.fresh_number();
     let invite = initial_request("INVITE", from, (PBX, user), number);
     wire.send(from, PBX, &invite);
     let answer = Response::to(&sip::parse(&invite).unwrap(), 200, "OK").build();
@@ -25,8 +25,8 @@ pub(crate) fn answered_call(wire: &mut Wire, from: SocketAddrV4, user: &str) {
 }
 
 /// A call with credentials. It fails, and the response comes twice.
-fn signed_call(wire: &mut Wire, caller: &Phone, user: &str, status: u16) {
-    let number = wire.fresh();
+fn failed_call_with_credentials(wire: &mut Wire, caller: &Phone, user: &str, status: u16) {
+    let number = wire.fresh_number();
     let invite = initial_request("INVITE", caller.at, (PBX, user), number);
     wire.send(caller.at, PBX, &invite);
     let nonce = format!("n{number}");
@@ -42,7 +42,7 @@ fn signed_call(wire: &mut Wire, caller: &Phone, user: &str, status: u16) {
     .build();
     wire.send(PBX, caller.at, &challenge);
     acknowledge(wire, caller.at, user, number, &challenge);
-    let number = wire.fresh();
+    let number = wire.fresh_number();
     let signed = request("INVITE", caller.at, (PBX, user), number)
         .header("To", format!("<sip:{user}@{}>", PBX.ip()))
         .header(
@@ -60,7 +60,7 @@ fn signed_call(wire: &mut Wire, caller: &Phone, user: &str, status: u16) {
 }
 
 /// A packet of friendly-scanner, forged in the name of an address.
-fn scan(from: SocketAddrV4) -> Vec<u8> {
+fn forged_scanner_packet(from: SocketAddrV4) -> Vec<u8> {
     request("OPTIONS", from, (PBX, "100"), 9_999)
         .header("To", "<sip:100@1.1.1.1>")
         .header("User-Agent", "friendly-scanner")
@@ -92,7 +92,7 @@ fn forged_packets_do_not_harm_a_trunk_with_answered_calls() {
             answered_call(&mut wire, TRUNK, &format!("+4930123450{call}"));
             wire.wait(Duration::from_secs(60));
         }
-        wire.send(TRUNK, PBX, &scan(TRUNK));
+        wire.send(TRUNK, PBX, &forged_scanner_packet(TRUNK));
         let kinds: Vec<NoteKind> = wire.notes.iter().map(|note| note.observed.kind).collect();
         assert_eq!(
             wire.verdicts.is_empty(),
@@ -111,13 +111,13 @@ fn forged_packets_do_not_harm_a_trunk_with_answered_calls() {
 #[test]
 fn answered_calls_do_not_protect_a_charged_source() {
     let mut wire = wire();
-    wire.send(TRUNK, PBX, &scan(TRUNK));
+    wire.send(TRUNK, PBX, &forged_scanner_packet(TRUNK));
     assert_eq!(wire.verdicts.len(), 1);
     for call in 0..5 {
         answered_call(&mut wire, TRUNK, &format!("10{call}"));
     }
     wire.wait(Duration::from_secs(600));
-    wire.send(TRUNK, PBX, &scan(TRUNK));
+    wire.send(TRUNK, PBX, &forged_scanner_packet(TRUNK));
     assert_eq!(
         wire.verdicts.len(),
         2,
@@ -194,7 +194,7 @@ fn a_truncated_capture_blames_no_source_for_missing_headers() {
                     &format!("{}", 200 + number),
                 );
                 wire.try_to_register(&phone, PASSWORD, Registrar::Checks);
-                signed_call(&mut wire, &phone, &format!("00442079460{number:03}"), 404);
+                failed_call_with_credentials(&mut wire, &phone, &format!("00442079460{number:03}"), 404);
             }
             wire.idle(Duration::from_secs(20 + iteration));
         }
@@ -215,7 +215,7 @@ fn calls_with_the_nonce_of_the_last_call_are_no_guesses() {
         let next_nonce = format!("n{call}");
         for (nonce, count, status) in [(&last_nonce, 2, 407), (&next_nonce, 1, 486)] {
             let authorization = wire.authorize(&caller, PASSWORD, nonce);
-            let invite = request("INVITE", caller.at, (PBX, "300"), wire.fresh())
+            let invite = request("INVITE", caller.at, (PBX, "300"), wire.fresh_number())
                 .header("To", format!("<sip:300@{}>", PBX.ip()))
                 .header(
                     "Proxy-Authorization",
@@ -256,7 +256,7 @@ fn foreign_calls_with_credentials_may_fail() {
             wire.try_to_register(&caller, PASSWORD, Registrar::Checks);
         }
         for call in 0..20 {
-            signed_call(&mut wire, &caller, &format!("00442079460{call:03}"), status);
+            failed_call_with_credentials(&mut wire, &caller, &format!("00442079460{call:03}"), status);
         }
         assert_eq!(wire.verdicts, [], "{status}");
     }
@@ -283,7 +283,7 @@ fn a_system_that_checks_its_phones_is_no_scanner() {
                 method,
                 PBX,
                 (phone, &format!("{}", 100 + u16::from(number))),
-                wire.fresh(),
+                wire.fresh_number(),
             );
             wire.send(PBX, phone, &probe);
             let status = if number % 2 == 0 { 404 } else { 486 };
@@ -386,8 +386,8 @@ fn a_stale_phone_with_new_connections_is_noted_and_only_soft_blocked() {
         let signed = wire.register(&stale, Some(&authorization));
         for request in [plain, signed] {
             let answer = challenged(&sip::parse(&request).unwrap(), &nonce, "");
-            report(&mut wire, stale.at, true, &request);
-            report(&mut wire, stale.at, false, &answer);
+            send_hep_report(&mut wire, stale.at, true, &request);
+            send_hep_report(&mut wire, stale.at, false, &answer);
         }
         wire.wait(Duration::from_secs(30));
     }
@@ -410,7 +410,7 @@ fn a_stale_phone_with_new_connections_is_noted_and_only_soft_blocked() {
                 Scope::Address
             ),
             "{:?}",
-            reported(&wire)
+            verdict_summaries(&wire)
         );
     }
 }

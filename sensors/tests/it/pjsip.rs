@@ -10,7 +10,7 @@ use sensors::Policy;
 use crate::wire::{PBX, Wire};
 
 /// The source under test.
-pub(crate) const WHO: [u8; 4] = [203, 0, 113, 44];
+pub(crate) const TESTED_SOURCE: [u8; 4] = [203, 0, 113, 44];
 
 /// Something that happens on a wire.
 pub(crate) type Scenario = fn(&mut Wire);
@@ -33,27 +33,27 @@ pub(crate) struct RequestSpec {
 }
 
 /// A wire on which five customers have registered.
-pub(crate) fn line() -> Wire {
+pub(crate) fn wire_with_customers() -> Wire {
     let mut wire = Wire::new(Policy::default());
-    serve(&mut wire, PBX);
+    register_customers(&mut wire, PBX);
     wire
 }
 
-pub(crate) fn serve(wire: &mut Wire, system: SocketAddrV4) {
+pub(crate) fn register_customers(wire: &mut Wire, system: SocketAddrV4) {
     for last in 1..=5 {
         let from = SocketAddrV4::new([192, 0, 2, last].into(), 6_000);
         RequestSpec {
             from,
             to: system,
-            ..ask("REGISTER", 0, last)
+            ..request_spec("REGISTER", 0, last)
         }
-        .attempt(wire, 200);
+        .authenticate(wire, 200);
     }
 }
 
-/// A request from a port of [`WHO`] about its own user.
-pub(crate) fn ask(method: &'static str, port: u16, user: impl ToString) -> RequestSpec {
-    let from = SocketAddrV4::new(WHO.into(), port);
+/// A request from a port of [`TESTED_SOURCE`] about its own user.
+pub(crate) fn request_spec(method: &'static str, port: u16, user: impl ToString) -> RequestSpec {
+    let from = SocketAddrV4::new(TESTED_SOURCE.into(), port);
     let user = user.to_string();
     let called = String::new();
     let headers = Vec::new();
@@ -72,9 +72,9 @@ pub(crate) fn ask(method: &'static str, port: u16, user: impl ToString) -> Reque
 
 impl RequestSpec {
     /// This request with credentials.
-    pub(crate) fn signed(mut self, wire: &mut Wire, realm: &str, nonce: &str, count: u32) -> Self {
+    pub(crate) fn with_credentials(mut self, wire: &mut Wire, realm: &str, nonce: &str, count: u32) -> Self {
         let user = &self.user;
-        let response = wire.fresh();
+        let response = wire.fresh_number();
         self.headers.push(format!(
             "Authorization: Digest username=\"{user}\", realm=\"{realm}\", nonce=\"{nonce}\", \
              response=\"{response:032x}\", nc={count:08x}"
@@ -82,7 +82,7 @@ impl RequestSpec {
         self
     }
 
-    pub(crate) fn text(
+    pub(crate) fn message_bytes(
         &self,
         first_line: &str,
         number: u64,
@@ -120,19 +120,19 @@ impl RequestSpec {
     }
 
     /// Sends the request with the branch of this number.
-    pub(crate) fn request(&self, wire: &mut Wire, number: u64) {
+    pub(crate) fn send_request(&self, wire: &mut Wire, number: u64) {
         let first_line = format!("{} sip:{}@{} SIP/2.0", self.method, self.called, self.host);
         wire.send(
             self.from,
             self.to,
-            &self.text(&first_line, number, "", &self.headers),
+            &self.message_bytes(&first_line, number, "", &self.headers),
         );
         wire.wait(Duration::from_millis(2));
     }
 
     /// Sends the response, and the ACK of a call. Returns the nonce.
     pub(crate) fn respond(&self, wire: &mut Wire, number: u64, status: u16) -> String {
-        let nonce = format!("{:016x}", wire.fresh().wrapping_mul(0x9e37_79b9_7f4a_7c15));
+        let nonce = format!("{:016x}", wire.fresh_number().wrapping_mul(0x9e37_79b9_7f4a_7c15));
         let challenge = [format!(
             "WWW-Authenticate: Digest realm=\"{}\",nonce=\"{nonce}\"",
             self.realm
@@ -144,7 +144,7 @@ impl RequestSpec {
         wire.send(
             self.to,
             self.from,
-            &self.text(
+            &self.message_bytes(
                 &format!("SIP/2.0 {status} Response"),
                 number,
                 &tag,
@@ -155,7 +155,7 @@ impl RequestSpec {
             wire.send(
                 self.from,
                 self.to,
-                &self.text("ACK sip:pbx.example.net SIP/2.0", number, &tag, &[]),
+                &self.message_bytes("ACK sip:pbx.example.net SIP/2.0", number, &tag, &[]),
             );
         }
         wire.wait(Duration::from_millis(2));
@@ -163,31 +163,31 @@ impl RequestSpec {
     }
 
     /// The request and its response. Returns the nonce.
-    pub(crate) fn gets(&self, wire: &mut Wire, status: u16) -> String {
-        let number = wire.fresh();
-        self.request(wire, number);
+    pub(crate) fn exchange(&self, wire: &mut Wire, status: u16) -> String {
+        let number = wire.fresh_number();
+        self.send_request(wire, number);
         self.respond(wire, number, status)
     }
 
     /// The request with credentials for the challenge that it gets without them.
-    pub(crate) fn challenged(&self, wire: &mut Wire) -> Self {
-        let nonce = self.gets(wire, 401);
-        self.clone().signed(wire, self.realm, &nonce, 1)
+    pub(crate) fn answering_challenge(&self, wire: &mut Wire) -> Self {
+        let nonce = self.exchange(wire, 401);
+        self.clone().with_credentials(wire, self.realm, &nonce, 1)
     }
 
     /// A challenge, credentials, and this response.
-    pub(crate) fn attempt(&self, wire: &mut Wire, status: u16) {
-        self.challenged(wire).gets(wire, status);
+    pub(crate) fn authenticate(&self, wire: &mut Wire, status: u16) {
+        self.answering_challenge(wire).exchange(wire, status);
     }
 }
 
-/// What is dropped of [`WHO`].
-pub(crate) fn dropped(wire: &Wire) -> Vec<(Scope, Sanction)> {
+/// What is dropped of [`TESTED_SOURCE`].
+pub(crate) fn drops_of_source(wire: &Wire) -> Vec<(Scope, Sanction)> {
     let of_source = wire
         .verdicts
         .iter()
         .map(|verdict| &verdict.observed)
-        .filter(|observed| observed.source == std::net::IpAddr::from(WHO));
+        .filter(|observed| observed.source == std::net::IpAddr::from(TESTED_SOURCE));
     of_source
         .filter(|observed| Sanction::SoftBlock <= observed.sanction)
         .map(|observed| (observed.scope, observed.sanction))

@@ -27,7 +27,7 @@ pub(crate) fn play_with(path: &Path, policy: Policy) -> Played {
         Ok(mut file) => {
             while let Some(next) = file.next() {
                 match next {
-                    Ok(frame) => engine.frame(&frame, &mut findings),
+                    Ok(frame) => engine.process_frame(&frame, &mut findings),
                     Err(error) => {
                         stopped = Some(error);
                         break;
@@ -37,7 +37,7 @@ pub(crate) fn play_with(path: &Path, policy: Policy) -> Played {
         }
         Err(error) => stopped = Some(error),
     }
-    engine.end(&mut findings);
+    engine.finish_recording(&mut findings);
     let mut verdicts = Vec::new();
     let mut notes = Vec::new();
     for finding in findings {
@@ -64,7 +64,7 @@ pub(crate) fn verdicts_of(findings: Vec<Finding>) -> Vec<Verdict> {
 }
 
 /// A verdict on one line.
-pub(crate) fn line(verdict: &Verdict) -> String {
+pub(crate) fn verdict_line(verdict: &Verdict) -> String {
     let Verdict {
         observed,
         seconds,
@@ -92,7 +92,7 @@ pub(crate) fn line(verdict: &Verdict) -> String {
 }
 
 /// The files of a folder, ordered by name.
-pub(crate) fn files(folder: &Path) -> Vec<PathBuf> {
+pub(crate) fn sorted_files(folder: &Path) -> Vec<PathBuf> {
     let mut files: Vec<PathBuf> = std::fs::read_dir(folder)
         .map(|entries| {
             entries
@@ -109,7 +109,7 @@ pub(crate) fn files(folder: &Path) -> Vec<PathBuf> {
     clippy::disallowed_methods,
     reason = "a test is a shell: it asks where the recordings are"
 )]
-pub(crate) fn recordings(folder: &str) -> Option<PathBuf> {
+pub(crate) fn recordings_folder(folder: &str) -> Option<PathBuf> {
     let Some(root) = std::env::var_os("PALISADE_CAPTURES") else {
         crate::not_run::report(folder, "PALISADE_CAPTURES is not set");
         return None;
@@ -131,7 +131,7 @@ pub(crate) fn recordings(folder: &str) -> Option<PathBuf> {
     clippy::disallowed_methods,
     reason = "a test is a shell: it reads the table"
 )]
-pub(crate) fn table(path: &Path) -> Vec<Vec<String>> {
+pub(crate) fn read_table(path: &Path) -> Vec<Vec<String>> {
     let text = std::fs::read_to_string(path).unwrap();
     text.lines()
         .skip(1)

@@ -7,8 +7,8 @@ use std::time::Duration;
 use log_format::event::{Rule, Sanction, Scope};
 use sensors::Policy;
 
-use crate::connections::{ACK, SYN, packet};
-use crate::pjsip::{RequestSpec, WHO, ask, dropped, line};
+use crate::connections::{ACK, SYN, tcp_packet};
+use crate::pjsip::{RequestSpec, TESTED_SOURCE, request_spec, drops_of_source, wire_with_customers};
 use crate::wire::{PBX, Wire, ipv4};
 
 const RESET: u8 = 0x04;
@@ -19,7 +19,7 @@ const NEVER: u16 = 1_000;
 fn iterations_until_drop(wire: &mut Wire, mut iteration: impl FnMut(&mut Wire, u16)) -> u16 {
     let is_last = |number: &u16| {
         iteration(wire, *number);
-        !dropped(wire).is_empty()
+        !drops_of_source(wire).is_empty()
     };
     (1..NEVER).find(is_last).unwrap_or(NEVER)
 }
@@ -29,11 +29,11 @@ fn iterations_until_drop(wire: &mut Wire, mut iteration: impl FnMut(&mut Wire, u
 fn assert_spared(wire: &mut Wire, case: &str) {
     wire.idle(Duration::from_secs(15));
     wire.end();
-    assert_eq!(dropped(wire), [], "{case}");
+    assert_eq!(drops_of_source(wire), [], "{case}");
     let auth_failures = wire.auth_failures(wire.now);
     let of_source = auth_failures
         .iter()
-        .filter(|delta| delta.source == IpAddr::from(WHO));
+        .filter(|delta| delta.source == IpAddr::from(TESTED_SOURCE));
     let halves: u32 = of_source
         .map(|delta| 2 * delta.proven + delta.unproven)
         .sum();
@@ -43,13 +43,13 @@ fn assert_spared(wire: &mut Wire, case: &str) {
 /// Starts the 48 lines of a gateway. Each of the first `dead` is refused `tries` times.
 fn start_gateway(wire: &mut Wire, port: u16, dead: u16, tries: u16, gap: Duration) {
     for room in 0..48 {
-        let register = ask("REGISTER", port, 100 + room);
+        let register = request_spec("REGISTER", port, 100 + room);
         if room < dead {
             for _ in 0..tries {
-                register.attempt(wire, 401);
+                register.authenticate(wire, 401);
             }
         } else {
-            register.attempt(wire, 200);
+            register.authenticate(wire, 200);
         }
         wire.idle(gap);
     }
@@ -60,16 +60,16 @@ fn a_gateway_whose_first_lines_are_dead_is_spared_at_any_pace() {
     for port in [5060, 31_007] {
         for (dead, tries) in [(12, 1), (20, 1), (10, 2)] {
             for millis in [0, 100, 1_000, 5_000] {
-                let mut wire = line();
+                let mut wire = wire_with_customers();
                 start_gateway(&mut wire, port, dead, tries, Duration::from_millis(millis));
                 assert_spared(&mut wire, &format!("{port} ({dead}, {tries}) {millis}"));
             }
         }
     }
-    let mut wire = line();
+    let mut wire = wire_with_customers();
     start_gateway(&mut wire, 5060, 20, 1, Duration::from_secs(8));
     assert_eq!(
-        dropped(&wire),
+        drops_of_source(&wire),
         [],
         "it reaches the accounts of an hour first"
     );
@@ -78,8 +78,8 @@ fn a_gateway_whose_first_lines_are_dead_is_spared_at_any_pace() {
 #[test]
 fn a_guesser_who_poses_as_a_gateway_has_twice_the_budget_and_a_plain_one_has_not() {
     let guesses = |method, accounts: u16, seconds| {
-        iterations_until_drop(&mut line(), |wire, iteration| {
-            ask(method, 5060, 100 + iteration % accounts).attempt(wire, 401);
+        iterations_until_drop(&mut wire_with_customers(), |wire, iteration| {
+            request_spec(method, 5060, 100 + iteration % accounts).authenticate(wire, 401);
             wire.idle(Duration::from_secs(seconds));
         })
     };
@@ -100,14 +100,14 @@ fn a_guesser_who_poses_as_a_gateway_has_twice_the_budget_and_a_plain_one_has_not
 #[test]
 fn while_many_unknown_sources_guess_a_few_dead_lines_still_wait_for_the_next_one() {
     let under_attack = || {
-        let mut wire = line();
+        let mut wire = wire_with_customers();
         for network in 0..20 {
             let from = SocketAddrV4::new([10, network, 0, 7].into(), 5060);
             RequestSpec {
                 from,
-                ..ask("REGISTER", 0, 700 + u16::from(network))
+                ..request_spec("REGISTER", 0, 700 + u16::from(network))
             }
-            .attempt(&mut wire, 401);
+            .authenticate(&mut wire, 401);
         }
         wire
     };
@@ -116,16 +116,16 @@ fn while_many_unknown_sources_guess_a_few_dead_lines_still_wait_for_the_next_one
     assert_spared(&mut wire, "the gateway");
     let guesses = |accounts: u16| {
         iterations_until_drop(&mut under_attack(), |wire, iteration| {
-            ask("REGISTER", 5060, 100 + iteration % accounts).attempt(wire, 401)
+            request_spec("REGISTER", 5060, 100 + iteration % accounts).authenticate(wire, 401)
         })
     };
     assert_eq!([1, NEVER].map(guesses), [2, 4]);
 }
 
 fn large_office() -> Wire {
-    let mut wire = line();
+    let mut wire = wire_with_customers();
     for index in 0..30 {
-        ask("REGISTER", 3_000 + index, 500 + index).attempt(&mut wire, 200);
+        request_spec("REGISTER", 3_000 + index, 500 + index).authenticate(&mut wire, 200);
     }
     wire
 }
@@ -138,55 +138,55 @@ fn a_gateway_that_joins_a_large_office_keeps_its_port_and_a_guesser_there_does_n
     let mut wire = large_office();
     start_gateway(&mut wire, 5060, 48, 1, Duration::from_millis(100));
     assert_eq!(
-        dropped(&wire),
+        drops_of_source(&wire),
         [(Scope::PortAtSystem(5060), Sanction::Block)]
     );
 }
 
 #[test]
 fn lines_that_are_refused_without_a_challenge_are_no_enumeration_if_the_next_ones_work() {
-    let mut wire = line();
+    let mut wire = wire_with_customers();
     for room in 0..15 {
-        ask("REGISTER", 5060, 100 + room).gets(&mut wire, 404);
+        request_spec("REGISTER", 5060, 100 + room).exchange(&mut wire, 404);
     }
     for room in 15..48 {
-        ask("REGISTER", 5060, 100 + room).attempt(&mut wire, 200);
+        request_spec("REGISTER", 5060, 100 + room).authenticate(&mut wire, 200);
     }
     assert_spared(&mut wire, "the gateway");
     let walk = |wire: &mut Wire, user: u16| {
-        ask("REGISTER", 5060, 100 + user).gets(wire, 404);
+        request_spec("REGISTER", 5060, 100 + user).exchange(wire, 404);
     };
-    assert_eq!(iterations_until_drop(&mut line(), walk), 16);
-    let mut wire = line();
+    assert_eq!(iterations_until_drop(&mut wire_with_customers(), walk), 16);
+    let mut wire = wire_with_customers();
     for user in 0..8 {
         walk(&mut wire, user);
     }
     wire.idle(Duration::from_secs(10));
     assert_eq!(
-        dropped(&wire),
+        drops_of_source(&wire),
         [(Scope::Address, Sanction::SoftBlock)],
         "he has stopped short"
     );
 }
 
 fn with_old_nonce(wire: &mut Wire, index: u16) -> RequestSpec {
-    ask("REGISTER", 3_000 + index, 100 + index).signed(wire, "pbx", &format!("old{index}"), 7)
+    request_spec("REGISTER", 3_000 + index, 100 + index).with_credentials(wire, "pbx", &format!("old{index}"), 7)
 }
 
 /// All phones renew with an old nonce before the first one answers its challenge.
 fn renew_at_once(wire: &mut Wire, phones: u16) {
     let nonces =
-        Vec::from_iter((0..phones).map(|index| with_old_nonce(wire, index).gets(wire, 401)));
+        Vec::from_iter((0..phones).map(|index| with_old_nonce(wire, index).exchange(wire, 401)));
     for (index, nonce) in (0..).zip(nonces) {
-        ask("REGISTER", 3_000 + index, 100 + index)
-            .signed(wire, "pbx", &nonce, 1)
-            .gets(wire, 200);
+        request_spec("REGISTER", 3_000 + index, 100 + index)
+            .with_credentials(wire, "pbx", &nonce, 1)
+            .exchange(wire, 200);
     }
 }
 
 #[test]
 fn an_office_may_bring_its_old_nonces_at_once() {
-    let mut wire = line();
+    let mut wire = wire_with_customers();
     renew_at_once(&mut wire, 60);
     assert_spared(&mut wire, "accounts that the sensor has never seen");
 
@@ -194,14 +194,14 @@ fn an_office_may_bring_its_old_nonces_at_once() {
     renew_at_once(&mut wire, 200);
     assert_spared(&mut wire, "the sensor has just started");
 
-    let mut wire = line();
+    let mut wire = wire_with_customers();
     for index in 0..200 {
         let from = SocketAddrV4::new([192, 0, 2, 99].into(), 3_000 + index);
         RequestSpec {
             from,
-            ..ask("REGISTER", 0, 100 + index)
+            ..request_spec("REGISTER", 0, 100 + index)
         }
-        .attempt(&mut wire, 200);
+        .authenticate(&mut wire, 200);
     }
     renew_at_once(&mut wire, 200);
     assert_spared(&mut wire, "the office has a new address");
@@ -210,22 +210,22 @@ fn an_office_may_bring_its_old_nonces_at_once() {
 #[test]
 fn a_guesser_with_invented_nonces_gains_only_what_he_sends_within_a_round_trip() {
     let guesses = |millis| {
-        iterations_until_drop(&mut line(), |wire, iteration| {
-            with_old_nonce(wire, iteration).gets(wire, 401);
+        iterations_until_drop(&mut wire_with_customers(), |wire, iteration| {
+            with_old_nonce(wire, iteration).exchange(wire, 401);
             wire.wait(Duration::from_millis(millis));
         })
     };
     assert_eq!([0, 50].map(guesses), [61, 30]);
-    let at_asterisk = iterations_until_drop(&mut line(), |wire, iteration| {
+    let at_asterisk = iterations_until_drop(&mut wire_with_customers(), |wire, iteration| {
         let guess = with_old_nonce(wire, iteration);
-        let number = wire.fresh();
+        let number = wire.fresh_number();
         let challenge =
             format!("WWW-Authenticate: Digest realm=\"pbx\",nonce=\"1700000000/{number:032x}\"");
-        guess.request(wire, number);
+        guess.send_request(wire, number);
         wire.send(
             PBX,
             guess.from,
-            &guess.text("SIP/2.0 401 Unauthorized", number, "", &[challenge]),
+            &guess.message_bytes("SIP/2.0 401 Unauthorized", number, "", &[challenge]),
         );
     });
     assert_eq!(
@@ -241,14 +241,14 @@ fn a_guesser_with_nonces_that_were_sent_to_his_other_address_has_twice_the_budge
         let from = SocketAddrV4::new([192, 0, 2, 99].into(), 5060);
         let borrowed = RequestSpec {
             from,
-            ..ask("REGISTER", 0, 99)
+            ..request_spec("REGISTER", 0, 99)
         }
-        .gets(&mut wire, 401);
+        .exchange(&mut wire, 401);
         let nonce = if is_borrowed { &borrowed } else { "expired" };
         iterations_until_drop(&mut wire, |wire, iteration| {
-            ask("REGISTER", 3_000 + iteration, 100 + iteration)
-                .signed(wire, "pbx", nonce, 1)
-                .gets(wire, 401);
+            request_spec("REGISTER", 3_000 + iteration, 100 + iteration)
+                .with_credentials(wire, "pbx", nonce, 1)
+                .exchange(wire, 401);
         })
     };
     assert_eq!(guesses(true), 61);
@@ -265,7 +265,7 @@ struct Connection {
 impl Connection {
     fn open(wire: &mut Wire, port: u16, user: u16) -> Self {
         let mut connection = Self {
-            register: ask("REGISTER", port, user),
+            register: request_spec("REGISTER", port, user),
             sent: 0,
             received: 0,
         };
@@ -278,46 +278,46 @@ impl Connection {
 
     fn send(&mut self, wire: &mut Wire, flags: u8, bytes: &[u8]) {
         let ends = (
-            (WHO, self.register.from.port()),
+            (TESTED_SOURCE, self.register.from.port()),
             (PBX.ip().octets(), PBX.port()),
         );
-        wire.frame(&packet(ends, (self.sent, self.received), flags, bytes));
+        wire.frame(&tcp_packet(ends, (self.sent, self.received), flags, bytes));
         self.sent += u32::try_from(bytes.len()).unwrap();
     }
 
     fn receive(&mut self, wire: &mut Wire, flags: u8, bytes: &[u8]) {
         let ends = (
             (PBX.ip().octets(), PBX.port()),
-            (WHO, self.register.from.port()),
+            (TESTED_SOURCE, self.register.from.port()),
         );
-        wire.frame(&packet(ends, (self.received, self.sent), flags, bytes));
+        wire.frame(&tcp_packet(ends, (self.received, self.sent), flags, bytes));
         self.received += u32::try_from(bytes.len()).unwrap();
     }
 
     /// A challenge, credentials, and this response.
     fn attempt(&mut self, wire: &mut Wire, status: u16) {
-        let nonce = format!("nonce-{}", wire.fresh());
+        let nonce = format!("nonce-{}", wire.fresh_number());
         let length = "Content-Length: 0".to_owned();
         let plain = RequestSpec {
             headers: vec![length.clone()],
             ..self.register.clone()
         };
-        let signed = plain.clone().signed(wire, "pbx", &nonce, 1);
+        let signed = plain.clone().with_credentials(wire, "pbx", &nonce, 1);
         let challenge = [
             format!("WWW-Authenticate: Digest realm=\"pbx\",nonce=\"{nonce}\""),
             length,
         ];
         for (request, status) in [(plain, 401), (signed, status)] {
-            let number = wire.fresh();
+            let number = wire.fresh_number();
             self.send(
                 wire,
                 ACK,
-                &request.text("REGISTER sip:pbx SIP/2.0", number, "", &request.headers),
+                &request.message_bytes("REGISTER sip:pbx SIP/2.0", number, "", &request.headers),
             );
             self.receive(
                 wire,
                 ACK,
-                &request.text(
+                &request.message_bytes(
                     &format!("SIP/2.0 {status} Response"),
                     number,
                     "",
@@ -330,7 +330,7 @@ impl Connection {
 
 /// A wire with thirty browser phones, and their connections.
 fn call_centre() -> (Wire, Vec<Connection>) {
-    let mut wire = line();
+    let mut wire = wire_with_customers();
     let mut agents = Vec::from_iter(
         (0..30).map(|index| Connection::open(&mut wire, 3_000 + index, 100 + index)),
     );
@@ -342,7 +342,7 @@ fn call_centre() -> (Wire, Vec<Connection>) {
 }
 
 /// This many agents come back over new connections, and are refused for two minutes.
-fn come_back(wire: &mut Wire, agents: u16, status: u16, seconds: u64) {
+fn reconnect_and_be_refused(wire: &mut Wire, agents: u16, status: u16, seconds: u64) {
     let mut agents =
         Vec::from_iter((0..agents).map(|index| Connection::open(wire, 4_000 + index, 100 + index)));
     for _ in 0..120 / seconds {
@@ -363,11 +363,11 @@ fn browser_phones_that_reload_may_be_refused_while_their_old_contacts_stand() {
         for agent in agents.iter_mut() {
             agent.send(&mut wire, RESET | ACK, b"");
         }
-        come_back(&mut wire, 30, status, seconds);
+        reconnect_and_be_refused(&mut wire, 30, status, seconds);
         assert_spared(&mut wire, &format!("({status}, {seconds})"));
     }
     let (mut wire, _) = call_centre();
-    come_back(&mut wire, 7, 403, 5);
+    reconnect_and_be_refused(&mut wire, 7, 403, 5);
     assert_spared(&mut wire, "the old connections have just vanished");
 }
 
@@ -428,22 +428,22 @@ fn dead_lines_with_a_connection_for_each_try_leave_the_phones_time_to_come() {
         Connection::open(wire, 10_000 + iteration, 880 + iteration % 3).attempt(wire, 401);
         wire.idle(Duration::from_secs(4));
     };
-    let mut wire = line();
+    let mut wire = wire_with_customers();
     for iteration in 0..45 {
         try_again(&mut wire, iteration);
     }
-    ask("REGISTER", 3_000, 100).attempt(&mut wire, 200);
+    request_spec("REGISTER", 3_000, 100).authenticate(&mut wire, 200);
     for iteration in 45..300 {
         try_again(&mut wire, iteration);
     }
     assert_eq!(
-        dropped(&wire)
+        drops_of_source(&wire)
             .iter()
             .find(|(scope, _)| scope.port().is_none()),
         None
     );
     assert_eq!(
-        iterations_until_drop(&mut line(), try_again),
+        iterations_until_drop(&mut wire_with_customers(), try_again),
         60,
         "no phone comes"
     );
@@ -452,13 +452,13 @@ fn dead_lines_with_a_connection_for_each_try_leave_the_phones_time_to_come() {
 #[test]
 fn barred_calls_of_an_account_that_has_never_worked_count_half() {
     let calls = |accounts: u16, millis| {
-        iterations_until_drop(&mut line(), |wire, iteration| {
+        iterations_until_drop(&mut wire_with_customers(), |wire, iteration| {
             let called = format!("0900123{iteration:04}");
             RequestSpec {
                 called,
-                ..ask("INVITE", 7_000, 31 + iteration % accounts)
+                ..request_spec("INVITE", 7_000, 31 + iteration % accounts)
             }
-            .attempt(wire, 403);
+            .authenticate(wire, 403);
             wire.idle(Duration::from_millis(millis));
         })
     };
@@ -466,10 +466,10 @@ fn barred_calls_of_an_account_that_has_never_worked_count_half() {
     assert_eq!([calls(1, 300), calls(2, 2_000)], [10, 10], "guessers");
 }
 
-fn call(caller: &str, called: String) -> RequestSpec {
+fn invite_spec(caller: &str, called: String) -> RequestSpec {
     RequestSpec {
         called,
-        ..ask("INVITE", 5060, caller)
+        ..request_spec("INVITE", 5060, caller)
     }
 }
 
@@ -480,15 +480,15 @@ fn a_new_trunk_may_bring_calls_to_unknown_numbers_and_a_thief_may_not_try_countr
         ("anonymous", "0044163296"),
         ("02079460000", "0163296"),
     ] {
-        let mut wire = line();
+        let mut wire = wire_with_customers();
         for line in 0..40 {
-            call(caller, format!("{block}{line:04}")).gets(&mut wire, 404);
+            invite_spec(caller, format!("{block}{line:04}")).exchange(&mut wire, 404);
         }
         assert_spared(&mut wire, block);
     }
     let calls = |caller, status, called: fn(u16) -> String| {
-        iterations_until_drop(&mut line(), |wire, iteration| {
-            call(caller, called(iteration)).gets(wire, status);
+        iterations_until_drop(&mut wire_with_customers(), |wire, iteration| {
+            invite_spec(caller, called(iteration)).exchange(wire, status);
             wire.wait(Duration::from_secs(1));
         })
     };
@@ -513,15 +513,15 @@ fn a_new_trunk_may_bring_calls_to_unknown_numbers_and_a_thief_may_not_try_countr
 #[test]
 fn a_phone_may_try_a_few_registrars_that_never_answer_and_a_scanner_may_not() {
     let sweeps = |servers: u8, rounds| {
-        let mut wire = line();
+        let mut wire = wire_with_customers();
         for last in (0..rounds).flat_map(|_| 100..100 + servers) {
-            let number = wire.fresh();
+            let number = wire.fresh_number();
             let to = SocketAddrV4::new([198, 51, 100, last].into(), 5060);
             RequestSpec {
                 to,
-                ..ask("REGISTER", 7_000, 31)
+                ..request_spec("REGISTER", 7_000, 31)
             }
-            .request(&mut wire, number);
+            .send_request(&mut wire, number);
             wire.idle(Duration::from_secs(8));
         }
         wire.idle(Duration::from_secs(600));
@@ -536,12 +536,12 @@ fn a_phone_may_try_a_few_registrars_that_never_answer_and_a_scanner_may_not() {
 #[test]
 fn credentials_in_a_first_fragment_answer_a_challenge_if_the_capture_lacks_the_rest() {
     let calls = |has_credentials: bool| {
-        let mut wire = line();
+        let mut wire = wire_with_customers();
         for iteration in 0..12 {
-            let plain = call("31", format!("0044163296{iteration:04}"));
-            let signed = plain.challenged(&mut wire);
+            let plain = invite_spec("31", format!("0044163296{iteration:04}"));
+            let signed = plain.answering_challenge(&mut wire);
             let request = if has_credentials { signed } else { plain };
-            let text = request.text(
+            let text = request.message_bytes(
                 "INVITE sip:pbx SIP/2.0",
                 900_000 + iteration,
                 "",
@@ -555,13 +555,13 @@ fn credentials_in_a_first_fragment_answer_a_challenge_if_the_capture_lacks_the_r
             wire.frame(&first);
         }
         wire.idle(Duration::from_secs(5));
-        dropped(&wire).len()
+        drops_of_source(&wire).len()
     };
     assert_eq!(calls(true), 0);
     assert!(calls(false) > 0);
 }
 
-fn calling_itself(agent: &str, request: RequestSpec) -> RequestSpec {
+fn with_user_agent(agent: &str, request: RequestSpec) -> RequestSpec {
     RequestSpec {
         headers: vec![format!("User-Agent: {agent}")],
         ..request
@@ -571,10 +571,10 @@ fn calling_itself(agent: &str, request: RequestSpec) -> RequestSpec {
 #[test]
 fn forged_registrations_close_no_phone_s_port_and_the_phone_s_own_do() {
     let registrations = |port, agent| {
-        let mut wire = line();
-        calling_itself("Deskphone 4.2", ask("REGISTER", 7_000, 44)).attempt(&mut wire, 200);
+        let mut wire = wire_with_customers();
+        with_user_agent("Deskphone 4.2", request_spec("REGISTER", 7_000, 44)).authenticate(&mut wire, 200);
         iterations_until_drop(&mut wire, |wire, iteration| {
-            calling_itself(agent, ask("REGISTER", port, 500 + iteration)).gets(wire, 404);
+            with_user_agent(agent, request_spec("REGISTER", port, 500 + iteration)).exchange(wire, 404);
             wire.wait(Duration::from_millis(200));
         })
     };
@@ -589,23 +589,23 @@ fn forged_registrations_close_no_phone_s_port_and_the_phone_s_own_do() {
 #[test]
 fn a_few_forged_packets_drop_no_new_trunk_and_the_same_ones_drop_a_unknown_source() {
     let forgeries = [
-        calling_itself("friendly-scanner", ask("OPTIONS", 5060, 100)),
-        ask("OPTIONS", 5060, "100'%20union%20select%201--"),
+        with_user_agent("friendly-scanner", request_spec("OPTIONS", 5060, 100)),
+        request_spec("OPTIONS", 5060, "100'%20union%20select%201--"),
     ];
     for forgery in forgeries {
         let is_dropped = |calls, checks| {
-            let mut wire = line();
+            let mut wire = wire_with_customers();
             for _ in 0..calls {
-                call("+14155550123", "101".to_owned()).gets(&mut wire, 200);
+                invite_spec("+14155550123", "101".to_owned()).exchange(&mut wire, 200);
             }
             for _ in 0..checks {
-                ask("OPTIONS", 5060, "ping").gets(&mut wire, 200);
+                request_spec("OPTIONS", 5060, "ping").exchange(&mut wire, 200);
                 wire.idle(Duration::from_secs(60));
             }
             for _ in 0..5 {
-                forgery.gets(&mut wire, 200);
+                forgery.exchange(&mut wire, 200);
             }
-            !dropped(&wire).is_empty()
+            !drops_of_source(&wire).is_empty()
         };
         assert_eq!(
             [is_dropped(1, 0), is_dropped(0, 11), is_dropped(0, 0)],

@@ -16,7 +16,7 @@ fn wire() -> Wire {
 }
 
 /// Wrong passwords from one address.
-fn guess(wire: &mut Wire, guesses: u32, registrar: Registrar) {
+fn send_guesses(wire: &mut Wire, guesses: u32, registrar: Registrar) {
     for guess in 0..guesses {
         wire.try_to_register(
             &phone(ATTACKER, 5060, "1001"),
@@ -49,15 +49,15 @@ fn an_office_behind_one_address_is_never_blocked_and_leaves_no_auth_failures() {
 #[test]
 fn the_third_wrong_password_of_a_source_raises_suspicion() {
     let mut wire = wire();
-    guess(&mut wire, 2, Registrar::Checks);
-    assert!(!wire.engine.take_suspicion());
+    send_guesses(&mut wire, 2, Registrar::Checks);
+    assert!(!wire.engine.take_near_limit_flag());
     wire.try_to_register(
         &phone(ATTACKER, 5060, "1001"),
         "a third one",
         Registrar::Checks,
     );
     assert_eq!(
-        [wire.engine.take_suspicion(), wire.engine.take_suspicion()],
+        [wire.engine.take_near_limit_flag(), wire.engine.take_near_limit_flag()],
         [true, false]
     );
 }
@@ -91,9 +91,9 @@ fn an_office_that_answers_with_old_nonces_first_is_not_blocked() {
 fn the_tenth_rejected_password_is_an_attack() {
     for registrar in [Registrar::Checks, Registrar::Forbids] {
         let mut wire = wire();
-        guess(&mut wire, 9, registrar);
+        send_guesses(&mut wire, 9, registrar);
         assert_eq!(wire.verdicts, []);
-        guess(&mut wire, 20, registrar);
+        send_guesses(&mut wire, 20, registrar);
         assert_eq!(wire.verdicts.len(), 1);
         let verdict = &wire.verdicts[0];
         assert_eq!(verdict.packet, 40, "the answer to the tenth guess");
@@ -125,7 +125,7 @@ fn the_tenth_rejected_password_is_an_attack() {
 #[test]
 fn auth_failures_below_the_limit_are_sent_to_the_cluster_too() {
     let mut wire = wire();
-    guess(&mut wire, 9, Registrar::Checks);
+    send_guesses(&mut wire, 9, Registrar::Checks);
     wire.wait(Duration::from_secs(2));
     let now = wire.now;
     let deltas = wire.auth_failures(now);
@@ -142,9 +142,9 @@ fn auth_failures_below_the_limit_are_sent_to_the_cluster_too() {
 #[test]
 fn challenges_stale_nonces_and_the_silence_of_a_system_without_phones_are_no_auth_failures() {
     let mut wire = wire();
-    guess(&mut wire, 50, Registrar::FindsNonceStale);
+    send_guesses(&mut wire, 50, Registrar::FindsNonceStale);
     wire.wait(Duration::from_secs(30));
-    guess(&mut wire, 50, Registrar::IsSilent);
+    send_guesses(&mut wire, 50, Registrar::IsSilent);
     wire.wait(Duration::from_secs(30));
     for _ in 0..50 {
         let plain = wire.register(&phone(ATTACKER, 5060, "1001"), None);
@@ -431,13 +431,13 @@ fn only_ports_of_the_policy_are_analysed() {
 #[test]
 fn setting_the_clock_back_neither_hides_nor_causes_an_attack() {
     let mut wire = wire();
-    guess(&mut wire, 5, Registrar::Checks);
+    send_guesses(&mut wire, 5, Registrar::Checks);
     wire.now = wire.now.before(Duration::from_secs(86_400));
-    guess(&mut wire, 5, Registrar::Checks);
+    send_guesses(&mut wire, 5, Registrar::Checks);
     assert_eq!(wire.verdicts.len(), 1);
     let mut slow = super::rules::wire();
     for _ in 0..25 {
-        guess(&mut slow, 1, Registrar::Checks);
+        send_guesses(&mut slow, 1, Registrar::Checks);
         slow.wait(Duration::from_secs(20));
         slow.now = slow.now.before(Duration::from_secs(5));
     }

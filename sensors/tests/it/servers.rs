@@ -16,7 +16,7 @@ type Address = [u8; 4];
 /// A server of the customer alpha. [`PBX`] belongs to bravo.
 const ATTACKER: Address = [198, 51, 100, 20];
 /// Another server of alpha.
-const OWN: SocketAddrV4 = sip_at([198, 51, 100, 21]);
+const SAME_CUSTOMER_SERVER: SocketAddrV4 = sip_at([198, 51, 100, 21]);
 const CARRIER: SocketAddrV4 = sip_at([192, 0, 2, 5]);
 const UNKNOWN_SOURCE: Address = [203, 0, 113, 12];
 
@@ -32,7 +32,7 @@ const fn mac_of([.., last]: Address) -> [u8; 6] {
 fn wire_with(change: impl FnOnce(&mut Policy)) -> Wire {
     let guests = [
         (ATTACKER, "alpha"),
-        (OWN.ip().octets(), "alpha"),
+        (SAME_CUSTOMER_SERVER.ip().octets(), "alpha"),
         (PBX.ip().octets(), "bravo"),
     ];
     let server = |(address, customer): (Address, &str)| VirtualServer {
@@ -64,17 +64,17 @@ fn wire() -> Wire {
 }
 
 /// Sends wrong passwords for three accounts.
-fn guess(wire: &mut Wire, from: Address, at: SocketAddrV4, count: u32) {
+fn send_guesses(wire: &mut Wire, from: Address, at: SocketAddrV4, count: u32) {
     for number in 0..count {
         let guesser = phone(from, 5060, &(100 + number % 3).to_string());
-        let password = wire.fresh();
+        let password = wire.fresh_number();
         register_at(wire, &guesser, at, &password.to_string());
     }
 }
 
 /// Sends OPTIONS for a user, which get a response if there is a status.
-fn options(wire: &mut Wire, from: SocketAddrV4, to: SocketAddrV4, user: &str, status: Option<u16>) {
-    let request = initial_request("OPTIONS", from, (to, user), wire.fresh());
+fn send_options(wire: &mut Wire, from: SocketAddrV4, to: SocketAddrV4, user: &str, status: Option<u16>) {
+    let request = initial_request("OPTIONS", from, (to, user), wire.fresh_number());
     wire.send(from, to, &request);
     wire.wait(Duration::from_millis(5));
     if let Some(status) = status {
@@ -87,7 +87,7 @@ fn options(wire: &mut Wire, from: SocketAddrV4, to: SocketAddrV4, user: &str, st
 }
 
 /// The verdicts once all checks are done: source, victim, rule, evidence and sanction.
-fn verdicts(wire: &mut Wire) -> Vec<(IpAddr, IpAddr, Rule, Evidence, Sanction)> {
+fn final_verdicts(wire: &mut Wire) -> Vec<(IpAddr, IpAddr, Rule, Evidence, Sanction)> {
     wire.idle(Duration::from_secs(5));
     let observed = wire.verdicts.iter().map(|verdict| &verdict.observed);
     observed
@@ -103,7 +103,7 @@ fn verdicts(wire: &mut Wire) -> Vec<(IpAddr, IpAddr, Rule, Evidence, Sanction)> 
         .collect()
 }
 
-fn guessing(
+fn guessing_verdict(
     victim: SocketAddrV4,
     sanction: Sanction,
 ) -> (IpAddr, IpAddr, Rule, Evidence, Sanction) {
@@ -128,17 +128,17 @@ fn a_server_has_the_budget_of_a_unknown_source_and_each_victim_its_own_verdict()
             PASSWORD,
         );
     }
-    guess(&mut wire, ATTACKER, PBX, 9);
+    send_guesses(&mut wire, ATTACKER, PBX, 9);
     assert!(!is_blocked(&wire));
-    guess(&mut wire, ATTACKER, PBX, 1);
-    guess(&mut wire, ATTACKER, OWN, 1);
-    assert_eq!(verdicts(&mut wire), [guessing(PBX, Sanction::Block)]);
-    guess(&mut wire, ATTACKER, OWN, 30);
+    send_guesses(&mut wire, ATTACKER, PBX, 1);
+    send_guesses(&mut wire, ATTACKER, SAME_CUSTOMER_SERVER, 1);
+    assert_eq!(final_verdicts(&mut wire), [guessing_verdict(PBX, Sanction::Block)]);
+    send_guesses(&mut wire, ATTACKER, SAME_CUSTOMER_SERVER, 30);
     assert_eq!(
-        verdicts(&mut wire),
+        final_verdicts(&mut wire),
         [
-            guessing(PBX, Sanction::Block),
-            guessing(OWN, Sanction::Block)
+            guessing_verdict(PBX, Sanction::Block),
+            guessing_verdict(SAME_CUSTOMER_SERVER, Sanction::Block)
         ]
     );
     assert!(
@@ -153,8 +153,8 @@ fn a_server_has_the_budget_of_a_unknown_source_and_each_victim_its_own_verdict()
     );
 
     wire.engine.mark_unblocked(ATTACKER.into());
-    guess(&mut wire, ATTACKER, PBX, 10);
-    assert_eq!(verdicts(&mut wire).len(), 3);
+    send_guesses(&mut wire, ATTACKER, PBX, 10);
+    assert_eq!(final_verdicts(&mut wire).len(), 3);
 }
 
 #[test]
@@ -163,11 +163,11 @@ fn within_a_customer_only_proven_guessing_is_blocked() {
         agent: "friendly-scanner",
         ..phone(ATTACKER, 5060, "100")
     };
-    for (victim, expected) in [(OWN, Sanction::Observe), (PBX, Sanction::SoftBlock)] {
+    for (victim, expected) in [(SAME_CUSTOMER_SERVER, Sanction::Observe), (PBX, Sanction::SoftBlock)] {
         let mut wire = wire();
         let request = wire.register(&scanner, None);
         wire.send(scanner.at, victim, &request);
-        let sanctions: Vec<Sanction> = verdicts(&mut wire)
+        let sanctions: Vec<Sanction> = final_verdicts(&mut wire)
             .iter()
             .map(|verdict| verdict.4)
             .collect();
@@ -190,7 +190,7 @@ fn honest_servers_cost_no_more_than_honest_unknown_sources() {
             PASSWORD,
         );
     }
-    guess(&mut proxy, ATTACKER, PBX, 100);
+    send_guesses(&mut proxy, ATTACKER, PBX, 100);
     assert!(!is_blocked(&proxy), "phones work through it");
     let known_sources = proxy.engine.drain_known_sources(proxy.now);
     assert_eq!(
@@ -203,7 +203,7 @@ fn honest_servers_cost_no_more_than_honest_unknown_sources() {
     );
 
     let mut carrier = wire();
-    options(&mut carrier, PBX, sip_at(ATTACKER), "ping", Some(200));
+    send_options(&mut carrier, PBX, sip_at(ATTACKER), "ping", Some(200));
     for number in 0..50 {
         refused_call(
             &mut carrier,
@@ -212,7 +212,7 @@ fn honest_servers_cost_no_more_than_honest_unknown_sources() {
             404,
         );
     }
-    assert_eq!(verdicts(&mut carrier), []);
+    assert_eq!(final_verdicts(&mut carrier), []);
     assert!(
         carrier
             .notes
@@ -242,24 +242,24 @@ fn honest_servers_cost_no_more_than_honest_unknown_sources() {
 #[test]
 fn a_server_that_attacks_the_outside_is_named_and_not_blocked() {
     let mut guesser = wire();
-    guess(&mut guesser, ATTACKER, CARRIER, 200);
+    send_guesses(&mut guesser, ATTACKER, CARRIER, 200);
     assert_eq!(
-        verdicts(&mut guesser),
-        [guessing(CARRIER, Sanction::Observe)]
+        final_verdicts(&mut guesser),
+        [guessing_verdict(CARRIER, Sanction::Observe)]
     );
     assert_eq!(guesser.engine.systems(guesser.now), []);
 
     let mut walker = wire();
     let mut scanner = wire();
     for number in 0..=u8::MAX {
-        options(
+        send_options(
             &mut walker,
             sip_at(ATTACKER),
             CARRIER,
             &number.to_string(),
             Some(404),
         );
-        options(
+        send_options(
             &mut scanner,
             sip_at(ATTACKER),
             sip_at([192, 0, 2, number]),
@@ -268,7 +268,7 @@ fn a_server_that_attacks_the_outside_is_named_and_not_blocked() {
         );
     }
     for (mut wire, rule) in [(walker, Rule::Enumeration), (scanner, Rule::Sweep)] {
-        let found: Vec<_> = verdicts(&mut wire)
+        let found: Vec<_> = final_verdicts(&mut wire)
             .iter()
             .map(|verdict| (verdict.0, verdict.2, verdict.3, verdict.4))
             .collect();
@@ -298,7 +298,7 @@ fn dead_trunks_diallers_and_checks_of_peers_are_no_attacks_on_the_outside() {
             "INVITE",
             sip_at(ATTACKER),
             (CARRIER, &format!("0049{number}")),
-            wire.fresh(),
+            wire.fresh_number(),
         );
         wire.send(sip_at(ATTACKER), CARRIER, &invite);
         wire.send(
@@ -312,7 +312,7 @@ fn dead_trunks_diallers_and_checks_of_peers_are_no_attacks_on_the_outside() {
         .map(|to| {
             (
                 to,
-                initial_request("OPTIONS", sip_at(ATTACKER), (to, "ping"), wire.fresh()),
+                initial_request("OPTIONS", sip_at(ATTACKER), (to, "ping"), wire.fresh_number()),
             )
         })
         .collect();
@@ -333,8 +333,8 @@ fn dead_trunks_diallers_and_checks_of_peers_are_no_attacks_on_the_outside() {
         registrar,
         PASSWORD,
     );
-    guess(&mut wire, ATTACKER, registrar, 100);
-    assert_eq!(verdicts(&mut wire), []);
+    send_guesses(&mut wire, ATTACKER, registrar, 100);
+    assert_eq!(final_verdicts(&mut wire), []);
 }
 
 #[test]
@@ -353,9 +353,9 @@ fn a_forged_address_gives_no_proof_known_source_decoy_hit_or_block() {
             PBX,
             PASSWORD,
         );
-        options(&mut wire, sip_at(UNKNOWN_SOURCE), decoy, "100", None);
-        guess(&mut wire, UNKNOWN_SOURCE, OWN, 100);
-        let blamed: Vec<_> = verdicts(&mut wire)
+        send_options(&mut wire, sip_at(UNKNOWN_SOURCE), decoy, "100", None);
+        send_guesses(&mut wire, UNKNOWN_SOURCE, SAME_CUSTOMER_SERVER, 100);
+        let blamed: Vec<_> = final_verdicts(&mut wire)
             .iter()
             .map(|verdict| (verdict.0, verdict.3, verdict.4))
             .collect();
@@ -373,7 +373,7 @@ fn a_forged_address_gives_no_proof_known_source_decoy_hit_or_block() {
         // The forgery does not exempt the address either.
         wire.marked = None;
         wire.nics = wire.nics[..3].to_vec();
-        guess(&mut wire, UNKNOWN_SOURCE, OWN, 10);
+        send_guesses(&mut wire, UNKNOWN_SOURCE, SAME_CUSTOMER_SERVER, 10);
         assert!(is_blocked(&wire));
     }
 }
@@ -382,9 +382,9 @@ fn a_forged_address_gives_no_proof_known_source_decoy_hit_or_block() {
 fn a_server_cannot_have_its_neighbour_blamed() {
     let mut wire = wire();
     wire.nics[1].1 = mac_of(ATTACKER);
-    guess(&mut wire, OWN.ip().octets(), PBX, 100);
+    send_guesses(&mut wire, SAME_CUSTOMER_SERVER.ip().octets(), PBX, 100);
     assert!(
-        verdicts(&mut wire)
+        final_verdicts(&mut wire)
             .iter()
             .all(|verdict| (verdict.0, verdict.4) == (ATTACKER.into(), Sanction::Observe))
     );
@@ -400,8 +400,8 @@ fn attacks_through_a_router_are_blocked_if_its_range_is_allowed_or_a_customer_ha
     });
     for mut wire in [allowed, copied] {
         wire.nics.push((UNKNOWN_SOURCE, mac_of(ATTACKER)));
-        guess(&mut wire, UNKNOWN_SOURCE, PBX, 10);
-        let blocked: Vec<_> = verdicts(&mut wire)
+        send_guesses(&mut wire, UNKNOWN_SOURCE, PBX, 10);
+        let blocked: Vec<_> = final_verdicts(&mut wire)
             .iter()
             .map(|verdict| (verdict.0, verdict.3, verdict.4))
             .collect();
@@ -415,7 +415,7 @@ fn attacks_through_a_router_are_blocked_if_its_range_is_allowed_or_a_customer_ha
 #[test]
 fn the_partner_of_one_server_is_a_unknown_source_at_another() {
     let mut wire = wire();
-    options(
+    send_options(
         &mut wire,
         sip_at(ATTACKER),
         sip_at(UNKNOWN_SOURCE),
@@ -427,6 +427,6 @@ fn the_partner_of_one_server_is_a_unknown_source_at_another() {
             .iter()
             .any(|note| note.observed.kind == NoteKind::BusinessPartner)
     );
-    guess(&mut wire, UNKNOWN_SOURCE, PBX, 10);
+    send_guesses(&mut wire, UNKNOWN_SOURCE, PBX, 10);
     assert!(is_blocked(&wire));
 }

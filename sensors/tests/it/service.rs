@@ -18,7 +18,7 @@ use sensors::service::{Summary, Tracker, TrunkState};
 use sip::builder::Response;
 
 use crate::wire::PBX;
-use host::{CARRIER, Host, SYSTEM, Sent, TLS, contact, desk};
+use host::{CARRIER, Host, SYSTEM, Sent, TLS, contact, desk_address};
 
 #[test]
 fn a_phone_counts_for_the_time_that_the_system_grants_and_is_then_lapsed_for_a_day() {
@@ -30,10 +30,10 @@ fn a_phone_counts_for_the_time_that_the_system_grants_and_is_then_lapsed_for_a_d
         200,
         &[("Contact", &format!("{};expires=60", contact(7)))],
     );
-    let summary = host.after(59);
+    let summary = host.summary_after(59);
     assert_eq!(
         (summary.phones, summary.addresses, summary.sources),
-        (Some(1), Some(1), vec![desk(7).into()])
+        (Some(1), Some(1), vec![desk_address(7).into()])
     );
     let phone = host.tracker.phones(&SYSTEM, host.wire.now).remove(0);
     assert_eq!(
@@ -41,7 +41,7 @@ fn a_phone_counts_for_the_time_that_the_system_grants_and_is_then_lapsed_for_a_d
         ["7", "Desk 1"]
     );
     let mut counts =
-        |seconds| Some(host.after(seconds)).map(|summary| (summary.phones, summary.sources.len()));
+        |seconds| Some(host.summary_after(seconds)).map(|summary| (summary.phones, summary.sources.len()));
     assert_eq!(
         [counts(1), counts(86_380), counts(20)],
         [(Some(0), 1), (Some(0), 1), (Some(0), 0)].map(Some)
@@ -59,7 +59,7 @@ fn phones_calls_and_trunks_that_the_last_release_has_saved_go_on() {
         host.wire.now,
     )
     .unwrap();
-    host.place(1, false);
+    host.place_server(1, false);
     let counts = |summary: &Summary| {
         (
             summary.phones,
@@ -101,8 +101,8 @@ fn phones_calls_and_trunks_that_the_last_release_has_saved_go_on() {
 fn an_account_has_the_contacts_that_the_system_lists() {
     let mut host = Host::new();
     let mut register = |number, listed: &[u16]| {
-        let sent = host.ask(
-            (desk(number), PBX),
+        let sent = host.send_request(
+            (desk_address(number), PBX),
             "REGISTER",
             &[("Contact", "<sip:0@192.168.1.5>")],
         );
@@ -114,11 +114,11 @@ fn an_account_has_the_contacts_that_the_system_lists() {
         host.answer(&sent, 200, &[("Contact", &listed.join(", "))]);
         host.summary().sources
     };
-    assert_eq!(register(3, &[3]), [desk(3).into()]);
-    assert_eq!(register(6, &[3, 6]), [desk(3).into(), desk(6).into()]);
-    assert_eq!(register(9, &[9, 6]), [desk(6).into(), desk(9).into()]);
-    let sent = host.ask(
-        (desk(3), PBX),
+    assert_eq!(register(3, &[3]), [desk_address(3).into()]);
+    assert_eq!(register(6, &[3, 6]), [desk_address(3).into(), desk_address(6).into()]);
+    assert_eq!(register(9, &[9, 6]), [desk_address(6).into(), desk_address(9).into()]);
+    let sent = host.send_request(
+        (desk_address(3), PBX),
         "REGISTER",
         &[("Contact", "*"), ("Expires", "0")],
     );
@@ -132,13 +132,13 @@ fn a_call_without_a_bye_ends_by_a_481_by_its_session_timer_or_after_four_hours()
     host.call("forgotten", &[]);
     host.call("timed", &[("Session-Expires", "90;refresher=uac")]);
     host.call("endless", &[]);
-    assert_eq!(host.after(60).calls, Some(3));
+    assert_eq!(host.summary_after(60).calls, Some(3));
     let probe = host.in_call("forgotten", "INVITE", true);
     let refresh = host.in_call("timed", "UPDATE", false);
     host.answer(&probe, 481, &[]);
     host.answer(&refresh, 200, &[("x", "90")]);
     assert_eq!(
-        [0, 121, 1, 14_217, 1].map(|seconds| host.after(seconds).calls),
+        [0, 121, 1, 14_217, 1].map(|seconds| host.summary_after(seconds).calls),
         [2, 2, 1, 1, 0].map(Some)
     );
 }
@@ -147,7 +147,7 @@ fn a_call_without_a_bye_ends_by_a_481_by_its_session_timer_or_after_four_hours()
 fn a_ringing_call_counts_and_only_faults_of_the_system_are_failures() {
     let mut host = Host::new();
     for (call, status) in [("a", 486), ("b", 487), ("c", 503), ("d", 404)] {
-        let sent = host.invite((desk(0), PBX), call);
+        let sent = host.invite((desk_address(0), PBX), call);
         host.answer(&sent, 180, &[]);
         let update = host.in_call(call, "UPDATE", false);
         host.answer(&update, 200, &[]);
@@ -159,14 +159,14 @@ fn a_ringing_call_counts_and_only_faults_of_the_system_are_failures() {
     host.answer(&unknown_source, 503, &[]);
     let summary = host.summary();
     assert_eq!((summary.calls, summary.failed_percent), (Some(0), Some(25)));
-    assert_eq!(host.after(900).failed_percent, None);
+    assert_eq!(host.summary_after(900).failed_percent, None);
 }
 
 #[test]
 fn two_legs_are_one_call_and_a_restart_of_the_system_ends_it() {
     for outgoing in ["first", "second"] {
         let mut host = Host::new();
-        let first = host.invite((desk(0), PBX), "first");
+        let first = host.invite((desk_address(0), PBX), "first");
         let second = host.invite((PBX, CARRIER), outgoing);
         host.answer(&second, 200, &[]);
         host.answer(&first, 200, &[]);
@@ -188,20 +188,20 @@ fn a_trunk_is_refused_only_if_no_success_follows() {
     let refused = host.summary().trunks;
     assert_eq!(refused[0].registrar.visible(), "192.0.2.9");
     host.register_trunk(&[401, 403]);
-    let again = host.after(3_600).trunks.remove(0);
+    let again = host.summary_after(3_600).trunks.remove(0);
     assert_eq!(
         (again.state, again.since),
         (refused[0].state, refused[0].since)
     );
     assert!(refused[0].tried_at < again.tried_at);
-    host.ask_carrier(&[]);
+    host.send_register_to_carrier(&[]);
     assert_eq!(
         [19, 1].map(|seconds| host.trunks_after(seconds)),
         [[TrunkState::Refused(403)], [TrunkState::Unanswered]]
     );
     host.register_trunk(&[407, 200]);
     assert_eq!(host.trunks_after(0), [TrunkState::Registered]);
-    host.ask_carrier(&[("Expires", "0")]);
+    host.send_register_to_carrier(&[("Expires", "0")]);
     assert_eq!(host.trunks_after(60), []);
 }
 
@@ -209,12 +209,12 @@ fn a_trunk_is_refused_only_if_no_success_follows() {
 fn neither_a_relayed_register_nor_a_response_with_another_branch_is_about_a_trunk() {
     let mut host = Host::new();
     host.register_trunk(&[200]);
-    let relayed = host.ask_carrier(&[(
+    let relayed = host.send_register_to_carrier(&[(
         "Via",
         "SIP/2.0/UDP a;branch=z9hG4bKa, SIP/2.0/UDP b;branch=z9hG4bKb",
     )]);
     host.answer(&relayed, 403, &[]);
-    let sent = host.ask_carrier(&[]);
+    let sent = host.send_register_to_carrier(&[]);
     let guessed = String::from_utf8_lossy(&sent.bytes)
         .replace("z9hG4bK", "z9hG4bKx")
         .into_bytes();
@@ -240,10 +240,10 @@ fn both_ends_forged_through_the_router_make_nothing_while_a_phone_next_door_coun
             ((near, PBX), "INVITE"),
             ((PBX, near), "REGISTER"),
         ] {
-            let sent = host.ask(ends, method, &[("Contact", "<sip:0@near>")]);
+            let sent = host.send_request(ends, method, &[("Contact", "<sip:0@near>")]);
             host.answer(&sent, 200, &[]);
         }
-        host.after(60)
+        host.summary_after(60)
     };
     host.wire.nics = vec![([0; 4], [2; 6])];
     assert_eq!(converse(&mut host), Summary::default());
@@ -260,24 +260,24 @@ fn after_a_move_the_counts_are_unknown_until_every_phone_has_had_to_refresh() {
     let mut host = Host::new();
     host.register(1, 3_600);
     host.summary();
-    host.tracker.follow(&[], &[], host.wire.now);
-    host.place(1, false);
+    host.tracker.set_followed(&[], &[], host.wire.now);
+    host.place_server(1, false);
     host.register(2, 60);
-    let summary = host.after(50);
+    let summary = host.summary_after(50);
     assert_eq!(
         (summary.phones, summary.addresses, summary.calls),
         (None, None, None)
     );
     host.register(2, 60);
-    assert_eq!(host.after(10).phones, Some(1));
-    let slow = host.ask(
-        (desk(1), PBX),
+    assert_eq!(host.summary_after(10).phones, Some(1));
+    let slow = host.send_request(
+        (desk_address(1), PBX),
         "REGISTER",
         &[("Contact", &contact(1)), ("CSeq", "40 REGISTER")],
     );
     host.answer(&slow, 200, &[("Expires", "600")]);
     assert_eq!(
-        [0, 540].map(|seconds| host.after(seconds).phones),
+        [0, 540].map(|seconds| host.summary_after(seconds).phones),
         [None, Some(1)]
     );
 }
@@ -287,7 +287,7 @@ fn a_server_that_gets_the_address_of_another_gets_none_of_its_phones() {
     let mut host = Host::new();
     host.register(1, 3_600);
     assert_eq!(host.summary().phones, Some(1));
-    host.place(2, true);
+    host.place_server(2, true);
     assert_eq!(host.summary(), Summary::default());
 }
 
@@ -296,15 +296,15 @@ fn tls_makes_the_counts_unknown_unless_the_system_reports() {
     for reports in [false, true] {
         let mut host = Host::new();
         host.register(1, 3_600);
-        host.visit(desk(5));
-        host.after(10);
-        host.send_record(desk(5), 21);
+        host.visit(desk_address(5));
+        host.summary_after(10);
+        host.send_record(desk_address(5), 21);
         assert_eq!(host.summary().phones, None);
         if reports {
             let request = host.ask_to_register(2, 60).bytes;
             let response = Response::to(&sip::parse(&request).unwrap(), 200, "OK").build();
-            host.wire.report_tls(None, (desk(2), TLS), &request);
-            host.wire.report_tls(None, (TLS, desk(2)), &response);
+            host.wire.report_tls(None, (desk_address(2), TLS), &request);
+            host.wire.report_tls(None, (TLS, desk_address(2)), &response);
         }
         assert_eq!(host.summary().phones, reports.then_some(2));
     }
@@ -316,14 +316,14 @@ fn a_visitor_over_tls_makes_the_counts_unknown_only_if_it_returns() {
     let visitor = |port| SocketAddrV4::new(Ipv4Addr::new(192, 0, 2, 66), port);
     host.register(1, 3_600);
     host.visit(visitor(1));
-    host.after(20);
+    host.summary_after(20);
     // The alert that ends the session.
     host.send_record(visitor(1), 19);
     for port in 2..9 {
         host.visit(visitor(port));
-        assert_eq!(host.after(5).phones, Some(1));
+        assert_eq!(host.summary_after(5).phones, Some(1));
     }
-    host.after(10);
+    host.summary_after(10);
     host.visit(visitor(9));
     let summary = host.summary();
     assert_eq!((summary.phones, summary.known_phones), (None, 1));
@@ -338,14 +338,14 @@ fn a_short_restart_keeps_the_counts_and_a_long_one_makes_them_unknown() {
     let mut host = Host::new();
     host.call("call", &[]);
     host.register(1, 60);
-    host.after(50);
+    host.summary_after(50);
     host.register(1, 60);
-    host.after(45);
+    host.summary_after(45);
     // The phone's next refresh is missed.
     host.restart_palisade(10);
-    let summary = host.after(40);
+    let summary = host.summary_after(40);
     assert_eq!((summary.phones, summary.calls), (Some(1), Some(1)));
-    assert_eq!(host.after(1_760).calls, Some(0));
+    assert_eq!(host.summary_after(1_760).calls, Some(0));
     host.restart_palisade(121);
     let summary = host.summary();
     assert_eq!((summary.phones, summary.calls), (None, None));
@@ -433,7 +433,7 @@ proptest! {
                     phones.insert(phone, host.wire.now.after(Duration::from_secs(seconds.into())));
                 }
                 Step::Refused(phone, status) => {
-                    for sent in [host.ask_to_register(phone, 60), host.invite((desk(phone), PBX), &name)] {
+                    for sent in [host.ask_to_register(phone, 60), host.invite((desk_address(phone), PBX), &name)] {
                         host.answer(&sent, status, &[("Contact", &contact(phone))]);
                     }
                 }

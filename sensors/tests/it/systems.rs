@@ -8,7 +8,7 @@ use sensors::{Mode, Policy, SystemRules};
 use crate::situations::talk::{is_blocked, register_at};
 use crate::wire::{PBX, Wire, phone};
 
-const OTHER: SocketAddrV4 = SocketAddrV4::new(Ipv4Addr::new(198, 51, 100, 11), 5060);
+const OTHER_SYSTEM: SocketAddrV4 = SocketAddrV4::new(Ipv4Addr::new(198, 51, 100, 11), 5060);
 
 /// The number of the wrong password that brings a block at this system, of 25.
 fn guesses_until_blocked(rules: &SystemRules, at: SocketAddrV4) -> Option<u32> {
@@ -43,6 +43,6 @@ fn a_system_has_its_own_limit_and_modes_and_its_neighbour_the_usual_ones() {
         (observing, None),
     ] {
         assert_eq!(guesses_until_blocked(&rules, PBX), expected, "{rules:?}");
-        assert_eq!(guesses_until_blocked(&rules, OTHER), Some(10), "{rules:?}");
+        assert_eq!(guesses_until_blocked(&rules, OTHER_SYSTEM), Some(10), "{rules:?}");
     }
 }

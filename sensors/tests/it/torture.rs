@@ -2,7 +2,7 @@
 
 use sip::{Message, StartLine};
 
-use crate::playback::{recordings, table};
+use crate::playback::{recordings_folder, read_table};
 use crate::wire::{PBX, Wire, phone};
 
 /// Valid by the index, although Call-ID has a semicolon instead of its colon, or Call-ID or CSeq is
@@ -19,10 +19,10 @@ const WITHOUT_IDENTITY: [&str; 3] = [
     reason = "a test is a shell: it reads the messages"
 )]
 fn torture_messages_are_read_if_valid_and_never_blamed() {
-    let Some(folder) = recordings("torture") else {
+    let Some(folder) = recordings_folder("torture") else {
         return;
     };
-    let index = table(&folder.join("INDEX.tsv"));
+    let index = read_table(&folder.join("INDEX.tsv"));
     for columns in &index {
         let [file, _origin, section, class, first_line, ..] = columns.as_slice() else {
             panic!("a row has {} columns", columns.len());

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use crate::playback::table;
+use crate::playback::read_table;
 
 /// A source in a capture.
 pub(crate) struct Row {
@@ -19,7 +19,7 @@ pub(crate) struct Row {
 }
 
 pub(crate) fn rows(path: &Path) -> Vec<Row> {
-    table(path)
+    read_table(path)
         .iter()
         .map(|columns| {
             let [file, source, _victim, verdict, attack, agent, first, notes] = columns.as_slice()
@@ -34,13 +34,13 @@ pub(crate) fn rows(path: &Path) -> Vec<Row> {
                 agent: agent.clone(),
                 first_offence: first.parse().ok(),
                 must_detect: notes.starts_with("must_detect=yes"),
-                tenth_rejection: note(notes, "10th_rejected_in_60s_frame=")
+                tenth_rejection: note_value(notes, "10th_rejected_in_60s_frame=")
                     .and_then(|frame| frame.parse().ok()),
             }
         })
         .collect()
 }
 
-fn note<'a>(notes: &'a str, name: &str) -> Option<&'a str> {
+fn note_value<'a>(notes: &'a str, name: &str) -> Option<&'a str> {
     notes.split("; ").find_map(|note| note.strip_prefix(name))
 }

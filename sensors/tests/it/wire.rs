@@ -103,9 +103,9 @@ impl Wire {
         };
         let mut findings = Vec::new();
         if is_marked {
-            self.engine.marked_frame(&frame, &mut findings);
+            self.engine.process_marked_frame(&frame, &mut findings);
         } else {
-            self.engine.frame(&frame, &mut findings);
+            self.engine.process_frame(&frame, &mut findings);
         }
         self.take(findings);
     }
@@ -123,19 +123,19 @@ impl Wire {
     pub(crate) fn idle(&mut self, time: Duration) {
         self.wait(time);
         let mut findings = Vec::new();
-        self.engine.idle(self.now, &mut findings);
+        self.engine.on_idle(self.now, &mut findings);
         self.take(findings);
     }
 
     /// The failed authentications that are sent to the cluster at this time.
     pub(crate) fn auth_failures(&mut self, now: Timestamp) -> Vec<AuthFailureDelta> {
-        Duplicates::new([9; 16]).sum(0, &self.engine.drain_auth_failures(now), now)
+        Duplicates::new([9; 16]).sum_new_rejections(0, &self.engine.drain_auth_failures(now), now)
     }
 
     /// Ends the recording.
     pub(crate) fn end(&mut self) {
         let mut findings = Vec::new();
-        self.engine.end(&mut findings);
+        self.engine.finish_recording(&mut findings);
         self.take(findings);
     }
 
@@ -183,19 +183,19 @@ impl Wire {
     /// Passes a HEP report to the engine.
     pub(crate) fn report(&mut self, report: &Report<'_>) {
         let mut findings = Vec::new();
-        self.engine.hep(report, self.now, &mut findings);
+        self.engine.process_hep_report(report, self.now, &mut findings);
         self.take(findings);
     }
 
     /// A number that was not used before.
-    pub(crate) fn fresh(&mut self) -> u64 {
+    pub(crate) fn fresh_number(&mut self) -> u64 {
         self.identifiers += 1;
         self.identifiers
     }
 
     /// A REGISTER of the phone with a new branch.
     pub(crate) fn register(&mut self, phone: &Phone, authorization: Option<&str>) -> Vec<u8> {
-        let number = self.fresh();
+        let number = self.fresh_number();
         let mut request = Request::new("REGISTER", "sip:pbx.example.net")
             .header(
                 "Via",
@@ -218,7 +218,7 @@ impl Wire {
 
     /// A whole registration: challenge, credentials and response, 10 ms apart.
     pub(crate) fn try_to_register(&mut self, phone: &Phone, password: &str, registrar: Registrar) {
-        let nonce = format!("nonce-{}", self.fresh());
+        let nonce = format!("nonce-{}", self.fresh_number());
         let plain = self.register(phone, None);
         self.exchange(phone.at, &plain, |request| challenged(request, &nonce, ""));
         let authorization = self.authorize(phone, password, &nonce);
@@ -228,7 +228,7 @@ impl Wire {
             return;
         }
         self.exchange(phone.at, &signed, |request| match registrar {
-            Registrar::Checks if is_right(request) => Response::to(request, 200, "OK").build(),
+            Registrar::Checks if has_right_password(request) => Response::to(request, 200, "OK").build(),
             Registrar::Checks | Registrar::IsSilent => challenged(request, "another", ""),
             Registrar::Forbids => Response::to(request, 403, "Forbidden").build(),
             Registrar::FindsNonceStale => challenged(request, "another", ", stale=true"),
@@ -286,7 +286,7 @@ pub(crate) fn challenged(request: &Message<'_>, nonce: &str, extra_parameters: &
         .build()
 }
 
-fn is_right(request: &Message<'_>) -> bool {
+fn has_right_password(request: &Message<'_>) -> bool {
     request
         .credentials()
         .is_some_and(|credentials| digest::matches_password(&credentials, PASSWORD, "REGISTER"))

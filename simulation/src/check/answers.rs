@@ -14,7 +14,7 @@ pub(super) struct Answers {
 }
 
 impl Answers {
-    pub(super) fn note(&mut self, submission: &Submission, outcome: &Outcome) {
+    pub(super) fn record_answer(&mut self, submission: &Submission, outcome: &Outcome) {
         match outcome {
             Outcome::Committed { index } => self.committed.push((submission.id, *index)),
             // A rejection says nothing about the log. After the other answers, users try again.
@@ -26,7 +26,7 @@ impl Answers {
     /// has this log.
     pub(super) fn check(&self, ledger: &Ledger) -> Result<(), Violation> {
         for (id, answered_index) in &self.committed {
-            let found = ledger.command(*id);
+            let found = ledger.index_of_command(*id);
             ensure(found == Some(*answered_index), Checker::Answers, || {
                 format!(
                     "command {id} was answered as committed at {answered_index}; the log has it at {found:?}"

@@ -14,13 +14,13 @@ use crate::workload::Submission;
 /// The requested blocks, by every command id that was used.
 #[derive(Default)]
 pub(super) struct Batches {
-    asked: BTreeMap<CommandId, Vec<IpAddr>>,
+    requested: BTreeMap<CommandId, Vec<IpAddr>>,
 }
 
 impl Batches {
-    pub(super) fn note(&mut self, submission: &Submission) {
+    pub(super) fn record_request(&mut self, submission: &Submission) {
         if let CommandBody::BlockAddresses { items, .. } = &submission.body {
-            self.asked.insert(
+            self.requested.insert(
                 submission.id,
                 items.iter().map(|item| item.source).collect(),
             );
@@ -29,7 +29,7 @@ impl Batches {
 
     /// Checks an entry that a host has applied.
     pub(super) fn check(&self, index: LogIndex, envelope: &Envelope) -> Result<(), Violation> {
-        let Some(requested) = self.asked.get(&envelope.command) else {
+        let Some(requested) = self.requested.get(&envelope.command) else {
             return Ok(());
         };
         let blocks = envelope

@@ -19,11 +19,11 @@ use crate::host::Host;
 use crate::workload::{CANARY, ObservationNumber};
 
 /// A cache of signature checks, since every disk has the same signatures.
-type Signed = BTreeMap<(([u8; 32], Hash), Vec<u8>), bool>;
+type SignatureCache = BTreeMap<(([u8; 32], Hash), Vec<u8>), bool>;
 
 /// Reads every disk like `palisade log verify`, and compares the seals.
 pub(super) fn check(hosts: &[(HostId, &Host)]) -> Result<(), Violation> {
-    let signature_cache = std::cell::RefCell::new(Signed::new());
+    let signature_cache = std::cell::RefCell::new(SignatureCache::new());
     let is_signed = |key: &[u8; 32], hash: &Hash, signature: &[u8]| {
         let known = ((*key, *hash), signature.to_vec());
         *signature_cache
@@ -33,7 +33,7 @@ pub(super) fn check(hosts: &[(HostId, &Host)]) -> Result<(), Violation> {
     };
     let mut chain: Vec<Hash> = Vec::new();
     for (id, host) in hosts {
-        let (disk, data) = host.drive.place();
+        let (disk, data) = host.drive.disk_and_directory();
         let report = disk
             .without_defects(|| verify::verify(disk, data, &is_signed))
             .map_err(|error| {
@@ -54,7 +54,7 @@ pub(super) fn check(hosts: &[(HostId, &Host)]) -> Result<(), Violation> {
             })?;
         }
         let seals = disk
-            .without_defects(|| chapter::seals(disk, data))
+            .without_defects(|| chapter::read_seals(disk, data))
             .map_err(|error| {
                 Violation::new(Checker::Chapters, format!("host {id}'s seals: {error}"))
             })?;
@@ -88,13 +88,13 @@ pub(super) fn check_erased(ledger: &Ledger, hosts: &[(HostId, &Host)]) -> Result
         }
     }
     for (id, host) in hosts {
-        let (disk, data) = host.drive.place();
+        let (disk, data) = host.drive.disk_and_directory();
         let mut found = None;
         disk.for_each_image(|path, bytes| {
             if is_erased_file(path, data, upto) {
                 found.get_or_insert_with(|| format!("{} is still there", path.display()));
             }
-            if let Some(number) = canaries(bytes).find(|number| erased.contains(number)) {
+            if let Some(number) = canaries_in(bytes).find(|number| erased.contains(number)) {
                 found.get_or_insert_with(|| {
                     format!("attack {} is still in {}", number.0, path.display())
                 });
@@ -102,8 +102,8 @@ pub(super) fn check_erased(ledger: &Ledger, hosts: &[(HostId, &Host)]) -> Result
         });
         for name in state::list(disk, data).unwrap_or_default() {
             let mut frames = Reader::open(disk, data, name).ok();
-            while let Some(Ok(frame)) = frames.as_mut().map(Reader::frame) {
-                let number = canaries(&frame).find(|number| erased.contains(number));
+            while let Some(Ok(frame)) = frames.as_mut().map(Reader::read_frame) {
+                let number = canaries_in(&frame).find(|number| erased.contains(number));
                 found = found.or(number
                     .map(|number| format!("attack {} is still in the state {name}", number.0)));
             }
@@ -131,7 +131,7 @@ fn is_erased_file(path: &Path, data: &Path, upto: ChapterNumber) -> bool {
 }
 
 /// The attacks whose texts appear in these bytes.
-fn canaries(bytes: &[u8]) -> impl Iterator<Item = ObservationNumber> {
+fn canaries_in(bytes: &[u8]) -> impl Iterator<Item = ObservationNumber> {
     let mut rest = bytes;
     std::iter::from_fn(move || {
         loop {

@@ -17,7 +17,7 @@ pub(super) struct Leadership {
     commits: BTreeMap<(HostId, ProcessId), LogIndex>,
     votes: BTreeMap<(HostId, Term), HostId>,
     /// Terms whose leader's log was checked.
-    seen: BTreeSet<Term>,
+    checked_terms: BTreeSet<Term>,
 }
 
 impl Leadership {
@@ -70,7 +70,7 @@ impl Leadership {
     ) -> Result<(), Violation> {
         if status.role != Role::Leader
             || status.term <= committed.term
-            || !self.seen.insert(status.term)
+            || !self.checked_terms.insert(status.term)
         {
             return Ok(());
         }
@@ -98,7 +98,7 @@ impl Leadership {
     }
 
     /// Checks a guarantee of a host against its disk.
-    pub(super) fn promised(
+    pub(super) fn check_promise(
         &mut self,
         host: HostId,
         promise: Promise,

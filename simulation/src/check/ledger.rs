@@ -17,7 +17,7 @@ use projections::projection::Folded;
 use projections::read::ReadModels;
 
 use super::observations::Observations;
-use super::{Checker, Violation, ensure, envelope};
+use super::{Checker, Violation, ensure, decode_envelope};
 use crate::workload::{ObservationNumber, WishNumber};
 
 /// Hosts' states are compared when their applied index is a multiple of this, and at the end, where
@@ -35,7 +35,7 @@ pub(super) struct Ledger {
     /// The state at the end of the last chapter.
     chapter_end: Folded,
     /// The hash of the saved state that each chapter must have.
-    saved: BTreeMap<ChapterNumber, [u8; 32]>,
+    expected_state_hashes: BTreeMap<ChapterNumber, [u8; 32]>,
     last_accepted_at: Timestamp,
     /// The entry that last erased attacks.
     erased_at: LogIndex,
@@ -93,20 +93,20 @@ impl Ledger {
     }
 
     /// The index of a command.
-    pub(super) fn command(&self, id: CommandId) -> Option<LogIndex> {
+    pub(super) fn index_of_command(&self, id: CommandId) -> Option<LogIndex> {
         self.commands.get(&id).copied()
     }
 
     /// Checks an entry that a host has applied. It must equal the known entry at this index, or be
     /// the next new entry.
-    pub(super) fn take(
+    pub(super) fn check_or_append(
         &mut self,
         host: HostId,
         entry: LogEntry,
         observations: &mut Observations,
     ) -> Result<Option<Envelope>, Violation> {
-        let envelope = envelope(&entry)?;
-        if let Some(known_entry) = place(entry.index).and_then(|offset| self.entries.get(offset)) {
+        let envelope = decode_envelope(&entry)?;
+        if let Some(known_entry) = offset_of(entry.index).and_then(|offset| self.entries.get(offset)) {
             ensure(
                 *known_entry == entry || self.is_erased_form(known_entry, &entry)?,
                 Checker::Log,
@@ -135,7 +135,7 @@ impl Ledger {
         let is_due = self
             .erased_upto()
             .is_some_and(|(_, last)| known_entry.index <= last);
-        let (Some(original), Some(remaining)) = (envelope(known_entry)?, envelope(entry)?) else {
+        let (Some(original), Some(remaining)) = (decode_envelope(known_entry)?, decode_envelope(entry)?) else {
             return Ok(false);
         };
         let is_same_or_erased = |(original, remaining): (&Recorded, &Recorded)| {
@@ -173,12 +173,12 @@ impl Ledger {
             .entries
             .iter()
             .take_while(move |entry| entry.index <= last);
-        entries.filter_map(|entry| envelope(entry).ok().flatten())
+        entries.filter_map(|entry| decode_envelope(entry).ok().flatten())
     }
 
     /// The envelope of an entry, including data that was erased later.
     pub(super) fn envelope_at(&self, index: LogIndex) -> Option<Envelope> {
-        envelope(self.entries.get(place(index)?)?).ok()?
+        decode_envelope(self.entries.get(offset_of(index)?)?).ok()?
     }
 
     /// Checks that each host's saved state equals the result of replaying the whole log up to the
@@ -195,7 +195,7 @@ impl Ledger {
             let frames = folded
                 .hashed_frames()
                 .map_err(|error| Violation::new(Checker::State, error))?;
-            self.saved
+            self.expected_state_hashes
                 .insert(cut.chapter, log_format::state::hash(&frames));
             self.chapter_end = folded;
         }
@@ -203,7 +203,7 @@ impl Ledger {
             return Ok(());
         };
         ensure(
-            self.saved.get(&saved.chapter) == Some(&saved.hash),
+            self.expected_state_hashes.get(&saved.chapter) == Some(&saved.hash),
             Checker::State,
             || {
                 format!(
@@ -219,8 +219,8 @@ impl Ledger {
         &self,
         index: LogIndex,
     ) -> impl Iterator<Item = (LogIndex, Envelope)> {
-        let entries = self.entries.iter().skip(place(index.next()).unwrap_or(0));
-        entries.filter_map(|entry| Some((entry.index, envelope(entry).ok()??)))
+        let entries = self.entries.iter().skip(offset_of(index.next()).unwrap_or(0));
+        entries.filter_map(|entry| Some((entry.index, decode_envelope(entry).ok()??)))
     }
 
     fn fold(
@@ -274,11 +274,11 @@ impl Ledger {
     }
 
     /// The state hash of models that are rebuilt from the whole log.
-    pub(super) fn rebuild(&self) -> [u8; 32] {
+    pub(super) fn rebuilt_state_hash(&self) -> [u8; 32] {
         let mut model = Model::default();
         let mut views = ReadModels::default();
         for entry in &self.entries {
-            if let Ok(Some(envelope)) = envelope(entry) {
+            if let Ok(Some(envelope)) = decode_envelope(entry) {
                 model.evolve(entry.index, &envelope);
                 views.evolve(entry.index, &envelope);
             }
@@ -302,7 +302,7 @@ fn ensure_once<K: Ord>(
     }
 }
 
-fn place(index: LogIndex) -> Option<usize> {
+fn offset_of(index: LogIndex) -> Option<usize> {
     index
         .get()
         .checked_sub(1)

@@ -110,7 +110,7 @@ pub(super) struct Changes {
 }
 
 impl Changes {
-    pub(super) fn note(&mut self, submission: &Submission, outcome: &Outcome, at: Duration) {
+    pub(super) fn record_change(&mut self, submission: &Submission, outcome: &Outcome, at: Duration) {
         let (
             CommandBody::ChangeSettings {
                 expected_version, ..
@@ -130,7 +130,7 @@ impl Changes {
         });
     }
 
-    pub(super) fn note_read(&mut self, called: Duration, answered: Duration, version: u64) {
+    pub(super) fn record_read(&mut self, called: Duration, answered: Duration, version: u64) {
         // Reserves space for all changes. Without one of them, later reads would be inexplicable.
         if self.operations.len() < MAX_OPERATIONS - MAX_SETTINGS_CHANGES {
             self.operations.push(Operation {

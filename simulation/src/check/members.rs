@@ -32,7 +32,7 @@ impl Quorum {
     }
 
     /// Whether all members participate, and the largest odd number of capable ones has a vote.
-    pub(crate) fn is_right(&self) -> bool {
+    pub(crate) fn has_expected_voters(&self) -> bool {
         let taking_part: BTreeSet<HostId> =
             self.voters.iter().chain(&self.learners).copied().collect();
         // A simple count that shares no code with the planner.

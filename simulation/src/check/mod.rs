@@ -60,7 +60,7 @@ use self::ledger::Ledger;
 use self::linear::Changes;
 pub(crate) use self::members::Quorum;
 use self::observations::Observations;
-pub(crate) use self::observations::Room;
+pub(crate) use self::observations::SpoolRoom;
 use self::protection::Protection;
 use crate::disk::Held;
 use crate::host::{Host, ProcessId};
@@ -165,22 +165,22 @@ impl Checks {
     }
 
     pub(crate) fn asked(&mut self, submission: &Submission) {
-        self.batches.note(submission);
+        self.batches.record_request(submission);
     }
 
     /// Records the answer to a request, to be checked at the end.
     pub(crate) fn answered(&mut self, submission: &Submission, outcome: &Outcome, at: Duration) {
-        self.answers.note(submission, outcome);
-        self.changes.note(submission, outcome, at);
+        self.answers.record_answer(submission, outcome);
+        self.changes.record_change(submission, outcome, at);
     }
 
     /// Records a read of the settings' version.
-    pub(crate) fn read(&mut self, called: Duration, answered: Duration, version: u64) {
-        self.changes.note_read(called, answered, version);
+    pub(crate) fn record_settings_read(&mut self, called: Duration, answered: Duration, version: u64) {
+        self.changes.record_read(called, answered, version);
     }
 
     /// Notes an observation on a host.
-    pub(crate) fn observed(
+    pub(crate) fn record_observation(
         &mut self,
         host: HostId,
         process_id: ProcessId,
@@ -190,17 +190,17 @@ impl Checks {
     }
 
     /// Notes that a host's spool has written a record, or was too full for it.
-    pub(crate) fn spooled(
+    pub(crate) fn record_spooled(
         &mut self,
         host: HostId,
         record: &SpoolRecord,
-        room: Room,
+        room: SpoolRoom,
     ) -> Result<(), Violation> {
         self.observations.spooled(host, record, room)
     }
 
     /// Notes damaged sectors in a host's spool.
-    pub(crate) fn spool_spoiled(&mut self, host: HostId) {
+    pub(crate) fn record_spool_damage(&mut self, host: HostId) {
         self.observations.spool_spoiled(host);
     }
 
@@ -212,13 +212,13 @@ impl Checks {
         durable: Held,
     ) -> Result<(), Violation> {
         match promise {
-            Some(promise) => self.leadership.promised(from, promise, durable),
+            Some(promise) => self.leadership.check_promise(from, promise, durable),
             None => Ok(()),
         }
     }
 
     /// Checks a host after an iteration of its event loop.
-    pub(crate) fn after_iteration(&mut self, id: HostId, host: &Host) -> Result<(), Violation> {
+    pub(crate) fn check_after_iteration(&mut self, id: HostId, host: &Host) -> Result<(), Violation> {
         let Some(node) = host.node() else {
             return Ok(());
         };
@@ -227,7 +227,7 @@ impl Checks {
         self.leadership
             .check_log(id, host, &status, self.ledger.last_position())?;
         let applied = node.applied();
-        let watched = self.watch(id, host.process_id());
+        let watched = self.watched_process(id, host.process_id());
         ensure(
             watched.applied <= applied && applied <= status.commit,
             Checker::Leadership,
@@ -243,11 +243,11 @@ impl Checks {
         }
         self.read_applied(id, host, applied)?;
         self.compare_state(id, node)?;
-        let watched = self.watch(id, host.process_id());
+        let watched = self.watched_process(id, host.process_id());
         watched.protection.check(id, node.model())
     }
 
-    fn watch(&mut self, id: HostId, process_id: ProcessId) -> &mut Watched {
+    fn watched_process(&mut self, id: HostId, process_id: ProcessId) -> &mut Watched {
         let fresh = || Watched {
             process_id,
             applied: LogIndex::new(0),
@@ -268,7 +268,7 @@ impl Checks {
         host: &Host,
         applied: LogIndex,
     ) -> Result<(), Violation> {
-        let from = self.watch(id, host.process_id()).applied.next();
+        let from = self.watched_process(id, host.process_id()).applied.next();
         // A host that has started from another host's state has yet to fetch the old chapters.
         let has_whole_log = host.node().is_some_and(Node::has_whole_log);
         let first = if has_whole_log {
@@ -276,11 +276,11 @@ impl Checks {
         } else {
             from.max(host.awaited_upto().min(self.ledger.last()).next())
         };
-        let mut read = durable(id, host, first, applied)?.into_iter();
+        let mut read = entries_on_disk(id, host, first, applied)?.into_iter();
         for index in (from.get()..=applied.get()).map(LogIndex::new) {
             let stored = if first <= index { read.next() } else { None };
             let mut envelope = stored
-                .map(|entry| self.ledger.take(id, entry, &mut self.observations))
+                .map(|entry| self.ledger.check_or_append(id, entry, &mut self.observations))
                 .transpose()?
                 .flatten();
             let is_erased = |recorded: &Recorded| matches!(recorded.event, Event::Erased(_));
@@ -291,14 +291,14 @@ impl Checks {
                     .any(is_erased)
             {
                 envelope = self.ledger.envelope_at(index);
-                self.watch(id, host.process_id()).lacks_erased |= first <= index;
+                self.watched_process(id, host.process_id()).lacks_erased |= first <= index;
             }
             if let Some(envelope) = envelope {
                 self.batches.check(index, &envelope)?;
-                self.watch(id, host.process_id()).protection.fold(&envelope);
+                self.watched_process(id, host.process_id()).protection.fold(&envelope);
             }
         }
-        self.watch(id, host.process_id()).applied = applied;
+        self.watched_process(id, host.process_id()).applied = applied;
         Ok(())
     }
 
@@ -322,19 +322,19 @@ impl Checks {
     }
 
     /// Whether all observations of living hosts are in the log.
-    pub(crate) fn all_observed(&self, hosts: &BTreeMap<HostId, Host>) -> bool {
-        self.missing_of(hosts).is_empty()
+    pub(crate) fn are_all_observations_logged(&self, hosts: &BTreeMap<HostId, Host>) -> bool {
+        self.missing_observations(hosts).is_empty()
     }
 
     /// The observations that are missing from the log. Those of a removed host do not count.
-    fn missing_of(&self, hosts: &BTreeMap<HostId, Host>) -> Vec<ObservationNumber> {
+    fn missing_observations(&self, hosts: &BTreeMap<HostId, Host>) -> Vec<ObservationNumber> {
         let is_owed = |id: HostId| !self.is_removed(id);
         self.observations.missing(hosts, &is_owed)
     }
 
     /// The number of missing observations, and a description of the first ones.
-    pub(crate) fn missing(&self, hosts: &BTreeMap<HostId, Host>) -> String {
-        self.observations.describe(&self.missing_of(hosts))
+    pub(crate) fn describe_missing(&self, hosts: &BTreeMap<HostId, Host>) -> String {
+        self.observations.describe(&self.missing_observations(hosts))
     }
 
     /// The entry that last erased attacks.
@@ -351,19 +351,19 @@ impl Checks {
     }
 
     /// Number of entries in the log.
-    pub(crate) fn entries(&self) -> u64 {
+    pub(crate) fn entry_count(&self) -> u64 {
         self.ledger.last().get()
     }
 
     /// Checks everything again when all hosts are at rest. Returns the number of erased attacks.
-    pub(crate) fn at_end(&mut self, hosts: &BTreeMap<HostId, Host>) -> Result<u64, Violation> {
+    pub(crate) fn check_at_end(&mut self, hosts: &BTreeMap<HostId, Host>) -> Result<u64, Violation> {
         self.answers.check(&self.ledger)?;
         self.changes.check()?;
-        let missing = self.missing_of(hosts);
+        let missing = self.missing_observations(hosts);
         ensure(missing.is_empty(), Checker::Observations, || {
             format!("lost: {missing:?}")
         })?;
-        let rebuilt = self.ledger.rebuild();
+        let rebuilt = self.ledger.rebuilt_state_hash();
         let removed_hosts: BTreeSet<HostId> = hosts
             .keys()
             .copied()
@@ -386,8 +386,8 @@ impl Checks {
                 format!("host {id} differs from rebuilt models")
             })?;
             Protection::check_kernel(*id, host)?;
-            for entry in durable(*id, host, LogIndex::new(1), node.applied())? {
-                self.ledger.take(*id, entry, &mut self.observations)?;
+            for entry in entries_on_disk(*id, host, LogIndex::new(1), node.applied())? {
+                self.ledger.check_or_append(*id, entry, &mut self.observations)?;
             }
         }
         let running_hosts: Vec<(HostId, &Host)> = hosts
@@ -401,7 +401,7 @@ impl Checks {
 }
 
 /// The entries up to an index on a host's disk.
-fn durable(
+fn entries_on_disk(
     id: HostId,
     host: &Host,
     from: LogIndex,
@@ -411,7 +411,7 @@ fn durable(
         return Ok(Vec::new());
     };
     // The host itself must find damaged data.
-    let (disk, _) = host.drive.place();
+    let (disk, _) = host.drive.disk_and_directory();
     let read = || history.iter(from, upto.next()).collect();
     let entries: Result<Vec<LogEntry>, _> = disk.without_defects(read);
     entries.map_err(|error| {
@@ -431,7 +431,7 @@ fn state_hash(node: &Node) -> [u8; 32] {
 }
 
 /// The envelope of an entry. Consensus's own entries have none.
-fn envelope(entry: &LogEntry) -> Result<Option<Envelope>, Violation> {
+fn decode_envelope(entry: &LogEntry) -> Result<Option<Envelope>, Violation> {
     if entry.kind != EntryKind::Normal || entry.data.is_empty() {
         return Ok(None);
     }

@@ -28,7 +28,7 @@ pub(super) struct Observations {
     /// Records that hosts reported as lost.
     lost: Vec<(HostId, OriginSequence, OriginSequence)>,
     /// Hosts with damaged sectors in their spool.
-    spoiled: BTreeSet<HostId>,
+    damaged_spools: BTreeSet<HostId>,
 }
 
 #[derive(Debug)]
@@ -40,7 +40,7 @@ struct Spooled {
 
 /// Whether the spool accepted a record.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Room {
+pub(crate) enum SpoolRoom {
     /// The record is on the disk.
     There,
     /// The spool was full.
@@ -105,7 +105,7 @@ impl Observations {
         &mut self,
         host: HostId,
         record: &SpoolRecord,
-        room: Room,
+        room: SpoolRoom,
     ) -> Result<(), Violation> {
         let SpoolRecord {
             sequence, priority, ..
@@ -115,8 +115,8 @@ impl Observations {
             return Err(Violation::new(Checker::Observations, detail));
         };
         let records = match room {
-            Room::There => &mut self.spooled,
-            Room::None => &mut self.refused,
+            SpoolRoom::There => &mut self.spooled,
+            SpoolRoom::None => &mut self.refused,
         };
         records.insert(
             number,
@@ -146,7 +146,7 @@ impl Observations {
         let is_reported_lost = |number: &ObservationNumber| {
             self.refused
                 .get(number)
-                .is_some_and(|refused| self.is_lost(refused))
+                .is_some_and(|refused| self.is_reported_as_lost(refused))
         };
         let in_memory = self.made.iter().filter(|(number, (host, process_id))| {
             is_missing(number)
@@ -162,7 +162,7 @@ impl Observations {
             is_missing(number)
                 && is_owed(spooled.host)
                 && hosts.get(&spooled.host).is_some_and(is_readable)
-                && !(self.may_lose(spooled) && self.is_lost(spooled))
+                && !(self.may_lose(spooled) && self.is_reported_as_lost(spooled))
         });
         let in_memory = in_memory.map(|(number, _)| *number);
         in_memory
@@ -173,12 +173,12 @@ impl Observations {
     /// Whether a record may be lost: a full spool may drop failed authentications, and a damaged
     /// one may drop anything.
     fn may_lose(&self, spooled: &Spooled) -> bool {
-        spooled.priority == Priority::Observation || self.spoiled.contains(&spooled.host)
+        spooled.priority == Priority::Observation || self.damaged_spools.contains(&spooled.host)
     }
 
     /// Notes damaged sectors in a host's spool.
     pub(super) fn spool_spoiled(&mut self, host: HostId) {
-        self.spoiled.insert(host);
+        self.damaged_spools.insert(host);
     }
 
     pub(super) fn describe(&self, missing: &[ObservationNumber]) -> String {
@@ -189,7 +189,7 @@ impl Observations {
         format!("{} missing: {examples:?}", missing.len())
     }
 
-    fn is_lost(&self, spooled: &Spooled) -> bool {
+    fn is_reported_as_lost(&self, spooled: &Spooled) -> bool {
         let Spooled { host, sequence, .. } = spooled;
         self.lost
             .iter()

@@ -92,16 +92,16 @@ impl Protection {
     fn is_allowed(&self, address: &IpAddr, now: Timestamp) -> bool {
         self.allowed
             .get(address)
-            .is_some_and(|until| lasts(*until, now))
+            .is_some_and(|until| is_in_force(*until, now))
     }
 
     fn is_denied(&self, address: &IpAddr, now: Timestamp) -> bool {
         self.denied
             .get(address)
-            .is_some_and(|(_, until)| lasts(*until, now))
+            .is_some_and(|(_, until)| is_in_force(*until, now))
     }
 
-    fn is_untouchable(&self, address: &IpAddr) -> bool {
+    fn is_never_blocked(&self, address: &IpAddr) -> bool {
         address.is_loopback()
             || self
                 .host_addresses
@@ -113,7 +113,7 @@ impl Protection {
     /// the longest wins.
     fn blocked(&self, now: Timestamp) -> impl Iterator<Item = (IpAddr, Sanction, Timestamp)> {
         let is_open = move |address: &IpAddr| {
-            !self.is_untouchable(address)
+            !self.is_never_blocked(address)
                 && !self.is_allowed(address, now)
                 && !self.is_denied(address, now)
         };
@@ -132,7 +132,7 @@ impl Protection {
     /// expired blocks, which a host with a slow clock may still have.
     pub(super) fn check(&self, host: HostId, model: &Model) -> Result<(), Violation> {
         let now = model.last_accepted_at();
-        let plan = firewall::desired(model, host, now);
+        let plan = firewall::desired_plan(model, host, now);
         let blocks_of = |is_soft: bool| -> BTreeMap<IpAddr, Timestamp> {
             let matching = self
                 .blocked(now)
@@ -178,8 +178,8 @@ impl Protection {
         };
         let model = node.model();
         let now = model.last_accepted_at();
-        let desired = live(firewall::desired(model, id, now), now);
-        let kernel = live(kernel.clone(), now);
+        let desired = without_expired_blocks(firewall::desired_plan(model, id, now), now);
+        let kernel = without_expired_blocks(kernel.clone(), now);
         // If a stronger rule expires, a weaker one takes effect with the next convergence.
         let is_desired_soft_block = |(address, until): (&IpAddr, &Timestamp)| {
             desired.soft_blocked.get(address) == Some(until)
@@ -205,12 +205,12 @@ impl Protection {
     }
 }
 
-fn lasts(until: Option<Timestamp>, now: Timestamp) -> bool {
+fn is_in_force(until: Option<Timestamp>, now: Timestamp) -> bool {
     until.is_none_or(|until| now < until)
 }
 
 /// Removes the expired blocks from a plan, as the kernel does by itself.
-fn live(mut plan: FirewallPlan, now: Timestamp) -> FirewallPlan {
+fn without_expired_blocks(mut plan: FirewallPlan, now: Timestamp) -> FirewallPlan {
     plan.blocked.retain(|_, until| now < *until);
     plan.soft_blocked.retain(|_, until| now < *until);
     plan

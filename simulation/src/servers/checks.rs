@@ -15,7 +15,7 @@ use projections::decide::{
 };
 
 use super::Work;
-use super::engine::{Ceph, Engine, Key, SHARED, Store};
+use super::engine::{Ceph, Engine, SnapshotKey, SHARED, Store};
 use crate::check::{Checker, Violation, ensure};
 
 /// Everything that holds servers' data.
@@ -27,7 +27,7 @@ pub(super) struct Machines<'a> {
 
 impl<'a> Machines<'a> {
     fn store(self, place: &PoolRef) -> Option<&'a Store> {
-        Some(self.engines.get(&place.host)?.view(self.ceph, &place.pool))
+        Some(self.engines.get(&place.host)?.peek_store(self.ceph, &place.pool))
     }
 }
 
@@ -37,27 +37,27 @@ pub(super) struct Checks {
     pub(super) work: Work,
     /// Whether a server may run twice while its host is cut off and the engine service, which would
     /// have to stop it, is dead.
-    pub(super) spares_unwatched: bool,
+    pub(super) exempts_unwatched: bool,
     /// Servers that were taken from these hosts by force, and may still run there.
     forced: BTreeSet<(ServerId, HostId)>,
-    slots: BTreeSet<(String, Timestamp)>,
+    claimed_slots: BTreeSet<(String, Timestamp)>,
     /// The time to which each schedule was last reset.
     resets: BTreeMap<String, Timestamp>,
-    ended: BTreeSet<TaskId>,
+    ended_tasks: BTreeSet<TaskId>,
     /// The volumes that reverted moves have left, each with the writes that its snapshot must have.
     to_keep: BTreeMap<Leftover, u64>,
 }
 
-fn holds(condition: bool, detail: impl FnOnce() -> String) -> Result<(), Violation> {
+fn require(condition: bool, detail: impl FnOnce() -> String) -> Result<(), Violation> {
     ensure(condition, Checker::Servers, detail)
 }
 
-fn key(point: &RecoveryPoint) -> Key {
+fn snapshot_key_of(point: &RecoveryPoint) -> SnapshotKey {
     (point.place.pool.clone(), point.server, point.id)
 }
 
 impl Checks {
-    pub(super) fn fold(
+    pub(super) fn apply_and_check(
         &mut self,
         index: LogIndex,
         entry: &Envelope,
@@ -87,8 +87,8 @@ impl Checks {
             if let ComputeEvent::RunClaimed(claimed) = event {
                 let is_new = claimed
                     .slot
-                    .is_none_or(|slot| self.slots.insert((claimed.schedule.clone(), slot)));
-                holds(is_new, || format!("a slot is claimed twice: {claimed:?}"))?;
+                    .is_none_or(|slot| self.claimed_slots.insert((claimed.schedule.clone(), slot)));
+                require(is_new, || format!("a slot is claimed twice: {claimed:?}"))?;
             } else if let ComputeEvent::SlotsReset(reset) = event {
                 // A reset may free slots only after a clock that ran far ahead has claimed one, or
                 // has reset the schedule.
@@ -96,7 +96,7 @@ impl Checks {
                     *name == reset.schedule && reset.after < *slot
                 };
                 let newest = self
-                    .slots
+                    .claimed_slots
                     .iter()
                     .filter(|(name, slot)| is_free(name, slot))
                     .map(|(_, slot)| *slot)
@@ -107,15 +107,15 @@ impl Checks {
                     .unwrap_or(Timestamp::ZERO);
                 let was_clock_far_ahead =
                     newest.is_none_or(|slot| slot.max(previous_reset).since(reset.after) > CLOCK_TOLERANCE);
-                holds(was_clock_far_ahead, || {
+                require(was_clock_far_ahead, || {
                     format!("a claimed slot is free again: {reset:?}")
                 })?;
-                self.slots.retain(|(name, slot)| !is_free(name, slot));
+                self.claimed_slots.retain(|(name, slot)| !is_free(name, slot));
             } else if let ComputeEvent::ScheduleRemoved(removed) = event {
                 // A later schedule of the same name is another one, and has claimed nothing.
-                self.slots.retain(|(name, _)| *name != removed.schedule);
+                self.claimed_slots.retain(|(name, _)| *name != removed.schedule);
             } else if let ComputeEvent::ServerMoved(moved) = event {
-                self.check_switch(moved.subject.id, machines)?;
+                self.check_owner_switch(moved.subject.id, machines)?;
             } else if let ComputeEvent::LeftoverRemoved(removed) = event {
                 self.check_diverged_volume_kept(&removed.leftover, machines)?;
             } else if let ComputeEvent::TaskStarted(started) = event {
@@ -130,7 +130,7 @@ impl Checks {
                     self.forced.insert((subject.id, started.at.host));
                 }
             } else if let ComputeEvent::TaskEnded(ended) = event {
-                holds(self.ended.insert(ended.task), || {
+                require(self.ended_tasks.insert(ended.task), || {
                     format!("a job ends twice: {ended:?}")
                 })?;
                 self.check_end(ended.task, &ended.ending, machines)?;
@@ -149,8 +149,8 @@ impl Checks {
                     .any(|(leftover, _)| (leftover.server, leftover.place.host) == (*server, *host))
         });
         check_pruned(&points_before, state, &events)?;
-        check_owners(state)?;
-        check_data(state, machines)
+        check_unique_names_and_addresses(state)?;
+        check_data_exists(state, machines)
     }
 
     /// Checks that a task which ends has its full effect if it completed, and none otherwise.
@@ -163,7 +163,7 @@ impl Checks {
         let state = self.model.compute();
         let is_done = *outcome == TaskOutcome::Completed;
         let Some(task) = state.task(id) else {
-            return holds(false, || format!("{id} ends and never began"));
+            return require(false, || format!("{id} ends and never began"));
         };
         let server = task.server().and_then(|id| state.server(id));
         let has_effect = match &task.work {
@@ -178,7 +178,7 @@ impl Checks {
             | Kind::Restart => is_done,
             Kind::Snapshot { label } => task
                 .server()
-                .and_then(|server| state.labelled(server, label))
+                .and_then(|server| state.snapshot_by_label(server, label))
                 .is_some(),
             Kind::Rollback { .. } if is_interrupted(task) => {
                 self.work.exempted.interrupted_rollback = 1;
@@ -202,7 +202,7 @@ impl Checks {
                 server.is_some_and(|server| server.place == *to)
             }
         };
-        holds(has_effect == is_done, || {
+        require(has_effect == is_done, || {
             format!("neither done nor undone: {task:?}")
         })?;
         self.work.done += u64::from(is_done);
@@ -217,7 +217,7 @@ impl Checks {
 
     /// Checks that when a move gives a server to its target, or back to its source, the new owner
     /// has every write and the former one does not run it.
-    fn check_switch(&mut self, id: ServerId, machines: Machines<'_>) -> Result<(), Violation> {
+    fn check_owner_switch(&mut self, id: ServerId, machines: Machines<'_>) -> Result<(), Violation> {
         let state = self.model.compute();
         let task = state
             .tasks()
@@ -256,7 +256,7 @@ impl Checks {
         }
         // A machine that has moved live writes at its target before the log knows.
         let has_written_at_target = task.is_some_and(Task::is_live) && former_writes < new_writes;
-        holds(
+        require(
             (former_writes == new_writes || has_written_at_target || is_kept) && !runs_on,
             || {
                 format!(
@@ -282,16 +282,16 @@ impl Checks {
             .compute()
             .point(leftover.server, id, &leftover.place);
         let kept_writes =
-            point.and_then(|point| machines.store(&leftover.place)?.snapshots.get(&key(point)));
-        holds(Some(&expected_writes) <= kept_writes, || {
+            point.and_then(|point| machines.store(&leftover.place)?.snapshots.get(&snapshot_key_of(point)));
+        require(Some(&expected_writes) <= kept_writes, || {
             format!("{leftover:?} keeps {kept_writes:?} of {expected_writes} writes")
         })
     }
 
     /// Checks that no server is on the network from two hosts, or written by two.
-    pub(super) fn check(&mut self, machines: Machines<'_>, now: Duration) -> Result<(), Violation> {
+    pub(super) fn check_single_instance(&mut self, machines: Machines<'_>, now: Duration) -> Result<(), Violation> {
         let foreign = machines.ceph.foreign_write;
-        holds(foreign.is_none(), || {
+        require(foreign.is_none(), || {
             format!("two hosts write into one image: {foreign:?}")
         })?;
         let mut hosts: BTreeMap<ServerId, HostId> = BTreeMap::new();
@@ -308,11 +308,11 @@ impl Checks {
                 };
                 if self.forced.contains(&(*server, *host)) {
                     self.work.exempted.forced |= u64::from(runs_twice());
-                } else if self.spares_unwatched && engine.lacks_classifier && !engine.is_up() {
+                } else if self.exempts_unwatched && engine.lacks_classifier && !engine.is_up() {
                     self.work.exempted.unwatched |= u64::from(runs_twice());
                 } else {
                     let other = hosts.insert(*server, *host);
-                    holds(other.is_none(), || {
+                    require(other.is_none(), || {
                         format!("{server} is on the network from {host} and from {other:?}")
                     })?;
                 }
@@ -344,7 +344,7 @@ impl Checks {
         };
         let wrong_server = || {
             let server = state.servers().find(|server| {
-                !is_as_wanted(state, server, machines, now) && !awaits_rollback(state, server)
+                !is_in_desired_state(state, server, machines, now) && !awaits_rollback(state, server)
             })?;
             Some(format!("not as wanted: {server:?}"))
         };
@@ -366,8 +366,8 @@ impl Checks {
             .or_else(absent_host)
             .or_else(wrong_server)
             .or_else(stray)
-            .or_else(|| stray_in_ceph(state, machines.ceph))
-            .or_else(|| Some(check_data(state, machines).err()?.detail))
+            .or_else(|| describe_stray_in_ceph(state, machines.ceph))
+            .or_else(|| Some(check_data_exists(state, machines).err()?.detail))
     }
 }
 
@@ -387,7 +387,7 @@ fn awaits_rollback(state: &Compute, server: &Server) -> bool {
     server_tasks.any(|task| task.is_replacing_volume() || is_interrupted(task))
 }
 
-fn is_as_wanted(state: &Compute, server: &Server, machines: Machines<'_>, now: Duration) -> bool {
+fn is_in_desired_state(state: &Compute, server: &Server, machines: Machines<'_>, now: Duration) -> bool {
     let runs = machines
         .engines
         .get(&server.place.host)
@@ -403,7 +403,7 @@ fn is_as_wanted(state: &Compute, server: &Server, machines: Machines<'_>, now: D
 
 /// Describes a volume or snapshot on a host that the log does not name.
 fn stray(state: &Compute, host: HostId, engine: &Engine) -> Option<String> {
-    if !engine.is_up() || !engine.late.is_empty() {
+    if !engine.is_up() || !engine.abandoned_requests.is_empty() {
         return Some("is not calm".to_owned());
     }
     let is_used = |id: &ServerId, pool: &str| {
@@ -433,22 +433,22 @@ fn stray(state: &Compute, host: HostId, engine: &Engine) -> Option<String> {
             .keys()
             .find(|id| !is_used(id, SHARED) && !has_points(id)))
         .or(engine.disk.drafts.first());
-    let is_named = |snapshot_key: &Key| {
+    let is_named = |snapshot_key: &SnapshotKey| {
         state
             .points()
-            .any(|point| point.place.host == host && key(point) == *snapshot_key)
+            .any(|point| point.place.host == host && snapshot_key_of(point) == *snapshot_key)
     };
     let snapshot = engine
         .disk
         .snapshots
         .keys()
         .find(|snapshot_key| !is_named(snapshot_key))
-        .or(engine.disk.spools.first());
+        .or(engine.disk.partial_snapshots.first());
     let volume = volume.map(|server| format!("keeps a volume of {server}"));
     volume.or(snapshot.map(|snapshot| format!("keeps the snapshot {snapshot:?}")))
 }
 
-fn stray_in_ceph(state: &Compute, Ceph { store, images, .. }: &Ceph) -> Option<String> {
+fn describe_stray_in_ceph(state: &Compute, Ceph { store, images, .. }: &Ceph) -> Option<String> {
     let is_used = |id: ServerId| {
         state
             .server(id)
@@ -463,9 +463,9 @@ fn stray_in_ceph(state: &Compute, Ceph { store, images, .. }: &Ceph) -> Option<S
     let snapshot = store
         .snapshots
         .keys()
-        .find(|snapshot_key| state.points().all(|point| key(point) != **snapshot_key));
+        .find(|snapshot_key| state.points().all(|point| snapshot_key_of(point) != **snapshot_key));
     let snapshot = snapshot
-        .or(store.spools.first())
+        .or(store.partial_snapshots.first())
         .map(|key| format!("Ceph keeps the snapshot {key:?}"));
     image
         .map(|server| format!("Ceph keeps the image of {server}"))
@@ -517,7 +517,7 @@ fn check_pruned(
             .iter()
             .filter(is_peer)
             .any(|peer| !is_older(peer));
-        holds(has_newer || are_copies_off || events.iter().any(removes_its_server), || {
+        require(has_newer || are_copies_off || events.iter().any(removes_its_server), || {
             format!("pruned without a newer one: {old:?}")
         })?;
     }
@@ -530,7 +530,7 @@ fn is_copied(state: &Compute, server: &Server) -> bool {
         .any(|plan| plan.schedule.destination.is_host() && plan.selects(server))
 }
 
-fn check_owners(state: &Compute) -> Result<(), Violation> {
+fn check_unique_names_and_addresses(state: &Compute) -> Result<(), Violation> {
     let mut names = BTreeSet::new();
     let mut addresses = BTreeSet::new();
     let mut macs = BTreeSet::new();
@@ -539,7 +539,7 @@ fn check_owners(state: &Compute) -> Result<(), Violation> {
             .addresses()
             .all(|address| addresses.insert(address.address))
             && profile.nics.iter().all(|nic| macs.insert(nic.mac.0));
-        holds(is_unique && names.insert(&profile.name), || {
+        require(is_unique && names.insert(&profile.name), || {
             format!("another server has a part of {profile:?}")
         })?;
     }
@@ -547,12 +547,12 @@ fn check_owners(state: &Compute) -> Result<(), Violation> {
 }
 
 /// Checks that every point and every volume that the log names exists on its host.
-fn check_data(state: &Compute, machines: Machines<'_>) -> Result<(), Violation> {
+fn check_data_exists(state: &Compute, machines: Machines<'_>) -> Result<(), Violation> {
     for point in state.points() {
         let is_there = machines
             .store(&point.place)
-            .is_some_and(|store| store.snapshots.contains_key(&key(point)));
-        holds(is_there, || format!("lost: {point:?}"))?;
+            .is_some_and(|store| store.snapshots.contains_key(&snapshot_key_of(point)));
+        require(is_there, || format!("lost: {point:?}"))?;
     }
     for server in state.servers() {
         let is_exempting = |task: &Task| {
@@ -562,7 +562,7 @@ fn check_data(state: &Compute, machines: Machines<'_>) -> Result<(), Violation> 
             .store(&server.place)
             .and_then(|store| store.volume(server.id, &server.place.pool))
             .is_some();
-        holds(
+        require(
             is_there || state.open_tasks().any(is_exempting) || awaits_rollback(state, server),
             || format!("no volume: {server:?}"),
         )?;

@@ -25,7 +25,7 @@ use log_format::ids::{Epoch, HostId, ServerId};
 pub(super) use self::alone::HOST_WAIT;
 use self::ceph::Client;
 pub(super) use self::ceph::{Ceph, SHARED};
-pub(super) use self::store::{Key, Store};
+pub(super) use self::store::{SnapshotKey, Store};
 use super::EngineDefect;
 use super::flight::Flight;
 
@@ -40,11 +40,11 @@ pub(super) struct Engine {
     host: HostId,
     defect: Option<EngineDefect>,
     /// The time until which the service is down.
-    back_at: Option<Duration>,
+    down_until: Option<Duration>,
     /// The number of times that the service has ended.
     pub(super) process_id: u32,
     /// Requests whose answer no process awaits any more.
-    pub(super) late: Vec<Flight>,
+    pub(super) abandoned_requests: Vec<Flight>,
     pools: BTreeSet<String>,
     /// The highest epoch of each server, and whether it was wiped in it.
     epochs: BTreeMap<ServerId, (Epoch, bool)>,
@@ -80,7 +80,7 @@ pub(super) struct Engine {
     /// The settings with which each server was last started or reconfigured.
     pub(super) definitions: BTreeMap<ServerId, RunConfig>,
     /// Whether the simulation's owner writes into the volumes, so that the servers count no writes.
-    pub(super) is_written_to: bool,
+    pub(super) has_external_writer: bool,
     /// The archives that have arrived, each with its pool and its contents.
     pub(super) archives: BTreeMap<ServerId, (String, u64)>,
     pub(super) has_machines: bool,
@@ -107,17 +107,17 @@ impl Engine {
     }
 
     pub(super) fn is_up(&self) -> bool {
-        self.back_at.is_none()
+        self.down_until.is_none()
     }
 
     pub(super) fn has_power(&self) -> bool {
-        self.back_at != Some(Duration::MAX)
+        self.down_until != Some(Duration::MAX)
     }
 
     pub(super) fn kill(&mut self, until: Duration) {
-        self.back_at = self.back_at.max(Some(until));
+        self.down_until = self.down_until.max(Some(until));
         self.process_id += 1;
-        self.late.clear();
+        self.abandoned_requests.clear();
         self.late_grant = None;
     }
 
@@ -139,13 +139,13 @@ impl Engine {
     }
 
     pub(super) fn boot(&mut self) {
-        self.back_at = self.back_at.filter(|until| *until != Duration::MAX);
+        self.down_until = self.down_until.filter(|until| *until != Duration::MAX);
     }
 
     /// Advances time, during which servers write. A server without a lease uses all of its grace
     /// period.
-    pub(super) fn pass(&mut self, ceph: &mut Ceph, now: Duration) {
-        self.back_at = self.back_at.filter(|until| now < *until);
+    pub(super) fn advance_time(&mut self, ceph: &mut Ceph, now: Duration) {
+        self.down_until = self.down_until.filter(|until| now < *until);
         if self.is_up() && self.defect != Some(EngineDefect::NoWatchdog) {
             let is_due = |(end, grace): &(Duration, Option<Duration>)| {
                 grace.is_some_and(|grace| *end + grace <= now)
@@ -153,13 +153,13 @@ impl Engine {
             self.guests
                 .retain(|server, _| !self.leases.get(server).is_some_and(is_due));
         }
-        if !self.is_written_to {
+        if !self.has_external_writer {
             for server in Vec::from_iter(self.guests.keys().copied()) {
                 self.write(ceph, server, |writes| writes + 1);
             }
         }
         if self.is_up() {
-            self.drop_dead_images(ceph);
+            self.drop_fenced_mounts(ceph);
             self.start_without_host(ceph, now);
         }
     }
@@ -183,7 +183,7 @@ impl Engine {
         self.is_shutting_down
     }
 
-    fn apply_grant(
+    fn apply_lease_grant(
         &mut self,
         grant: &LeaseGrant,
         now: Duration,
@@ -298,7 +298,7 @@ impl Engine {
     }
 
     /// Refuses an epoch that is older than the server's highest one, and records a newer one.
-    pub(super) fn admit(&mut self, epoch_token: EpochToken) -> Result<(), Problem> {
+    pub(super) fn admit_epoch(&mut self, epoch_token: EpochToken) -> Result<(), Problem> {
         self.check_epoch_token(epoch_token, false)
     }
 
@@ -307,7 +307,7 @@ impl Engine {
         if self.epochs.get(&epoch_token.server) == Some(&(epoch_token.epoch, true)) {
             Ok(())
         } else {
-            self.admit(epoch_token)
+            self.admit_epoch(epoch_token)
         }
     }
 
@@ -325,7 +325,7 @@ impl Engine {
     }
 
     /// Does the part of a request whose effect stays if the request is cut off.
-    pub(super) fn begin(&mut self, ceph: &mut Ceph, order: &EngineRequest) -> Result<(), Problem> {
+    pub(super) fn begin_request(&mut self, ceph: &mut Ceph, order: &EngineRequest) -> Result<(), Problem> {
         match order {
             EngineRequest::MakeVolume {
                 epoch_token,
@@ -333,7 +333,7 @@ impl Engine {
                 setup,
                 ..
             } => self
-                .draft(ceph, *epoch_token, pool, setup.is_second_volume)
+                .draft_volume(ceph, *epoch_token, pool, setup.is_second_volume)
                 .map(drop),
             EngineRequest::ReplaceVolume {
                 epoch_token,
@@ -357,7 +357,7 @@ impl Engine {
                 Ok(())
             }
             EngineRequest::Start(epoch_token, _) | EngineRequest::Stop(epoch_token, _) => {
-                self.admit(*epoch_token)?;
+                self.admit_epoch(*epoch_token)?;
                 self.handed_over.retain(|server, epoch| {
                     *server != epoch_token.server || epoch_token.epoch <= *epoch
                 });
@@ -367,14 +367,14 @@ impl Engine {
                     Ok(())
                 }
             }
-            EngineRequest::Shared(SharedRequest::Attach(wanted)) => self.admit(wanted.epoch_token),
+            EngineRequest::Shared(SharedRequest::Attach(wanted)) => self.admit_epoch(wanted.epoch_token),
             EngineRequest::Reconfigure(epoch_token, _)
             | EngineRequest::Shared(SharedRequest::Fence(epoch_token, _))
             | EngineRequest::TestBoot(epoch_token, _)
             | EngineRequest::Migration(MigrationRequest::Conclude(epoch_token))
             | EngineRequest::SetMac(epoch_token, _)
             | EngineRequest::IsUnchanged(epoch_token, ..)
-            | EngineRequest::Snapshot(epoch_token, _) => self.admit(*epoch_token),
+            | EngineRequest::Snapshot(epoch_token, _) => self.admit_epoch(*epoch_token),
             EngineRequest::Version
             | EngineRequest::Capabilities
             | EngineRequest::Observe
@@ -419,13 +419,13 @@ impl Engine {
     }
 
     /// Carries a request out. A later epoch may have come since its beginning.
-    pub(super) fn finish(
+    pub(super) fn finish_request(
         &mut self,
         ceph: &mut Ceph,
         order: &EngineRequest,
         now: Duration,
     ) -> Result<EngineResponse, Problem> {
-        self.begin(ceph, order)?;
+        self.begin_request(ceph, order)?;
         let missing = || problem(ProblemCode::Missing);
         let started = |server: &ServerId, mac| {
             Ok(EngineResponse::Started(Running {
@@ -484,17 +484,17 @@ impl Engine {
                         .map(|_| 1),
                 ));
             }
-            EngineRequest::LeaseFrom(grant) => return self.apply_grant(grant, now),
+            EngineRequest::LeaseFrom(grant) => return self.apply_lease_grant(grant, now),
             EngineRequest::Stop(..) if self.refuses_stops => {
                 return Err(problem(ProblemCode::EngineFailed));
             }
             EngineRequest::CheckRequirements(needs) => {
                 let pool = &needs.definition.pool;
                 if let Some(point) = needs.point {
-                    self.store(ceph, pool, needs.server)?
+                    self.open_store(ceph, pool, needs.server)?
                         .snapshot(pool, needs.server, point)?;
                 } else if pool == SHARED {
-                    ceph.answer(self.host)?;
+                    ceph.check_reachable(self.host)?;
                 }
                 self.check_vacant(ceph, needs.server, pool)?;
             }
@@ -543,7 +543,7 @@ impl Engine {
                     self.attach(ceph, *epoch_token, false)?;
                 }
                 let volume = self
-                    .store(ceph, pool, *server)?
+                    .open_store(ceph, pool, *server)?
                     .volume(*server, pool)
                     .ok_or_else(missing)?;
                 let mac = definition.nic.as_ref().map(|nic| nic.mac);
@@ -569,7 +569,7 @@ impl Engine {
                 return started(server, *self.guests.get(server).ok_or_else(missing)?);
             }
             EngineRequest::TestBoot(epoch_token, _) => {
-                self.find(ceph, epoch_token.server)?.ok_or_else(missing)?;
+                self.find_volume(ceph, epoch_token.server)?.ok_or_else(missing)?;
                 return Ok(EngineResponse::TestBooted { answers_sip: true });
             }
             EngineRequest::Stop(epoch_token, grace_seconds) => {
@@ -595,8 +595,8 @@ impl Engine {
                 self.snapshot(ceph, *server, *point)?;
             }
             EngineRequest::IsUnchanged(EpochToken { server, .. }, point, _) => {
-                let (pool, writes) = self.find(ceph, *server)?.ok_or_else(missing)?;
-                let snapshot_writes = self.view(ceph, &pool).snapshot(&pool, *server, *point);
+                let (pool, writes) = self.find_volume(ceph, *server)?.ok_or_else(missing)?;
+                let snapshot_writes = self.peek_store(ceph, &pool).snapshot(&pool, *server, *point);
                 return Ok(EngineResponse::Unchanged(snapshot_writes == Ok(writes)));
             }
             EngineRequest::DropSnapshot {
@@ -621,9 +621,9 @@ impl Engine {
         ceph: &mut Ceph,
         epoch_token: EpochToken,
     ) -> Result<u64, Problem> {
-        self.admit(epoch_token)?;
+        self.admit_epoch(epoch_token)?;
         let (_, writes) = self
-            .find(ceph, epoch_token.server)?
+            .find_volume(ceph, epoch_token.server)?
             .ok_or_else(|| problem(ProblemCode::Missing))?;
         self.guests
             .remove(&epoch_token.server)
@@ -641,9 +641,9 @@ impl Engine {
         definition: &RunConfig,
         writes: u64,
     ) -> Result<(), Problem> {
-        self.admit(epoch_token)?;
+        self.admit_epoch(epoch_token)?;
         if definition.pool == SHARED {
-            ceph.check(self.host, epoch_token)?;
+            ceph.check_not_fenced(self.host, epoch_token)?;
             ceph.clients
                 .insert((epoch_token.server, self.host, Client::Arrival));
         } else {

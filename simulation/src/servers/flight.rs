@@ -30,14 +30,14 @@ const LINK_BYTES_A_SECOND: u64 = 125_000_000;
 #[derive(Clone)]
 pub(super) struct Flight {
     planned: PlannedAction,
-    since: Duration,
+    launched_at: Duration,
     /// When the request next advances: it begins, or it ends.
     pub(super) due: Duration,
     /// Which run of the engine service took the request. A restarted service does not answer it.
     process_id: u32,
     pub(super) has_begun: bool,
     /// The writes of the machine that the source of a live move has handed over.
-    handed_over: Option<u64>,
+    handed_over_writes: Option<u64>,
 }
 
 /// Whether a request is still in flight, or has ended with this report.
@@ -63,18 +63,18 @@ impl Site {
             .map_or(0, |engine| engine.process_id);
         Flight {
             planned,
-            since: now,
-            due: now + self.delay(),
+            launched_at: now,
+            due: now + self.draw_delay(),
             process_id,
             has_begun: false,
-            handed_over: None,
+            handed_over_writes: None,
         }
     }
 
-    fn delay(&mut self) -> Duration {
+    fn draw_delay(&mut self) -> Duration {
         let is_slow = self.has_faults && self.prng.chance_per_mille(400);
         STEP + if is_slow {
-            self.prng.up_to(MAX_REQUEST_DELAY)
+            self.prng.log_uniform_up_to(MAX_REQUEST_DELAY)
         } else {
             Duration::ZERO
         }
@@ -86,7 +86,7 @@ impl Site {
         let needs_process =
             matches!(flight.planned.action, Action::Migrate(_)) && !flight.has_begun;
         if let Action::Remote(task) = flight.planned.action {
-            self.outside.steps.remove(&(host, task));
+            self.external_requests.steps.remove(&(host, task));
             return;
         }
         let is_in_process = matches!(
@@ -101,27 +101,27 @@ impl Site {
             flight.due += self.prng.between(Duration::ZERO, MAX_ABANDONED_DELAY);
             self.engines
                 .entry(host)
-                .and_modify(|engine| engine.late.push(flight));
+                .and_modify(|engine| engine.abandoned_requests.push(flight));
         }
     }
 
-    pub(super) fn advance_late(&mut self, host: HostId, context: &StepContext<'_>) {
+    pub(super) fn advance_abandoned(&mut self, host: HostId, context: &StepContext<'_>) {
         if let Some(engine) = self.engines.get_mut(&host)
             && let Some((_, request)) = engine.late_grant.take_if(|(due, _)| *due <= context.now)
         {
             
             // No process awaits the answer.
-            let _ = engine.finish(&mut self.ceph, &request, context.now);
+            let _ = engine.finish_request(&mut self.ceph, &request, context.now);
         }
         let late = self
             .engines
             .get_mut(&host)
-            .map(|engine| std::mem::take(&mut engine.late));
+            .map(|engine| std::mem::take(&mut engine.abandoned_requests));
         for mut flight in late.unwrap_or_default() {
             if let FlightStatus::Pending = self.advance(host, &mut flight, context) {
                 self.engines
                     .entry(host)
-                    .and_modify(|engine| engine.late.push(flight));
+                    .and_modify(|engine| engine.abandoned_requests.push(flight));
             }
         }
     }
@@ -142,30 +142,30 @@ impl Site {
         let planned = &flight.planned.clone();
         let report = match &planned.action {
             Action::Report(report) => flight.has_begun.then(|| Some(report.clone())),
-            Action::AwaitIdle(server) => (flight.has_begun && !self.calls.contains(server))
+            Action::AwaitIdle(server) => (flight.has_begun && !self.servers_with_calls.contains(server))
                 .then(|| planned.report_step(Ok(Output::Done))),
-            _ if !is_served => Some(planned.report(Err(problem(ProblemCode::EnginesUnreachable)))),
+            _ if !is_served => Some(planned.report_of_answer(Err(problem(ProblemCode::EnginesUnreachable)))),
             _ if self.has_faults && self.prng.chance_per_mille(10) => {
-                Some(planned.report(Err(problem(ProblemCode::EngineFailed))))
+                Some(planned.report_of_answer(Err(problem(ProblemCode::EngineFailed))))
             }
             // Starts fail often enough for some moves to be reverted in every seed.
             _ if self.has_faults
                 && matches!(planned.name, ActionKey::Step(_, Step::Start, _))
                 && self.prng.chance_per_mille(150) =>
             {
-                Some(planned.report(Err(problem(ProblemCode::EngineFailed))))
+                Some(planned.report_of_answer(Err(problem(ProblemCode::EngineFailed))))
             }
             Action::Routine(request)
                 if !flight.has_begun
                     && let Err(problem) = self.snapshot(host, request, context.now) =>
             {
-                Some(planned.report(Err(problem)))
+                Some(planned.report_of_answer(Err(problem)))
             }
             Action::Transfer(request) | Action::Routine(request) => {
                 match self.is_accepted(host, request, flight, context) {
                     None => return FlightStatus::Pending,
                     Some(false) => {
-                        Some(planned.report(Err(problem(ProblemCode::TargetUnreachable))))
+                        Some(planned.report_of_answer(Err(problem(ProblemCode::TargetUnreachable))))
                     }
                     Some(true) => self
                         .transfer(host, request, flight)
@@ -174,23 +174,23 @@ impl Site {
                 }
             }
             Action::RunCommand(task) | Action::AwaitService(task) => self
-                .update(host, *task, flight, context)
+                .run_update_step(host, *task, flight, context)
                 .map(|result| planned.report_step(result)),
             Action::CheckService(_) => flight
                 .has_begun
                 .then(|| planned.report_step(Ok(Output::TestBooted(true)))),
             Action::CheckHardware(_) | Action::AwaitArrival(_) => flight
                 .has_begun
-                .then(|| planned.report(Ok(EngineResponse::Done))),
+                .then(|| planned.report_of_answer(Ok(EngineResponse::Done))),
             Action::Migrate(machine) => self
                 .migrate(host, machine, flight, context)
-                .map(|answer| planned.report(answer)),
+                .map(|answer| planned.report_of_answer(answer)),
             Action::Remote(task) => {
-                let Some(result) = self.outside.steps.entry((host, *task)).or_default().take()
+                let Some(result) = self.external_requests.steps.entry((host, *task)).or_default().take()
                 else {
                     return FlightStatus::Pending;
                 };
-                self.outside.steps.remove(&(host, *task));
+                self.external_requests.steps.remove(&(host, *task));
                 Some(planned.report_step(result))
             }
             Action::Request(..)
@@ -199,17 +199,17 @@ impl Site {
             | Action::Probed(..) => self
                 .execute(host, flight, context.now)
                 .transpose()
-                .map(|answer| planned.report(answer)),
+                .map(|answer| planned.report_of_answer(answer)),
         };
         let send_time = self.time_to_send(host, &planned.action).unwrap_or_default();
         flight.has_begun = true;
-        flight.due = context.now + self.delay().max(send_time);
+        flight.due = context.now + self.draw_delay().max(send_time);
         report.map_or(FlightStatus::Pending, FlightStatus::Finished)
     }
 
     /// Runs a step of an update; `None` if it has only begun. The program `false` fails, every
     /// second time without changing anything. After the program `break`, a server stays silent.
-    fn update(
+    fn run_update_step(
         &mut self,
         host: HostId,
         id: TaskId,
@@ -219,16 +219,16 @@ impl Site {
         let state = context.states.get(&host)?;
         let task = state.task(id)?;
         let failed = Some(Err(problem(ProblemCode::EngineFailed)));
-        let program = state.update_of(task)?.program.as_str();
+        let program = state.update_command_of(task)?.program.as_str();
         let runs = self.engines.get(&host).is_some_and(|engine| {
             task.server()
                 .is_some_and(|server| engine.guests.contains_key(&server))
         });
         let is_command = matches!(flight.planned.action, Action::RunCommand(_));
-        if !runs || (is_command && !flight.has_begun && self.commands.insert(id, host).is_some()) {
+        if !runs || (is_command && !flight.has_begun && self.started_updates.insert(id, host).is_some()) {
             return failed;
         }
-        (flight.since + UPDATE_STEP_TAKES <= context.now && flight.has_begun).then_some(())?;
+        (flight.launched_at + UPDATE_STEP_TAKES <= context.now && flight.has_begun).then_some(())?;
         let exit_code = Some(u8::from(program == "false"));
         match (is_command, program) {
             (true, _) => {
@@ -278,7 +278,7 @@ impl Site {
             let stores = self
                 .engines
                 .get(&host)
-                .map(|engine| engine.view(&self.ceph, pool));
+                .map(|engine| engine.peek_store(&self.ceph, pool));
             let keys = stores.into_iter().flat_map(|store| store.snapshots.keys());
             BTreeSet::from_iter(
                 keys.filter(|key| key.0 == pool && key.1 == server)
@@ -301,7 +301,7 @@ impl Site {
             .ok_or_else(|| problem(ProblemCode::Missing))?;
         let request = match &flight.planned.action {
             Action::Both(first, second) => {
-                let _first_answer = engine.finish(&mut self.ceph, first, now);
+                let _first_answer = engine.finish_request(&mut self.ceph, first, now);
                 second
             }
             Action::Request(request, _)
@@ -322,9 +322,9 @@ impl Site {
             }
         };
         if flight.has_begun {
-            engine.finish(&mut self.ceph, request, now).map(Some)
+            engine.finish_request(&mut self.ceph, request, now).map(Some)
         } else {
-            engine.begin(&mut self.ceph, request).map(|()| None)
+            engine.begin_request(&mut self.ceph, request).map(|()| None)
         }
     }
 
@@ -349,16 +349,16 @@ impl Site {
                 .engines
                 .get_mut(from)
                 .filter(|source| is_connected && source.is_up());
-            flight.handed_over =
+            flight.handed_over_writes =
                 source.and_then(|source| source.hand_over(&mut self.ceph, *epoch_token).ok());
             return None;
         }
         let target = self.engines.get_mut(&host)?;
-        if is_connected && let Some(writes) = flight.handed_over {
+        if is_connected && let Some(writes) = flight.handed_over_writes {
             let _arrival_result =
                 target.receive_live_move(&mut self.ceph, *epoch_token, definition, writes);
         }
-        let answer = target.finish(
+        let answer = target.finish_request(
             &mut self.ceph,
             &EngineRequest::Migration(MigrationRequest::Conclude(*epoch_token)),
             context.now,
@@ -393,7 +393,7 @@ impl Site {
         if !self
             .shells
             .get_mut(&to)?
-            .check_or_request_confirmation(flight.since)
+            .check_or_request_confirmation(flight.launched_at)
         {
             return (flight.due + CONNECT_WITHIN < context.now).then_some(false);
         }
@@ -413,7 +413,7 @@ impl Site {
             .engines
             .get_mut(&host)
             .ok_or_else(|| problem(ProblemCode::Missing))?;
-        engine.finish(
+        engine.finish_request(
             &mut self.ceph,
             &EngineRequest::Snapshot(request.epoch_token, request.point),
             now,
@@ -430,9 +430,9 @@ impl Site {
         let missing = || problem(ProblemCode::Missing);
         let key = |pool: &String| (pool.clone(), request.epoch_token.server, request.point);
         let source = self.engines.get_mut(&host).ok_or_else(missing)?;
-        source.admit(request.epoch_token)?;
+        source.admit_epoch(request.epoch_token)?;
         let writes = *source
-            .store(
+            .open_store(
                 &mut self.ceph,
                 &request.from_pool,
                 request.epoch_token.server,
@@ -443,18 +443,18 @@ impl Site {
         let target = self.engines.get_mut(&request.to_host).ok_or_else(missing)?;
         let key = key(&request.to_pool);
         target.admit_stream(request.epoch_token)?;
-        let target = target.store(&mut self.ceph, &request.to_pool, request.epoch_token.server)?;
+        let target = target.open_store(&mut self.ceph, &request.to_pool, request.epoch_token.server)?;
         if request.is_return && !flight.has_begun {
             target.dropped.remove(&key);
         }
         target.refuse_dropped(&key)?;
         if !flight.has_begun {
             if !target.snapshots.contains_key(&key) {
-                target.spools.insert(key);
+                target.partial_snapshots.insert(key);
             }
             return Ok(None);
         }
-        target.spools.remove(&key);
+        target.partial_snapshots.remove(&key);
         target.snapshots.insert(key, writes);
         let rate = Rate {
             bytes: writes,

@@ -24,7 +24,7 @@ pub(super) const HOME: HostId = HostId::new(1);
 pub(super) const STANDBY: HostId = HostId::new(2);
 pub(super) const VAULT: HostId = HostId::new(3);
 /// How long a fault lasts: shorter than every lease and timeout, or longer than all of them.
-const ABSENCES: [Duration; 2] = [Duration::from_secs(3), Duration::from_secs(55)];
+const FAULT_DURATIONS: [Duration; 2] = [Duration::from_secs(3), Duration::from_secs(55)];
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Kind {
@@ -102,22 +102,22 @@ enum Interference {
 
 /// Runs one in `one_in` cases. Returns for each kind of task how its cases ended.
 pub fn matrix(one_in: u64) -> Result<BTreeMap<String, Work>, Violation> {
-    let ready = prepare()?;
-    run(KINDS.map(|kind| (kind, &ready, "")), one_in)
+    let ready = prepare_cluster()?;
+    run_cases(KINDS.map(|kind| (kind, &ready, "")), one_in)
 }
 
 /// Like [`matrix`], for the tasks with a shared pool.
 pub fn shared_matrix(one_in: u64) -> Result<BTreeMap<String, Work>, Violation> {
-    let mut server_in_local_pool = prepare()?;
+    let mut server_in_local_pool = prepare_cluster()?;
     [HOME, STANDBY, VAULT]
         .into_iter()
-        .try_for_each(|host| submit(&mut server_in_local_pool, users::shared_pool(host)))?;
+        .try_for_each(|host| submit(&mut server_in_local_pool, users::make_shared_pool_command(host)))?;
     server_in_local_pool.settle()?;
     let mut server_in_shared_pool = server_in_local_pool.clone();
-    begin(&mut server_in_shared_pool, Kind::ChangePool)
+    start_task(&mut server_in_shared_pool, Kind::ChangePool)
         .and_then(|_| server_in_shared_pool.settle())?;
     let shared = SHARED_KINDS.map(|kind| (kind, &server_in_shared_pool, "Shared"));
-    run(
+    run_cases(
         shared
             .into_iter()
             .chain([(Kind::ChangePool, &server_in_local_pool, "")]),
@@ -126,7 +126,7 @@ pub fn shared_matrix(one_in: u64) -> Result<BTreeMap<String, Work>, Violation> {
 }
 
 /// Runs the cases of these kinds. Each comes with its initial cluster and a prefix for its name.
-fn run<'a>(
+fn run_cases<'a>(
     kinds: impl IntoIterator<Item = (Kind, &'a PlainCluster, &'a str)>,
     one_in: u64,
 ) -> Result<BTreeMap<String, Work>, Violation> {
@@ -134,8 +134,8 @@ fn run<'a>(
     let mut work_by_kind = BTreeMap::<String, Work>::new();
     for (kind, ready, prefix) in kinds {
         let mut cluster = ready.clone();
-        let id = begin(&mut cluster, kind)?;
-        let steps = task(&cluster, id)?.steps().to_vec();
+        let id = start_task(&mut cluster, kind)?;
+        let steps = find_task(&cluster, id)?.steps().to_vec();
         let moments = [Moment::Before, Moment::Middle, Moment::After];
         for (step, moment) in steps
             .iter()
@@ -144,7 +144,7 @@ fn run<'a>(
             let Some(acting_host) = run_to_moment(&mut cluster, id, step, moment)? else {
                 continue;
             };
-            for interference in interferences(task(&cluster, id)?, acting_host) {
+            for interference in interferences(find_task(&cluster, id)?, acting_host) {
                 cases += 1;
                 if !cases.is_multiple_of(one_in) {
                     continue;
@@ -167,7 +167,7 @@ fn run<'a>(
             }
         }
         cluster.settle()?;
-        let end = &task(&cluster, id)?.end;
+        let end = &find_task(&cluster, id)?.end;
         let is_done = matches!(end, Some((_, TaskOutcome::Completed)));
         ensure(is_done, Checker::Servers, || {
             format!("{prefix}{kind:?} ends with {end:?} without any fault")
@@ -179,7 +179,7 @@ fn run<'a>(
 /// A cluster with one server, one recovery point and one backup. The next copies replace these two.
 /// The server has a lease, but does not fail over without a user, since its recovery point is too
 /// old.
-pub(super) fn prepare() -> Result<PlainCluster, Violation> {
+pub(super) fn prepare_cluster() -> Result<PlainCluster, Violation> {
     let mut cluster = PlainCluster::new(0, None)?;
     cluster.settle()?;
     let geo = users::schedule("geo", Destination::Host(STANDBY, 1));
@@ -198,7 +198,7 @@ pub(super) fn prepare() -> Result<PlainCluster, Violation> {
         ComputeCommand::Run("geo".to_owned()),
         ComputeCommand::Run("backup".to_owned()),
     ];
-    for command in users::network().into_iter().chain(commands) {
+    for command in users::add_network_command().into_iter().chain(commands) {
         submit(&mut cluster, command)?;
         cluster.settle()?;
     }
@@ -211,21 +211,21 @@ pub(super) fn prepare() -> Result<PlainCluster, Violation> {
 }
 
 pub(super) fn submit(cluster: &mut PlainCluster, command: ComputeCommand) -> Result<(), Violation> {
-    let rejection = cluster.ask(HOME, command)?;
+    let rejection = cluster.submit(HOME, command)?;
     ensure(rejection.is_none(), Checker::Servers, || {
         format!("a command is refused: {rejection:?}")
     })
 }
 
-pub(super) fn absent(what: &str) -> Violation {
+pub(super) fn missing_violation(what: &str) -> Violation {
     Violation::new(Checker::Servers, format!("{what} is not there"))
 }
 
-fn task(plain: &PlainCluster, id: TaskId) -> Result<&Task, Violation> {
-    plain.state().task(id).ok_or_else(|| absent("the job"))
+fn find_task(plain: &PlainCluster, id: TaskId) -> Result<&Task, Violation> {
+    plain.state().task(id).ok_or_else(|| missing_violation("the job"))
 }
 
-pub(super) fn until<T>(
+pub(super) fn run_until<T>(
     cluster: &mut PlainCluster,
     probe: impl Fn(&PlainCluster) -> Option<T>,
 ) -> Result<T, Violation> {
@@ -236,20 +236,20 @@ pub(super) fn until<T>(
         }
         cluster.step()?;
     }
-    Err(absent("a moment of the matrix"))
+    Err(missing_violation("a moment of the matrix"))
 }
 
-fn begin(cluster: &mut PlainCluster, kind: Kind) -> Result<TaskId, Violation> {
+fn start_task(cluster: &mut PlainCluster, kind: Kind) -> Result<TaskId, Violation> {
     let server = cluster
         .state()
-        .named("pbx")
-        .ok_or_else(|| absent("the server"))?
+        .server_named("pbx")
+        .ok_or_else(|| missing_violation("the server"))?
         .id;
     let backup = cluster
         .state()
         .points()
         .find(|point| matches!(point.purpose, SnapshotPurpose::Backup(_)));
-    let point = backup.ok_or_else(|| absent("the backup"))?.id;
+    let point = backup.ok_or_else(|| missing_violation("the backup"))?.id;
     let takeover = |is_forced| ComputeCommand::Takeover {
         server,
         to: STANDBY,
@@ -289,16 +289,16 @@ fn begin(cluster: &mut PlainCluster, kind: Kind) -> Result<TaskId, Violation> {
             to: Some(VAULT),
         },
         Kind::LiveMove => ComputeCommand::MoveLive {
-            server: machine(cluster)?,
+            server: create_machine(cluster)?,
             to: VAULT,
         },
         Kind::LiveMoveBack => ComputeCommand::MoveLive {
-            server: moved_machine(cluster)?,
+            server: create_and_move_machine(cluster)?,
             to: HOME,
         },
         Kind::Failback => {
             submit(cluster, takeover(false))?;
-            until(cluster, |cluster| {
+            run_until(cluster, |cluster| {
                 cluster.state().open_tasks().next().is_none().then_some(())
             })?;
             ComputeCommand::Move { server, to: None }
@@ -310,7 +310,7 @@ fn begin(cluster: &mut PlainCluster, kind: Kind) -> Result<TaskId, Violation> {
         }
         Kind::ForcedTakeover => {
             cluster.inject(HOME, Disruption::PowerCut, Duration::from_secs(30));
-            until(cluster, |cluster| {
+            run_until(cluster, |cluster| {
                 (cluster.site.model().host_is_active(HOME) == Some(false)).then_some(())
             })?;
             takeover(true)
@@ -342,8 +342,8 @@ fn begin(cluster: &mut PlainCluster, kind: Kind) -> Result<TaskId, Violation> {
                     label: name.clone(),
                 },
             )?;
-            ComputeCommand::Rollback(until(cluster, |cluster| {
-                Some(cluster.state().labelled(server, &name)?.id)
+            ComputeCommand::Rollback(run_until(cluster, |cluster| {
+                Some(cluster.state().snapshot_by_label(server, &name)?.id)
             })?)
         }
         Kind::ChangePool => ComputeCommand::MoveToPool {
@@ -354,7 +354,7 @@ fn begin(cluster: &mut PlainCluster, kind: Kind) -> Result<TaskId, Violation> {
         Kind::Replace => ComputeCommand::Rollback(replica_without_base(cluster, server)?),
     };
     submit(cluster, command)?;
-    until(cluster, |cluster| {
+    run_until(cluster, |cluster| {
         cluster.state().open_tasks().next().map(|task| task.id)
     })
 }
@@ -379,7 +379,7 @@ fn other_pool(plain: &PlainCluster) -> PoolRef {
 }
 
 /// Gives all hosts a pool of qcow2, and the first a virtual machine.
-fn machine(cluster: &mut PlainCluster) -> Result<ServerId, Violation> {
+fn create_machine(cluster: &mut PlainCluster) -> Result<ServerId, Violation> {
     for engine in cluster.site.engines.values_mut() {
         engine.has_machines = true;
     }
@@ -389,7 +389,7 @@ fn machine(cluster: &mut PlainCluster) -> Result<ServerId, Violation> {
             .host(host)
             .is_some_and(|known| known.capabilities.pools.len() > 1)
     };
-    until(cluster, |cluster| {
+    run_until(cluster, |cluster| {
         [HOME, STANDBY, VAULT]
             .iter()
             .all(|host| has_pool(cluster, *host))
@@ -413,13 +413,13 @@ fn machine(cluster: &mut PlainCluster) -> Result<ServerId, Violation> {
     cluster.settle()?;
     cluster
         .state()
-        .named("machine")
+        .server_named("machine")
         .map(|server| server.id)
-        .ok_or_else(|| absent("the machine"))
+        .ok_or_else(|| missing_violation("the machine"))
 }
 
-fn moved_machine(cluster: &mut PlainCluster) -> Result<ServerId, Violation> {
-    let id = machine(cluster)?;
+fn create_and_move_machine(cluster: &mut PlainCluster) -> Result<ServerId, Violation> {
+    let id = create_machine(cluster)?;
     for command in [
         ComputeCommand::MoveLive {
             server: id,
@@ -453,7 +453,7 @@ fn replica_without_base(
         .find(|point| point.place.host == STANDBY);
     oldest
         .map(|point| point.id)
-        .ok_or_else(|| absent("the recovery point"))
+        .ok_or_else(|| missing_violation("the recovery point"))
 }
 
 /// Runs the simulation up to a moment of a task's step. Returns the host that carries the step out;
@@ -465,7 +465,7 @@ fn run_to_moment(
     moment: Moment,
 ) -> Result<Option<HostId>, Violation> {
     let name = ActionKey::Step(id, step, 0);
-    until(cluster, |cluster| {
+    run_until(cluster, |cluster| {
         let acting_host = cluster
             .site
             .shells
@@ -485,7 +485,7 @@ fn interferences(task: &Task, acting_host: HostId) -> Vec<Interference> {
         .find(|host| *host != acting_host);
     let disruptions = |host| {
         DISRUPTIONS.into_iter().flat_map(move |disruption| {
-            ABSENCES.map(|time| Interference::Disruption(host, disruption, time))
+            FAULT_DURATIONS.map(|time| Interference::Disruption(host, disruption, time))
         })
     };
     [acting_host]
@@ -503,13 +503,13 @@ fn run_with_interference(
 ) -> Result<Work, Violation> {
     match interference {
         // Some tasks cannot be undone.
-        Interference::Cancel => drop(cluster.ask(VAULT, ComputeCommand::Cancel(id))?),
+        Interference::Cancel => drop(cluster.submit(VAULT, ComputeCommand::Cancel(id))?),
         Interference::Disruption(host, disruption, absence) => {
             cluster.inject(host, disruption, absence)
         }
     }
     cluster.settle()?;
-    let is_done = matches!(task(cluster, id)?.end, Some((_, TaskOutcome::Completed)));
+    let is_done = matches!(find_task(cluster, id)?.end, Some((_, TaskOutcome::Completed)));
     let kills = matches!(
         interference,
         Interference::Disruption(

@@ -54,13 +54,13 @@ pub(super) struct Phones {
 }
 
 impl Phones {
-    pub(super) fn has(&self, host: HostId, fault: PathFault) -> bool {
+    pub(super) fn has_fault(&self, host: HostId, fault: PathFault) -> bool {
         self.path_faults.get(&host) == Some(&fault)
             || (fault == PathFault::Unplugged && self.without_uplink.contains(&host))
     }
 
     pub(super) fn reaches_router(&self, host: HostId, now: Duration) -> bool {
-        self.router_back_at <= now && !self.has(host, PathFault::Unplugged)
+        self.router_back_at <= now && !self.has_fault(host, PathFault::Unplugged)
     }
 
     pub(super) fn has_hung_servers(&self, host: HostId) -> bool {
@@ -77,15 +77,15 @@ impl Phones {
                 .is_none_or(|freeze| *freeze == Freeze::Servers)
     }
 
-    fn joins(&self, one: HostId, other: HostId) -> bool {
+    fn are_connected(&self, one: HostId, other: HostId) -> bool {
         let is_isolated =
-            |host| self.has(host, PathFault::Unplugged) || self.has(host, PathFault::Split);
+            |host| self.has_fault(host, PathFault::Unplugged) || self.has_fault(host, PathFault::Split);
         one == other || !(is_isolated(one) || is_isolated(other))
     }
 }
 
 /// Records a request to a server and its answer, as the port's classifier does.
-fn note_request(gate: &mut LeaseGate, is_answered: bool, now: Duration) {
+fn record_request(gate: &mut LeaseGate, is_answered: bool, now: Duration) {
     if gate.asked_since.is_zero() || gate.asked_at + REQUESTS_PAUSE <= now {
         gate.asked_since = now;
     }
@@ -97,14 +97,14 @@ fn note_request(gate: &mut LeaseGate, is_answered: bool, now: Duration) {
 
 impl Engine {
     /// Makes the phones of each server send it a request through the router.
-    fn take_calls(&mut self, is_answered: bool, now: Duration) {
+    fn receive_phone_requests(&mut self, is_answered: bool, now: Duration) {
         let running = self
             .gates
             .iter_mut()
             .filter(|(server, _)| self.guests.contains_key(server));
         for (_, (_, gate)) in running.filter(|(_, (_, gate))| gate.is_open(now)) {
             gate.renewed_at = now;
-            note_request(gate, is_answered, now);
+            record_request(gate, is_answered, now);
         }
     }
 
@@ -135,16 +135,16 @@ impl Engine {
             .collect()
     }
 
-    fn hear(&mut self, network: &str, frame: &Frame, now: Duration) -> Vec<AgentAction> {
+    fn pass_to_agent(&mut self, network: &str, frame: &Frame, now: Duration) -> Vec<AgentAction> {
         let mut actions = Vec::new();
         let local_servers = self.running_fenced_servers();
         self.agent
-            .hear(network, frame, &local_servers, now, &mut actions);
+            .handle_frame(network, frame, &local_servers, now, &mut actions);
         actions
     }
 
     /// Simulates how the kernel and the guests handle a frame. Returns their answer.
-    fn pass_ports(&mut self, frame: &Frame, now: Duration) -> Option<Frame> {
+    fn handle_frame_at_ports(&mut self, frame: &Frame, now: Duration) -> Option<Frame> {
         if let Frame::Notice(NoticeKind::Claim | NoticeKind::Replaced, _, servers) = frame {
             for (server, epoch) in servers
                 .iter()
@@ -176,8 +176,8 @@ impl Engine {
 
 impl Site {
     /// Runs the agents of all machines that have power, and delivers their frames at once.
-    pub(super) fn pass_frames(&mut self, now: Duration) {
-        self.pass_traffic(now);
+    pub(super) fn exchange_frames(&mut self, now: Duration) {
+        self.simulate_phone_traffic(now);
         let mut pending_actions = VecDeque::new();
         for (host, engine) in self
             .engines
@@ -208,7 +208,7 @@ impl Site {
                 (AgentAction::Send(network, frame), _) => {
                     pending_actions.extend(self.deliver(host, &network, &frame, now))
                 }
-                (AgentAction::AskSip(target), _) => self.ask_by_sip(host, &target, now),
+                (AgentAction::AskSip(target), _) => self.probe_by_sip(host, &target, now),
                 (_, None) => {}
             }
         }
@@ -216,15 +216,15 @@ impl Site {
 
     /// Traffic renews leases only on the hosts that are frozen or whose probes are dropped.
     /// Elsewhere it would hide an agent that fails to renew those of idle servers.
-    fn pass_traffic(&mut self, now: Duration) {
+    fn simulate_phone_traffic(&mut self, now: Duration) {
         let phones = &self.phones;
         for (host, engine) in self
             .engines
             .iter_mut()
             .filter(|(host, _)| phones.reaches_router(**host, now))
         {
-            if phones.frozen.contains_key(host) || phones.has(*host, PathFault::ProbesDropped) {
-                engine.take_calls(!phones.has_hung_servers(*host), now);
+            if phones.frozen.contains_key(host) || phones.has_fault(*host, PathFault::ProbesDropped) {
+                engine.receive_phone_requests(!phones.has_hung_servers(*host), now);
             } else {
                 for (_, gate) in engine.gates.values_mut() {
                     gate.asked_since = Duration::ZERO;
@@ -234,15 +234,15 @@ impl Site {
                 let in_doubt =
                     Vec::from_iter(engine.agent.networks_in_doubt(now).map(str::to_owned));
                 for network in in_doubt.iter() {
-                    engine.agent.hear_traffic(network, now);
+                    engine.agent.record_traffic(network, now);
                 }
             }
         }
     }
 
-    fn ask_by_sip(&mut self, from: HostId, target: &SipTarget, now: Duration) {
-        let is_reached = self.phones.joins(from, target.holder)
-            && !self.phones.has(target.holder, PathFault::Filtered);
+    fn probe_by_sip(&mut self, from: HostId, target: &SipTarget, now: Duration) {
+        let is_reached = self.phones.are_connected(from, target.holder)
+            && !self.phones.has_fault(target.holder, PathFault::Filtered);
         let holder = self.engines.get_mut(&target.holder);
         let Some(holder) =
             holder.filter(|engine| is_reached && engine.is_plugged_in(target.server, now))
@@ -251,10 +251,10 @@ impl Site {
         };
         let is_answered = !self.phones.frozen.contains_key(&target.holder);
         if let Some((_, gate)) = holder.gates.get_mut(&target.server) {
-            note_request(gate, is_answered, now);
+            record_request(gate, is_answered, now);
         }
         if is_answered && let Some(standby) = self.engines.get_mut(&from) {
-            standby.agent.hear_sip(target.server, now);
+            standby.agent.record_sip_answer(target.server, now);
         }
     }
 
@@ -270,12 +270,12 @@ impl Site {
         let mut answers = Vec::new();
         match frame {
             Frame::Loop => {
-                if !self.phones.has(from, PathFault::Filtered) {
+                if !self.phones.has_fault(from, PathFault::Filtered) {
                     answers.push(Frame::Loop);
                 }
             }
             Frame::WhoHas(..) | Frame::WhoServes(..)
-                if self.phones.has(from, PathFault::ProbesDropped) => {}
+                if self.phones.has_fault(from, PathFault::ProbesDropped) => {}
             Frame::WhoHas(address, _) if super::users::GATEWAY == *address => {
                 if self.phones.reaches_router(from, now) {
                     answers.push(Frame::Has(*address, ROUTER));
@@ -294,13 +294,13 @@ impl Site {
                 let reached = self
                     .engines
                     .iter_mut()
-                    .filter(|(to, engine)| engine.has_power() && self.phones.joins(from, **to));
+                    .filter(|(to, engine)| engine.has_power() && self.phones.are_connected(from, **to));
                 for (to, engine) in reached {
-                    answers.extend(engine.pass_ports(frame, now));
+                    answers.extend(engine.handle_frame_at_ports(frame, now));
                     if *to != from && is_for_agents && self.phones.has_working_agent(*to) {
                         actions.extend(
                             engine
-                                .hear(network, frame, now)
+                                .pass_to_agent(network, frame, now)
                                 .into_iter()
                                 .map(|action| (*to, action)),
                         );
@@ -312,7 +312,7 @@ impl Site {
             actions.extend(
                 answers
                     .iter()
-                    .flat_map(|answer| engine.hear(network, answer, now))
+                    .flat_map(|answer| engine.pass_to_agent(network, answer, now))
                     .map(|action| (from, action)),
             );
         }

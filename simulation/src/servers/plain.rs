@@ -36,7 +36,7 @@ const MAX_REPLAYED: u64 = 6;
 /// The maximum number of copies and moves that the leader starts in one second.
 pub(super) const MAX_DECISIONS: usize = 8;
 /// How many of the last log entries are printed after a failure.
-const TAIL: usize = 30;
+const TAIL_ENTRIES: usize = 30;
 
 /// A fault that makes a host, or a part of it, absent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -71,9 +71,9 @@ struct Follower {
     /// The index in `PlainCluster::states` of the state that this host has applied.
     applied: usize,
     down_until: Duration,
-    cut_until: Duration,
+    cut_from_log_until: Duration,
     /// The times until which the host cannot reach the other hosts, and the phones.
-    apart_until: Duration,
+    cut_from_hosts_until: Duration,
     unplugged_until: Duration,
     /// The host applies nothing new until this time, unless it asks a majority to confirm its
     /// state.
@@ -101,7 +101,7 @@ pub(super) struct PlainCluster {
 
 /// How long a host is silent before the leader marks it inactive, as in the product.
 pub(super) fn inactive_after(state: &Compute, host: HostId) -> Duration {
-    if state.has_vanished(host) {
+    if state.are_servers_silent(host) {
         VANISHED_AFTER
     } else {
         INACTIVE_AFTER
@@ -124,7 +124,7 @@ pub fn run_servers(
         cluster.connect_phones()?;
     }
     cluster.site.phones.has_agents = has_agents(seed);
-    let result = cluster.live();
+    let result = cluster.run_with_faults();
     if let (Err(_), Some(mut echo)) = (&result, echo) {
         for line in cluster.tail() {
             echo(&line);
@@ -153,31 +153,31 @@ impl PlainCluster {
         for host in hosts {
             let name = Text::new(format!("host-{host}").as_bytes());
             let addresses = vec![address_of(*host)];
-            cluster.lead(CommandBody::EnrolHost {
+            cluster.decide_as_leader(CommandBody::EnrolHost {
                 host: *host,
                 name,
                 addresses,
                 peer: None,
             })?;
         }
-        cluster.lead(CommandBody::RaiseLevel(LevelRaised { level: LEVEL }))?;
+        cluster.decide_as_leader(CommandBody::RaiseLevel(LevelRaised { level: LEVEL }))?;
         Ok(cluster)
     }
 
     /// Makes the network a switch that the administrator manages, and that the hosts probe.
     pub(super) fn connect_phones(&mut self) -> Result<(), Violation> {
         self.site.phones.has_agents = true;
-        if let Some(add) = users::network()
+        if let Some(add) = users::add_network_command()
             && self.state().networks().next().is_none()
         {
-            self.ask(HostId::new(1), add)?;
+            self.submit(HostId::new(1), add)?;
         }
         let seen = self
             .state()
             .networks()
             .map(|network| (network.clone(), BridgeState::Other))
             .collect();
-        self.ask(
+        self.submit(
             HostId::new(1),
             ComputeCommand::Report(Report::Bridges(seen)),
         )
@@ -191,7 +191,7 @@ impl PlainCluster {
             return disruption;
         }
         if self.prng.chance_per_mille(150) {
-            self.site.phones.router_back_at = self.now + self.prng.up_to(LONGEST_ABSENCE) / 4;
+            self.site.phones.router_back_at = self.now + self.prng.log_uniform_up_to(LONGEST_ABSENCE) / 4;
         }
         if disruption == Disruption::Service && self.prng.chance_per_mille(500) {
             self.site
@@ -214,7 +214,7 @@ impl PlainCluster {
         }
     }
 
-    fn live(&mut self) -> Result<(), Violation> {
+    fn run_with_faults(&mut self) -> Result<(), Violation> {
         self.site.enable_faults();
         let faults_per_mille = 5 + self.prng.below(40);
         while self.now < FAULT_PHASE {
@@ -226,7 +226,7 @@ impl PlainCluster {
             };
             let is_injected = disruption.is_some() && self.prng.chance_per_mille(faults_per_mille);
             if self.prng.chance_per_mille(10) {
-                self.elect();
+                self.elect_new_leader();
             }
             if is_injected && let Some(disruption) = disruption {
                 let absence = self.prng.between(Duration::ZERO, LONGEST_ABSENCE)
@@ -245,7 +245,7 @@ impl PlainCluster {
             }
             self.step()?;
         }
-        self.site.calm();
+        self.site.disable_faults();
         self.settle()
     }
 
@@ -260,7 +260,7 @@ impl PlainCluster {
     }
 
     /// Makes another member of the majority the leader. It has had no contact with any host yet.
-    pub(super) fn elect(&mut self) {
+    pub(super) fn elect_new_leader(&mut self) {
         self.leader = (Lapses::default(), self.now);
     }
 
@@ -273,16 +273,16 @@ impl PlainCluster {
             Disruption::CutOff | Disruption::Unplugged | Disruption::CutFromLog => {
                 let extend_if =
                     |end: Duration, applies: bool| if applies { end.max(until) } else { end };
-                host.apart_until = extend_if(host.apart_until, disruption != Disruption::CutFromLog);
+                host.cut_from_hosts_until = extend_if(host.cut_from_hosts_until, disruption != Disruption::CutFromLog);
                 host.unplugged_until =
                     extend_if(host.unplugged_until, disruption == Disruption::Unplugged);
-                return host.cut_until = host.cut_until.max(until);
+                return host.cut_from_log_until = host.cut_from_log_until.max(until);
             }
             Disruption::Pause => return host.down_until = host.down_until.max(until),
             Disruption::Stop | Disruption::ShutDown => {
                 host.absence = Some(absence);
                 let long_absence = LeaseAbsence::Stopped(LONG_LEASE_SECONDS);
-                return self.site.stop_in_order(
+                return self.site.stop_gracefully(
                     id,
                     if disruption == Disruption::Stop {
                         long_absence
@@ -307,7 +307,7 @@ impl PlainCluster {
         let all_back_at = self
             .hosts
             .values()
-            .map(|host| host.lags_until.max(host.cut_until).max(host.down_until))
+            .map(|host| host.lags_until.max(host.cut_from_log_until).max(host.down_until))
             .max()
             .unwrap_or_default();
         let end = self.now.max(all_back_at) + SETTLED_WITHIN;
@@ -330,7 +330,7 @@ impl PlainCluster {
     pub(super) fn step(&mut self) -> Result<(), Violation> {
         self.now += STEP;
         let now = self.now;
-        self.deliver()?;
+        self.deliver_requests()?;
         self.run_housekeeping()?;
         let newest_state = self.states.len() - 1;
         let unplugged = self
@@ -349,10 +349,10 @@ impl PlainCluster {
             .filter(|(_, host)| host.down_until <= now)
         {
             self.site.boot(*id);
-            if now < host.cut_until {
+            if now < host.cut_from_log_until {
                 let others = first_hosts(3)
                     .iter()
-                    .filter(|other| *other != id && now < host.apart_until);
+                    .filter(|other| *other != id && now < host.cut_from_hosts_until);
                 context
                     .cut
                     .extend(others.flat_map(|other| [(*id, *other), (*other, *id)]));
@@ -374,7 +374,7 @@ impl PlainCluster {
                     .hosts
                     .get_mut(&host)
                     .and_then(|host| host.absence.take());
-                let downtime = downtime.unwrap_or_else(|| self.prng.up_to(LONGEST_ABSENCE));
+                let downtime = downtime.unwrap_or_else(|| self.prng.log_uniform_up_to(LONGEST_ABSENCE));
                 self.inject(
                     host,
                     if absence == LeaseAbsence::ShutDown {
@@ -395,9 +395,9 @@ impl PlainCluster {
             if self
                 .hosts
                 .get(&host)
-                .is_some_and(|host| host.cut_until <= now)
+                .is_some_and(|host| host.cut_from_log_until <= now)
             {
-                self.leader.0.heard(host, now);
+                self.leader.0.record_heard(host, now);
                 self.in_flight
                     .push((now + delay, newest_state, host, request));
             }
@@ -405,21 +405,21 @@ impl PlainCluster {
         Ok(())
     }
 
-    fn deliver(&mut self) -> Result<(), Violation> {
+    fn deliver_requests(&mut self) -> Result<(), Violation> {
         let now = self.now;
         for (_, newest_state, id, request) in self
             .in_flight
             .extract_if(.., |(at, ..)| *at <= now)
             .collect::<Vec<_>>()
         {
-            let Some(host) = self.hosts.get_mut(&id).filter(|host| host.cut_until <= now) else {
+            let Some(host) = self.hosts.get_mut(&id).filter(|host| host.cut_from_log_until <= now) else {
                 continue;
             };
             match request {
-                Request::Submit(command) => drop(self.ask(id, *command)?),
+                Request::Submit(command) => drop(self.submit(id, *command)?),
                 Request::Confirm(asked_at) => {
                     host.applied = host.applied.max(newest_state);
-                    self.site.confirmed(id, asked_at);
+                    self.site.record_confirmation(id, asked_at);
                 }
                 Request::End(_) => {}
             }
@@ -436,7 +436,7 @@ impl PlainCluster {
         {
             let is_silent = heard_at + inactive_after(self.state(), host) <= self.now;
             if self.site.model().host_is_active(host) == Some(is_silent) {
-                self.lead(match is_silent {
+                self.decide_as_leader(match is_silent {
                     true => CommandBody::MarkHostInactive {
                         host,
                         last_heard: START.after(heard_at),
@@ -447,20 +447,20 @@ impl PlainCluster {
         }
         let state = self.site.model().compute();
         let (lapses, since) = &mut self.leader;
-        lapses.follow(state, self.now);
+        lapses.record_lease_policies(state, self.now);
         let leader = Leader {
             host: HostId::new(0),
             since: *since,
             now: self.now,
             log_now: START.after(self.now),
         };
-        for report in lapses.due(state, leader) {
-            self.lead(CommandBody::compute(ComputeCommand::Report(report)))?;
+        for report in lapses.due_reports(state, leader) {
+            self.decide_as_leader(CommandBody::compute(ComputeCommand::Report(report)))?;
         }
         for _ in 0..MAX_DECISIONS {
             let revision = self.state().revision();
             if self.now.subsec_millis() == 0 && self.state().may_be_due(START.after(self.now)) {
-                self.lead(CommandBody::compute(ComputeCommand::Report(Report::Due)))?;
+                self.decide_as_leader(CommandBody::compute(ComputeCommand::Report(Report::Due)))?;
             }
             if revision == self.state().revision() {
                 break;
@@ -469,7 +469,7 @@ impl PlainCluster {
         Ok(())
     }
 
-    fn lead(&mut self, body: CommandBody) -> Result<(), Violation> {
+    fn decide_as_leader(&mut self, body: CommandBody) -> Result<(), Violation> {
         let rejection = self.decide(HostId::new(1), HOUSEKEEPING, body)?;
         ensure(rejection.is_none(), Checker::Running, || {
             format!("the leader is refused: {rejection:?}")
@@ -477,7 +477,7 @@ impl PlainCluster {
     }
 
     /// Decides on a command at once. Returns the rejection, if there is one.
-    pub(super) fn ask(
+    pub(super) fn submit(
         &mut self,
         host: HostId,
         command: ComputeCommand,
@@ -514,11 +514,11 @@ impl PlainCluster {
             Ok(Decision::Events(events)) if !events.is_empty() => events,
             other => return Ok(other.err()),
         };
-        self.tail.drain(..self.tail.len().saturating_sub(TAIL));
+        self.tail.drain(..self.tail.len().saturating_sub(TAIL_ENTRIES));
         self.tail
             .push_back((self.now, host, Rc::new(events.clone())));
         let envelope = command.envelope(events, model, now, &mut Salt::default);
-        self.site.fold(model.applied().next(), &envelope)?;
+        self.site.check_entry(model.applied().next(), &envelope)?;
         self.states.push(Rc::new(self.state().clone()));
         Ok(None)
     }

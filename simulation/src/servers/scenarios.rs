@@ -11,14 +11,14 @@ use log_format::ids::{HostId, ServerId};
 use projections::decide::{ComputeCommand, IdleWork, NewServer, Report, Server, ServerChange};
 use projections::plan::servers::ActionKey;
 
-use super::matrix::{HOME, STANDBY, VAULT, absent, prepare, submit, until};
+use super::matrix::{HOME, STANDBY, VAULT, missing_violation, prepare_cluster, submit, run_until};
 use super::plain::{Disruption, PlainCluster};
 use super::shell::Moment;
 use super::users;
 use crate::check::{Checker, Violation, ensure};
 
-type Checked = Result<(), Violation>;
-type Scenario = (&'static str, fn(&mut Fixture) -> Checked);
+type CheckResult = Result<(), Violation>;
+type Scenario = (&'static str, fn(&mut Fixture) -> CheckResult);
 
 macro_rules! named {
     ($($scenario:ident,)+) => { &[$((stringify!($scenario), $scenario),)+] };
@@ -59,11 +59,11 @@ const SCENARIOS: &[Scenario] = named![
 
 /// Runs every scenario, and then lets its cluster come to rest. Returns their number.
 pub fn scenarios() -> Result<usize, Violation> {
-    let plain = prepare()?;
+    let plain = prepare_cluster()?;
     let pbx = plain
         .state()
-        .named("pbx")
-        .ok_or_else(|| absent("the server"))?
+        .server_named("pbx")
+        .ok_or_else(|| missing_violation("the server"))?
         .id;
     for (name, scenario) in SCENARIOS {
         let mut fixture = Fixture {
@@ -90,24 +90,24 @@ struct Fixture {
     pbx: ServerId,
 }
 
-fn expect(condition: bool, what: &str) -> Checked {
+fn expect(condition: bool, what: &str) -> CheckResult {
     ensure(condition, Checker::Servers, || {
         format!("expected that {what}")
     })
 }
 
 impl Fixture {
-    fn ask(&mut self, command: ComputeCommand) -> Checked {
+    fn ask(&mut self, command: ComputeCommand) -> CheckResult {
         submit(&mut self.plain, command)
     }
 
-    fn settle(&mut self, command: ComputeCommand) -> Checked {
+    fn submit_and_settle(&mut self, command: ComputeCommand) -> CheckResult {
         self.ask(command)?;
         self.plain.settle()
     }
 
     /// Gives the job a failover mode, and runs it once a day.
-    fn set_failover_mode(&mut self, mode: FailoverMode, max_age_seconds: Option<u32>) -> Checked {
+    fn set_failover_mode(&mut self, mode: FailoverMode, max_age_seconds: Option<u32>) -> CheckResult {
         let paused = users::schedule("geo", Destination::Host(STANDBY, 1));
         let daily = Schedule {
             is_enabled: true,
@@ -118,7 +118,7 @@ impl Fixture {
     }
 
     fn create(&mut self, name: &str, host: Option<HostId>) -> Result<ServerId, Violation> {
-        self.settle(ComputeCommand::Create {
+        self.submit_and_settle(ComputeCommand::Create {
             server: NewServer {
                 host,
                 ..users::new_server(name)
@@ -128,9 +128,9 @@ impl Fixture {
         })?;
         self.plain
             .state()
-            .named(name)
+            .server_named(name)
             .map(|server| server.id)
-            .ok_or_else(|| absent(name))
+            .ok_or_else(|| missing_violation(name))
     }
 
     fn inject(&mut self, host: HostId, disruption: Disruption, seconds: u64) {
@@ -138,17 +138,17 @@ impl Fixture {
             .inject(host, disruption, Duration::from_secs(seconds));
     }
 
-    fn pass(&mut self, seconds: u64) -> Checked {
+    fn advance_seconds(&mut self, seconds: u64) -> CheckResult {
         (0..2 * seconds).try_for_each(|_| self.plain.step())
     }
 
-    fn until(&mut self, holds: impl Fn(&PlainCluster) -> bool) -> Checked {
-        until(&mut self.plain, |plain| holds(plain).then_some(()))
+    fn until(&mut self, holds: impl Fn(&PlainCluster) -> bool) -> CheckResult {
+        run_until(&mut self.plain, |plain| holds(plain).then_some(()))
     }
 
     /// Advances time by `seconds`, and checks on which host the server is then on the network.
-    fn expect_after(&mut self, seconds: u64, host: Option<HostId>) -> Checked {
-        self.pass(seconds)?;
+    fn expect_after(&mut self, seconds: u64, host: Option<HostId>) -> CheckResult {
+        self.advance_seconds(seconds)?;
         let found = serving_host(&self.plain, self.pbx);
         expect(
             found == host,
@@ -173,11 +173,11 @@ impl Fixture {
             is_forced: false,
             reason,
         };
-        Ok(self.plain.ask(to, takeover)?.is_none())
+        Ok(self.plain.submit(to, takeover)?.is_none())
     }
 
     /// Sets the time at which the engine service at `HOME` carries out its pending start.
-    fn delay_start(&mut self, due: Duration) -> Checked {
+    fn delay_start(&mut self, due: Duration) -> CheckResult {
         let flight = self
             .plain
             .site
@@ -186,17 +186,17 @@ impl Fixture {
             .and_then(|shell| shell.flight(&ActionKey::Power(self.pbx)));
         flight
             .map(|flight| flight.due = due)
-            .ok_or_else(|| absent("the start"))
+            .ok_or_else(|| missing_violation("the start"))
     }
 
     fn server(&self) -> Result<&Server, Violation> {
         self.plain
             .state()
             .server(self.pbx)
-            .ok_or_else(|| absent("the server"))
+            .ok_or_else(|| missing_violation("the server"))
     }
 
-    fn expect_copies_at(&self, host: HostId) -> Checked {
+    fn expect_copies_at(&self, host: HostId) -> CheckResult {
         let hosts = Vec::from_iter(
             self.plain
                 .state()
@@ -219,13 +219,13 @@ fn serving_host(plain: &PlainCluster, server: ServerId) -> Option<HostId> {
         .map(|(host, _)| *host)
 }
 
-fn a_server_fails_over_and_its_copies_follow_it(fixture: &mut Fixture) -> Checked {
+fn a_server_fails_over_and_its_copies_follow_it(fixture: &mut Fixture) -> CheckResult {
     fixture.set_failover_mode(FailoverMode::Automatic, None)?;
     fixture.inject(HOME, Disruption::CutOff, 60);
     fixture.expect_after(25, Some(STANDBY))?;
-    fixture.pass(20)?;
+    fixture.advance_seconds(20)?;
     fixture.expect_copies_at(VAULT)?;
-    fixture.pass(45)?;
+    fixture.advance_seconds(45)?;
     fixture.expect_copies_at(HOME)?;
     fixture.ask(ComputeCommand::Move {
         server: fixture.pbx,
@@ -235,7 +235,7 @@ fn a_server_fails_over_and_its_copies_follow_it(fixture: &mut Fixture) -> Checke
     fixture.expect_copies_at(STANDBY)
 }
 
-fn a_short_cut_unplugs_a_server_and_does_not_stop_it(fixture: &mut Fixture) -> Checked {
+fn a_short_cut_unplugs_a_server_and_does_not_stop_it(fixture: &mut Fixture) -> CheckResult {
     fixture.set_failover_mode(FailoverMode::Automatic, None)?;
     let before = fixture.server()?.condition.clone();
     fixture.inject(HOME, Disruption::CutOff, 12);
@@ -247,20 +247,20 @@ fn a_short_cut_unplugs_a_server_and_does_not_stop_it(fixture: &mut Fixture) -> C
     )
 }
 
-fn a_dead_engine_service_leads_to_a_failover(fixture: &mut Fixture) -> Checked {
+fn a_dead_engine_service_leads_to_a_failover(fixture: &mut Fixture) -> CheckResult {
     fixture.set_failover_mode(FailoverMode::Automatic, None)?;
     fixture.inject(HOME, Disruption::Service, 60);
     fixture.expect_after(40, Some(STANDBY))
 }
 
-fn a_takeover_counts_from_the_last_renewal(fixture: &mut Fixture) -> Checked {
+fn a_takeover_counts_from_the_last_renewal(fixture: &mut Fixture) -> CheckResult {
     fixture.inject(HOME, Disruption::CutOff, 60);
     fixture.expect_after(30, None)?;
     fixture.take_over(STANDBY)?;
     fixture.expect_after(7, Some(STANDBY))
 }
 
-fn a_new_leader_counts_from_its_election(fixture: &mut Fixture) -> Checked {
+fn a_new_leader_counts_from_its_election(fixture: &mut Fixture) -> CheckResult {
     fixture.until(|plain| {
         plain
             .site
@@ -268,14 +268,14 @@ fn a_new_leader_counts_from_its_election(fixture: &mut Fixture) -> Checked {
             .get(&HOME)
             .is_some_and(|shell| shell.is_confirming())
     })?;
-    fixture.pass(1)?;
+    fixture.advance_seconds(1)?;
     fixture.inject(HOME, Disruption::CutOff, 60);
-    fixture.plain.elect();
+    fixture.plain.elect_new_leader();
     fixture.take_over(STANDBY)?;
     fixture.expect_after(20, Some(STANDBY))
 }
 
-fn a_frozen_host_gets_no_lease_from_an_old_answer(fixture: &mut Fixture) -> Checked {
+fn a_frozen_host_gets_no_lease_from_an_old_answer(fixture: &mut Fixture) -> CheckResult {
     fixture.set_failover_mode(FailoverMode::Automatic, None)?;
     fixture.until(|plain| {
         plain
@@ -285,17 +285,17 @@ fn a_frozen_host_gets_no_lease_from_an_old_answer(fixture: &mut Fixture) -> Chec
             .is_some_and(|shell| shell.is_confirming())
     })?;
     fixture.inject(HOME, Disruption::Pause, 30);
-    fixture.pass(1)?;
+    fixture.advance_seconds(1)?;
     fixture.inject(HOME, Disruption::CutOff, 60);
     fixture.expect_after(35, Some(STANDBY))
 }
 
-fn a_target_starts_no_server_before_its_renewal(fixture: &mut Fixture) -> Checked {
+fn a_target_starts_no_server_before_its_renewal(fixture: &mut Fixture) -> CheckResult {
     fixture.ask(ComputeCommand::add_schedule(users::schedule(
         "far",
         Destination::Host(VAULT, 1),
     )))?;
-    fixture.settle(ComputeCommand::Run("far".to_owned()))?;
+    fixture.submit_and_settle(ComputeCommand::Run("far".to_owned()))?;
     fixture.take_over(STANDBY)?;
     let pbx = fixture.pbx;
     fixture.until(|plain| {
@@ -309,7 +309,7 @@ fn a_target_starts_no_server_before_its_renewal(fixture: &mut Fixture) -> Checke
     fixture.expect_after(25, Some(VAULT))
 }
 
-fn a_host_that_cannot_unplug_is_given_the_grace_period(fixture: &mut Fixture) -> Checked {
+fn a_host_that_cannot_unplug_is_given_the_grace_period(fixture: &mut Fixture) -> CheckResult {
     fixture
         .plain
         .site
@@ -321,32 +321,32 @@ fn a_host_that_cannot_unplug_is_given_the_grace_period(fixture: &mut Fixture) ->
         grace_seconds: Some(30),
         ..ServerChange::default()
     };
-    fixture.settle(ComputeCommand::Change {
+    fixture.submit_and_settle(ComputeCommand::Change {
         server: fixture.pbx,
         change,
         options: Vec::new(),
     })?;
-    fixture.pass(5)?;
+    fixture.advance_seconds(5)?;
     fixture.inject(HOME, Disruption::CutOff, 90);
     fixture.take_over(STANDBY)?;
     fixture.expect_after(60, Some(STANDBY))
 }
 
-fn a_stop_in_order_keeps_servers_on_for_the_long_lease(fixture: &mut Fixture) -> Checked {
+fn a_stop_in_order_keeps_servers_on_for_the_long_lease(fixture: &mut Fixture) -> CheckResult {
     fixture.set_failover_mode(FailoverMode::Automatic, None)?;
     fixture.inject(HOME, Disruption::Stop, 90);
     fixture.expect_after(35, Some(HOME))?;
     fixture.expect_after(25, Some(STANDBY))
 }
 
-fn a_stop_without_a_majority_gets_no_long_lease(fixture: &mut Fixture) -> Checked {
+fn a_stop_without_a_majority_gets_no_long_lease(fixture: &mut Fixture) -> CheckResult {
     fixture.set_failover_mode(FailoverMode::Automatic, None)?;
     fixture.inject(HOME, Disruption::CutOff, 60);
     fixture.inject(HOME, Disruption::Stop, 60);
     fixture.expect_after(30, Some(STANDBY))
 }
 
-fn a_long_lease_ends_when_its_host_is_back(fixture: &mut Fixture) -> Checked {
+fn a_long_lease_ends_when_its_host_is_back(fixture: &mut Fixture) -> CheckResult {
     fixture
         .plain
         .site
@@ -354,7 +354,7 @@ fn a_long_lease_ends_when_its_host_is_back(fixture: &mut Fixture) -> Checked {
         .entry(HOME)
         .and_modify(|engine| engine.refuses_stops = true);
     fixture.inject(HOME, Disruption::Stop, 6);
-    fixture.pass(4)?;
+    fixture.advance_seconds(4)?;
     fixture.take_over(STANDBY)?;
     fixture.until(|plain| !plain.state().is_away(HOME))?;
     fixture.inject(HOME, Disruption::CutOff, 60);
@@ -368,7 +368,7 @@ fn a_long_lease_ends_when_its_host_is_back(fixture: &mut Fixture) -> Checked {
     Ok(())
 }
 
-fn a_shutdown_spares_the_wait_and_a_late_report_of_it_does_not(fixture: &mut Fixture) -> Checked {
+fn a_shutdown_spares_the_wait_and_a_late_report_of_it_does_not(fixture: &mut Fixture) -> CheckResult {
     let leases = fixture.plain.state().leases_of(HOME);
     fixture.inject(HOME, Disruption::ShutDown, 5);
     fixture.expect_after(30, Some(HOME))?;
@@ -379,7 +379,7 @@ fn a_shutdown_spares_the_wait_and_a_late_report_of_it_does_not(fixture: &mut Fix
             .get(&HOME)
             .is_some_and(|shell| shell.is_confirming())
     })?;
-    fixture.pass(1)?;
+    fixture.advance_seconds(1)?;
     fixture.inject(HOME, Disruption::CutOff, 30);
     let late_report = Report::LeasePolicy {
         replaces_since: leases.since,
@@ -391,65 +391,65 @@ fn a_shutdown_spares_the_wait_and_a_late_report_of_it_does_not(fixture: &mut Fix
     fixture.ask(ComputeCommand::Report(late_report))?;
     fixture.take_over(STANDBY)?;
     fixture.plain.settle()?;
-    fixture.settle(ComputeCommand::Move {
+    fixture.submit_and_settle(ComputeCommand::Move {
         server: fixture.pbx,
         to: None,
     })?;
     fixture.inject(HOME, Disruption::ShutDown, 60);
-    fixture.pass(3)?;
+    fixture.advance_seconds(3)?;
     fixture.take_over(STANDBY)?;
     fixture.expect_after(7, Some(STANDBY))
 }
 
-fn a_server_whose_target_is_away_needs_no_lease(fixture: &mut Fixture) -> Checked {
+fn a_server_whose_target_is_away_needs_no_lease(fixture: &mut Fixture) -> CheckResult {
     fixture.set_failover_mode(FailoverMode::Automatic, None)?;
     fixture.inject(STANDBY, Disruption::Stop, 10);
     fixture.until(|plain| plain.state().is_away(STANDBY))?;
     fixture.inject(HOME, Disruption::CutOff, 60);
     fixture.expect_after(40, Some(HOME))?;
     expect(!fixture.take_over(STANDBY)?, "the takeover must be forced")?;
-    fixture.pass(30)?;
+    fixture.advance_seconds(30)?;
     expect(
         fixture.server()?.waived_at.is_none(),
         "the server has its lease again",
     )
 }
 
-fn a_lease_is_kept_until_the_log_waives_it(fixture: &mut Fixture) -> Checked {
+fn a_lease_is_kept_until_the_log_waives_it(fixture: &mut Fixture) -> CheckResult {
     let mut other = Fixture {
         plain: fixture.plain.clone(),
         pbx: fixture.pbx,
     };
     other.set_failover_mode(FailoverMode::Forced, None)?;
-    other.pass(10)?;
+    other.advance_seconds(10)?;
     other.inject(HOME, Disruption::CutOff, 60);
     other.expect_after(30, Some(HOME))?;
 
     fixture.set_failover_mode(FailoverMode::Forced, None)?;
     fixture.plain.step()?;
     fixture.inject(HOME, Disruption::CutOff, 60);
-    fixture.pass(10)?;
+    fixture.advance_seconds(10)?;
     fixture.take_over(STANDBY)?;
     fixture.expect_after(20, Some(STANDBY))
 }
 
-fn a_server_that_does_not_fail_over_is_never_unplugged(fixture: &mut Fixture) -> Checked {
+fn a_server_that_does_not_fail_over_is_never_unplugged(fixture: &mut Fixture) -> CheckResult {
     fixture.set_failover_mode(FailoverMode::Manual, None)?;
-    fixture.pass(10)?;
+    fixture.advance_seconds(10)?;
     fixture.inject(HOME, Disruption::CutOff, 60);
     fixture.expect_to_stay(40)?;
     expect(!fixture.take_over(STANDBY)?, "the takeover must be forced")
 }
 
 /// This needs no assertion, since each step checks that the server is on the network at most once.
-fn a_cut_at_any_moment_of_a_change_of_the_failover_is_safe(fixture: &mut Fixture) -> Checked {
+fn a_cut_at_any_moment_of_a_change_of_the_failover_is_safe(fixture: &mut Fixture) -> CheckResult {
     let changes = [
         (FailoverMode::Automatic, FailoverMode::Manual),
         (FailoverMode::Manual, FailoverMode::Automatic),
     ];
     for (before, after) in changes {
         fixture.set_failover_mode(before, None)?;
-        fixture.pass(10)?;
+        fixture.advance_seconds(10)?;
         fixture.set_failover_mode(after, None)?;
         for _ in 0..12 {
             let mut cut_fixture = Fixture {
@@ -457,9 +457,9 @@ fn a_cut_at_any_moment_of_a_change_of_the_failover_is_safe(fixture: &mut Fixture
                 pbx: fixture.pbx,
             };
             cut_fixture.inject(HOME, Disruption::CutOff, 50);
-            cut_fixture.pass(25)?;
+            cut_fixture.advance_seconds(25)?;
             cut_fixture.take_over(STANDBY)?;
-            cut_fixture.pass(15)?;
+            cut_fixture.advance_seconds(15)?;
             cut_fixture.plain.settle()?;
             fixture.plain.step()?;
         }
@@ -467,33 +467,33 @@ fn a_cut_at_any_moment_of_a_change_of_the_failover_is_safe(fixture: &mut Fixture
     Ok(())
 }
 
-fn a_server_does_not_fail_over_in_a_circle(fixture: &mut Fixture) -> Checked {
+fn a_server_does_not_fail_over_in_a_circle(fixture: &mut Fixture) -> CheckResult {
     fixture.set_failover_mode(FailoverMode::Automatic, None)?;
     for (dead, next) in [(HOME, Some(STANDBY)), (STANDBY, Some(HOME)), (HOME, None)] {
         fixture.inject(dead, Disruption::PowerCut, 40);
         fixture.expect_after(30, next)?;
-        fixture.pass(60)?;
+        fixture.advance_seconds(60)?;
     }
     Ok(())
 }
 
-fn many_silent_hosts_cause_no_failover(fixture: &mut Fixture) -> Checked {
+fn many_silent_hosts_cause_no_failover(fixture: &mut Fixture) -> CheckResult {
     fixture.set_failover_mode(FailoverMode::Automatic, None)?;
     fixture.inject(HOME, Disruption::PowerCut, 60);
     fixture.inject(VAULT, Disruption::PowerCut, 60);
     fixture.expect_after(50, None)
 }
 
-fn an_old_point_needs_a_person(fixture: &mut Fixture) -> Checked {
+fn an_old_point_needs_a_person(fixture: &mut Fixture) -> CheckResult {
     fixture.set_failover_mode(FailoverMode::Automatic, Some(60))?;
-    fixture.pass(61)?;
+    fixture.advance_seconds(61)?;
     fixture.inject(HOME, Disruption::PowerCut, 60);
     fixture.expect_after(40, None)?;
     fixture.take_over(STANDBY)?;
     fixture.expect_after(10, Some(STANDBY))
 }
 
-fn the_room_goes_to_the_highest_priority(fixture: &mut Fixture) -> Checked {
+fn the_room_goes_to_the_highest_priority(fixture: &mut Fixture) -> CheckResult {
     let other = fixture.create("other", Some(HOME))?;
     let high_priority = fixture.pbx.max(other);
     let low_priority = fixture.pbx.min(other);
@@ -512,11 +512,11 @@ fn the_room_goes_to_the_highest_priority(fixture: &mut Fixture) -> Checked {
     };
     fixture
         .plain
-        .ask(STANDBY, ComputeCommand::Report(Report::Capacity(capacity)))?;
+        .submit(STANDBY, ComputeCommand::Report(Report::Capacity(capacity)))?;
     fixture.set_failover_mode(FailoverMode::Automatic, None)?;
-    fixture.settle(ComputeCommand::Run("geo".to_owned()))?;
+    fixture.submit_and_settle(ComputeCommand::Run("geo".to_owned()))?;
     fixture.inject(HOME, Disruption::PowerCut, 60);
-    fixture.pass(40)?;
+    fixture.advance_seconds(40)?;
     let hosts = [high_priority, low_priority].map(|server| serving_host(&fixture.plain, server));
     expect(
         hosts == [Some(STANDBY), None],
@@ -526,7 +526,7 @@ fn the_room_goes_to_the_highest_priority(fixture: &mut Fixture) -> Checked {
 
 /// The reconciler drops an outdated start that it has not sent yet. A start in flight is refused
 /// only by the epoch check, and no request in the matrix is slow enough to test that.
-fn a_start_that_arrives_after_the_stop_of_a_move_is_refused(fixture: &mut Fixture) -> Checked {
+fn a_start_that_arrives_after_the_stop_of_a_move_is_refused(fixture: &mut Fixture) -> CheckResult {
     let pbx = fixture.pbx;
     let start = ActionKey::Power(fixture.pbx);
     fixture.ask(ComputeCommand::Move {
@@ -559,7 +559,7 @@ fn a_start_that_arrives_after_the_stop_of_a_move_is_refused(fixture: &mut Fixtur
     fixture.expect_after(30, Some(VAULT))
 }
 
-fn a_move_that_turns_back_keeps_what_was_written_at_its_target(fixture: &mut Fixture) -> Checked {
+fn a_move_that_turns_back_keeps_what_was_written_at_its_target(fixture: &mut Fixture) -> CheckResult {
     let pbx = fixture.pbx;
     fixture
         .plain
@@ -591,17 +591,17 @@ fn a_move_that_turns_back_keeps_what_was_written_at_its_target(fixture: &mut Fix
     expect(is_kept, "the target keeps its volume as a snapshot")
 }
 
-fn a_move_waits_for_a_gap_or_its_deadline(fixture: &mut Fixture) -> Checked {
-    fixture.plain.site.calls.insert(fixture.pbx);
+fn a_move_waits_for_a_gap_or_its_deadline(fixture: &mut Fixture) -> CheckResult {
+    fixture.plain.site.servers_with_calls.insert(fixture.pbx);
     fixture.ask(ComputeCommand::WhenIdle {
         server: fixture.pbx,
         work: IdleWork::Move(Some(VAULT)),
         idle_seconds: 600,
     })?;
     fixture.expect_after(100, Some(HOME))?;
-    fixture.plain.site.calls.clear();
+    fixture.plain.site.servers_with_calls.clear();
     fixture.expect_after(30, Some(VAULT))?;
-    fixture.plain.site.calls.insert(fixture.pbx);
+    fixture.plain.site.servers_with_calls.insert(fixture.pbx);
     fixture.ask(ComputeCommand::WhenIdle {
         server: fixture.pbx,
         work: IdleWork::Stop(None),
@@ -621,7 +621,7 @@ fn a_move_waits_for_a_gap_or_its_deadline(fixture: &mut Fixture) -> Checked {
     )
 }
 
-fn a_drain_empties_a_host_and_keeps_new_servers_off(fixture: &mut Fixture) -> Checked {
+fn a_drain_empties_a_host_and_keeps_new_servers_off(fixture: &mut Fixture) -> CheckResult {
     fixture.ask(ComputeCommand::Drain {
         host: HOME,
         idle_seconds: 600,
@@ -639,7 +639,7 @@ fn a_drain_empties_a_host_and_keeps_new_servers_off(fixture: &mut Fixture) -> Ch
     fixture.expect_after(60, Some(HOME))
 }
 
-fn copies_run_side_by_side_within_their_bound(fixture: &mut Fixture) -> Checked {
+fn copies_run_side_by_side_within_their_bound(fixture: &mut Fixture) -> CheckResult {
     (0..7).try_for_each(|number| {
         fixture
             .create(&format!("pbx{number}"), Some(HOME))
@@ -659,22 +659,22 @@ fn copies_run_side_by_side_within_their_bound(fixture: &mut Fixture) -> Checked 
 
 impl Fixture {
     /// Lets the gateway fence the server, whose failover is automatic.
-    fn arm(&mut self) -> Checked {
+    fn enable_gateway_fencing(&mut self) -> CheckResult {
         self.set_failover_mode(FailoverMode::Automatic, None)?;
         self.plain.connect_phones()?;
         let pbx = self.pbx;
-        self.until(|plain| plain.state().is_armed(pbx))
+        self.until(|plain| plain.state().is_gateway_fence_armed(pbx))
     }
 
     /// Advances time by `seconds`, and checks that the server stays on the network at `HOME`
     /// throughout.
-    fn expect_to_stay(&mut self, seconds: u64) -> Checked {
+    fn expect_to_stay(&mut self, seconds: u64) -> CheckResult {
         (0..seconds).try_for_each(|_| self.expect_after(1, Some(HOME)))
     }
 }
 
-fn a_server_that_phones_reach_stays_whatever_happens_to_palisade(fixture: &mut Fixture) -> Checked {
-    fixture.arm()?;
+fn a_server_that_phones_reach_stays_whatever_happens_to_palisade(fixture: &mut Fixture) -> CheckResult {
+    fixture.enable_gateway_fencing()?;
     for hosts in [&[HOME][..], &[HOME, STANDBY, VAULT]] {
         for disruption in [
             Disruption::CutOff,
@@ -701,8 +701,8 @@ fn a_server_that_phones_reach_stays_whatever_happens_to_palisade(fixture: &mut F
 
 fn ten_seconds_without_any_link_cause_no_failover_and_a_death_does(
     fixture: &mut Fixture,
-) -> Checked {
-    fixture.arm()?;
+) -> CheckResult {
+    fixture.enable_gateway_fencing()?;
     let before = fixture.server()?.condition.clone();
     for seconds in 1..=10 {
         fixture.inject(HOME, Disruption::Unplugged, seconds);
@@ -717,8 +717,8 @@ fn ten_seconds_without_any_link_cause_no_failover_and_a_death_does(
     fixture.expect_after(18, Some(STANDBY))
 }
 
-fn a_server_is_back_after_its_router_without_a_majority(fixture: &mut Fixture) -> Checked {
-    fixture.arm()?;
+fn a_server_is_back_after_its_router_without_a_majority(fixture: &mut Fixture) -> CheckResult {
+    fixture.enable_gateway_fencing()?;
     for host in [HOME, STANDBY, VAULT] {
         fixture.inject(host, Disruption::CutOff, 60);
     }
@@ -727,7 +727,7 @@ fn a_server_is_back_after_its_router_without_a_majority(fixture: &mut Fixture) -
     fixture.expect_after(5, Some(HOME))
 }
 
-fn a_source_that_is_back_keeps_its_server(fixture: &mut Fixture) -> Checked {
+fn a_source_that_is_back_keeps_its_server(fixture: &mut Fixture) -> CheckResult {
     fixture.set_failover_mode(FailoverMode::Automatic, None)?;
     let pbx = fixture.pbx;
     let before = fixture.server()?.condition.clone();
@@ -740,7 +740,7 @@ fn a_source_that_is_back_keeps_its_server(fixture: &mut Fixture) -> Checked {
     for _ in 0..30 {
         if !has_begun(&fixture.plain) {
             fixture.inject(HOME, Disruption::Service, 2);
-            fixture.pass(1)?;
+            fixture.advance_seconds(1)?;
         }
     }
     expect(has_begun(&fixture.plain), "a failover begins")?;
@@ -751,7 +751,7 @@ fn a_source_that_is_back_keeps_its_server(fixture: &mut Fixture) -> Checked {
     )
 }
 
-fn a_standby_renews_a_lease_and_keeps_its_promise(fixture: &mut Fixture) -> Checked {
+fn a_standby_renews_a_lease_and_keeps_its_promise(fixture: &mut Fixture) -> CheckResult {
     fixture.inject(HOME, Disruption::CutFromLog, 90);
     fixture.expect_to_stay(40)?;
     fixture.take_over(STANDBY)?;

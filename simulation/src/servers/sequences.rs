@@ -39,7 +39,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 pub use self::commands::COMMANDS;
 pub use self::exemptions::Exemption;
-pub use self::steps::{Step, draw, every_step, in_order};
+pub use self::steps::{Step, draw, sequences_for_every_kind, sequence_of};
 pub use self::stored::Stored;
 use self::world::World;
 
@@ -217,7 +217,7 @@ pub fn judge_without_fence(steps: &[Step]) -> Verdict {
 /// The control run for rule 9: [`judge`] with hosts that run no fence agent, as in version 0.2.0.
 pub fn judge_without_agents(steps: &[Step]) -> Verdict {
     let mut world = World::new();
-    world.judge.plain.is_released_version = true;
+    world.judge.plain.is_without_agents = true;
     play(world, steps)
 }
 

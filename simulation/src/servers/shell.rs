@@ -40,7 +40,7 @@ pub(super) struct Shell {
     /// The actions that have finished, until the log has recorded that.
     finished: BTreeSet<ActionKey>,
     /// When the reconciler asked for a majority that has not answered yet.
-    confirming: Option<Duration>,
+    confirming_since: Option<Duration>,
     /// A grant on its way to the engine service, with its time of arrival.
     pub(super) grant: Option<(Duration, EngineRequest)>,
     /// When the last request that a majority answered was made.
@@ -53,7 +53,7 @@ pub(super) struct Shell {
     leaving: Option<(LeaseAbsence, Duration)>,
     watch: Option<Watch>,
     /// The revision of the state whose servers the engine service may start alone.
-    prepared: Option<u64>,
+    prepared_revision: Option<u64>,
 }
 
 /// How far a host has got with an action.
@@ -101,7 +101,7 @@ impl Shell {
 
     /// Whether the reconciler waits for a majority.
     pub(super) const fn is_confirming(&self) -> bool {
-        self.confirming.is_some()
+        self.confirming_since.is_some()
     }
 
     /// Whether a majority has confirmed the host's state after `since`. If not, requests a
@@ -124,7 +124,7 @@ struct Process<'a> {
 impl Site {
     /// Records that a majority has confirmed the state of a host, which asked for that at
     /// `asked_at`.
-    pub(crate) fn confirmed(&mut self, host: HostId, asked_at: Duration) {
+    pub(crate) fn record_confirmation(&mut self, host: HostId, asked_at: Duration) {
         self.shells
             .entry(host)
             .and_modify(|shell| shell.confirmed_at = shell.confirmed_at.max(Some(asked_at)));
@@ -132,7 +132,7 @@ impl Site {
 
     /// Begins the graceful stop of a process, which later asks for its own end with
     /// [`Request::End`].
-    pub(super) fn stop_in_order(&mut self, host: HostId, absence: LeaseAbsence, now: Duration) {
+    pub(super) fn stop_gracefully(&mut self, host: HostId, absence: LeaseAbsence, now: Duration) {
         let (Some(shell), Some(engine)) = (self.shells.get_mut(&host), self.engines.get_mut(&host))
         else {
             return;
@@ -153,7 +153,7 @@ impl Site {
     }
 
     /// One step of a running process.
-    pub(super) fn serve(&mut self, host: HostId, compute: &Compute, context: &StepContext<'_>) {
+    pub(super) fn step_process(&mut self, host: HostId, compute: &Compute, context: &StepContext<'_>) {
         let (now, Some(mut shell)) = (context.now, self.shells.remove(&host)) else {
             return;
         };
@@ -187,7 +187,7 @@ impl Site {
                 break;
             }
             for effect in std::mem::take(&mut process.effects) {
-                self.carry_out(&mut process, effect, context);
+                self.carry_out_effect(&mut process, effect, context);
             }
         }
         let Process {
@@ -225,27 +225,27 @@ impl Site {
         let is_answered = |(asker, _): &(HostId, String), answer: &mut Option<_>| {
             asker == host && answer.is_some()
         };
-        for ((_, site), answer) in self.outside.questions.extract_if(.., is_answered) {
-            reconciler.site_answered(*at, &site, answer.unwrap_or_default());
+        for ((_, site), answer) in self.external_requests.site_queries.extract_if(.., is_answered) {
+            reconciler.on_site_answer(*at, &site, answer.unwrap_or_default());
         }
-        if self.outside.removed.contains(host) {
-            reconciler.removed();
+        if self.external_requests.removed.contains(host) {
+            reconciler.on_host_removed();
         }
-        let is_confirmed = shell.confirming <= shell.confirmed_at;
+        let is_confirmed = shell.confirming_since <= shell.confirmed_at;
         if shell
-            .confirming
+            .confirming_since
             .take_if(|asked_at| is_confirmed || *asked_at + CONFIRM_WITHIN <= at.now)
             .is_some()
         {
-            reconciler.leases.confirmed(*at, is_confirmed, effects);
+            reconciler.leases.on_confirmation(*at, is_confirmed, effects);
         }
         if let Some((_, request)) = shell.grant.take_if(|(due, _)| *due <= at.now) {
             let engine = self.engines.get_mut(host).filter(|engine| engine.is_up());
             let unreachable = || Err(problem(ProblemCode::EnginesUnreachable));
-            reconciler.leases.granted(
+            reconciler.leases.on_grant_answer(
                 *at,
                 engine.map_or_else(unreachable, |engine| {
-                    engine.finish(&mut self.ceph, &request, at.now)
+                    engine.finish_request(&mut self.ceph, &request, at.now)
                 }),
                 effects,
             );
@@ -257,18 +257,18 @@ impl Site {
             let FlightStatus::Finished(report) = self.advance(*host, flight, context) else {
                 return true;
             };
-            reconciler.ended(name, report.as_ref());
+            reconciler.on_action_ended(name, report.as_ref());
             shell.finished.insert(name.clone());
             if let Some(call) = report
                 .as_ref()
-                .and_then(|ended| super::test_calls::before_step(at.compute, ended))
+                .and_then(|ended| super::test_calls::test_call_report(at.compute, ended))
             {
-                self.report(*host, call);
+                self.submit_report(*host, call);
             }
             if !name.is_batched()
                 && let Some(report) = report
             {
-                self.report(*host, report);
+                self.submit_report(*host, report);
             }
             false
         });
@@ -307,7 +307,7 @@ impl Site {
         {
             shell.capabilities_due = Some(at.now + 2 * PAUSE);
             if renewal.is_ok() {
-                self.report(
+                self.submit_report(
                     *host,
                     Report::Capabilities {
                         capabilities: capabilities.clone(),
@@ -342,15 +342,15 @@ impl Site {
         let mut findings = Default::default();
         let orders = watch.orders(at.compute, &unheard, at.now);
         if engine.is_up() {
-            engine.agent.order(&orders, at.now);
+            engine.agent.apply_orders(&orders, at.now);
             findings = engine.agent.findings(at.now);
-            if shell.prepared.replace(at.compute.revision()) != Some(at.compute.revision()) {
-                engine.startable = alone::startable(at.compute, *host);
+            if shell.prepared_revision.replace(at.compute.revision()) != Some(at.compute.revision()) {
+                engine.startable = alone::startable_servers(at.compute, *host);
                 engine
                     .borrowed
-                    .retain(|startable| alone::report(at.compute, *host, startable).is_some());
+                    .retain(|startable| alone::ran_alone_report(at.compute, *host, startable).is_some());
             }
-            if self.outside.removed.contains(host) {
+            if self.external_requests.removed.contains(host) {
                 engine.startable.clear();
             }
         }
@@ -365,19 +365,19 @@ impl Site {
             engine
                 .borrowed
                 .iter()
-                .filter_map(|startable| alone::report(at.compute, *host, startable)),
+                .filter_map(|startable| alone::ran_alone_report(at.compute, *host, startable)),
         );
         for report in watch
             .reports(at.compute, &orders, &findings, at.now)
             .into_iter()
             .chain(alone_reports)
         {
-            self.report(*host, report);
+            self.submit_report(*host, report);
         }
     }
 
     /// The promises of the standbys that a host reaches.
-    fn promises(
+    fn collect_promises(
         &mut self,
         host: HostId,
         seconds: u32,
@@ -400,7 +400,7 @@ impl Site {
         requested.into_iter().filter_map(promise).collect()
     }
 
-    fn carry_out(&mut self, process: &mut Process<'_>, effect: Effect, context: &StepContext<'_>) {
+    fn carry_out_effect(&mut self, process: &mut Process<'_>, effect: Effect, context: &StepContext<'_>) {
         let Process {
             host,
             shell,
@@ -412,15 +412,15 @@ impl Site {
             return;
         };
         match effect {
-            Effect::Observe => reconciler.observed(*at, engine.running().as_deref(), effects),
+            Effect::Observe => reconciler.on_observed(*at, engine.running().as_deref(), effects),
             Effect::Run(planned) => {
                 let server = planned
-                    .uses_volume_of()
+                    .server_whose_volume_is_used()
                     .and_then(|id| at.compute.server(id));
                 if let Some(lost) =
                     server.and_then(|server| engine.lost_snapshots(at.compute, server))
                 {
-                    self.report(*host, lost);
+                    self.submit_report(*host, lost);
                 }
                 shell
                     .flights
@@ -431,47 +431,47 @@ impl Site {
                     self.abandon(*host, flight);
                 }
             }
-            Effect::AskSite(site) => drop(self.outside.questions.insert((*host, site), None)),
+            Effect::AskSite(site) => drop(self.external_requests.site_queries.insert((*host, site), None)),
             Effect::AskStandbys(seconds, asked) => {
-                reconciler.leases.promised(
+                reconciler.leases.on_promises(
                     *at,
-                    &self.promises(*host, seconds, asked, context),
+                    &self.collect_promises(*host, seconds, asked, context),
                     effects,
                 );
             }
             Effect::Confirm => {
-                shell.confirming = Some(at.now);
+                shell.confirming_since = Some(at.now);
                 self.requests.push((*host, Request::Confirm(at.now)));
             }
             Effect::Lease(request)
                 if !engine.is_up() || (self.has_faults && self.prng.chance_per_mille(50)) =>
             {
                 let delay = if engine.is_up() {
-                    self.prng.up_to(MAX_GRANT_DELAY)
+                    self.prng.log_uniform_up_to(MAX_GRANT_DELAY)
                 } else {
                     Duration::ZERO
                 };
                 shell.grant = Some((at.now + delay, request));
             }
-            Effect::Lease(request) => reconciler.leases.granted(
+            Effect::Lease(request) => reconciler.leases.on_grant_answer(
                 *at,
-                engine.finish(&mut self.ceph, &request, at.now),
+                engine.finish_request(&mut self.ceph, &request, at.now),
                 effects,
             ),
             Effect::Report(report) => {
                 if self.has_faults && self.prng.chance_per_mille(300) {
                     self.late_reports.push((
-                        at.now + self.prng.up_to(MAX_REPORT_DELAY),
+                        at.now + self.prng.log_uniform_up_to(MAX_REPORT_DELAY),
                         *host,
                         report.clone(),
                     ));
                 }
-                self.report(*host, report);
+                self.submit_report(*host, report);
             }
         }
     }
 
-    pub(super) fn report(&mut self, host: HostId, report: Report) {
+    pub(super) fn submit_report(&mut self, host: HostId, report: Report) {
         self.requests.push((
             host,
             Request::Submit(Box::new(ComputeCommand::Report(report))),

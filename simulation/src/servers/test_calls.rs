@@ -5,19 +5,19 @@ use log_format::ids::TaskId;
 use projections::decide::{Compute, Report};
 
 /// Every second server fails its call before the command.
-pub(super) const fn works_before(task: TaskId) -> bool {
+pub(super) const fn call_works_before_update(task: TaskId) -> bool {
     let [first, ..] = task.get();
     first.is_multiple_of(2)
 }
 
 /// Every third server fails its call after the command.
-const fn works_after(task: TaskId) -> bool {
+const fn call_works_after_update(task: TaskId) -> bool {
     let [_, second, ..] = task.get();
     !second.is_multiple_of(3)
 }
 
 /// The call that a host reports before the end of this step.
-pub(super) fn before_step(compute: &Compute, ended: &Report) -> Option<Report> {
+pub(super) fn test_call_report(compute: &Compute, ended: &Report) -> Option<Report> {
     let Report::Step {
         task,
         step,
@@ -28,9 +28,9 @@ pub(super) fn before_step(compute: &Compute, ended: &Report) -> Option<Report> {
         return None;
     };
     let (occasion, works) = if step == Step::AwaitIdleAgain {
-        (TestCallOccasion::BeforeUpdate, works_before(task))
+        (TestCallOccasion::BeforeUpdate, call_works_before_update(task))
     } else if step == Step::AwaitService {
-        (TestCallOccasion::Update, works_after(task))
+        (TestCallOccasion::Update, call_works_after_update(task))
     } else {
         return None;
     };

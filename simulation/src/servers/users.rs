@@ -23,7 +23,7 @@ pub(super) const DATASET: &str = "vault";
 pub(super) const GATEWAY: std::net::IpAddr =
     std::net::IpAddr::V4(std::net::Ipv4Addr::new(10, 1, 0, 1));
 
-pub(super) fn network() -> Option<ComputeCommand> {
+pub(super) fn add_network_command() -> Option<ComputeCommand> {
     Some(ComputeCommand::add_plain_network(ServerNetwork {
         name: "lan".to_owned(),
         customer: SYSTEM.to_owned(),
@@ -83,14 +83,14 @@ pub(super) fn replication(
     })
 }
 
-fn failover_mode(prng: &mut Prng) -> FailoverMode {
+fn random_failover_mode(prng: &mut Prng) -> FailoverMode {
     match prng.pick(&FailoverMode::ALL).copied() {
         Some(mode) if prng.chance_per_mille(600) => mode,
         Some(_) | None => FailoverMode::Automatic,
     }
 }
 
-pub(super) fn defaults(prng: &mut Prng, state: &Compute) -> DefaultsChange {
+pub(super) fn random_defaults(prng: &mut Prng, state: &Compute) -> DefaultsChange {
     let cycles = [
         ReplicationInterval::Minutes(1),
         ReplicationInterval::Minutes(1),
@@ -119,7 +119,7 @@ pub(super) fn defaults(prng: &mut Prng, state: &Compute) -> DefaultsChange {
 }
 
 /// A random per-server safety setting.
-pub(super) fn safety(prng: &mut Prng, state: &Compute) -> Option<ServerOption> {
+pub(super) fn random_safety_option(prng: &mut Prng, state: &Compute) -> Option<ServerOption> {
     let other = OtherServers(vec![prng.pick(&Vec::from_iter(state.servers()))?.id]);
     let options = [
         ServerOption::CopyEvery(ReplicationInterval::Minutes(1)),
@@ -142,7 +142,7 @@ pub(super) fn new_server(name: &str) -> NewServer {
     }
 }
 
-pub(super) fn shared_pool(host: HostId) -> ComputeCommand {
+pub(super) fn make_shared_pool_command(host: HostId) -> ComputeCommand {
     let [monitors, pool, user] = ["192.0.2.1", "pbx", "palisade"].map(str::to_owned);
     let key = Sealed {
         key: Default::default(),
@@ -174,16 +174,16 @@ pub(super) fn pool(host: HostId) -> ComputeCommand {
 }
 
 /// The next command towards a running server with an automatic failover to this host.
-pub(super) fn protect(prng: &mut Prng, state: &Compute, host: HostId) -> Option<ComputeCommand> {
+pub(super) fn next_protection_command(prng: &mut Prng, state: &Compute, host: HostId) -> Option<ComputeCommand> {
     let schedule_name = format!("to-{host}");
     match (
         state.networks().next(),
         state.servers().next(),
         state.plan(&schedule_name),
     ) {
-        (None, ..) => network(),
+        (None, ..) => add_network_command(),
         (_, None, _) => Some(ComputeCommand::Create {
-            server: new_server(&name(prng)),
+            server: new_server(&random_name(prng)),
             options: Vec::new(),
             setup: None,
         }),
@@ -224,7 +224,7 @@ pub(super) fn rescue(
         })
 }
 
-pub(super) fn command(
+pub(super) fn random_command(
     prng: &mut Prng,
     state: &Compute,
     hosts: &[HostId],
@@ -234,13 +234,13 @@ pub(super) fn command(
     let plans: Vec<_> = state.plans().collect();
     let has_room = servers.len() < MAX_SERVERS;
     if state.networks().next().is_none() {
-        return network();
+        return add_network_command();
     }
     if servers.is_empty() || (has_room && prng.chance_per_mille(50)) {
         return Some(ComputeCommand::Create {
             server: NewServer {
-                nic: nic(prng),
-                ..new_server(&name(prng))
+                nic: random_nic(prng),
+                ..new_server(&random_name(prng))
             },
             options: Vec::new(),
             setup: None,
@@ -258,7 +258,7 @@ pub(super) fn command(
             is_enabled: true,
             ..schedule(&format!("to-{host}"), Destination::Host(host, keep))
         };
-        return Some(replication(schedule, true, failover_mode(prng), None));
+        return Some(replication(schedule, true, random_failover_mode(prng), None));
     }
     let plan = prng.pick(&plans)?.schedule.name.clone();
     let point = prng
@@ -278,14 +278,14 @@ pub(super) fn command(
         12 if has_room => ComputeCommand::Restore {
             with_trunks: false,
             point: point?,
-            name: Some(name(prng)),
-            nic: Some(nic(prng)),
+            name: Some(random_name(prng)),
+            nic: Some(random_nic(prng)),
         },
         13..=14 => ComputeCommand::Cancel(prng.pick(&state.open_tasks().collect::<Vec<_>>())?.id),
         15 => replication(
             state.plan(&plan)?.schedule.clone(),
             false,
-            failover_mode(prng),
+            random_failover_mode(prng),
             None,
         ),
         16..=17 if state.is_draining(host) => ComputeCommand::Undrain {
@@ -296,13 +296,13 @@ pub(super) fn command(
             host,
             idle_seconds: 20,
         },
-        18 => ComputeCommand::SetDefaults(defaults(prng, state)),
+        18 => ComputeCommand::SetDefaults(random_defaults(prng, state)),
         19..=20 => {
             let server = prng.pick(&servers)?.id;
             ComputeCommand::Change {
                 server,
                 change: ServerChange::default(),
-                options: vec![safety(prng, state)?],
+                options: vec![random_safety_option(prng, state)?],
             }
         }
         _ => {
@@ -331,8 +331,8 @@ fn command_for_server(
         5..=6 if state.servers().count() < MAX_SERVERS => ComputeCommand::Clone(NewClone {
             with_trunks: false,
             original: server.id,
-            name: name(prng),
-            nic: nic(prng),
+            name: random_name(prng),
+            nic: random_nic(prng),
             replicate: None,
             exclusion: BackupExclusion::Next,
             is_on: true,
@@ -341,7 +341,7 @@ fn command_for_server(
         5..=7 => {
             let grace_seconds = prng.pick(&[0, 2, 15]).copied();
             let change = ServerChange {
-                mac: nic(prng).mac,
+                mac: random_nic(prng).mac,
                 is_live: prng.chance_per_mille(500),
                 grace_seconds,
                 ..ServerChange::default()
@@ -380,7 +380,7 @@ fn command_for_server(
         14 if prng.chance_per_mille(500) => ComputeCommand::Restart(server.id),
         14 => ComputeCommand::Snapshot {
             server: server.id,
-            label: name(prng),
+            label: random_name(prng),
         },
         15..=16 => ComputeCommand::Rollback(prng.pick(state.points_of(server.id))?.id),
         _ => {
@@ -417,10 +417,10 @@ fn readdress(prng: &mut Prng, state: &Compute, server: &Server) -> Option<Comput
         NicRequest {
             network: Some(name),
             address: None,
-            ..nic(prng)
+            ..random_nic(prng)
         }
     } else {
-        nic(prng)
+        random_nic(prng)
     };
     let existing = prng
         .pick(&server.profile.addresses().collect::<Vec<_>>())
@@ -442,11 +442,11 @@ fn readdress(prng: &mut Prng, state: &Compute, server: &Server) -> Option<Comput
     })
 }
 
-fn name(prng: &mut Prng) -> String {
+fn random_name(prng: &mut Prng) -> String {
     format!("pbx{}", prng.below(6))
 }
 
-fn nic(prng: &mut Prng) -> NicRequest {
+fn random_nic(prng: &mut Prng) -> NicRequest {
     let [address, mac] = prng.bytes().map(|byte| 2 + byte % 4);
     NicRequest {
         network: Some("lan".to_owned()),

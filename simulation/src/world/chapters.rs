@@ -10,7 +10,7 @@ use super::{Event, World};
 use crate::chapter_worker::{ChapterOrder, PeerDisk, Progress};
 use crate::check::Violation;
 use crate::host::Host;
-use crate::repair_sources::Others;
+use crate::repair_sources::OtherHosts;
 
 /// Maximum time for sealing or erasing a chapter.
 const WORK_WITHIN: Duration = Duration::from_millis(400);
@@ -26,7 +26,7 @@ impl World {
         self.trace
             .line(self.now, format_args!("host {id}: {order:?}"));
         if let Some(host) = self.hosts.get_mut(&id) {
-            host.chapter_worker.order(order);
+            host.chapter_worker.enqueue(order);
         }
         self.wake_chapter_worker(id);
     }
@@ -52,14 +52,14 @@ impl World {
         let Some(host) = self.hosts.get_mut(&id).filter(|host| host.is_up()) else {
             return;
         };
-        if host.chapter_worker.take() {
-            self.work_on(id);
+        if host.chapter_worker.start_next_order() {
+            self.schedule_chapter_step(id);
         }
     }
 
     /// Starts the next step of the current work.
-    fn work_on(&mut self, id: HostId) {
-        self.meet(id);
+    fn schedule_chapter_step(&mut self, id: HostId) {
+        self.update_chapter_provider(id);
         let Some(host) = self.hosts.get(&id) else {
             return;
         };
@@ -67,12 +67,12 @@ impl World {
         let is_fetching = host.chapter_worker.fetches_from().is_some();
         let after = self
             .prng
-            .up_to(if is_fetching { FETCH_WITHIN } else { WORK_WITHIN });
+            .log_uniform_up_to(if is_fetching { FETCH_WITHIN } else { WORK_WITHIN });
         self.schedule(after, Event::ChapterWorkerFinishes(id, process_id));
     }
 
     /// Checks whether the host that provides chapters can be reached, if there is one.
-    fn meet(&mut self, id: HostId) {
+    fn update_chapter_provider(&mut self, id: HostId) {
         let from = self
             .hosts
             .get(&id)
@@ -80,7 +80,7 @@ impl World {
         let other = from
             .and_then(|from| self.repair_source(id, from))
             .and_then(|from| {
-                let (disk, data) = self.hosts.get(&from)?.drive.place();
+                let (disk, data) = self.hosts.get(&from)?.drive.disk_and_directory();
                 Some(PeerDisk {
                     host: from,
                     disk: disk.clone(),
@@ -112,22 +112,22 @@ impl World {
         let speaks = |from: HostId, to: HostId| {
             self.hosts
                 .get(&from)
-                .is_some_and(|host| host.speaks_with(to))
+                .is_some_and(|host| host.accepts_peer(to))
         };
         let now = self.now;
-        speaks(one, other) && speaks(other, one) && self.network.connects(now, one, other)
+        speaks(one, other) && speaks(other, one) && self.network.can_connect(now, one, other)
     }
 
     pub(super) fn chapter_worker_finishes(&mut self, id: HostId) -> Result<(), Violation> {
-        self.meet(id);
+        self.update_chapter_provider(id);
         let has_housekeeping = self
             .hosts
             .get(&id)
             .is_some_and(|host| host.chapter_worker.has_housekeeping());
         let mut others = if has_housekeeping {
-            self.others(id)
+            self.running_other_hosts(id)
         } else {
-            Others::default()
+            OtherHosts::default()
         };
         others.0.retain(|other| self.is_connected(id, other.host));
         let Some(host) = self.hosts.get_mut(&id) else {
@@ -136,25 +136,25 @@ impl World {
         let process_id = host.process_id();
         let fetches = host.chapter_worker.fetches_from();
         let checks_all = host.chapter_worker.checks_all();
-        let finished = host.chapter_worker.finish(&mut others);
+        let finished = host.chapter_worker.finish_step(&mut others);
         if let Ok(Progress::Done(Some(Input::Mended(mended)))) = &finished {
-            host.note_mended(mended, checks_all)?;
+            host.check_after_repair(mended, checks_all)?;
         }
         if let Ok(Progress::Working | Progress::Done(Some(Input::Fetched { .. }))) = finished {
             self.counters.fetched += u64::from(fetches.is_some());
         }
         match finished {
-            Ok(Progress::Working) => self.work_on(id),
+            Ok(Progress::Working) => self.schedule_chapter_step(id),
             Ok(Progress::Done(input)) => {
                 self.trace.line(
                     self.now,
                     format_args!(
                         "host {id}: work on chapters done: {}",
-                        shown(input.as_ref())
+                        describe_for_trace(input.as_ref())
                     ),
                 );
                 if let Some(input) = input {
-                    self.offer(id, input);
+                    self.push_input(id, input);
                 }
                 self.wake_chapter_worker(id);
             }
@@ -182,7 +182,7 @@ impl World {
 }
 
 /// An answer for the trace, without a whole state.
-fn shown(input: Option<&Input>) -> String {
+fn describe_for_trace(input: Option<&Input>) -> String {
     if let Some(Input::Fetched { index, state, .. }) = input {
         return format!(
             "fetched up to {index}, with a state at {:?}",

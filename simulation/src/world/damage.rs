@@ -21,7 +21,7 @@ use super::{Event, World};
 use crate::check::{Checker, Violation, ensure};
 use crate::disk::{End, Rot};
 use crate::host::{BootError, Health, Host, IterationOutput};
-use crate::repair_sources::{Others, Running};
+use crate::repair_sources::{OtherHosts, RunningHost};
 use crate::spoil::{Folder, Spoil};
 
 /// Time after which a process that ended because of a damaged disk is restarted, as by `systemd`.
@@ -72,16 +72,16 @@ impl World {
 
     /// Whether lost data of this host could be restored. There must always be a copy, and a host
     /// never loses data in two places.
-    fn may_rot(&self, id: HostId) -> bool {
+    fn may_lose_data(&self, id: HostId) -> bool {
         let is_sound = |host: &Host| host.is_up() && host.health == Health::Sound;
         // A host that has caught up from a snapshot has no copy of the old chapters yet.
-        let has_copies = self.living().all(Host::has_files_of_all_chapters);
+        let has_copies = self.living_hosts().all(Host::has_files_of_all_chapters);
         self.can_lose(id) && has_copies && self.hosts.get(&id).is_some_and(is_sound)
     }
 
     /// Damages a sector of a host while its process runs, or while it is down for some time.
     pub(super) fn spoil(&mut self, id: HostId, spoil: Spoil, downtime: Option<Duration>) {
-        if spoil.needs_others() && !self.may_rot(id) {
+        if spoil.needs_others() && !self.may_lose_data(id) {
             return;
         }
         if let Some(downtime) = downtime {
@@ -90,7 +90,7 @@ impl World {
         let Some(host) = self.hosts.get_mut(&id) else {
             return;
         };
-        let (disk, data) = host.drive.place();
+        let (disk, data) = host.drive.disk_and_directory();
         if !spoil.inject(disk, data) {
             return;
         }
@@ -101,30 +101,30 @@ impl World {
             host.health = Health::Rotten;
         }
         if host.is_spool_spoiled {
-            self.checks.spool_spoiled(id);
+            self.checks.record_spool_damage(id);
         }
     }
 
     /// The running hosts that can provide this host's lost data.
-    pub(super) fn others(&self, id: HostId) -> Others {
+    pub(super) fn running_other_hosts(&self, id: HostId) -> OtherHosts {
         let running = self
             .hosts
             .iter()
             .filter(|(other, host)| **other != id && host.is_up());
         let of = |(host, of): (&HostId, &Host)| {
-            let (disk, data) = of.drive.place();
-            Running {
+            let (disk, data) = of.drive.disk_and_directory();
+            RunningHost {
                 host: *host,
                 disk: disk.clone(),
                 data: data.to_owned(),
             }
         };
-        Others(running.map(of).collect())
+        OtherHosts(running.map(of).collect())
     }
 
     /// Handles a host that did not start. A damaged log is repaired, and an unreadable disk is
     /// tried again. Any other reason is a violation.
-    pub(super) fn refuse(&mut self, id: HostId, error: &BootError) -> Result<(), Violation> {
+    pub(super) fn handle_failed_start(&mut self, id: HostId, error: &BootError) -> Result<(), Violation> {
         let has_ended = self.faults.has_ended();
         let Some(host) = self.hosts.get_mut(&id) else {
             return Ok(());
@@ -172,7 +172,7 @@ impl World {
 
     /// Handles a process that aborts because consensus could not read its log. The process
     /// restarts.
-    pub(super) fn abort(&mut self, id: HostId, panic_text: &str) -> Result<(), Violation> {
+    pub(super) fn handle_abort(&mut self, id: HostId, panic_text: &str) -> Result<(), Violation> {
         if !panic_text.contains(UNREADABLE) {
             return Err(Violation::new(
                 Checker::Running,
@@ -191,7 +191,7 @@ impl World {
     pub(super) fn replace_disks(&mut self) {
         let mut damaged_hosts = Vec::new();
         for (id, host) in &self.hosts {
-            host.drive.place().0.read_again();
+            host.drive.disk_and_directory().0.heal_unreadable_sectors();
             if host.is_spoiled {
                 damaged_hosts.push(*id);
             }
@@ -202,7 +202,7 @@ impl World {
     }
 
     /// Handles a process that halts. A damaged disk is a valid reason, and the process restarts.
-    pub(super) fn halt(&mut self, id: HostId, reason: &HaltReason) -> Result<(), Violation> {
+    pub(super) fn handle_halt(&mut self, id: HostId, reason: &HaltReason) -> Result<(), Violation> {
         let is_spoiled = self.hosts.get(&id).is_some_and(|host| host.is_spoiled);
         if !is_spoiled || !matches!(reason, HaltReason::Unreadable { .. }) {
             return Err(Violation::new(
@@ -219,13 +219,13 @@ impl World {
 
     /// Ends a running host, and damages its log before it restarts. There are always enough intact
     /// logs to repair it, and a log is never damaged in two places.
-    pub(super) fn rot(&mut self, id: HostId, rot: Rot, downtime: Duration) {
-        if !self.may_rot(id) {
+    pub(super) fn corrupt_log(&mut self, id: HostId, rot: Rot, downtime: Duration) {
+        if !self.may_lose_data(id) {
             return;
         }
         self.crash(id, End::PowerCut, downtime);
         if let Some(host) = self.hosts.get_mut(&id)
-            && host.drive.rot(rot)
+            && host.drive.inject_rot(rot)
         {
             host.health = Health::Rotten;
         }
@@ -271,8 +271,8 @@ impl World {
 impl Host {
     /// Records that the host has checked its log and its newest chapters, and runs. It checks the
     /// rest afterwards.
-    pub(crate) fn note_booted(&mut self) -> Result<(), Violation> {
-        let data = self.drive.place().1;
+    pub(crate) fn check_after_boot(&mut self) -> Result<(), Violation> {
+        let data = self.drive.disk_and_directory().1;
         let wal = data.join("wal");
         let first = chapter::directory_of(data, self.first_checked);
         // The names of the chapters' folders sort as their numbers do.
@@ -280,24 +280,24 @@ impl Host {
             path.starts_with(&wal) || (path.starts_with(chapter::directory(data)) && first <= *path)
         };
         let passed_over = self
-            .rot_left()
+            .remaining_corruption()
             .into_iter()
             .find(|(path, _)| is_checked(path));
         ensure(passed_over.is_none(), Checker::Chapters, || {
             format!("a start passes over {passed_over:?}")
         })?;
-        self.note_health();
+        self.update_health();
         Ok(())
     }
 
     /// Records that the host has checked chapters in the background. It must know of all that are
     /// still damaged.
-    pub(crate) fn note_mended(
+    pub(crate) fn check_after_repair(
         &mut self,
         mended: &Mended,
         has_checked_all: bool,
     ) -> Result<(), Violation> {
-        let (data, Some(lacking)) = (self.drive.place().1, &mended.lacking) else {
+        let (data, Some(lacking)) = (self.drive.disk_and_directory().1, &mended.lacking) else {
             return Ok(());
         };
         let is_known = |path: &Path| {
@@ -308,24 +308,24 @@ impl Host {
         let is_missed =
             |(path, _): &(PathBuf, Defect)| !path.starts_with(data.join("wal")) && !is_known(path);
         let passed_over = if has_checked_all {
-            self.rot_left().into_iter().find(is_missed)
+            self.remaining_corruption().into_iter().find(is_missed)
         } else {
             None
         };
         ensure(passed_over.is_none(), Checker::Chapters, || {
             format!("a check passes over {passed_over:?}")
         })?;
-        self.note_health();
+        self.update_health();
         Ok(())
     }
 
     /// The last entry of the chapters of which the host has only the seals.
     pub(crate) fn awaited_upto(&self) -> LogIndex {
-        let (disk, data) = self.drive.place();
+        let (disk, data) = self.drive.disk_and_directory();
         let is_awaited =
-            |seal: &Seal| chapter::is_awaited(disk, data, seal.chapter).unwrap_or_default();
+            |seal: &Seal| chapter::has_only_seal(disk, data, seal.chapter).unwrap_or_default();
         let last = || {
-            chapter::seals(disk, data)
+            chapter::read_seals(disk, data)
                 .unwrap_or_default()
                 .into_iter()
                 .rfind(is_awaited)
@@ -339,22 +339,22 @@ impl Host {
         self.awaited_upto() == LogIndex::default()
     }
 
-    fn note_health(&mut self) {
-        if self.is_spoiled && self.health == Health::Rotten && self.rot_left().is_empty() {
+    fn update_health(&mut self) {
+        if self.is_spoiled && self.health == Health::Rotten && self.remaining_corruption().is_empty() {
             self.health = Health::Sound;
         }
-        self.is_spoiled &= !self.damage_left().is_empty();
+        self.is_spoiled &= !self.remaining_damage().is_empty();
     }
 
-    fn rot_left(&self) -> Vec<(PathBuf, Defect)> {
-        let mut remaining = self.damage_left();
+    fn remaining_corruption(&self) -> Vec<(PathBuf, Defect)> {
+        let mut remaining = self.remaining_damage();
         remaining.retain(|(_, defect)| !matches!(defect, Defect::Unreadable { .. }));
         remaining
     }
 
     /// The damage outside the spool that a check must find.
-    fn damage_left(&self) -> Vec<(PathBuf, Defect)> {
-        let (disk, data) = self.drive.place();
+    fn remaining_damage(&self) -> Vec<(PathBuf, Defect)> {
+        let (disk, data) = self.drive.disk_and_directory();
         let is_checked = |path: &Path| {
             let name = path
                 .file_name()

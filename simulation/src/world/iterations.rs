@@ -22,7 +22,7 @@ impl World {
         let (mut outputs, ending) = if host.is_spoiled {
             match damage::iterate_on_damaged_disk(host, self.now) {
                 Ok(iteration) => iteration,
-                Err(panic_text) => return self.abort(id, &panic_text),
+                Err(panic_text) => return self.handle_abort(id, &panic_text),
             }
         } else {
             host.iteration(self.now)
@@ -64,15 +64,15 @@ impl World {
         let Some(host) = self.hosts.get(&id) else {
             return Ok(());
         };
-        let entries_before = self.checks.entries();
-        self.checks.after_iteration(id, host)?;
-        if entries_before < self.checks.entries()
+        let entries_before = self.checks.entry_count();
+        self.checks.check_after_iteration(id, host)?;
+        if entries_before < self.checks.entry_count()
             && let Some(node) = host.node()
         {
             let status_line = status_line(&node.consensus(), node.applied());
             self.trace
                 .line(self.now, format_args!("host {id}: {status_line}"));
-            self.note_members();
+            self.update_members();
         }
         self.check_votes()
     }
@@ -104,7 +104,7 @@ impl World {
                 }
             }
             Output::Reply { ticket, outcome } => {
-                if let Some(submission) = self.workload.answered(ticket) {
+                if let Some(submission) = self.workload.take_request(ticket) {
                     self.trace.line(
                         self.now,
                         format_args!("host {id}: {:?} is {outcome:?}", submission.number),
@@ -114,14 +114,14 @@ impl World {
                     match outcome {
                         Outcome::Committed { .. } => self.counters.committed += 1,
                         Outcome::Rejected(_) => self.counters.rejected += 1,
-                        Outcome::Unknown | Outcome::Busy => self.ask_again(submission),
+                        Outcome::Unknown | Outcome::Busy => self.schedule_retry(submission),
                     }
                 }
             }
-            Output::Halt(reason) => self.halt(id, &reason)?,
+            Output::Halt(reason) => self.handle_halt(id, &reason)?,
             Output::Firewall { changes, upto: _ } => {
                 if let Some(host) = self.hosts.get_mut(&id) {
-                    host.enforce(&changes);
+                    host.apply_firewall_change(&changes);
                     let addresses = &changes.addresses;
                     self.trace
                         .line(self.now, format_args!("host {id}: enforces {addresses:?}"));
@@ -129,13 +129,13 @@ impl World {
             }
             Output::LiftProvisional { source } => {
                 if let Some(host) = self.hosts.get_mut(&id) {
-                    host.lift(source);
+                    host.lift_provisional_block(source);
                     self.trace
                         .line(self.now, format_args!("host {id}: lifts {source}"));
                 }
             }
             Output::ReadReady { ticket, index } => {
-                self.confirm(ticket);
+                self.confirm_state_after_read(ticket);
                 let node = self.hosts.get(&id).and_then(Host::node);
                 if let (Some(node), Some((_, called_at))) = (node, self.reads.remove(&ticket)) {
                     let version = node.model().settings().version;
@@ -146,11 +146,11 @@ impl World {
                         )
                     })?;
                     self.counters.reads += 1;
-                    self.checks.read(called_at, self.now, version);
+                    self.checks.record_settings_read(called_at, self.now, version);
                 }
             }
             Output::ReadRefused { ticket } => drop(self.reads.remove(&ticket)),
-            Output::Members(members) => self.follow(id, &members),
+            Output::Members(members) => self.set_transport_members(id, &members),
             Output::Applied { .. }
             | Output::Disputed(_)
             | Output::Cluster(_)
@@ -182,7 +182,7 @@ impl World {
         let is_peer = self
             .hosts
             .get(&from)
-            .is_some_and(|host| host.speaks_with(to));
+            .is_some_and(|host| host.accepts_peer(to));
         let delivery = if is_peer {
             self.network.send(self.now, from, to)
         } else {
@@ -223,7 +223,7 @@ impl World {
             return;
         };
         let process_id = host.process_id();
-        let after = self.prng.up_to(WRITER_WITHIN);
+        let after = self.prng.log_uniform_up_to(WRITER_WITHIN);
         self.schedule(after, Event::WriterTakes(id, process_id));
     }
 
@@ -235,12 +235,12 @@ impl World {
         else {
             return Ok(());
         };
-        let released = host.drive.take();
+        let released = host.drive.start_write();
         let process_id = host.process_id();
         let stalled = host.stalls_until.saturating_sub(self.now);
-        let after = self.faults.sync_time().max(stalled);
+        let after = self.faults.draw_sync_time().max(stalled);
         self.schedule(after, Event::WriterFinishes(id, process_id));
-        self.release(id, released)
+        self.send_released_messages(id, released)
     }
 
     pub(super) fn writer_finishes(&mut self, id: HostId) -> Result<(), Violation> {
@@ -250,7 +250,7 @@ impl World {
         let process_id = host.process_id();
         let downtime = host.down_after_write;
         let planned_fault = host.drive.active_write_fault();
-        let released = match (host.drive.finish(), planned_fault) {
+        let released = match (host.drive.finish_write(), planned_fault) {
             // The product ends the process after any write error, and an interrupted write got no
             // further.
             (
@@ -274,11 +274,11 @@ impl World {
                 self.crash(id, write_fault.end(), downtime);
                 return Ok(());
             }
-            (Err(error), _) => return Err(broken(id, &error)),
+            (Err(error), _) => return Err(write_violation(id, &error)),
             (Ok(released), _) => released,
         };
         self.trace.line(self.now, format_args!("host {id}: wrote"));
-        self.release(id, released)?;
+        self.send_released_messages(id, released)?;
         self.wake_writer(id);
         self.schedule(WRITER_IDLE, Event::WriterIdles(id, process_id));
         Ok(())
@@ -300,12 +300,12 @@ impl World {
                 let Some(host) = self.hosts.get_mut(&id) else {
                     return Ok(());
                 };
-                match (host.drive.idle(), planned_fault) {
+                match (host.drive.do_idle_housekeeping(), planned_fault) {
                     (Err(_), Some(write_fault)) => {
                         self.crash(id, write_fault.end(), downtime);
                         Ok(())
                     }
-                    (result, _) => result.map_err(|error| broken(id, &error)),
+                    (result, _) => result.map_err(|error| write_violation(id, &error)),
                 }
             }
             None => Ok(()),
@@ -313,7 +313,7 @@ impl World {
     }
 
     /// Sends the messages of durable requests and wakes the driver.
-    fn release(&mut self, id: HostId, released: Released) -> Result<(), Violation> {
+    fn send_released_messages(&mut self, id: HostId, released: Released) -> Result<(), Violation> {
         for (to, message) in released.messages {
             self.send(id, to, message)?;
         }
@@ -324,7 +324,7 @@ impl World {
     }
 }
 
-fn broken(id: HostId, error: &WriterError) -> Violation {
+fn write_violation(id: HostId, error: &WriterError) -> Violation {
     Violation::new(
         Checker::Running,
         format!("host {id} cannot write: {error:?}"),

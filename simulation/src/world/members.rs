@@ -69,7 +69,7 @@ pub(super) struct Administrator {
 impl World {
     /// Starts the administrator, if the run has one.
     pub(super) fn begin_to_administer(&mut self) {
-        for _ in 0..self.faults.joiners() {
+        for _ in 0..self.faults.draw_joiner_count() {
             let after = self.prng.between(Duration::ZERO, JOIN_WITHIN);
             self.schedule(after, Event::AdminAction(AdminAction::Join));
         }
@@ -81,11 +81,11 @@ impl World {
         }
     }
 
-    pub(super) fn run(&mut self, admin_action: AdminAction) {
+    pub(super) fn run_admin_action(&mut self, admin_action: AdminAction) {
         match admin_action {
             AdminAction::Join => self.let_join(),
             AdminAction::ReplaceLostHosts => self.replace_lost_hosts(),
-            AdminAction::Farewell { by, to } => self.offer(to, Input::Removed { by }),
+            AdminAction::Farewell { by, to } => self.push_input(to, Input::Removed { by }),
         }
     }
 
@@ -108,8 +108,8 @@ impl World {
             role,
             seconds: None,
         };
-        let submission = self.workload.administer(self.now, issue);
-        self.ask(submission);
+        let submission = self.workload.admin_submission(self.now, issue);
+        self.send_submission(submission);
     }
 
     /// Removes a host, if enough others remain.
@@ -122,16 +122,16 @@ impl World {
             .count();
         let is_new = !leaving.contains(&id) && self.members.contains(&id);
         if is_new && staying >= MIN_HOSTS && self.can_lose(id) {
-            self.dismiss(id);
+            self.request_removal(id);
         }
     }
 
-    fn dismiss(&mut self, host: HostId) {
+    fn request_removal(&mut self, host: HostId) {
         self.administrator.leaving.insert(host);
         let submission = self
             .workload
-            .administer(self.now, CommandBody::RemoveHost { host });
-        self.ask(submission);
+            .admin_submission(self.now, CommandBody::RemoveHost { host });
+        self.send_submission(submission);
     }
 
     /// Replaces hosts that do not return.
@@ -152,14 +152,14 @@ impl World {
             .copied()
             .filter(is_lost)
             .filter(is_new)
-            .take(self.spare())
+            .take(self.removable_host_count())
             .collect();
         for host in lost {
-            self.dismiss(host);
+            self.request_removal(host);
             self.let_join();
         }
         for host in self.hosts_without_machine() {
-            self.dismiss(host);
+            self.request_removal(host);
         }
     }
 
@@ -197,7 +197,7 @@ impl World {
     }
 
     /// Number of hosts that can be removed at once.
-    fn spare(&self) -> usize {
+    fn removable_host_count(&self) -> usize {
         let leaving = self
             .members
             .iter()
@@ -320,8 +320,8 @@ impl World {
                 peer,
                 is_witness: false,
             };
-            let submission = self.workload.administer(self.now, join);
-            self.ask(submission);
+            let submission = self.workload.admin_submission(self.now, join);
+            self.send_submission(submission);
         }
         if let CommandBody::JoinHost { token, .. } = submission.body {
             self.admit(at, token)?;
@@ -350,7 +350,7 @@ impl World {
         ensure(!self.hosts.contains_key(&id), Checker::Members, || {
             format!("host {at} admits a machine as host {id}, whose id was used before")
         })?;
-        let mut host = Host::new(id, self.setup, self.faults.later_skew(), known);
+        let mut host = Host::new(id, self.setup, self.faults.draw_joiner_skew(), known);
         if self.prng.chance_per_mille(100) {
             host.wipe();
         }
@@ -360,15 +360,15 @@ impl World {
         );
         self.hosts.insert(id, host);
         self.counters.joined += 1;
-        let after = self.prng.up_to(STARTS_WITHIN);
+        let after = self.prng.log_uniform_up_to(STARTS_WITHIN);
         self.schedule(after, Event::Restart(id));
         self.schedule(after, Event::Sense(id));
-        self.note_members();
+        self.update_members();
         Ok(())
     }
 
     /// Updates the list of members.
-    pub(super) fn note_members(&mut self) {
+    pub(super) fn update_members(&mut self) {
         let members: Vec<HostId> = self
             .hosts
             .keys()
@@ -381,7 +381,7 @@ impl World {
                 .iter()
                 .filter(|host| !members.contains(host))
                 .count() as u64;
-            self.workload.turn_to(&members);
+            self.workload.set_hosts(&members);
             self.members = members;
         }
     }
@@ -412,32 +412,32 @@ impl World {
     }
 
     /// Makes a host's transport accept these members from now on.
-    pub(super) fn follow(&mut self, id: HostId, members: &Members) {
+    pub(super) fn set_transport_members(&mut self, id: HostId, members: &Members) {
         if let Some(host) = self.hosts.get_mut(&id) {
-            host.follow(members);
+            host.set_peers(members);
         }
     }
 
     /// A message arrives at a host's transport.
-    pub(super) fn arrives(&mut self, from: HostId, to: HostId, message: PeerMessage) {
-        if self.takes(to, from, &message) {
-            self.offer(to, Input::Peer { from, message });
+    pub(super) fn deliver_message(&mut self, from: HostId, to: HostId, message: PeerMessage) {
+        if self.accepts_message(to, from, &message) {
+            self.push_input(to, Input::Peer { from, message });
         }
     }
 
     /// Whether a host's transport accepts a message. A removed sender is informed.
-    fn takes(&mut self, to: HostId, from: HostId, message: &PeerMessage) -> bool {
+    fn accepts_message(&mut self, to: HostId, from: HostId, message: &PeerMessage) -> bool {
         let Some(host) = self.hosts.get(&to) else {
             return false;
         };
-        if host.speaks_with(from) {
+        if host.accepts_peer(from) {
             return true;
         }
         let was_removed = host
             .node()
             .is_some_and(|node| node.model().host_state(from) == Some(HostState::Removed));
         match message {
-            PeerMessage::Ping { .. } if was_removed => self.say_farewell(to, from),
+            PeerMessage::Ping { .. } if was_removed => self.send_removal_notice(to, from),
             PeerMessage::Raft(_) => {
                 if let Some(sender) = self.hosts.get_mut(&from) {
                     sender.note_unreachable(to);
@@ -451,7 +451,7 @@ impl World {
         false
     }
 
-    fn say_farewell(&mut self, by: HostId, to: HostId) {
+    fn send_removal_notice(&mut self, by: HostId, to: HostId) {
         if let SendOutcome::Arrives(after) = self.network.send(self.now, by, to) {
             for after in after {
                 self.schedule(after, Event::AdminAction(AdminAction::Farewell { by, to }));
@@ -460,7 +460,7 @@ impl World {
     }
 
     /// Whether all lost hosts have been replaced.
-    pub(super) fn is_replaced(&self) -> bool {
+    pub(super) fn are_lost_hosts_replaced(&self) -> bool {
         let is_lost = |id: &HostId| {
             self.hosts
                 .get(id)
@@ -470,7 +470,7 @@ impl World {
     }
 
     /// Whether every removed host that could be informed knows that it was removed.
-    pub(super) fn is_farewell_heard(&self) -> bool {
+    pub(super) fn do_removed_hosts_know(&self) -> bool {
         self.hosts
             .iter()
             .filter(|(id, _)| !self.members.contains(id))

@@ -20,7 +20,7 @@ use crate::servers::SETTLED_WITHIN;
 use crate::trace::{Echo, Trace};
 
 /// Minimum and maximum length of the phase with faults.
-const SAFETY: (Duration, Duration) = (Duration::from_secs(10), Duration::from_secs(40));
+const SAFETY_PHASE_RANGE: (Duration, Duration) = (Duration::from_secs(10), Duration::from_secs(40));
 /// Time without faults within which a host must lead, enough for some elections.
 const LEADER_WITHIN: Duration = Duration::from_secs(10);
 /// Time within which all work must be complete: inactive hosts are active again, and commands with
@@ -30,9 +30,9 @@ const REST_WITHIN: Duration = Duration::from_secs(60);
 const EXPIRED_WITHIN: Duration = Duration::from_secs(1);
 /// Time that passes before old attacks are erased: longer than any clock error, and as long as
 /// attacks are kept.
-const LATER: Duration = Duration::from_secs(3_000);
+const CLOCK_LEAP: Duration = Duration::from_secs(3_000);
 /// Chapters that are older than this are erased.
-const OLD: Duration = RETENTION.saturating_add(Duration::from_secs(60));
+const ERASURE_AGE: Duration = RETENTION.saturating_add(Duration::from_secs(60));
 /// Time within which old attacks are erased and the log begins after them. Two more chapters are
 /// sealed meanwhile.
 const ERASED_WITHIN: Duration = Duration::from_secs(240);
@@ -99,7 +99,7 @@ pub fn shrink(failure: &Failure, planted: Planted) -> Vec<Class> {
 pub fn run_with(options: &Options, echo: Option<Echo>) -> Result<Report, Box<Failure>> {
     let (mut counters, trace) = run_one(options, Load::Protection, Trace::new(echo))?;
     let seed = options.seed;
-    if !seed.is_multiple_of(servers::SHARE) {
+    if !seed.is_multiple_of(servers::SEED_INTERVAL) {
         return Ok(Report {
             seed,
             trace_hash: trace.hash(),
@@ -117,7 +117,7 @@ pub fn run_with(options: &Options, echo: Option<Echo>) -> Result<Report, Box<Fai
 
 fn run_one(options: &Options, load: Load, trace: Trace) -> Result<(Counters, Trace), Box<Failure>> {
     let mut world = World::new(options, load, trace);
-    let result = catch_unwind(AssertUnwindSafe(|| world.live()));
+    let result = catch_unwind(AssertUnwindSafe(|| world.run_phases()));
     let panicked = |panic: Box<dyn Any + Send>| {
         Violation::new(
             Checker::Running,
@@ -128,14 +128,14 @@ fn run_one(options: &Options, load: Load, trace: Trace) -> Result<(Counters, Tra
         Ok(()) => {
             let mut counters = world.counters;
             counters.time = world.now;
-            counters.entries = world.checks.entries();
+            counters.entries = world.checks.entry_count();
             counters.servers = world.site().map(|site| site.work()).unwrap_or_default();
             Ok((counters, world.trace))
         }
         Err(violation) => {
             let seed = options.seed;
             let trace_hash = world.trace.hash();
-            let faults = world.faults.on();
+            let faults = world.faults.active_classes();
             let tail = world.trace.into_tail();
             Err(Box::new(Failure {
                 seed,
@@ -158,36 +158,36 @@ pub(super) fn panic_message(panic: &(dyn Any + Send)) -> String {
 type Level = fn(&World) -> bool;
 
 impl World {
-    fn live(&mut self) -> Result<(), Violation> {
-        self.begin();
-        let (min, max) = SAFETY;
+    fn run_phases(&mut self) -> Result<(), Violation> {
+        self.schedule_first_events();
+        let (min, max) = SAFETY_PHASE_RANGE;
         let safety = self.prng.between(min, max);
         self.run_until(
             safety
                 + self
                     .servers
                     .as_ref()
-                    .map_or(Duration::ZERO, |_| servers::LONGER),
+                    .map_or(Duration::ZERO, |_| servers::EXTRA_FAULT_TIME),
         )?;
         self.heal();
-        self.await_condition(LEADER_WITHIN, "no host leads", Self::is_led)?;
+        self.await_condition(LEADER_WITHIN, "no host leads", Self::has_leader)?;
         self.await_condition(REST_WITHIN, "no rest", Self::is_at_rest)?;
         let is_settled: Level =
             |world| world.pending_work_of_servers().is_none() && world.is_at_rest();
         self.await_condition(SETTLED_WITHIN, "virtual servers do not settle", is_settled)?;
         if self.faults.erases() {
-            self.grow_old()?;
+            self.age_until_erasure()?;
         }
-        self.counters.erased = self.checks.at_end(&self.hosts)?;
+        self.counters.erased = self.checks.check_at_end(&self.hosts)?;
         Ok(())
     }
 
     /// Lets time pass until attacks must be erased. The cluster is used meanwhile, and then comes
     /// to rest again.
-    fn grow_old(&mut self) -> Result<(), Violation> {
+    fn age_until_erasure(&mut self) -> Result<(), Violation> {
         self.trace.line(self.now, format_args!("time passes"));
         for host in self.hosts.values_mut() {
-            host.clock.set_offset(Skew::NO_OFFSET + LATER);
+            host.clock.set_offset(Skew::NO_OFFSET + CLOCK_LEAP);
         }
         self.schedule(Duration::ZERO, Event::Submission);
         self.is_calm = false;
@@ -225,12 +225,12 @@ impl World {
     /// second chapter that follows the erasure. The actual beginning of the log is not checked; the
     /// disks are searched for erased data instead.
     fn is_erased(&self) -> bool {
-        self.living().all(|host| {
+        self.living_hosts().all(|host| {
             let Some(node) = host.node() else {
                 return false;
             };
             let chapters = node.model().chapters();
-            let erase_before = host.now(self.now).wall.before(OLD);
+            let erase_before = host.now(self.now).wall.before(ERASURE_AGE);
             let erased = chapters.erased_upto();
             let is_due = chapters.iter().any(|(chapter, record)| {
                 record.cut_at < erase_before && erased.is_none_or(|(upto, _)| upto < chapter)
@@ -239,13 +239,13 @@ impl World {
                 .checks
                 .erased_at()
                 .max(host.erases_since.unwrap_or_default());
-            let removable_indexes = since..host.drive.may_go_below();
+            let removable_indexes = since..host.drive.retirable_below();
             let removable_chapters = chapters
                 .iter()
                 .filter(|(_, record)| removable_indexes.contains(&record.last))
                 .count();
             // The two newest saved states are never rewritten.
-            let saved = || node::state::headers(host.drive.place());
+            let saved = || node::state::headers(host.drive.disk_and_directory());
             let is_saved = || {
                 saved()
                     .iter()
@@ -257,9 +257,9 @@ impl World {
         })
     }
 
-    fn begin(&mut self) {
+    fn schedule_first_events(&mut self) {
         for id in self.members.clone() {
-            let after = self.prng.up_to(Duration::from_secs(1));
+            let after = self.prng.log_uniform_up_to(Duration::from_secs(1));
             self.schedule(after, Event::Restart(id));
             self.schedule(after, Event::Sense(id));
         }
@@ -308,7 +308,7 @@ impl World {
         Ok(())
     }
 
-    fn is_led(&self) -> bool {
+    fn has_leader(&self) -> bool {
         self.nodes()
             .any(|node| node.consensus().role == Role::Leader)
     }
@@ -326,15 +326,15 @@ impl World {
                 world.workload.open_submissions() == 0
             }),
             ("observations are missing", |world| {
-                world.checks.all_observed(&world.hosts)
+                world.checks.are_all_observations_logged(&world.hosts)
             }),
             ("chapters are worked on", Self::has_no_chapter_work),
-            ("a lost host is not replaced", Self::is_replaced),
-            ("a removed host does not know it", Self::is_farewell_heard),
+            ("a lost host is not replaced", Self::are_lost_hosts_replaced),
+            ("a removed host does not know it", Self::do_removed_hosts_know),
             ("a host is not settled", |world| {
                 let is_settled =
                     |host: &Host| host.node().is_some_and(|node| world.is_settled(host, node));
-                world.living().all(is_settled)
+                world.living_hosts().all(is_settled)
             }),
         ];
         conditions
@@ -344,7 +344,7 @@ impl World {
     }
 
     /// All members that are neither lost nor meant to be off.
-    pub(super) fn living(&self) -> impl Iterator<Item = &Host> {
+    pub(super) fn living_hosts(&self) -> impl Iterator<Item = &Host> {
         let members = self
             .members
             .iter()
@@ -375,16 +375,16 @@ impl World {
             .is_some_and(|expiry| expiry.after(EXPIRED_WITHIN) <= wall);
         let leads = node.consensus().role == Role::Leader;
         let conditions = [
-            ("lags", node.applied().get() == self.checks.entries()),
+            ("lags", node.applied().get() == self.checks.entry_count()),
             (
                 "takes a host for inactive",
                 self.members.iter().all(has_right_activity),
             ),
-            ("has other voters", Quorum::of(node).is_right()),
+            ("has other voters", Quorum::of(node).has_expected_voters()),
             ("has not written that a block ended", !(leads && is_late)),
             (
                 "blocks an address without a decision",
-                host.stray().is_none(),
+                host.stray_provisional_block().is_none(),
             ),
         ];
         conditions
@@ -407,16 +407,16 @@ impl World {
                 crate::check::status_line(&status, node.applied())
             )
         });
-        let unsettled = self.living().filter_map(|host| Some((host, host.node()?)));
+        let unsettled = self.living_hosts().filter_map(|host| Some((host, host.node()?)));
         let unsettled = unsettled.flat_map(|(host, node)| {
             let id = host.id;
-            let stray = host.stray();
+            let stray = host.stray_provisional_block();
             self.unsettled(host, node)
                 .map(move |what| format!("host {id} {what} {stray:?}"))
         });
         let hosts: Vec<String> = unsettled.chain(hosts).collect();
         let open = self.workload.open_submissions();
-        let missing = self.checks.missing(&self.hosts);
+        let missing = self.checks.describe_missing(&self.hosts);
         let pending_work: Vec<String> = self
             .pending_work()
             .map(str::to_owned)

@@ -16,13 +16,13 @@ use crate::faults::Class;
 use crate::servers::{Request, STEP, Site, StepContext};
 
 /// Every seed that is a multiple of this has a second run, with servers.
-pub(super) const SHARE: u64 = 16;
+pub(super) const SEED_INTERVAL: u64 = 16;
 /// The phase with faults is this much longer, since tasks wait for leases and for silent hosts.
-pub(super) const LONGER: Duration = Duration::from_secs(100);
+pub(super) const EXTRA_FAULT_TIME: Duration = Duration::from_secs(100);
 /// The longest absence of a host that has stopped gracefully.
 const LONGEST_ABSENCE: Duration = Duration::from_secs(60);
 /// The faults that these runs leave out: they keep their hosts, and no clock leaps for an erasure.
-pub(super) const WITHOUT: [Class; 7] = [
+pub(super) const EXCLUDED_FAULTS: [Class; 7] = [
     Class::Members,
     Class::Wipe,
     Class::Rot,
@@ -44,7 +44,7 @@ impl World {
             return Ok(());
         };
         for (index, envelope) in self.checks.envelopes_after(site.model().applied()) {
-            site.fold(index, &envelope)?;
+            site.check_entry(index, &envelope)?;
         }
         let awake = self.hosts.values().filter(|host| host.resumes_at <= now);
         let nodes: Vec<_> = awake
@@ -55,7 +55,7 @@ impl World {
             .iter()
             .flat_map(|from| self.members.iter().map(move |to| (*from, *to)));
         let cut = pairs
-            .filter(|(from, to)| from != to && !self.network.connects(now, *from, *to))
+            .filter(|(from, to)| from != to && !self.network.can_connect(now, *from, *to))
             .collect();
         let states = nodes
             .iter()
@@ -75,13 +75,13 @@ impl World {
             );
         }
         for (host, request) in requests {
-            self.pass_on(host, request);
+            self.forward_request(host, request);
         }
         self.schedule(STEP, Event::Servers);
         Ok(())
     }
 
-    fn pass_on(&mut self, host: HostId, request: Request) {
+    fn forward_request(&mut self, host: HostId, request: Request) {
         match request {
             Request::Submit(command) => {
                 let id = if let ComputeCommand::Report(_) = *command {
@@ -95,7 +95,7 @@ impl World {
             Request::End(absence) => {
                 let downtime = self
                     .prng
-                    .up_to(if self.is_calm { STEP } else { LONGEST_ABSENCE });
+                    .log_uniform_up_to(if self.is_calm { STEP } else { LONGEST_ABSENCE });
                 if absence == LeaseAbsence::ShutDown
                     && let Some(site) = self.site()
                 {
@@ -108,14 +108,14 @@ impl World {
                 if let Some(servers) = &mut self.servers {
                     servers.reads.insert(ticket, (host, asked_at));
                 }
-                self.offer(host, Input::Read { ticket });
+                self.push_input(host, Input::Read { ticket });
             }
         }
     }
 
     fn submit(&mut self, host: HostId, id: CommandId, body: CommandBody) {
         let ticket = self.workload.fresh_ticket();
-        self.offer(
+        self.push_input(
             host,
             Input::Submit {
                 ticket,
@@ -127,11 +127,11 @@ impl World {
     }
 
     /// Handles the answer to a read, which may confirm a host's state.
-    pub(super) fn confirm(&mut self, ticket: Ticket) {
+    pub(super) fn confirm_state_after_read(&mut self, ticket: Ticket) {
         if let Some(SimulatedServers { site, reads }) = &mut self.servers
             && let Some((host, asked_at)) = reads.remove(&ticket)
         {
-            site.confirmed(host, asked_at);
+            site.record_confirmation(host, asked_at);
         }
     }
 

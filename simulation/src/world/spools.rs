@@ -6,14 +6,14 @@ use node::spool_worker::SpoolOrder;
 use node::{Input, Spooled};
 
 use super::{Event, WRITER_IDLE, WRITER_WITHIN, World};
-use crate::check::{Checker, Room, Violation};
+use crate::check::{Checker, SpoolRoom, Violation};
 use crate::host::Host;
 
 impl World {
     /// Passes an order to a host's spool.
     pub(super) fn order_spool(&mut self, id: HostId, order: SpoolOrder) {
         if let Some(host) = self.hosts.get_mut(&id) {
-            host.spool.order(order);
+            host.spool.enqueue(order);
         }
         self.wake_spool(id);
     }
@@ -27,7 +27,7 @@ impl World {
             return;
         };
         let process_id = host.process_id();
-        let after = self.prng.up_to(WRITER_WITHIN);
+        let after = self.prng.log_uniform_up_to(WRITER_WITHIN);
         self.schedule(after, Event::SpoolTakes(id, process_id));
     }
 
@@ -39,9 +39,9 @@ impl World {
         else {
             return;
         };
-        host.spool.take();
+        host.spool.start_group();
         let process_id = host.process_id();
-        let after = self.faults.sync_time();
+        let after = self.faults.draw_sync_time();
         self.schedule(after, Event::SpoolFinishes(id, process_id));
     }
 
@@ -53,10 +53,10 @@ impl World {
         let planned_fault = host.drive.active_write_fault();
         let finished = host.spool.finish();
         for record in &finished.durable {
-            self.checks.spooled(id, record, Room::There)?;
+            self.checks.record_spooled(id, record, SpoolRoom::There)?;
         }
         for record in &finished.refused {
-            self.checks.spooled(id, record, Room::None)?;
+            self.checks.record_spooled(id, record, SpoolRoom::None)?;
         }
         match (finished.result, planned_fault) {
             (Ok(()), _) => {}
@@ -71,7 +71,7 @@ impl World {
             }
         }
         let mut has_lost_records = !finished.refused.is_empty();
-        for notice in finished.told {
+        for notice in finished.reports {
             if let Spooled::Read { items, .. } = &notice {
                 for gap in items
                     .iter()
@@ -82,10 +82,10 @@ impl World {
                     has_lost_records = true;
                 }
             }
-            self.offer(id, Input::Spooled(notice));
+            self.push_input(id, Input::Spooled(notice));
         }
         if has_lost_records && let Some(host) = self.hosts.get_mut(&id) {
-            host.note_loss();
+            host.record_spool_loss();
         }
         self.wake_spool(id);
         if let Some(process_id) = self.hosts.get(&id).map(Host::process_id) {

@@ -23,8 +23,8 @@ use rustls_pki_types::pem::PemObject as _;
 use rustls_pki_types::{CertificateDer, PrivatePkcs8KeyDer};
 use sha2::{Digest, Sha256};
 
-use self::link::Link;
-pub use self::renewal::Window;
+use self::link::AcmeHttpClient;
+pub use self::renewal::RenewalWindow;
 use super::Fetcher;
 
 /// The key ID and the key of an external account.
@@ -43,7 +43,7 @@ const PEM_LINE_BYTES: usize = 48;
 
 /// An ACME client for one certificate authority (CA), identified by its directory URL.
 pub struct AcmeClient {
-    link: Link,
+    link: AcmeHttpClient,
     directory: String,
 }
 
@@ -66,7 +66,7 @@ pub struct Order {
 }
 
 /// A certificate that has the ordered names and key.
-pub struct Issued {
+pub struct IssuedCertificate {
     /// The key, and then the chain.
     pub pem: String,
     /// The serial number, in hexadecimal.
@@ -84,7 +84,7 @@ impl AcmeClient {
             ..fetcher.for_server(settings.may_be_inside)
         };
         Self {
-            link: Link::new(fetcher),
+            link: AcmeHttpClient::new(fetcher),
             directory: settings.directory.clone(),
         }
     }
@@ -109,19 +109,19 @@ impl AcmeClient {
         if binding.is_none()
             && let Some(key) = former_key
         {
-            match self.account(&key).await {
+            match self.find_or_create_account(&key).await {
                 Ok(account) => {
                     return account
                         .update_contacts(contact)
                         .await
                         .map(|()| key)
-                        .map_err(explain);
+                        .map_err(explain_error);
                 }
                 Err(Error::Api(Problem {
                     status: Some(400..=403),
                     ..
                 })) => {}
-                Err(error) => return Err(explain(error)),
+                Err(error) => return Err(explain_error(error)),
             }
         }
         let new_account = NewAccount {
@@ -133,7 +133,7 @@ impl AcmeClient {
             .builder()
             .create(&new_account, self.directory.clone(), binding.as_ref())
             .await
-            .map_err(explain)?;
+            .map_err(explain_error)?;
         Ok(credentials.private_key().secret_pkcs8_der().to_vec())
     }
 
@@ -142,7 +142,7 @@ impl AcmeClient {
     }
 
     /// Finds the account of a key, or creates it again if the CA has forgotten it.
-    async fn account(&self, key: &[u8]) -> Result<Account, Error> {
+    async fn find_or_create_account(&self, key: &[u8]) -> Result<Account, Error> {
         let key_pair = || {
             Ok::<_, Error>((
                 Key::from_pkcs8_der(key.into())?,
@@ -175,7 +175,7 @@ impl AcmeClient {
         account_key: &[u8],
         certificate: &[u8],
     ) -> anyhow::Result<Option<String>> {
-        let account = self.account(account_key).await.map_err(explain)?;
+        let account = self.find_or_create_account(account_key).await.map_err(explain_error)?;
         let certificate = CertificateDer::from(certificate);
         let request = RevocationRequest {
             certificate: &certificate,
@@ -190,12 +190,12 @@ impl AcmeClient {
             ..
         }) = &error
         else {
-            return Err(explain(error));
+            return Err(explain_error(error));
         };
         match r#type.as_deref().and_then(|kind| kind.rsplit(':').next()) {
             Some("alreadyRevoked") => Ok(None),
-            Some("badNonce") => Err(explain(error)),
-            _ => Ok(Some(explain(error).to_string())),
+            Some("badNonce") => Err(explain_error(error)),
+            _ => Ok(Some(explain_error(error).to_string())),
         }
     }
 
@@ -206,7 +206,7 @@ impl AcmeClient {
         names: &[String],
         former: Option<&[u8]>,
     ) -> anyhow::Result<Order> {
-        let account = self.account(account_key).await.map_err(explain)?;
+        let account = self.find_or_create_account(account_key).await.map_err(explain_error)?;
         let identifiers = Vec::from_iter(names.iter().cloned().map(Identifier::Dns));
         let new_order = || NewOrder::new(&identifiers);
         let replacing = match former.and_then(renewal::identifier) {
@@ -220,12 +220,12 @@ impl AcmeClient {
                     ..
                 }),
             )) => {
-                return Err(explain(error));
+                return Err(explain_error(error));
             }
             Some(Ok(order)) => order,
             // The CA has no renewal information (ARI), or knows the former certificate under
             // another account or as already replaced.
-            Some(Err(_)) | None => account.new_order(&new_order()).await.map_err(explain)?,
+            Some(Err(_)) | None => account.new_order(&new_order()).await.map_err(explain_error)?,
         };
         ensure!(
             order.state().authorizations.len() <= names.len(),
@@ -233,7 +233,7 @@ impl AcmeClient {
         );
         let mut authorizations = order.authorizations();
         let mut challenges = Vec::new();
-        while let Some(handle) = authorizations.next().await.transpose().map_err(explain)? {
+        while let Some(handle) = authorizations.next().await.transpose().map_err(explain_error)? {
             let name = handle.identifier().to_string();
             ensure!(
                 names.contains(&name),
@@ -269,7 +269,7 @@ impl Order {
     /// Has the CA validate the challenges: DNS-01 for these names, and HTTP-01 for the others.
     pub async fn validate(&mut self, dns_names: &[String]) -> anyhow::Result<()> {
         let mut authorizations = self.order.authorizations();
-        while let Some(mut handle) = authorizations.next().await.transpose().map_err(explain)? {
+        while let Some(mut handle) = authorizations.next().await.transpose().map_err(explain_error)? {
             let kind = if dns_names.contains(&handle.identifier().to_string()) {
                 ChallengeType::Dns01
             } else {
@@ -279,15 +279,15 @@ impl Order {
                 let mut challenge = handle
                     .challenge(kind)
                     .context("the authority takes no proof by HTTP")?;
-                challenge.set_ready().await.map_err(explain)?;
+                challenge.set_ready().await.map_err(explain_error)?;
             }
         }
-        if self.order.poll_ready(&POLLING).await.map_err(explain)? == OrderStatus::Ready {
+        if self.order.poll_ready(&POLLING).await.map_err(explain_error)? == OrderStatus::Ready {
             return Ok(());
         }
         let mut authorizations = self.order.authorizations();
-        while let Some(mut handle) = authorizations.next().await.transpose().map_err(explain)? {
-            let state = handle.refresh().await.map_err(explain)?;
+        while let Some(mut handle) = authorizations.next().await.transpose().map_err(explain_error)? {
+            let state = handle.refresh().await.map_err(explain_error)?;
             if let Some(problem) = state
                 .challenges
                 .iter()
@@ -296,7 +296,7 @@ impl Order {
                 bail!(
                     "{} is not proven: {}",
                     state.identifier(),
-                    explain(problem.into())
+                    explain_error(problem.into())
                 );
             }
         }
@@ -304,7 +304,7 @@ impl Order {
     }
 
     /// Finalizes the order: has the CA issue a certificate for this key.
-    pub async fn finish(mut self, key_pem: &str) -> anyhow::Result<Issued> {
+    pub async fn finish(mut self, key_pem: &str) -> anyhow::Result<IssuedCertificate> {
         let key = KeyPair::from_pem(key_pem)?;
         let mut request = CertificateParams::new(self.names.clone())?;
         request.distinguished_name = DistinguishedName::new();
@@ -315,12 +315,12 @@ impl Order {
         self.order
             .finalize_csr(request.serialize_request(&key)?.der())
             .await
-            .map_err(explain)?;
+            .map_err(explain_error)?;
         let chain = self
             .order
             .poll_certificate(&POLLING)
             .await
-            .map_err(explain)?;
+            .map_err(explain_error)?;
         verify_chain(&chain, &key, &self.names)
             .context("the authority's certificate cannot be used")
     }
@@ -350,7 +350,7 @@ fn external_account(credentials: &ExternalCredentials) -> anyhow::Result<Externa
 
 /// Checks that a chain is for this key and these names. Keeps only its certificates, as RFC 8555,
 /// 11.4 asks.
-fn verify_chain(chain: &str, key: &KeyPair, names: &[String]) -> anyhow::Result<Issued> {
+fn verify_chain(chain: &str, key: &KeyPair, names: &[String]) -> anyhow::Result<IssuedCertificate> {
     ensure!(
         chain.len() <= MAX_CHAIN_BYTES,
         "its chain has more than {MAX_CHAIN_BYTES} bytes"
@@ -377,7 +377,7 @@ fn verify_chain(chain: &str, key: &KeyPair, names: &[String]) -> anyhow::Result<
             Vec::from_iter(der.chunks(PEM_LINE_BYTES).map(|line| STANDARD.encode(line))).join("\n");
         pem += &format!("-----BEGIN CERTIFICATE-----\n{lines}\n-----END CERTIFICATE-----\n");
     }
-    Ok(Issued {
+    Ok(IssuedCertificate {
         pem,
         serial: format!("{:x}", parsed.serial),
         renew_at: expires_at.before(expires_at.since(valid_from) / 3),
@@ -385,7 +385,7 @@ fn verify_chain(chain: &str, key: &KeyPair, names: &[String]) -> anyhow::Result<
     })
 }
 
-fn explain(error: Error) -> anyhow::Error {
+fn explain_error(error: Error) -> anyhow::Error {
     let Error::Api(Problem {
         r#type,
         detail,

@@ -6,7 +6,7 @@ use ipnet::{IpNet, Ipv4Net, Ipv6Net};
 
 /// Networks that are not public (IANA's registries of special addresses). All of IPv6 outside
 /// 2000::/3 is not public either.
-const SPECIAL: [(IpNet, &str); 21] = [
+const SPECIAL_NETWORKS: [(IpNet, &str); 21] = [
     (v4([0, 0, 0, 0], 8), "no address"),
     (v4([10, 0, 0, 0], 8), "private"),
     (v4([100, 64, 0, 0], 10), "a carrier's own"),
@@ -32,8 +32,8 @@ const SPECIAL: [(IpNet, &str); 21] = [
 const GLOBAL_V6: IpNet = v6([0x2000, 0], 3);
 
 /// The purpose of a special-use address; `None` if the address is public.
-pub(super) fn special(address: IpAddr) -> Option<&'static str> {
-    let known = SPECIAL
+pub(super) fn special_purpose(address: IpAddr) -> Option<&'static str> {
+    let known = SPECIAL_NETWORKS
         .iter()
         .find(|(network, _)| network.contains(&address))
         .map(|(_, what)| *what);
@@ -74,7 +74,7 @@ mod tests {
 
     #[test]
     fn only_public_addresses_are_outside() {
-        let special = |text: &str| special(text.parse().unwrap());
+        let special = |text: &str| special_purpose(text.parse().unwrap());
         for outside in [
             "8.8.8.8",
             "172.32.0.1",

@@ -25,24 +25,24 @@ use serde::Deserialize;
 use serde_json::json;
 use tokio::time::timeout;
 
-use super::{Fetcher, Reason, Target, read};
+use super::{Fetcher, Reason, Target, read_body};
 
 const MICROSOFT_SCOPE: &str = "https://outlook.office365.com/.default";
 const GOOGLE_SCOPE: &str = "https://mail.google.com/";
 /// How long a signed request is valid. Google takes an hour at most.
 const ASSERTION_SECONDS: u64 = 1_800;
 /// The timeout of the token endpoint.
-const TOKEN_TIME: Duration = Duration::from_secs(20);
+const TOKEN_TIMEOUT: Duration = Duration::from_secs(20);
 /// The maximum size of the endpoint's response in bytes. Microsoft's tokens have some thousands.
 const MAX_ANSWER_BYTES: usize = 64 << 10;
 /// The longest time for which a token is reused, whatever the endpoint says.
-const MAX_LIFE: Duration = Duration::from_secs(3_600);
+const MAX_TOKEN_LIFETIME: Duration = Duration::from_secs(3_600);
 
 #[derive(Clone)]
 pub struct AccessToken {
     pub text: String,
     /// How long the token is valid.
-    pub life: Duration,
+    pub lifetime: Duration,
 }
 
 #[derive(Deserialize, Default)]
@@ -65,15 +65,15 @@ impl Fetcher {
         secret: &str,
         now: Timestamp,
     ) -> Result<AccessToken, String> {
-        let form = form(oauth, &server.user, secret, now)?;
+        let form = token_request_form(oauth, &server.user, secret, now)?;
         let response = timeout(
-            TOKEN_TIME,
+            TOKEN_TIMEOUT,
             self.for_server(server.may_be_inside)
                 .post_form(&oauth.token_url, &form),
         )
         .await;
         let (status, body) = response
-            .unwrap_or(Err(Reason::Late(TOKEN_TIME)))
+            .unwrap_or(Err(Reason::Late(TOKEN_TIMEOUT)))
             .map_err(|reason| format!("get an access token from {}: {reason}", oauth.token_url))?;
         let answer: Answer = serde_json::from_slice(&body).unwrap_or_default();
         let is_token = !answer.access_token.is_empty()
@@ -86,10 +86,10 @@ impl Fetcher {
                 .expires_in
                 .as_u64()
                 .or_else(|| answer.expires_in.as_str()?.parse().ok());
-            let life = Duration::from_secs(seconds.unwrap_or_default()).min(MAX_LIFE);
+            let life = Duration::from_secs(seconds.unwrap_or_default()).min(MAX_TOKEN_LIFETIME);
             return Ok(AccessToken {
                 text: answer.access_token,
-                life,
+                lifetime: life,
             });
         }
         let message = match answer.error_description.lines().next() {
@@ -119,7 +119,7 @@ impl Fetcher {
         if !target.is_secure()
             && addresses
                 .iter()
-                .any(|address| super::address::special(*address).is_none())
+                .any(|address| super::address::special_purpose(*address).is_none())
         {
             return Err(Reason::InClear);
         }
@@ -130,12 +130,12 @@ impl Fetcher {
                 request.body(body).map_err(|_| Reason::NoUrl)?,
             )
             .await?;
-        Ok((response.status(), read(response, MAX_ANSWER_BYTES).await?))
+        Ok((response.status(), read_body(response, MAX_ANSWER_BYTES).await?))
     }
 }
 
 /// The fields of the request for a token.
-fn form(
+fn token_request_form(
     oauth: &MailOauth,
     mailbox: &str,
     secret: &str,

@@ -30,7 +30,7 @@ const GREETING_WORDS: [&str; 3] = ["helo", "ehlo", "greet"];
 const PASSWORD_DISABLED_CODES: [&str; 3] = ["5.7.30", "5.7.139", "5.7.9"];
 
 /// Which mails must wait after a server has refused the recipient or the text of one.
-pub(super) fn scope(code: u16, text: &str) -> FailureScope {
+pub(super) fn failure_scope(code: u16, text: &str) -> FailureScope {
     match code {
         // The server is closing the connection, or requires authentication.
         421 | 530 => FailureScope::Server,
@@ -107,7 +107,7 @@ mod tests {
             ),
             (452, "4.2.2 the mailbox is full", FailureScope::Message),
         ] {
-            assert_eq!(scope(code, text), expected, "{text}");
+            assert_eq!(failure_scope(code, text), expected, "{text}");
         }
     }
 }

@@ -26,12 +26,12 @@ use tokio::net::TcpStream;
 use tokio::time::timeout;
 use tokio_rustls::TlsConnector;
 
-use super::{CONNECT_TIME, Fetcher, Reason, Stream, Target, address, refusal};
+use super::{CONNECT_TIMEOUT, Fetcher, Reason, Stream, Target, address, refusal};
 
 /// The maximum size of one reply in bytes: many times the longest list of extensions.
 const MAX_ANSWER_BYTES: u64 = 16_384;
 /// The timeout of QUIT. The mail is delivered by then.
-const QUIT_TIME: Duration = Duration::from_secs(1);
+const QUIT_TIMEOUT: Duration = Duration::from_secs(1);
 /// The maximum number of challenges during authentication. LOGIN has two.
 const MAX_CHALLENGES: usize = 3;
 
@@ -55,7 +55,7 @@ pub struct OutgoingMail<'a> {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Undelivered {
     /// What the failure means for the next attempts.
-    pub setback: FailureScope,
+    pub failure_scope: FailureScope,
     /// The human-readable reason.
     pub reason: String,
     /// How long the server asks to wait before the next attempt.
@@ -66,7 +66,7 @@ impl Undelivered {
     /// A failure after which the server accepts no message for now.
     pub fn by_server(reason: impl Display) -> Self {
         Self {
-            setback: FailureScope::Server,
+            failure_scope: FailureScope::Server,
             reason: reason.to_string(),
             retry_after: None,
         }
@@ -75,7 +75,7 @@ impl Undelivered {
     /// A failure after which this message can never be sent.
     pub fn permanent(reason: impl Display) -> Self {
         Self {
-            setback: FailureScope::Final,
+            failure_scope: FailureScope::Final,
             ..Self::by_server(reason)
         }
     }
@@ -83,7 +83,7 @@ impl Undelivered {
     /// A failure after which this message waits, while others are still sent.
     pub fn temporary(reason: impl Display) -> Self {
         Self {
-            setback: FailureScope::Message,
+            failure_scope: FailureScope::Message,
             ..Self::by_server(reason)
         }
     }
@@ -98,18 +98,18 @@ impl Fetcher {
         dialogue: &mut Vec<String>,
     ) -> Result<(), Undelivered> {
         // A server may greet after minutes (RFC 5321, 4.5.3.2.1); one that expects TLS never does.
-        let Ok(sent) = timeout(within, self.converse(&mail, within * 2 / 3, dialogue)).await else {
+        let Ok(sent) = timeout(within, self.run_dialogue(&mail, within * 2 / 3, dialogue)).await else {
             return Err(Undelivered::by_server(format!(
                 "the server did not finish within {} s",
                 within.as_secs()
             )));
         };
         let mut session = sent?;
-        drop(timeout(QUIT_TIME, session.send_command(Quit)).await);
+        drop(timeout(QUIT_TIMEOUT, session.send_command(Quit)).await);
         Ok(())
     }
 
-    async fn converse<'a>(
+    async fn run_dialogue<'a>(
         &self,
         mail: &OutgoingMail<'_>,
         greeting_timeout: Duration,
@@ -125,7 +125,7 @@ impl Fetcher {
             .parse()
             .map_err(|_| Undelivered::permanent("the recipient is not an address"))?;
         let body = format_mail(mail, &from, &to)?;
-        let (tcp, peer) = self.reach(server).await.map_err(Undelivered::by_server)?;
+        let (tcp, peer) = self.connect_to_mail_server(server).await.map_err(Undelivered::by_server)?;
         dialogue.push(format!("* connected to {peer}"));
         let hello = Ehlo::new(ehlo_name(
             mail,
@@ -136,7 +136,7 @@ impl Fetcher {
             dialogue,
         };
         if server.encryption == Encryption::Tls {
-            session = self.secure(session, server).await?;
+            session = self.start_tls(session, server).await?;
         }
         let no_greeting_error = || {
             let advice = if server.encryption == Encryption::Tls {
@@ -149,25 +149,25 @@ impl Fetcher {
                 greeting_timeout.as_secs()
             ))
         };
-        accepted(
+        require_positive(
             timeout(greeting_timeout, session.read_reply())
                 .await
                 .map_err(|_| no_greeting_error())??,
         )?;
-        let mut server_info = session.greet(&hello).await?;
+        let mut server_info = session.send_ehlo(&hello).await?;
         if server.encryption == Encryption::Starttls {
             if !server_info.supports_feature(Extension::StartTls) {
                 return Err(Undelivered::by_server(
                     "the server offers no STARTTLS, so nothing was sent to it",
                 ));
             }
-            accepted(session.send_command(Starttls).await?)?;
-            session = self.secure(session, server).await?;
-            server_info = session.greet(&hello).await?;
+            require_positive(session.send_command(Starttls).await?)?;
+            session = self.start_tls(session, server).await?;
+            server_info = session.send_ehlo(&hello).await?;
         }
         if let Some(password) = mail.password.clone() {
             let is_private_peer =
-                self.is_allowed(peer.ip()) || address::special(peer.ip()).is_some();
+                self.is_allowed(peer.ip()) || address::special_purpose(peer.ip()).is_some();
             if server.encryption == Encryption::None && !is_private_peer {
                 return Err(Undelivered::by_server(
                     "the password would cross the internet unencrypted; use tls or starttls",
@@ -189,7 +189,7 @@ impl Fetcher {
             .then_some(MailParameter::SmtpUtfEight)
             .into_iter()
             .collect();
-        accepted(
+        require_positive(
             session
                 .send_command(Mail::new(Some(from), parameters))
                 .await?,
@@ -200,7 +200,7 @@ impl Fetcher {
             .map(|()| session)
     }
 
-    async fn reach(&self, server: &MailServer) -> Result<(TcpStream, SocketAddr), Reason> {
+    async fn connect_to_mail_server(&self, server: &MailServer) -> Result<(TcpStream, SocketAddr), Reason> {
         let target = Target {
             uri: hyper::Uri::default(),
             host: server.host.clone(),
@@ -212,7 +212,7 @@ impl Fetcher {
             .await?
         {
             let address = SocketAddr::new(address, server.port);
-            match timeout(CONNECT_TIME, TcpStream::connect(address))
+            match timeout(CONNECT_TIMEOUT, TcpStream::connect(address))
                 .await
                 .unwrap_or_else(|elapsed| Err(elapsed.into()))
             {
@@ -225,13 +225,13 @@ impl Fetcher {
 
     /// Starts TLS. Unread bytes from before it are dropped, since an attacker may have injected
     /// them.
-    async fn secure<'a>(
+    async fn start_tls<'a>(
         &self,
         session: Session<'a>,
         server: &MailServer,
     ) -> Result<Session<'a>, Undelivered> {
         let Session { stream, dialogue } = session;
-        let tls = TlsConnector::from(Arc::new(self.tls().map_err(Undelivered::by_server)?));
+        let tls = TlsConnector::from(Arc::new(self.tls_config().map_err(Undelivered::by_server)?));
         let name = ServerName::try_from(server.host.clone()).map_err(Undelivered::by_server)?;
         let stream = tls
             .connect(name, stream.into_inner())
@@ -262,8 +262,8 @@ struct Session<'a> {
 }
 
 impl Session<'_> {
-    async fn greet(&mut self, hello: &Ehlo) -> Result<ServerInfo, Undelivered> {
-        let answer = accepted(self.send_command(hello).await?)?;
+    async fn send_ehlo(&mut self, hello: &Ehlo) -> Result<ServerInfo, Undelivered> {
+        let answer = require_positive(self.send_command(hello).await?)?;
         // Keywords are case-insensitive (RFC 5321, 2.4), but lettre knows them only in capitals.
         let answer = Response::new(
             answer.code(),
@@ -301,7 +301,7 @@ impl Session<'_> {
                 "the server does not end the sign-in",
             ));
         }
-        accepted(answer).map(drop)
+        require_positive(answer).map(drop)
     }
 
     async fn sign_in(
@@ -326,7 +326,7 @@ impl Session<'_> {
             .await?;
         for _ in 0..MAX_CHALLENGES {
             if !answer.has_code(334) {
-                return accepted(answer).map(drop);
+                return require_positive(answer).map(drop);
             }
             let next = Auth::new_from_response(mechanism, credentials.clone(), &answer)
                 .map_err(Undelivered::by_server)?;
@@ -347,10 +347,10 @@ impl Session<'_> {
         body: &[u8],
     ) -> Result<(), Undelivered> {
         let check_reply = |answer: Response| {
-            let setback = refusal::scope(answer.code().into(), &reply_text(&answer));
-            accepted(answer)
+            let setback = refusal::failure_scope(answer.code().into(), &reply_text(&answer));
+            require_positive(answer)
                 .map(drop)
-                .map_err(|refused| Undelivered { setback, ..refused })
+                .map_err(|refused| Undelivered { failure_scope: setback, ..refused })
         };
         check_reply(self.send_command(Rcpt::new(to, Vec::new())).await?)?;
         check_reply(self.send_command(Data).await?)?;
@@ -403,7 +403,7 @@ impl Session<'_> {
     }
 }
 
-fn accepted(answer: Response) -> Result<Response, Undelivered> {
+fn require_positive(answer: Response) -> Result<Response, Undelivered> {
     if answer.is_positive() {
         return Ok(answer);
     }
@@ -505,7 +505,7 @@ mod tests {
             dialogue: &mut Vec::new(),
         };
         let offers = session
-            .greet(&Ehlo::new(ClientId::Domain("pbx.test".to_owned())))
+            .send_ehlo(&Ehlo::new(ClientId::Domain("pbx.test".to_owned())))
             .await
             .unwrap();
         assert!(

@@ -114,7 +114,7 @@ impl MockHttpServer {
             url,
             max_bytes: MAX_BYTES,
             within,
-            known: Some(&known),
+            known_version: Some(&known),
         };
         fetcher
             .fetch(wanted)
@@ -196,7 +196,7 @@ async fn a_server_may_lead_elsewhere_only_below_its_own_name() {
             url: &url,
             max_bytes: MAX_BYTES,
             within: Duration::from_secs(20),
-            known: None,
+            known_version: None,
         };
         let refused = server.fetcher().fetch(wanted).await.unwrap_err();
         assert!(matches!(refused.reason, Reason::Redirect(_)), "{refused}");

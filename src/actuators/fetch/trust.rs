@@ -12,12 +12,12 @@ use rustls_pki_types::{CertificateDer, ServerName, UnixTime};
 /// `openssl req -x509` marks a server's certificate as a CA, which the usual check refuses. A named
 /// certificate could sign any other name, so its own names and dates are not compared.
 #[derive(Debug)]
-pub(super) struct NamedOrSigned {
-    pub(super) named: Vec<CertificateDer<'static>>,
+pub(super) struct PinnedOrSigned {
+    pub(super) pinned: Vec<CertificateDer<'static>>,
     pub(super) authorities: Arc<WebPkiServerVerifier>,
 }
 
-impl ServerCertVerifier for NamedOrSigned {
+impl ServerCertVerifier for PinnedOrSigned {
     fn verify_server_cert(
         &self,
         certificate: &CertificateDer<'_>,
@@ -27,7 +27,7 @@ impl ServerCertVerifier for NamedOrSigned {
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
         if self
-            .named
+            .pinned
             .iter()
             .any(|named| named.as_ref() == certificate.as_ref())
         {

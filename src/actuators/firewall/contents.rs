@@ -233,7 +233,7 @@ impl Lists {
 
     /// The networks to drop, without the spared addresses.
     pub(super) fn denied_nets(&self, address_family: Family) -> Ranges {
-        let mut denied = ranges(
+        let mut denied = ranges_of_family(
             self.denied.iter().filter(|net| single(net).is_none()),
             address_family,
         );
@@ -251,7 +251,7 @@ impl Lists {
 
     /// The networks to drop for a time.
     pub(super) fn blocked_nets(&self, address_family: Family) -> Ranges {
-        ranges(self.blocked.iter(), address_family)
+        ranges_of_family(self.blocked.iter(), address_family)
     }
 
     /// Whether a change of the denylist at this network affects the interval sets. A single address
@@ -263,7 +263,7 @@ impl Lists {
     /// Networks that pass before any drop. Of two networks that contain an address the more
     /// specific one decides, of two equal ones the allowlist; addresses that are never blocked pass
     /// in any case.
-    pub(super) fn passing(&self, address_family: Family) -> Ranges {
+    pub(super) fn passing_ranges(&self, address_family: Family) -> Ranges {
         let mut steps: Vec<(u8, Verdict, &IpNet)> = Vec::new();
         for (nets, verdict) in [
             (&self.denied, Verdict::Drop),
@@ -294,7 +294,7 @@ impl Lists {
     }
 }
 
-fn ranges<'a>(nets: impl Iterator<Item = &'a IpNet>, address_family: Family) -> Ranges {
+fn ranges_of_family<'a>(nets: impl Iterator<Item = &'a IpNet>, address_family: Family) -> Ranges {
     let mut ranges = Ranges::default();
     for net in nets.filter(|net| family(net) == address_family) {
         ranges.insert(net);
@@ -337,7 +337,7 @@ mod tests {
 
     fn passes(lists: &Lists, address: &str) -> bool {
         let address: IpAddr = address.parse().unwrap();
-        lists.passing(Family::of(address)).hold(address)
+        lists.passing_ranges(Family::of(address)).hold(address)
     }
 
     #[test]

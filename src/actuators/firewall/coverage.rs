@@ -32,12 +32,12 @@ pub(super) struct Coverage {
     pub(super) hooked: Vec<DeviceName>,
     /// The hooked devices that get frames which another one has already seen: bridges and VLAN
     /// devices.
-    pub(super) repeats: Vec<DeviceName>,
+    pub(super) repeating_devices: Vec<DeviceName>,
     /// The hooked devices on which a fast path is worthwhile, because outside traffic arrives
     /// there.
-    pub(super) fast: Vec<DeviceName>,
+    pub(super) fast_path_devices: Vec<DeviceName>,
     /// The bridges that only routed packets reach from outside, whose addresses NAT may hide.
-    pub(super) inner: Vec<DeviceName>,
+    pub(super) routed_bridges: Vec<DeviceName>,
     /// The devices of the layout with their ports, and those that route to them.
     pub(super) covered: Vec<Covered>,
     /// Devices of the layout that are not there.
@@ -48,13 +48,13 @@ pub(super) struct Coverage {
 
 /// Whether this is a fence agent's port. No attack passes it, so it must not displace a guest's
 /// port.
-fn is_probe(link: &Link) -> bool {
+fn is_fence_agent_port(link: &Link) -> bool {
     link.name
         .strip_prefix("probe")
         .is_some_and(|rest| rest.len() == 8 && u32::from_str_radix(rest, 16).is_ok())
 }
 
-fn is_named(layout: &Layout, link: &Link) -> bool {
+fn is_named_in_layout(layout: &Layout, link: &Link) -> bool {
     layout.devices().iter().any(|name| name.get() == link.name)
 }
 
@@ -65,12 +65,12 @@ fn is_behind_routes(link: &Link, links: &[Link]) -> bool {
         && !link.is_tunnelled
         && !links
             .iter()
-            .any(|port| port.master == Some(link.number) && port.is_uplink())
+            .any(|port| port.master == Some(link.index) && port.is_uplink())
 }
 
 /// The devices through which packets for a named bridge arrive, if the host routes them there.
 fn routing_devices<'a>(layout: &Layout, links: &'a [Link]) -> Vec<&'a Link> {
-    let is_named = |link: &Link| is_named(layout, link);
+    let is_named = |link: &Link| is_named_in_layout(layout, link);
     if !links
         .iter()
         .any(|link| is_named(link) && is_behind_routes(link, links))
@@ -92,7 +92,7 @@ impl Coverage {
     /// Computes the coverage. If there are more devices than a chain allows, uplinks and the
     /// devices that the layout names are preferred.
     pub(super) fn of(layout: &Layout, links: &[Link]) -> Self {
-        let is_named = |link: &Link| is_named(layout, link);
+        let is_named = |link: &Link| is_named_in_layout(layout, link);
         let is_chosen = |link: &&Link| {
             is_named(link)
                 || (link.is_tunnelled && layout.is_on_devices())
@@ -100,16 +100,16 @@ impl Coverage {
         };
         let chosen: Vec<&Link> = links.iter().filter(is_chosen).collect();
         let ports_of = |bridge: &Link| {
-            let number = (bridge.kind == Kind::Bridge).then_some(bridge.number);
+            let number = (bridge.kind == Kind::Bridge).then_some(bridge.index);
             links.iter().filter(move |link| {
-                link.master.is_some() && link.master == number && !is_probe(link)
+                link.master.is_some() && link.master == number && !is_fence_agent_port(link)
             })
         };
         let routing = routing_devices(layout, links);
         let is_on_tunnelled_bridge = |link: &Link| {
             chosen.iter().any(|other_link| {
                 other_link.is_tunnelled
-                    && [Some(link.number), link.master].contains(&Some(other_link.number))
+                    && [Some(link.index), link.master].contains(&Some(other_link.index))
             })
         };
         let mut ranked: Vec<(bool, &str, &Link)> = chosen
@@ -132,14 +132,14 @@ impl Coverage {
         for (_, name, link) in ranked {
             match DeviceName::try_new(name) {
                 Ok(device) if hooked.len() < MAX_DEVICES => {
-                    hooked.insert(link.number, device);
+                    hooked.insert(link.index, device);
                 }
                 Ok(_) | Err(_) => left_out.push(name.to_owned()),
             }
         }
-        let hooked_name = |link: &Link| hooked.get(&link.number).cloned();
+        let hooked_name = |link: &Link| hooked.get(&link.index).cloned();
         let is_repeat = |link: &&Link| match link.kind {
-            Kind::Bridge => ports_of(link).any(|port| hooked.contains_key(&port.number)),
+            Kind::Bridge => ports_of(link).any(|port| hooked.contains_key(&port.index)),
             Kind::Vlan => link.lower.is_some_and(|lower| hooked.contains_key(&lower)),
             Kind::Loopback | Kind::Uplink | Kind::Other => false,
         };
@@ -171,9 +171,9 @@ impl Coverage {
             .filter(|link| layout.is_on_devices() && is_behind_routes(link, links));
         let exists = |name: &DeviceName| links.iter().any(|link| link.name == name.get());
         Self {
-            repeats: sorted(links.iter().filter(is_repeat).filter_map(hooked_name)),
-            fast: sorted(fast_path_links.filter_map(hooked_name)),
-            inner: sorted(
+            repeating_devices: sorted(links.iter().filter(is_repeat).filter_map(hooked_name)),
+            fast_path_devices: sorted(fast_path_links.filter_map(hooked_name)),
+            routed_bridges: sorted(
                 inner
                     .filter_map(|link| DeviceName::try_new(&link.name).ok())
                     .take(MAX_DEVICES),
@@ -199,7 +199,7 @@ pub(super) fn has_guests(links: &[Link], watched: &[String]) -> bool {
         .any(|bridge| {
             let mut ports = links
                 .iter()
-                .filter(|link| link.master == Some(bridge.number))
+                .filter(|link| link.master == Some(bridge.index))
                 .peekable();
             let is_watched = watched.contains(&bridge.name) && ports.peek().is_some();
             is_watched || ports.any(Link::is_uplink)
@@ -259,7 +259,7 @@ mod tests {
         let master = Some(master).filter(|master| *master != 0);
         Link {
             name: name.to_owned(),
-            number,
+            index: number,
             master,
             lower: None,
             kind,
@@ -322,7 +322,7 @@ mod tests {
             "vmbr0 and its ports eno1, tap100i0, tap101i0"
         );
         assert_eq!(
-            (names(&coverage.fast), names(&coverage.repeats)),
+            (names(&coverage.fast_path_devices), names(&coverage.repeating_devices)),
             (vec!["eno1"], vec!["vmbr0"])
         );
     }
@@ -334,8 +334,8 @@ mod tests {
             (names(&coverage.hooked), names(&coverage.missing)),
             (vec!["eno1"], vec!["eno9"])
         );
-        assert_eq!(names(&coverage.fast), ["eno1"]);
-        assert!(coverage.repeats.is_empty());
+        assert_eq!(names(&coverage.fast_path_devices), ["eno1"]);
+        assert!(coverage.repeating_devices.is_empty());
     }
 
     #[test]
@@ -367,18 +367,18 @@ mod tests {
             names(&bridged.hooked),
             ["eno1", "tap100i0", "tap101i0", "vmbr0"]
         );
-        assert_eq!(names(&bridged.inner), ["docker0", "docker1"]);
+        assert_eq!(names(&bridged.routed_bridges), ["docker0", "docker1"]);
     }
 
     #[test]
     fn everywhere_is_every_device_once() {
-        let coverage = Coverage::of(&on(&[]).everywhere(), &hypervisor());
+        let coverage = Coverage::of(&on(&[]).on_all_devices(), &hypervisor());
         assert_eq!(
             names(&coverage.hooked),
             ["eno1", "eno2", "tap100i0", "tap101i0", "vmbr0", "vmbr0.7"],
             "all but loopback"
         );
-        assert_eq!(names(&coverage.repeats), ["vmbr0", "vmbr0.7"]);
+        assert_eq!(names(&coverage.repeating_devices), ["vmbr0", "vmbr0.7"]);
     }
 
     #[test]
@@ -406,7 +406,7 @@ mod tests {
             (MAX_DEVICES, 305 - MAX_DEVICES)
         );
         assert!(names(&coverage.hooked).contains(&"zuplink"));
-        let every = Coverage::of(&on(&[]).everywhere(), &without_bridge(&links));
+        let every = Coverage::of(&on(&[]).on_all_devices(), &without_bridge(&links));
         assert!(
             DevicePorts(&every.covered)
                 .to_string()

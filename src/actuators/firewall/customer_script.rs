@@ -16,11 +16,11 @@ use projections::plan::customers::CustomerRules;
 use projections::spans::AddressRange;
 use sha2::{Digest, Sha256};
 
-use super::script::{ports, protocol};
+use super::script::{format_ports, ip_keyword};
 use super::sets::{Family, List, SetId};
 
 /// The chain to which the main one jumps.
-pub(super) const CUSTOMERS: &str = "partitions";
+pub(super) const CUSTOMERS_CHAIN: &str = "partitions";
 /// The counters of these chains' drop rules.
 pub(super) const COUNTERS: [&str; 4] = [
     "partition_denied4",
@@ -43,7 +43,7 @@ pub(super) fn is_of_customers(name: &str) -> bool {
 pub(super) type Chains = BTreeMap<String, Vec<String>>;
 
 /// The sets that a choice of countries needs; `None` is that of all countries.
-pub fn sets_of(geo: &GeoProtection) -> impl Iterator<Item = Option<Country>> {
+pub fn needed_country_sets(geo: &GeoProtection) -> impl Iterator<Item = Option<Country>> {
     geo.countries
         .iter()
         .copied()
@@ -62,9 +62,9 @@ pub(super) fn chains(
     let mut jumps = Vec::new();
     for customer in customers {
         let mut rules = list_rules(customer);
-        if customer.geo.is_on && sets_of(&customer.geo).all(&is_loaded) {
+        if customer.geo.is_on && needed_country_sets(&customer.geo).all(&is_loaded) {
             let geo_rules = country_rules(&customer.geo, block_ports);
-            let name = format!("partitions_countries_{}", hash(&geo_rules));
+            let name = format!("partitions_countries_{}", rules_hash(&geo_rules));
             rules.push(format!("jump {name}"));
             chains.insert(name, geo_rules);
         }
@@ -82,28 +82,28 @@ pub(super) fn chains(
     }
     if !customers.is_empty() {
         let rules = Family::ALL.into_iter().filter_map(|family| {
-            let elements = elements(
+            let elements = format_elements(
                 jumps.iter().map(|(range, jump)| (*range, jump.as_str())),
                 family,
             )?;
-            Some(format!("{} daddr vmap {elements}", protocol(family)))
+            Some(format!("{} daddr vmap {elements}", ip_keyword(family)))
         });
-        chains.insert(CUSTOMERS.to_owned(), rules.collect());
+        chains.insert(CUSTOMERS_CHAIN.to_owned(), rules.collect());
     }
     chains
 }
 
 /// A hash that identifies the rules of a chain.
-pub(super) fn hash(rules: &[String]) -> String {
+pub(super) fn rules_hash(rules: &[String]) -> String {
     data_encoding::HEXLOWER.encode(Sha256::digest(rules.join("\n")).split_at(8).0)
 }
 
 fn list_rules(customer: &CustomerRules) -> Vec<String> {
     let [denied4, denied6, ..] = COUNTERS;
     let of_family = |(family, counter): (Family, &str)| {
-        let protocol_name = protocol(family);
-        let passing = elements(customer.passing().map(|range| (range, "")), family);
-        let denied = elements(customer.denied.iter().map(|range| (*range, "")), family);
+        let protocol_name = ip_keyword(family);
+        let passing = format_elements(customer.passing_sources().map(|range| (range, "")), family);
+        let denied = format_elements(customer.denied.iter().map(|range| (*range, "")), family);
         [
             passing.map(|passing| format!("{protocol_name} saddr {passing} accept")),
             denied.map(|denied| format!("{protocol_name} saddr {denied} counter name \"{counter}\" drop")),
@@ -123,19 +123,19 @@ fn country_rules(geo: &GeoProtection, block_ports: &[PortRange]) -> Vec<String> 
     let mut rules = Vec::new();
     if !block_ports.is_empty() {
         rules.push("meta l4proto != { tcp, udp } return".to_owned());
-        rules.push(format!("th dport != {{ {} }} return", ports(block_ports)));
+        rules.push(format!("th dport != {{ {} }} return", format_ports(block_ports)));
     }
     let [.., countries4, countries6] = COUNTERS;
     for (family, counter) in [(Family::V4, countries4), (Family::V6, countries6)] {
         let source_in = |list| {
             format!(
                 "{} saddr @{}",
-                protocol(family),
+                ip_keyword(family),
                 SetId::new(list, family).name()
             )
         };
         rules.push(format!("{} return", source_in(List::Home)));
-        rules.extend(sets_of(geo).map(|country| match (geo.policy, country) {
+        rules.extend(needed_country_sets(geo).map(|country| match (geo.policy, country) {
             (GeoPolicy::Allow, Some(_)) => {
                 format!("{} return", source_in(List::OfCountry(country)))
             }
@@ -150,7 +150,7 @@ fn country_rules(geo: &GeoProtection, block_ports: &[PortRange]) -> Vec<String> 
 
 /// Formats the ranges of one family as a list in braces, each followed by its suffix; `None` if
 /// there are none.
-fn elements<'a>(
+fn format_elements<'a>(
     ranges: impl Iterator<Item = (AddressRange, &'a str)>,
     family: Family,
 ) -> Option<String> {

@@ -21,14 +21,14 @@ use super::netlink::{Netlink, NetlinkError};
 use super::parse;
 
 /// Where distributions put iproute2's ss.
-const PROGRAMS: [&str; 3] = ["/usr/bin/ss", "/bin/ss", "/usr/sbin/ss"];
+const SS_PATHS: [&str; 3] = ["/usr/bin/ss", "/bin/ss", "/usr/sbin/ss"];
 /// The maximum number of sources for one run of `ss`. Its filter must fit into one argument, and be
 /// short enough for the kernel.
 const SOURCES_AT_ONCE: usize = 64;
 
 /// A conntrack entry.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Tracked {
+pub(super) struct TrackedFlow {
     /// The address that opened the connection.
     pub(super) source: IpAddr,
     /// The destination port; `None` if the protocol has no ports.
@@ -60,12 +60,12 @@ impl Flows {
         sources: &BTreeSet<IpAddr>,
         ports: &[PortRange],
     ) -> Result<usize, FirewallError> {
-        reset(sources, ports);
-        self.forget(sources, ports)
+        reset_tcp_connections(sources, ports);
+        self.delete_tracked_flows(sources, ports)
             .map_err(FirewallError::netlink("end flows in connection tracking"))
     }
 
-    fn forget(
+    fn delete_tracked_flows(
         &mut self,
         sources: &BTreeSet<IpAddr>,
         ports: &[PortRange],
@@ -78,8 +78,8 @@ impl Flows {
             };
             ports.is_empty() || port.is_some_and(within)
         };
-        let mut flows = self.netlink.flows(|attributes| {
-            parse::tracked(attributes)
+        let mut flows = self.netlink.list_flows(|attributes| {
+            parse::tracked_flow(attributes)
                 .filter(|flow| sources.contains(&flow.source) && is_closed(flow.port))
         })?;
         flows.retain(
@@ -91,8 +91,8 @@ impl Flows {
 
 /// Resets this host's own TCP connections with these sources. If `ss` is not installed or the
 /// kernel lacks support, they time out instead.
-fn reset(sources: &BTreeSet<IpAddr>, ports: &[PortRange]) {
-    let Some(program) = PROGRAMS
+fn reset_tcp_connections(sources: &BTreeSet<IpAddr>, ports: &[PortRange]) {
+    let Some(program) = SS_PATHS
         .into_iter()
         .find(|program| std::fs::metadata(program).is_ok())
     else {

@@ -9,8 +9,8 @@ use super::layout::Layout;
 use super::links::Link;
 use super::netlink::{Netlink, NetlinkError};
 use super::parse;
-use super::ranges::{Range, RangeEnd, Single, enclosed};
-use super::script::{self, CHAIN, MARK, TRANSLATED};
+use super::ranges::{Range, RangeEnd, Single, ranges_from_ends};
+use super::script::{self, CHAIN, TABLE_MARK, NAT_CHAIN};
 use super::sets::SetId;
 use super::wire::{TableRef, Verb, attribute};
 
@@ -39,9 +39,9 @@ pub(super) enum Comparison {
     TableDiffers,
 }
 
-pub(super) fn owner(netlink: &mut Netlink, table_ref: TableRef<'_>) -> Result<Owner, NetlinkError> {
-    let marked = netlink.table(table_ref, |table| {
-        parse::comment(table, attribute::TABLE_USERDATA) == Some(MARK)
+pub(super) fn table_owner(netlink: &mut Netlink, table_ref: TableRef<'_>) -> Result<Owner, NetlinkError> {
+    let marked = netlink.read_table(table_ref, |table| {
+        parse::comment(table, attribute::TABLE_USERDATA) == Some(TABLE_MARK)
     })?;
     Ok(match marked {
         None => Owner::Nobody,
@@ -63,7 +63,7 @@ pub(super) fn compare(
     })?;
     let mut sets = netlink.list(Verb::GetSet, table_ref, parse::set)?;
     // These chains come and go, and are compared at each convergence.
-    chains.retain(|chain| !is_of_customers(&chain.name) && chain.name != TRANSLATED);
+    chains.retain(|chain| !is_of_customers(&chain.name) && chain.name != NAT_CHAIN);
     sets.retain(|set| !is_of_customers(&set.name));
     let counters: BTreeSet<String> = netlink
         .list(Verb::GetObject, table_ref, |object| {
@@ -76,13 +76,13 @@ pub(super) fn compare(
         let comment = parse::comment(rule, attribute::RULE_USERDATA).unwrap_or_default();
         (rule.text(attribute::RULE_CHAIN) == Some(CHAIN)).then(|| comment.to_owned())
     })?;
-    if !sets_fit(&sets) || chains.iter().any(|chain| chain.name != CHAIN) {
+    if !sets_match(&sets) || chains.iter().any(|chain| chain.name != CHAIN) {
         return Ok(Comparison::TableDiffers);
     }
     let has_all_counters = script::counters().all(|name| counters.contains(name));
     if has_all_counters
-        && chain_fits(chains.first(), layout, coverage, links)
-        && rules_fit(&rules, layout, coverage)
+        && chain_matches(chains.first(), layout, coverage, links)
+        && rules_match(&rules, layout, coverage)
     {
         Ok(Comparison::Intact)
     } else {
@@ -103,13 +103,13 @@ pub(super) fn table_ref(layout: &Layout) -> TableRef<'_> {
 /// While the kernel resizes a set's hash table, a listing names some elements twice and leaves as
 /// many out (seen with 50,000 elements right after their insertion), and the kernel does not say
 /// so. A listing with a duplicate is therefore repeated.
-pub(super) fn singles(
+pub(super) fn list_singles(
     netlink: &mut Netlink,
     table_ref: TableRef<'_>,
     set: SetId,
 ) -> Result<BTreeMap<Single, Option<Duration>>, NetlinkError> {
     for _ in 0..MAX_LISTINGS {
-        let elements = netlink.elements(table_ref, set.name(), |list| {
+        let elements = netlink.list_elements(table_ref, set.name(), |list| {
             parse::elements(list, set).collect::<Vec<_>>().into_iter()
         })?;
         let listed = elements.len();
@@ -120,7 +120,7 @@ pub(super) fn singles(
                     port: element.port,
                     to: element.to,
                 },
-                element.left,
+                element.remaining,
             )
         });
         let distinct: BTreeMap<Single, Option<Duration>> = elements.collect();
@@ -132,23 +132,23 @@ pub(super) fn singles(
 }
 
 /// The ranges of an interval set.
-pub(super) fn ranges(
+pub(super) fn list_ranges(
     netlink: &mut Netlink,
     table_ref: TableRef<'_>,
     set: SetId,
 ) -> Result<BTreeSet<Range>, NetlinkError> {
-    let ends: Vec<RangeEnd> = netlink.elements(table_ref, set.name(), |list| {
+    let ends: Vec<RangeEnd> = netlink.list_elements(table_ref, set.name(), |list| {
         parse::elements(list, set)
             .map(|element| element.end)
             .collect::<Vec<_>>()
             .into_iter()
     })?;
-    Ok(enclosed(ends, set.family))
+    Ok(ranges_from_ends(ends, set.family))
 }
 
 /// Whether all of our sets are there as they should be, and no other named one. (Anonymous sets
 /// belong to rules.)
-fn sets_fit(installed: &[parse::InstalledSet]) -> bool {
+fn sets_match(installed: &[parse::InstalledSet]) -> bool {
     /// `NFT_SET_ANONYMOUS`
     const ANONYMOUS: u32 = 1;
     let named: BTreeMap<&str, (u32, u32, u32)> = installed
@@ -161,7 +161,7 @@ fn sets_fit(installed: &[parse::InstalledSet]) -> bool {
 
 /// Whether the chain is hooked where it should be. A newer kernel keeps the names of devices that
 /// went away, an older one forgets them: both are right.
-fn chain_fits(
+fn chain_matches(
     installed: Option<&parse::InstalledChain>,
     layout: &Layout,
     coverage: &Coverage,
@@ -186,11 +186,11 @@ fn chain_fits(
 }
 
 /// Whether the rules are those of the layout, in their order.
-fn rules_fit(comments: &[String], layout: &Layout, coverage: &Coverage) -> bool {
+fn rules_match(comments: &[String], layout: &Layout, coverage: &Coverage) -> bool {
     if comments.is_empty() {
         return hooks_nowhere(layout, coverage);
     }
-    let wanted = script::rules(layout, &coverage.repeats);
+    let wanted = script::rules(layout, &coverage.repeating_devices);
     comments.iter().eq(wanted.iter().map(|rule| &rule.comment))
 }
 

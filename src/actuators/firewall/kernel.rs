@@ -25,12 +25,12 @@ use super::inspect::{self, Owner};
 use super::layout::Layout;
 use super::mirror::Mirror;
 use super::netlink::Netlink;
-use super::ranges::{Range, Ranges, Single, address, canonical, family, single};
-use super::sets::{Family, HOME_SIZE, Holds, List, PROVISIONAL_SIZE, SetId};
+use super::ranges::{Range, Ranges, Single, number_to_address, canonical, family, single};
+use super::sets::{Family, HOME_SIZE, ElementType, List, PROVISIONAL_SIZE, SetId};
 use super::transaction::{self, Edit, Outcome, TransactionError, Want};
 use super::wire::{TableRef, Verb};
 use super::{
-    Applied, Drift, DropCount, FirewallError, PROBE_LONGEST, PROVISIONAL_LONGEST, Refusal, Refused,
+    Applied, Drift, DropCount, FirewallError, MAX_PROBE_DURATION, MAX_PROVISIONAL_DURATION, Refusal, Refused,
     SetFill, TableState, parse, script,
 };
 use crate::xdp::FastPath;
@@ -57,13 +57,13 @@ pub(super) struct Kernel {
     mirror: Mirror,
     provisional: BTreeMap<IpAddr, Timestamp>,
     /// The registered sources, which are exempt from countries and feeds, each until its time.
-    home: BTreeMap<IpAddr, Timestamp>,
+    registered_sources: BTreeMap<IpAddr, Timestamp>,
     countries: Countries,
     fast_path: FastPath,
     feeds: Feeds,
     customers: customers::WantedCustomerRules,
     /// The last script for the chain behind NAT, whether or not the kernel has accepted it.
-    translated: String,
+    translated_script: String,
 }
 
 /// The networks that pass before any drop rule, by address family.
@@ -76,8 +76,8 @@ struct Passing {
 impl Passing {
     fn of(lists: &Lists) -> Self {
         Self {
-            v4: lists.passing(Family::V4),
-            v6: lists.passing(Family::V6),
+            v4: lists.passing_ranges(Family::V4),
+            v6: lists.passing_ranges(Family::V6),
         }
     }
 
@@ -88,7 +88,7 @@ impl Passing {
         }
     }
 
-    fn hold(&self, address: IpAddr) -> bool {
+    fn contains(&self, address: IpAddr) -> bool {
         self.family(Family::of(address)).hold(address)
     }
 }
@@ -133,15 +133,15 @@ impl Kernel {
             lists,
             mirror: Mirror::default(),
             provisional: BTreeMap::new(),
-            home: BTreeMap::new(),
+            registered_sources: BTreeMap::new(),
             countries: Countries::default(),
             fast_path: FastPath::default(),
             feeds: Feeds::default(),
             customers: customers::WantedCustomerRules::default(),
-            translated: String::new(),
+            translated_script: String::new(),
         };
         kernel.detect_awake_lists()?;
-        kernel.ensure()?;
+        kernel.ensure_table()?;
         Ok(kernel)
     }
 
@@ -152,9 +152,9 @@ impl Kernel {
 
     /// Applies a new layout to the same table; the sets keep their elements.
     pub(super) fn relayout(&mut self, layout: Layout) -> Result<TableState, FirewallError> {
-        self.layout = layout.with_awake(self.layout.awake().clone());
+        self.layout = layout.with_awake_lists(self.layout.awake_lists().clone());
         self.close_ports_of_fast_path();
-        self.ensure()
+        self.ensure_table()
     }
 
     /// Applies changes to the kernel.
@@ -163,23 +163,23 @@ impl Kernel {
         changes: &[Change],
         now: Timestamp,
     ) -> Result<Applied, FirewallError> {
-        self.wake_for(changes)?;
+        self.install_rules_for(changes)?;
         let changed_families = self.update_lists(changes);
         let mut batch = Batch::default();
         for change in changes {
-            self.plan(*change, now, &mut batch);
+            self.plan_change(*change, now, &mut batch);
         }
         let mut edits = Vec::new();
         for family in changed_families {
             self.plan_networks(family, &mut edits)?;
         }
         let mut refused = batch.refused;
-        self.plan_steps(batch.wanted, now, &mut edits, &mut refused);
+        self.plan_edits_for_intents(batch.wanted, now, &mut edits, &mut refused);
         let mut table = TableState::Intact;
-        let settled = match self.settle_sparing(&edits, &refused, now) {
+        let settled = match self.commit_with_exceptions(&edits, &refused, now) {
             Err(TransactionError::NoSet(_)) => {
-                table = self.ensure()?;
-                self.settle_sparing(&edits, &refused, now)
+                table = self.ensure_table()?;
+                self.commit_with_exceptions(&edits, &refused, now)
             }
             settled => settled,
         };
@@ -188,7 +188,7 @@ impl Kernel {
             .iter()
             .any(|change| matches!(change, Change::BlockAtSystem { .. }))
         {
-            self.follow_translated(now);
+            self.update_nat_chain(now);
         }
         refused.extend(tally.full);
         Ok(Applied {
@@ -207,7 +207,7 @@ impl Kernel {
         now: Timestamp,
     ) -> Result<Drift, FirewallError> {
         self.remove_rules_of_empty_lists(desired, now)?;
-        let table = self.ensure()?;
+        let table = self.ensure_table()?;
         let table_ref = inspect::table_ref(&self.layout);
         self.mirror
             .refresh(&mut self.netlink, table_ref, now)
@@ -217,23 +217,23 @@ impl Kernel {
         self.provisional.retain(|_, until| now < *until);
         self.customers.set_rules(&desired.customers);
         self.converge_customers()?;
-        self.home.retain(|_, until| now < *until);
+        self.registered_sources.retain(|_, until| now < *until);
         self.converge_countries()
             .map_err(FirewallError::netlink("read the networks of countries"))?;
         let mut edits = Vec::new();
         for family in Family::ALL {
             self.plan_networks(family, &mut edits)?;
         }
-        self.want_feeds(desired, &mut edits)?;
+        self.plan_feeds(desired, &mut edits)?;
         let mut refused = Vec::new();
         for set in SetId::ALL.into_iter().filter(|set| set.is_mirrored()) {
             let wanted = self.wanted(set, desired, now);
             refused.extend(self.plan_singles(set, &wanted, now, &mut edits));
         }
         let tally = self
-            .settle_sparing(&edits, &refused, now)
+            .commit_with_exceptions(&edits, &refused, now)
             .map_err(FirewallError::Transaction)?;
-        self.converge_translated(now)?;
+        self.converge_nat_chain(now)?;
         self.converge_fast_path(now);
         refused.extend(tally.full);
         Ok(Drift {
@@ -268,14 +268,14 @@ impl Kernel {
         drops.sort_by_key(|(index, _)| *index);
         Ok(drops
             .into_iter()
-            .map(|(_, count)| self.with_fast_path(count))
+            .map(|(_, count)| self.add_fast_path_drops(count))
             .collect())
     }
 
     /// How full the sets of single addresses are.
     pub(super) fn fills(&mut self, now: Timestamp) -> Vec<SetFill> {
-        self.mirror.forget_ended(now);
-        let is_reported = |set: &SetId| set.holds() != Holds::Ranges && set.list != List::Probe;
+        self.mirror.forget_expired(now);
+        let is_reported = |set: &SetId| set.element_type() != ElementType::Ranges && set.list != List::Probe;
         let sets = SetId::ALL.into_iter().filter(is_reported);
         sets.map(|set| SetFill {
             set: set.name(),
@@ -287,11 +287,11 @@ impl Kernel {
 
     /// Deletes the table, if it is ours.
     pub(super) fn remove(self) -> Result<(), FirewallError> {
-        Self::take_out(&self.layout)
+        Self::remove_table(&self.layout)
     }
 
     /// Deletes the table of a layout, if it is ours, without opening it first.
-    pub(super) fn take_out(layout: &Layout) -> Result<(), FirewallError> {
+    pub(super) fn remove_table(layout: &Layout) -> Result<(), FirewallError> {
         let removal_error = FirewallError::netlink("remove the firewall's table");
         let mut netlink = Netlink::open().map_err(removal_error)?;
         let table_ref = inspect::table_ref(layout);
@@ -300,10 +300,10 @@ impl Kernel {
             family: table_ref.family.other(),
             table: table_ref.table,
         };
-        if inspect::owner(&mut netlink, other).map_err(removal_error)? == Owner::Ours {
+        if inspect::table_owner(&mut netlink, other).map_err(removal_error)? == Owner::Ours {
             netlink.delete_table(other).map_err(removal_error)?;
         }
-        match inspect::owner(&mut netlink, table_ref).map_err(removal_error)? {
+        match inspect::table_owner(&mut netlink, table_ref).map_err(removal_error)? {
             Owner::Nobody => Ok(()),
             Owner::Foreign => Err(FirewallError::not_ours(table_ref)),
             Owner::Ours => netlink.delete_table(table_ref).map_err(removal_error),
@@ -311,9 +311,9 @@ impl Kernel {
     }
 
     /// Sends edits to the kernel and notes their outcome.
-    fn settle(&mut self, edits: &[Edit], now: Timestamp) -> Result<Tally, TransactionError> {
+    fn commit_edits(&mut self, edits: &[Edit], now: Timestamp) -> Result<Tally, TransactionError> {
         let table_ref = inspect::table_ref(&self.layout);
-        let outcomes = match transaction::settle(&mut self.netlink, table_ref, edits) {
+        let outcomes = match transaction::apply_edits(&mut self.netlink, table_ref, edits) {
             Ok(outcomes) => outcomes,
             Err(error) => {
                 self.mirror.invalidate();
@@ -332,20 +332,20 @@ impl Kernel {
     /// The edits that these intents need, given what is known of the kernel. An element for a full
     /// set is not even tried: a refusal of the kernel costs as much as thousands of blocks, and a
     /// set is full during an attack, when there is no time for that.
-    fn plan_steps(
+    fn plan_edits_for_intents(
         &mut self,
         intents: BTreeMap<(SetId, Range), Intent>,
         now: Timestamp,
         edits: &mut Vec<Edit>,
         refused: &mut Vec<Refused>,
     ) {
-        if intents.keys().any(|(set, _)| self.mirror.room(*set) == 0) {
-            self.mirror.forget_ended(now);
+        if intents.keys().any(|(set, _)| self.mirror.free_capacity(*set) == 0) {
+            self.mirror.forget_expired(now);
         }
         for ((set, range), intent) in intents {
-            let want = match (intent, self.mirror.may_hold(set, range.only())) {
+            let want = match (intent, self.mirror.may_hold(set, range.to_single())) {
                 (Intent::Held { timeout }, true) => Want::Put { timeout },
-                (Intent::Held { .. }, false) if self.mirror.room(set) == 0 => {
+                (Intent::Held { .. }, false) if self.mirror.free_capacity(set) == 0 => {
                     refused.push(set_full_refusal(set, range));
                     continue;
                 }
@@ -410,7 +410,7 @@ impl Kernel {
     }
 
     /// Adds the edits that one change needs in the sets of single addresses to the batch.
-    fn plan(&mut self, change: Change, now: Timestamp, batch: &mut Batch) {
+    fn plan_change(&mut self, change: Change, now: Timestamp, batch: &mut Batch) {
         match change {
             Change::Block { address, lasts } => {
                 self.plan_block(List::Blocked, address, lasts, batch)
@@ -458,7 +458,7 @@ impl Kernel {
                 lasts,
             } => batch.spare(phone, system, Some(lasts)),
             Change::EndSparing { phone, system } => batch.spare(phone, system, None),
-            Change::UnblockPorts { address } => self.plan_open_ports(address.to_canonical(), batch),
+            Change::UnblockPorts { address } => self.plan_unblock_ports(address.to_canonical(), batch),
             Change::ExemptRegistered { address, lasts } => {
                 self.plan_registered(address.to_canonical(), lasts, now, batch)
             }
@@ -469,8 +469,8 @@ impl Kernel {
             } => batch.probe((address, port), lasts),
             Change::EndProbe { address, port } => batch.end_probe((address, port)),
             Change::RateLimit { address, lasts } => batch.rate_limit(address, lasts),
-            Change::Deny(net) => batch.edit_single(net, Intent::Held { timeout: None }),
-            Change::Undeny(net) => batch.edit_single(net, Intent::Absent),
+            Change::Deny(net) => batch.edit_denied_address(net, Intent::Held { timeout: None }),
+            Change::Undeny(net) => batch.edit_denied_address(net, Intent::Absent),
             Change::BlockNet(_)
             | Change::UnblockNet(_)
             | Change::Allow(_)
@@ -493,14 +493,14 @@ impl Kernel {
 
     /// Removes every port of an address that the kernel may hold, or that an earlier change of the
     /// batch adds.
-    fn plan_open_ports(&self, address: IpAddr, batch: &mut Batch) {
+    fn plan_unblock_ports(&self, address: IpAddr, batch: &mut Batch) {
         let set = SetId::new(List::PortBlocks, Family::of(address));
         let first = Single::new(address, 0);
         let last = Single::new(address, u16::MAX);
         let batched = batch
             .wanted
             .range((set, first.into())..=(set, last.into()))
-            .map(|((_, range), _)| range.only());
+            .map(|((_, range), _)| range.to_single());
         let ports: Vec<Single> = self
             .mirror
             .between(set, first, last)
@@ -521,9 +521,9 @@ impl Kernel {
         batch: &mut Batch,
     ) {
         let address = address.to_canonical();
-        let lasts = lasts.min(PROVISIONAL_LONGEST);
+        let lasts = lasts.min(MAX_PROVISIONAL_DURATION);
         let single = Single::new(address, 0);
-        if self.plan_timed(List::Provisional, address, single, lasts, batch) == Granted::Yes
+        if self.plan_timed(List::Provisional, address, single, lasts, batch) == Planned::Yes
             && self.provisional.len() < PROVISIONAL_SIZE as usize
         {
             self.provisional.insert(address, now.after(lasts));
@@ -537,11 +537,11 @@ impl Kernel {
         now: Timestamp,
         batch: &mut Batch,
     ) {
-        let Some(timeout) = timeout(lasts) else {
+        let Some(timeout) = kernel_timeout(lasts) else {
             return;
         };
-        if self.home.contains_key(&address) || self.home.len() < HOME_SIZE as usize {
-            self.home.insert(address, now.after(timeout));
+        if self.registered_sources.contains_key(&address) || self.registered_sources.len() < HOME_SIZE as usize {
+            self.registered_sources.insert(address, now.after(timeout));
             batch.edit(
                 List::Home,
                 address,
@@ -560,30 +560,30 @@ impl Kernel {
         single: Single,
         lasts: Duration,
         batch: &mut Batch,
-    ) -> Granted {
-        if self.passing.hold(address) {
+    ) -> Planned {
+        if self.passing.contains(address) {
             batch.refused.push(Refused {
                 address,
                 cause: Refusal::Allowed,
             });
-            return Granted::No;
+            return Planned::No;
         }
-        let Some(timeout) = timeout(lasts) else {
-            return Granted::No;
+        let Some(timeout) = kernel_timeout(lasts) else {
+            return Planned::No;
         };
         let timeout = Some(timeout);
         let set = SetId::new(self.list_for(list, address), Family::of(address));
         batch
             .wanted
             .insert((set, single.into()), Intent::Held { timeout });
-        Granted::Yes
+        Planned::Yes
     }
 
     /// The list that holds a block. If some customer lets the source through, that is a list which
     /// is checked after the rules of customers.
     fn list_for(&self, list: List, address: IpAddr) -> List {
         let is_block = matches!(list, List::Blocked | List::Provisional);
-        if is_block && self.customers.passing.hold(address) {
+        if is_block && self.customers.passing.contains(address) {
             List::PartlyBlocked
         } else {
             list
@@ -627,18 +627,18 @@ impl Kernel {
         };
         let edits_before = edits.len();
         let has_moved =
-            |single: &Single| self.list_for(set.list, address(set.family, single.at)) != set.list;
+            |single: &Single| self.list_for(set.list, number_to_address(set.family, single.at)) != set.list;
         let surplus = self.mirror.singles(set).filter(|(single, until)| {
             !wanted.contains_key(single)
                 && (has_moved(single) || !may_stay_until_expiry(set, until.since(now)))
         });
         edits.extend(surplus.map(|(single, _)| edit(single, Want::Gone)));
         let freed = edits.len().saturating_sub(edits_before);
-        let mut free_slots = self.mirror.room(set).saturating_add(freed);
+        let mut free_slots = self.mirror.free_capacity(set).saturating_add(freed);
         let mut refused = Vec::new();
         for (&single, &timeout) in wanted {
-            match self.mirror.end(set, single) {
-                Some(until) if close(until, timeout, now) => {}
+            match self.mirror.expiry(set, single) {
+                Some(until) if is_expiry_close(until, timeout, now) => {}
                 Some(_) => edits.push(edit(single, Want::Put { timeout })),
                 None if free_slots == 0 => refused.push(set_full_refusal(set, single.into())),
                 None => {
@@ -669,9 +669,9 @@ impl Kernel {
                 return self.wanted_pairs(set, &desired.pairs, now);
             }
             List::SystemPorts | List::AroundPhones | List::SparedPhones => {
-                return at_systems::wanted(set, &desired.at_systems, now);
+                return at_systems::wanted_elements(set, &desired.at_systems, now);
             }
-            List::Flooded => return transient::flooded(set.family, &desired.flooded, now),
+            List::Flooded => return transient::wanted_flooded(set.family, &desired.flooded, now),
             List::BlockedNets | List::Feeds | List::FeedNets | List::OfCountry(_) => (&empty, &empty),
             List::PartlyBlocked => return self.wanted_partly_blocked(set.family, desired, now),
             List::Denied => {
@@ -683,7 +683,7 @@ impl Kernel {
             List::Blocked => (&desired.blocked, &empty),
             List::Soft => (&desired.soft_blocked, &empty),
             List::Provisional => (&desired.provisional, &self.provisional),
-            List::Home => (&empty, &self.home),
+            List::Home => (&empty, &self.registered_sources),
         };
         let no_ports = BTreeMap::new();
         let ports = if set.list == List::PortBlocks {
@@ -700,14 +700,14 @@ impl Kernel {
             .map(|(address, until)| (address, 0, until));
         for (address, port, until) in timed.chain(ports) {
             let address = address.to_canonical();
-            let remaining = until.since(now).min(longest(set.list));
+            let remaining = until.since(now).min(max_timeout_of(set.list));
             if Family::of(address) != set.family
-                || self.passing.hold(address)
+                || self.passing.contains(address)
                 || self.list_for(set.list, address) != set.list
             {
                 continue;
             }
-            if let Some(timeout) = timeout(remaining) {
+            if let Some(timeout) = kernel_timeout(remaining) {
                 let longest_timeout = wanted.entry(Single::new(address, port)).or_default();
                 *longest_timeout = (*longest_timeout).max(Some(timeout));
             }
@@ -723,7 +723,7 @@ impl Batch {
     }
 
     /// Adds an edit of the denylist; networks are compared as a whole.
-    fn edit_single(&mut self, net: IpNet, intent: Intent) {
+    fn edit_denied_address(&mut self, net: IpNet, intent: Intent) {
         if let Some(address) = single(&canonical(net)) {
             self.edit(List::Denied, address, intent);
         }
@@ -753,7 +753,7 @@ fn plan_ranges(
     wanted: &Ranges,
     edits: &mut Vec<Edit>,
 ) -> Result<(), FirewallError> {
-    let installed = inspect::ranges(netlink, table_ref, set);
+    let installed = inspect::list_ranges(netlink, table_ref, set);
     let installed = installed.map_err(FirewallError::netlink("read the firewall's networks"))?;
     let wanted: BTreeSet<Range> = wanted.iter().collect();
     let edit = |range: &Range, want| Edit {
@@ -777,27 +777,27 @@ fn plan_ranges(
 
 /// Whether an edit was added to the batch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Granted {
+enum Planned {
     Yes,
     No,
 }
 
 fn set_full_refusal(set: SetId, range: Range) -> Refused {
     Refused {
-        address: address(set.family, range.first),
+        address: number_to_address(set.family, range.first),
         cause: Refusal::Full(set.name()),
     }
 }
 
 /// Converts a duration into a timeout that the kernel can keep; `None` if it is over.
-fn timeout(lasts: Duration) -> Option<Duration> {
+fn kernel_timeout(lasts: Duration) -> Option<Duration> {
     (lasts >= MIN_TIMEOUT).then(|| lasts.min(MAX_TIMEOUT))
 }
 
 /// The maximum timeout of a list's elements.
-const fn longest(list: List) -> Duration {
+const fn max_timeout_of(list: List) -> Duration {
     match list {
-        List::Provisional => PROVISIONAL_LONGEST,
+        List::Provisional => MAX_PROVISIONAL_DURATION,
         List::AllowedNets
         | List::Denied
         | List::DeniedNets
@@ -810,12 +810,12 @@ const fn longest(list: List) -> Duration {
         List::Flooded | List::Pairs | List::SoftPairs | List::PairPorts => MAX_TIMEOUT,
         List::PartlyBlocked | List::OfCountry(_) => MAX_TIMEOUT,
         List::SystemPorts | List::AroundPhones | List::SparedPhones => MAX_TIMEOUT,
-        List::Probe => PROBE_LONGEST,
+        List::Probe => MAX_PROBE_DURATION,
     }
 }
 
 /// Whether an element's expiry in the kernel is within [`TOLERANCE`] of the desired one.
-fn close(until: Timestamp, wanted: Option<Duration>, now: Timestamp) -> bool {
+fn is_expiry_close(until: Timestamp, wanted: Option<Duration>, now: Timestamp) -> bool {
     match wanted {
         None => until == Timestamp::MAX,
         Some(remaining) => until.since(now).abs_diff(remaining) <= TOLERANCE,
@@ -828,5 +828,5 @@ fn close(until: Timestamp, wanted: Option<Duration>, now: Timestamp) -> bool {
 fn may_stay_until_expiry(set: SetId, remaining: Duration) -> bool {
     remaining.is_zero()
         || matches!(set.list, List::Home | List::Probe)
-        || (set.list == List::Provisional && remaining <= PROVISIONAL_LONGEST)
+        || (set.list == List::Provisional && remaining <= MAX_PROVISIONAL_DURATION)
 }

@@ -209,7 +209,7 @@ impl TryFrom<Unchecked> for Layout {
         let layout = Self::try_new(&devices, TableName::try_new(&table)?, &traffic.sip_ports)?;
         let layout = layout.with_traffic(traffic)?.with_fast_path(fast_path);
         Ok(if is_everywhere {
-            layout.everywhere()
+            layout.on_all_devices()
         } else {
             layout
         })
@@ -252,7 +252,7 @@ impl Layout {
 
     /// Extends a layout that names no device to all devices. That also covers the frames that a
     /// bridge forwards, which the host itself never receives.
-    pub fn everywhere(self) -> Self {
+    pub fn on_all_devices(self) -> Self {
         Self {
             is_everywhere: self.devices.is_empty(),
             ..self
@@ -287,12 +287,12 @@ impl Layout {
     }
 
     /// This layout with rules for these nearly always empty lists, and for no others.
-    pub(super) fn with_awake(self, awake: BTreeSet<List>) -> Self {
+    pub(super) fn with_awake_lists(self, awake: BTreeSet<List>) -> Self {
         Self { awake, ..self }
     }
 
     /// The lists that are nearly always empty and have rules now.
-    pub(super) const fn awake(&self) -> &BTreeSet<List> {
+    pub(super) const fn awake_lists(&self) -> &BTreeSet<List> {
         &self.awake
     }
 
@@ -553,7 +553,7 @@ mod tests {
     fn a_layout_from_another_process_is_checked_again() {
         use log_format::codec::{decode_state, encode_state};
         let layout = Layout::default()
-            .everywhere()
+            .on_all_devices()
             .with_fast_path(UseFastPath::Auto);
         assert_eq!(
             decode_state(&encode_state(&layout).unwrap()),

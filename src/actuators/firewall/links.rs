@@ -23,7 +23,7 @@ pub(crate) struct Link {
     /// The device's name, which may not be safe for a script.
     pub(crate) name: String,
     /// The interface index. A device that is created again gets another one.
-    pub(crate) number: u32,
+    pub(crate) index: u32,
     /// The index of the bridge or bond of which this is a port.
     pub(super) master: Option<u32>,
     /// The index of the device below a VLAN device.
@@ -86,7 +86,7 @@ pub fn devices() -> io::Result<Vec<Device>> {
     }
     let links = links()?;
     let device = |link: &Link| Device {
-        addresses: addresses.remove(&link.number).unwrap_or_default(),
+        addresses: addresses.remove(&link.index).unwrap_or_default(),
         name: link.name.clone(),
         seen_on: seen_on(link, &links)
             .into_iter()
@@ -104,7 +104,7 @@ pub fn devices() -> io::Result<Vec<Device>> {
 /// of its NIC does, so that bridge is not among them.
 fn seen_on<'a>(link: &'a Link, links: &'a [Link]) -> Vec<&'a Link> {
     let link_with_index = |number: Option<u32>| {
-        number.and_then(|number| links.iter().find(|other| other.number == number))
+        number.and_then(|number| links.iter().find(|other| other.index == number))
     };
     // A VRF or Open vSwitch is a master, too, but a capture on it lacks the frames of its ports.
     let master = |port: &&Link| {
@@ -131,7 +131,7 @@ fn seen_on<'a>(link: &'a Link, links: &'a [Link]) -> Vec<&'a Link> {
     if bridge.kind == Kind::Bridge {
         let mut nics = links
             .iter()
-            .filter(|port| port.master == Some(bridge.number) && port.is_uplink())
+            .filter(|port| port.master == Some(bridge.index) && port.is_uplink())
             .map(below);
         let first = nics.next().unwrap_or_default();
         found.extend(nics.fold(first, |mut common, other| {
@@ -139,7 +139,7 @@ fn seen_on<'a>(link: &'a Link, links: &'a [Link]) -> Vec<&'a Link> {
             common
         }));
     }
-    found.sort_by_key(|device| device.number);
+    found.sort_by_key(|device| device.index);
     found.dedup();
     found
 }
@@ -158,10 +158,10 @@ pub(crate) fn links() -> io::Result<Vec<Link>> {
     let named = netlink::links()?
         .into_iter()
         .filter(|link| !link.name.contains(char::REPLACEMENT_CHARACTER));
-    Ok(named.map(classified).collect())
+    Ok(named.map(classify).collect())
 }
 
-fn classified(link: netlink::Link) -> Link {
+fn classify(link: netlink::Link) -> Link {
     let kind = match (link.hardware, link.kind.as_str()) {
         (LOOPBACK, _) => Kind::Loopback,
         (_, "bridge") => Kind::Bridge,
@@ -171,7 +171,7 @@ fn classified(link: netlink::Link) -> Link {
     };
     Link {
         name: link.name,
-        number: link.number,
+        index: link.number,
         master: link.master,
         lower: if link.peer_namespace.is_none() {
             link.parent
@@ -217,7 +217,7 @@ mod tests {
                     [master, lower].map(|number| Some(number).filter(|number| *number != 0));
                 Link {
                     name: name.to_owned(),
-                    number,
+                    index: number,
                     master,
                     lower,
                     kind,

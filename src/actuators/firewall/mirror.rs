@@ -29,7 +29,7 @@ pub(super) struct Mirror {
     singles: BTreeMap<SetId, BTreeMap<Single, Timestamp>>,
     /// The count of other programs' changes at which this copy was accurate; `None` if it may be
     /// stale.
-    known_at: Option<u32>,
+    known_at_change_count: Option<u32>,
 }
 
 impl Mirror {
@@ -40,16 +40,16 @@ impl Mirror {
         table_ref: TableRef<'_>,
         now: Timestamp,
     ) -> Result<(), NetlinkError> {
-        self.forget_ended(now);
-        let mut before = netlink.foreign_changes()?;
-        if self.known_at == Some(before) {
+        self.forget_expired(now);
+        let mut before = netlink.foreign_change_count()?;
+        if self.known_at_change_count == Some(before) {
             return Ok(());
         }
         for _ in 0..MAX_READ_ATTEMPTS {
-            self.read(netlink, table_ref, now)?;
-            let after = netlink.foreign_changes()?;
+            self.read_from_kernel(netlink, table_ref, now)?;
+            let after = netlink.foreign_change_count()?;
             if before == after {
-                self.known_at = Some(after);
+                self.known_at_change_count = Some(after);
                 return Ok(());
             }
             before = after;
@@ -59,7 +59,7 @@ impl Mirror {
 
     /// Marks the kernel's contents as unknown.
     pub(super) fn invalidate(&mut self) {
-        self.known_at = None;
+        self.known_at_change_count = None;
     }
 
     /// The single elements of a set, each with its expiry.
@@ -82,17 +82,17 @@ impl Mirror {
     }
 
     /// The expiry of an element; `None` if it is not in the set.
-    pub(super) fn end(&self, set: SetId, single: Single) -> Option<Timestamp> {
+    pub(super) fn expiry(&self, set: SetId, single: Single) -> Option<Timestamp> {
         self.singles.get(&set)?.get(&single).copied()
     }
 
     /// Whether a set may hold an element.
     pub(super) fn may_hold(&self, set: SetId, single: Single) -> bool {
-        self.known_at.is_none() || self.end(set, single).is_some()
+        self.known_at_change_count.is_none() || self.expiry(set, single).is_some()
     }
 
     /// The remaining capacity of a set. Zero is certain only if no element has expired meanwhile.
-    pub(super) fn room(&self, set: SetId) -> usize {
+    pub(super) fn free_capacity(&self, set: SetId) -> usize {
         usize::try_from(set.size()).map_or(0, |size| size.saturating_sub(self.len(set)))
     }
 
@@ -112,22 +112,22 @@ impl Mirror {
         match (want, outcome) {
             (_, Outcome::Full) => {}
             (Want::Gone, _) => {
-                elements.remove(&range.only());
+                elements.remove(&range.to_single());
             }
             (Want::Added { timeout } | Want::Put { timeout }, _) => {
-                elements.insert(range.only(), end_after(timeout, now));
+                elements.insert(range.to_single(), expiry_after(timeout, now));
             }
         }
     }
 
     /// Removes the elements that have certainly expired in the kernel.
-    pub(super) fn forget_ended(&mut self, now: Timestamp) {
+    pub(super) fn forget_expired(&mut self, now: Timestamp) {
         for elements in self.singles.values_mut() {
             elements.retain(|_, until| now < until.after(CLOCK_SLACK));
         }
     }
 
-    fn read(
+    fn read_from_kernel(
         &mut self,
         netlink: &mut Netlink,
         table_ref: TableRef<'_>,
@@ -138,17 +138,17 @@ impl Mirror {
             if !set.is_mirrored() {
                 continue;
             }
-            let elements = inspect::singles(netlink, table_ref, set)?;
+            let elements = inspect::list_singles(netlink, table_ref, set)?;
             let ends = elements
                 .into_iter()
-                .map(|(single, remaining)| (single, end_after(remaining, now)));
+                .map(|(single, remaining)| (single, expiry_after(remaining, now)));
             self.singles.insert(set, ends.collect());
         }
         Ok(())
     }
 }
 
-fn end_after(timeout: Option<Duration>, now: Timestamp) -> Timestamp {
+fn expiry_after(timeout: Option<Duration>, now: Timestamp) -> Timestamp {
     timeout.map_or(Timestamp::MAX, |timeout| now.after(timeout))
 }
 
@@ -180,7 +180,7 @@ mod tests {
     fn what_is_not_known_may_be_there() {
         let mut mirror = Mirror::default();
         assert!(mirror.may_hold(BLOCKED, SEVEN));
-        mirror.known_at = Some(0);
+        mirror.known_at_change_count = Some(0);
         assert!(!mirror.may_hold(BLOCKED, SEVEN));
         mirror.note(&edit(Want::Added { timeout: MINUTE }), Outcome::Added, NOW);
         assert!(mirror.may_hold(BLOCKED, SEVEN));
@@ -192,27 +192,27 @@ mod tests {
     fn what_found_no_room_is_not_there() {
         let mut mirror = Mirror::default();
         mirror.note(&edit(Want::Added { timeout: MINUTE }), Outcome::Full, NOW);
-        assert_eq!(mirror.end(BLOCKED, SEVEN), None);
+        assert_eq!(mirror.expiry(BLOCKED, SEVEN), None);
     }
 
     #[test]
     fn an_ended_element_is_forgotten_when_there_is_no_doubt() {
         let mut mirror = Mirror::default();
         mirror.note(&edit(Want::Put { timeout: MINUTE }), Outcome::Renewed, NOW);
-        mirror.forget_ended(NOW.after(Duration::from_secs(64)));
+        mirror.forget_expired(NOW.after(Duration::from_secs(64)));
         assert_eq!(
-            mirror.end(BLOCKED, SEVEN),
+            mirror.expiry(BLOCKED, SEVEN),
             Some(Timestamp::from_seconds(1_060))
         );
-        mirror.forget_ended(NOW.after(Duration::from_secs(65)));
-        assert_eq!(mirror.end(BLOCKED, SEVEN), None);
+        mirror.forget_expired(NOW.after(Duration::from_secs(65)));
+        assert_eq!(mirror.expiry(BLOCKED, SEVEN), None);
     }
 
     #[test]
     fn what_has_no_end_is_never_forgotten() {
         let mut mirror = Mirror::default();
         mirror.note(&edit(Want::Put { timeout: None }), Outcome::Renewed, NOW);
-        mirror.forget_ended(Timestamp::from_seconds(u64::MAX / 2_000_000_000));
-        assert_eq!(mirror.end(BLOCKED, SEVEN), Some(Timestamp::MAX));
+        mirror.forget_expired(Timestamp::from_seconds(u64::MAX / 2_000_000_000));
+        assert_eq!(mirror.expiry(BLOCKED, SEVEN), Some(Timestamp::MAX));
     }
 }

@@ -6,7 +6,7 @@ use std::io;
 use netlink_sys::{Socket, SocketAddr};
 use plumbing::netlink::{Attributes, Body, Malformed, Message, Messages};
 
-use super::flows::Tracked;
+use super::flows::TrackedFlow;
 use super::parse::attributes_of;
 use super::sets::SetId;
 use super::wire::{Answer, ElementKey, ElementStep, Encoder, Step, TableRef, Verb, attribute};
@@ -100,7 +100,7 @@ pub(super) struct Netlink {
     sequence: u32,
     commits: u32,
     request: Encoder,
-    answer: Vec<u8>,
+    receive_buffer: Vec<u8>,
 }
 
 impl Netlink {
@@ -121,7 +121,7 @@ impl Netlink {
             sequence: 0,
             commits: 0,
             request: Encoder::default(),
-            answer: Vec::with_capacity(DATAGRAM_BYTES),
+            receive_buffer: Vec::with_capacity(DATAGRAM_BYTES),
         })
     }
 
@@ -142,7 +142,7 @@ impl Netlink {
                 Answer::None
             };
             let sequence = self.next_sequence();
-            self.request.element(table_ref, *step, sequence, answer);
+            self.request.change_element(table_ref, *step, sequence, answer);
         }
         match self.end_batch() {
             Err(NetlinkError::Send(error)) if error.raw_os_error() == Some(errno::TOO_LONG) => {
@@ -166,7 +166,7 @@ impl Netlink {
         for (set, step, addresses) in steps {
             let sequence = self.next_sequence();
             self.request
-                .addresses(table_ref, *set, *step, addresses, sequence);
+                .change_addresses(table_ref, *set, *step, addresses, sequence);
         }
         self.end_batch()?;
         self.read_transaction_reply(first_sequence, steps.len())
@@ -188,23 +188,23 @@ impl Netlink {
 
     /// A counter of other programs' changes to the namespace's rules. Only differences matter: the
     /// same value twice means that there was no change in between.
-    pub(super) fn foreign_changes(&mut self) -> Result<u32, NetlinkError> {
+    pub(super) fn foreign_change_count(&mut self) -> Result<u32, NetlinkError> {
         let mut generation = None;
         self.send_request(
             |request, sequence| request.get_generation(sequence),
-            &mut |attributes| generation = attributes.number(attribute::GENERATION),
+            &mut |attributes| generation = attributes.be_u32(attribute::GENERATION),
         )?;
         let generation = generation.ok_or(NetlinkError::Silent)?;
         Ok(generation.wrapping_sub(self.commits))
     }
 
     /// Counts a change as this process's own, because a program that it ran has made it.
-    pub(super) const fn adopt_change(&mut self) {
+    pub(super) const fn count_change_as_own(&mut self) {
         self.commits = self.commits.wrapping_add(1);
     }
 
     /// Reads one table's attributes.
-    pub(super) fn table<T>(
+    pub(super) fn read_table<T>(
         &mut self,
         table_ref: TableRef<'_>,
         mut read: impl FnMut(Attributes<'_>) -> T,
@@ -222,7 +222,7 @@ impl Netlink {
     }
 
     /// Whether a set of single addresses has this one.
-    pub(super) fn has(
+    pub(super) fn has_element(
         &mut self,
         table_ref: TableRef<'_>,
         element: ElementKey,
@@ -244,21 +244,21 @@ impl Netlink {
         table_ref: TableRef<'_>,
         mut read: impl FnMut(Attributes<'_>) -> Option<T>,
     ) -> Result<Vec<T>, NetlinkError> {
-        self.listing(
+        self.list_consistently(
             |request, sequence| request.dump(verb, table_ref, sequence),
             |attributes, found| found.extend(read(attributes)),
         )
     }
 
     /// Lists the elements of a set. A missing set gives an empty list.
-    pub(super) fn elements<T, I: Iterator<Item = T>>(
+    pub(super) fn list_elements<T, I: Iterator<Item = T>>(
         &mut self,
         table_ref: TableRef<'_>,
         set: &str,
         mut read: impl FnMut(Attributes<'_>) -> I,
     ) -> Result<Vec<T>, NetlinkError>
 where {
-        self.listing(
+        self.list_consistently(
             |request, sequence| request.dump_elements(table_ref, set, sequence),
             |attributes, found| found.extend(read(attributes)),
         )
@@ -266,17 +266,17 @@ where {
 
     /// Lists the wanted conntrack entries. The list is empty if the kernel does not track
     /// connections.
-    pub(super) fn flows(
+    pub(super) fn list_flows(
         &mut self,
-        mut read: impl FnMut(Attributes<'_>) -> Option<Tracked>,
-    ) -> Result<Vec<Tracked>, NetlinkError> {
-        self.listing(Encoder::dump_flows, |attributes, found| {
+        mut read: impl FnMut(Attributes<'_>) -> Option<TrackedFlow>,
+    ) -> Result<Vec<TrackedFlow>, NetlinkError> {
+        self.list_consistently(Encoder::dump_flows, |attributes, found| {
             found.extend(read(attributes))
         })
     }
 
     /// Deletes a conntrack entry.
-    pub(super) fn delete_flow(&mut self, flow: &Tracked) -> Result<(), NetlinkError> {
+    pub(super) fn delete_flow(&mut self, flow: &TrackedFlow) -> Result<(), NetlinkError> {
         self.send_request(
             |request, sequence| request.delete_flow(flow, sequence),
             &mut |_| {},
@@ -285,7 +285,7 @@ where {
     }
 
     /// Repeats a listing until nothing has changed while the kernel listed.
-    fn listing<T>(
+    fn list_consistently<T>(
         &mut self,
         write: impl Fn(&mut Encoder, u32),
         mut collect: impl FnMut(Attributes<'_>, &mut Vec<T>),
@@ -317,7 +317,7 @@ where {
             if !self.receive()? {
                 return Err(NetlinkError::Silent);
             }
-            for message in Messages(&self.answer) {
+            for message in Messages(&self.receive_buffer) {
                 let Message {
                     sequence: reply_sequence,
                     body,
@@ -370,12 +370,12 @@ where {
                 Err(NetlinkError::Receive(error))
                     if error.raw_os_error() == Some(errno::NO_BUFFERS) =>
                 {
-                    self.discard()?;
+                    self.drain_socket()?;
                     return Ok(Reply::Overflow);
                 }
                 Err(error) => return Err(error),
             }
-            for message in Messages(&self.answer) {
+            for message in Messages(&self.receive_buffer) {
                 let Message { sequence, body, .. } = message?;
                 let offset = usize::try_from(sequence.wrapping_sub(first)).unwrap_or(usize::MAX);
                 match (body, offset.checked_sub(1)) {
@@ -399,7 +399,7 @@ where {
     }
 
     /// Empties the socket.
-    fn discard(&mut self) -> Result<(), NetlinkError> {
+    fn drain_socket(&mut self) -> Result<(), NetlinkError> {
         while self.receive()? {}
         Ok(())
     }
@@ -418,8 +418,8 @@ where {
     /// Receives one datagram. Returns false if none is waiting.
     fn receive(&mut self) -> Result<bool, NetlinkError> {
         loop {
-            self.answer.clear();
-            match self.socket.recv(&mut self.answer, 0) {
+            self.receive_buffer.clear();
+            match self.socket.recv(&mut self.receive_buffer, 0) {
                 Ok(_) => return Ok(true),
                 Err(error) if error.kind() == io::ErrorKind::WouldBlock => return Ok(false),
                 Err(error) if error.kind() == io::ErrorKind::Interrupted => {}

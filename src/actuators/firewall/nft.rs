@@ -19,7 +19,7 @@ const PROGRAMS: [&str; 4] = [
     "/usr/local/sbin/nft",
 ];
 /// The interval at which the program is polled for its exit.
-const POLL: Duration = Duration::from_millis(1);
+const POLL_INTERVAL: Duration = Duration::from_millis(1);
 /// The timeout in polls: 60 seconds, because a script may carry a full set of elements.
 const MAX_POLLS: u32 = 60_000;
 /// The maximum number of bytes that are kept of the program's error output.
@@ -52,7 +52,7 @@ pub enum NftError {
 
 /// Runs a script as one transaction.
 pub(super) fn run(script: &str) -> Result<(), NftError> {
-    let program = program()?;
+    let program = find_nft()?;
     let failed = |source| NftError::Run { program, source };
     let mut child = Command::new(program)
         .args(["-f", "-"])
@@ -63,10 +63,10 @@ pub(super) fn run(script: &str) -> Result<(), NftError> {
         .stderr(Stdio::piped())
         .spawn()
         .map_err(failed)?;
-    let written = write(&mut child, script);
-    let status = wait(&mut child).map_err(failed)?;
+    let written = write_script(&mut child, script);
+    let status = wait_for_exit(&mut child).map_err(failed)?;
     let Some(status) = status else {
-        end(&mut child).map_err(failed)?;
+        kill_and_reap(&mut child).map_err(failed)?;
         return Err(NftError::TooSlow(program));
     };
     if status.success() {
@@ -81,7 +81,7 @@ pub(super) fn run(script: &str) -> Result<(), NftError> {
 
 /// The output of the program's version option.
 pub(super) fn version() -> Result<String, NftError> {
-    let program = program()?;
+    let program = find_nft()?;
     let output = Command::new(program)
         .arg("--version")
         .env_clear()
@@ -91,14 +91,14 @@ pub(super) fn version() -> Result<String, NftError> {
     Ok(String::from_utf8_lossy(&output.stdout).trim().to_owned())
 }
 
-fn program() -> Result<&'static str, NftError> {
+fn find_nft() -> Result<&'static str, NftError> {
     let is_there = |program: &&str| fs::metadata(program).is_ok_and(|file| file.is_file());
     PROGRAMS.into_iter().find(is_there).ok_or(NftError::Missing)
 }
 
 /// Writes the script to the program and closes the pipe, since `nft` starts only after it has read
 /// everything.
-fn write(child: &mut Child, script: &str) -> io::Result<()> {
+fn write_script(child: &mut Child, script: &str) -> io::Result<()> {
     match child.stdin.take() {
         Some(mut pipe) => pipe.write_all(script.as_bytes()),
         None => Ok(()),
@@ -106,17 +106,17 @@ fn write(child: &mut Child, script: &str) -> io::Result<()> {
 }
 
 /// Waits for the program's exit; `None` after the timeout.
-fn wait(child: &mut Child) -> io::Result<Option<ExitStatus>> {
+fn wait_for_exit(child: &mut Child) -> io::Result<Option<ExitStatus>> {
     for _ in 0..MAX_POLLS {
         if let Some(status) = child.try_wait()? {
             return Ok(Some(status));
         }
-        thread::sleep(POLL);
+        thread::sleep(POLL_INTERVAL);
     }
     Ok(None)
 }
 
-fn end(child: &mut Child) -> io::Result<()> {
+fn kill_and_reap(child: &mut Child) -> io::Result<()> {
     child.kill()?;
     child.wait().map(drop)
 }

@@ -32,7 +32,7 @@ impl Notices {
 
     /// Waits until the table may have changed in more than its elements, by any program, this one
     /// included. Lost notices count as a change.
-    pub fn wait(&self) -> io::Result<()> {
+    pub fn wait_for_change(&self) -> io::Result<()> {
         let mut datagram = Vec::with_capacity(DATAGRAM_BYTES);
         loop {
             datagram.clear();
@@ -55,7 +55,7 @@ impl Notices {
     /// Runs `work` with notices switched off, and misses those of other programs meanwhile. While
     /// the group has a member, the kernel writes a message for each element, which slows the
     /// loading of feeds.
-    pub fn muted<T>(&self, work: impl FnOnce() -> T) -> T {
+    pub fn while_muted<T>(&self, work: impl FnOnce() -> T) -> T {
         // If either fails, the regular convergence still repairs the table.
         let _ = self.socket.drop_membership(GROUP);
         let result = work();

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use plumbing::netlink::Attributes;
 
-use super::flows::Tracked;
+use super::flows::TrackedFlow;
 use super::ranges::{RangeEnd, Side};
 use super::sets::{Family, SetId};
 use super::wire::{GENERIC_BYTES, INTERVAL_END, attribute};
@@ -48,13 +48,13 @@ pub(super) fn chain(of_table: &str, attributes: Attributes<'_>) -> Option<Instal
     if attributes.text(attribute::TABLE) != Some(of_table) {
         return None;
     }
-    let hook = attributes.inside(attribute::CHAIN_HOOK);
-    let number = hook.number(attribute::HOOK_NUMBER);
-    let priority = hook.number(attribute::HOOK_PRIORITY).map(u32::cast_signed);
-    let devices = hook.inside(attribute::HOOK_DEVICES);
+    let hook = attributes.nested(attribute::CHAIN_HOOK);
+    let number = hook.be_u32(attribute::HOOK_NUMBER);
+    let priority = hook.be_u32(attribute::HOOK_PRIORITY).map(u32::cast_signed);
+    let devices = hook.nested(attribute::HOOK_DEVICES);
     let mut devices: Vec<String> = devices
         .filter(|(kind, _)| *kind == attribute::DEVICE_NAME)
-        .filter_map(|(_, name)| text(name))
+        .filter_map(|(_, name)| nul_terminated_text(name))
         .collect();
     devices.extend(hook.text(attribute::HOOK_DEVICE).map(str::to_owned));
     devices.sort();
@@ -79,29 +79,29 @@ pub(super) struct InstalledSet {
 
 /// Reads a set's definition.
 pub(super) fn set(attributes: Attributes<'_>) -> Option<InstalledSet> {
-    let description = attributes.inside(attribute::SET_DESCRIPTION);
+    let description = attributes.nested(attribute::SET_DESCRIPTION);
     Some(InstalledSet {
         name: attributes.text(attribute::SET_NAME)?.to_owned(),
-        flags: attributes.number(attribute::SET_FLAGS).unwrap_or(0),
-        key_bytes: attributes.number(attribute::SET_KEY_BYTES)?,
-        size: description.number(attribute::DESCRIPTION_SIZE).unwrap_or(0),
+        flags: attributes.be_u32(attribute::SET_FLAGS).unwrap_or(0),
+        key_bytes: attributes.be_u32(attribute::SET_KEY_BYTES)?,
+        size: description.be_u32(attribute::DESCRIPTION_SIZE).unwrap_or(0),
     })
 }
 
 /// A named counter: name, packets, bytes.
 pub(super) fn counter(attributes: Attributes<'_>) -> Option<(&str, u64, u64)> {
-    let data = attributes.inside(attribute::OBJECT_DATA);
+    let data = attributes.nested(attribute::OBJECT_DATA);
     Some((
         attributes.text(attribute::OBJECT_NAME)?,
-        data.long(attribute::COUNTER_PACKETS)?,
-        data.long(attribute::COUNTER_BYTES)?,
+        data.be_u64(attribute::COUNTER_PACKETS)?,
+        data.be_u64(attribute::COUNTER_BYTES)?,
     ))
 }
 
 /// Reads a conntrack entry.
-pub(super) fn tracked(attributes: Attributes<'_>) -> Option<Tracked> {
-    let original = attributes.inside(attribute::FLOW_ORIGINAL);
-    let addresses = original.inside(attribute::FLOW_ADDRESSES);
+pub(super) fn tracked_flow(attributes: Attributes<'_>) -> Option<TrackedFlow> {
+    let original = attributes.nested(attribute::FLOW_ORIGINAL);
+    let addresses = original.nested(attribute::FLOW_ADDRESSES);
     let v4 = || {
         Some(IpAddr::from(
             *addresses
@@ -117,9 +117,9 @@ pub(super) fn tracked(attributes: Attributes<'_>) -> Option<Tracked> {
         ))
     };
     let port = original
-        .inside(attribute::FLOW_PROTOCOL)
+        .nested(attribute::FLOW_PROTOCOL)
         .value(attribute::FLOW_PORT);
-    Some(Tracked {
+    Some(TrackedFlow {
         source: v4().or_else(v6)?,
         port: port.and_then(|port| Some(u16::from_be_bytes(*port.first_chunk()?))),
         tuple: attributes.value(attribute::FLOW_ORIGINAL)?.to_vec(),
@@ -137,7 +137,7 @@ pub(super) struct InstalledElement {
     /// The destination, in sets of pairs; elsewhere 0.
     pub(super) to: u128,
     /// The element's remaining time; `None` if it is permanent.
-    pub(super) left: Option<Duration>,
+    pub(super) remaining: Option<Duration>,
 }
 
 /// The elements of one message about a set.
@@ -146,21 +146,21 @@ pub(super) fn elements(
     set: SetId,
 ) -> impl Iterator<Item = InstalledElement> {
     attributes
-        .inside(attribute::LIST_ELEMENTS)
+        .nested(attribute::LIST_ELEMENTS)
         .filter(|(kind, _)| *kind == attribute::LIST_ELEMENT)
         .filter_map(move |(_, value)| element(Attributes::of(value), set))
 }
 
 fn element(attributes: Attributes<'_>, set: SetId) -> Option<InstalledElement> {
     let value = attributes
-        .inside(attribute::ELEMENT_KEY)
+        .nested(attribute::ELEMENT_KEY)
         .value(attribute::DATA_VALUE)?;
     // An older table may have a set of the same name with other keys.
     if value.len() != set.key_bytes() as usize {
         return None;
     }
     let (at, rest) = split_address(value, set.family)?;
-    let (to, port) = if set.holds().has_destination() {
+    let (to, port) = if set.element_type().has_destination() {
         split_address(rest, set.family)?
     } else {
         (0, rest)
@@ -168,21 +168,21 @@ fn element(attributes: Attributes<'_>, set: SetId) -> Option<InstalledElement> {
     let port = port
         .first_chunk()
         .map_or(0, |port| u16::from_be_bytes(*port));
-    let flags = attributes.number(attribute::ELEMENT_FLAGS).unwrap_or(0);
+    let flags = attributes.be_u32(attribute::ELEMENT_FLAGS).unwrap_or(0);
     let side = if flags & INTERVAL_END == 0 {
         Side::Opening
     } else {
         Side::Closing
     };
     let remaining = attributes
-        .long(attribute::ELEMENT_EXPIRATION)
-        .or_else(|| attributes.long(attribute::ELEMENT_TIMEOUT))
+        .be_u64(attribute::ELEMENT_EXPIRATION)
+        .or_else(|| attributes.be_u64(attribute::ELEMENT_TIMEOUT))
         .map(Duration::from_millis);
     Some(InstalledElement {
         end: RangeEnd { at, side },
         port,
         to,
-        left: remaining,
+        remaining,
     })
 }
 
@@ -198,7 +198,7 @@ fn split_address(key: &[u8], family: Family) -> Option<(u128, &[u8])> {
     }
 }
 
-fn text(value: &[u8]) -> Option<String> {
+fn nul_terminated_text(value: &[u8]) -> Option<String> {
     let text = value.split(|byte| *byte == 0).next()?;
     std::str::from_utf8(text).ok().map(str::to_owned)
 }

@@ -15,7 +15,7 @@ const NET_ADMIN: u32 = 12;
 const STATUS: &str = "/proc/thread-self/status";
 
 /// Whether this thread holds `CAP_NET_ADMIN`.
-pub(super) fn may_administer() -> io::Result<bool> {
+pub(super) fn has_net_admin() -> io::Result<bool> {
     Ok(effective_capabilities(&fs::read_to_string(STATUS)?)
         .is_some_and(|mask| mask >> NET_ADMIN & 1 == 1))
 }

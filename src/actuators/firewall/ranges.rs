@@ -39,7 +39,7 @@ impl Single {
     /// One port of an address.
     pub(super) fn new(address: IpAddr, port: u16) -> Self {
         Self {
-            at: number(address),
+            at: address_to_number(address),
             port,
             to: 0,
         }
@@ -48,7 +48,7 @@ impl Single {
     /// This element, restricted to one destination.
     pub(super) fn to(self, destination: IpAddr) -> Self {
         Self {
-            to: number(destination),
+            to: address_to_number(destination),
             ..self
         }
     }
@@ -86,12 +86,12 @@ pub(super) enum Side {
 impl Range {
     /// The range of a network.
     fn of(net: &IpNet) -> Self {
-        Self::between(number(net.network()), number(net.broadcast()))
+        Self::between(address_to_number(net.network()), address_to_number(net.broadcast()))
     }
 
     /// The addresses between two of one family, both included.
     pub(super) fn spanning(first: IpAddr, last: IpAddr) -> Self {
-        Self::between(number(first), number(last))
+        Self::between(address_to_number(first), address_to_number(last))
     }
 
     /// The range between two addresses that are given as numbers, both included.
@@ -110,7 +110,7 @@ impl Range {
     }
 
     /// Converts a range of one address into a single element.
-    pub(super) const fn only(self) -> Single {
+    pub(super) const fn to_single(self) -> Single {
         Single {
             at: self.first,
             port: self.port,
@@ -133,7 +133,7 @@ impl Range {
 }
 
 /// An address as a number.
-fn number(address: IpAddr) -> u128 {
+fn address_to_number(address: IpAddr) -> u128 {
     match address {
         IpAddr::V4(v4) => u128::from(v4.to_bits()),
         IpAddr::V6(v6) => v6.to_bits(),
@@ -141,7 +141,7 @@ fn number(address: IpAddr) -> u128 {
 }
 
 /// Converts a number to an address. For IPv4, larger numbers saturate at the last address.
-pub(super) fn address(family: Family, number: u128) -> IpAddr {
+pub(super) fn number_to_address(family: Family, number: u128) -> IpAddr {
     match family {
         Family::V4 => Ipv4Addr::from_bits(u32::try_from(number).unwrap_or(u32::MAX)).into(),
         Family::V6 => Ipv6Addr::from_bits(number).into(),
@@ -184,7 +184,7 @@ impl Ranges {
     }
 
     pub(super) fn insert_range(&mut self, mut merged: Range) {
-        while let Some(neighbour) = self.highest_from(merged.last.saturating_add(1))
+        while let Some(neighbour) = self.highest_starting_at_or_below(merged.last.saturating_add(1))
             && merged.first <= neighbour.last.saturating_add(1)
         {
             self.last.remove(&neighbour.first);
@@ -204,7 +204,7 @@ impl Ranges {
     /// Removes a network's addresses from the ranges.
     pub(super) fn remove(&mut self, net: &IpNet) {
         let hole = Range::of(net);
-        while let Some(overlapping) = self.highest_from(hole.last)
+        while let Some(overlapping) = self.highest_starting_at_or_below(hole.last)
             && hole.first <= overlapping.last
         {
             self.last.remove(&overlapping.first);
@@ -221,8 +221,8 @@ impl Ranges {
 
     /// Whether one of the ranges contains the address.
     pub(super) fn hold(&self, address: IpAddr) -> bool {
-        let number = number(address);
-        self.highest_from(number)
+        let number = address_to_number(address);
+        self.highest_starting_at_or_below(number)
             .is_some_and(|range| number <= range.last)
     }
 
@@ -234,7 +234,7 @@ impl Ranges {
     }
 
     /// The highest range that begins at or below a number.
-    fn highest_from(&self, number: u128) -> Option<Range> {
+    fn highest_starting_at_or_below(&self, number: u128) -> Option<Range> {
         let (&first, &last) = self.last.range(..=number).next_back()?;
         Some(Range::between(first, last))
     }
@@ -243,7 +243,7 @@ impl Ranges {
 /// The ranges that the ends of a set enclose, in any order. A closing end without a beginning is
 /// ignored, and a beginning without a closing end reaches to the next beginning or the family's
 /// last address.
-pub(super) fn enclosed(mut ends: Vec<RangeEnd>, family: Family) -> BTreeSet<Range> {
+pub(super) fn ranges_from_ends(mut ends: Vec<RangeEnd>, family: Family) -> BTreeSet<Range> {
     ends.sort();
     let mut ranges = BTreeSet::new();
     let mut open: Option<u128> = None;
@@ -274,8 +274,8 @@ mod tests {
 
     fn v4(first: &str, last: &str) -> Range {
         Range::between(
-            number(first.parse().unwrap()),
-            number(last.parse().unwrap()),
+            address_to_number(first.parse().unwrap()),
+            address_to_number(last.parse().unwrap()),
         )
     }
 
@@ -326,7 +326,7 @@ mod tests {
                 .iter()
                 .flat_map(|range| range.ends(Family::V4))
                 .collect();
-            assert!(ranges.iter().eq(enclosed(ends, Family::V4)), "{text}");
+            assert!(ranges.iter().eq(ranges_from_ends(ends, Family::V4)), "{text}");
         }
         let all = ranges("::/0");
         assert_eq!(
@@ -341,7 +341,7 @@ mod tests {
             at: 0,
             side: Side::Closing,
         }];
-        assert!(enclosed(ends, Family::V4).is_empty());
+        assert!(ranges_from_ends(ends, Family::V4).is_empty());
     }
 
     #[test]
@@ -351,7 +351,7 @@ mod tests {
             .iter()
             .flat_map(|range| range.ends(Family::V4))
             .collect();
-        assert_eq!(enclosed(ends, Family::V4), BTreeSet::from(touching));
+        assert_eq!(ranges_from_ends(ends, Family::V4), BTreeSet::from(touching));
     }
 
     #[test]

@@ -39,25 +39,25 @@ use log_format::event::PortRange;
 use sha2::{Digest, Sha256};
 
 use super::coverage::Coverage;
-use super::customer_script::{self, CUSTOMERS};
+use super::customer_script::{self, CUSTOMERS_CHAIN};
 use super::layout::{DeviceName, Layout, Traffic, merged_ports};
-use super::ranges::{Range, address};
-use super::sets::{Family, Holds, List, Meter, MeterKind, SetId};
+use super::ranges::{Range, number_to_address};
+use super::sets::{Family, ElementType, List, Meter, MeterKind, SetId};
 use super::wire::TableRef;
 
 /// The comment of the table: only a table that carries it is touched.
-pub(super) const MARK: &str = "palisade: blocked addresses";
+pub(super) const TABLE_MARK: &str = "palisade: blocked addresses";
 /// The chain of all blocks.
 pub(super) const CHAIN: &str = "ingress";
 /// The chain that repeats the blocks at systems behind the host's own NAT.
-pub(super) const TRANSLATED: &str = "translated";
+pub(super) const NAT_CHAIN: &str = "translated";
 /// The maximum length of the ports in a rule's comment. The kernel takes 128 bytes with the closing
 /// zero.
 const MAX_PORTS_TEXT_BYTES: usize = 96;
 /// The port of name servers.
-const DNS: u16 = 53;
+const DNS_PORT: u16 = 53;
 /// The port from which phones load their files.
-const TFTP: u16 = 69;
+const TFTP_PORT: u16 = 69;
 /// Elements on one line of a script.
 const ELEMENTS_PER_LINE: usize = 1_000;
 
@@ -91,10 +91,10 @@ pub(super) struct Rule {
 /// The rules of a layout, in order. `repeats` are the devices whose frames have already passed
 /// another hooked device.
 pub(super) fn rules(layout: &Layout, repeats: &[DeviceName]) -> Vec<Rule> {
-    let sip_ports = ports(&layout.traffic().sip_ports);
-    let block_ports = ports(&layout.traffic().block_ports);
-    let system_ports = ports(&layout.traffic().system_ports);
-    let is_awake = |list: List| layout.awake().contains(&list);
+    let sip_ports = format_ports(&layout.traffic().sip_ports);
+    let block_ports = format_ports(&layout.traffic().block_ports);
+    let system_ports = format_ports(&layout.traffic().system_ports);
+    let is_awake = |list: List| layout.awake_lists().contains(&list);
     let is_on = |meter: &Meter| match meter.meter_kind {
         MeterKind::Tftp => layout.traffic().rate_limited.tftp,
         MeterKind::Dns => layout.traffic().rate_limited.dns,
@@ -107,21 +107,21 @@ pub(super) fn rules(layout: &Layout, repeats: &[DeviceName]) -> Vec<Rule> {
     for set in sets {
         if *set == SetId::new(List::PartlyBlocked, Family::V4) {
             rules.push(Rule {
-                comment: format!("ask {CUSTOMERS}"),
-                statement: format!("jump {CUSTOMERS}"),
+                comment: format!("ask {CUSTOMERS_CHAIN}"),
+                statement: format!("jump {CUSTOMERS_CHAIN}"),
             });
         }
         if set.list == List::BlockedNets {
             rules.extend(pass_other_ports(layout.traffic()));
         }
         rules.extend(
-            rule(*set, &sip_ports, &block_ports).or_else(|| rule_at_systems(*set, &system_ports)),
+            rule_for_set(*set, &sip_ports, &block_ports).or_else(|| rule_at_systems(*set, &system_ports)),
         );
         if layout.traffic().closes_servers && matches!(set.list, List::Blocked | List::Provisional)
         {
             let source = format!(
                 "{} saddr @{} fib daddr type != local",
-                protocol(set.family),
+                ip_keyword(set.family),
                 set.name()
             );
             rules.push(Rule {
@@ -133,10 +133,10 @@ pub(super) fn rules(layout: &Layout, repeats: &[DeviceName]) -> Vec<Rule> {
     let limits: Vec<Rule> = Meter::ALL
         .into_iter()
         .filter(is_on)
-        .map(|meter| limit(meter, &sip_ports))
+        .map(|meter| rate_limit_rule(meter, &sip_ports))
         .collect();
     if !limits.is_empty() {
-        rules.extend(count_once(repeats));
+        rules.extend(skip_repeated_frames_rule(repeats));
     }
     rules.extend(limits);
     rules
@@ -152,21 +152,21 @@ fn pass_other_ports(
         ..
     }: &Traffic,
 ) -> Option<Rule> {
-    let limited = [DNS, TFTP].map(|port| PortRange {
+    let limited = [DNS_PORT, TFTP_PORT].map(|port| PortRange {
         first: port,
         last: port,
     });
     let all =
-        ports(&merged_ports(&[sip_ports, block_ports, system_ports, &limited[..]].concat()).ok()?);
+        format_ports(&merged_ports(&[sip_ports, block_ports, system_ports, &limited[..]].concat()).ok()?);
     (!block_ports.is_empty()).then(|| Rule {
         comment: format!("accept udp except to {}", abbreviated(&all)),
         statement: format!("udp dport != {{ {all} }} accept"),
     })
 }
 
-fn rule(set: SetId, sip_ports: &str, block_ports: &str) -> Option<Rule> {
+fn rule_for_set(set: SetId, sip_ports: &str, block_ports: &str) -> Option<Rule> {
     let name = set.name();
-    let protocol = protocol(set.family);
+    let protocol = ip_keyword(set.family);
     let pair = format!("{protocol} saddr . {protocol} daddr");
     Some(match set.list {
         // This rule has no counter, since what it drops is not an attack.
@@ -202,7 +202,7 @@ fn rule(set: SetId, sip_ports: &str, block_ports: &str) -> Option<Rule> {
         List::Soft => drop_rule(name, &format!("{protocol} saddr @{name}"), sip_ports),
         // A server's trunks need its name server, which may be a server of another customer.
         List::Pairs => {
-            let condition = format!("{pair} @{name} meta l4proto {{ tcp, udp }} th dport != {DNS}");
+            let condition = format!("{pair} @{name} meta l4proto {{ tcp, udp }} th dport != {DNS_PORT}");
             drop_rule(name, &condition, block_ports)
         }
         List::SoftPairs => drop_rule(name, &format!("{pair} @{name}"), sip_ports),
@@ -220,7 +220,7 @@ fn rule(set: SetId, sip_ports: &str, block_ports: &str) -> Option<Rule> {
 /// Drops the sources in a set, except for the phones and carriers that the host knows.
 fn drop_unless_home(set: SetId, ports: &str) -> Rule {
     let name = set.name();
-    let protocol = protocol(set.family);
+    let protocol = ip_keyword(set.family);
     let home = SetId::new(List::Home, set.family).name();
     drop_rule(
         name,
@@ -233,7 +233,7 @@ fn drop_unless_home(set: SetId, ports: &str) -> Rule {
 /// costs one lookup in a set that is nearly always empty.
 fn rule_at_systems(set: SetId, ports: &str) -> Option<Rule> {
     let name = set.name();
-    let protocol = protocol(set.family);
+    let protocol = ip_keyword(set.family);
     let phone = format!("{protocol} saddr . {protocol} daddr . th sport");
     let condition = if set.list == List::AroundPhones {
         let prefix_mask = if set.family == Family::V6 {
@@ -266,7 +266,7 @@ fn drop_rule(name: &str, condition: &str, ports: &str) -> Rule {
 }
 
 /// Keeps frames from being counted twice against a rate.
-fn count_once(repeats: &[DeviceName]) -> Option<Rule> {
+fn skip_repeated_frames_rule(repeats: &[DeviceName]) -> Option<Rule> {
     let names: Vec<&str> = repeats.iter().map(DeviceName::get).collect();
     (!names.is_empty()).then(|| Rule {
         comment: format!("count once {}", abbreviated(&names.join(","))),
@@ -275,12 +275,12 @@ fn count_once(repeats: &[DeviceName]) -> Option<Rule> {
 }
 
 /// Drops what exceeds the rate of its source, of the network that it belongs to, or of its target.
-fn limit(meter: Meter, sip_ports: &str) -> Rule {
+fn rate_limit_rule(meter: Meter, sip_ports: &str) -> Rule {
     let name = meter.name();
-    let protocol = protocol(meter.family);
+    let protocol = ip_keyword(meter.family);
     let (port, rate) = match meter.meter_kind {
-        MeterKind::Tftp => (TFTP, "10/minute burst 60 packets"),
-        MeterKind::Dns => (DNS, "20/second burst 100 packets"),
+        MeterKind::Tftp => (TFTP_PORT, "10/minute burst 60 packets"),
+        MeterKind::Dns => (DNS_PORT, "20/second burst 100 packets"),
         MeterKind::UnknownSources => return limit_unknown_sources(meter, sip_ports),
     };
     let network_mask = match (meter.meter_kind, meter.family) {
@@ -312,7 +312,7 @@ fn limit(meter: Meter, sip_ports: &str) -> Rule {
 /// first: nearly always none is flooded, and a packet costs one lookup in an empty set.
 fn limit_unknown_sources(meter: Meter, sip_ports: &str) -> Rule {
     let name = meter.name();
-    let protocol = protocol(meter.family);
+    let protocol = ip_keyword(meter.family);
     let [flooded, home] =
         [List::Flooded, List::Home].map(|list| SetId::new(list, meter.family).name());
     let Rate { per_second, burst } = UNKNOWN_SOURCE_RATE;
@@ -328,7 +328,7 @@ fn limit_unknown_sources(meter: Meter, sip_ports: &str) -> Rule {
 }
 
 /// The header that has the addresses of a family.
-pub(super) const fn protocol(family: Family) -> &'static str {
+pub(super) const fn ip_keyword(family: Family) -> &'static str {
     match family {
         Family::V4 => "ip",
         Family::V6 => "ip6",
@@ -349,7 +349,7 @@ fn abbreviated(ports: &str) -> String {
 }
 
 /// Ports as nft writes them.
-pub(super) fn ports(ranges: &[PortRange]) -> String {
+pub(super) fn format_ports(ranges: &[PortRange]) -> String {
     let ranges: Vec<String> = ranges
         .iter()
         .map(|range| match (range.first, range.last) {
@@ -362,12 +362,12 @@ pub(super) fn ports(ranges: &[PortRange]) -> String {
 
 /// The flags of a set, in the kernel's numbers.
 pub(super) const fn set_flags(set: SetId) -> u32 {
-    match set.holds() {
-        Holds::TimedAddresses | Holds::TimedPorts | Holds::TimedPairs | Holds::TimedPairPorts => {
+    match set.element_type() {
+        ElementType::TimedAddresses | ElementType::TimedPorts | ElementType::TimedPairs | ElementType::TimedPairPorts => {
             TIMEOUT
         }
-        Holds::Addresses => 0,
-        Holds::Ranges => INTERVAL,
+        ElementType::Addresses => 0,
+        ElementType::Ranges => INTERVAL,
     }
 }
 
@@ -446,20 +446,20 @@ impl Script {
         &mut self,
         layout: &Layout,
         Coverage {
-            hooked, repeats, ..
+            hooked, repeating_devices: repeats, ..
         }: &Coverage,
     ) {
         let family = layout.family().name();
         let table = layout.table().get();
         self.line(format_args!(
-            "add table {family} {table} {{ comment \"{MARK}\"; }}"
+            "add table {family} {table} {{ comment \"{TABLE_MARK}\"; }}"
         ));
         for set in SetId::ALL {
-            self.set(layout, set);
+            self.declare_set(layout, set);
         }
         for meter in Meter::ALL {
             let name = meter.name();
-            let kind = kind(meter.family);
+            let kind = address_type(meter.family);
             let size = meter.size();
             self.line(format_args!(
                 "add set {family} {table} {name} {{ type {kind}; flags dynamic,timeout; timeout 10m; size {size}; }}"
@@ -469,8 +469,8 @@ impl Script {
         for name in customer_script::COUNTERS {
             self.line(format_args!("add counter {family} {table} {name}"));
         }
-        if layout.awake().contains(&List::PartlyBlocked) {
-            self.line(format_args!("add chain {family} {table} {CUSTOMERS}"));
+        if layout.awake_lists().contains(&List::PartlyBlocked) {
+            self.line(format_args!("add chain {family} {table} {CUSTOMERS_CHAIN}"));
         }
         self.line(format_args!("add chain {family} {table} {CHAIN}"));
         self.line(format_args!("flush chain {family} {table} {CHAIN}"));
@@ -490,11 +490,11 @@ impl Script {
         }
     }
 
-    /// Makes the chain [`TRANSLATED`] drop what leaves through these bridges; without any, removes
+    /// Makes the chain [`NAT_CHAIN`] drop what leaves through these bridges; without any, removes
     /// it.
     pub(super) fn translated(&mut self, layout: &Layout, bridges: &[DeviceName]) {
         let chain = format!(
-            "{} {} {TRANSLATED}",
+            "{} {} {NAT_CHAIN}",
             layout.family().name(),
             layout.table().get()
         );
@@ -509,11 +509,11 @@ impl Script {
         self.line(format_args!(
             "add chain {chain} {{ type filter hook egress{devices} priority {priority}; policy accept; }}"
         ));
-        let system_ports = ports(&layout.traffic().system_ports);
+        let system_ports = format_ports(&layout.traffic().system_ports);
         for list in [List::AllowedNets, List::SystemPorts, List::AroundPhones] {
             let set = SetId::new(list, Family::V4);
             if let Some(Rule { comment, statement }) =
-                rule(set, "", "").or_else(|| rule_at_systems(set, &system_ports))
+                rule_for_set(set, "", "").or_else(|| rule_at_systems(set, &system_ports))
             {
                 self.line(format_args!(
                     "add rule {chain} {statement} comment \"{comment}\""
@@ -523,7 +523,7 @@ impl Script {
     }
 
     /// Adds single addresses or ranges to a set.
-    pub(super) fn elements(&mut self, layout: &Layout, set: SetId, elements: &[Element]) {
+    pub(super) fn add_elements(&mut self, layout: &Layout, set: SetId, elements: &[Element]) {
         let family = layout.family().name();
         let table = layout.table().get();
         for chunk in elements.chunks(ELEMENTS_PER_LINE) {
@@ -537,7 +537,7 @@ impl Script {
     }
 
     /// Declares a set with its counter.
-    pub(super) fn set(&mut self, layout: &Layout, set: SetId) {
+    pub(super) fn declare_set(&mut self, layout: &Layout, set: SetId) {
         let family = layout.family().name();
         let table = layout.table().get();
         let name = set.name();
@@ -546,17 +546,17 @@ impl Script {
         } else {
             format!(" size {};", set.size())
         };
-        let kind = kind(set.family);
-        let to = if set.holds().has_destination() {
+        let kind = address_type(set.family);
+        let to = if set.element_type().has_destination() {
             format!(" . {kind}")
         } else {
             String::new()
         };
-        let flags = match set.holds() {
-            Holds::TimedAddresses | Holds::TimedPairs => "; flags timeout;",
-            Holds::TimedPorts | Holds::TimedPairPorts => " . inet_service; flags timeout;",
-            Holds::Addresses => ";",
-            Holds::Ranges => "; flags interval;",
+        let flags = match set.element_type() {
+            ElementType::TimedAddresses | ElementType::TimedPairs => "; flags timeout;",
+            ElementType::TimedPorts | ElementType::TimedPairPorts => " . inet_service; flags timeout;",
+            ElementType::Addresses => ";",
+            ElementType::Ranges => "; flags interval;",
         };
         self.line(format_args!(
             "add set {family} {table} {name} {{ type {kind}{to}{flags}{size} }}"
@@ -574,7 +574,7 @@ impl Script {
 }
 
 /// The type of a family's addresses.
-const fn kind(family: Family) -> &'static str {
+const fn address_type(family: Family) -> &'static str {
     match family {
         Family::V4 => "ipv4_addr",
         Family::V6 => "ipv6_addr",
@@ -597,14 +597,14 @@ impl Element {
             port,
             to,
         } = self.range;
-        let mut text = address(set.family, first).to_string();
+        let mut text = number_to_address(set.family, first).to_string();
         if last != first {
-            text = format!("{text}-{}", address(set.family, last));
+            text = format!("{text}-{}", number_to_address(set.family, last));
         }
-        if set.holds().has_destination() {
-            text = format!("{text} . {}", address(set.family, to));
+        if set.element_type().has_destination() {
+            text = format!("{text} . {}", number_to_address(set.family, to));
         }
-        if set.holds().has_port() {
+        if set.element_type().has_port() {
             text = format!("{text} . {port}");
         }
         match self.timeout {
@@ -645,7 +645,7 @@ mod tests {
 
     #[test]
     fn only_a_probe_precedes_the_allowlist() {
-        let layout = on_two_devices().with_awake([List::Probe, List::Flooded].into());
+        let layout = on_two_devices().with_awake_lists([List::Probe, List::Flooded].into());
         let comments: Vec<String> = rules(&layout, &[])
             .into_iter()
             .map(|rule| rule.comment)
@@ -706,7 +706,7 @@ mod tests {
 
     #[test]
     fn audio_skips_only_rules_about_other_ports() {
-        let layout = on_two_devices().with_awake(SetId::ALL.map(|set| set.list).into());
+        let layout = on_two_devices().with_awake_lists(SetId::ALL.map(|set| set.list).into());
         let block_ports = vec![PortRange {
             first: 443,
             last: 443,
@@ -742,7 +742,7 @@ mod tests {
                 .collect();
             let comments = |ports: &[PortRange]| -> Vec<String> {
                 let layout = Layout::try_new(&[], TableName::default(), ports).unwrap();
-                let layout = layout.with_awake([List::Probe, List::Flooded].into());
+                let layout = layout.with_awake_lists([List::Probe, List::Flooded].into());
                 rules(&layout, &[])
                     .into_iter()
                     .map(|rule| rule.comment)
@@ -786,7 +786,7 @@ mod tests {
     #[test]
     fn what_a_port_has_shown_is_not_counted_again_on_its_bridge() {
         let bridge = [DeviceName::try_new("vmbr0").unwrap()];
-        let layout = on_two_devices().with_awake([List::Flooded].into());
+        let layout = on_two_devices().with_awake_lists([List::Flooded].into());
         let rules = rules(&layout, &bridge);
         let at = |comment: &str| {
             rules
@@ -806,9 +806,9 @@ mod tests {
         let timeout = Some(Duration::from_millis(1_500));
         let range = Range::between(0xc000_0201, 0xc000_0201);
         let one = Element { range, timeout };
-        script.elements(&Layout::default(), blocked, &[one]);
+        script.add_elements(&Layout::default(), blocked, &[one]);
         let narrow = SetId::new(List::PortBlocks, Family::V4);
-        script.elements(
+        script.add_elements(
             &Layout::default(),
             narrow,
             &[Element {
@@ -820,7 +820,7 @@ mod tests {
             }],
         );
         let nets = SetId::new(List::DeniedNets, Family::V6);
-        script.elements(
+        script.add_elements(
             &Layout::default(),
             nets,
             &[Element {

@@ -19,7 +19,7 @@ const SOFT_SIZE: u32 = 65_536;
 /// them.
 pub const PROVISIONAL_SIZE: u32 = 16_384;
 /// The capacity of a set of single ports. Each is one phone behind an address, blocked for minutes.
-const NARROW_SIZE: u32 = 65_536;
+const PORT_BLOCKS_SIZE: u32 = 65_536;
 /// The capacity of a set of pairs of servers.
 const PAIRS_SIZE: u32 = MAX_PAIRS as u32;
 /// The capacity of a set of blocks at one system.
@@ -155,7 +155,7 @@ impl Family {
 
 /// The type of a set's elements.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Holds {
+pub(super) enum ElementType {
     /// Single addresses with a timeout.
     TimedAddresses,
     /// Addresses with a port, and with a timeout.
@@ -170,7 +170,7 @@ pub(super) enum Holds {
     Ranges,
 }
 
-impl Holds {
+impl ElementType {
     /// Whether a key has a destination behind its address.
     pub(super) const fn has_destination(self) -> bool {
         matches!(self, Self::TimedPairs | Self::TimedPairPorts)
@@ -291,21 +291,21 @@ impl SetId {
         }
     }
 
-    pub(super) const fn holds(self) -> Holds {
+    pub(super) const fn element_type(self) -> ElementType {
         match self.list {
             List::AllowedNets
             | List::DeniedNets
             | List::BlockedNets
             | List::FeedNets
-            | List::Countries => Holds::Ranges,
-            List::OfCountry(_) => Holds::Ranges,
-            List::PartlyBlocked => Holds::TimedAddresses,
-            List::Denied | List::Feeds => Holds::Addresses,
-            List::Probe | List::PortBlocks => Holds::TimedPorts,
-            List::Pairs | List::SoftPairs | List::AroundPhones => Holds::TimedPairs,
-            List::PairPorts | List::SystemPorts | List::SparedPhones => Holds::TimedPairPorts,
+            | List::Countries => ElementType::Ranges,
+            List::OfCountry(_) => ElementType::Ranges,
+            List::PartlyBlocked => ElementType::TimedAddresses,
+            List::Denied | List::Feeds => ElementType::Addresses,
+            List::Probe | List::PortBlocks => ElementType::TimedPorts,
+            List::Pairs | List::SoftPairs | List::AroundPhones => ElementType::TimedPairs,
+            List::PairPorts | List::SystemPorts | List::SparedPhones => ElementType::TimedPairPorts,
             List::Blocked | List::Provisional | List::Soft | List::Home | List::Flooded => {
-                Holds::TimedAddresses
+                ElementType::TimedAddresses
             }
         }
     }
@@ -313,17 +313,17 @@ impl SetId {
     /// Whether this process keeps a copy of the set's elements, and reads them back from the
     /// kernel. Feeds have too many.
     pub(super) const fn is_mirrored(self) -> bool {
-        !matches!(self.list, List::Feeds) && !matches!(self.holds(), Holds::Ranges)
+        !matches!(self.list, List::Feeds) && !matches!(self.element_type(), ElementType::Ranges)
     }
 
     /// The length of a key in bytes. A port takes four, since the kernel pads each part of a key.
     pub(super) const fn key_bytes(self) -> u32 {
         let address = self.family.address_bytes();
-        match self.holds() {
-            Holds::TimedPorts => address + 4,
-            Holds::TimedPairs => 2 * address,
-            Holds::TimedPairPorts => 2 * address + 4,
-            Holds::TimedAddresses | Holds::Addresses | Holds::Ranges => address,
+        match self.element_type() {
+            ElementType::TimedPorts => address + 4,
+            ElementType::TimedPairs => 2 * address,
+            ElementType::TimedPairPorts => 2 * address + 4,
+            ElementType::TimedAddresses | ElementType::Addresses | ElementType::Ranges => address,
         }
     }
 
@@ -334,7 +334,7 @@ impl SetId {
             List::Feeds => 0,
             List::AllowedNets | List::DeniedNets | List::BlockedNets | List::FeedNets => NETS_SIZE,
             List::Denied => DENIED_SIZE,
-            List::PortBlocks => NARROW_SIZE,
+            List::PortBlocks => PORT_BLOCKS_SIZE,
             List::Blocked => BLOCKED_SIZE,
             List::PartlyBlocked => PARTLY_BLOCKED_SIZE,
             List::Provisional => PROVISIONAL_SIZE,

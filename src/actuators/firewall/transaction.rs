@@ -16,7 +16,7 @@ use std::time::Duration;
 
 use super::netlink::{Netlink, NetlinkError, Reply, errno};
 use super::ranges::Range;
-use super::sets::{Holds, SetId};
+use super::sets::{ElementType, SetId};
 use super::wire::{ElementStep, Step, TableRef};
 
 /// The maximum number of edits in one transaction. With three steps of 128 bytes each, they stay
@@ -104,20 +104,20 @@ enum Form {
 }
 
 /// Sends edits to the kernel; returns the outcome of each, in their order.
-pub(super) fn settle(
+pub(super) fn apply_edits(
     netlink: &mut Netlink,
     table_ref: TableRef<'_>,
     edits: &[Edit],
 ) -> Result<Vec<Outcome>, TransactionError> {
     let mut outcomes = Vec::with_capacity(edits.len());
-    let are_ranges = edits.iter().all(|edit| edit.set.holds() == Holds::Ranges);
+    let are_ranges = edits.iter().all(|edit| edit.set.element_type() == ElementType::Ranges);
     for chunk in edits.chunks(if are_ranges { MAX_RANGES } else { MAX_EDITS }) {
-        settle_chunk(netlink, table_ref, chunk, &mut outcomes)?;
+        apply_chunk(netlink, table_ref, chunk, &mut outcomes)?;
     }
     Ok(outcomes)
 }
 
-fn settle_chunk(
+fn apply_chunk(
     netlink: &mut Netlink,
     table_ref: TableRef<'_>,
     edits: &[Edit],
@@ -125,7 +125,7 @@ fn settle_chunk(
 ) -> Result<(), TransactionError> {
     let mut forms: Vec<Form> = edits.iter().map(|edit| first_form(edit.want)).collect();
     for _ in 0..MAX_ROUNDS {
-        let (steps, edit_indexes) = steps(edits, &forms);
+        let (steps, edit_indexes) = steps_with_edit_indexes(edits, &forms);
         match netlink.transact(table_ref, &steps)? {
             Reply::Committed => {
                 outcomes.extend(forms.iter().map(|form| outcome(*form)));
@@ -147,8 +147,8 @@ fn settle_chunk(
                 if left.is_empty() {
                     return Err(TransactionError::Unsettled);
                 }
-                settle_chunk(netlink, table_ref, left, outcomes)?;
-                return settle_chunk(netlink, table_ref, right, outcomes);
+                apply_chunk(netlink, table_ref, left, outcomes)?;
+                return apply_chunk(netlink, table_ref, right, outcomes);
             }
         }
     }
@@ -176,13 +176,13 @@ const fn outcome(form: Form) -> Outcome {
 /// The form after a refusal. An edit that is decided may be refused again, for its other steps.
 fn next_form(set: SetId, form: Form, errno_value: i32) -> Result<Form, TransactionError> {
     match (form, errno_value) {
-        (Form::Add { timeout }, errno::EXISTS) => match set.holds() {
-            Holds::TimedAddresses
-            | Holds::TimedPorts
-            | Holds::TimedPairs
-            | Holds::TimedPairPorts
-            | Holds::Addresses => Ok(Form::Put { timeout }),
-            Holds::Ranges => Err(refused(set, errno_value)),
+        (Form::Add { timeout }, errno::EXISTS) => match set.element_type() {
+            ElementType::TimedAddresses
+            | ElementType::TimedPorts
+            | ElementType::TimedPairs
+            | ElementType::TimedPairPorts
+            | ElementType::Addresses => Ok(Form::Put { timeout }),
+            ElementType::Ranges => Err(refused(set, errno_value)),
         },
         (Form::Add { .. } | Form::Put { .. }, errno::NOT_FOUND) => {
             Err(TransactionError::NoSet(set.name()))
@@ -205,7 +205,7 @@ fn refused(set: SetId, errno_value: i32) -> TransactionError {
 }
 
 /// The steps of all edits, and to which edit each of them belongs.
-fn steps(edits: &[Edit], forms: &[Form]) -> (Vec<ElementStep>, Vec<usize>) {
+fn steps_with_edit_indexes(edits: &[Edit], forms: &[Form]) -> (Vec<ElementStep>, Vec<usize>) {
     let mut steps = Vec::with_capacity(edits.len());
     let mut edit_indexes = Vec::with_capacity(edits.len());
     for (edit_index, (edit, form)) in edits.iter().zip(forms).enumerate() {
@@ -228,28 +228,28 @@ fn steps(edits: &[Edit], forms: &[Form]) -> (Vec<ElementStep>, Vec<usize>) {
 
 /// The steps of one edit. A set of ranges is always known exactly, so nothing in it is touched.
 const fn form_steps(set: SetId, form: Form) -> [Option<Step>; 3] {
-    match (form, set.holds()) {
+    match (form, set.element_type()) {
         (
             Form::Put { timeout },
-            Holds::TimedAddresses | Holds::TimedPorts | Holds::TimedPairs | Holds::TimedPairPorts,
+            ElementType::TimedAddresses | ElementType::TimedPorts | ElementType::TimedPairs | ElementType::TimedPairPorts,
         ) => [
             Some(Step::Touch),
             Some(Step::Remove),
             Some(Step::Add { timeout }),
         ],
-        (Form::Put { .. }, Holds::Addresses) => [Some(Step::Touch), None, None],
-        (Form::Add { timeout }, _) | (Form::Put { timeout }, Holds::Ranges) => {
+        (Form::Put { .. }, ElementType::Addresses) => [Some(Step::Touch), None, None],
+        (Form::Add { timeout }, _) | (Form::Put { timeout }, ElementType::Ranges) => {
             [Some(Step::Add { timeout }), None, None]
         }
         (
             Form::Gone,
-            Holds::TimedAddresses
-            | Holds::TimedPorts
-            | Holds::TimedPairs
-            | Holds::TimedPairPorts
-            | Holds::Addresses,
+            ElementType::TimedAddresses
+            | ElementType::TimedPorts
+            | ElementType::TimedPairs
+            | ElementType::TimedPairPorts
+            | ElementType::Addresses,
         ) => [Some(Step::Touch), Some(Step::Remove), None],
-        (Form::Gone, Holds::Ranges) | (Form::Remove, _) => [Some(Step::Remove), None, None],
+        (Form::Gone, ElementType::Ranges) | (Form::Remove, _) => [Some(Step::Remove), None, None],
         (Form::Done | Form::Left, _) => [None, None, None],
     }
 }
@@ -301,7 +301,7 @@ mod tests {
             edit(Want::Added { timeout: TIMEOUT }),
         ];
         let forms: Vec<Form> = edits.iter().map(|edit| first_form(edit.want)).collect();
-        let (steps, owners) = steps(&edits, &forms);
+        let (steps, owners) = steps_with_edit_indexes(&edits, &forms);
         assert_eq!(owners, [0, 0, 1, 1, 1, 2]);
         assert_eq!(steps.len(), owners.len());
     }

@@ -9,10 +9,10 @@ use plumbing::netlink::{
     NLA_F_NESTED, NLM_F_ACK, NLM_F_CREATE, NLM_F_DUMP, NLM_F_EXCL, NLM_F_REQUEST, Writer,
 };
 
-use super::flows::Tracked;
+use super::flows::TrackedFlow;
 use super::layout::TableFamily;
 use super::ranges::{Range, Side, Single};
-use super::sets::{Family, Holds, SetId};
+use super::sets::{Family, ElementType, SetId};
 
 /// A set and the value to look up in it.
 pub(super) type ElementKey = (SetId, u128);
@@ -177,7 +177,7 @@ pub(super) enum Step {
 }
 
 impl Step {
-    const fn message(self) -> (Verb, u16, Option<Duration>) {
+    const fn message_parts(self) -> (Verb, u16, Option<Duration>) {
         match self {
             Self::Add { timeout } => (Verb::NewElement, NLM_F_CREATE | NLM_F_EXCL, timeout),
             Self::Touch => (Verb::NewElement, NLM_F_CREATE, None),
@@ -221,20 +221,20 @@ impl Encoder {
 
     /// Opens a transaction.
     pub(super) fn begin_batch(&mut self, sequence: u32) {
-        let message_start = self.writer.begin(BATCH_BEGIN, NLM_F_REQUEST, sequence);
+        let message_start = self.writer.begin_message(BATCH_BEGIN, NLM_F_REQUEST, sequence);
         self.write_generic_header(0, SUBSYSTEM);
         self.writer.end_message(message_start);
     }
 
     /// Commits a transaction.
     pub(super) fn end_batch(&mut self, sequence: u32) {
-        let message_start = self.writer.begin(BATCH_END, NLM_F_REQUEST, sequence);
+        let message_start = self.writer.begin_message(BATCH_END, NLM_F_REQUEST, sequence);
         self.write_generic_header(0, SUBSYSTEM);
         self.writer.end_message(message_start);
     }
 
     /// Adds or removes many single addresses with one message, within a transaction.
-    pub(super) fn addresses(
+    pub(super) fn change_addresses(
         &mut self,
         table_ref: TableRef<'_>,
         set: SetId,
@@ -242,16 +242,16 @@ impl Encoder {
         addresses: &[u128],
         sequence: u32,
     ) {
-        let (verb, flags, timeout) = step.message();
+        let (verb, flags, timeout) = step.message_parts();
         let message_start =
             self.writer
-                .begin(verb.number(), NLM_F_REQUEST | NLM_F_ACK | flags, sequence);
+                .begin_message(verb.number(), NLM_F_REQUEST | NLM_F_ACK | flags, sequence);
         self.write_generic_header(table_ref.family.number(), 0);
         self.writer.text(attribute::TABLE, table_ref.table);
         self.writer.text(attribute::LIST_SET, set.name());
         let list = self.writer.begin_nest(attribute::LIST_ELEMENTS);
         for address in addresses.iter() {
-            self.set_element(
+            self.write_element(
                 set,
                 Single {
                     at: *address,
@@ -267,17 +267,17 @@ impl Encoder {
     }
 
     /// Encodes one change of a set, within a transaction.
-    pub(super) fn element(
+    pub(super) fn change_element(
         &mut self,
         table_ref: TableRef<'_>,
         change: ElementStep,
         sequence: u32,
         answer: Answer,
     ) {
-        let (verb, flags, timeout) = change.step.message();
-        let message_start = self.writer.begin(
+        let (verb, flags, timeout) = change.step.message_parts();
+        let message_start = self.writer.begin_message(
             verb.number(),
-            NLM_F_REQUEST | flags | flag(answer),
+            NLM_F_REQUEST | flags | ack_flag(answer),
             sequence,
         );
         self.write_generic_header(table_ref.family.number(), 0);
@@ -287,17 +287,17 @@ impl Encoder {
             return self.writer.end_message(message_start);
         }
         let list = self.writer.begin_nest(attribute::LIST_ELEMENTS);
-        let end_count = match change.set.holds() {
-            Holds::TimedAddresses | Holds::TimedPorts | Holds::Addresses => 1,
-            Holds::TimedPairs | Holds::TimedPairPorts => 1,
-            Holds::Ranges => 2,
+        let end_count = match change.set.element_type() {
+            ElementType::TimedAddresses | ElementType::TimedPorts | ElementType::Addresses => 1,
+            ElementType::TimedPairs | ElementType::TimedPairPorts => 1,
+            ElementType::Ranges => 2,
         };
         for end in change.range.ends(change.set.family).take(end_count) {
-            self.set_element(
+            self.write_element(
                 change.set,
                 Single {
                     at: end.at,
-                    ..change.range.only()
+                    ..change.range.to_single()
                 },
                 end.side,
                 timeout,
@@ -309,7 +309,7 @@ impl Encoder {
 
     /// Deletes a table with everything in it, within a transaction.
     pub(super) fn delete_table(&mut self, table_ref: TableRef<'_>, sequence: u32) {
-        let message_start = self.writer.begin(
+        let message_start = self.writer.begin_message(
             Verb::DeleteTable.number(),
             NLM_F_REQUEST | NLM_F_ACK,
             sequence,
@@ -323,7 +323,7 @@ impl Encoder {
     pub(super) fn get_table(&mut self, table_ref: TableRef<'_>, sequence: u32) {
         let message_start =
             self.writer
-                .begin(Verb::GetTable.number(), NLM_F_REQUEST | NLM_F_ACK, sequence);
+                .begin_message(Verb::GetTable.number(), NLM_F_REQUEST | NLM_F_ACK, sequence);
         self.write_generic_header(table_ref.family.number(), 0);
         self.writer.text(attribute::TABLE, table_ref.table);
         self.writer.end_message(message_start);
@@ -331,7 +331,7 @@ impl Encoder {
 
     /// Asks how often the rules of this namespace were changed.
     pub(super) fn get_generation(&mut self, sequence: u32) {
-        let message_start = self.writer.begin(
+        let message_start = self.writer.begin_message(
             Verb::GetGeneration.number(),
             NLM_F_REQUEST | NLM_F_ACK,
             sequence,
@@ -345,7 +345,7 @@ impl Encoder {
     pub(super) fn dump(&mut self, verb: Verb, table_ref: TableRef<'_>, sequence: u32) {
         let message_start = self
             .writer
-            .begin(verb.number(), NLM_F_REQUEST | NLM_F_DUMP, sequence);
+            .begin_message(verb.number(), NLM_F_REQUEST | NLM_F_DUMP, sequence);
         self.write_generic_header(table_ref.family.number(), 0);
         self.writer.text(attribute::TABLE, table_ref.table);
         if verb == Verb::GetObject {
@@ -357,7 +357,7 @@ impl Encoder {
 
     /// Asks for the elements of a set.
     pub(super) fn dump_elements(&mut self, table_ref: TableRef<'_>, set: &str, sequence: u32) {
-        let message_start = self.writer.begin(
+        let message_start = self.writer.begin_message(
             Verb::GetElement.number(),
             NLM_F_REQUEST | NLM_F_DUMP,
             sequence,
@@ -376,7 +376,7 @@ impl Encoder {
         sequence: u32,
     ) {
         let (set, at) = element_key;
-        let message_start = self.writer.begin(
+        let message_start = self.writer.begin_message(
             Verb::GetElement.number(),
             NLM_F_REQUEST | NLM_F_ACK,
             sequence,
@@ -385,7 +385,7 @@ impl Encoder {
         self.writer.text(attribute::TABLE, table_ref.table);
         self.writer.text(attribute::LIST_SET, set.name());
         let list = self.writer.begin_nest(attribute::LIST_ELEMENTS);
-        self.set_element(set, Single { at, port: 0, to: 0 }, Side::Opening, None);
+        self.write_element(set, Single { at, port: 0, to: 0 }, Side::Opening, None);
         self.writer.end_attribute(list);
         self.writer.end_message(message_start);
     }
@@ -394,16 +394,16 @@ impl Encoder {
     pub(super) fn dump_flows(&mut self, sequence: u32) {
         let message_start = self
             .writer
-            .begin(GET_FLOW, NLM_F_REQUEST | NLM_F_DUMP, sequence);
+            .begin_message(GET_FLOW, NLM_F_REQUEST | NLM_F_DUMP, sequence);
         self.write_generic_header(0, 0);
         self.writer.end_message(message_start);
     }
 
     /// Deletes a conntrack entry.
-    pub(super) fn delete_flow(&mut self, flow: &Tracked, sequence: u32) {
+    pub(super) fn delete_flow(&mut self, flow: &TrackedFlow, sequence: u32) {
         let message_start = self
             .writer
-            .begin(DELETE_FLOW, NLM_F_REQUEST | NLM_F_ACK, sequence);
+            .begin_message(DELETE_FLOW, NLM_F_REQUEST | NLM_F_ACK, sequence);
         self.write_generic_header(
             if flow.source.is_ipv4() {
                 AF_INET
@@ -420,7 +420,7 @@ impl Encoder {
         self.writer.end_message(message_start);
     }
 
-    fn set_element(
+    fn write_element(
         &mut self,
         set: SetId,
         Single { at, port, to }: Single,
@@ -430,7 +430,7 @@ impl Encoder {
         let element = self.writer.begin_nest(attribute::LIST_ELEMENT);
         let key = self.writer.begin_nest(attribute::ELEMENT_KEY);
         let value = self.writer.begin_attribute(attribute::DATA_VALUE);
-        for address in std::iter::once(at).chain(set.holds().has_destination().then_some(to)) {
+        for address in std::iter::once(at).chain(set.element_type().has_destination().then_some(to)) {
             match set.family {
                 Family::V4 => {
                     self.writer
@@ -439,7 +439,7 @@ impl Encoder {
                 Family::V6 => self.writer.extend(&address.to_be_bytes()),
             }
         }
-        if set.holds().has_port() {
+        if set.element_type().has_port() {
             self.writer.extend(&port.to_be_bytes());
             self.writer.extend(&[0; 2]);
         }
@@ -470,7 +470,7 @@ fn milliseconds(timeout: Duration) -> u64 {
     u64::try_from(timeout.as_millis()).unwrap_or(u64::MAX)
 }
 
-const fn flag(answer: Answer) -> u16 {
+const fn ack_flag(answer: Answer) -> u16 {
     match answer {
         Answer::None => 0,
         Answer::Acknowledge => NLM_F_ACK,

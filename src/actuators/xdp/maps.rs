@@ -44,17 +44,17 @@ impl Maps {
     pub(super) fn of(ebpf: &mut Ebpf) -> Result<Self, Failure> {
         Ok(Self {
             v4: FamilyMaps {
-                held: take(ebpf, "held4")?,
-                allowed: take(ebpf, "allowed_nets4")?,
-                denied: take(ebpf, "denied_nets4")?,
+                held: take_map(ebpf, "held4")?,
+                allowed: take_map(ebpf, "allowed_nets4")?,
+                denied: take_map(ebpf, "denied_nets4")?,
             },
             v6: FamilyMaps {
-                held: take(ebpf, "held6")?,
-                allowed: take(ebpf, "allowed_nets6")?,
-                denied: take(ebpf, "denied_nets6")?,
+                held: take_map(ebpf, "held6")?,
+                allowed: take_map(ebpf, "allowed_nets6")?,
+                denied: take_map(ebpf, "denied_nets6")?,
             },
-            closed_ports: take(ebpf, "closed_ports")?,
-            counts: take(ebpf, "counts")?,
+            closed_ports: take_map(ebpf, "closed_ports")?,
+            counts: take_map(ebpf, "counts")?,
         })
     }
 
@@ -75,7 +75,7 @@ impl Maps {
     }
 
     /// Puts a network on a list.
-    pub(super) fn add(&mut self, list: Networks, net: IpNet) -> Result<Room, Failure> {
+    pub(super) fn add_network(&mut self, list: Networks, net: IpNet) -> Result<Room, Failure> {
         let prefix = u32::from(net.prefix_len());
         insertion_result(match net.network() {
             IpAddr::V4(v4) => self
@@ -90,7 +90,7 @@ impl Maps {
     }
 
     /// Takes a network off a list.
-    pub(super) fn remove(&mut self, list: Networks, net: IpNet) -> Result<(), Failure> {
+    pub(super) fn remove_network(&mut self, list: Networks, net: IpNet) -> Result<(), Failure> {
         let prefix = u32::from(net.prefix_len());
         removal_result(match net.network() {
             IpAddr::V4(v4) => self.v4.list(list).remove(&Key::new(prefix, v4.octets())),
@@ -99,14 +99,14 @@ impl Maps {
     }
 
     /// Writes the map of closed ports.
-    pub(super) fn close(&mut self, ports: &Ports) -> Result<(), Failure> {
+    pub(super) fn set_closed_ports(&mut self, ports: &Ports) -> Result<(), Failure> {
         self.closed_ports
             .set(0, ports, 0)
             .map_err(Failure::of("close ports in the fast path"))
     }
 
     /// Sums one counter over all processors.
-    pub(super) fn count(&self, index: u32) -> Result<Dropped, Failure> {
+    pub(super) fn sum_counter(&self, index: u32) -> Result<Dropped, Failure> {
         let counts = self
             .counts
             .get(&index, 0)
@@ -129,7 +129,7 @@ impl<A: Pod> FamilyMaps<A> {
     }
 }
 
-fn take<M: TryFrom<aya::maps::Map, Error = MapError>>(
+fn take_map<M: TryFrom<aya::maps::Map, Error = MapError>>(
     ebpf: &mut Ebpf,
     name: &str,
 ) -> Result<M, Failure> {

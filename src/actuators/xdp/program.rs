@@ -56,7 +56,7 @@ struct Entry {
     /// The expiry for each reason, in nanoseconds of the monotonic clock; 0 if the reason does not
     /// apply.
     until: [u64; REASONS],
-    ports_only: u64,
+    ports_only_mask: u64,
 }
 
 impl fmt::Debug for Program {
@@ -96,7 +96,7 @@ impl Program {
             cause: "it is not there".to_owned(),
         });
         for name in PROGRAMS {
-            outcome = xdp(&mut ebpf, name)?
+            outcome = find_program(&mut ebpf, name)?
                 .load()
                 .map_err(load_error)
                 .map(|()| name);
@@ -151,11 +151,11 @@ impl Program {
             ))
         };
         let present: BTreeMap<&DeviceName, &Link> = devices.iter().filter_map(present).collect();
-        let xdp = xdp(&mut self.ebpf, self.name)?;
+        let xdp = find_program(&mut self.ebpf, self.name)?;
         let is_present = |name: &DeviceName, device: &Device| {
             present
                 .get(name)
-                .is_some_and(|link| link.number == device.number)
+                .is_some_and(|link| link.index == device.number)
         };
         let stale = self.devices.extract_if(.., |name, device| {
             !is_present(name, device) || device.attached.is_err()
@@ -167,7 +167,7 @@ impl Program {
         for (name, link) in present {
             if !self.devices.contains_key(name) {
                 let device = Device {
-                    number: link.number,
+                    number: link.index,
                     attached: attach(xdp, link),
                 };
                 self.devices.insert(name.clone(), device);
@@ -181,12 +181,12 @@ impl Program {
         for (reason, ranges) in ports {
             for port in ranges.iter().flat_map(|range| range.first..=range.last) {
                 if let Some(reasons) = closed.get_mut(usize::from(port)) {
-                    *reasons |= 1 << slot(*reason);
+                    *reasons |= 1 << reason_index(*reason);
                 }
             }
         }
         if self.ports != closed {
-            self.maps.close(&closed)?;
+            self.maps.set_closed_ports(&closed)?;
             self.ports = closed;
         }
         Ok(())
@@ -194,8 +194,8 @@ impl Program {
 
     pub(super) fn hold(&mut self, hold: Hold) -> Result<(), Failure> {
         let mut entry = self.held.get(&hold.address).copied().unwrap_or_default();
-        entry.hold(hold, monotonic());
-        self.put(hold.address, entry)
+        entry.hold(hold, monotonic_nanos());
+        self.write_entry(hold.address, entry)
     }
 
     pub(super) fn release(&mut self, address: IpAddr, reason: Reason) -> Result<(), Failure> {
@@ -204,12 +204,12 @@ impl Program {
             return Ok(());
         };
         entry.release(reason);
-        self.put(address, entry)
+        self.write_entry(address, entry)
     }
 
     /// Holds these addresses and no others. Removals come first, to make room for additions.
     pub(super) fn converge(&mut self, holds: impl Iterator<Item = Hold>) -> Result<(), Failure> {
-        let now = monotonic();
+        let now = monotonic_nanos();
         let mut wanted: BTreeMap<IpAddr, Entry> = BTreeMap::new();
         for hold in holds {
             wanted.entry(hold.address).or_default().hold(hold, now);
@@ -222,7 +222,7 @@ impl Program {
             .copied()
             .collect();
         for address in surplus {
-            self.put(address, Entry::default())?;
+            self.write_entry(address, Entry::default())?;
         }
         for (address, entry) in wanted {
             if !self
@@ -230,13 +230,13 @@ impl Program {
                 .get(&address)
                 .is_some_and(|held| held.is_close_to(&entry))
             {
-                self.put(address, entry)?;
+                self.write_entry(address, entry)?;
             }
         }
         Ok(())
     }
 
-    fn put(&mut self, address: IpAddr, entry: Entry) -> Result<(), Failure> {
+    fn write_entry(&mut self, address: IpAddr, entry: Entry) -> Result<(), Failure> {
         if entry == Entry::default() {
             self.held.remove(&address);
             return self.maps.release(address);
@@ -245,7 +245,7 @@ impl Program {
             self.held.insert(address, entry);
             return self.maps.release(address);
         }
-        match self.maps.hold(address, entry.words(monotonic()))? {
+        match self.maps.hold(address, entry.to_map_value(monotonic_nanos()))? {
             Room::Found => drop(self.held.insert(address, entry)),
             Room::None => drop(self.without_room.insert(address)),
         }
@@ -268,7 +268,7 @@ impl Program {
             let inside: Vec<(IpAddr, Entry)> =
                 inside.map(|(address, entry)| (*address, *entry)).collect();
             for (address, entry) in inside {
-                self.put(address, entry)?;
+                self.write_entry(address, entry)?;
             }
         }
         Ok(())
@@ -282,7 +282,7 @@ impl Program {
         let installed = self.networks.entry(list).or_default();
         let changed: Vec<IpNet> = installed.symmetric_difference(&wanted).copied().collect();
         for net in installed.difference(&wanted) {
-            self.maps.remove(list, *net)?;
+            self.maps.remove_network(list, *net)?;
         }
         installed.retain(|net| wanted.contains(net));
         let mut without_room: usize = 0;
@@ -290,7 +290,7 @@ impl Program {
             if installed.contains(&net) {
                 continue;
             }
-            match self.maps.add(list, net)? {
+            match self.maps.add_network(list, net)? {
                 Room::Found => drop(installed.insert(net)),
                 Room::None => without_room = without_room.saturating_add(1),
             }
@@ -321,9 +321,9 @@ impl Program {
             reasons.saturating_add(1)
         };
         let reason_offset = reason.map_or(reasons, |reason| {
-            u32::try_from(slot(reason)).unwrap_or(u32::MAX)
+            u32::try_from(reason_index(reason)).unwrap_or(u32::MAX)
         });
-        self.maps.count(family_offset.saturating_add(reason_offset))
+        self.maps.sum_counter(family_offset.saturating_add(reason_offset))
     }
 
     pub(super) fn try_frame(
@@ -336,7 +336,7 @@ impl Program {
             repeat: times,
             ..TestRunOptions::new()
         };
-        let xdp = xdp(&mut self.ebpf, self.name)?;
+        let xdp = find_program(&mut self.ebpf, self.name)?;
         let result = xdp.test_run(options).map_err(Failure::of("try a frame"))?;
         let verdict = if result.return_value == DROP {
             Verdict::Drop
@@ -355,22 +355,22 @@ impl Entry {
             scope,
             lasts,
         } = hold;
-        let slot = slot(reason);
+        let slot = reason_index(reason);
         if let Some(until) = self.until.get_mut(slot) {
             *until = lasts.map_or(u64::MAX, |lasts| now.saturating_add(nanoseconds(lasts)));
         }
         match scope {
-            Scope::Everything => self.ports_only &= !(1 << slot),
-            Scope::ClosedPorts => self.ports_only |= 1 << slot,
+            Scope::Everything => self.ports_only_mask &= !(1 << slot),
+            Scope::ClosedPorts => self.ports_only_mask |= 1 << slot,
         }
     }
 
     fn release(&mut self, reason: Reason) {
-        let slot = slot(reason);
+        let slot = reason_index(reason);
         if let Some(until) = self.until.get_mut(slot) {
             *until = 0;
         }
-        self.ports_only &= !(1 << slot);
+        self.ports_only_mask &= !(1 << slot);
     }
 
     fn is_close_to(&self, other: &Self) -> bool {
@@ -378,12 +378,12 @@ impl Entry {
             one == other
                 || (*one != 0 && *other != 0 && one.abs_diff(*other) <= nanoseconds(TOLERANCE))
         };
-        self.ports_only == other.ports_only && self.until.iter().zip(&other.until).all(is_close)
+        self.ports_only_mask == other.ports_only_mask && self.until.iter().zip(&other.until).all(is_close)
     }
 
     /// The entry as the map's value. The next packet of a source that is only soft-blocked is
     /// passed to the sensors, since it may be the proof.
-    fn words(&self, now: u64) -> HoldValue {
+    fn to_map_value(self, now: u64) -> HoldValue {
         let [denied, blocked, provisional, soft] = self.until;
         let last_passed_at = if [denied, blocked, provisional] == [0; 3] {
             0
@@ -395,7 +395,7 @@ impl Entry {
             blocked,
             provisional,
             soft,
-            self.ports_only,
+            self.ports_only_mask,
             last_passed_at,
         ]
     }
@@ -407,7 +407,7 @@ impl Entry {
 fn attach(
     xdp: &mut Xdp,
     &Link {
-        number,
+        index: number,
         has_ethernet,
         ..
     }: &Link,
@@ -429,7 +429,7 @@ fn attach(
     attached
 }
 
-fn xdp<'a>(ebpf: &'a mut Ebpf, name: &str) -> Result<&'a mut Xdp, Failure> {
+fn find_program<'a>(ebpf: &'a mut Ebpf, name: &str) -> Result<&'a mut Xdp, Failure> {
     let operation = "find the program";
     let missing = || Failure {
         operation,
@@ -442,7 +442,7 @@ fn xdp<'a>(ebpf: &'a mut Ebpf, name: &str) -> Result<&'a mut Xdp, Failure> {
 }
 
 /// The index of a reason in the program's order.
-const fn slot(reason: Reason) -> usize {
+const fn reason_index(reason: Reason) -> usize {
     match reason {
         Reason::Denied => 0,
         Reason::Blocked => 1,
@@ -452,7 +452,7 @@ const fn slot(reason: Reason) -> usize {
 }
 
 /// The monotonic clock in nanoseconds, which the program uses for expiries.
-fn monotonic() -> u64 {
+fn monotonic_nanos() -> u64 {
     Duration::try_from(clock_gettime(ClockId::Monotonic)).map_or(0, nanoseconds)
 }
 

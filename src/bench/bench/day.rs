@@ -30,11 +30,11 @@ const REPORTED_AT_ONCE: usize = 25;
 const ROUND: Duration = Duration::from_secs(300);
 const ROUNDS_AN_HOUR: u32 = 12;
 /// The time between two entries of a round.
-const PAUSE: Duration = Duration::from_millis(7);
+const ENTRY_GAP: Duration = Duration::from_millis(7);
 const POOL: &str = "main";
 const TEMPLATE: &str = "asterisk";
 /// The host that gets the log. It runs no servers.
-const FIRST: HostId = HostId::new(1);
+const FIRST_HOST: HostId = HostId::new(1);
 
 #[derive(Serialize)]
 struct Written<'a> {
@@ -66,16 +66,16 @@ pub(super) fn run(day: &Day) -> anyhow::Result<()> {
         has_expiry: false,
     };
     cluster.set_up(servers, day.customers)?;
-    cluster.cut()?;
+    cluster.cut_chapter()?;
     let entries_before = cluster.log.len();
     for round in 0..rounds {
         cluster.now = cluster.now.max(start.after(ROUND * (round + 23)));
-        cluster.work()?;
+        cluster.do_due_work()?;
     }
-    cluster.cut()?;
+    cluster.cut_chapter()?;
     let entries_of_the_day = cluster.log.len() - entries_before;
     let configuration = seed::write_host(&day.data, cluster.log.into_iter())?;
-    output::merge(&Written {
+    output::merge_into_result(&Written {
         servers,
         entries_of_the_day,
         configuration: &configuration.to_string_lossy(),
@@ -101,20 +101,20 @@ pub(super) fn run_days(age: &Age) -> anyhow::Result<()> {
         has_expiry: true,
     };
     cluster.set_up(servers, 0)?;
-    cluster.cut()?;
+    cluster.cut_chapter()?;
     let set_up_entries = std::mem::take(&mut cluster.log);
     let mut result = Ok(());
     let mut written = 0;
     let days = (0..rounds).map_while(|round| {
         cluster.now = cluster.now.max(start.after(ROUND * (round + 23)));
-        result = cluster.live(round);
+        result = cluster.simulate_round(round);
         written += cluster.log.len();
         result.is_ok().then(|| std::mem::take(&mut cluster.log))
     });
     let configuration = seed::write_host(&age.data, set_up_entries.into_iter().chain(days.flatten()))?;
     result?;
     let entries_of_the_day = written / usize::try_from(age.days)?;
-    output::merge(&Written {
+    output::merge_into_result(&Written {
         servers,
         entries_of_the_day,
         configuration: &configuration.to_string_lossy(),
@@ -203,19 +203,19 @@ impl Cluster {
         self.log.push(envelope);
         self.now = self
             .now
-            .after(PAUSE + Duration::from_nanos(self.number().into()));
+            .after(ENTRY_GAP + Duration::from_nanos(self.random_number().into()));
         Ok(true)
     }
 
     /// Any number below sixteen million.
-    fn number(&mut self) -> u32 {
+    fn random_number(&mut self) -> u32 {
         let [first, second, third, ..] = pseudo_random_bytes(&mut self.draws);
         u32::from_be_bytes([0, first, second, third])
     }
 
-    fn ask(&mut self, command: ComputeCommand) -> anyhow::Result<bool> {
+    fn submit_user_command(&mut self, command: ComputeCommand) -> anyhow::Result<bool> {
         let id = CommandId::new(pseudo_random_bytes(&mut self.draws));
-        self.submit(FIRST, id, CommandBody::compute(command))
+        self.submit(FIRST_HOST, id, CommandBody::compute(command))
     }
 
     fn report(&mut self, host: HostId, report: Report) -> anyhow::Result<bool> {
@@ -226,9 +226,9 @@ impl Cluster {
         )
     }
 
-    fn cut(&mut self) -> anyhow::Result<bool> {
+    fn cut_chapter(&mut self) -> anyhow::Result<bool> {
         self.submit(
-            FIRST,
+            FIRST_HOST,
             HOUSEKEEPING,
             CommandBody::CutChapter {
                 last: self.model.applied(),
@@ -238,7 +238,7 @@ impl Cluster {
 
     fn set_up(&mut self, servers: u16, customers: u16) -> anyhow::Result<()> {
         self.submit(
-            FIRST,
+            FIRST_HOST,
             HOUSEKEEPING,
             CommandBody::RaiseLevel(LevelRaised { level: LEVEL }),
         )?;
@@ -247,7 +247,7 @@ impl Cluster {
         {
             let name = Text::new(format!("host{host}").as_bytes());
             self.submit(
-                FIRST,
+                FIRST_HOST,
                 HOUSEKEEPING,
                 CommandBody::EnrolHost {
                     host,
@@ -278,14 +278,14 @@ impl Cluster {
             weekly: 0,
             monthly: 0,
         };
-        self.ask(ComputeCommand::AddDataset(Dataset {
+        self.submit_user_command(ComputeCommand::AddDataset(Dataset {
             name: "vault".to_owned(),
             place,
             retention,
             tests_each_backup: false,
         }))?;
         let backup = Some(BackupTarget::Dataset("vault".to_owned()));
-        self.ask(ComputeCommand::SetDefaults(DefaultsChange {
+        self.submit_user_command(ComputeCommand::SetDefaults(DefaultsChange {
             backup,
             ..DefaultsChange::default()
         }))?;
@@ -293,7 +293,7 @@ impl Cluster {
         for customer in (0..customers).map(customer) {
             let id = CommandId::new(pseudo_random_bytes(&mut self.draws));
             self.submit(
-                FIRST,
+                FIRST_HOST,
                 id,
                 CommandBody::account(CustomerCreated { customer }),
             )?;
@@ -304,7 +304,7 @@ impl Cluster {
                 Source::Template(TEMPLATE.to_owned()),
             );
             new.customer = number.checked_rem(customers).map(customer);
-            self.ask(ComputeCommand::CreateAnywhere {
+            self.submit_user_command(ComputeCommand::CreateAnywhere {
                 server: new,
                 options: Vec::new(),
                 setup: None,
@@ -326,15 +326,15 @@ impl Cluster {
             )?;
         }
         // First copies run one at a time, so that the leader need not search for free hosts.
-        while self.report(FIRST, Report::Due)? {
+        while self.report(FIRST_HOST, Report::Due)? {
             self.do_tasks()?;
         }
-        self.work()
+        self.do_due_work()
     }
 
     /// One round of an ordinary day.
-    fn live(&mut self, round: u32) -> anyhow::Result<()> {
-        if chapters::due(
+    fn simulate_round(&mut self, round: u32) -> anyhow::Result<()> {
+        if chapters::due_cut(
             &self.model,
             self.now,
             &ChapterLimits::default(),
@@ -342,15 +342,15 @@ impl Cluster {
         )
         .is_some()
         {
-            self.cut()?;
+            self.cut_chapter()?;
         }
         let source = |first: u8| IpAddr::V4(Ipv4Addr::from(u32::from(first) << 24 | round));
-        self.submit(FIRST, HOUSEKEEPING, CommandBody::ExpireBlocks)?;
+        self.submit(FIRST_HOST, HOUSEKEEPING, CommandBody::ExpireBlocks)?;
         let id = CommandId::new(pseudo_random_bytes(&mut self.draws));
         self.submit(
-            FIRST,
+            FIRST_HOST,
             id,
-            CommandBody::Observe(AttackEvent::Observed(replay::attack(source(20)))),
+            CommandBody::Observe(AttackEvent::Observed(replay::sample_attack(source(20)))),
         )?;
         if round.is_multiple_of(ROUNDS_AN_HOUR) {
             let by = Actor::Administrator(Text::new(b"ana"));
@@ -360,16 +360,16 @@ impl Cluster {
                 seconds: Some(3_600),
                 note: Text::default(),
             };
-            self.submit_as(by.into(), FIRST, id, block)?;
+            self.submit_as(by.into(), FIRST_HOST, id, block)?;
         }
-        self.work()
+        self.do_due_work()
     }
 
     /// Does all that is due, as the leader and the hosts would.
-    fn work(&mut self) -> anyhow::Result<()> {
+    fn do_due_work(&mut self) -> anyhow::Result<()> {
         loop {
             let entries_before = self.log.len();
-            while self.report(FIRST, Report::Due)? {}
+            while self.report(FIRST_HOST, Report::Due)? {}
             self.do_tasks()?;
             for host in Vec::from_iter(self.state().engine_hosts()) {
                 self.do_routines(host)?;
@@ -390,8 +390,8 @@ impl Cluster {
                 .find_map(|task| Some((task.id, task.host(), task.step()?)))
         };
         while let Some((task, host, step)) = next(self.state()) {
-            let bytes = self.number().into();
-            let millis = u64::from(self.number() % 2_000);
+            let bytes = self.random_number().into();
+            let millis = u64::from(self.random_number() % 2_000);
             let rate = Rate {
                 bytes,
                 millis,
@@ -444,7 +444,7 @@ impl Cluster {
         for chunk in routines.chunks(REPORTED_AT_ONCE) {
             let results = chunk
                 .iter()
-                .map(|(id, run)| (*id, *run, RoutineResult::Copied(self.number().into())))
+                .map(|(id, run)| (*id, *run, RoutineResult::Copied(self.random_number().into())))
                 .collect();
             self.report(host, Report::Routines(results))?;
         }

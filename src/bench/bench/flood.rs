@@ -17,20 +17,20 @@ use sensors::{Engine, Finding, Frame, LinkType, Policy};
 use serde::Serialize;
 
 use super::measurement::{self, processor_time, rounded};
-use super::sensors::{SECRET, as_number};
+use super::sensors::{SECRET, as_f64};
 
 /// An address and a port.
 pub(super) type End = (Ipv4Addr, u16);
 
 /// The target of the flood.
 pub(super) const PBX: Ipv4Addr = Ipv4Addr::new(198, 51, 100, 10);
-const SIP: u16 = 5060;
+const SIP_PORT: u16 = 5060;
 /// Forged requests per second.
-const RATE: u64 = 100_000;
+const FORGED_PER_SECOND: u64 = 100_000;
 /// Real attackers.
 const ATTACKERS: u32 = 300;
 /// Forged requests between an attacker's guesses: four seconds.
-const PAUSE: u64 = RATE * 4;
+const REQUESTS_BETWEEN_GUESSES: u64 = FORGED_PER_SECOND * 4;
 /// One of this many forged registrations is challenged: 5,000 per second.
 const CHALLENGE_ONE_IN: u64 = 40;
 /// The first forged address, 11.0.0.0. Twelve million addresses from there stay below 12.0.0.0.
@@ -69,7 +69,7 @@ struct FloodMeasurement {
 
 /// Sends the forged requests and prints the result.
 pub(super) fn run(sources: u32) -> anyhow::Result<()> {
-    let memory_before = memory("VmRSS:")?;
+    let memory_before = process_memory_kib("VmRSS:")?;
     let mut flood = Flood {
         engine: Engine::new(Policy::default(), SECRET),
         frame: Vec::new(),
@@ -79,31 +79,31 @@ pub(super) fn run(sources: u32) -> anyhow::Result<()> {
     let started = processor_time()?;
     for number in 0..sources {
         let at = u64::from(number);
-        flood.forged(number, &mut outcome)?;
+        flood.send_forged_request(number, &mut outcome)?;
         // The attackers' guesses are spread evenly over the four seconds.
-        let iteration = at % PAUSE * u64::from(ATTACKERS);
-        if iteration % PAUSE < u64::from(ATTACKERS) {
-            let attacker = u32::try_from(iteration / PAUSE)?;
-            flood.guess(attacker, at / PAUSE, at, &mut outcome)?;
+        let iteration = at % REQUESTS_BETWEEN_GUESSES * u64::from(ATTACKERS);
+        if iteration % REQUESTS_BETWEEN_GUESSES < u64::from(ATTACKERS) {
+            let attacker = u32::try_from(iteration / REQUESTS_BETWEEN_GUESSES)?;
+            flood.send_guess(attacker, at / REQUESTS_BETWEEN_GUESSES, at, &mut outcome)?;
         }
     }
     let spent = processor_time()?
         .saturating_sub(started)
         .as_secs_f64()
         .max(1e-9);
-    let peak = memory("VmHWM:")?;
-    measurement::print_of(
+    let peak = process_memory_kib("VmHWM:")?;
+    measurement::print_figure(
         "sensors",
         "flood",
         FloodMeasurement {
             forged_sources: sources,
             messages: outcome.messages,
-            peak_memory_mib: rounded(as_number(peak.saturating_sub(memory_before)) / 1_024.0, 1),
+            peak_memory_mib: rounded(as_f64(peak.saturating_sub(memory_before)) / 1_024.0, 1),
             attackers: ATTACKERS,
             attackers_found: outcome.found.len(),
             forged_blocked: outcome.forged_blocked.len(),
             forged_soft_blocked: outcome.forged_soft.len(),
-            per_cpu_second_with_making: rounded(as_number(outcome.messages) / spent, 0),
+            per_cpu_second_with_making: rounded(as_f64(outcome.messages) / spent, 0),
         },
     );
     Ok(())
@@ -117,7 +117,7 @@ struct Flood {
 
 impl Flood {
     /// One request from a source that is used only once.
-    fn forged(&mut self, number: u32, outcome: &mut Outcome) -> anyhow::Result<()> {
+    fn send_forged_request(&mut self, number: u32, outcome: &mut Outcome) -> anyhow::Result<()> {
         let source = Ipv4Addr::from_bits(FIRST_FORGED_ADDRESS.wrapping_add(number));
         let at = u64::from(number);
         let method = match number % 4 {
@@ -130,7 +130,7 @@ impl Flood {
         } else {
             None
         };
-        self.request(
+        self.write_request(
             source,
             Transaction {
                 method,
@@ -139,9 +139,9 @@ impl Flood {
             },
             nonce,
         )?;
-        self.send((source, SIP), (PBX, SIP), at, outcome);
+        self.send((source, SIP_PORT), (PBX, SIP_PORT), at, outcome);
         if method == "REGISTER" && at % CHALLENGE_ONE_IN < 2 {
-            self.rejection(
+            self.write_rejection(
                 source,
                 Transaction {
                     method,
@@ -150,13 +150,13 @@ impl Flood {
                 },
                 at,
             )?;
-            self.send((PBX, SIP), (source, SIP), at, outcome);
+            self.send((PBX, SIP_PORT), (source, SIP_PORT), at, outcome);
         }
         Ok(())
     }
 
     /// One guess of an attacker, and its rejection with the nonce for the next.
-    fn guess(
+    fn send_guess(
         &mut self,
         attacker: u32,
         round: u64,
@@ -171,14 +171,14 @@ impl Flood {
             cseq: round + 1,
             branch: !nonce(round),
         };
-        self.request(source, transaction, (round > 0).then(|| nonce(round - 1)))?;
-        self.send((source, SIP), (PBX, SIP), at, outcome);
-        self.rejection(source, transaction, nonce(round))?;
-        self.send((PBX, SIP), (source, SIP), at, outcome);
+        self.write_request(source, transaction, (round > 0).then(|| nonce(round - 1)))?;
+        self.send((source, SIP_PORT), (PBX, SIP_PORT), at, outcome);
+        self.write_rejection(source, transaction, nonce(round))?;
+        self.send((PBX, SIP_PORT), (source, SIP_PORT), at, outcome);
         Ok(())
     }
 
-    fn request(
+    fn write_request(
         &mut self,
         source: Ipv4Addr,
         transaction: Transaction<'_>,
@@ -191,7 +191,7 @@ impl Flood {
         } = transaction;
         self.text.clear();
         write!(self.text, "{method} sip:pbx.example.net SIP/2.0\r\n")?;
-        self.dialog(source, transaction)?;
+        self.write_dialog_headers(source, transaction)?;
         if let Some(nonce) = nonce {
             write!(
                 self.text,
@@ -205,7 +205,7 @@ impl Flood {
         )
     }
 
-    fn rejection(
+    fn write_rejection(
         &mut self,
         source: Ipv4Addr,
         transaction: Transaction<'_>,
@@ -213,14 +213,14 @@ impl Flood {
     ) -> io::Result<()> {
         self.text.clear();
         write!(self.text, "SIP/2.0 401 Unauthorized\r\n")?;
-        self.dialog(source, transaction)?;
+        self.write_dialog_headers(source, transaction)?;
         write!(
             self.text,
             "WWW-Authenticate: Digest realm=\"pbx.example.net\", nonce=\"{nonce:016x}\"\r\nContent-Length: 0\r\n\r\n"
         )
     }
 
-    fn dialog(&mut self, source: Ipv4Addr, transaction: Transaction<'_>) -> io::Result<()> {
+    fn write_dialog_headers(&mut self, source: Ipv4Addr, transaction: Transaction<'_>) -> io::Result<()> {
         let Transaction {
             method,
             cseq,
@@ -237,22 +237,22 @@ impl Flood {
     /// Passes the text to the engine as a datagram.
     fn send(&mut self, source: End, target: End, at: u64, outcome: &mut Outcome) {
         self.frame.clear();
-        udp(source, target, &self.text, &mut self.frame);
+        write_udp_frame(source, target, &self.text, &mut self.frame);
         outcome.messages += 1;
         let frame = Frame {
-            at: Timestamp::from_nanos(1_700_000_000_000_000_000 + at * (1_000_000_000 / RATE)),
+            at: Timestamp::from_nanos(1_700_000_000_000_000_000 + at * (1_000_000_000 / FORGED_PER_SECOND)),
             link: LinkType::Ethernet,
             bytes: &self.frame,
             original_length: u32::try_from(self.frame.len()).unwrap_or(u32::MAX),
             number: outcome.messages,
         };
-        self.engine.frame(&frame, &mut outcome.findings);
-        outcome.sort();
+        self.engine.process_frame(&frame, &mut outcome.findings);
+        outcome.classify_findings();
     }
 }
 
 impl Outcome {
-    fn sort(&mut self) {
+    fn classify_findings(&mut self) {
         for finding in self.findings.drain(..) {
             let Finding::Attack(verdict) = finding else {
                 continue;
@@ -271,7 +271,7 @@ impl Outcome {
 
 /// Builds a datagram in an IPv4 packet in an Ethernet frame. Checksums are left out, since no
 /// sensor may rely on them.
-pub(super) fn udp(source: End, target: End, payload: &[u8], frame: &mut Vec<u8>) {
+pub(super) fn write_udp_frame(source: End, target: End, payload: &[u8], frame: &mut Vec<u8>) {
     let length = |headers: usize| {
         u16::try_from(payload.len() + headers)
             .unwrap_or(u16::MAX)
@@ -291,7 +291,7 @@ pub(super) fn udp(source: End, target: End, payload: &[u8], frame: &mut Vec<u8>)
 }
 
 /// Reads a memory figure of this process from `/proc`, in KiB.
-pub(super) fn memory(name: &str) -> anyhow::Result<u64> {
+pub(super) fn process_memory_kib(name: &str) -> anyhow::Result<u64> {
     let path = "/proc/self/status";
     let text = std::fs::read_to_string(path).with_context(|| format!("read {path}"))?;
     let line = text.lines().find_map(|line| line.strip_prefix(name));
@@ -313,13 +313,13 @@ mod tests {
         let mut outcome = Outcome::default();
         for round in 0..15 {
             for number in 0..8 {
-                let at = round * PAUSE + number;
+                let at = round * REQUESTS_BETWEEN_GUESSES + number;
                 flood
-                    .forged(u32::try_from(at).unwrap(), &mut outcome)
+                    .send_forged_request(u32::try_from(at).unwrap(), &mut outcome)
                     .unwrap();
             }
             flood
-                .guess(7, round, round * PAUSE + 8, &mut outcome)
+                .send_guess(7, round, round * REQUESTS_BETWEEN_GUESSES + 8, &mut outcome)
                 .unwrap();
         }
         assert_eq!(flood.engine.statistics().sip_messages, outcome.messages);

@@ -13,7 +13,7 @@ use sensors::{Engine, Frame, LinkType, Policy};
 use serde::Serialize;
 use sip::hostile::{self, INPUTS};
 
-use super::flood::{PBX, udp};
+use super::flood::{PBX, write_udp_frame};
 use super::measurement::{self, median, processor_time, rounded};
 use super::sensors::SECRET;
 
@@ -21,17 +21,17 @@ use super::sensors::SECRET;
 const LENGTHS: [usize; 7] = [1_024, 2_048, 4_096, 8_192, 16_384, 32_768, 65_400];
 /// The maximum cost ratio for twice the length. Exactly linear would be 2; the rest allows for
 /// caches and clocks.
-const MOST: f64 = 2.3;
+const MAX_COST_RATIO: f64 = 2.3;
 /// Number of rounds; the median counts.
 const ROUNDS: usize = 9;
 /// Bytes per measurement, which takes some milliseconds.
-const BYTES: usize = 2_000_000;
+const BYTES_PER_MEASUREMENT: usize = 2_000_000;
 /// The first of the sources, in the range for benchmarks (RFC 2544).
 const FIRST_SOURCE_ADDRESS: Ipv4Addr = Ipv4Addr::new(198, 18, 0, 1);
 /// Where a frame has its source address.
 const SOURCE_ADDRESS_BYTES: Range<usize> = 26..30;
 
-/// Measures and prints. Fails if an input costs more than [`MOST`].
+/// Measures and prints. Fails if an input costs more than [`MAX_COST_RATIO`].
 pub(super) fn run() -> anyhow::Result<()> {
     let mut exceeded = Vec::new();
     for input in INPUTS {
@@ -41,7 +41,7 @@ pub(super) fn run() -> anyhow::Result<()> {
     measure("blank-uri", hostile::blank_uri, &mut exceeded)?;
     if !exceeded.is_empty() {
         bail!(
-            "twice the length costs more than {MOST} times as much: {}",
+            "twice the length costs more than {MAX_COST_RATIO} times as much: {}",
             exceeded.join(", ")
         );
     }
@@ -63,7 +63,7 @@ fn measure(
 ) -> anyhow::Result<()> {
     let mut frames = LENGTHS.map(|length| {
         let mut frame = Vec::new();
-        udp(
+        write_udp_frame(
             (FIRST_SOURCE_ADDRESS, 5060),
             (PBX, 5060),
             &message(length),
@@ -74,7 +74,7 @@ fn measure(
     let mut nanos: [Vec<f64>; LENGTHS.len()] = Default::default();
     for _ in 0..ROUNDS {
         for (frame, nanos) in frames.iter_mut().zip(&mut nanos) {
-            nanos.push(time(frame)?);
+            nanos.push(nanos_per_frame(frame)?);
         }
     }
     let ratio = |(once, twice): (&Vec<f64>, &Vec<f64>)| {
@@ -89,10 +89,10 @@ fn measure(
         .zip(nanos.iter().skip(1))
         .map(ratio)
         .fold(0.0, f64::max);
-    if worst > MOST {
+    if worst > MAX_COST_RATIO {
         exceeded.push(name);
     }
-    measurement::print_of(
+    measurement::print_figure(
         "sensors",
         "linearity",
         LinearityMeasurement {
@@ -111,10 +111,10 @@ fn measure(
 /// The engine's nanoseconds per frame. Each frame comes from a new source, which costs most. The
 /// engine soon parses less of a known source, so its first full parses would weigh more among few
 /// long frames than among many short ones.
-fn time(bytes: &mut [u8]) -> anyhow::Result<f64> {
+fn nanos_per_frame(bytes: &mut [u8]) -> anyhow::Result<f64> {
     let mut engine = Engine::new(Policy::default(), SECRET);
     let mut findings = Vec::new();
-    let iterations = u32::try_from(BYTES / bytes.len().max(1))?.max(1);
+    let iterations = u32::try_from(BYTES_PER_MEASUREMENT / bytes.len().max(1))?.max(1);
     let started = processor_time()?;
     for iteration in 0..iterations {
         let source = bytes
@@ -129,7 +129,7 @@ fn time(bytes: &mut [u8]) -> anyhow::Result<f64> {
             original_length: u32::try_from(bytes.len())?,
             number: number + 1,
         };
-        engine.frame(std::hint::black_box(&frame), &mut findings);
+        engine.process_frame(std::hint::black_box(&frame), &mut findings);
         findings.clear();
     }
     let spent = processor_time()?.saturating_sub(started);

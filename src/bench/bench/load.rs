@@ -23,7 +23,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use super::measurement::{self, Times, micros, rounded};
 
 /// Size of an event's encoded payload.
-const EVENT: usize = 256;
+const EVENT_BYTES: usize = 256;
 /// Connections per loopback address. The host accepts 64 from each address, so further connections
 /// use the next address.
 const CLIENTS_PER_ADDRESS: u16 = 60;
@@ -62,14 +62,14 @@ pub(super) fn run(client: Client, load: Load) -> Result<(), Failure> {
 }
 
 async fn measure(client: Client, load: Load) -> Result<(), Failure> {
-    let role = role(&client).await?;
+    let role = fetch_role(&client).await?;
     let client = Arc::new(client);
     let started = Instant::now() + WARM_UP;
     let mut connections = Vec::new();
     for number in 0..load.clients {
         let client = Arc::clone(&client);
         connections.push(tokio::spawn(async move {
-            write_on(&client, number, started, load).await
+            run_connection(&client, number, started, load).await
         }));
     }
     let mut total = ConnectionResult::default();
@@ -83,7 +83,7 @@ async fn measure(client: Client, load: Load) -> Result<(), Failure> {
     Ok(())
 }
 
-async fn role(client: &Client) -> Result<String, Failure> {
+async fn fetch_role(client: &Client) -> Result<String, Failure> {
     let answer = client.ask("GET", "/cluster", None).await?;
     let cluster = Cluster::deserialize(&answer.body).unwrap_or_default();
     if cluster.leader.is_none() {
@@ -122,33 +122,33 @@ fn print(role: &str, load: Load, total: ConnectionResult) {
             to: role,
             clients: load.clients,
             events_per_request: load.events,
-            event_bytes: EVENT,
+            event_bytes: EVENT_BYTES,
             requests,
             refused,
             per_second: rounded(per_second, 0),
             events_per_second: rounded(per_second * f64::from(load.events), 0),
-            p50_us: micros(times.permille(500)),
-            p99_us: micros(times.permille(990)),
-            max_us: micros(times.permille(1_000)),
+            p50_us: micros(times.percentile_per_mille(500)),
+            p99_us: micros(times.percentile_per_mille(990)),
+            max_us: micros(times.percentile_per_mille(1_000)),
         },
     );
 }
 
-async fn write_on(
+async fn run_connection(
     client: &Client,
     number: u16,
     started: Instant,
     load: Load,
 ) -> anyhow::Result<ConnectionResult> {
     let ended = started + load.span;
-    let note = note();
+    let note = padding_note();
     let mut connection = Connection {
-        stream: client.open(source(client, number)).await?,
+        stream: client.open(source_address(client, number)).await?,
         read: Vec::new(),
     };
     let text = |iteration| {
-        request(number, iteration, load.events, &note)
-            .map(|(path, body)| client.text("POST", path, &body))
+        build_request(number, iteration, load.events, &note)
+            .map(|(path, body)| client.raw_request_text("POST", path, &body))
     };
     let requests: Vec<String> = (0..ADDRESSES / load.events)
         .map(text)
@@ -156,7 +156,7 @@ async fn write_on(
     let mut result = ConnectionResult::default();
     for request in requests.iter().cycle() {
         let before = Instant::now();
-        let status = connection.ask(request).await?;
+        let status = connection.send_request(request).await?;
         let after = Instant::now();
         if ended <= after {
             break;
@@ -176,7 +176,7 @@ async fn write_on(
 
 /// The path and body of a connection's next request. Requests are built in advance, so that
 /// building them takes no CPU time from the measurement.
-fn request(
+fn build_request(
     number: u16,
     iteration: u16,
     events: u16,
@@ -205,7 +205,7 @@ fn request(
 }
 
 /// The source address of a connection. On loopback, connections are spread over several addresses.
-fn source(client: &Client, number: u16) -> Option<IpAddr> {
+fn source_address(client: &Client, number: u16) -> Option<IpAddr> {
     let last = u8::try_from(number / CLIENTS_PER_ADDRESS)
         .unwrap_or(u8::MAX)
         .saturating_add(1);
@@ -214,8 +214,8 @@ fn source(client: &Client, number: u16) -> Option<IpAddr> {
     (target.ip().is_loopback() && target.is_ipv4()).then_some(from)
 }
 
-/// A note that pads the event to [`EVENT`] bytes.
-fn note() -> String {
+/// A note that pads the event to [`EVENT_BYTES`] bytes.
+fn padding_note() -> String {
     let event = |note: &str| {
         Event::Denylist(DenylistEvent::AddressBlocked(AddressBlocked {
             block: BlockId::new([0x5a; 16]),
@@ -231,7 +231,7 @@ fn note() -> String {
         }))
     };
     let bytes_without_note = codec::encode(&event("")).map_or(0, |payload| payload.len());
-    "n".repeat(EVENT.saturating_sub(bytes_without_note))
+    "n".repeat(EVENT_BYTES.saturating_sub(bytes_without_note))
 }
 
 /// A connection that is kept alive.
@@ -242,7 +242,7 @@ struct Connection {
 
 impl Connection {
     /// Sends one request and returns the status of its answer.
-    async fn ask(&mut self, request: &str) -> anyhow::Result<u16> {
+    async fn send_request(&mut self, request: &str) -> anyhow::Result<u16> {
         self.stream
             .write_all(request.as_bytes())
             .await
@@ -257,7 +257,7 @@ impl Connection {
             if read == 0 {
                 bail!("the host closed a connection");
             }
-            if let Some((status, length)) = head(&self.read) {
+            if let Some((status, length)) = parse_head(&self.read) {
                 if length <= self.read.len() {
                     return Ok(status);
                 }
@@ -270,7 +270,7 @@ impl Connection {
 
 /// The status of an answer, and the total length of its head and body; `None` while the head is
 /// incomplete.
-fn head(bytes: &[u8]) -> Option<(u16, usize)> {
+fn parse_head(bytes: &[u8]) -> Option<(u16, usize)> {
     let end = bytes.windows(4).position(|window| window == b"\r\n\r\n")? + 4;
     let head = std::str::from_utf8(bytes.get(..end)?).ok()?;
     let status = head.split(' ').nth(1)?.parse().ok()?;
@@ -287,12 +287,12 @@ mod tests {
     #[test]
     fn an_answer_is_whole_when_its_body_is() {
         let answer = b"HTTP/1.1 201 Created\r\nx: y\r\nContent-Length: 5\r\n\r\nhello";
-        assert_eq!(head(answer), Some((201, answer.len())));
-        assert_eq!(head(&answer[..20]), None);
+        assert_eq!(parse_head(answer), Some((201, answer.len())));
+        assert_eq!(parse_head(&answer[..20]), None);
     }
 
     #[test]
     fn the_note_makes_the_event_as_long_as_it_should_be() {
-        assert!((150..=256).contains(&note().len()), "{}", note().len());
+        assert!((150..=256).contains(&padding_note().len()), "{}", padding_note().len());
     }
 }

@@ -25,7 +25,7 @@ impl Times {
 
     /// The percentile for a share in thousandths; zero without operations. It is exact, since every
     /// time is kept.
-    pub(super) fn permille(&mut self, permille: usize) -> Duration {
+    pub(super) fn percentile_per_mille(&mut self, permille: usize) -> Duration {
         self.0.sort_unstable();
         let rank = (self.0.len() * permille).div_ceil(1_000).saturating_sub(1);
         self.0.get(rank).copied().unwrap_or_default()
@@ -67,12 +67,12 @@ struct Measurement<'a, T> {
 
 /// Prints one figure of the log.
 pub(super) fn print(measurement: &str, measured: impl Serialize) {
-    print_of("log", measurement, measured);
+    print_figure("log", measurement, measured);
 }
 
 /// Prints one figure of a benchmark.
-pub(super) fn print_of(bench: &str, measurement: &str, measured: impl Serialize) {
-    output::item(&Measurement {
+pub(super) fn print_figure(bench: &str, measurement: &str, measured: impl Serialize) {
+    output::print_item(&Measurement {
         bench,
         measurement,
         measured,
@@ -86,13 +86,13 @@ mod tests {
     #[test]
     fn percentiles_are_times_that_were_measured() {
         let mut times = Times::default();
-        assert_eq!(times.permille(990), Duration::ZERO);
+        assert_eq!(times.percentile_per_mille(990), Duration::ZERO);
         for micros in (1..=200).rev() {
             times.push(Duration::from_micros(micros));
         }
-        assert_eq!(times.permille(500), Duration::from_micros(100));
-        assert_eq!(times.permille(990), Duration::from_micros(198));
-        assert_eq!(times.permille(1_000), Duration::from_micros(200));
+        assert_eq!(times.percentile_per_mille(500), Duration::from_micros(100));
+        assert_eq!(times.percentile_per_mille(990), Duration::from_micros(198));
+        assert_eq!(times.percentile_per_mille(1_000), Duration::from_micros(200));
     }
 
     #[test]

@@ -59,7 +59,7 @@ pub(super) fn run(rows: u64) -> anyhow::Result<()> {
         }
     }
     let log = &views.attacks;
-    measurement::print_of(
+    measurement::print_figure(
         "query",
         "folded",
         FoldMeasurement {
@@ -82,14 +82,14 @@ fn measure_queries(views: &ReadModels) {
     let log = &views.attacks;
     let all = || AttackFilter::kept_at(END);
     let days = |days: u64| all().within(Some(END.before(Duration::from_secs(days * 86_400))), None);
-    let names = names();
+    let names = known_names();
     let search = |text: &str| all().matching(text, &names).unwrap_or_else(|_| all());
     let measure_page = |name, filter: AttackFilter, number: usize| {
         let measure_page = Page {
             skip: (number - 1) * PER_PAGE,
             take: PER_PAGE,
         };
-        ask(name, log, move |log| {
+        measure_query(name, log, move |log| {
             log.find(&filter, AttackOrder::Newest, measure_page).len()
         });
     };
@@ -100,7 +100,7 @@ fn measure_queries(views: &ReadModels) {
     measure_page("search-no-match", search("nobody-says-this"), 1);
     measure_page("search-network", search("from:45.0.0.0/8"), 1);
     // This includes the time for turning ten thousand names into addresses.
-    ask("search-customer", log, |log| {
+    measure_query("search-customer", log, |log| {
         let measure_page = Page {
             skip: 0,
             take: PER_PAGE,
@@ -122,7 +122,7 @@ fn measure_queries(views: &ReadModels) {
         1,
     );
     let filter = search("type:OPTIONS ua:scanner");
-    ask("total-of-a-search-of-a-type", log, move |log| {
+    measure_query("total-of-a-search-of-a-type", log, move |log| {
         log.count(&filter)
     });
     for (countries, endpoints, range) in [
@@ -135,32 +135,32 @@ fn measure_queries(views: &ReadModels) {
             (endpoints, Dimension::Endpoint),
         ] {
             let filter = range.clone();
-            ask(name, log, move |log| {
+            measure_query(name, log, move |log| {
                 log.count_by(&filter, by, PER_PAGE).len()
             });
         }
     }
     let filter = days(90);
-    ask("rate-90-days", log, move |log| {
-        log.rate(&filter, Duration::from_secs(3_600)).len()
+    measure_query("rate-90-days", log, move |log| {
+        log.count_per_bucket(&filter, Duration::from_secs(3_600)).len()
     });
     let filter = days(1);
     let first = Page {
         skip: 0,
         take: PER_PAGE,
     };
-    ask("sources-24-hours", log, move |log| {
+    measure_query("sources-24-hours", log, move |log| {
         log.by_source(&filter, first).total
     });
     let filter = days(90);
-    ask("sources-90-days", log, move |log| {
+    measure_query("sources-90-days", log, move |log| {
         log.by_source(&filter, first).total
     });
-    ask("summary", log, |_| views.summary(END, PER_PAGE).kinds.len());
+    measure_query("summary", log, |_| views.summary(END, PER_PAGE).kinds.len());
 }
 
 /// Ten thousand telephone systems of a thousand customers; some are among the victims.
-fn names() -> KnownNames {
+fn known_names() -> KnownNames {
     let mut views = ReadModels::default();
     let systems = (0..MAX_ENDPOINTS).map(|number| {
         let [.., third, last] = number.to_be_bytes();
@@ -208,7 +208,7 @@ struct QueryMeasurement {
 }
 
 /// Measures one query. Each run starts with a copy of the log, as in the API.
-fn ask(name: &str, log: &AttackLog, question: impl Fn(&AttackLog) -> usize) {
+fn measure_query(name: &str, log: &AttackLog, question: impl Fn(&AttackLog) -> usize) {
     let mut times = Times::default();
     let mut answer = 0;
     let began = Instant::now();
@@ -217,9 +217,9 @@ fn ask(name: &str, log: &AttackLog, question: impl Fn(&AttackLog) -> usize) {
         answer = black_box(question(&log.clone()));
         times.push(started.elapsed());
     }
-    let p50_us = micros(times.permille(500));
-    let p99_us = micros(times.permille(990));
-    measurement::print_of(
+    let p50_us = micros(times.percentile_per_mille(500));
+    let p99_us = micros(times.percentile_per_mille(990));
+    measurement::print_figure(
         "query",
         name,
         QueryMeasurement {

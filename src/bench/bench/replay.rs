@@ -30,14 +30,14 @@ struct ReplayMeasurement {
 
 /// Creates a log in memory, replays it in each round, and prints the median.
 pub(super) fn run(events: usize, rounds: usize) -> anyhow::Result<()> {
-    let log = log_of(events)?;
+    let log = generate_log(events)?;
     let events: usize = log.iter().map(|(_, count)| count).sum();
     let mut rates = Vec::new();
     for _ in 0..rounds {
-        let spent = fold(&log)?;
+        let spent = time_replay(&log)?;
         rates.push(f64::from(u32::try_from(events)?) / spent.as_secs_f64());
     }
-    measurement::print_of(
+    measurement::print_figure(
         "replay",
         "events-folded",
         ReplayMeasurement {
@@ -51,7 +51,7 @@ pub(super) fn run(events: usize, rounds: usize) -> anyhow::Result<()> {
 }
 
 /// Decodes and applies every entry, as a host does at its start.
-fn fold(log: &[(Vec<u8>, usize)]) -> anyhow::Result<Duration> {
+fn time_replay(log: &[(Vec<u8>, usize)]) -> anyhow::Result<Duration> {
     let mut model = Model::default();
     let mut views = ReadModels::default();
     let started = processor_time()?;
@@ -65,7 +65,7 @@ fn fold(log: &[(Vec<u8>, usize)]) -> anyhow::Result<Duration> {
 
 /// Log entries, each with its number of events. The rules produce them from failed authentications,
 /// and from attacks that each come from a new address.
-fn log_of(events: usize) -> anyhow::Result<Vec<(Vec<u8>, usize)>> {
+fn generate_log(events: usize) -> anyhow::Result<Vec<(Vec<u8>, usize)>> {
     let mut model = Model::default();
     let mut log = Vec::new();
     let mut event_count = 0;
@@ -89,7 +89,7 @@ fn log_of(events: usize) -> anyhow::Result<Vec<(Vec<u8>, usize)>> {
 fn command(number: u32, at: Timestamp) -> Command {
     let source = |number: u32| IpAddr::V4(Ipv4Addr::from(0x1400_0000 | number & 0x00ff_ffff));
     let body = if number.is_multiple_of(2) {
-        CommandBody::Observe(AttackEvent::Observed(attack(source(number))))
+        CommandBody::Observe(AttackEvent::Observed(sample_attack(source(number))))
     } else {
         let delta = |offset| AuthFailureDelta {
             source: source(number.wrapping_add(offset)),
@@ -119,7 +119,7 @@ fn command(number: u32, at: Timestamp) -> Command {
     }
 }
 
-pub(super) fn attack(source: IpAddr) -> AttackObserved {
+pub(super) fn sample_attack(source: IpAddr) -> AttackObserved {
     AttackObserved {
         source,
         source_port: 5_060,
@@ -145,7 +145,7 @@ mod tests {
 
     #[test]
     fn the_log_that_is_folded_has_attacks_blocks_and_auth_failures() {
-        let log = log_of(60).unwrap();
+        let log = generate_log(60).unwrap();
         let kinds = |bytes: &[u8]| {
             let events = Envelope::decode(bytes).unwrap().events;
             events
@@ -155,6 +155,6 @@ mod tests {
         };
         assert_eq!(kinds(&log[0].0), ["StrikesCounted"]);
         assert_eq!(kinds(&log[1].0), ["AttackObserved", "AddressBlocked"]);
-        assert!(fold(&log).is_ok());
+        assert!(time_replay(&log).is_ok());
     }
 }

@@ -56,7 +56,7 @@ impl Rows {
         }
     }
 
-    fn attack(&mut self) -> AttackObserved {
+    fn random_attack(&mut self) -> AttackObserved {
         let random = &mut self.random;
         let source = random.skewed(SOURCES).wrapping_mul(0x9e37_79b1);
         let [first, rest @ ..] = source.to_be_bytes();
@@ -108,7 +108,7 @@ impl Iterator for Rows {
         let accepted_at = self
             .first
             .after(Duration::from_nanos(u64::try_from(passed).unwrap_or(span)));
-        let attack = self.attack();
+        let attack = self.random_attack();
         let observed_at = accepted_at.before(Duration::from_nanos(self.random.below(50_000_000)));
         let event = Event::Attack(AttackEvent::Observed(attack));
         let mut id = [0; 16];

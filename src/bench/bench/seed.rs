@@ -42,11 +42,11 @@ pub(super) fn run(rows: u64, folder: &Path) -> anyhow::Result<()> {
         .map(LogIndex::new)
         .zip(Rows::new(rows, SEED, now()))
         .map(|(index, mut envelope)| {
-            add_cut(&mut envelope, index);
+            add_chapter_cut(&mut envelope, index);
             envelope
         });
     let configuration = write_host(folder, entries)?;
-    output::merge(&Seeded {
+    output::merge_into_result(&Seeded {
         rows,
         configuration: &configuration.to_string_lossy(),
     });
@@ -134,7 +134,7 @@ pub(super) fn write_host(
 }
 
 /// Cuts the log into chapters of the size that a leader chooses.
-fn add_cut(envelope: &mut Envelope, index: LogIndex) {
+fn add_chapter_cut(envelope: &mut Envelope, index: LogIndex) {
     let last = index.get() - 1;
     let size = ChapterLimits::default().entries;
     if last > 0 && last.is_multiple_of(size) {

@@ -22,14 +22,14 @@ use super::measurement::{self, median, processor_time, rounded};
 pub(super) const SECRET: [u8; 16] = *b"palisade sensing";
 /// Bytes before the message in a generated record: Ethernet, IPv4 and UDP without options. In other
 /// captures the floor reads a few bytes too many or too few, which does not change its cost.
-const HEADERS: usize = 42;
+const HEADER_BYTES: usize = 42;
 
 /// A capture in memory.
 pub(super) struct Capture {
     bytes: Vec<u8>,
     link: LinkType,
     /// Nanoseconds per unit of the fractional part of a record's time stamp.
-    unit: u64,
+    nanos_per_unit: u64,
 }
 
 impl Capture {
@@ -51,26 +51,26 @@ impl Capture {
     fn new(bytes: Vec<u8>) -> anyhow::Result<Self> {
         const MICROS: u32 = 0xa1b2_c3d4;
         const NANOS: u32 = 0xa1b2_3c4d;
-        let unit = match number(&bytes, 0) {
+        let unit = match u32_at(&bytes, 0) {
             Some(MICROS) => 1_000,
             Some(NANOS) => 1,
             Some(_) | None => {
                 bail!("not a pcap file in little-endian order; convert it with `editcap -F pcap`")
             }
         };
-        let link = number(&bytes, 20)
+        let link = u32_at(&bytes, 20)
             .and_then(|link| i32::try_from(link).ok())
             .unwrap_or(-1);
         Ok(Self {
             bytes,
             link: LinkType::from_number(link),
-            unit,
+            nanos_per_unit: unit,
         })
     }
 
     /// Passes every record to `on_frame` and returns their number.
     #[inline]
-    fn walk<'a>(&'a self, mut on_frame: impl FnMut(&Frame<'a>)) -> u64 {
+    fn for_each_frame<'a>(&'a self, mut on_frame: impl FnMut(&Frame<'a>)) -> u64 {
         let mut rest = self.bytes.get(FILE_HEADER.len()..).unwrap_or_default();
         let mut count = 0;
         while let Some((header, after)) = rest.split_first_chunk::<16>() {
@@ -80,7 +80,7 @@ impl Capture {
             };
             rest = next;
             count += 1;
-            let nanos = u64::from(seconds) * 1_000_000_000 + u64::from(fraction) * self.unit;
+            let nanos = u64::from(seconds) * 1_000_000_000 + u64::from(fraction) * self.nanos_per_unit;
             let at = Timestamp::from_nanos(nanos);
             on_frame(&Frame {
                 at,
@@ -101,13 +101,13 @@ type Work = fn(&Capture) -> u64;
 const STAGES: [(&str, Work); 6] = [
     ("read-bytes", read_bytes),
     ("walk-records", walk_records),
-    (HDR, read_header_names),
+    (BASELINE_STAGE, read_header_names),
     ("packets", decode_packets),
     ("parse", parse_messages),
     ("detection", detect),
 ];
 /// The practical floor, to which the others are compared.
-const HDR: &str = "hdr";
+const BASELINE_STAGE: &str = "hdr";
 
 #[derive(Serialize)]
 struct StageMeasurement {
@@ -133,9 +133,9 @@ pub(super) fn run(capture: &Capture, rounds: usize) -> anyhow::Result<()> {
                 .push(spent.as_secs_f64().max(1e-9));
         }
     }
-    let messages = as_number(walk_records_count(capture));
+    let messages = as_f64(count_records(capture));
     let floor = seconds
-        .get(HDR)
+        .get(BASELINE_STAGE)
         .map(Vec::as_slice)
         .unwrap_or_default()
         .to_vec();
@@ -151,14 +151,14 @@ pub(super) fn run(capture: &Capture, rounds: usize) -> anyhow::Result<()> {
             .iter()
             .map(|spent| rounded(messages / spent, 0))
             .collect();
-        measurement::print_of(
+        measurement::print_figure(
             "sensors",
             name,
             StageMeasurement {
                 messages: rounded(messages, 0),
                 per_cpu_second: rounded(messages / median_seconds, 0),
                 mb_per_cpu_second: rounded(
-                    as_number(capture.bytes.len() as u64) / median_seconds / 1e6,
+                    as_f64(capture.bytes.len() as u64) / median_seconds / 1e6,
                     1,
                 ),
                 ns_per_message: rounded(median_seconds / messages * 1e9, 1),
@@ -181,19 +181,19 @@ fn read_bytes(capture: &Capture) -> u64 {
 /// Goes from record to record.
 fn walk_records(capture: &Capture) -> u64 {
     let mut bytes = 0;
-    capture.walk(|frame| bytes += frame.bytes.len() as u64);
+    capture.for_each_frame(|frame| bytes += frame.bytes.len() as u64);
     bytes
 }
 
-fn walk_records_count(capture: &Capture) -> u64 {
-    capture.walk(|_| {})
+fn count_records(capture: &Capture) -> u64 {
+    capture.for_each_frame(|_| {})
 }
 
 /// Splits every message into lines and reads its header names. No SIP parser can do less.
 fn read_header_names(capture: &Capture) -> u64 {
     let mut known = 0;
-    capture.walk(|frame| {
-        let mut rest = frame.bytes.get(HEADERS..).unwrap_or_default();
+    capture.for_each_frame(|frame| {
+        let mut rest = frame.bytes.get(HEADER_BYTES..).unwrap_or_default();
         while let Some((line, after)) = split(rest, b'\n') {
             if line.len() <= 1 {
                 break;
@@ -214,7 +214,7 @@ fn split(bytes: &[u8], separator: u8) -> Option<(&[u8], &[u8])> {
 
 /// Runs the engine without a port to watch, so that it only decodes frames.
 fn decode_packets(capture: &Capture) -> u64 {
-    play(
+    run_engine(
         capture,
         Policy {
             sip_ports: Vec::new(),
@@ -226,15 +226,15 @@ fn decode_packets(capture: &Capture) -> u64 {
 /// Parses every message as SIP, including those lazily parsed fields that the rules use.
 fn parse_messages(capture: &Capture) -> u64 {
     let mut field_bytes = 0;
-    capture.walk(|frame| {
-        let Ok(message) = sip::parse(frame.bytes.get(HEADERS..).unwrap_or_default()) else {
+    capture.for_each_frame(|frame| {
+        let Ok(message) = sip::parse(frame.bytes.get(HEADER_BYTES..).unwrap_or_default()) else {
             return;
         };
         let branch = message
             .via()
             .and_then(|via| via.branch)
             .map_or(0, <[u8]>::len);
-        let user = message.to().map_or(0, |to| to.parts().user.len());
+        let user = message.to().map_or(0, |to| to.parsed_uri().user.len());
         let nonce = message
             .credentials()
             .and_then(|credentials| credentials.nonce)
@@ -249,22 +249,22 @@ fn parse_messages(capture: &Capture) -> u64 {
 
 /// Runs the whole engine: packets, messages, transactions, proofs, rules and verdicts.
 fn detect(capture: &Capture) -> u64 {
-    play(capture, Policy::default())
+    run_engine(capture, Policy::default())
 }
 
-fn play(capture: &Capture, policy: Policy) -> u64 {
+fn run_engine(capture: &Capture, policy: Policy) -> u64 {
     let mut engine = Engine::new(policy, SECRET);
     let mut findings: Vec<Finding> = Vec::new();
     let mut count = 0;
-    capture.walk(|frame| {
-        engine.frame(frame, &mut findings);
+    capture.for_each_frame(|frame| {
+        engine.process_frame(frame, &mut findings);
         count += findings.len() as u64;
         findings.clear();
     });
     count + engine.statistics().packets
 }
 
-fn number(bytes: &[u8], at: usize) -> Option<u32> {
+fn u32_at(bytes: &[u8], at: usize) -> Option<u32> {
     Some(u32::from_le_bytes(*bytes.get(at..)?.first_chunk()?))
 }
 
@@ -275,7 +275,7 @@ fn words(header: &[u8; 16]) -> [u32; 4] {
 }
 
 #[expect(clippy::cast_precision_loss, reason = "no benchmark counts to 2^52")]
-pub(super) const fn as_number(count: u64) -> f64 {
+pub(super) const fn as_f64(count: u64) -> f64 {
     count as f64
 }
 
@@ -329,9 +329,9 @@ mod tests {
     #[test]
     fn every_stage_sees_every_message() {
         let capture = Capture::generate(settings(5_000, 3)).unwrap();
-        assert_eq!(walk_records_count(&capture), 5_000);
+        assert_eq!(count_records(&capture), 5_000);
         let mut engine = Engine::new(Policy::default(), SECRET);
-        capture.walk(|frame| engine.frame(frame, &mut Vec::new()));
+        capture.for_each_frame(|frame| engine.process_frame(frame, &mut Vec::new()));
         assert_eq!(engine.statistics().sip_messages, 5_000);
         assert!(read_header_names(&capture) > 5_000 * 6);
         assert!(parse_messages(&capture) > 5_000 * 20);

@@ -11,11 +11,11 @@ use log_format::time::Timestamp;
 use sensors::{Engine, Fill, Finding, Frame, LinkType, Policy};
 use serde::{Serialize, Serializer};
 
-use super::flood::{End, PBX, memory, udp};
+use super::flood::{End, PBX, process_memory_kib, write_udp_frame};
 use super::measurement::{self, rounded};
-use super::sensors::{SECRET, as_number};
+use super::sensors::{SECRET, as_f64};
 
-const SIP: u16 = 5060;
+const SIP_PORT: u16 = 5060;
 /// A victim whose requests the sensor does not see.
 const UNSEEN: Ipv4Addr = Ipv4Addr::new(198, 51, 100, 11);
 /// A victim whose answers the sensor does not see.
@@ -44,9 +44,9 @@ const CHALLENGES: u32 = 1_900_000;
 const FILES: u32 = 16;
 /// Bytes of a partial message over TCP: one connection's share of the bytes that all connections
 /// may buffer, acknowledged or not.
-const PART: usize = 512;
+const PARTIAL_MESSAGE_BYTES: usize = 512;
 /// Bytes of a fragment: the limit for all fragments, divided by the number that may be pending.
-const FRAGMENT: usize = 4_096;
+const FRAGMENT_BYTES: usize = 4_096;
 
 #[derive(Serialize)]
 struct TablesMeasurement {
@@ -66,17 +66,17 @@ fn by_name<S: Serializer>(tables: &[(&str, Fill)], out: S) -> Result<S::Ok, S::E
 
 /// Fills the tables and prints the memory.
 pub(super) fn run() -> anyhow::Result<()> {
-    let memory_before = memory("VmRSS:")?;
+    let memory_before = process_memory_kib("VmRSS:")?;
     let mut crowd = Crowd::new();
     crowd.send_all_traffic(1);
-    let memory = memory("VmHWM:")?.saturating_sub(memory_before);
-    measurement::print_of(
+    let memory = process_memory_kib("VmHWM:")?.saturating_sub(memory_before);
+    measurement::print_figure(
         "sensors",
         "full-tables",
         TablesMeasurement {
             frames: crowd.frames,
-            peak_memory_mib: rounded(as_number(memory) / 1_024.0, 1),
-            held_and_capacity: crowd.engine.tables(),
+            peak_memory_mib: rounded(as_f64(memory) / 1_024.0, 1),
+            held_and_capacity: crowd.engine.table_fill_levels(),
         },
     );
     Ok(())
@@ -101,7 +101,7 @@ struct Dialog<'a> {
     user: &'a str,
     /// Branch and Call-ID.
     number: u64,
-    more: &'a str,
+    extra_headers: &'a str,
 }
 
 impl Crowd {
@@ -121,7 +121,7 @@ impl Crowd {
             frames: 0,
             now,
             pace: PACE,
-            tcp_port: SIP,
+            tcp_port: SIP_PORT,
             frame: Vec::new(),
             findings: Vec::new(),
         }
@@ -141,7 +141,7 @@ impl Crowd {
         }
         self.pace = PACE;
         for number in 0..source_count(65_536) {
-            self.succeed(number);
+            self.register_phones(number);
         }
         for number in 0..source_count(4_096) {
             self.guess_from_known_source(number);
@@ -159,10 +159,10 @@ impl Crowd {
             self.walk_prefixes(number);
         }
         for number in 0..source_count(16_384) {
-            self.harvest(number);
+            self.request_tftp_files(number);
         }
         for number in 0..source_count(16_384) {
-            self.resolve(number);
+            self.send_dns_query(number);
         }
         for number in 0..CHALLENGES / divisor {
             self.be_challenged(number);
@@ -171,7 +171,7 @@ impl Crowd {
             self.be_rejected_unseen(number);
         }
         for number in 0..source_count(32_768) {
-            self.sign_unheard(number);
+            self.send_credentials_to_unheard_victim(number);
         }
         for number in 0..source_count(16_384) {
             self.hang_up(number);
@@ -192,7 +192,7 @@ impl Crowd {
             self.send_a_fragment(number);
         }
         for number in 0..source_count(131_072) {
-            self.sign_and_wait(number);
+            self.send_unanswered_credentials(number);
         }
         for number in 0..source_count(4_096) {
             self.ask_for_many(number);
@@ -214,8 +214,8 @@ impl Crowd {
         for guess in 0..GUESSES {
             let user = format!("blind{number}x{}", guess % ACCOUNTS);
             let dialog = self.dialog(source, "REGISTER", &user);
-            self.ask(&dialog, &credentials(&user, u64::from(guess)));
-            self.answer(&dialog, "401 Unauthorized", "");
+            self.send_request(&dialog, &credentials(&user, u64::from(guess)));
+            self.send_response(&dialog, "401 Unauthorized", "");
         }
     }
 
@@ -227,23 +227,23 @@ impl Crowd {
             let user = format!("user{number}x{}", guess % ACCOUNTS);
             let nonce = |guess: u32| u64::from(number) << 8 | u64::from(guess);
             let dialog = Dialog {
-                more: &agent,
+                extra_headers: &agent,
                 ..self.dialog(source, "REGISTER", &user)
             };
             let signed = guess
                 .checked_sub(1)
                 .map(|before| credentials(&user, nonce(before)));
-            self.ask(&dialog, &signed.unwrap_or_default());
-            self.answer(&dialog, "401 Unauthorized", &challenge(nonce(guess)));
+            self.send_request(&dialog, &signed.unwrap_or_default());
+            self.send_response(&dialog, "401 Unauthorized", &challenge(nonce(guess)));
         }
     }
 
-    fn succeed(&mut self, number: u32) {
+    fn register_phones(&mut self, number: u32) {
         for phone in 0..PHONES {
             let user = format!("phone{number}x{phone}");
             let dialog = self.dialog(address(18, number), "REGISTER", &user);
-            self.ask(&dialog, &credentials(&user, 1));
-            self.answer(&dialog, "200 OK", "");
+            self.send_request(&dialog, &credentials(&user, 1));
+            self.send_response(&dialog, "200 OK", "");
         }
     }
 
@@ -251,16 +251,16 @@ impl Crowd {
         for guess in 0..GUESSES_FROM_KNOWN_SOURCE {
             let user = format!("guessed{number}x{}", guess % ACCOUNTS);
             let dialog = self.dialog(address(18, number), "REGISTER", &user);
-            self.ask(&dialog, &credentials(&user, u64::from(guess)));
-            self.answer(&dialog, "403 Forbidden", "");
+            self.send_request(&dialog, &credentials(&user, u64::from(guess)));
+            self.send_response(&dialog, "403 Forbidden", "");
         }
     }
 
     /// A known source asks for a user that does not exist.
     fn ask_from_known_source(&mut self, number: u32) {
         let dialog = self.dialog(address(18, number), "REGISTER", "nobody");
-        self.ask(&dialog, "");
-        self.answer(&dialog, "404 Not Found", "");
+        self.send_request(&dialog, "");
+        self.send_response(&dialog, "404 Not Found", "");
     }
 
     /// A guest of the bridge checks an outside address.
@@ -268,9 +268,9 @@ impl Crowd {
         let dialog = self.dialog(Ipv4Addr::new(198, 51, 100, 14), "OPTIONS", "ping");
         let text = message("OPTIONS sip:pbx.example.net SIP/2.0", &dialog, "");
         self.frame.clear();
-        udp(
-            (dialog.source, SIP),
-            (address(44, number), SIP),
+        write_udp_frame(
+            (dialog.source, SIP_PORT),
+            (address(44, number), SIP_PORT),
             text.as_bytes(),
             &mut self.frame,
         );
@@ -288,9 +288,9 @@ impl Crowd {
                 &dialog,
                 &credentials(&user, 1),
             );
-            self.datagram((dialog.source, SIP), (UNFLOODED, SIP), text.as_bytes());
+            self.send_datagram((dialog.source, SIP_PORT), (UNFLOODED, SIP_PORT), text.as_bytes());
             let text = message("SIP/2.0 401 Unauthorized", &dialog, &challenge(2));
-            self.datagram((UNFLOODED, SIP), (dialog.source, SIP), text.as_bytes());
+            self.send_datagram((UNFLOODED, SIP_PORT), (dialog.source, SIP_PORT), text.as_bytes());
         }
     }
 
@@ -298,44 +298,44 @@ impl Crowd {
     fn call_and_be_answered(&mut self, number: u32) {
         let with_to_tag = |text: String| text.replace(">\r\nCall-ID", ">;tag=taken\r\nCall-ID");
         let dialog = self.dialog(address(41, number), "INVITE", "1000");
-        self.ask(&dialog, "");
+        self.send_request(&dialog, "");
         let answer = with_to_tag(message("SIP/2.0 200 OK", &dialog, ""));
-        self.datagram((PBX, SIP), (dialog.source, SIP), answer.as_bytes());
+        self.send_datagram((PBX, SIP_PORT), (dialog.source, SIP_PORT), answer.as_bytes());
         let ack = Dialog {
             method: "ACK",
             ..dialog
         };
         let text = with_to_tag(message("ACK sip:1000@pbx.example.net SIP/2.0", &ack, ""));
-        self.datagram((ack.source, SIP), (PBX, SIP), text.as_bytes());
+        self.send_datagram((ack.source, SIP_PORT), (PBX, SIP_PORT), text.as_bytes());
     }
 
     fn walk_prefixes(&mut self, number: u32) {
         for prefix in ["0", "00", "000", "9", "90", "900", "800", "8000"] {
             let user = format!("{prefix}4420{:07}", number % 10_000_000);
             let dialog = self.dialog(address(19, number), "INVITE", &user);
-            self.ask(&dialog, "");
-            self.answer(&dialog, "404 Not Found", "");
+            self.send_request(&dialog, "");
+            self.send_response(&dialog, "404 Not Found", "");
         }
     }
 
     /// Asks for a phone's files over TFTP (RFC 1350, 5).
-    fn harvest(&mut self, number: u32) {
+    fn request_tftp_files(&mut self, number: u32) {
         for file in 0..FILES {
             let name = format!("{:012x}", u64::from(number) * 64 + u64::from(file));
             let request = [b"\0\x01".as_slice(), name.as_bytes(), b".cfg\0octet\0"].concat();
-            self.datagram((address(20, number), 3_000), (PBX, 69), &request);
+            self.send_datagram((address(20, number), 3_000), (PBX, 69), &request);
         }
     }
 
     /// Asks for `a.example`'s address (RFC 1035, 4); each /28 is counted.
-    fn resolve(&mut self, number: u32) {
+    fn send_dns_query(&mut self, number: u32) {
         const QUERY: &[u8] = b"\0\x07\x01\0\0\x01\0\0\0\0\0\0\x01a\x07example\0\0\x01\0\x01";
-        self.datagram((address(21, number * 16), 3_000), (PBX, 53), QUERY);
+        self.send_datagram((address(21, number * 16), 3_000), (PBX, 53), QUERY);
     }
 
     fn be_challenged(&mut self, number: u32) {
         let dialog = self.dialog(address(22, number), "REGISTER", "nobody");
-        self.answer(
+        self.send_response(
             &dialog,
             "401 Unauthorized",
             &challenge(1 << 48 | u64::from(number)),
@@ -347,11 +347,11 @@ impl Crowd {
         let user = format!("unseen{number}");
         let dialog = self.dialog(address(32, number), "REGISTER", &user);
         let text = message("SIP/2.0 401 Unauthorized", &dialog, "");
-        self.datagram((UNSEEN, SIP), (dialog.source, SIP), text.as_bytes());
+        self.send_datagram((UNSEEN, SIP_PORT), (dialog.source, SIP_PORT), text.as_bytes());
     }
 
     /// Sends credentials to a victim whose answers the sensor does not see.
-    fn sign_unheard(&mut self, number: u32) {
+    fn send_credentials_to_unheard_victim(&mut self, number: u32) {
         let user = format!("unheard{number}");
         let dialog = self.dialog(address(39, number), "REGISTER", &user);
         let text = message(
@@ -359,29 +359,29 @@ impl Crowd {
             &dialog,
             &credentials(&user, 1),
         );
-        self.datagram((dialog.source, SIP), (UNHEARD, SIP), text.as_bytes());
+        self.send_datagram((dialog.source, SIP_PORT), (UNHEARD, SIP_PORT), text.as_bytes());
     }
 
     /// The victim ends a call.
     fn hang_up(&mut self, number: u32) {
         let dialog = self.dialog(address(33, number), "BYE", "caller");
         let text = message("BYE sip:caller@pbx.example.net SIP/2.0", &dialog, "");
-        self.datagram((PBX, SIP), (dialog.source, SIP), text.as_bytes());
+        self.send_datagram((PBX, SIP_PORT), (dialog.source, SIP_PORT), text.as_bytes());
     }
 
     /// Opens a connection and sends nothing.
     fn connect(&mut self, number: u32) {
-        self.segment(address(34, number), PBX, 1, 0, SYN, b"");
+        self.send_segment(address(34, number), PBX, 1, 0, SYN, b"");
     }
 
     /// Opens a connection to the TLS port, and sends the first byte.
     fn connect_for_tls(&mut self, number: u32) {
         let source = address(60, number);
-        self.tcp_port = SIP + 1;
-        self.segment(source, PBX, 1, 0, SYN, b"");
-        self.segment(PBX, source, 1, 2, SYN | ACK, b"");
-        self.segment(source, PBX, 2, 2, ACK, &[0x16]);
-        self.tcp_port = SIP;
+        self.tcp_port = SIP_PORT + 1;
+        self.send_segment(source, PBX, 1, 0, SYN, b"");
+        self.send_segment(PBX, source, 1, 2, SYN | ACK, b"");
+        self.send_segment(source, PBX, 2, 2, ACK, &[0x16]);
+        self.tcp_port = SIP_PORT;
     }
 
     /// Begins a message over TCP: in a connection whose victim acknowledges it, or in one of which
@@ -394,55 +394,55 @@ impl Crowd {
             "",
         );
         text.truncate(text.len() - 2);
-        let padding = PART.saturating_sub(text.len() + 3);
+        let padding = PARTIAL_MESSAGE_BYTES.saturating_sub(text.len() + 3);
         let _ = write!(text, "X: {}", "x".repeat(padding)); // Writing to a String cannot fail.
         let sent = u32::try_from(text.len()).unwrap_or(u32::MAX);
         if is_acknowledged {
-            self.segment(source, PBX, 1, 0, SYN, b"");
-            self.segment(PBX, source, 1, 2, SYN | ACK, b"");
+            self.send_segment(source, PBX, 1, 0, SYN, b"");
+            self.send_segment(PBX, source, 1, 2, SYN | ACK, b"");
         }
-        self.segment(source, PBX, 2, 2, ACK, text.as_bytes());
+        self.send_segment(source, PBX, 2, 2, ACK, text.as_bytes());
         if is_acknowledged {
-            self.segment(PBX, source, 2, 2 + sent, ACK, b"");
+            self.send_segment(PBX, source, 2, 2 + sent, ACK, b"");
         }
     }
 
     /// The first fragment of a packet.
     fn send_a_fragment(&mut self, number: u32) {
         self.frame.clear();
-        udp(
-            (address(37, number), SIP),
-            (PBX, SIP),
-            &[b'x'; FRAGMENT - 8],
+        write_udp_frame(
+            (address(37, number), SIP_PORT),
+            (PBX, SIP_PORT),
+            &[b'x'; FRAGMENT_BYTES - 8],
             &mut self.frame,
         );
         // "More fragments", at offset 0 (RFC 791, 3.1).
-        if let Some(flags) = self.frame.get_mut(ETHERNET + 6) {
+        if let Some(flags) = self.frame.get_mut(ETHERNET_HEADER_BYTES + 6) {
             *flags = 0x20;
         }
         self.feed_frame();
     }
 
     /// Sends credentials that get no answer.
-    fn sign_and_wait(&mut self, number: u32) {
+    fn send_unanswered_credentials(&mut self, number: u32) {
         let dialog = self.dialog(address(38, number), "REGISTER", "waiting");
-        self.ask(&dialog, &credentials("waiting", 1));
+        self.send_request(&dialog, &credentials("waiting", 1));
     }
 
     /// A call to a far number that is accepted.
     fn call_far(&mut self, number: u32) {
         let user = format!("00252{number:09}");
         let dialog = self.dialog(address(42, number), "INVITE", &user);
-        self.ask(&dialog, "");
-        self.answer(&dialog, "200 OK", "");
+        self.send_request(&dialog, "");
+        self.send_response(&dialog, "200 OK", "");
     }
 
     /// A call with good credentials that is not answered yet.
     fn call_and_wait(&mut self, number: u32) {
         let nonce = 1 << 49 | u64::from(number);
         let dialog = self.dialog(address(43, number), "INVITE", "ringing");
-        self.answer(&dialog, "401 Unauthorized", &challenge(nonce));
-        self.ask(&dialog, &credentials("ringing", nonce));
+        self.send_response(&dialog, "401 Unauthorized", &challenge(nonce));
+        self.send_request(&dialog, &credentials("ringing", nonce));
     }
 
     /// A source requests several users and is challenged.
@@ -450,8 +450,8 @@ impl Crowd {
         for user in 0..12 {
             let user = format!("many{user}");
             let dialog = self.dialog(address(40, number), "REGISTER", &user);
-            self.ask(&dialog, "");
-            self.answer(&dialog, "401 Unauthorized", "");
+            self.send_request(&dialog, "");
+            self.send_response(&dialog, "401 Unauthorized", "");
         }
     }
 
@@ -461,11 +461,11 @@ impl Crowd {
             method,
             user,
             number: self.frames,
-            more: "",
+            extra_headers: "",
         }
     }
 
-    fn ask(&mut self, dialog: &Dialog<'_>, extra_headers: &str) {
+    fn send_request(&mut self, dialog: &Dialog<'_>, extra_headers: &str) {
         let Dialog {
             source,
             method,
@@ -477,23 +477,23 @@ impl Crowd {
             dialog,
             extra_headers,
         );
-        self.datagram((*source, SIP), (PBX, SIP), text.as_bytes());
+        self.send_datagram((*source, SIP_PORT), (PBX, SIP_PORT), text.as_bytes());
     }
 
-    fn answer(&mut self, dialog: &Dialog<'_>, status: &str, extra_headers: &str) {
+    fn send_response(&mut self, dialog: &Dialog<'_>, status: &str, extra_headers: &str) {
         let text = message(&format!("SIP/2.0 {status}"), dialog, extra_headers);
-        self.datagram((PBX, SIP), (dialog.source, SIP), text.as_bytes());
+        self.send_datagram((PBX, SIP_PORT), (dialog.source, SIP_PORT), text.as_bytes());
     }
 
-    fn datagram(&mut self, source: End, target: End, payload: &[u8]) {
+    fn send_datagram(&mut self, source: End, target: End, payload: &[u8]) {
         self.frame.clear();
-        udp(source, target, payload, &mut self.frame);
+        write_udp_frame(source, target, payload, &mut self.frame);
         self.feed_frame();
     }
 
     /// A segment between a client's port 40000 and the victim's port: sequence,
     /// acknowledgement, flags (RFC 9293, 3.1).
-    fn segment(
+    fn send_segment(
         &mut self,
         source: Ipv4Addr,
         target: Ipv4Addr,
@@ -513,7 +513,7 @@ impl Crowd {
         header.extend([5 << 4, flags, 0xff, 0xff, 0, 0, 0, 0]);
         header.extend(data);
         self.frame.clear();
-        udp(
+        write_udp_frame(
             (source, ports.0),
             (target, ports.1),
             &header,
@@ -521,12 +521,12 @@ impl Crowd {
         );
         // A TCP header has its ports at the same offsets as UDP, so only UDP's length and checksum
         // are removed.
-        self.frame.drain(ETHERNET + IPV4 + 4..ETHERNET + IPV4 + 8);
-        let length = u16::try_from(self.frame.len() - ETHERNET)
+        self.frame.drain(ETHERNET_HEADER_BYTES + IPV4_HEADER_BYTES + 4..ETHERNET_HEADER_BYTES + IPV4_HEADER_BYTES + 8);
+        let length = u16::try_from(self.frame.len() - ETHERNET_HEADER_BYTES)
             .unwrap_or(u16::MAX)
             .to_be_bytes();
         for (offset, byte) in [(2, length[0]), (3, length[1]), (9, TCP)] {
-            if let Some(offset) = self.frame.get_mut(ETHERNET + offset) {
+            if let Some(offset) = self.frame.get_mut(ETHERNET_HEADER_BYTES + offset) {
                 *offset = byte;
             }
         }
@@ -543,13 +543,13 @@ impl Crowd {
             original_length: u32::try_from(self.frame.len()).unwrap_or(u32::MAX),
             number: self.frames,
         };
-        self.engine.frame(&frame, &mut self.findings);
+        self.engine.process_frame(&frame, &mut self.findings);
         self.findings.clear();
     }
 }
 
-const ETHERNET: usize = 14;
-const IPV4: usize = 20;
+const ETHERNET_HEADER_BYTES: usize = 14;
+const IPV4_HEADER_BYTES: usize = 20;
 const TCP: u8 = 6;
 const SYN: u8 = 2;
 const ACK: u8 = 16;
@@ -565,7 +565,7 @@ fn message(first_line: &str, dialog: &Dialog<'_>, extra_headers: &str) -> String
         method,
         user,
         number,
-        more: dialog_headers,
+        extra_headers: dialog_headers,
     } = dialog;
     format!(
         "{first_line}\r\nVia: SIP/2.0/UDP {source}:5060;branch=z9hG4bK{number:x}\r\n\
@@ -595,7 +595,7 @@ mod tests {
         crowd.send_all_traffic(100);
         let empty: Vec<_> = crowd
             .engine
-            .tables()
+            .table_fill_levels()
             .into_iter()
             .filter(|(_, fill)| fill.held == 0)
             .collect();

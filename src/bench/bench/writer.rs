@@ -24,11 +24,11 @@ use serde::Serialize;
 use super::measurement::{self, Times, median, micros, rounded};
 
 /// Bytes per sync of the raw rate: a block, the smallest write of the log.
-const BLOCK: usize = 4_096;
+const BLOCK_BYTES: usize = 4_096;
 /// The raw file is as long as one of the log's.
 const RAW_BYTES: u64 = WalOptions::FILE_BYTES;
 /// Bytes of an event.
-const EVENT: usize = 256;
+const EVENT_BYTES: usize = 256;
 /// Numbers of events in flight, measured in turn.
 const PRODUCERS: [usize; 2] = [1, 64];
 
@@ -122,8 +122,8 @@ fn print_contender(
         .filter_map(|round| round.get_mut(contender))
     {
         rates.push(round.per_second());
-        medians.push(round.times.permille(500).as_secs_f64());
-        p99s.push(round.times.permille(990).as_secs_f64());
+        medians.push(round.times.percentile_per_mille(500).as_secs_f64());
+        p99s.push(round.times.percentile_per_mille(990).as_secs_f64());
     }
     let time = |times: &[f64]| micros(Duration::from_secs_f64(median(times)));
     let measurement = ContenderMeasurement {
@@ -178,7 +178,7 @@ impl RawFile {
 
 impl Contender for RawFile {
     fn run_slice(&mut self, span: Duration, measured: &mut Measured) -> anyhow::Result<()> {
-        let block = [0x5a; BLOCK];
+        let block = [0x5a; BLOCK_BYTES];
         let started = Instant::now();
         while started.elapsed() < span {
             let write_started = Instant::now();
@@ -187,7 +187,7 @@ impl Contender for RawFile {
                 .context("write a block")?;
             self.file.sync_data().context("sync a block")?;
             measured.times.push(write_started.elapsed());
-            self.offset = (self.offset + BLOCK as u64) % RAW_BYTES;
+            self.offset = (self.offset + BLOCK_BYTES as u64) % RAW_BYTES;
         }
         measured.spent += started.elapsed();
         Ok(())
@@ -255,7 +255,7 @@ fn request(number: u64) -> PersistRequest {
             index: LogIndex::new(number),
             term,
             kind: EntryKind::Normal,
-            data: vec![0x5a; EVENT],
+            data: vec![0x5a; EVENT_BYTES],
         }],
         hard_state: (number == 1).then_some(HardState {
             term,

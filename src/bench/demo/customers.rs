@@ -49,7 +49,7 @@ const TAXI: DemoCustomer = DemoCustomer {
 pub(super) const CUSTOMERS: [DemoCustomer; 3] = [BANK, HOTEL, TAXI];
 
 impl DemoCustomer {
-    pub(super) fn server(&self) -> String {
+    pub(super) fn server_name(&self) -> String {
         format!("{}-pbx", self.name)
     }
 
@@ -58,7 +58,7 @@ impl DemoCustomer {
     }
 
     /// The SIP address of the customer's server, on the hosts' network.
-    pub(super) fn sip(&self) -> SocketAddr {
+    pub(super) fn sip_address(&self) -> SocketAddr {
         SocketAddr::from(([10, 77, 0, self.address], 5060))
     }
 }

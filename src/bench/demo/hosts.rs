@@ -51,7 +51,7 @@ impl<'a> Hosts<'a> {
         };
         for (number, provisioned) in topology.hosts().iter().enumerate() {
             let log = folder.join(format!("host{}.log", number + 1));
-            let process = hosts.serve(number, &provisioned.configuration, &log)?;
+            let process = hosts.spawn_host(number, &provisioned.configuration, &log)?;
             let configuration = provisioned.configuration.clone();
             hosts.hosts.push(Host {
                 configuration,
@@ -63,7 +63,7 @@ impl<'a> Hosts<'a> {
         Ok(hosts)
     }
 
-    fn serve(&self, number: usize, configuration: &Path, log: &Path) -> anyhow::Result<Child> {
+    fn spawn_host(&self, number: usize, configuration: &Path, log: &Path) -> anyhow::Result<Child> {
         let output = File::options().create(true).append(true).open(log);
         self.topology
             .command(number, &self.program)
@@ -95,7 +95,7 @@ impl<'a> Hosts<'a> {
         let (wire, namespace) = self.topology.wire_of(number)?;
         wire.plug(namespace)?;
         let host = self.hosts.get(number).context("find the host")?;
-        let process = self.serve(number, &host.configuration, &host.log)?;
+        let process = self.spawn_host(number, &host.configuration, &host.log)?;
         let host = self.hosts.get_mut(number).context("find the host")?;
         host.process = process;
         host.has_ended = false;
@@ -115,7 +115,7 @@ impl<'a> Hosts<'a> {
                 bail!(
                     "the hosts elected no leader within {} s\n{}",
                     LEADER_WITHIN.as_secs(),
-                    self.last_lines()
+                    self.log_tails()
                 );
             }
         }
@@ -123,7 +123,7 @@ impl<'a> Hosts<'a> {
     }
 
     fn has_leader_and_all_hosts(&self) -> bool {
-        let Some(cluster) = self.cluster(0) else {
+        let Some(cluster) = self.cluster_status(0) else {
             return false;
         };
         cluster.leader.is_some()
@@ -138,7 +138,7 @@ impl<'a> Hosts<'a> {
     /// A new password for the first host's console.
     pub(super) fn one_time_password(&self) -> anyhow::Result<String> {
         let output = self
-            .palisade(0, &["user", "one-time-password"])
+            .palisade_command(0, &["user", "one-time-password"])
             .output()
             .context("get a password")?;
         anyhow::ensure!(
@@ -156,7 +156,7 @@ impl<'a> Hosts<'a> {
 
     /// A command line for the first host, for the user to type.
     pub(super) fn command_line(&self, arguments: &[&str]) -> String {
-        let command = self.palisade(0, arguments);
+        let command = self.palisade_command(0, arguments);
         let arguments = std::iter::once(command.get_program()).chain(command.get_args());
         arguments
             .map(|word| word.to_string_lossy().into_owned())
@@ -165,7 +165,7 @@ impl<'a> Hosts<'a> {
     }
 
     /// The first host that runs.
-    fn answering(&self) -> usize {
+    fn first_running_host(&self) -> usize {
         self.hosts
             .iter()
             .position(|host| !host.has_ended)
@@ -173,9 +173,9 @@ impl<'a> Hosts<'a> {
     }
 
     /// The state of the demo in one line.
-    pub(super) fn progress(&self) -> String {
-        let host_index = self.answering();
-        let Some(cluster) = self.cluster(host_index) else {
+    pub(super) fn progress_line(&self) -> String {
+        let host_index = self.first_running_host();
+        let Some(cluster) = self.cluster_status(host_index) else {
             return format!("host{} does not answer", host_index + 1);
         };
         let blocks: Vec<Block> = self.list(&["blocks", "--limit", &(MAX_SHOWN + 1).to_string()]);
@@ -208,9 +208,9 @@ impl<'a> Hosts<'a> {
         }
     }
 
-    fn cluster(&self, host: usize) -> Option<Cluster> {
+    fn cluster_status(&self, host: usize) -> Option<Cluster> {
         let output = self
-            .palisade(host, &["cluster", "status", "--format", "jsonl"])
+            .palisade_command(host, &["cluster", "status", "--format", "jsonl"])
             .output()
             .ok()?;
         serde_json::from_slice(&output.stdout).ok()
@@ -219,7 +219,7 @@ impl<'a> Hosts<'a> {
     /// Runs a listing command on the first running host. The list is empty if there is no answer.
     pub(super) fn list<T: DeserializeOwned>(&self, arguments: &[&str]) -> Vec<T> {
         let output = self
-            .palisade(self.answering(), arguments)
+            .palisade_command(self.first_running_host(), arguments)
             .args(["--format", "jsonl"])
             .output();
         let lines = output.map(|output| output.stdout).unwrap_or_default();
@@ -229,7 +229,7 @@ impl<'a> Hosts<'a> {
             .collect()
     }
 
-    pub(super) fn palisade(&self, host: usize, arguments: &[&str]) -> Command {
+    pub(super) fn palisade_command(&self, host: usize, arguments: &[&str]) -> Command {
         let mut command = self.topology.command(host, &self.program);
         command.args(arguments);
         if let Some(host) = self.hosts.get(host) {
@@ -262,7 +262,7 @@ impl<'a> Hosts<'a> {
         anyhow::ensure!(
             self.hosts.iter().any(|host| !host.has_ended),
             "all hosts ended\n{}",
-            self.last_lines()
+            self.log_tails()
         );
         Ok(())
     }
@@ -275,14 +275,14 @@ impl<'a> Hosts<'a> {
                 .get_mut(number)
                 .and_then(|host| host.process.try_wait().ok().flatten());
             if let Some(status) = ended {
-                bail!("host{} ended: {status}\n{}", number + 1, self.last_lines());
+                bail!("host{} ended: {status}\n{}", number + 1, self.log_tails());
             }
         }
         Ok(())
     }
 
     /// The last lines of each host's log.
-    fn last_lines(&self) -> String {
+    fn log_tails(&self) -> String {
         let mut text = String::new();
         for host in &self.hosts {
             let log = std::fs::read_to_string(&host.log).unwrap_or_default();
@@ -306,7 +306,7 @@ impl<'a> Hosts<'a> {
         };
         for number in 0..self.hosts.len() {
             // The other hosts learn this host's counters only with the next ping.
-            let cluster = self.cluster(number).unwrap_or_default();
+            let cluster = self.cluster_status(number).unwrap_or_default();
             println!("\nhost{}: nft list ruleset", number + 1);
             let output = topology
                 .command(number, Path::new("/usr/sbin/nft"))
@@ -365,7 +365,7 @@ impl<'a> Hosts<'a> {
             failed.is_empty(),
             "hosts failed while stopping: {}\n{}",
             failed.join(", "),
-            self.last_lines()
+            self.log_tails()
         );
         Ok(())
     }

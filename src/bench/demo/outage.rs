@@ -48,7 +48,7 @@ impl Outage {
         traffic: &Traffic,
     ) -> anyhow::Result<Option<String>> {
         let host = BANK.host_name();
-        let server = BANK.server();
+        let server = BANK.server_name();
         let customer = BANK.display_name;
         let now = Instant::now();
         let waited = self.since.elapsed();
@@ -102,7 +102,7 @@ fn would_fail_over(hosts: &Hosts<'_>) -> bool {
     let answers: Vec<Readiness> = hosts.list(&["readiness"]);
     let mut hosts_readiness = answers.iter().flat_map(|answer| &answer.hosts);
     hosts_readiness
-        .any(|host| host.name == BANK.host_name() && host.fail_over.contains(&BANK.server()))
+        .any(|host| host.name == BANK.host_name() && host.fail_over.contains(&BANK.server_name()))
 }
 
 fn is_enter_pressed() -> bool {

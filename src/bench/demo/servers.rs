@@ -66,7 +66,7 @@ impl<'a> EngineServices<'a> {
             "building the template {} from Debian's packages; the first time takes some minutes",
             self.template
         );
-        let client = Client::beside(&host.configuration.with_file_name("data"));
+        let client = Client::for_data_folder(&host.configuration.with_file_name("data"));
         let context = CallContext::default();
         std::thread::scope(|scope| {
             let fetching = scope.spawn(|| {
@@ -82,18 +82,18 @@ impl<'a> EngineServices<'a> {
     }
 
     /// Makes the customers and their servers.
-    pub(super) fn make(&self, hosts: &Hosts<'_>) -> anyhow::Result<()> {
+    pub(super) fn create_customers(&self, hosts: &Hosts<'_>) -> anyhow::Result<()> {
         for host in 0..self.topology.hosts().len() {
             let size = if self.template == STAND_IN {
                 "2G"
             } else {
                 "4G"
             };
-            run(hosts, host, &format!("storage init --loop {size}"), &[])?;
+            run_command(hosts, host, &format!("storage init --loop {size}"), &[])?;
         }
-        run(hosts, 0, "network add LAN 10.77.0.0/24 --bridge br0", &[])?;
+        run_command(hosts, 0, "network add LAN 10.77.0.0/24 --bridge br0", &[])?;
         for customer in &CUSTOMERS {
-            add(
+            add_customer(
                 hosts,
                 customer,
                 if customer.name == BANK.name {
@@ -103,7 +103,7 @@ impl<'a> EngineServices<'a> {
                 },
             )?;
         }
-        let shell = hosts.command_line(&["server", "shell", &BANK.server()]);
+        let shell = hosts.command_line(&["server", "shell", &BANK.server_name()]);
         println!("                   (`{shell}` leads into a server)");
         Ok(())
     }
@@ -113,7 +113,7 @@ impl<'a> EngineServices<'a> {
         let Some(host) = self.topology.hosts().get(number) else {
             return;
         };
-        let client = Client::beside(&host.configuration.with_file_name("data"));
+        let client = Client::for_data_folder(&host.configuration.with_file_name("data"));
         if Path::exists(client.directory()) {
             let mut stop = self.topology.command(number, &self.program);
             stop.args(["engines", "--stop-servers", "--directory"])
@@ -132,18 +132,18 @@ impl<'a> EngineServices<'a> {
     }
 }
 
-fn add(hosts: &Hosts<'_>, customer: &DemoCustomer, template: &str) -> anyhow::Result<()> {
+fn add_customer(hosts: &Hosts<'_>, customer: &DemoCustomer, template: &str) -> anyhow::Result<()> {
     let DemoCustomer {
         name,
         display_name,
         phones,
         ..
     } = customer;
-    let server = customer.server();
+    let server = customer.server_name();
     let host = customer.host_name();
-    let address = customer.sip().ip();
+    let address = customer.sip_address().ip();
     let memory = if template == STAND_IN { "128M" } else { "512M" };
-    run(
+    run_command(
         hosts,
         0,
         &format!("customer add {name}"),
@@ -151,7 +151,7 @@ fn add(hosts: &Hosts<'_>, customer: &DemoCustomer, template: &str) -> anyhow::Re
     )?;
     let placement_options =
         format!("--customer {name} --host {host} --network LAN --address {address}");
-    run(
+    run_command(
         hosts,
         0,
         &format!(
@@ -160,7 +160,7 @@ fn add(hosts: &Hosts<'_>, customer: &DemoCustomer, template: &str) -> anyhow::Re
         &[],
     )?;
     if template != STAND_IN {
-        run(
+        run_command(
             hosts,
             0,
             &format!("server exec {server}"),
@@ -168,7 +168,7 @@ fn add(hosts: &Hosts<'_>, customer: &DemoCustomer, template: &str) -> anyhow::Re
         )?;
     }
     // Copies are switched on only now, so that the first copy has the accounts.
-    run(
+    run_command(
         hosts,
         0,
         &format!("server set {server} --copy-every default"),
@@ -185,13 +185,13 @@ fn add(hosts: &Hosts<'_>, customer: &DemoCustomer, template: &str) -> anyhow::Re
 
 /// Runs a command on a host. `line` is split at spaces, and `trailing_arguments` follow all
 /// options.
-fn run(
+fn run_command(
     hosts: &Hosts<'_>,
     host: usize,
     line: &str,
     trailing_arguments: &[&str],
 ) -> anyhow::Result<()> {
-    let mut command = hosts.palisade(host, &line.split(' ').collect::<Vec<_>>());
+    let mut command = hosts.palisade_command(host, &line.split(' ').collect::<Vec<_>>());
     let output = command
         .args(trailing_arguments)
         .output()
@@ -227,14 +227,14 @@ impl Drop for EngineServices<'_> {
 }
 
 /// A line for each customer: the server as the cluster sees it, and the phones as they see it.
-pub(super) fn progress(hosts: &Hosts<'_>, traffic: &Traffic) -> Vec<String> {
+pub(super) fn progress_lines(hosts: &Hosts<'_>, traffic: &Traffic) -> Vec<String> {
     let servers: Vec<Server> = hosts.list(&["server", "list"]);
     let line = |customer: &DemoCustomer| {
         let Server {
             name, state, host, ..
         } = servers
             .iter()
-            .find(|server| server.name == customer.server())?;
+            .find(|server| server.name == customer.server_name())?;
         let phones = traffic.stats(customer).registered;
         let share = if phones == customer.phones {
             "all"
@@ -250,11 +250,11 @@ pub(super) fn progress(hosts: &Hosts<'_>, traffic: &Traffic) -> Vec<String> {
 }
 
 /// The cluster's report on a bad call of the hotel, once there is one.
-pub(super) fn bad_call(hosts: &Hosts<'_>) -> Option<String> {
+pub(super) fn bad_call_line(hosts: &Hosts<'_>) -> Option<String> {
     let CallRecord {
         from, to, detail, ..
     } = hosts
-        .list(&["server", "calls", &HOTEL.server(), "--bad"])
+        .list(&["server", "calls", &HOTEL.server_name(), "--bad"])
         .pop()?;
     Some(format!(
         "a call from {from} to {to} at {} sounds bad: {detail}",

@@ -42,13 +42,13 @@ pub(super) enum Topology {
 
 impl Topology {
     /// Creates the network and the hosts' folders.
-    pub(super) fn set(
+    pub(super) fn create(
         folder: &Path,
         console: SocketAddr,
         unprivileged: bool,
     ) -> anyhow::Result<Self> {
         if unprivileged || !rustix::process::geteuid().is_root() {
-            return Self::set_loopback(folder, console);
+            return Self::create_on_loopback(folder, console);
         }
         let leftovers = Leftovers::find()?;
         if !leftovers.names.is_empty() {
@@ -67,7 +67,7 @@ impl Topology {
         })
     }
 
-    fn set_loopback(folder: &Path, console: SocketAddr) -> anyhow::Result<Self> {
+    fn create_on_loopback(folder: &Path, console: SocketAddr) -> anyhow::Result<Self> {
         let recordings: Vec<PathBuf> = (1..=HOSTS)
             .map(|number| folder.join(format!("wire{number}.pcap")))
             .collect();
@@ -117,7 +117,7 @@ impl Topology {
     pub(super) fn command(&self, host: usize, program: &Path) -> Command {
         match (self, DemoNamespace::HOSTS.get(host)) {
             (Self::Wire { namespaces, .. }, Some(namespace)) => {
-                namespaces.run_in(*namespace, program)
+                namespaces.command_in(*namespace, program)
             }
             (Self::Wire { .. } | Self::Loopback { .. }, _) => Command::new(program),
         }
@@ -154,7 +154,7 @@ impl Topology {
     }
 
     /// The addresses of the hosts' registrars.
-    pub(super) fn registrar(&self, host: u8) -> SocketAddr {
+    pub(super) fn registrar_address(&self, host: u8) -> SocketAddr {
         match self {
             Self::Wire { .. } => SocketAddr::from(([10, 77, 0, 10 + host], 5060)),
             Self::Loopback { .. } => {
@@ -166,7 +166,7 @@ impl Topology {
     }
 
     /// An address from which traffic is sent.
-    pub(super) fn source(&self, number: u8) -> IpAddr {
+    pub(super) fn source_address(&self, number: u8) -> IpAddr {
         match self {
             Self::Wire { .. } => IpAddr::from([10, 77, 0, number]),
             Self::Loopback { .. } => IpAddr::from([127, 77, 0, number]),
@@ -181,7 +181,7 @@ impl Topology {
     ) -> anyhow::Result<()> {
         match self {
             Self::Wire { namespaces, .. } => {
-                let addresses = numbers.iter().map(|number| self.source(*number));
+                let addresses = numbers.iter().map(|number| self.source_address(*number));
                 let primary = namespace.ipv4().map(IpAddr::V4);
                 Ok(namespaces.add_addresses(
                     namespace,
@@ -193,17 +193,17 @@ impl Topology {
     }
 
     /// Records a registrar's traffic for the host's sensor; `None` where the sensor sees the wire.
-    pub(super) fn tap(&self, host: u8) -> anyhow::Result<Option<Tap>> {
+    pub(super) fn open_tap(&self, host: u8) -> anyhow::Result<Option<Tap>> {
         let Self::Loopback { recordings, .. } = self else {
             return Ok(None);
         };
         let recorded = |number: u8| IpAddr::V4(Ipv4Addr::new(198, 51, 100, number));
         let mut map = AddressMap::default().endpoint(
-            self.registrar(host),
+            self.registrar_address(host),
             SocketAddr::new(IpAddr::from([192, 0, 2, 10 + host]), 5060),
         );
         for number in 20..=u8::MAX {
-            map = map.address(self.source(number), recorded(number));
+            map = map.address(self.source_address(number), recorded(number));
         }
         let path = recordings
             .get(usize::from(host - 1))
@@ -230,17 +230,17 @@ impl Topology {
         let inner_stop = stop.clone();
         let outer_stop = stop.clone();
         let inner = self.spawn(DemoNamespace::Host1, move || {
-            report(relay::inner(&inner_path, target, &inner_stop))
+            print_failure(relay::run_inner(&inner_path, target, &inner_stop))
         })?;
         let outer = std::thread::Builder::new()
             .name("console relay".to_owned())
-            .spawn(move || report(relay::outer(&listener, &path, &outer_stop)))?;
+            .spawn(move || print_failure(relay::run_outer(&listener, &path, &outer_stop)))?;
         Ok(vec![inner, outer])
     }
 }
 
 /// Prints the failure of a traffic program. The demo continues without it.
-pub(super) fn report<T, E: std::error::Error + Send + Sync + 'static>(result: Result<T, E>) {
+pub(super) fn print_failure<T, E: std::error::Error + Send + Sync + 'static>(result: Result<T, E>) {
     if let Err(error) = result {
         eprintln!("palisade: demo: {:#}", anyhow::Error::from(error));
     }

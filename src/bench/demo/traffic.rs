@@ -19,15 +19,15 @@ use traffic::registrar::{RegistrarOptions, UnknownUser, WrongPassword, numbered_
 use traffic::stop::Stop;
 
 use super::customers::{BANK, DemoCustomer};
-use super::topology::{Topology, report};
+use super::topology::{Topology, print_failure};
 
 /// Hosts with a registrar.
 const HOSTS: u8 = 3;
 /// The first honest account.
 pub(super) const FIRST_ACCOUNT: u32 = 100;
 /// How long a call lasts, and the pause before the next.
-const TALK: Duration = Duration::from_secs(10);
-const PAUSE: Duration = Duration::from_secs(1);
+const CALL_DURATION: Duration = Duration::from_secs(10);
+const PAUSE_BETWEEN_CALLS: Duration = Duration::from_secs(1);
 /// Last bytes of the attackers' addresses: a guesser that looks like svcrack, one with an ordinary
 /// user agent, an enumerator, a scanner.
 const ATTACKERS: [u8; 4] = [66, 67, 68, 69];
@@ -58,8 +58,8 @@ impl Traffic {
         let mut offices = BTreeMap::new();
         for customer in customers {
             let calls = Calls {
-                talk: TALK,
-                pause: PAUSE,
+                talk: CALL_DURATION,
+                pause: PAUSE_BETWEEN_CALLS,
                 loss_percent: customer.loss_percent,
             };
             let office = Arc::clone(offices.entry(customer.name).or_default());
@@ -69,7 +69,7 @@ impl Traffic {
             threads.push(start_office(topology, &BANK, None, Arc::default(), stop)?);
         }
         topology.add_sources(DemoNamespace::Attacker, &ATTACKERS)?;
-        let server = customers.first().map(DemoCustomer::sip);
+        let server = customers.first().map(DemoCustomer::sip_address);
         for (order, number) in (1..).zip(ATTACKERS) {
             threads.push(start_attacker(topology, server, order, number, stop)?);
         }
@@ -86,7 +86,7 @@ impl Traffic {
     }
 
     /// Waits for all threads to end after the stop signal.
-    pub(super) fn end(self) {
+    pub(super) fn join_threads(self) {
         for thread in self.threads {
             let _ = thread.join(); // A panic has been reported by the panic hook.
         }
@@ -99,8 +99,8 @@ fn start_registrar(
     namespace: DemoNamespace,
     stop: &Stop,
 ) -> anyhow::Result<JoinHandle<()>> {
-    let listen = topology.registrar(host);
-    let tap = topology.tap(host)?;
+    let listen = topology.registrar_address(host);
+    let tap = topology.open_tap(host)?;
     let stop = stop.clone();
     let options = RegistrarOptions {
         accounts: numbered_accounts(FIRST_ACCOUNT, BANK.phones),
@@ -110,8 +110,8 @@ fn start_registrar(
     };
     topology.spawn(namespace, move || {
         match RegistrarServer::bind(&[listen], options, tap) {
-            Ok(server) => report(server.run(&stop, |_| {})),
-            Err(error) => report::<(), _>(Err(error)),
+            Ok(server) => print_failure(server.run(&stop, |_| {})),
+            Err(error) => print_failure::<(), _>(Err(error)),
         }
     })
 }
@@ -124,14 +124,14 @@ fn start_office(
     stop: &Stop,
 ) -> anyhow::Result<JoinHandle<()>> {
     topology.add_sources(DemoNamespace::Office, &[customer.office])?;
-    let server = calls.map(|_| customer.sip());
+    let server = calls.map(|_| customer.sip_address());
     let options = OfficeOptions {
-        address: topology.source(customer.office),
+        address: topology.source_address(customer.office),
         first_port: 0,
         phones: customer.phones,
         first_account: FIRST_ACCOUNT,
         domain: "pbx.example.net".to_owned(),
-        registrar: server.unwrap_or(topology.registrar(1)),
+        registrar: server.unwrap_or(topology.registrar_address(1)),
         // After a takeover a phone comes back with its next registration.
         interval: Duration::from_secs(if server.is_some() { 5 } else { 30 }),
         keep_alive: Some(Duration::from_secs(10)),
@@ -139,7 +139,7 @@ fn start_office(
     };
     let stop = stop.clone();
     topology.spawn(DemoNamespace::Office, move || {
-        report(
+        print_failure(
             Office::open(&options, calls)
                 .and_then(|opened| office.get_or_init(|| opened).run(&stop, drop)),
         );
@@ -155,22 +155,22 @@ fn start_attacker(
 ) -> anyhow::Result<JoinHandle<()>> {
     let targets: Vec<SocketAddr> = server
         .into_iter()
-        .chain((1..=HOSTS).map(|host| topology.registrar(host)))
+        .chain((1..=HOSTS).map(|host| topology.registrar_address(host)))
         .collect();
-    let source = topology.source(last_byte);
+    let source = topology.source_address(last_byte);
     let stop = stop.clone();
     topology.spawn(DemoNamespace::Attacker, move || {
         let mut pause = ATTACKER_START_GAP * order;
         while !stop.wait(pause) {
             for target in &targets {
-                report(attack(last_byte, source, *target, &targets, &stop));
+                print_failure(run_attack(last_byte, source, *target, &targets, &stop));
             }
             pause = RETURN_AFTER;
         }
     })
 }
 
-fn attack(
+fn run_attack(
     last_byte: u8,
     source: IpAddr,
     target: SocketAddr,
@@ -181,7 +181,7 @@ fn attack(
         source: SocketAddr::new(source, 0),
         pace: Duration::from_millis(10),
         requests: 200,
-        give_up: Duration::from_secs(2),
+        give_up_after: Duration::from_secs(2),
     };
     let wordlist = Wordlist::Numbers {
         first: 1_000,

@@ -52,7 +52,7 @@ impl System {
         }
     }
 
-    fn telephone(&mut self, second: u64, now: Timestamp) {
+    fn simulate_calls(&mut self, second: u64, now: Timestamp) {
         let call_number = second / 300;
         let number = format!(
             "{}{call_number:04}",
@@ -92,7 +92,7 @@ fn main() {
     for second in 0..WARMING_SECONDS + MEASURED_SECONDS {
         let now = START.after(Duration::from_secs(second));
         for (phase_offset, system) in (0..).zip(&mut systems) {
-            system.telephone(second + phase_offset, now);
+            system.simulate_calls(second + phase_offset, now);
         }
         if second < WARMING_SECONDS && !second.is_multiple_of(60) {
             continue;

@@ -64,7 +64,7 @@ fn main() -> Result<(), Box<dyn Error>> {
                 is_sent: start.starts_with("SIP"),
                 transport: Transport::Udp,
             };
-            capture.write_all(&record(hop, &text))?;
+            capture.write_all(&pcap_record(hop, &text))?;
             ledger.take(Signal::read(text.as_bytes(), hop).ok_or("no message")?);
         }
         if number % 2 == 1 {
@@ -104,7 +104,7 @@ fn main() -> Result<(), Box<dyn Error>> {
 }
 
 /// A record of the capture, with headers of IPv4 and UDP.
-fn record(hop: Hop, text: &str) -> Vec<u8> {
+fn pcap_record(hop: Hop, text: &str) -> Vec<u8> {
     let length = text.len() as u16 + 28;
     let [from, to] = if hop.is_sent { [1, 2] } else { [2, 1] };
     let head = [

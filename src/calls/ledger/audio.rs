@@ -16,14 +16,14 @@ use crate::timeline::Span;
 
 /// How much the clocks of messages and of audio may differ, and how long a phone may go on sending
 /// after a call.
-const SLACK: Duration = Duration::from_secs(2);
+const CLOCK_SLACK: Duration = Duration::from_secs(2);
 /// The maximum number of legs that are tried for one port, newest first.
 const MAX_LEGS_OF_A_PORT: usize = 16;
 /// Audio from an address that no SDP names counts after this many packets, if no other audio comes.
-const UNNAMED_PACKETS: u32 = 50;
+const MIN_PACKETS_FROM_UNNAMED_SOURCE: u32 = 50;
 /// The uplink is blamed only if at least this many peers have bad audio, and they have two thirds
 /// of all legs.
-const UPLINK_PEERS: usize = 3;
+const MIN_PEERS_TO_BLAME_UPLINK: usize = 3;
 
 /// The number of a call, and the position of its leg.
 type LegIndex = (u64, usize);
@@ -62,15 +62,15 @@ impl Ledger {
                     .then(|| self.leg_index_of(&ports, id, is_inbound, span));
                 let leg = leg_index
                     .flatten()
-                    .and_then(|leg_index| self.leg(leg_index, span.1))
+                    .and_then(|leg_index| self.touch_leg(leg_index, span.1))
                     .filter(|leg| {
                         !is_inbound
-                            || leg.is_peer(id.source)
-                            || (counts.packets >= UNNAMED_PACKETS
+                            || leg.is_peer_address(id.source)
+                            || (counts.packets >= MIN_PACKETS_FROM_UNNAMED_SOURCE
                                 && leg.leg_audio.arriving.packets == 0)
                     });
                 if let Some(leg) = leg {
-                    leg.count(*id, is_inbound, reading, [&before, counts]);
+                    leg.count_stream(*id, is_inbound, reading, [&before, counts]);
                     self.readings.counts.insert(*id, *counts);
                 } else if before.packets > 0 {
                     self.readings.counts.entry(*id).or_insert(before);
@@ -106,14 +106,14 @@ impl Ledger {
             let leg_index = stream_ids
                 .iter()
                 .find_map(|stream_id| self.leg_index_of(ports, stream_id, is_inbound, (at, at)));
-            let Some(leg) = leg_index.and_then(|leg_index| self.leg(leg_index, at)) else {
+            let Some(leg) = leg_index.and_then(|leg_index| self.touch_leg(leg_index, at)) else {
                 continue;
             };
             if !is_inbound {
-                leg.leg_audio.reports.sent(head);
-            } else if leg.is_peer(id.source) {
+                leg.leg_audio.reports.record_sent(head);
+            } else if leg.is_peer_address(id.source) {
                 let is_encrypted = leg.is_encrypted();
-                leg.leg_audio.take_report(head, is_encrypted);
+                leg.leg_audio.process_report(head, is_encrypted);
             }
         }
     }
@@ -122,14 +122,14 @@ impl Ledger {
         let mut ports = BTreeMap::<u16, Vec<LegIndex>>::new();
         self.readings.number += 1;
         for (number, call) in self.calls.iter_mut().rev() {
-            let has_changed = call.legs.iter().any(|leg| leg.has_changed);
+            let has_changed = call.legs.iter().any(|leg| leg.has_route_changed);
             for (position, leg) in call.legs.iter_mut().enumerate() {
-                leg.has_changed = false;
+                leg.has_route_changed = false;
                 if has_changed {
-                    leg.leg_audio.arriving.unsettle();
-                    leg.leg_audio.leaving.unsettle();
+                    leg.leg_audio.arriving.pause_rating();
+                    leg.leg_audio.leaving.pause_rating();
                 }
-                for address in leg.own.addresses.iter() {
+                for address in leg.system_sdp.addresses.iter() {
                     ports
                         .entry(address.port())
                         .or_default()
@@ -160,17 +160,17 @@ impl Ledger {
             .take(MAX_LEGS_OF_A_PORT)
             .filter_map(|leg_index| {
                 let leg = self.calls.get(&leg_index.0)?.legs.get(leg_index.1)?;
-                let is_in_time = leg.ended.is_none_or(|(end, _)| from <= end.after(SLACK));
+                let is_in_time = leg.ended.is_none_or(|(end, _)| from <= end.after(CLOCK_SLACK));
                 // With direct media, SDP names a peer, whose last packets still come to the system.
-                let is_named = leg.own.addresses.contains(&system_end) && !addresses.contains(&peer_end.ip());
+                let is_named = leg.system_sdp.addresses.contains(&system_end) && !addresses.contains(&peer_end.ip());
                 // A phone that has missed or refused the BYE goes on with its stream.
                 let fits = (addresses.contains(&system_end.ip()) || is_named)
-                    && leg.hop.at <= until.after(SLACK)
+                    && leg.hop.at <= until.after(CLOCK_SLACK)
                     && (is_in_time || leg.leg_audio.streams.iter().any(|known| known.id == *id));
                 fits.then(|| {
                     (
                         (is_in_time, leg.hop.at <= until),
-                        leg.far.addresses.contains(&peer_end),
+                        leg.peer_sdp.addresses.contains(&peer_end),
                         leg.answered.is_some(),
                         *leg_index,
                     )
@@ -180,10 +180,10 @@ impl Ledger {
     }
 
     /// Returns a leg, and marks its call as active at this time.
-    fn leg(&mut self, leg_index: LegIndex, at: Timestamp) -> Option<&mut Leg> {
+    fn touch_leg(&mut self, leg_index: LegIndex, at: Timestamp) -> Option<&mut Leg> {
         let (number, position) = leg_index;
         let call = self.calls.get_mut(&number)?;
-        call.active = call.active.max(at);
+        call.last_active_at = call.last_active_at.max(at);
         call.legs.get_mut(position)
     }
 
@@ -219,7 +219,7 @@ fn extend_timelines(call: &mut Call, span: Span, addresses: &[IpAddr], is_comple
     let expected = Vec::from_iter(
         call.legs
             .iter()
-            .map(|leg| leg.expects(span, addresses, is_complete_reading)),
+            .map(|leg| leg.expected_audio(span, addresses, is_complete_reading)),
     );
     for (leg, (span, silence)) in call.legs.iter_mut().zip(&expected) {
         leg.leg_audio.end_arriving(*span, silence.clone());
@@ -235,7 +235,7 @@ fn extend_timelines(call: &mut Call, span: Span, addresses: &[IpAddr], is_comple
             }),
     );
     let is_anchored = call
-        .answered()
+        .answered_legs()
         .map(|(_, leg)| leg.is_anchored(addresses))
         .max();
     call.is_bypassed = is_anchored == Some(false);
@@ -269,7 +269,7 @@ fn extend_timelines(call: &mut Call, span: Span, addresses: &[IpAddr], is_comple
                 state
             }
         });
-        let source = sources().max_by(|one, other| one.2.percent().total_cmp(&other.2.percent()));
+        let source = sources().max_by(|one, other| one.2.effective_loss_percent().total_cmp(&other.2.effective_loss_percent()));
         leg.leg_audio.end_leaving(
             span,
             silence,
@@ -320,12 +320,12 @@ pub fn mark_bad_uplink<'a>(ledgers: impl Iterator<Item = &'a mut Ledger>) {
             }
         }
     }
-    if bad_peers.len() >= UPLINK_PEERS
+    if bad_peers.len() >= MIN_PEERS_TO_BLAME_UPLINK
         && 2 * legs <= 3 * troubled.len()
         && systems.len() < 2 * bad_systems.len()
     {
         for leg in troubled {
-            leg.leg_audio.troubled_with_others += 1;
+            leg.leg_audio.jointly_troubled_readings += 1;
         }
     }
 }

@@ -57,14 +57,14 @@ fn the_last_hour_goes_on_from_the_calls_that_a_former_host_has_stored() {
     let mut pending_records = refused();
     pending_records
         .ended
-        .push(bridged("sendrecv", [LOSSY; 2], [CLEAN; 2]));
+        .push(bridged_call("sendrecv", [LOSSY; 2], [CLEAN; 2]));
     store
         .add(&folder("acme"), &pending_records, at(60_000))
         .unwrap();
     let mut trend = Trend::default();
     let stats = |trend: &mut Trend, millis| {
         trend.catch_up(
-            Trend::stored(&search(&store, "acme", millis), at(millis)),
+            Trend::read_stored(&search(&store, "acme", millis), at(millis)),
             at(millis),
         );
         let whole = trend
@@ -88,7 +88,7 @@ fn the_last_hour_goes_on_from_the_calls_that_a_former_host_has_stored() {
 #[test]
 fn a_call_is_found_in_its_last_form_after_a_restart() {
     let (scratch, mut store) = Scratch::new("found");
-    let call = bridged("sendrecv", [LOSSY; 2], [CLEAN; 2]);
+    let call = bridged_call("sendrecv", [LOSSY; 2], [CLEAN; 2]);
     let announced = vec![CallRecord {
         seconds: 10,
         ..call.clone()
@@ -208,7 +208,7 @@ fn messages_go_after_7_days_and_summaries_after_30() {
 fn a_full_store_drops_only_what_the_largest_customer_has_and_says_so() {
     let (scratch, mut store) = Scratch::new("full");
     let mut pending_records = refused();
-    store.limit = 64 << 10;
+    store.max_bytes = 64 << 10;
     store
         .add(&folder("modest"), &pending_records, at(0))
         .unwrap();
@@ -217,7 +217,7 @@ fn a_full_store_drops_only_what_the_largest_customer_has_and_says_so() {
         store
             .add(&folder("greedy"), &pending_records, at(millis))
             .unwrap();
-        store.shrink(at(millis)).unwrap();
+        store.shrink_to_limit(at(millis)).unwrap();
     }
     let store = Store::open(scratch.0.clone());
     let [modest, greedy] = ["modest", "greedy"].map(|name| search(&store, name, DAY));
@@ -235,7 +235,7 @@ fn a_full_store_drops_only_what_the_largest_customer_has_and_says_so() {
 #[test]
 fn a_write_that_is_larger_than_the_store_keeps_its_newest_part() {
     let (_scratch, mut store) = Scratch::new("large");
-    store.limit = 8 << 10;
+    store.max_bytes = 8 << 10;
     let of_calls = refused().of_calls.into_iter().cycle().take(5_000).collect();
     store
         .add(
@@ -247,7 +247,7 @@ fn a_write_that_is_larger_than_the_store_keeps_its_newest_part() {
             at(5_000),
         )
         .unwrap();
-    store.shrink(at(5_000)).unwrap();
+    store.shrink_to_limit(at(5_000)).unwrap();
     assert!(
         (4 << 10..=8 << 10).contains(&store.bytes()),
         "{}",
@@ -297,15 +297,15 @@ fn a_copy_in_small_parts_has_all_calls_and_cuts_those_that_went_on() {
         .unwrap();
     while copy.revision(&acme) != source.revision(&acme) {
         let parts = source
-            .parts(
+            .missing_parts(
                 &acme,
-                &copy.held(&acme, CallRetention::USUAL, at(40_000)),
+                &copy.held_summaries(&acme, CallRetention::USUAL, at(40_000)),
                 &mut 100,
             )
             .unwrap();
         assert!(!parts.is_empty());
         for _ in 0..2 {
-            copy.take_parts(&acme, &parts).unwrap();
+            copy.append_parts(&acme, &parts).unwrap();
         }
     }
     let host = HostId::new(1);

@@ -14,14 +14,14 @@ pub(super) const DAY: Duration = Duration::from_secs(86_400);
 /// quarter of the system's peak is added.
 const LIMITS: Load = [10, 90, 5, 60, 400];
 /// The limit for all destinations together, as a multiple of [`LIMITS`] and of the peak.
-const FACTOR: u32 = 3;
+const TOTAL_LIMIT_FACTOR: u32 = 3;
 /// While the peak is not known, it is taken to be this many times the limits.
-const UNKNOWN_PEAK: u32 = 10;
-const LEARNING: Duration = Duration::from_secs(8 * 86_400);
+const UNKNOWN_PEAK_FACTOR: u32 = 10;
+const LEARNING_PERIOD: Duration = Duration::from_secs(8 * 86_400);
 /// A destination is usual once two calls to it were this far apart.
 const USUAL_MIN_GAP: Duration = Duration::from_secs(16 * 3_600);
 /// The interval at which the baseline is renewed. Each time, the peak may fall by a quarter.
-const RENEWAL: Duration = Duration::from_secs(30 * 86_400);
+const RENEWAL_INTERVAL: Duration = Duration::from_secs(30 * 86_400);
 const FORGOTTEN_AFTER: Duration = Duration::from_secs(400 * 86_400);
 /// This many calls of one caller to new costly destinations within a minute are a burst too.
 /// Closing destinations takes a second or two, in which a dialler would get far beyond the hourly
@@ -43,7 +43,7 @@ pub(super) struct Charge {
 
 impl Charge {
     /// The call's seconds of talk in the last `span`.
-    pub(super) fn seconds(&self, span: Duration, now: Timestamp) -> u64 {
+    pub(super) fn talk_seconds(&self, span: Duration, now: Timestamp) -> u64 {
         self.answered.map_or(0, |at| {
             self.ended
                 .unwrap_or(now)
@@ -72,7 +72,7 @@ pub(super) struct BaselineLearner {
 
 impl BaselineLearner {
     /// Whether a destination is costly, and not a usual one.
-    pub(super) fn is_new(&self, toll: Toll) -> bool {
+    pub(super) fn is_new_destination(&self, toll: Toll) -> bool {
         !numbering::is_cheap(toll)
             && self
                 .known
@@ -111,7 +111,7 @@ impl BaselineLearner {
             .into_iter()
             .zip(load_from_log(self.known.peak))
             .map(|(base, peak)| base + peak / 4);
-        let loads = load(calls.iter(), now).into_iter().zip(limits).zip(SPANS);
+        let loads = load_of_calls(calls.iter(), now).into_iter().zip(limits).zip(SPANS);
         let exceeded = loads
             .filter(|((load, limit), _)| limit <= load)
             .map(|(_, span)| span);
@@ -120,13 +120,13 @@ impl BaselineLearner {
 
     /// Compares the calls of the last day with the limits, and records them for the baseline if
     /// they are within.
-    pub(super) fn weigh(&mut self, calls: &[Charge], now: Timestamp) -> Option<Excess> {
-        let total_load = load(calls.iter(), now);
+    pub(super) fn check_and_record(&mut self, calls: &[Charge], now: Timestamp) -> Option<Excess> {
+        let total_load = load_of_calls(calls.iter(), now);
         let is_learning =
-            self.known.since == Timestamp::ZERO || now.since(self.known.since) < LEARNING;
+            self.known.since == Timestamp::ZERO || now.since(self.known.since) < LEARNING_PERIOD;
         let limit_of_all = |(base, peak): (u32, u32)| {
-            FACTOR.saturating_mul(base.saturating_add(if is_learning {
-                UNKNOWN_PEAK * base
+            TOTAL_LIMIT_FACTOR.saturating_mul(base.saturating_add(if is_learning {
+                UNKNOWN_PEAK_FACTOR * base
             } else {
                 peak
             }))
@@ -139,7 +139,7 @@ impl BaselineLearner {
             .into_iter()
             .zip(limits)
             .any(|(load, limit)| limit <= load);
-        let new = Vec::from_iter(calls.iter().copied().filter(|call| self.is_new(call.toll)));
+        let new = Vec::from_iter(calls.iter().copied().filter(|call| self.is_new_destination(call.toll)));
         let excess = self
             .excess_of_new(&new, now)
             .map(|_| Excess::ToNewDestinations);
@@ -184,9 +184,9 @@ impl BaselineLearner {
         }
         self.compared_at = now;
         let old_peak = load_from_log(self.known.peak);
-        let is_renewal_due = now.since(self.known.at) >= RENEWAL;
+        let is_renewal_due = now.since(self.known.at) >= RENEWAL_INTERVAL;
         let is_usual = |toll: &Toll, (first, last): &(Timestamp, Timestamp)| {
-            !self.is_new(*toll) || last.since(*first) >= USUAL_MIN_GAP
+            !self.is_new_destination(*toll) || last.since(*first) >= USUAL_MIN_GAP
         };
         let confirmed = self
             .called
@@ -208,7 +208,7 @@ impl BaselineLearner {
             .zip(LIMITS)
             .any(|((amount, old_peak), base)| old_peak + old_peak / 4 + base / 2 < amount);
         let should_fade = is_renewal_due && (old_peak != [0; 5] || !self.called.is_empty());
-        if has_grown || should_fade || usual.keys().any(|toll| self.is_new(*toll)) {
+        if has_grown || should_fade || usual.keys().any(|toll| self.is_new_destination(*toll)) {
             let mut peak = old_peak.map(|amount| {
                 if is_renewal_due {
                     amount - amount.div_ceil(4)
@@ -241,7 +241,7 @@ impl BaselineLearner {
             };
         }
         self.called
-            .retain(|_, (_, last)| now.since(*last) < RENEWAL);
+            .retain(|_, (_, last)| now.since(*last) < RENEWAL_INTERVAL);
     }
 }
 
@@ -257,17 +257,17 @@ const fn load_from_log(
     [calls, minutes, at_once, calls_a_day, minutes_a_day]
 }
 
-fn load<'a>(calls: impl Iterator<Item = &'a Charge>, now: Timestamp) -> Load {
+fn load_of_calls<'a>(calls: impl Iterator<Item = &'a Charge>, now: Timestamp) -> Load {
     let mut sums = [0_u64; 5];
     for call in calls {
         let began_within = |span| u64::from(now.since(call.began) < span);
         let is_up = u64::from(call.answered.is_some() && call.ended.is_none());
         let of_call = [
             began_within(HOUR),
-            call.seconds(HOUR, now),
+            call.talk_seconds(HOUR, now),
             is_up,
             began_within(DAY),
-            call.seconds(DAY, now),
+            call.talk_seconds(DAY, now),
         ];
         for (sum, amount) in sums.iter_mut().zip(of_call) {
             *sum += amount;

@@ -17,15 +17,15 @@ pub(super) fn wider_stop(
     policy: &TollPolicy,
     now: Timestamp,
 ) -> Option<TollStop> {
-    let closed = numbering::Closed {
+    let closed = numbering::ClosedDestinations {
         is_home_only: false,
-        ..policy.closed()
+        ..policy.closed_destinations()
     };
     let to_new_destinations = calls
         .iter()
         .copied()
-        .filter(|call| baseline.is_new(call.charge.toll));
-    let (stopped, passing): (Vec<_>, Vec<_>) = to_new_destinations.partition(|call| closed.has(call.charge.toll));
+        .filter(|call| baseline.is_new_destination(call.charge.toll));
+    let (stopped, passing): (Vec<_>, Vec<_>) = to_new_destinations.partition(|call| closed.is_closed(call.charge.toll));
     let mut stop = policy.stop.clone().unwrap_or_default();
     let mut calls_to_close = stopped;
     if let Some(span) =

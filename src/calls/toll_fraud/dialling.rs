@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use log_format::event::{Country, Dialling, TrunkPrefixes};
 use log_format::time::Timestamp;
-use numbering::{Plan, Reading, TrunkFormat, Written};
+use numbering::{Plan, Classification, TrunkFormat, WrittenForm};
 
 use super::TollPolicy;
 use super::baseline::{DAY, HOUR};
@@ -31,7 +31,7 @@ struct PlanInputs {
 }
 
 #[derive(Default)]
-pub(super) struct Reader {
+pub(super) struct NumberReader {
     pub(super) known: Dialling,
     /// The dial plan's version, which increases with each new plan.
     pub(super) version: u32,
@@ -39,16 +39,16 @@ pub(super) struct Reader {
     plan: Option<Plan>,
     plan_inputs: PlanInputs,
     /// The numbers behind each prefix that is only a guess yet.
-    guesses: BTreeMap<String, BTreeSet<String>>,
+    prefix_guesses: BTreeMap<String, BTreeSet<String>>,
     /// The carriers that have answered a domestic call, and so take numbers as the plan reads them.
-    carriers: BTreeSet<IpAddr>,
+    confirmed_carriers: BTreeSet<IpAddr>,
     /// The unreadable numbers of the last day, the oldest first.
     unreadable: VecDeque<(Timestamp, String)>,
 }
 
-impl Reader {
+impl NumberReader {
     /// Adopts the settings from the log, and rebuilds the dial plan if they have changed.
-    pub(super) fn follow(&mut self, policy: &TollPolicy, now: Timestamp) {
+    pub(super) fn apply_policy(&mut self, policy: &TollPolicy, now: Timestamp) {
         if self.known.at < policy.dialling.at {
             self.known.clone_from(&policy.dialling);
             self.plan = None;
@@ -56,24 +56,24 @@ impl Reader {
         let home = policy.home.or(self.known.home).or(policy.cluster_home);
         let inputs = &self.plan_inputs;
         let is_same = inputs.home == home
-            && inputs.always == policy.always
+            && inputs.always == policy.extra_home_countries
             && inputs.set_prefixes == policy.prefixes;
         if is_same && self.plan.is_some() {
             return;
         }
         if inputs.home != home {
-            self.guesses.clear();
-            self.carriers.clear();
+            self.prefix_guesses.clear();
+            self.confirmed_carriers.clear();
         }
         self.plan_inputs = PlanInputs {
             home,
-            always: policy.always.clone(),
+            always: policy.extra_home_countries.clone(),
             set_prefixes: policy.prefixes.clone(),
         };
-        let plan = Plan::new(home, &policy.always, self.format());
+        let plan = Plan::new(home, &policy.extra_home_countries, self.trunk_format());
         let count = self.unreadable.len();
         self.unreadable
-            .retain(|(_, number)| plan.read(number) == Reading::Unreadable);
+            .retain(|(_, number)| plan.classify(number) == Classification::Unreadable);
         if self.unreadable.len() < count && self.known.unreadable != 0 {
             self.count_unreadable(now);
         }
@@ -81,7 +81,7 @@ impl Reader {
         self.version += 1;
     }
 
-    fn format(&self) -> TrunkFormat {
+    fn trunk_format(&self) -> TrunkFormat {
         let is_confirmed = self.is_confirmed();
         let learned = self
             .known
@@ -108,16 +108,16 @@ impl Reader {
     }
 
     pub(super) fn has_confirmed(&self, carrier: IpAddr) -> bool {
-        self.carriers.contains(&carrier)
+        self.confirmed_carriers.contains(&carrier)
     }
 
     /// Reads a dialled number. `own_number` is the one that the system shows in this call.
-    pub(super) fn read(&self, dialled: &str, own_number: &str, carrier: IpAddr) -> Reading {
+    pub(super) fn read(&self, dialled: &str, own_number: &str, carrier: IpAddr) -> Classification {
         let reading = self
             .plan
             .as_ref()
-            .map_or(Reading::Unreadable, |plan| plan.read(dialled));
-        let Reading::Costly(costly) = &reading else {
+            .map_or(Classification::Unreadable, |plan| plan.classify(dialled));
+        let Classification::Costly(costly) = &reading else {
             return reading;
         };
         let may_be_home =
@@ -125,7 +125,7 @@ impl Reader {
         // Another carrier may want another prefix.
         let may_have_prefix = costly.is_doubtful && !self.has_confirmed(carrier);
         if may_have_prefix || costly.toll.country.is_some_and(may_be_home) {
-            Reading::Unreadable
+            Classification::Unreadable
         } else {
             reading
         }
@@ -148,8 +148,8 @@ impl Reader {
             .find_map(|number| numbering::home_of(number, dialled))
         {
             self.known.home = Some(home);
-            self.touch(now);
-            self.follow(policy, now);
+            self.stamp_change(now);
+            self.apply_policy(policy, now);
         }
     }
 
@@ -161,38 +161,38 @@ impl Reader {
         policy: &TollPolicy,
         now: Timestamp,
     ) {
-        let Some(written) = self.plan.as_ref().and_then(|plan| plan.examine(dialled).1) else {
+        let Some(written) = self.plan.as_ref().and_then(|plan| plan.classify_with_form(dialled).1) else {
             return;
         };
         let is_known =
-            written.prefix.is_empty() || self.format().prefixes.contains(&written.prefix);
+            written.prefix.is_empty() || self.trunk_format().prefixes.contains(&written.prefix);
         if !is_known && !self.count_prefix_guess(&written.prefix, dialled) {
             return;
         }
-        if self.carriers.len() < MAX_CARRIERS {
-            self.carriers.insert(carrier);
+        if self.confirmed_carriers.len() < MAX_CARRIERS {
+            self.confirmed_carriers.insert(carrier);
         }
         let known_before = self.known.clone();
-        self.confirm(written, now);
+        self.confirm_format(written, now);
         if self.known != known_before {
-            self.touch(now);
+            self.stamp_change(now);
             self.plan = None;
-            self.follow(policy, now);
+            self.apply_policy(policy, now);
         }
     }
 
     /// Counts a number behind a guessed prefix. Returns whether enough numbers now confirm the
     /// prefix.
     fn count_prefix_guess(&mut self, prefix: &str, dialled: &str) -> bool {
-        if self.guesses.len() >= MAX_GUESSES {
-            self.guesses.clear();
+        if self.prefix_guesses.len() >= MAX_GUESSES {
+            self.prefix_guesses.clear();
         }
-        let numbers = self.guesses.entry(prefix.to_owned()).or_default();
+        let numbers = self.prefix_guesses.entry(prefix.to_owned()).or_default();
         numbers.insert(dialled.to_owned());
-        numbers.len() >= NUMBERS_OF_A_PREFIX && self.guesses.remove(prefix).is_some()
+        numbers.len() >= NUMBERS_OF_A_PREFIX && self.prefix_guesses.remove(prefix).is_some()
     }
 
-    fn confirm(&mut self, Written { prefix, is_e164 }: Written, now: Timestamp) {
+    fn confirm_format(&mut self, WrittenForm { prefix, is_e164 }: WrittenForm, now: Timestamp) {
         if !self.is_confirmed() {
             self.known.confirmed_in = self.plan_inputs.home;
             self.known.prefixes.clear();
@@ -250,7 +250,7 @@ impl Reader {
     fn count_unreadable(&mut self, now: Timestamp) {
         self.known.unreadable = u32::try_from(self.unreadable.len()).unwrap_or(u32::MAX);
         self.known.is_burst = self.has_burst();
-        self.touch(now);
+        self.stamp_change(now);
     }
 
     fn has_burst(&self) -> bool {
@@ -263,7 +263,7 @@ impl Reader {
 
     /// Timestamps a change so that it is later than the log's state. The log accepts only later
     /// changes, and that state may have been timestamped by another host's clock.
-    fn touch(&mut self, now: Timestamp) {
+    fn stamp_change(&mut self, now: Timestamp) {
         self.known.at = now.max(self.known.at.after(Duration::from_nanos(1)));
     }
 }

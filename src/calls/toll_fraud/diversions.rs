@@ -17,7 +17,7 @@ pub(crate) struct Diversions {
 }
 
 impl Diversions {
-    pub(crate) fn take(&mut self, signal: &Signal) {
+    pub(crate) fn record(&mut self, signal: &Signal) {
         let transaction = (signal.call_id.clone(), signal.cseq);
         if self.seen.contains(&transaction) {
             return;

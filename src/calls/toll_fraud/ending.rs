@@ -7,7 +7,7 @@ use log_format::time::Timestamp;
 use sensors::signalling::{Dialog, Hop};
 
 /// The pause after each of the first tries, and after later ones.
-const PAUSES: [Duration; 2] = [Duration::from_secs(2), Duration::from_secs(30)];
+const RETRY_PAUSES: [Duration; 2] = [Duration::from_secs(2), Duration::from_secs(30)];
 const QUICK_TRIES: u32 = 5;
 /// This many requests over UDP are tried first. Then the hook is used, since the system itself can
 /// answer a challenge.
@@ -37,15 +37,15 @@ impl Ending {
         }
         self.tries += 1;
         self.due = now.after(if self.tries < QUICK_TRIES {
-            PAUSES[0]
+            RETRY_PAUSES[0]
         } else {
-            PAUSES[1]
+            RETRY_PAUSES[1]
         });
     }
 
     /// Ends the call at the server too, once the carrier has confirmed the end, so that the caller
     /// is released.
-    pub(super) fn finish(&self, orders: &mut TollOrders) {
+    pub(super) fn end_at_server(&self, orders: &mut TollOrders) {
         if self.tries != 0 {
             orders
                 .for_server

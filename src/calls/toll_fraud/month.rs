@@ -22,7 +22,7 @@ struct Office {
     /// How the office writes a domestic number, without the last four digits, and what precedes a
     /// calling code.
     domestic: &'static str,
-    exit: &'static str,
+    exit_code: &'static str,
     domestic_a_day: u64,
     foreign_a_day: u64,
     /// The first ones are called most.
@@ -63,7 +63,7 @@ impl Office {
                     let country_index = draw(state, countries.len() as u64)
                         .min(draw(state, countries.len() as u64));
                     let abroad =
-                        format!("{}{}", self.exit, starts[countries[country_index as usize]]);
+                        format!("{}{}", self.exit_code, starts[countries[country_index as usize]]);
                     let start = if is_domestic { self.domestic } else { &abroad };
                     let began = day * DAY_SECONDS + draw(state, 9 * 3_600);
                     let seconds = if draw(state, 50) == 0 {
@@ -84,7 +84,7 @@ impl Office {
         calls
     }
 
-    fn live_a_month(&self, seed: u64) -> (Outcome, System) {
+    fn simulate_month(&self, seed: u64) -> (Outcome, System) {
         let mut system = System {
             own_number: self.own_number,
             ..System::new()
@@ -145,11 +145,11 @@ fn allow_if_due(system: &mut System) -> bool {
     true
 }
 
-const PLAIN: Office = Office {
+const PLAIN_OFFICE: Office = Office {
     name: "an office",
     own_number: "+49305550100",
     domestic: "040555",
-    exit: "00",
+    exit_code: "00",
     domestic_a_day: 6,
     foreign_a_day: 3,
     countries: "AT CH FR US",
@@ -160,52 +160,52 @@ fn a_month_of_honest_offices_stops_no_domestic_call() {
     let small = [
         Office {
             countries: "TR PL RS",
-            ..PLAIN
+            ..PLAIN_OFFICE
         },
         Office {
             countries: "GB IN UA SO",
             foreign_a_day: 7,
-            ..PLAIN
+            ..PLAIN_OFFICE
         },
         Office {
             own_number: "0305550100",
             domestic: "+4940555",
-            exit: "+",
-            ..PLAIN
+            exit_code: "+",
+            ..PLAIN_OFFICE
         },
         Office {
             domestic: "0023454940555",
-            exit: "002345",
+            exit_code: "002345",
             countries: "TR AT",
-            ..PLAIN
+            ..PLAIN_OFFICE
         },
         Office {
             own_number: "+555133334444",
             domestic: "5198765",
-            exit: "0021",
+            exit_code: "0021",
             countries: "US CO",
-            ..PLAIN
+            ..PLAIN_OFFICE
         },
         Office {
             own_number: "+902125550100",
             domestic: "90532555",
-            exit: "",
+            exit_code: "",
             countries: "FR AE",
-            ..PLAIN
+            ..PLAIN_OFFICE
         },
         Office {
             own_number: "2125550100",
             domestic: "+90532555",
-            exit: "+",
+            exit_code: "+",
             domestic_a_day: 30,
-            ..PLAIN
+            ..PLAIN_OFFICE
         },
         Office {
             own_number: "+12125550100",
             domestic: "1312555",
-            exit: "011",
+            exit_code: "011",
             countries: "GB DO",
-            ..PLAIN
+            ..PLAIN_OFFICE
         },
     ];
     let exporter = "FR CN TR US NG IN EG AE VN UA ZA KE MA SA ID TH CO KZ PK GH LV BG RS";
@@ -215,24 +215,24 @@ fn a_month_of_honest_offices_stops_no_domestic_call() {
             name: "an exporter",
             foreign_a_day: 60,
             countries: exporter,
-            ..PLAIN
+            ..PLAIN_OFFICE
         },
         Office {
             name: "a travel agency",
             domestic_a_day: 20,
             foreign_a_day: 40,
             countries: holidays,
-            ..PLAIN
+            ..PLAIN_OFFICE
         },
         Office {
             name: "a new call centre",
             foreign_a_day: 400,
             countries: "AT CH NL FR TR",
-            ..PLAIN
+            ..PLAIN_OFFICE
         },
     ];
     for (seed, office) in (1..).zip(small.iter().chain(&large)) {
-        let (outcome, system) = office.live_a_month(seed);
+        let (outcome, system) = office.simulate_month(seed);
         println!(
             "{}, {}: {outcome:?}, {} events",
             office.name, office.domestic, system.events
@@ -242,7 +242,7 @@ fn a_month_of_honest_offices_stops_no_domestic_call() {
             "{}: {outcome:?}",
             office.domestic
         );
-        let max_stopped = if office.name == PLAIN.name {
+        let max_stopped = if office.name == PLAIN_OFFICE.name {
             0
         } else {
             outcome.foreign / 100

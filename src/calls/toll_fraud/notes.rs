@@ -27,7 +27,7 @@ pub(super) struct ReportedFraud {
 
 impl TollFraudDetector {
     /// The note that first reports a fraud, or updates its state.
-    pub(super) fn report(&mut self, policy: &TollPolicy, now: Timestamp) -> Option<NoteObserved> {
+    pub(super) fn note_if_due(&mut self, policy: &TollPolicy, now: Timestamp) -> Option<NoteObserved> {
         let is_stuck = self
             .calls
             .values()
@@ -46,7 +46,7 @@ impl TollFraudDetector {
         let reported = self.reported.as_ref()?;
         let is_part_of_fraud = |call: &&TollCall| {
             let is_recent = reported.since <= call.charge.began || call.charge.ended.is_none();
-            let is_new = self.baseline.is_new(call.charge.toll);
+            let is_new = self.baseline.is_new_destination(call.charge.toll);
             self.should_end(call, policy)
                 || (is_recent && (reported.excess == Excess::InAll || is_new))
         };
@@ -68,7 +68,7 @@ impl TollFraudDetector {
             self.excess.is_some() && is_any_open && NOTE_PAUSES[1] <= now.since(reported.at);
         let is_due = reported.pause <= now.since(reported.at) && (has_changed || is_reminder_due);
         // The effect of a new stop is reported quickly again.
-        let is_stop_new = policy.closed().has_any()
+        let is_stop_new = policy.closed_destinations().has_any()
             && reported.last_note.1 == IN_PROGRESS_TEXT
             && state != IN_PROGRESS_TEXT;
         if !is_due && !is_stop_new {
@@ -79,7 +79,7 @@ impl TollFraudDetector {
         } else {
             (2 * reported.pause).clamp(NOTE_PAUSES[0], NOTE_PAUSES[1])
         };
-        let note = note(&calls, state, now);
+        let note = build_note(&calls, state, now);
         self.reported = Some(ReportedFraud {
             at: now,
             pause,
@@ -91,7 +91,7 @@ impl TollFraudDetector {
 }
 
 /// The distinct values, most frequent first.
-fn ranked<T: Ord>(values: impl Iterator<Item = T>) -> Vec<T> {
+fn by_frequency<T: Ord>(values: impl Iterator<Item = T>) -> Vec<T> {
     let mut counts = BTreeMap::<T, usize>::new();
     for value in values {
         *counts.entry(value).or_default() += 1;
@@ -102,12 +102,12 @@ fn ranked<T: Ord>(values: impl Iterator<Item = T>) -> Vec<T> {
 }
 
 /// The note about these calls. It has no dialled number, since it is stored in the log.
-fn note(calls: &[&TollCall], state: &str, now: Timestamp) -> Option<NoteObserved> {
-    let destinations = ranked(calls.iter().map(|call| call.charge.toll));
+fn build_note(calls: &[&TollCall], state: &str, now: Timestamp) -> Option<NoteObserved> {
+    let destinations = by_frequency(calls.iter().map(|call| call.charge.toll));
     let names = Toll::describe(&destinations);
     let minutes = calls
         .iter()
-        .map(|call| call.charge.seconds(DAY, now))
+        .map(|call| call.charge.talk_seconds(DAY, now))
         .sum::<u64>()
         .div_ceil(60);
     let plural = |count: u64| if count == 1 { "" } else { "s" };
@@ -118,7 +118,7 @@ fn note(calls: &[&TollCall], state: &str, now: Timestamp) -> Option<NoteObserved
         plural(count),
         plural(minutes)
     );
-    let commonest = *ranked(
+    let commonest = *by_frequency(
         calls
             .iter()
             .map(|call| (&call.origin.account, call.origin.address.ip())),

@@ -47,10 +47,10 @@ impl System {
 
     /// A message between the system and its carrier. The system sends the requests.
     pub(super) fn pass(&mut self, start: &str, method: &str, number: &str) {
-        self.pass_as(start, method, number, !start.starts_with("SIP/"));
+        self.pass_in_direction(start, method, number, !start.starts_with("SIP/"));
     }
 
-    fn pass_as(&mut self, start: &str, method: &str, number: &str, is_sent: bool) {
+    fn pass_in_direction(&mut self, start: &str, method: &str, number: &str, is_sent: bool) {
         let own_number = self.own_number;
         let text = format!(
             "{start}\r\nVia: SIP/2.0/UDP 10.0.0.1;branch=z9hG4bK1\r\nFrom: <sip:{own_number}@a>;tag=1\r\nTo: <sip:{number}@b>\r\n\
@@ -108,7 +108,7 @@ impl System {
     }
 
     pub(super) fn is_closed(&self, number: &str) -> bool {
-        matches!(self.toll_fraud.reader.read(number, "", CARRIER.into()), Reading::Costly(costly) if self.policy.closed().has(costly.toll))
+        matches!(self.toll_fraud.reader.read(number, "", CARRIER.into()), Classification::Costly(costly) if self.policy.closed_destinations().is_closed(costly.toll))
     }
 
     /// Makes the calls that are not closed, and counts them.
@@ -133,7 +133,7 @@ fn numbered(start: &str, count: usize) -> impl Iterator<Item = String> {
     (20..20 + count).map(move |number| format!("{start}{number}"))
 }
 
-fn line(actions: &TollActions) -> String {
+fn note_line(actions: &TollActions) -> String {
     actions
         .note
         .as_ref()
@@ -158,7 +158,7 @@ fn a_restriction_ends_only_the_foreign_calls_and_says_what_the_carrier_confirms(
     }
     let actions = system.call("0025290123404");
     assert_eq!(
-        line(&actions),
+        note_line(&actions),
         "5 calls with 1 minute to +252 SO, +53 CU; some are in progress"
     );
     assert_eq!(system.policy.dialling.home, Country::read("DE"));
@@ -195,7 +195,7 @@ fn a_restriction_ends_only_the_foreign_calls_and_says_what_the_carrier_confirms(
     assert!(
         later
             .iter()
-            .any(|actions| line(actions).ends_with("could not be ended"))
+            .any(|actions| note_line(actions).ends_with("could not be ended"))
     );
     assert!(
         later
@@ -291,7 +291,7 @@ fn without_a_domestic_call_a_burst_is_told_and_closes_nothing() {
     assert!(
         actions
             .iter()
-            .any(|actions| line(actions).contains("+252 SO"))
+            .any(|actions| note_line(actions).contains("+252 SO"))
     );
     assert_eq!(system.policy.stop, None);
     assert!(
@@ -390,9 +390,9 @@ fn redirects_and_transfers_count_once_each() {
                         &number,
                     );
                 } else {
-                    system.pass_as("SIP/2.0 302 Moved Temporarily", "INVITE", &number, true);
+                    system.pass_in_direction("SIP/2.0 302 Moved Temporarily", "INVITE", &number, true);
                 }
-                lines.push(line(&system.wait(1)));
+                lines.push(note_line(&system.wait(1)));
             }
         }
         let first = lines.iter().find(|line| !line.is_empty()).unwrap();

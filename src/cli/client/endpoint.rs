@@ -19,7 +19,7 @@ use super::{ClientError, Stream, trust};
 use crate::Failure;
 
 /// How long one address may take to accept a connection and finish the handshake.
-const CONNECT_TIME: Duration = Duration::from_secs(20);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(20);
 /// How many times a failed handshake with a pinned certificate is retried. While a host renews its
 /// certificate, the pinned file and the console's certificate differ for a moment.
 const RENEWAL_ATTEMPTS: usize = 20;
@@ -30,31 +30,31 @@ pub struct Endpoint {
     /// The address that is tried first.
     pub(super) address: SocketAddr,
     /// The other addresses to which the host's name resolves.
-    others: Vec<SocketAddr>,
+    fallback_addresses: Vec<SocketAddr>,
     /// The `Host` header.
     pub(super) authority: String,
     /// The console's address for a browser on another machine.
     pub(super) url: String,
     tls: Option<(Arc<ClientConfig>, ServerName<'static>)>,
     /// The file with the only certificate that is accepted.
-    pinned: Option<PathBuf>,
+    pinned_certificate: Option<PathBuf>,
 }
 
 impl Endpoint {
     /// The host on this machine that has this configuration.
     pub fn local(config: &Config) -> Result<Self, ClientError> {
-        let certificate = console_certificate::files(config).map(|(certificate, _)| certificate);
-        let address = reachable(config.console.listen);
-        let tls = certificate.map(trust::pinned).transpose()?;
+        let certificate = console_certificate::certificate_and_key(config).map(|(certificate, _)| certificate);
+        let address = reachable_address(config.console.listen);
+        let tls = certificate.map(trust::config_with_pinned_certificate).transpose()?;
         let url = config.console_url();
         let tls = tls.map(|tls| (Arc::new(tls), address.ip().into()));
         Ok(Self {
             address,
-            others: Vec::new(),
+            fallback_addresses: Vec::new(),
             authority: address.to_string(),
             url,
             tls,
-            pinned: certificate.map(Path::to_owned),
+            pinned_certificate: certificate.map(Path::to_owned),
         })
     }
 
@@ -68,7 +68,7 @@ impl Endpoint {
             port,
         } = Url::parse(server).map_err(Failure::Usage)?;
         let tls = (!is_plain)
-            .then(|| trust::authorities(ca))
+            .then(|| trust::config_with_authorities(ca))
             .transpose()
             .map_err(Failure::Usage)?;
         let resolve_context = || format!("find the address of {}", name.to_str());
@@ -78,11 +78,11 @@ impl Endpoint {
         let mut addresses = addresses.filter(|address| !is_plain || is_loopback(address.ip()));
         Ok(Self {
             address: addresses.next().with_context(resolve_context)?,
-            others: addresses.collect(),
+            fallback_addresses: addresses.collect(),
             url: format!("{}://{authority}", if is_plain { "http" } else { "https" }),
             authority,
             tls: tls.map(|tls| (Arc::new(tls), name)),
-            pinned: None,
+            pinned_certificate: None,
         })
     }
 
@@ -96,17 +96,17 @@ impl Endpoint {
         local_address: Option<IpAddr>,
     ) -> Result<Box<dyn Stream>, ClientError> {
         let mut opened = self.open_at(self.address, local_address).await;
-        for address in &self.others {
+        for address in &self.fallback_addresses {
             if matches!(opened, Err(ClientError::Connect { .. })) {
                 opened = self.open_at(*address, local_address).await;
             }
         }
         for _ in 0..RENEWAL_ATTEMPTS {
-            let (Err(ClientError::Handshake { .. }), Some(file)) = (&opened, &self.pinned) else {
+            let (Err(ClientError::Handshake { .. }), Some(file)) = (&opened, &self.pinned_certificate) else {
                 break;
             };
             sleep(RENEWAL_RETRY_INTERVAL).await;
-            let tls = Some((Arc::new(trust::pinned(file)?), self.address.ip().into()));
+            let tls = Some((Arc::new(trust::config_with_pinned_certificate(file)?), self.address.ip().into()));
             opened = Self {
                 tls,
                 ..self.clone()
@@ -122,7 +122,7 @@ impl Endpoint {
         address: SocketAddr,
         local_address: Option<IpAddr>,
     ) -> Result<Box<dyn Stream>, ClientError> {
-        let opened = timeout(CONNECT_TIME, self.connect(address, local_address)).await;
+        let opened = timeout(CONNECT_TIMEOUT, self.connect(address, local_address)).await;
         opened
             .unwrap_or_else(|_| Err(ErrorKind::TimedOut.into()))
             .map_err(
@@ -226,7 +226,7 @@ fn is_loopback(address: IpAddr) -> bool {
 }
 
 /// The address on which this machine reaches a listener on `listen`.
-fn reachable(listen: SocketAddr) -> SocketAddr {
+fn reachable_address(listen: SocketAddr) -> SocketAddr {
     match listen.ip() {
         IpAddr::V4(address) if address.is_unspecified() => {
             (Ipv4Addr::LOCALHOST, listen.port()).into()

@@ -32,7 +32,7 @@ pub type Socket = WebSocketStream<TokioIo<Upgraded>>;
 impl Client {
     /// Opens a WebSocket. The inner `Err` is the answer with which the host has refused it.
     pub async fn open_websocket(&self, path: &str) -> Result<Result<Socket, Answer>, ClientError> {
-        let mut request = self.request("GET", path, None)?;
+        let mut request = self.build_request("GET", path, None)?;
         let headers = [
             (CONNECTION, "upgrade"),
             (UPGRADE, "websocket"),
@@ -74,7 +74,7 @@ impl Client {
             .map(|part| part.map(|bytes| Frame::data(Bytes::from(bytes))))
             .boxed();
         let mut request = self
-            .request(method, path, None)?
+            .build_request(method, path, None)?
             .map(|_| StreamBody::new(frames));
         request.headers_mut().insert(
             CONTENT_TYPE,

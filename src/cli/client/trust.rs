@@ -14,20 +14,20 @@ use rustls_pki_types::{CertificateDer, ServerName, UnixTime};
 
 use super::ClientError;
 
-const GIVE_CA: &str = "give --ca or PALISADE_CA a current copy of ca.pem from a host's folder";
+const CA_ADVICE: &str = "give --ca or PALISADE_CA a current copy of ca.pem from a host's folder";
 
 /// Accepts certificates from the CAs in a file; without one, from those of the system.
-pub(super) fn authorities(file: Option<&Path>) -> Result<ClientConfig, String> {
+pub(super) fn config_with_authorities(file: Option<&Path>) -> Result<ClientConfig, String> {
     let path = file.unwrap_or_else(|| system_authorities());
     let pem = config::text_file::read_pem(path)
-        .map_err(|error| format!("read {}: {error}; {GIVE_CA}", path.display()))?;
+        .map_err(|error| format!("read {}: {error}; {CA_ADVICE}", path.display()))?;
     let mut roots = RootCertStore::empty();
     roots.add_parsable_certificates(
         CertificateDer::pem_slice_iter(pem.as_bytes()).map_while(Result::ok),
     );
     if roots.is_empty() {
         return Err(format!(
-            "{} holds no certificate; {GIVE_CA}",
+            "{} holds no certificate; {CA_ADVICE}",
             path.display()
         ));
     }
@@ -46,7 +46,7 @@ pub(super) fn advice(error: &rustls::Error) -> &'static str {
         error,
         rustls::Error::InvalidCertificate(UnknownIssuer | BadSignature)
     ) {
-        GIVE_CA
+        CA_ADVICE
     } else if matches!(error, rustls::Error::InvalidCertificate(_)) {
         "use a name or an address that its certificate has, and check the clock"
     } else {
@@ -55,7 +55,7 @@ pub(super) fn advice(error: &rustls::Error) -> &'static str {
 }
 
 /// Accepts only the certificate in this file.
-pub(super) fn pinned(path: &Path) -> Result<ClientConfig, ClientError> {
+pub(super) fn config_with_pinned_certificate(path: &Path) -> Result<ClientConfig, ClientError> {
     let certificate = config::text_file::read_pem(path)
         .map_err(rustls_pki_types::pem::Error::Io)
         .and_then(|pem| CertificateDer::from_pem_slice(pem.as_bytes()))
@@ -64,7 +64,7 @@ pub(super) fn pinned(path: &Path) -> Result<ClientConfig, ClientError> {
             source,
         })?;
     let provider = Arc::new(rustls::crypto::ring::default_provider());
-    let verifier = Pinned {
+    let verifier = PinnedVerifier {
         certificate,
         provider: Arc::clone(&provider),
     };
@@ -77,12 +77,12 @@ pub(super) fn pinned(path: &Path) -> Result<ClientConfig, ClientError> {
 
 /// Accepts only the certificate in the host's configuration, whatever its names and dates.
 #[derive(Debug)]
-struct Pinned {
+struct PinnedVerifier {
     certificate: CertificateDer<'static>,
     provider: Arc<CryptoProvider>,
 }
 
-impl ServerCertVerifier for Pinned {
+impl ServerCertVerifier for PinnedVerifier {
     fn verify_server_cert(
         &self,
         end_entity: &CertificateDer<'_>,

@@ -95,7 +95,7 @@ pub(super) fn run(Arguments { all, yes, config }: &Arguments) -> Result<(), Fail
             names.join(", ")
         );
         if !yes {
-            confirm()?;
+            ask_for_confirmation()?;
         }
     }
     let results = if names.is_empty() {
@@ -103,7 +103,7 @@ pub(super) fn run(Arguments { all, yes, config }: &Arguments) -> Result<(), Fail
     } else {
         request_start(false)?
     };
-    output::set("servers", &Vec::from_iter(results.iter().map(as_json)));
+    output::set_result_member("servers", &Vec::from_iter(results.iter().map(as_json)));
     for result in &results {
         match &result.problem {
             None => println!("{} runs here", describe(result)),
@@ -129,7 +129,7 @@ pub(super) fn run(Arguments { all, yes, config }: &Arguments) -> Result<(), Fail
     Ok(())
 }
 
-const fn is_copy(result: &AloneResult) -> bool {
+const fn is_from_recovery_point(result: &AloneResult) -> bool {
     matches!(result.exclusivity, Exclusivity::Standby(..))
 }
 
@@ -137,7 +137,7 @@ fn describe(result: &AloneResult) -> String {
     format!(
         "{}{}",
         result.name,
-        if is_copy(result) {
+        if is_from_recovery_point(result) {
             " (from its recovery point)"
         } else {
             ""
@@ -152,14 +152,14 @@ fn as_json(result: &AloneResult) -> Started<'_> {
         .map(|problem| problem.detail.as_str());
     Started {
         name: &result.name,
-        from_recovery_point: is_copy(result),
+        from_recovery_point: is_from_recovery_point(result),
         running: problem.is_none(),
         problem,
     }
 }
 
 /// Asks the user for confirmation. Without a terminal the answer is no.
-fn confirm() -> Result<(), Failure> {
+fn ask_for_confirmation() -> Result<(), Failure> {
     if !std::io::stdin().is_terminal() {
         return Err(Failure::Refused(
             "nothing was started; add --yes if the other hosts are off".to_owned(),

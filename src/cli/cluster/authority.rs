@@ -48,10 +48,10 @@ fn list(host: &Host) -> Result<(), Failure> {
     if output::is_json() {
         for authority in authorities {
             let signs = authorities.last() == Some(authority);
-            output::item(&Listed {
+            output::print_item(&Listed {
                 authority,
                 signs,
-                hosts: signed_by(&cluster, Some(authority)),
+                hosts: hosts_signed_by(&cluster, Some(authority)),
             });
         }
         return Ok(());
@@ -64,10 +64,10 @@ fn list(host: &Host) -> Result<(), Failure> {
         };
         println!(
             "{authority}  {role:<13}  certificates: {}",
-            names(&cluster, Some(authority))
+            host_names_text(&cluster, Some(authority))
         );
     }
-    let unreported_hosts = names(&cluster, None);
+    let unreported_hosts = host_names_text(&cluster, None);
     if unreported_hosts != "none" {
         println!("not known yet: {unreported_hosts}");
     }
@@ -90,7 +90,7 @@ fn retire(host: &Host) -> Result<(), Failure> {
         .split_last()
         .ok_or_else(|| anyhow!("the host has just started; try again"))?;
     if older.is_empty() {
-        output::set("retired", &older);
+        output::set_result_member("retired", &older);
         println!("there is only one authority, and none to retire");
     }
     for authority in older {
@@ -103,7 +103,7 @@ fn retire(host: &Host) -> Result<(), Failure> {
 
 /// The hosts with a certificate from this CA; with `None`, the hosts that have not reported their
 /// CA.
-fn signed_by<'a>(cluster: &'a Cluster, authority: Option<&str>) -> Vec<&'a str> {
+fn hosts_signed_by<'a>(cluster: &'a Cluster, authority: Option<&str>) -> Vec<&'a str> {
     let signed = cluster
         .hosts
         .iter()
@@ -111,8 +111,8 @@ fn signed_by<'a>(cluster: &'a Cluster, authority: Option<&str>) -> Vec<&'a str> 
     signed.map(|host| host.name.as_str()).collect()
 }
 
-fn names(cluster: &Cluster, authority: Option<&str>) -> String {
-    let names = signed_by(cluster, authority);
+fn host_names_text(cluster: &Cluster, authority: Option<&str>) -> String {
+    let names = hosts_signed_by(cluster, authority);
     if names.is_empty() {
         "none".to_owned()
     } else {
@@ -141,7 +141,7 @@ mod tests {
             hosts,
             ..Cluster::default()
         };
-        let of = |authority| names(&cluster, authority);
+        let of = |authority| host_names_text(&cluster, authority);
         assert_eq!(
             [of(Some("aa")), of(Some("bb")), of(Some("cc")), of(None)],
             ["one, six", "two", "none", "off"]

@@ -42,7 +42,7 @@ pub fn run(command: &Command) -> Result<(), Failure> {
         Command::List(arguments) => host_usage::list(arguments),
         Command::Show(arguments) => host_usage::show(arguments),
         Command::RunAlone(arguments) => alone::run(arguments),
-        Command::Load(arguments) => metrics::load(arguments),
+        Command::Load(arguments) => metrics::show_host_load(arguments),
         Command::Exclude(arguments) => membership::exclude(arguments),
         Command::Include(arguments) => membership::include(arguments),
         Command::Drain(arguments) => drain::drain(arguments),

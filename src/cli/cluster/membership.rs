@@ -22,13 +22,13 @@ use serde::Serialize;
 use serde::de::IgnoredAny;
 
 use crate::host::DEFAULT_CONFIG_PATH;
-use crate::print::{self, or_never, plain};
+use crate::print::{self, format_time_or_never, escape_for_terminal};
 use crate::setup::Invitation;
 use crate::table::Table;
 use crate::{Failure, Format, Host, block_on, output, requests, secret, setup};
 
 /// How many hosts a join may be redirected to: leadership can move meanwhile.
-const MAX_HOPS: usize = 4;
+const MAX_REDIRECTS: usize = 4;
 /// The maximum number of hosts in one invitation, since a cluster has at most 31 hosts.
 pub(crate) const MAX_INVITED: i64 = 30;
 /// The maximum lifetime of a join token.
@@ -160,10 +160,10 @@ pub struct Remove {
     host: Host,
 }
 
-pub(super) fn token(command: &Token) -> Result<(), Failure> {
+pub(super) fn run_token_command(command: &Token) -> Result<(), Failure> {
     match command {
-        Token::Add(arguments) => issue(arguments),
-        Token::List(arguments) => list(arguments),
+        Token::Add(arguments) => issue_token(arguments),
+        Token::List(arguments) => list_tokens(arguments),
         Token::Remove(Revoke { id, host }) => {
             requests::send_empty::<IgnoredAny>(host, "DELETE", &format!("/join-tokens/{id}"))?;
             println!("token {id} is revoked");
@@ -180,9 +180,9 @@ struct Issued {
     role: HostRole,
 }
 
-fn issue(arguments: &Issue) -> Result<(), Failure> {
+fn issue_token(arguments: &Issue) -> Result<(), Failure> {
     match arguments.hosts {
-        Some(hosts) => output::set(
+        Some(hosts) => output::set_result_member(
             "join",
             &output::without_recording_result(|| print_setup_command(arguments, hosts))?
                 .to_string(),
@@ -217,7 +217,7 @@ fn print_setup_command(arguments: &Issue, hosts: u8) -> Result<Invitation, Failu
     let options = if host.is_remote() {
         String::new()
     } else {
-        shared_options(&host.load()?)
+        shared_options(&host.load_config()?)
     };
     let invitation = Invitation {
         via,
@@ -289,7 +289,7 @@ fn new_token(
         seconds: minutes.saturating_mul(60),
     };
     requests::send::<IgnoredAny>(host, "POST", "/join-tokens", &body)?;
-    output::merge(&Issued {
+    output::merge_into_result(&Issued {
         token: token.to_string(),
         id: body.id,
         role: body.role,
@@ -308,18 +308,18 @@ fn oldest_authority(host: &Host) -> Result<[u8; 32], Failure> {
             .and_then(|bytes| bytes.try_into().ok());
         return Ok(hash.context("the host names no authority yet; try again in a moment")?);
     }
-    let ca = host.load()?.cluster.ca;
+    let ca = host.load_config()?.cluster.ca;
     let pem = config::text_file::read_pem(&ca).with_context(|| format!("read {}", ca.display()))?;
     Ok(authority_hash(pem.as_bytes()).with_context(|| format!("use {}", ca.display()))?)
 }
 
-fn list(arguments: &List) -> Result<(), Failure> {
+fn list_tokens(arguments: &List) -> Result<(), Failure> {
     let tokens: api_types::List<_> = requests::get(&arguments.host, "/join-tokens")?;
     let row = |token: &cluster::JoinToken| {
         [
             token.id.clone(),
             token.role.to_string(),
-            or_never(Some(&token.expires)),
+            format_time_or_never(Some(&token.expires)),
         ]
     };
     let empty = "no join tokens; `palisade cluster token add` makes one";
@@ -352,7 +352,7 @@ pub(super) fn remove(arguments: &Remove) -> Result<(), Failure> {
     let losses = String::from_iter(
         losses.iter()
             .flatten()
-            .map(|tie| format!("  {}\n", plain(&tie.detail))),
+            .map(|tie| format!("  {}\n", escape_for_terminal(&tie.detail))),
     );
     if !arguments.confirm && io::stdin().is_terminal() {
         confirm_removal(&arguments.host, &id, &losses)?;
@@ -373,7 +373,7 @@ fn confirm_removal(host: &Host, id: &str, losses: &str) -> Result<(), Failure> {
     let cluster: Cluster = requests::get(host, "/cluster")?;
     let row = cluster.hosts.iter().find(|row| row.id == id);
     let cells = row.map(|row| [row.name.as_str(), row.role.as_str(), row.status.as_str()]);
-    let [name, role, status] = cells.unwrap_or(["unknown"; 3]).map(plain);
+    let [name, role, status] = cells.unwrap_or(["unknown"; 3]).map(escape_for_terminal);
     let lost = if losses.is_empty() {
         String::new()
     } else {
@@ -479,8 +479,8 @@ pub(super) fn join(arguments: &Join) -> Result<(), Failure> {
         host: id,
         configuration,
     } = join_into(folder)?;
-    output::set("host", &id.to_string());
-    output::set("configuration", &configuration.to_string_lossy());
+    output::set_result_member("host", &id.to_string());
+    output::set_result_member("configuration", &configuration.to_string_lossy());
     println!("host {id}: {}", configuration.display());
     println!("Run `palisade serve --config {}`.", configuration.display());
     Ok(())
@@ -567,7 +567,7 @@ async fn request_certificate(
     token: &JoinToken,
     key: &HostKey,
 ) -> Result<(Credentials, JoinAnswer), Failure> {
-    for _ in 0..MAX_HOPS {
+    for _ in 0..MAX_REDIRECTS {
         prove_addresses(details, token, via, key).await;
         let answer = join::join(token, via, key, details.encode().into()).await;
         match answer.map_err(anyhow::Error::from)? {

@@ -7,7 +7,7 @@ use clap::Subcommand;
 
 use super::{NameArguments, display, resource_path, submit, submit_empty};
 use crate::Failure;
-use crate::print::plain;
+use crate::print::escape_for_terminal;
 use crate::requests::get;
 
 #[derive(Subcommand)]
@@ -127,6 +127,6 @@ fn addresses_only_in_first(one: &Server, other: &Server) -> Vec<(String, String)
     });
     addresses
         .filter(|(_, address)| !other_has(address))
-        .map(|(nic, address)| (plain(&nic.name), plain(address)))
+        .map(|(nic, address)| (escape_for_terminal(&nic.name), escape_for_terminal(address)))
         .collect()
 }

@@ -12,8 +12,8 @@ use serde::Serialize;
 use super::storage::ensure_engine_service_runs;
 use super::tasks::wait_until_task_ends;
 use super::{display, get_items, parse_size, query_string, resource_path, short_id};
-use crate::client::{escaped, named};
-use crate::print::{counted, plain};
+use crate::client::{percent_encoded, parse_non_empty};
+use crate::print::{counted, escape_for_terminal};
 use crate::requests::send;
 use crate::{Failure, Host, output};
 
@@ -25,7 +25,7 @@ const MAX_TRIES: usize = 3;
 #[derive(Args)]
 pub struct Adopt {
     /// The pool's folder or loop file, for zfs its dataset, or for a shared pool its pool in Ceph
-    #[arg(long, value_name = "PATH", value_parser = named)]
+    #[arg(long, value_name = "PATH", value_parser = parse_non_empty)]
     path: String,
     /// The pool's new name [default: adopted, or on a reinstalled host its former name]
     #[arg(long)]
@@ -35,7 +35,7 @@ pub struct Adopt {
     #[arg(long = "host", value_name = "HOST")]
     on: Option<String>,
     /// Adopt only these servers, each by its name or the first digits of its id
-    #[arg(id = "vps", long = "servers", value_name = "A,B", value_delimiter = ',', value_parser = named)]
+    #[arg(id = "vps", long = "servers", value_name = "A,B", value_delimiter = ',', value_parser = parse_non_empty)]
     servers: Vec<String>,
     /// With one server in --servers, its new name [default: its former name]
     #[arg(long = "as", value_name = "NAME", requires = "vps")]
@@ -101,7 +101,7 @@ pub(super) fn run(arguments: &Adopt) -> Result<(), Failure> {
                 send::<HoldingAdopted>(
                     host,
                     "POST",
-                    &format!("{path}/{}", escaped(&holding.id)),
+                    &format!("{path}/{}", percent_encoded(&holding.id)),
                     &form,
                 )
             })
@@ -118,9 +118,9 @@ pub(super) fn run(arguments: &Adopt) -> Result<(), Failure> {
             Err(Failure::Refused(reason) | Failure::Usage(reason)) => {
                 println!(
                     "{} ({}) is left out: {}",
-                    plain(&holding.name),
+                    escape_for_terminal(&holding.name),
                     short_id(&holding.id),
-                    plain(&reason)
+                    escape_for_terminal(&reason)
                 );
                 output::push(
                     "left_out",
@@ -143,7 +143,7 @@ pub(super) fn run(arguments: &Adopt) -> Result<(), Failure> {
     };
     let mut failures = Vec::from_iter(started.iter().filter_map(|holding| wait_and_print(holding).err()));
     if !left_out.is_empty() {
-        for command in &missing_networks(&left_out) {
+        for command in &missing_network_commands(&left_out) {
             println!("{command}");
         }
         let count = counted(left_out.len() as u64, "server is", "servers are");
@@ -159,7 +159,7 @@ pub(super) fn run(arguments: &Adopt) -> Result<(), Failure> {
 }
 
 /// Gives a reinstalled host its pool back. A volume that the cluster does not know is not started.
-pub(crate) fn adopt_again(host: &Host, path: &str) -> Result<(), Failure> {
+pub(crate) fn adopt_after_reinstall(host: &Host, path: &str) -> Result<(), Failure> {
     run(&Adopt {
         path: path.to_owned(),
         name: None,
@@ -186,7 +186,7 @@ fn adopt_pool(
 ) -> Result<PoolAdoption, Failure> {
     let mut path = path.clone();
     if on.is_none() && !host.is_remote() {
-        ensure_engine_service_runs(&host.load()?)?;
+        ensure_engine_service_runs(&host.load_config()?)?;
         // A path that does not exist on this machine is taken as the name of a ZFS dataset.
         if let Ok(found) = Path::new(&path).canonicalize() {
             path = found.to_string_lossy().into_owned();
@@ -198,8 +198,8 @@ fn adopt_pool(
         host: on.clone(),
     };
     let pool: PoolAdoption = send(host, "POST", "/storage/adoptions", &form)?;
-    let name = plain(&pool.pool);
-    let on = plain(&pool.host.name);
+    let name = escape_for_terminal(&pool.pool);
+    let on = escape_for_terminal(&pool.host.name);
     match &pool.task {
         Some(task) => {
             wait_until_task_ends(host, task).map(|_| println!("adopted the pool {name} on {on}"))?
@@ -213,7 +213,7 @@ fn adopt_pool(
 fn select_servers(holdings: Vec<Holding>, selectors: &[String]) -> Result<Vec<Holding>, Failure> {
     let ids = selectors
         .iter()
-        .map(|selectors| id_of(&holdings, selectors))
+        .map(|selectors| find_holding_id(&holdings, selectors))
         .collect::<Result<Vec<_>, _>>()?;
     Ok(holdings
         .into_iter()
@@ -221,7 +221,7 @@ fn select_servers(holdings: Vec<Holding>, selectors: &[String]) -> Result<Vec<Ho
         .collect())
 }
 
-fn id_of(holdings: &[Holding], name_or_id: &str) -> Result<String, Failure> {
+fn find_holding_id(holdings: &[Holding], name_or_id: &str) -> Result<String, Failure> {
     let has_name = holdings.iter().any(|holding| holding.name == name_or_id);
     let is_meant = |holding: &&Holding| {
         if has_name {
@@ -236,7 +236,7 @@ fn id_of(holdings: &[Holding], name_or_id: &str) -> Result<String, Failure> {
     let names = Vec::from_iter(
         holdings
             .iter()
-            .map(|holding| format!("{} ({})", plain(&holding.name), short_id(&holding.id))),
+            .map(|holding| format!("{} ({})", escape_for_terminal(&holding.name), short_id(&holding.id))),
     );
     let names = if names.is_empty() {
         "none".to_owned()
@@ -245,7 +245,7 @@ fn id_of(holdings: &[Holding], name_or_id: &str) -> Result<String, Failure> {
     };
     Err(Failure::Refused(format!(
         "'{}' names no single server of this pool; it has {names}",
-        plain(name_or_id)
+        escape_for_terminal(name_or_id)
     )))
 }
 
@@ -286,7 +286,7 @@ impl Adopt {
         }
         eprintln!(
             "The pool does not describe {} ({}).",
-            plain(&holding.name),
+            escape_for_terminal(&holding.name),
             short_id(&holding.id)
         );
         if self.new_name.is_none() {
@@ -303,7 +303,7 @@ impl Adopt {
         }
         if is_new_server(holding) {
             match prompt(&format!("Its network, or {NO_NETWORK}"), None, |name| {
-                Ok(named(name)?)
+                Ok(parse_non_empty(name)?)
             })? {
                 none if none == NO_NETWORK => form.isolated = true,
                 network => form.network = Some(network),
@@ -322,7 +322,7 @@ fn prompt<T>(
         eprint!(
             "{text}{}: ",
             default_answer
-                .map(|default_answer| format!(" [{}]", plain(default_answer)))
+                .map(|default_answer| format!(" [{}]", escape_for_terminal(default_answer)))
                 .unwrap_or_default()
         );
         let mut line = String::new();
@@ -339,7 +339,7 @@ fn prompt<T>(
             .unwrap_or_default();
         match parse(answer) {
             Ok(value) => return Ok(value),
-            Err(reason) => eprintln!("'{}': {reason}", plain(answer)),
+            Err(reason) => eprintln!("'{}': {reason}", escape_for_terminal(answer)),
         }
     }
     Err(Failure::Refused(
@@ -348,7 +348,7 @@ fn prompt<T>(
 }
 
 fn format_adopted(adopted: &HoldingAdopted, holding: &Holding) -> String {
-    let dataset = plain(adopted.dataset.as_deref().unwrap_or_default());
+    let dataset = escape_for_terminal(adopted.dataset.as_deref().unwrap_or_default());
     let parts = [
         adopted.server.then(|| "the server".to_owned()),
         adopted
@@ -376,20 +376,20 @@ fn format_adopted(adopted: &HoldingAdopted, holding: &Holding) -> String {
     let parts = Vec::from_iter(parts.into_iter().flatten()).join(", ");
     format!(
         "{}: adopted {parts}{}",
-        plain(&adopted.name),
+        escape_for_terminal(&adopted.name),
         restore.unwrap_or_default()
     )
 }
 
 /// The commands that add the networks which these servers had.
-fn missing_networks(servers: &[&Holding]) -> BTreeSet<String> {
+fn missing_network_commands(servers: &[&Holding]) -> BTreeSet<String> {
     let networks = servers
         .iter()
         .flat_map(|holding| &holding.networks)
         .filter(|network| !network.exists);
     let command = networks.filter_map(|network| {
         let [name, range, gateway] =
-            [&network.name, &network.range, network.gateway.as_ref()?].map(|text| plain(text));
+            [&network.name, &network.range, network.gateway.as_ref()?].map(|text| escape_for_terminal(text));
         Some(format!(
             "to add the network {name} as it was: palisade network add {name} {range} --gateway {gateway}"
         ))

@@ -43,14 +43,14 @@ use serde::de::DeserializeOwned;
 use self::old_machine::OldMachine;
 use self::passes::FirstPass;
 use super::copy::{
-    STANDARD_STREAM, interrupted, refuse_copied_link, run_until_signal, send_stream,
+    STANDARD_STREAM, interruption_failure, refuse_copied_link, run_until_signal, send_stream,
 };
 use super::tasks::Wait;
 use super::{NameArguments, display, parse_size, query_string, resource_path};
-use crate::client::{ClientError, named};
-use crate::print::plain;
+use crate::client::{ClientError, parse_non_empty};
+use crate::print::escape_for_terminal;
 use crate::progress::{ProgressWriter, clear_status_line};
-use crate::{Failure, Host, block_on, checked, output};
+use crate::{Failure, Host, block_on, body_or_failure, output};
 
 #[derive(Subcommand)]
 pub enum Command {
@@ -84,7 +84,7 @@ pub enum Command {
 #[derive(Args)]
 pub struct ExportTarget {
     /// The file to write, or - for standard output
-    #[arg(long, value_name = "FILE", value_parser = named)]
+    #[arg(long, value_name = "FILE", value_parser = parse_non_empty)]
     out: String,
 }
 
@@ -105,7 +105,7 @@ const FIRST_PASS_ONLY: [&str; 11] = [
 #[derive(Args)]
 pub struct Import {
     /// An export, a machine's root as a tar archive, a container's vzdump, or - for standard input
-    #[arg(value_parser = named, required_unless_present = "from_ssh")]
+    #[arg(value_parser = parse_non_empty, required_unless_present = "from_ssh")]
     file: Option<String>,
     /// Copy this running machine, as root or with sudo. It needs tar, find and ip
     #[arg(long, value_name = "USER@HOST", value_parser = OldMachine::parse, conflicts_with = "file", requires = "name")]
@@ -237,34 +237,34 @@ impl Drop for TemporaryFile {
 impl ExportTarget {
     /// Writes the export at this path of the API. `what` names it for the user.
     pub(super) fn export(&self, host: &Host, url: &str, what: &str) -> Result<(), Failure> {
-        if let Some(stream) = self.stream()? {
+        if let Some(stream) = self.open_stream()? {
             // Install no handler: a signal should end this process just as it ends the rest of its
             // pipeline.
-            return block_on(self.fetch(host, url, &stream)).map(|bytes| self.note(bytes));
+            return block_on(self.download(host, url, &stream)).map(|bytes| self.record_result(bytes));
         }
         let draft =
-            TemporaryFile::beside(Path::new(&self.out)).map_err(|error| self.unwritable(&error))?;
-        let bytes = run_until_signal(self.fetch(host, url, &draft.file))??;
-        draft.commit().map_err(|error| self.unwritable(&error))?;
-        self.note(bytes);
+            TemporaryFile::beside(Path::new(&self.out)).map_err(|error| self.write_failure(&error))?;
+        let bytes = run_until_signal(self.download(host, url, &draft.file))??;
+        draft.commit().map_err(|error| self.write_failure(&error))?;
+        self.record_result(bytes);
         println!(
             "exported {} to {}: {}",
-            plain(what),
-            plain(&self.out),
+            escape_for_terminal(what),
+            escape_for_terminal(&self.out),
             format_bytes(bytes)
         );
         Ok(())
     }
 
-    fn note(&self, bytes: u64) {
-        output::merge(&Exported {
+    fn record_result(&self, bytes: u64) {
+        output::merge_into_result(&Exported {
             file: &self.out,
             bytes,
         });
     }
 
     /// Opens standard output, a named pipe or a device; `None` for a regular file.
-    fn stream(&self) -> Result<Option<File>, Failure> {
+    fn open_stream(&self) -> Result<Option<File>, Failure> {
         let usage = |reason: &str| {
             Err(Failure::Usage(format!(
                 "{reason}; name a file, such as --out pbx1.tar.zst"
@@ -278,33 +278,33 @@ impl ExportTarget {
                 io::stdout().as_fd().try_clone_to_owned().map(File::from)
             }
             Ok(metadata) if metadata.is_dir() => {
-                return usage(&format!("'{}' is a folder", plain(&self.out)));
+                return usage(&format!("'{}' is a folder", escape_for_terminal(&self.out)));
             }
             Ok(metadata) if !metadata.is_file() => File::options().write(true).open(&self.out),
             Ok(_) | Err(_) => return Ok(None),
         };
-        match opened.map_err(|error| self.unwritable(&error))? {
+        match opened.map_err(|error| self.write_failure(&error))? {
             stream if stream.is_terminal() => usage("a terminal cannot show an export"),
             stream => Ok(Some(stream)),
         }
     }
 
     /// Downloads the export into `file`, and returns the number of bytes.
-    async fn fetch(&self, host: &Host, url: &str, file: &File) -> Result<u64, Failure> {
+    async fn download(&self, host: &Host, url: &str, file: &File) -> Result<u64, Failure> {
         let mut out = ProgressWriter::new(file, "exporting", None);
         let answer = host.client()?.fetch_file(url, &mut out).await;
         clear_status_line();
         if let Err(ClientError::Body(cause)) = &answer {
-            return Err(self.unwritable(cause));
+            return Err(self.write_failure(cause));
         }
-        checked(answer.map_err(|error| {
-            interrupted(error, "the export was interrupted, and is not whole")
+        body_or_failure(answer.map_err(|error| {
+            interruption_failure(error, "the export was interrupted, and is not whole")
         })?)?;
-        Ok(out.bytes())
+        Ok(out.bytes_written())
     }
 
-    fn unwritable(&self, cause: &dyn std::fmt::Display) -> Failure {
-        anyhow!("write the export to '{}': {cause}", plain(&self.out)).into()
+    fn write_failure(&self, cause: &dyn std::fmt::Display) -> Failure {
+        anyhow!("write the export to '{}': {cause}", escape_for_terminal(&self.out)).into()
     }
 }
 
@@ -318,7 +318,7 @@ struct OldMachineDefaults {
 }
 
 impl Import {
-    fn url(&self, former: &OldMachineDefaults) -> String {
+    fn import_url(&self, former: &OldMachineDefaults) -> String {
         let query = query_string(&[
             ("name", self.name.as_deref()),
             ("network", self.network.as_deref()),
@@ -360,14 +360,14 @@ fn import(arguments: &Import) -> Result<(), Failure> {
         (None, true) => {
             let moved: MovedIn = send_file(host, "PUT", &passes::url_of_passes(name), file)?;
             passes::print_changes(&moved);
-            return passes::start(arguments, name);
+            return passes::start_server(arguments, name);
         }
-        (Some(old), false) => passes::first_over_ssh(arguments, old)?,
+        (Some(old), false) => passes::first_pass_over_ssh(arguments, old)?,
         (None, false) => {
             let started = send_file(
                 host,
                 "POST",
-                &arguments.url(&OldMachineDefaults::default()),
+                &arguments.import_url(&OldMachineDefaults::default()),
                 file,
             )?;
             Some(FirstPass {
@@ -387,7 +387,7 @@ fn import(arguments: &Import) -> Result<(), Failure> {
     super::forwards::print_lost(started.lost.as_ref());
     let task = Wait { no_wait: false }.wait_for_task(host, &started)?;
     match &started.moved_in {
-        Some(moved) => passes::finish_first(arguments, moved, serves_sip),
+        Some(moved) => passes::finish_first_pass(arguments, moved, serves_sip),
         None => task.map_or(Ok(()), |task| display::wait_and_print_location(host, &task)),
     }
 }
@@ -400,7 +400,7 @@ fn update_over_ssh(arguments: &Import, name: &str, old: &OldMachine) -> Result<(
     }
     match passes::update_over_ssh(arguments, &server, old)? {
         Some(source) if arguments.switch_off => switch_over::run(arguments, &server, &source),
-        Some(source) => passes::start_if_alone(arguments, &server, &source),
+        Some(source) => passes::start_unless_old_machine_serves(arguments, &server, &source),
         None => Ok(()),
     }
 }
@@ -417,7 +417,7 @@ fn send_file<T: DeserializeOwned>(
         File::open(file)
     };
     let mut input =
-        opened.map_err(|error| Failure::Usage(format!("read '{}': {error}", plain(file))))?;
+        opened.map_err(|error| Failure::Usage(format!("read '{}': {error}", escape_for_terminal(file))))?;
     if input.is_terminal() {
         return Err(Failure::Usage(
             "an archive cannot be typed; name its file, or pipe it in".to_owned(),
@@ -443,7 +443,7 @@ fn send_file<T: DeserializeOwned>(
 /// Prints the settings of a manifest that the new server did not get.
 pub(super) fn print_dropped(settings: &[String]) {
     if !settings.is_empty() {
-        let names = plain(&settings.join(", "));
+        let names = escape_for_terminal(&settings.join(", "));
         println!(
             "left out, since a manifest may not choose them: {names}; the provider keeps them with --keep-settings"
         );

@@ -12,7 +12,7 @@ use super::{
     List, NameArguments, datasets, display, format_time, query_string, resource_path, short_id,
     snapshots, submit, submit_empty, switch,
 };
-use crate::client::{escaped, named};
+use crate::client::{percent_encoded, parse_non_empty};
 use crate::requests::{send, send_empty};
 use crate::table::all_pages;
 use crate::{Failure, Host};
@@ -109,7 +109,7 @@ pub enum Command {
     /// repository or a pool, and those of a deleted server that --keep-last counts.
     Remove {
         /// The backup's id, or its first digits
-        #[arg(value_parser = named)]
+        #[arg(value_parser = parse_non_empty)]
         id: String,
         #[command(flatten)]
         host: Host,
@@ -119,7 +119,7 @@ pub enum Command {
 #[derive(Args)]
 pub struct Backup {
     /// The id of a backup or a recovery point; or a server's name for its newest backup
-    #[arg(value_parser = named)]
+    #[arg(value_parser = parse_non_empty)]
     backup: String,
     #[command(flatten)]
     host: Host,
@@ -156,7 +156,7 @@ pub fn run(command: &Command) -> Result<(), Failure> {
             let form = PostSchedule {
                 name: Some(job.name.clone()),
                 dataset: Some(dataset.clone()),
-                ..options.form(Some(*every))
+                ..options.to_request(Some(*every))
             };
             submit(&job.host, "POST", "/schedules", &form)?;
             schedule::print_next_run(job, "added")?;
@@ -218,13 +218,13 @@ pub fn run(command: &Command) -> Result<(), Failure> {
             })?;
         }
         Command::Check { backup, wait } => {
-            if let Some(task) = &backup.check(*wait)? {
+            if let Some(task) = &backup.start_restore_test(*wait)? {
                 switch::print_restore_test_result(task);
             }
         }
         Command::Export { backup, out } => {
             // Print notes to standard error, since the export may go to standard output.
-            let id = backup.find(false, |note| eprintln!("{note}"))?;
+            let id = backup.resolve_id(false, |note| eprintln!("{note}"))?;
             let url = format!("{}/export", resource_path("points", &id));
             out.export(&backup.host, &url, &format!("the backup {}", short_id(&id)))?;
         }
@@ -238,15 +238,15 @@ pub fn run(command: &Command) -> Result<(), Failure> {
 
 impl Backup {
     fn restore(&self, form: &PostRestore, wait: Wait) -> Result<Option<Task>, Failure> {
-        let point = resource_path("points", &self.find(true, |note| println!("{note}"))?);
+        let point = resource_path("points", &self.resolve_id(true, |note| println!("{note}"))?);
         let started: StartedTask = send(&self.host, "POST", &format!("{point}/restore"), form)?;
         super::archives::print_dropped(&started.dropped);
         super::forwards::print_lost(started.lost.as_ref());
         wait.wait_for_task(&self.host, &started)
     }
 
-    fn check(&self, wait: Wait) -> Result<Option<Task>, Failure> {
-        let point = resource_path("points", &self.find(false, |note| println!("{note}"))?);
+    fn start_restore_test(&self, wait: Wait) -> Result<Option<Task>, Failure> {
+        let point = resource_path("points", &self.resolve_id(false, |note| println!("{note}"))?);
         wait.wait_for_task(
             &self.host,
             &send_empty(&self.host, "POST", &format!("{point}/check"))?,
@@ -255,10 +255,10 @@ impl Backup {
 
     /// Resolves the argument to a backup's id. For a server's name, `print_note` is called with a
     /// text that says which backup was chosen.
-    fn find(&self, is_for_restore: bool, print_note: fn(String)) -> Result<String, Failure> {
+    fn resolve_id(&self, is_for_restore: bool, print_note: fn(String)) -> Result<String, Failure> {
         let Self { backup, host } = self;
         let server_backups: Vec<Point> =
-            all_pages(host, "/backups", &format!("&vps={}", escaped(backup)))?;
+            all_pages(host, "/backups", &format!("&vps={}", percent_encoded(backup)))?;
         let newest = server_backups.first();
         if let Some(newest) = newest {
             if server_backups

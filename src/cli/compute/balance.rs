@@ -7,7 +7,7 @@ use clap::Args;
 use super::idle::parse_deadline;
 use super::tasks::Wait;
 use super::whole_host;
-use crate::print::plain;
+use crate::print::escape_for_terminal;
 use crate::requests::{Received, get, send};
 use crate::table::Table;
 use crate::{Failure, Host, output};
@@ -29,7 +29,7 @@ const MOVES: Table<BalanceMove, 4> = Table {
             &balance_move.to.name,
             why,
         ]
-        .map(plain)
+        .map(escape_for_terminal)
     },
     empty: NO_MOVES,
 };
@@ -58,7 +58,7 @@ pub fn run(
 ) -> Result<(), Failure> {
     if !apply {
         let balance: Received<Balance> = get(host, "/balance")?;
-        output::merge(&balance);
+        output::merge_into_result(&balance);
         MOVES.print_text(&balance.moves);
         if !balance.moves.is_empty() {
             println!("`palisade host balance --apply` makes these moves between calls");
@@ -76,7 +76,7 @@ pub fn run(
     if tasks.is_empty() && skipped.is_empty() {
         println!("{NO_MOVES}");
     }
-    match whole_host::follow(host, &mut tasks, &skipped, *wait)?.join(", ") {
+    match whole_host::follow_tasks(host, &mut tasks, &skipped, *wait)?.join(", ") {
         failed if failed.is_empty() => Ok(()),
         failed => Err(anyhow!("the move has failed for {failed}").into()),
     }

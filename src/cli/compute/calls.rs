@@ -16,8 +16,8 @@ use super::{
     NameArguments, WithItems, format_optional_bytes, format_time, parse_size, query_string,
     resource_path,
 };
-use crate::client::named;
-use crate::print::{counted, or_dash, plain};
+use crate::client::parse_non_empty;
+use crate::print::{counted, or_dash, escape_for_terminal};
 use crate::requests::{Received, get, send};
 use crate::table::Table;
 use crate::{Failure, Format, Host, output, when};
@@ -36,16 +36,16 @@ pub const CALL_TABLE: Table<CallRecord, 10> = Table {
             .filter(|status| *status >= 300)
             .map(|status| format!(" {status}"));
         [
-            plain(&call.id),
+            escape_for_terminal(&call.id),
             format_time(&call.at),
-            plain(&call.from),
-            plain(&call.to),
-            plain(&or_dash(call.trunk.as_ref())),
-            plain(call.state.as_str()) + &status.unwrap_or_default(),
+            escape_for_terminal(&call.from),
+            escape_for_terminal(&call.to),
+            escape_for_terminal(&or_dash(call.trunk.as_ref())),
+            escape_for_terminal(call.state.as_str()) + &status.unwrap_or_default(),
             call.seconds.to_string(),
-            plain(&or_dash(call.ended_by.as_ref())),
+            escape_for_terminal(&or_dash(call.ended_by.as_ref())),
             mos_cell(call.mos),
-            plain(&call.detail),
+            escape_for_terminal(&call.detail),
         ]
     },
     empty: "no call was found",
@@ -69,7 +69,7 @@ const QUALITY_TABLE: Table<QualitySeries, 6> = Table {
         let worst = measured.min_by(|one, other| one.0.total_cmp(&other.0));
         [
             side.map_or("all".to_owned(), |side| {
-                format!("{side} {}", plain(&series.address))
+                format!("{side} {}", escape_for_terminal(&series.address))
             }),
             total.calls.to_string(),
             total.failed.to_string(),
@@ -122,7 +122,7 @@ enum Command {
 #[derive(Args)]
 struct Fraud {
     /// The customer's name [default: the whole cluster]
-    #[arg(value_parser = named)]
+    #[arg(value_parser = parse_non_empty)]
     customer: Option<String>,
     /// The country in which calls are domestic, such as DE; '' for none
     #[arg(long, value_name = "COUNTRY")]
@@ -145,7 +145,7 @@ struct Fraud {
 #[derive(Args)]
 struct Keep {
     /// Apply to this customer, whose retention may be shorter than the cluster's
-    #[arg(id = "partition", long = "customer", value_name = "NAME", value_parser = named)]
+    #[arg(id = "partition", long = "customer", value_name = "NAME", value_parser = parse_non_empty)]
     customer: Option<String>,
     /// Days to keep SIP messages; 0 keeps none
     #[arg(long, value_name = "DAYS")]
@@ -180,10 +180,10 @@ pub struct ListOptions {
     #[arg(long)]
     bad: bool,
     /// Only calls since this time, such as 2h, today or 2026-03-01
-    #[arg(long, value_name = "TIME", value_parser = when::beginning)]
+    #[arg(long, value_name = "TIME", value_parser = when::parse_first_instant)]
     since: Option<Timestamp>,
     /// Only calls that began until this time, such as 1h or yesterday
-    #[arg(long, value_name = "TIME", value_parser = when::end)]
+    #[arg(long, value_name = "TIME", value_parser = when::parse_last_instant)]
     until: Option<Timestamp>,
     /// List at most this many calls [default: 50 as text, 10,000 in other formats]
     #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u32).range(1..=1_000_000))]
@@ -215,7 +215,7 @@ pub struct QualityOptions {
 /// The host to query, and the query parameter that selects the telephone system.
 pub(super) type Scope<'a> = (&'a Host, (&'a str, Option<&'a str>));
 
-pub(super) fn of_server(server: &NameArguments) -> Scope<'_> {
+pub(super) fn scope_of_server(server: &NameArguments) -> Scope<'_> {
     (&server.host, ("vps", Some(&server.name)))
 }
 
@@ -231,9 +231,9 @@ pub fn run(arguments: &Arguments) -> Result<(), Failure> {
             options,
             host,
         } => trace((host, ("system", Some(system))), options),
-        Command::Keep(arguments) => keep(arguments),
-        Command::Fraud(arguments) => fraud(arguments),
-        Command::Allow(server) => allow(server),
+        Command::Keep(arguments) => show_or_set_retention(arguments),
+        Command::Fraud(arguments) => show_or_set_fraud_settings(arguments),
+        Command::Allow(server) => allow_stopped_calls(server),
     }
 }
 
@@ -243,7 +243,7 @@ pub(super) fn list(scope: Scope<'_>, options: &ListOptions) -> Result<(), Failur
         ListFormat::Text if system.is_none() => print_table(&table_with_systems(), scope, options)?,
         ListFormat::Text => print_table(&CALL_TABLE, scope, options)?,
         ListFormat::Json | ListFormat::Jsonl => {
-            for_each_page(scope, options, |calls| calls.iter().for_each(output::item))?
+            for_each_page(scope, options, |calls| calls.iter().for_each(output::print_item))?
         }
         ListFormat::Csv => {
             // Print the heading together with the first page, so that a refused request prints
@@ -253,7 +253,7 @@ pub(super) fn list(scope: Scope<'_>, options: &ListOptions) -> Result<(), Failur
                 for call in calls.iter() {
                     call.push_csv(&mut text);
                 }
-                crate::print::end_if_failed(crate::print::Output.write_all(text.as_bytes()));
+                crate::print::exit_if_failed(crate::print::Output.write_all(text.as_bytes()));
                 text.clear();
             })?
         }
@@ -319,13 +319,13 @@ fn print_table<const N: usize>(
 }
 
 fn table_with_systems() -> Table<CallRecord, 11> {
-    fn before<T: Default>(first: T, rest: [T; 10]) -> [T; 11] {
+    fn prepend_cell<T: Default>(first: T, rest: [T; 10]) -> [T; 11] {
         let mut cells = [first].into_iter().chain(rest);
         std::array::from_fn(|_| cells.next().unwrap_or_default())
     }
     let row = |call: &CallRecord| {
-        before(
-            plain(
+        prepend_cell(
+            escape_for_terminal(
                 call.server
                     .as_ref()
                     .map_or(&call.system, |server| &server.name),
@@ -334,7 +334,7 @@ fn table_with_systems() -> Table<CallRecord, 11> {
         )
     };
     Table {
-        headings: before("SYSTEM", CALL_TABLE.headings),
+        headings: prepend_cell("SYSTEM", CALL_TABLE.headings),
         row,
         empty: CALL_TABLE.empty,
     }
@@ -360,7 +360,7 @@ pub(super) fn quality(
     Ok(())
 }
 
-fn keep(
+fn show_or_set_retention(
     Keep {
         customer,
         message_days,
@@ -386,7 +386,7 @@ fn keep(
         send(host, "PATCH", &path, &form)
     }?;
     if *format == Format::Json {
-        output::document(&settings);
+        output::print_document(&settings);
         return Ok(());
     }
     let days = |days: u16| {
@@ -418,7 +418,7 @@ struct FraudSettings {
     home_country: Option<String>,
 }
 
-fn fraud(arguments: &Fraud) -> Result<(), Failure> {
+fn show_or_set_fraud_settings(arguments: &Fraud) -> Result<(), Failure> {
     let Fraud {
         customer,
         home_country,
@@ -431,7 +431,7 @@ fn fraud(arguments: &Fraud) -> Result<(), Failure> {
         .map(|name| resource_path("partitions", name));
     let of_customer = customer_path
         .as_ref()
-        .map(|customer_path| toll_fraud_settings_of(customer_path, arguments))
+        .map(|customer_path| get_or_update_toll_settings(customer_path, arguments))
         .transpose()?;
     let path = format!("{}/home", customer_path.as_deref().unwrap_or("/calls"));
     let home: Home = match home_country {
@@ -446,7 +446,7 @@ fn fraud(arguments: &Fraud) -> Result<(), Failure> {
         None => get(host, &path)?,
     };
     if *format == Format::Json {
-        output::document(&FraudSettings {
+        output::print_document(&FraudSettings {
             of_customer,
             home_country: home.country,
         });
@@ -458,14 +458,14 @@ fn fraud(arguments: &Fraud) -> Result<(), Failure> {
             .as_ref()
             .map_or("that of the cluster", |mode| mode.as_str());
         let countries = Some(settings.always_call.join(", ")).filter(|all| !all.is_empty());
-        println!("mode         {}", plain(mode));
-        println!("always call  {}", plain(&or_dash(countries)));
+        println!("mode         {}", escape_for_terminal(mode));
+        println!("always call  {}", escape_for_terminal(&or_dash(countries)));
     }
-    println!("home         {}", plain(&or_dash(home.country)));
+    println!("home         {}", escape_for_terminal(&or_dash(home.country)));
     Ok(())
 }
 
-fn toll_fraud_settings_of(
+fn get_or_update_toll_settings(
     customer_path: &str,
     Fraud {
         mode,
@@ -478,7 +478,7 @@ fn toll_fraud_settings_of(
     if mode.is_none() && always_call.is_none() {
         return get(host, &path);
     }
-    crate::requests::edit(host, &path, "PUT", &path, |before: TollSettings| {
+    crate::requests::read_modify_write(host, &path, "PUT", &path, |before: TollSettings| {
         Ok(PutTollSettings {
             mode: mode
                 .as_deref()
@@ -490,7 +490,7 @@ fn toll_fraud_settings_of(
     })
 }
 
-fn allow(NameArguments { name, host }: &NameArguments) -> Result<(), Failure> {
+fn allow_stopped_calls(NameArguments { name, host }: &NameArguments) -> Result<(), Failure> {
     let path = resource_path("vps", name);
     let stopped_destinations = get::<Server>(host, &format!("{path}?usage=false"))?
         .toll_fraud
@@ -508,8 +508,8 @@ fn allow(NameArguments { name, host }: &NameArguments) -> Result<(), Failure> {
     };
     println!(
         "{} may make all calls again{}",
-        plain(name),
-        plain(&usual_clause)
+        escape_for_terminal(name),
+        escape_for_terminal(&usual_clause)
     );
     Ok(())
 }
@@ -565,7 +565,7 @@ pub(super) fn toll_fraud_rows(server: &Server) -> Vec<(&'static str, String)> {
         rows.push(("unreadable", format!("at least {unreadable} in a day")));
     }
     rows.into_iter()
-        .map(|(name, text)| (name, plain(&text)))
+        .map(|(name, text)| (name, escape_for_terminal(&text)))
         .collect()
 }
 
@@ -583,6 +583,6 @@ fn mos_cell(mos: Option<f64>) -> String {
 
 fn print_gaps(gaps: &[CallGap]) {
     for gap in gaps.iter() {
-        eprintln!("{}", plain(&gap.detail));
+        eprintln!("{}", escape_for_terminal(&gap.detail));
     }
 }

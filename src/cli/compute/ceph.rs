@@ -10,7 +10,7 @@ use engines::Client;
 use log_format::event::StoreKind;
 
 use crate::finding::{Finding, Health};
-use crate::print::plain;
+use crate::print::escape_for_terminal;
 use crate::{Failure, block_on};
 
 /// The maximum size of Ceph's configuration and of its keyring, so that both fit into one request.
@@ -48,7 +48,7 @@ pub(super) struct CephFiles {
 
 impl CephFiles {
     /// Builds a request with the contents of the files.
-    pub(super) fn form(&self) -> Result<PostPool, Failure> {
+    pub(super) fn to_pool_request(&self) -> Result<PostPool, Failure> {
         let read = |path: &PathBuf| {
             let reason = match config::text_file::read(path) {
                 Ok(text) if text.len() <= MAX_FILE_BYTES => return Ok(text),
@@ -83,7 +83,7 @@ pub fn findings(config: &Config) -> Vec<Finding> {
         let finding = |health, text: &str| Finding {
             subject: "ceph",
             health,
-            detail: plain(&format!("{pool}: {text}")),
+            detail: escape_for_terminal(&format!("{pool}: {text}")),
         };
         let request = EngineRequest::Shared(SharedRequest::Examine(pool.clone()));
         match block_on(async { anyhow::Ok(client.execute(request).await) }) {

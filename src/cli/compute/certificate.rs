@@ -19,8 +19,8 @@ use super::{
     List, format_time, print_name_value_rows, resource_path, submit, submit_empty, text_or_empty,
     underscores_to_spaces,
 };
-use crate::client::named;
-use crate::print::{or_dash, plain};
+use crate::client::parse_non_empty;
+use crate::print::{or_dash, escape_for_terminal};
 use crate::progress::{clear_status_line, show_status_line};
 use crate::requests::{Received, get};
 use crate::table::{Table, all_pages};
@@ -35,8 +35,8 @@ const TABLE: Table<Certificate, 6> = Table {
     row: |certificate| {
         let [expires, next] = [&certificate.expires_at, &certificate.next_order_at]
             .map(|at| or_dash(at.as_ref().map(format_time)));
-        let names = plain(&certificate.names.join(","));
-        let owner = plain(certificate.server.as_deref().unwrap_or("console"));
+        let names = escape_for_terminal(&certificate.names.join(","));
+        let owner = escape_for_terminal(certificate.server.as_deref().unwrap_or("console"));
         [
             names,
             owner,
@@ -62,7 +62,7 @@ pub enum Command {
         #[arg(long)]
         console: bool,
         /// For this virtual server
-        #[arg(id = "vps", long = "for", value_name = "SERVER", value_parser = named)]
+        #[arg(id = "vps", long = "for", value_name = "SERVER", value_parser = parse_non_empty)]
         server: Option<String>,
     },
     /// List the certificates, and whether each is in use
@@ -78,7 +78,7 @@ pub enum Command {
     /// Show or replace the names for which a customer may get certificates
     Names {
         /// The customer
-        #[arg(value_parser = named)]
+        #[arg(value_parser = parse_non_empty)]
         customer: String,
         /// The full list, such as pbx.example.com,*.bank.example.com; '' for none. Omitted names
         /// are no longer renewed
@@ -117,7 +117,7 @@ pub struct Authority {
 #[derive(Args)]
 pub struct Name {
     /// A DNS name, such as pbx.example.com
-    #[arg(value_name = "DNS-NAME", value_parser = named)]
+    #[arg(value_name = "DNS-NAME", value_parser = parse_non_empty)]
     name: String,
     #[command(flatten)]
     host: Host,
@@ -134,7 +134,7 @@ pub struct Order {
 
 pub fn run(command: &Command) -> Result<(), Failure> {
     match command {
-        Command::Acme(authority) => acme(authority)?,
+        Command::Acme(authority) => show_or_set_authority(authority)?,
         Command::Add { order, server, .. } => {
             submit(
                 &order.of.host,
@@ -179,11 +179,11 @@ pub fn run(command: &Command) -> Result<(), Failure> {
                 submit(host, "PUT", &path, &PutCertificateNames { names })?;
             }
             let allowed: Received<CertificateNames> = get(host, &path)?;
-            output::merge(&allowed);
+            output::merge_into_result(&allowed);
             let names = if allowed.names.is_empty() {
                 "no name".to_owned()
             } else {
-                plain(&allowed.names.join(", "))
+                escape_for_terminal(&allowed.names.join(", "))
             };
             println!("{customer} may get certificates for {names}");
         }
@@ -191,7 +191,7 @@ pub fn run(command: &Command) -> Result<(), Failure> {
     Ok(())
 }
 
-fn acme(
+fn show_or_set_authority(
     Authority {
         directory,
         email,
@@ -226,7 +226,7 @@ fn acme(
         )?;
     }
     let settings: Received<Acme> = get(host, "/acme")?;
-    output::merge(&settings);
+    output::merge_into_result(&settings);
     let Some(directory) = &settings.directory else {
         println!("the cluster has no authority; name one with --directory and --email");
         return Ok(());
@@ -234,9 +234,9 @@ fn acme(
     let hook = settings
         .dns_hook
         .as_ref()
-        .map(|hook| format!("the hook {} for DNS, and where that fails ", plain(hook)));
+        .map(|hook| format!("the hook {} for DNS, and where that fails ", escape_for_terminal(hook)));
     print_name_value_rows(&[
-        ("directory", plain(directory)),
+        ("directory", escape_for_terminal(directory)),
         ("email", text_or_empty(settings.email.as_ref())),
         ("challenge", hook.unwrap_or_default() + "HTTP on port 80"),
     ]);
@@ -262,7 +262,7 @@ fn wait_for_order(
         certificate = poll()?;
     }
     clear_status_line();
-    output::merge(&certificate);
+    output::merge_into_result(&certificate);
     let [until, next] = [&certificate.expires_at, &certificate.next_order_at]
         .map(|at| or_dash(at.as_ref().map(format_time)));
     let server = text_or_empty(certificate.server.as_ref());

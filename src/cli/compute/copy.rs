@@ -24,11 +24,11 @@ use tokio::sync::mpsc;
 use self::staging::Staging;
 pub(super) use self::staging::refuse_copied_link;
 use super::resource_path;
-use crate::client::{ClientError, escaped};
-use crate::print::plain;
+use crate::client::{ClientError, percent_encoded};
+use crate::print::escape_for_terminal;
 use crate::progress::ProgressWriter;
-use crate::requests::read_change;
-use crate::{Failure, Host, block_on, checked, output};
+use crate::requests::parse_and_record_response;
+use crate::{Failure, Host, block_on, body_or_failure, output};
 
 /// The bytes of one part of an upload.
 const PART_BYTES: usize = 128 << 10;
@@ -75,7 +75,7 @@ impl<'a> ServerPath<'a> {
         let is_archive = local != STANDARD_STREAM;
         format!(
             "{server}/files?path={}&archive={is_archive}",
-            escaped(self.path)
+            percent_encoded(self.path)
         )
     }
 }
@@ -95,7 +95,7 @@ pub(super) fn run(
     match (ServerPath::parse(source), ServerPath::parse(destination), from) {
         (None, Some(target), None) => upload(host, source, &target),
         (Some(file), None, _) => {
-            let from = from.as_ref().map(|point| format!("&from={}", escaped(point))).unwrap_or_default();
+            let from = from.as_ref().map(|point| format!("&from={}", percent_encoded(point))).unwrap_or_default();
             download(host, &format!("{}{from}", file.url(destination)), file.path, destination)
         }
         (None, Some(_), Some(_)) => Err(Failure::Usage(
@@ -104,11 +104,11 @@ pub(super) fn run(
         )),
         _ => Err(Failure::Usage(format!(
             "exactly one of '{}' and '{}' must be a full path in a server, such as pbx1:/etc/hosts",
-            plain(source),
-            plain(destination)
+            escape_for_terminal(source),
+            escape_for_terminal(destination)
         ))),
     }?;
-    output::merge(&Copied {
+    output::merge_into_result(&Copied {
         source,
         destination,
     });
@@ -116,7 +116,7 @@ pub(super) fn run(
 }
 
 /// Says that a stream has broken off, unless its connection was never made.
-pub(super) fn interrupted(error: ClientError, what: &str) -> Failure {
+pub(super) fn interruption_failure(error: ClientError, what: &str) -> Failure {
     if let ClientError::Http(cause) = error {
         anyhow!(cause).context(what.to_owned()).into()
     } else {
@@ -154,15 +154,15 @@ impl Write for UploadWriter {
     }
 }
 
-fn unreadable(source: &str, error: &io::Error) -> Failure {
-    Failure::Usage(format!("read '{}': {error}", plain(source)))
+fn read_failure(source: &str, error: &io::Error) -> Failure {
+    Failure::Usage(format!("read '{}': {error}", escape_for_terminal(source)))
 }
 
 fn upload(host: &Host, source: &str, target: &ServerPath<'_>) -> Result<(), Failure> {
     let real_path = (source != STANDARD_STREAM)
         .then(|| fs::canonicalize(source))
         .transpose();
-    let real_path = real_path.map_err(|error| unreadable(source, &error))?;
+    let real_path = real_path.map_err(|error| read_failure(source, &error))?;
     let mut named_path = PathBuf::from(source);
     let mut url = target.url(source);
     let folder = Path::new(target.path);
@@ -188,7 +188,7 @@ fn upload(host: &Host, source: &str, target: &ServerPath<'_>) -> Result<(), Fail
         .filter(fs::Metadata::is_file)
         .map(|file| file.len());
     let sending = send_stream(host, "PUT", &url, source, move |out| match &real_path {
-        Some(real_path) => pack(
+        Some(real_path) => write_archive(
             real_path,
             &named_path,
             ProgressWriter::new(out, "copying", total_bytes),
@@ -207,7 +207,7 @@ fn upload(host: &Host, source: &str, target: &ServerPath<'_>) -> Result<(), Fail
         replaced_count,
     } = uploaded.unwrap_or_default();
     for path in replaced.iter() {
-        eprintln!("replaced {}", plain(path));
+        eprintln!("replaced {}", escape_for_terminal(path));
     }
     if replaced.len() < replaced_count {
         eprintln!("replaced {replaced_count} files in all");
@@ -239,15 +239,15 @@ pub(super) async fn send_stream<T: DeserializeOwned>(
             .await
             .map_err(|error| match read_error.try_recv() {
                 Ok(cause) if cause.kind() != io::ErrorKind::BrokenPipe => {
-                    unreadable(source, &cause)
+                    read_failure(source, &cause)
                 }
-                Ok(_) | Err(_) => interrupted(error, INTERRUPTED),
+                Ok(_) | Err(_) => interruption_failure(error, INTERRUPTED),
             });
-    read_change(answer?)
+    parse_and_record_response(answer?)
 }
 
 /// Writes an archive whose one top entry has the name that was typed. Links inside stay links.
-fn pack(real_path: &Path, named_path: &Path, out: impl Write) -> io::Result<()> {
+fn write_archive(real_path: &Path, named_path: &Path, out: impl Write) -> io::Result<()> {
     let name = Path::new(
         named_path
             .file_name()
@@ -273,7 +273,7 @@ fn download(host: &Host, url: &str, guest_path: &str, destination: &str) -> Resu
     let client = host.client()?;
     let fetch = |out: &mut (dyn Write + Send)| {
         let answer = run_until_signal(client.fetch_file(url, out))?;
-        checked(answer.map_err(|error| interrupted(error, INTERRUPTED))?).map(drop)
+        body_or_failure(answer.map_err(|error| interruption_failure(error, INTERRUPTED))?).map(drop)
     };
     if destination == STANDARD_STREAM {
         return fetch(&mut crate::print::Output)
@@ -282,8 +282,8 @@ fn download(host: &Host, url: &str, guest_path: &str, destination: &str) -> Resu
     let unwritable = |error: io::Error| {
         anyhow!(
             "write '{}': {}",
-            plain(destination),
-            plain(&error.to_string())
+            escape_for_terminal(destination),
+            escape_for_terminal(&error.to_string())
         )
     };
     let staging =

@@ -3,7 +3,7 @@
 use api_types::compute::Customer;
 use clap::Args;
 
-use super::{List, get_items, health, more_parameters, sort_order};
+use super::{List, get_items, health, appended_parameters, sort_parameter};
 use crate::Failure;
 use crate::table::Table;
 
@@ -22,13 +22,13 @@ const TABLE: Table<Customer, 10> = Table {
     ],
     row: |customer| {
         let known = customer.health.as_ref().filter(|health| health.servers > 0);
-        let [phones, calls] = known.map(health::phones_and_calls).unwrap_or_default();
+        let [phones, calls] = known.map(health::format_phones_and_calls).unwrap_or_default();
         [
             customer.name.clone(),
             customer.users.to_string(),
             customer.servers.to_string(),
             customer.state.to_string(),
-            known.map(health::troubles).unwrap_or_default(),
+            known.map(health::format_problems).unwrap_or_default(),
             phones,
             calls,
             known
@@ -83,12 +83,12 @@ pub fn run(
     if *deleted {
         return super::deleted::list_customers(list);
     }
-    let filter = more_parameters(&[
+    let filter = appended_parameters(&[
         ("q", search.as_deref()),
         ("state", state.as_deref()),
         ("only", only.as_deref()),
     ]);
-    let query = filter + &sort_order(sort.as_deref(), *reverse);
+    let query = filter + &sort_parameter(sort.as_deref(), *reverse);
     let customers = get_items(&list.host, &format!("/partitions?health=true{query}"))?;
     TABLE.print(&customers, list.format);
     Ok(())

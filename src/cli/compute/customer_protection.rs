@@ -14,8 +14,8 @@ use ipnet::IpNet;
 use log_format::event::AddressList;
 
 use super::{format_time, resource_path, submit, text_or_empty};
-use crate::client::named;
-use crate::print::{blocked_part, plain};
+use crate::client::parse_non_empty;
+use crate::print::{format_block_scope, escape_for_terminal};
 use crate::requests::{Received, get, send};
 use crate::table::{Table, all_pages};
 use crate::{Failure, Format, Host, output};
@@ -31,7 +31,7 @@ const BLOCK_TABLE: Table<CustomerBlock, 6> = Table {
     ],
     row: |block| {
         [
-            blocked_part(&block.address, block.port, block.system.as_deref()),
+            format_block_scope(&block.address, block.port, block.system.as_deref()),
             text_or_empty(block.country.as_ref()),
             if block.has_phones { "yes" } else { "no" }.to_owned(),
             block.outcome.to_string(),
@@ -86,23 +86,23 @@ const ENTRY_TABLE: Table<CustomerListEntry, 3> = Table {
 #[group(skip)]
 pub struct CustomerScope {
     /// Only for the systems of this customer
-    #[arg(id = "partition", long = "customer", value_name = "NAME", value_parser = named)]
+    #[arg(id = "partition", long = "customer", value_name = "NAME", value_parser = parse_non_empty)]
     customer: Option<String>,
 }
 
 impl CustomerScope {
     /// A client that asks `host` about the customer, if `--customer` was given.
-    pub fn at<'a>(&'a self, host: &'a Host) -> Option<CustomerClient<'a>> {
+    pub fn client<'a>(&'a self, host: &'a Host) -> Option<CustomerClient<'a>> {
         self.customer
             .as_deref()
             .map(|name| CustomerClient { host, name })
     }
 
     /// The customer as a query parameter followed by `&`, or an empty string.
-    pub fn parameter(&self) -> String {
+    pub fn query_prefix(&self) -> String {
         self.customer
             .as_ref()
-            .map(|name| format!("partition={}&", crate::client::escaped(name)))
+            .map(|name| format!("partition={}&", crate::client::percent_encoded(name)))
             .unwrap_or_default()
     }
 }
@@ -134,7 +134,7 @@ impl CustomerClient<'_> {
         format!("{}/{rest}", resource_path("partitions", self.name))
     }
 
-    pub fn blocks(self, limit: Option<u64>, format: Format) -> Result<(), Failure> {
+    pub fn print_blocks(self, limit: Option<u64>, format: Format) -> Result<(), Failure> {
         let mut blocks = all_pages(self.host, &self.path("blocks"), "")?;
         blocks.truncate(
             limit
@@ -145,7 +145,7 @@ impl CustomerClient<'_> {
         Ok(())
     }
 
-    pub fn forgotten_lines(self, format: Format) -> Result<(), Failure> {
+    pub fn print_forgotten_lines(self, format: Format) -> Result<(), Failure> {
         LINE_TABLE.print(
             &all_pages(self.host, &self.path("forgotten-lines"), "")?,
             format,
@@ -186,14 +186,14 @@ impl CustomerClient<'_> {
             ..
         } = &*answer;
         match format {
-            Format::Json => output::document(&answer),
+            Format::Json => output::print_document(&answer),
             Format::Text if *can_unblock => {
                 println!(
                     "{}\n\nTo unblock it there: palisade unblock {address} --customer {customer}",
-                    plain(sentence)
+                    escape_for_terminal(sentence)
                 );
             }
-            Format::Text => println!("{}", plain(sentence)),
+            Format::Text => println!("{}", escape_for_terminal(sentence)),
         }
         Ok(())
     }
@@ -254,7 +254,7 @@ impl CustomerClient<'_> {
         Ok(())
     }
 
-    pub fn countries(self, Countries { allow, deny, off }: &Countries) -> Result<(), Failure> {
+    pub fn show_or_set_countries(self, Countries { allow, deny, off }: &Countries) -> Result<(), Failure> {
         let choices = [
             (CountryPolicy::Allow, allow.clone()),
             (CountryPolicy::Deny, deny.clone()),
@@ -273,9 +273,9 @@ impl CustomerClient<'_> {
             policy,
             countries,
             has_database,
-        } = get(self.host, &self.path("countries")).inspect(output::merge)?;
+        } = get(self.host, &self.path("countries")).inspect(output::merge_into_result)?;
         let name = self.name;
-        let countries = plain(&countries.join(", "));
+        let countries = escape_for_terminal(&countries.join(", "));
         match policy {
             CountryPolicy::Allow => {
                 println!("only {countries} may connect to the systems of {name}")
@@ -297,7 +297,7 @@ impl CustomerClient<'_> {
         let verdict = get::<CustomerAddress>(self.host, &self.path(&format!("ip/{address}")));
         let sentence = verdict.map_or_else(
             |_| format!("{address} is changed for {}.", self.name),
-            |verdict| plain(&verdict.sentence),
+            |verdict| escape_for_terminal(&verdict.sentence),
         );
         println!("{sentence}");
     }

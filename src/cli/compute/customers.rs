@@ -16,8 +16,8 @@ use super::{
     deleted, display, health, parse_size, print_name_value_rows, resource_path, server, submit,
     tasks, text_or_empty,
 };
-use crate::client::named;
-use crate::print::{counted, plain};
+use crate::client::parse_non_empty;
+use crate::print::{counted, escape_for_terminal};
 use crate::requests::{Received, get, send, send_empty};
 use crate::{Failure, Format, Host, output};
 
@@ -28,7 +28,7 @@ pub(super) const WAIT_SECONDS: u32 = 660;
 #[derive(Args)]
 pub struct Add {
     /// Name of the customer: lower-case letters, digits and hyphens
-    #[arg(value_parser = named)]
+    #[arg(value_parser = parse_non_empty)]
     name: String,
     #[command(flatten)]
     description: Description,
@@ -110,11 +110,11 @@ pub fn add(arguments: &Add) -> Result<(), Failure> {
         network: arguments.network.clone(),
         host: None,
         memory_bytes: arguments.server_memory,
-        cpus: arguments.server_cpus.map(Cpus::number),
+        cpus: arguments.server_cpus.map(Cpus::to_decimal),
         disk_bytes: arguments.server_disk,
         jobs: Some(!arguments.no_jobs),
     });
-    let quota = Some(quotas.form()?).filter(|form| *form != PatchCustomer::default());
+    let quota = Some(quotas.to_request()?).filter(|form| *form != PatchCustomer::default());
     let admin = admin.as_ref().map(|email| PostFirstUser {
         email: email.clone(),
         ..PostFirstUser::default()
@@ -140,7 +140,7 @@ pub fn add(arguments: &Add) -> Result<(), Failure> {
         .and_then(|server| server.started.task.as_deref());
     // Print the secrets before waiting, since the wait may fail.
     match format {
-        Format::Json => output::indented(&added),
+        Format::Json => output::print_indented(&added),
         Format::Text => print_added(&added, host)?,
     }
     let Some(task) = task
@@ -166,7 +166,7 @@ fn print_added(added: &CustomerAdded, host: &Host) -> Result<(), Failure> {
         };
         println!(
             "{} sets a password within 24 hours at this link{mailed}:",
-            plain(&admin.email)
+            escape_for_terminal(&admin.email)
         );
         println!(
             "  {}{}",
@@ -177,11 +177,11 @@ fn print_added(added: &CustomerAdded, host: &Host) -> Result<(), Failure> {
     if !added.jobs.is_empty() {
         println!(
             "its server is covered by {}",
-            plain(&added.jobs.join(" and "))
+            escape_for_terminal(&added.jobs.join(" and "))
         );
     }
     for note in &added.notes {
-        println!("{}", plain(note));
+        println!("{}", escape_for_terminal(note));
     }
     if let Some(server) = &added.server {
         println!("making its server");
@@ -205,7 +205,7 @@ pub fn set(
         display_name,
         contact,
         note,
-        ..quotas.form()?
+        ..quotas.to_request()?
     };
     submit(host, "PATCH", &resource_path("partitions", name), &form)?;
     println!("changed {name}");
@@ -215,7 +215,7 @@ pub fn set(
 /// The first lines of `customer show`.
 pub(super) fn print_description(customer: &CustomerQuotas) {
     let mut rows = vec![
-        ("customer", plain(&customer.name)),
+        ("customer", escape_for_terminal(&customer.name)),
         (
             "display name",
             text_or_empty(customer.display_name.as_ref()),
@@ -227,7 +227,7 @@ pub(super) fn print_description(customer: &CustomerQuotas) {
             .note
             .iter()
             .flat_map(|note| note.lines())
-            .map(|line| ("note", plain(line))),
+            .map(|line| ("note", escape_for_terminal(line))),
     );
     rows.extend(health::rows(&customer.health));
     print_name_value_rows(&rows);
@@ -238,23 +238,23 @@ pub fn suspend(host: &Host, name: &str, reason: Option<&str>) -> Result<(), Fail
     let form = PostSuspension {
         reason: reason.unwrap_or_default().to_owned(),
     };
-    let changed: CustomerChanged = send(host, "POST", &waiting_path(name, "suspend"), &form)?;
+    let changed: CustomerChanged = send(host, "POST", &action_path_with_wait(name, "suspend"), &form)?;
     println!("suspended {name}: its users and tokens open nothing");
     require_settled(&changed, "stopped")
 }
 
 pub fn resume(host: &Host, name: &str) -> Result<(), Failure> {
-    let changed: CustomerChanged = send_empty(host, "POST", &waiting_path(name, "resume"))?;
+    let changed: CustomerChanged = send_empty(host, "POST", &action_path_with_wait(name, "resume"))?;
     let running = if changed.running.is_empty() {
         "none".to_owned()
     } else {
         changed.running.join(", ")
     };
-    println!("resumed {name}; servers that run: {}", plain(&running));
+    println!("resumed {name}; servers that run: {}", escape_for_terminal(&running));
     require_settled(&changed, "started")
 }
 
-fn waiting_path(name: &str, verb: &str) -> String {
+fn action_path_with_wait(name: &str, verb: &str) -> String {
     format!(
         "{}/{verb}?wait={WAIT_SECONDS}",
         resource_path("partitions", name)
@@ -268,7 +268,7 @@ fn require_settled(changed: &CustomerChanged, wanted_state: &str) -> Result<(), 
     }
     Err(anyhow::anyhow!(
         "not {wanted_state}: {}; `palisade server show` says why",
-        plain(&changed.pending.join(", "))
+        escape_for_terminal(&changed.pending.join(", "))
     )
     .into())
 }
@@ -286,7 +286,7 @@ pub fn remove(host: &Host, name: &str, is_sure: bool, should_purge: bool) -> Res
     let lines = customer
         .as_ref()
         .and_then(|customer| customer.contents.as_ref())
-        .map(contents_text)
+        .map(content_lines)
         .unwrap_or_default();
     let stored_name = customer.map_or(name.to_owned(), |customer| customer.name);
     let has_contents = !lines.is_empty() && stored_name != projections::decide::SYSTEM;
@@ -318,7 +318,7 @@ pub fn remove(host: &Host, name: &str, is_sure: bool, should_purge: bool) -> Res
     } else {
         (" You can undo this for seven days.", "")
     };
-    deleted::confirm(
+    deleted::confirm_by_typing_name(
         &format!("Its usage stays.{undo_note}"),
         &stored_name,
         is_sure,
@@ -342,7 +342,7 @@ pub fn remove(host: &Host, name: &str, is_sure: bool, should_purge: bool) -> Res
 }
 
 /// A line for each kind of thing that a customer has.
-pub(super) fn contents_text(contents: &CustomerContents) -> Vec<String> {
+pub(super) fn content_lines(contents: &CustomerContents) -> Vec<String> {
     let CustomerContents {
         servers,
         copies,
@@ -353,7 +353,7 @@ pub(super) fn contents_text(contents: &CustomerContents) -> Vec<String> {
         tokens,
     } = contents;
     let line = |(kind, names): (&str, &Vec<String>)| {
-        (!names.is_empty()).then(|| format!("{kind}: {}", plain(&names.join(", "))))
+        (!names.is_empty()).then(|| format!("{kind}: {}", escape_for_terminal(&names.join(", "))))
     };
     let names_by_kind = [
         ("servers", servers),

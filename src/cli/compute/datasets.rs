@@ -12,7 +12,7 @@ use super::tasks::wait_until_task_ends;
 use super::{
     List, NameArguments, format_time, get_items, is_on, problem_text, resource_path, submit_empty,
 };
-use crate::print::{counted, plain};
+use crate::print::{counted, escape_for_terminal};
 use crate::requests::{Received, send, send_empty};
 use crate::table::Table;
 use crate::{Failure, Format, Host, output, secret};
@@ -39,9 +39,9 @@ const TABLE: Table<Dataset, 6> = Table {
             .map(|(count, name)| format!("{count} {name}"));
         let recent = dataset.keep_recent.then(|| "all of 2 days".to_owned());
         [
-            plain(&dataset.name),
-            plain(&dataset.host.name),
-            plain(&dataset.pool),
+            escape_for_terminal(&dataset.name),
+            escape_for_terminal(&dataset.host.name),
+            escape_for_terminal(&dataset.pool),
             dataset.backups.to_string(),
             recent
                 .into_iter()
@@ -71,7 +71,7 @@ const REPOSITORY_TABLE: Table<Dataset, 9> = Table {
         let [name, host, pool, backups, keeps, checked] = (TABLE.row)(dataset);
         let repository = dataset.repository.as_ref();
         let location = repository
-            .map(|dataset_repository| plain(&dataset_repository.location))
+            .map(|dataset_repository| escape_for_terminal(&dataset_repository.location))
             .unwrap_or_default();
         let state = repository
             .filter(|dataset_repository| dataset_repository.with_state)
@@ -324,7 +324,7 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
             };
             change(host, name, &form)?;
         }
-        Command::Check(dataset) => check(dataset)?,
+        Command::Check(dataset) => verify_repository(dataset)?,
         Command::List(List { format, host }) => list(host, *format)?,
         Command::Show(dataset) => show(dataset)?,
         Command::Remove {
@@ -342,7 +342,7 @@ fn add(NameArguments { name, host }: &NameArguments, form: &PostDataset) -> Resu
         output::print_result_now();
         crate::print::secret(format_args!(
             "the password of the new repository, shown only now: {}",
-            plain(password)
+            escape_for_terminal(password)
         ));
         println!(
             "keep it outside this cluster; without it no backup can be restored once the cluster is lost"
@@ -372,7 +372,7 @@ fn add(NameArguments { name, host }: &NameArguments, form: &PostDataset) -> Resu
         println!(
             "the repository also gets the cluster's state, with the keys of all users' passwords"
         );
-        print_what_a_state_lacks();
+        print_state_backup_omissions();
     }
     println!("added the dataset {name}; `palisade backup job add JOB --dataset {name}` fills it");
     Ok(())
@@ -389,19 +389,19 @@ fn change(host: &Host, name: &str, form: &PatchDataset) -> Result<(), Failure> {
         );
     }
     if form.with_state == Some(true) {
-        print_what_a_state_lacks();
+        print_state_backup_omissions();
     }
     Ok(())
 }
 
-fn print_what_a_state_lacks() {
+fn print_state_backup_omissions() {
     println!(
         "a backup of the cluster's state lacks: {}",
-        projections::plan::state::LACKS.join("; ")
+        projections::plan::state::NOT_IN_STATE_BACKUP.join("; ")
     );
 }
 
-fn check(NameArguments { name, host }: &NameArguments) -> Result<(), Failure> {
+fn verify_repository(NameArguments { name, host }: &NameArguments) -> Result<(), Failure> {
     let started: StartedTask = send_empty(
         host,
         "POST",
@@ -476,7 +476,7 @@ fn print_problem(dataset: &Dataset) {
     {
         println!(
             "the repository of {} has a problem: {}",
-            plain(&dataset.name),
+            escape_for_terminal(&dataset.name),
             problem_text(Some(problem))
         );
     }

@@ -8,7 +8,7 @@ use api_types::compute::{CustomerUndeleted, DeletedServer, PostUndelete, Removed
 use super::customers::WAIT_SECONDS;
 use super::server::ServerWaitArguments;
 use super::{List, NameArguments, display, format_time, resource_path, short_id};
-use crate::print::plain;
+use crate::print::escape_for_terminal;
 use crate::requests::{get, send, send_empty};
 use crate::table::{Table, all_pages, joined};
 use crate::{Failure, Host};
@@ -25,15 +25,15 @@ const SERVER_TABLE: Table<DeletedServer, 7> = Table {
     ],
     row: |server| {
         [
-            plain(&server.name),
+            escape_for_terminal(&server.name),
             short_id(&server.id).to_string(),
-            plain(&server.customer)
+            escape_for_terminal(&server.customer)
                 + if server.customer_removed {
                     " (removed)"
                 } else {
                     ""
                 },
-            plain(&server.host.name),
+            escape_for_terminal(&server.host.name),
             format_time(&server.deleted_at),
             server
                 .data_from
@@ -50,11 +50,11 @@ const CUSTOMER_TABLE: Table<RemovedCustomer, 5> = Table {
     row: |customer| {
         let [removed, until] = [&customer.removed_at, &customer.until].map(format_time);
         [
-            plain(&customer.name),
-            plain(&customer.id),
+            escape_for_terminal(&customer.name),
+            escape_for_terminal(&customer.id),
             removed,
             until,
-            plain(&joined(&customer.servers, "none")),
+            escape_for_terminal(&joined(&customer.servers, "none")),
         ]
     },
     empty: "no removed customers are kept",
@@ -70,7 +70,7 @@ pub(super) fn list_customers(List { format, host }: &List) -> Result<(), Failure
 }
 
 /// Asks the user at a terminal to confirm by typing `name`.
-pub(super) fn confirm(warning: &str, name: &str, is_sure: bool) -> Result<(), Failure> {
+pub(super) fn confirm_by_typing_name(warning: &str, name: &str, is_sure: bool) -> Result<(), Failure> {
     if is_sure || !std::io::stdin().is_terminal() {
         return Ok(());
     }
@@ -99,7 +99,7 @@ pub(super) fn delete_server(
             }
             found => found?,
         };
-        let stored_name = plain(&server.name);
+        let stored_name = escape_for_terminal(&server.name);
         let warning = match should_purge {
             true => {
                 format!(
@@ -110,7 +110,7 @@ pub(super) fn delete_server(
                 format!("This stops and deletes {stored_name}. You can undo that for seven days.")
             }
         };
-        confirm(&warning, &stored_name, is_sure)?;
+        confirm_by_typing_name(&warning, &stored_name, is_sure)?;
         path += if should_purge { "?purge=true" } else { "" };
     }
     let Some(task) = wait.wait_for_task(host, &send_empty(host, "DELETE", &path)?)? else {
@@ -150,7 +150,7 @@ fn purge_server(
             .iter()
             .find(|server| server.id.starts_with(name_or_id))
     };
-    let name = plain(
+    let name = escape_for_terminal(
         &deleted_servers
             .iter()
             .find(|server| server.name == name_or_id)
@@ -158,7 +158,7 @@ fn purge_server(
             .ok_or(not_found)?
             .name,
     );
-    confirm(
+    confirm_by_typing_name(
         &format!("This erases the data of the deleted server {name}, for good."),
         &name,
         is_sure,
@@ -203,8 +203,8 @@ pub(super) fn purge_customer(
         .iter()
         .find(|customer| customer.name == name_or_id || customer.id == name_or_id)
         .ok_or(not_found)?;
-    let name = plain(&removed.name);
-    confirm(
+    let name = escape_for_terminal(&removed.name);
+    confirm_by_typing_name(
         &format!("This erases the data and the backups of the removed customer {name}, for good."),
         &name,
         is_sure,
@@ -235,7 +235,7 @@ pub fn undelete_customer(
             name: new_name.cloned(),
         },
     )?;
-    let name = plain(&undeleted.name);
+    let name = escape_for_terminal(&undeleted.name);
     if !undeleted.complete {
         return Err(anyhow::anyhow!(
             "{name} is still on its way back; see `palisade customer show {name}`"
@@ -244,7 +244,7 @@ pub fn undelete_customer(
     }
     println!(
         "customer {name} is back; its servers: {}",
-        plain(&joined(&undeleted.servers, "none"))
+        escape_for_terminal(&joined(&undeleted.servers, "none"))
     );
     if undeleted.suspended {
         println!(
@@ -253,8 +253,8 @@ pub fn undelete_customer(
     }
     println!("its users need new passwords and tokens; `palisade user list` shows them");
     undeleted.left_out.first().map_or(Ok(()), |first| {
-        let left_out_names = plain(&undeleted.left_out.join(", "));
-        let first = plain(first);
+        let left_out_names = escape_for_terminal(&undeleted.left_out.join(", "));
+        let first = escape_for_terminal(first);
         Err(anyhow::anyhow!(
             "not back: {left_out_names}; `palisade server undelete {first}` says why"
         )

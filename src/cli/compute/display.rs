@@ -15,7 +15,7 @@ use super::{
     format_millis, format_missing_prerequisite, format_optional_bytes, format_seconds, format_time,
     print_name_value_rows, problem_text, resource_path, short_id, text_or_empty,
 };
-use crate::print::plain;
+use crate::print::escape_for_terminal;
 use crate::requests::{Received, get};
 use crate::table::Table;
 use crate::{Failure, Format, Host, output};
@@ -40,13 +40,13 @@ pub(super) const SERVER_TABLE: Table<Server, 12> = Table {
     ],
     row: |server| {
         [
-            plain(&server.name),
+            escape_for_terminal(&server.name),
             server.taken_over_by.as_ref().map_or_else(
-                || plain(server.state.as_str()),
+                || escape_for_terminal(server.state.as_str()),
                 |site| format!("{}, at site {site}", server.state),
             ),
-            plain(&server.host.name),
-            plain(server.engine.as_str()),
+            escape_for_terminal(&server.host.name),
+            escape_for_terminal(server.engine.as_str()),
             format_addresses(all_addresses(server)),
             text_or_empty(server.mac.as_ref()),
             format_bytes(server.memory_bytes),
@@ -56,7 +56,7 @@ pub(super) const SERVER_TABLE: Table<Server, 12> = Table {
                 .calls
                 .map(|count| count.to_string())
                 .unwrap_or_default(),
-            plain(&server.customer),
+            escape_for_terminal(&server.customer),
             recovery_cell(server),
             text_or_empty(server.service.pbx.as_ref()),
         ]
@@ -104,7 +104,7 @@ pub(super) const POINT_TABLE: Table<Point, 9> = Table {
         } else {
             kept
         };
-        let name = plain(&point.server.name);
+        let name = escape_for_terminal(&point.server.name);
         [
             short_id(&point.id),
             if point.server_exists {
@@ -118,11 +118,11 @@ pub(super) const POINT_TABLE: Table<Point, 9> = Table {
             } else {
                 format_seconds(point.age_seconds)
             },
-            plain(&point.host.name),
+            escape_for_terminal(&point.host.name),
             if point.repository.is_some() {
                 "(repository)".to_owned()
             } else {
-                plain(&point.pool)
+                escape_for_terminal(&point.pool)
             },
             kept,
             format_optional_bytes(point.size_bytes),
@@ -148,7 +148,7 @@ const PROCESS_TABLE: Table<ServerProcess, 4> = Table {
             process.id.to_string(),
             cpu,
             format_bytes(process.memory_bytes),
-            plain(&process.name),
+            escape_for_terminal(&process.name),
         ]
     },
     empty: "",
@@ -164,13 +164,13 @@ fn all_addresses(server: &Server) -> impl Iterator<Item = &String> {
 
 /// Joins a server's addresses for one table cell.
 pub(super) fn format_addresses<'a>(addresses: impl Iterator<Item = &'a String>) -> String {
-    Vec::from_iter(addresses.map(|address| plain(address))).join(",")
+    Vec::from_iter(addresses.map(|address| escape_for_terminal(address))).join(",")
 }
 
 /// The output rows for a server's network. With several addresses, each NIC gets a row.
 fn network_rows(server: &Server) -> Vec<(&str, String)> {
     if all_addresses(server).nth(1).is_none() {
-        let network = plain(server.network.as_deref().unwrap_or("none"));
+        let network = escape_for_terminal(server.network.as_deref().unwrap_or("none"));
         return vec![
             ("network", network),
             ("address", text_or_empty(server.address.as_ref())),
@@ -181,17 +181,17 @@ fn network_rows(server: &Server) -> Vec<(&str, String)> {
         let addresses = nic
             .addresses
             .iter()
-            .map(|address| format!("{} ({})", plain(&address.address), plain(&address.network)));
+            .map(|address| format!("{} ({})", escape_for_terminal(&address.address), escape_for_terminal(&address.network)));
         let mac = if index == 0 {
             format_mac(server)
         } else {
-            plain(&nic.mac)
+            escape_for_terminal(&nic.mac)
         };
         (
             "interface",
             format!(
                 "{}: {}, MAC {mac}",
-                plain(&nic.name),
+                escape_for_terminal(&nic.name),
                 addresses.collect::<Vec<_>>().join(", ")
             ),
         )
@@ -238,7 +238,7 @@ pub(super) fn format_recovery_status(recovery: &ServerRecovery) -> String {
     let site = recovery
         .site
         .as_ref()
-        .map(|site| format!(", at the site {}", plain(site)))
+        .map(|site| format!(", at the site {}", escape_for_terminal(site)))
         .unwrap_or_default();
     format!(
         "{}{site}{}",
@@ -248,21 +248,21 @@ pub(super) fn format_recovery_status(recovery: &ServerRecovery) -> String {
 }
 
 /// The hosts that get a server's next copies; `None` if no job replicates it.
-pub(super) fn format_copy_hosts(server: &Server) -> Option<String> {
+pub(super) fn format_replica_hosts(server: &Server) -> Option<String> {
     let hosts = Vec::from_iter(
         server
             .recovery
             .as_ref()?
             .copied_to
             .iter()
-            .map(|host| plain(&host.name)),
+            .map(|host| escape_for_terminal(&host.name)),
     );
     (!hosts.is_empty()).then(|| hosts.join(", "))
 }
 
 /// Names the other cluster while a site runs a server in place of its source cluster.
 fn format_takeover(server: &Server) -> String {
-    plain(&match (&server.taken_over_by, &server.from_site) {
+    escape_for_terminal(&match (&server.taken_over_by, &server.from_site) {
         (Some(site), _) => {
             format!(
                 "by the site {site}; to go back: palisade site failback {site} {}",
@@ -287,27 +287,27 @@ pub(super) fn format_mac(server: &Server) -> String {
     let mac = text_or_empty(server.mac.as_ref());
     match &server.running_mac {
         Some(running) if server.running_mac != server.mac => {
-            format!("{mac} from its next start; it runs with {}", plain(running))
+            format!("{mac} from its next start; it runs with {}", escape_for_terminal(running))
         }
         Some(_) | None => mac,
     }
 }
 
-fn copy_rows(server: &Server) -> Vec<(&str, String)> {
+fn replication_and_backup_rows(server: &Server) -> Vec<(&str, String)> {
     let excluded =
         Some(&server.exclude_from_backup).filter(|when| **when != BackupExclusion::Never);
     vec![
         ("replication", server.replication_jobs.join(",")),
         (
             "replicated to",
-            format_copy_hosts(server).unwrap_or_default(),
+            format_replica_hosts(server).unwrap_or_default(),
         ),
         (
             "replica at sites",
             server
                 .recovery
                 .as_ref()
-                .map(|recovery| plain(&recovery.copied_to_sites.join(", ")))
+                .map(|recovery| escape_for_terminal(&recovery.copied_to_sites.join(", ")))
                 .unwrap_or_default(),
         ),
         (
@@ -354,19 +354,19 @@ pub(super) fn print_server_details(
     let modes = server
         .rules
         .iter()
-        .map(|(rule, mode)| format!("{rule}={}", plain(mode.as_str())));
+        .map(|(rule, mode)| format!("{rule}={}", escape_for_terminal(mode.as_str())));
     let limit = server
         .bad_registrations_per_minute
         .map(|limit| format!("{limit} bad registrations a minute"));
 
     let identity_rows = vec![
-        ("name", plain(&server.name)),
-        ("id", plain(&server.id)),
+        ("name", escape_for_terminal(&server.name)),
+        ("id", escape_for_terminal(&server.id)),
         (
             "state",
             format!(
                 "{} since {}",
-                plain(server.state.as_str()),
+                escape_for_terminal(server.state.as_str()),
                 format_time(&server.since)
             ),
         ),
@@ -386,8 +386,8 @@ pub(super) fn print_server_details(
                 .map(|failover| {
                     format!(
                         "{}: {}",
-                        plain(failover.state.as_str()),
-                        plain(&failover.detail)
+                        escape_for_terminal(failover.state.as_str()),
+                        escape_for_terminal(&failover.detail)
                     )
                 })
                 .unwrap_or_default(),
@@ -396,14 +396,14 @@ pub(super) fn print_server_details(
             "task",
             server.task.as_deref().map(short_id).unwrap_or_default(),
         ),
-        ("host", plain(&server.host.name)),
-        ("customer", plain(&server.customer)),
+        ("host", escape_for_terminal(&server.host.name)),
+        ("customer", escape_for_terminal(&server.customer)),
         (
             "engine",
             format!(
                 "{}, from {}",
-                plain(server.engine.as_str()),
-                plain(&server.template)
+                escape_for_terminal(server.engine.as_str()),
+                escape_for_terminal(&server.template)
             ),
         ),
         (
@@ -421,7 +421,7 @@ pub(super) fn print_server_details(
             "storage",
             format!(
                 "pool {} ({}){used}",
-                plain(&storage.pool),
+                escape_for_terminal(&storage.pool),
                 text_or_empty(storage.kind.as_ref())
             ),
         ),
@@ -429,7 +429,7 @@ pub(super) fn print_server_details(
     let setting_rows = vec![
         ("firmware", text_or_empty(server.firmware.as_ref())),
         ("processor model", text_or_empty(server.cpu_model.as_ref())),
-        ("ISO", server.iso.as_deref().map(plain).unwrap_or_default()),
+        ("ISO", server.iso.as_deref().map(escape_for_terminal).unwrap_or_default()),
         ("time zone", text_or_empty(server.time_zone.as_ref())),
         ("grace period", format!("{} s", server.grace_seconds)),
         (
@@ -464,7 +464,7 @@ pub(super) fn print_server_details(
             super::limits::rows(server),
             setting_rows,
             super::safety::rows(server, survival.as_ref()),
-            copy_rows(server),
+            replication_and_backup_rows(server),
         ]
         .concat(),
     );
@@ -508,8 +508,8 @@ pub(super) fn wait_until_settled(host: &Host, server: &str) -> Result<Server, Fa
         ((is_in_transition || !server.settled) && server.state != ServerState::Unknown).then(|| {
             format!(
                 "{} is {}",
-                plain(&server.name),
-                plain(server.state.as_str())
+                escape_for_terminal(&server.name),
+                escape_for_terminal(server.state.as_str())
             )
             .into()
         })
@@ -520,7 +520,7 @@ pub(super) fn wait_until_settled(host: &Host, server: &str) -> Result<Server, Fa
         status_while_waiting,
     )?;
     output::push("servers", &server);
-    let name = plain(&server.name);
+    let name = escape_for_terminal(&server.name);
     let has_failed = matches!(
         server.state,
         ServerState::Failed | ServerState::Paused | ServerState::KeepsEnding
@@ -531,7 +531,7 @@ pub(super) fn wait_until_settled(host: &Host, server: &str) -> Result<Server, Fa
     if server.state == ServerState::Unknown {
         return Err(anyhow::anyhow!(
             "host {} or its engine service does not answer; it follows this order for {name} when it is back",
-            plain(&server.host.name)
+            escape_for_terminal(&server.host.name)
         )
         .into());
     }
@@ -561,7 +561,7 @@ pub(super) fn wait_and_print_location(host: &Host, task: &Task) -> Result<(), Fa
     let server = wait_until_settled(host, task.server.as_ref().map_or("-", |server| &server.id))?;
     println!("{}", format_location(&server));
     if let Some(unreachable) = &server.unreachable {
-        println!("{}", plain(&unreachable.detail));
+        println!("{}", escape_for_terminal(&unreachable.detail));
     }
     if task.kind == TaskKind::Restore && server.network.is_some() {
         match [&server.replication_jobs[..], &server.backup_jobs]
@@ -585,7 +585,7 @@ pub(super) fn wait_and_print_location(host: &Host, task: &Task) -> Result<(), Fa
     {
         println!(
             "its trunks are off, so that it takes no call of its original; once that is off, run `palisade server set {} --trunks on`",
-            plain(&server.name)
+            escape_for_terminal(&server.name)
         );
     }
     if task.kind == TaskKind::Create {
@@ -605,7 +605,7 @@ pub(super) fn wait_and_print_location(host: &Host, task: &Task) -> Result<(), Fa
         );
     }
     if let Some(exposure) = &server.exposure {
-        println!("attention: {}", plain(&exposure.detail));
+        println!("attention: {}", escape_for_terminal(&exposure.detail));
     }
     Ok(())
 }
@@ -642,8 +642,8 @@ pub(super) fn format_location(server: &Server) -> String {
     };
     format!(
         "{} {verb} on {} {nic}{caveat}",
-        plain(&server.name),
-        plain(&server.host.name)
+        escape_for_terminal(&server.name),
+        escape_for_terminal(&server.host.name)
     )
 }
 

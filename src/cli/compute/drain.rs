@@ -7,11 +7,11 @@ use anyhow::anyhow;
 use api_types::compute::{DependenceCode, DrainedServer, HostServers, MoveState, PostHostDrain};
 use clap::Args;
 
-use super::idle::{OVERDUE, format_calls, format_wait, parse_deadline};
+use super::idle::{OVERDUE_NOTE, format_calls, format_wait, parse_deadline};
 use super::tasks::{PrintedWaits, Wait, poll};
 use super::{move_warnings, resource_path, text_or_empty};
-use crate::client::named;
-use crate::print::{counted, plain};
+use crate::client::parse_non_empty;
+use crate::print::{counted, escape_for_terminal};
 use crate::progress::clear_status_line;
 use crate::requests::send;
 use crate::{Failure, Host, output};
@@ -24,7 +24,7 @@ const WAIT_FOR_HOOKS: Duration = Duration::from_secs(150);
 #[derive(Args)]
 pub struct Arguments {
     /// Id or name of the host, as `palisade cluster status` shows them
-    #[arg(value_name = "HOST", value_parser = named)]
+    #[arg(value_name = "HOST", value_parser = parse_non_empty)]
     id: String,
     /// Move a server after this time even if it has calls, up to 24h [default: 30m]
     #[arg(long, value_name = "TIME", value_parser = parse_deadline, allow_hyphen_values = true)]
@@ -36,14 +36,14 @@ pub struct Arguments {
 }
 
 pub fn drain(arguments: &Arguments) -> Result<(), Failure> {
-    move_warnings::confirm_host(&arguments.host, &arguments.id)?;
-    let Some(final_state) = run(arguments, "drain", Duration::ZERO)? else {
+    move_warnings::confirm_moves_from_host(&arguments.host, &arguments.id)?;
+    let Some(final_state) = drain_or_undrain(arguments, "drain", Duration::ZERO)? else {
         return Ok(());
     };
-    let name = plain(&final_state.name);
+    let name = escape_for_terminal(&final_state.name);
     if !final_state.dependents.is_empty() {
         for dependent in &final_state.dependents {
-            println!("{}; {}", plain(&dependent.detail), plain(&dependent.remedy));
+            println!("{}; {}", escape_for_terminal(&dependent.detail), escape_for_terminal(&dependent.remedy));
         }
         let count = format_server_count(final_state.dependents.len());
         return Err(anyhow!(
@@ -60,7 +60,7 @@ pub fn drain(arguments: &Arguments) -> Result<(), Failure> {
             .drain
             .iter()
             .filter(|server| server.awaits_copy)
-            .map(|server| plain(&server.name)),
+            .map(|server| escape_for_terminal(&server.name)),
     );
     if !awaiting_copy.is_empty() {
         println!(
@@ -72,12 +72,12 @@ pub fn drain(arguments: &Arguments) -> Result<(), Failure> {
 }
 
 pub fn undrain(arguments: &Arguments) -> Result<(), Failure> {
-    let Some(final_state) = run(arguments, "undrain", WAIT_FOR_ROOM)? else {
+    let Some(final_state) = drain_or_undrain(arguments, "undrain", WAIT_FOR_ROOM)? else {
         return Ok(());
     };
     println!(
         "{} takes new servers, and has {}",
-        plain(&final_state.name),
+        escape_for_terminal(&final_state.name),
         format_server_count(final_state.here)
     );
     Ok(())
@@ -85,7 +85,7 @@ pub fn undrain(arguments: &Arguments) -> Result<(), Failure> {
 
 /// Drains or undrains a host, and returns it once all its servers have moved; `None` with
 /// `--no-wait`.
-fn run(
+fn drain_or_undrain(
     arguments: &Arguments,
     verb: &str,
     wait_for_room: Duration,
@@ -101,7 +101,7 @@ fn run(
         deadline_seconds: *deadline,
     };
     let initial_state: HostServers = send(host, "POST", &format!("{path}/{verb}"), &form)?;
-    let name = plain(&initial_state.name);
+    let name = escape_for_terminal(&initial_state.name);
     if wait.no_wait {
         let count = format_server_count(
             initial_state
@@ -115,13 +115,13 @@ fn run(
         );
         return Ok(None);
     }
-    let final_state = follow(
+    let final_state = print_progress_until_done(
         host,
         &format!("{path}/servers"),
         &initial_state,
         wait_for_room,
     )?;
-    output::merge(&final_state);
+    output::merge_into_result(&final_state);
     if final_state.draining != initial_state.draining {
         return Err(anyhow!("another command has reversed the {verb} of {name}").into());
     }
@@ -137,11 +137,11 @@ fn run(
     for server in &stuck {
         println!(
             "{} has not moved: {}",
-            plain(&server.name),
+            escape_for_terminal(&server.name),
             text_or_empty(server.problem.as_ref())
         );
     }
-    let names = Vec::from_iter(stuck.iter().map(|server| plain(&server.name))).join(", ");
+    let names = Vec::from_iter(stuck.iter().map(|server| escape_for_terminal(&server.name))).join(", ");
     Err(anyhow!(
         "the {verb} of {name} has not moved {names}; a server moves once there is room for it, and \
          `palisade host {verb} {name}` repeats a failed move"
@@ -154,7 +154,7 @@ fn run(
     clippy::disallowed_methods,
     reason = "the command line is a shell, and waits by its own clock"
 )]
-fn follow(
+fn print_progress_until_done(
     host: &Host,
     path: &str,
     initial_state: &HostServers,
@@ -183,14 +183,14 @@ fn follow(
             .filter(|server| printed_moves.insert(server.server.clone()))
         {
             let overdue_note = if server.overdue {
-                format!("; {OVERDUE}")
+                format!("; {OVERDUE_NOTE}")
             } else {
                 String::new()
             };
             clear_status_line();
             println!(
                 "{} has moved to {}{overdue_note}",
-                plain(&server.name),
+                escape_for_terminal(&server.name),
                 text_or_empty(server.to.as_ref())
             );
         }
@@ -204,7 +204,7 @@ fn follow(
         {
             clear_status_line();
             if let Some(count) = &server.phones_back {
-                println!("{}: {}", plain(&server.name), plain(&count.detail));
+                println!("{}: {}", escape_for_terminal(&server.name), escape_for_terminal(&count.detail));
             }
         }
         for (server, deadline) in waiting_for_calls(current)
@@ -212,7 +212,7 @@ fn follow(
         {
             printed_waits.print_once(
                 &server.server,
-                &format_wait(&format_calls(&plain(&server.name), server.calls), deadline),
+                &format_wait(&format_calls(&escape_for_terminal(&server.name), server.calls), deadline),
             );
         }
         let is_in_progress = |server: &DrainedServer| match server.state {
@@ -232,7 +232,7 @@ fn follow(
             .iter()
             .find(|dependent| current.draining && dependent.code == DependenceCode::HookPending)?;
         (moved_at.get_or_insert_with(Instant::now).elapsed() < WAIT_FOR_HOOKS)
-            .then(|| plain(&pending_hook.detail).into())
+            .then(|| escape_for_terminal(&pending_hook.detail).into())
     })
 }
 
@@ -264,7 +264,7 @@ fn format_progress(host: &HostServers) -> String {
     };
     let line = format!("{done} of {} moved{phones}", host.drain.len());
     let calls = Vec::from_iter(
-        waiting_for_calls(host).map(|server| format_calls(&plain(&server.name), server.calls)),
+        waiting_for_calls(host).map(|server| format_calls(&escape_for_terminal(&server.name), server.calls)),
     );
     match &host.deadline {
         Some(deadline) if !calls.is_empty() => {

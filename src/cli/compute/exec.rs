@@ -22,8 +22,8 @@ use tokio_tungstenite::tungstenite::Message;
 
 use super::{NameArguments, resource_path};
 use crate::client::Socket;
-use crate::print::plain;
-use crate::{Failure, Host, block_on, checked};
+use crate::print::escape_for_terminal;
+use crate::{Failure, Host, block_on, body_or_failure};
 
 /// The maximum number of input bytes in one frame.
 const INPUT_PART_BYTES: usize = 64 << 10;
@@ -47,7 +47,7 @@ pub(super) fn run(
     Arguments { server, user, env }: &Arguments,
     command: &[String],
 ) -> Result<(), Failure> {
-    open(
+    run_session(
         server,
         Exec {
             command: command.to_vec(),
@@ -60,7 +60,7 @@ pub(super) fn run(
 
 /// Runs `exec` in the server, connected to this program's input and output. An empty command opens
 /// the console.
-pub(super) fn open(server: &NameArguments, exec: Exec) -> Result<(), Failure> {
+pub(super) fn run_session(server: &NameArguments, exec: Exec) -> Result<(), Failure> {
     let terminal = (io::stdin().is_terminal() && io::stdout().is_terminal()).then(terminal_size);
     let exec = Exec { terminal, ..exec };
     block_on(async {
@@ -102,7 +102,7 @@ async fn start_session(host: &Host, name: &str, exec: &Exec) -> Result<Socket, F
     let mut socket = match host.client()?.open_websocket(&path).await? {
         Ok(socket) => socket,
         Err(refusal) => {
-            return checked(refusal).and(Err(anyhow!("the host has opened no session").into()));
+            return body_or_failure(refusal).and(Err(anyhow!("the host has opened no session").into()));
         }
     };
     let json = serde_json::to_string(exec).context("write the command")?;
@@ -223,12 +223,12 @@ fn parse_failure(text: &str) -> Failure {
     let (code, detail) = text.split_once(' ').unwrap_or_default();
     let code = ProblemCode::from(code);
     if matches!(code, InvalidField | InvalidJson | InvalidParameter) {
-        Failure::Usage(plain(detail))
+        Failure::Usage(escape_for_terminal(detail))
     } else if code == NoLeader {
         Failure::NoLeader
     } else if matches!(code, GuestUnreachable | Busy | OutcomeUnknown | Internal) {
-        anyhow!(plain(detail)).into()
+        anyhow!(escape_for_terminal(detail)).into()
     } else {
-        Failure::Refused(plain(detail))
+        Failure::Refused(escape_for_terminal(detail))
     }
 }

@@ -3,9 +3,9 @@
 use api_types::compute::{FailoverMode, PostSchedule, Schedule};
 use clap::Args;
 
-use super::{Amount, format_seconds, word};
+use super::{Amount, format_seconds, parse_word};
 use crate::address::seconds;
-use crate::print::plain;
+use crate::print::escape_for_terminal;
 
 /// The range of values that a host accepts for the maximum age of a recovery point.
 const MAX_AGE_SECONDS: std::ops::RangeInclusive<u64> = 60..=31 * 86_400;
@@ -27,7 +27,7 @@ pub struct Failover {
 impl Failover {
     pub(super) fn add_to(&self, form: PostSchedule) -> PostSchedule {
         PostSchedule {
-            failover: word(&self.failover),
+            failover: parse_word(&self.failover),
             max_age_seconds: self.max_age.map(|Amount(age)| age),
             ..form
         }
@@ -57,6 +57,6 @@ pub(super) fn describe(job: &Schedule) -> Option<String> {
         FailoverMode::Manual | FailoverMode::Forced => {
             format!("as the defaults or each server's own setting say; {loss}")
         }
-        FailoverMode::Other(unknown_mode) => plain(unknown_mode),
+        FailoverMode::Other(unknown_mode) => escape_for_terminal(unknown_mode),
     })
 }

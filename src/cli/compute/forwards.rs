@@ -5,8 +5,8 @@ use clap::{Args, Subcommand};
 use serde::Deserialize;
 
 use super::{List, NameArguments, display, resource_path, submit, submit_empty};
-use crate::client::named;
-use crate::print::plain;
+use crate::client::parse_non_empty;
+use crate::print::escape_for_terminal;
 use crate::requests::{Received, get};
 use crate::table::Table;
 use crate::{Failure, Host};
@@ -24,7 +24,7 @@ const TABLE: Table<ServerForward, 6> = Table {
             host,
             follows,
         ]
-        .map(plain)
+        .map(escape_for_terminal)
     },
     empty: "no forwards; `palisade server forward add NAME udp 5060` adds one",
 };
@@ -56,7 +56,7 @@ pub enum Command {
     /// List the forwards of a virtual server
     List {
         /// The name of the virtual server
-        #[arg(value_parser = named)]
+        #[arg(value_parser = parse_non_empty)]
         name: String,
         #[command(flatten)]
         list: List,
@@ -82,7 +82,7 @@ pub struct Ports {
     #[arg(value_parser = ["udp", "tcp"], ignore_case = true)]
     protocol: String,
     /// A port or a range at the outside address, such as 5060 or 10000-10199
-    #[arg(value_parser = named)]
+    #[arg(value_parser = parse_non_empty)]
     ports: String,
 }
 
@@ -160,21 +160,21 @@ fn print_applied(host: &Host, name: &str) -> Result<(), Failure> {
     {
         println!(
             "{} belongs to {}, so forwards there do not survive that host",
-            plain(at),
-            plain(&owner.name)
+            escape_for_terminal(at),
+            escape_for_terminal(&owner.name)
         );
     }
     for ServerForward {
         protocol, to_ports, ..
     } in server.forwards.iter().filter(|forward| forward.closed)
     {
-        let ports = plain(&format!("{to_ports}/{protocol}"));
+        let ports = escape_for_terminal(&format!("{to_ports}/{protocol}"));
         println!(
             "{ports} is closed at {name}; to open: palisade server ports {name} --open {ports} --from NETWORK"
         );
     }
     if let Some(unreachable) = &server.unreachable {
-        println!("{}", plain(&unreachable.detail));
+        println!("{}", escape_for_terminal(&unreachable.detail));
     }
     Ok(())
 }
@@ -185,7 +185,7 @@ pub(super) fn print_lost(lost: Option<&LostReachability>) {
         .into_iter()
         .flat_map(|reachability| &reachability.details)
     {
-        println!("{}", plain(detail));
+        println!("{}", escape_for_terminal(detail));
     }
 }
 
@@ -201,7 +201,7 @@ pub(super) fn describe(forwards: &[ServerForward]) -> String {
         false => format!("{protocol} {ports} to {to_ports}"),
     };
     let at = forwards.first().map_or("", |first| &first.at);
-    plain(&format!(
+    escape_for_terminal(&format!(
         "{} at {at}",
         Vec::from_iter(forwards.iter().map(format_forward)).join(", ")
     ))

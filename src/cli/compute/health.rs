@@ -12,7 +12,7 @@ pub(super) fn join_counts(counts: &[(u64, &str, &str)]) -> String {
 }
 
 /// Lists the servers' problems, the worst first; if there are none, gives the state.
-pub(super) fn troubles(health: &Health) -> String {
+pub(super) fn format_problems(health: &Health) -> String {
     let problems = join_counts(&[
         (health.down as u64, "down", "down"),
         (health.failing as u64, "failing", "failing"),
@@ -27,7 +27,7 @@ pub(super) fn troubles(health: &Health) -> String {
 }
 
 /// The numbers of phones and calls. Servers whose numbers are unknown may have more.
-pub(super) fn phones_and_calls(health: &Health) -> [String; 2] {
+pub(super) fn format_phones_and_calls(health: &Health) -> [String; 2] {
     [health.phones, health.calls].map(|count| match (health.unknown, count) {
         (0, _) => count.to_string(),
         (_, 0) => "unknown".to_owned(),
@@ -35,7 +35,7 @@ pub(super) fn phones_and_calls(health: &Health) -> [String; 2] {
     })
 }
 
-fn safety(health: &Health) -> String {
+fn format_safety(health: &Health) -> String {
     let gaps = join_counts(&[
         (health.no_copy as u64, "has no replica", "have no replica"),
         (
@@ -57,9 +57,9 @@ pub(super) fn rows(health: &Health) -> Vec<(&'static str, String)> {
     if health.servers == 0 {
         return Vec::new();
     }
-    let [phones, calls] = phones_and_calls(health);
+    let [phones, calls] = format_phones_and_calls(health);
     vec![
-        ("health", troubles(health)),
+        ("health", format_problems(health)),
         (
             "running",
             format!(
@@ -74,7 +74,7 @@ pub(super) fn rows(health: &Health) -> Vec<(&'static str, String)> {
             join_counts(&[(health.failing_accounts, "account", "accounts")]),
         ),
         ("calls", calls),
-        ("safe", safety(health)),
+        ("safe", format_safety(health)),
     ]
 }
 
@@ -92,8 +92,8 @@ mod tests {
             safe: true,
             ..Health::default()
         };
-        assert_eq!([troubles(&healthy), safety(&healthy)], ["ok", "yes"]);
-        assert_eq!(phones_and_calls(&healthy), ["3", "0"]);
+        assert_eq!([format_problems(&healthy), format_safety(&healthy)], ["ok", "yes"]);
+        assert_eq!(format_phones_and_calls(&healthy), ["3", "0"]);
         let troubled = Health {
             down: 1,
             alerts: 2,
@@ -103,9 +103,9 @@ mod tests {
             ..healthy
         };
         assert_eq!(
-            [troubles(&troubled), safety(&troubled)],
+            [format_problems(&troubled), format_safety(&troubled)],
             ["1 down, 2 alerts", "no: 2 have no replica"]
         );
-        assert_eq!(phones_and_calls(&troubled), ["at least 3", "unknown"]);
+        assert_eq!(format_phones_and_calls(&troubled), ["at least 3", "unknown"]);
     }
 }

@@ -8,7 +8,7 @@ use super::metrics::{OfHost, format_percent, or_unknown};
 use super::{
     List, format_missing_prerequisite, format_seconds, get_items, health, print_name_value_rows,
 };
-use crate::print::plain;
+use crate::print::escape_for_terminal;
 use crate::requests::Received;
 use crate::table::Table;
 use crate::{Failure, Format, output};
@@ -35,20 +35,20 @@ const TABLE: Table<HostUsage, 8> = Table {
             .map(|percent| format!("{percent} %"));
         [
             usage.host.name.clone(),
-            state(usage),
+            format_state(usage),
             match usage.health.down {
                 0 => usage.health.servers.to_string(),
                 down => format!("{}, {down} down", usage.health.servers),
             },
             or_unknown(usage.cpu_percent.map(format_percent)),
-            part_of(usage.memory_used_bytes, usage.memory_bytes),
+            format_used_of_total(usage.memory_used_bytes, usage.memory_bytes),
             free_memory(usage).unwrap_or_default(),
             if usage.pools.is_empty() {
                 String::new()
             } else {
                 or_unknown(fullest)
             },
-            outlook(usage),
+            format_failure_outcome(usage),
         ]
     },
     empty: "no hosts",
@@ -67,23 +67,23 @@ pub fn show(OfHost { name, format, host }: &OfHost) -> Result<(), Failure> {
     let usage = found.ok_or_else(|| {
         Failure::Refused(format!(
             "there is no host '{}'; `palisade host list` shows the names",
-            plain(name)
+            escape_for_terminal(name)
         ))
     })?;
     match format {
-        Format::Json => output::indented(usage),
+        Format::Json => output::print_indented(usage),
         Format::Text => print_host(usage),
     }
     Ok(())
 }
 
 fn print_host(usage: &HostUsage) {
-    let name = plain(&usage.host.name);
+    let name = escape_for_terminal(&usage.host.name);
     let booked = format_bytes(usage.booked_memory_bytes);
     let mut rows = vec![
         ("name", name.clone()),
-        ("id", plain(&usage.host.id)),
-        ("state", state(usage)),
+        ("id", escape_for_terminal(&usage.host.id)),
+        ("state", format_state(usage)),
     ];
     rows.extend(health::rows(&usage.health));
     rows.extend([
@@ -94,7 +94,7 @@ fn print_host(usage: &HostUsage) {
         ("in use", or_unknown(usage.cpu_percent.map(format_percent))),
         (
             "memory",
-            part_of(usage.memory_used_bytes, usage.memory_bytes),
+            format_used_of_total(usage.memory_used_bytes, usage.memory_bytes),
         ),
         (
             "room",
@@ -106,7 +106,7 @@ fn print_host(usage: &HostUsage) {
     rows.extend(usage.pools.iter().map(|pool| ("pool", pool_text(pool))));
     let oldest = usage.if_it_dies.loss_seconds.filter(|seconds| *seconds > 0);
     rows.extend([
-        ("if it dies", outlook(usage)),
+        ("if it dies", format_failure_outcome(usage)),
         (
             "oldest replica",
             oldest.map(format_seconds).unwrap_or_default(),
@@ -120,7 +120,7 @@ fn print_host(usage: &HostUsage) {
     }
 }
 
-fn state(usage: &HostUsage) -> String {
+fn format_state(usage: &HostUsage) -> String {
     format!(
         "{}{}",
         if usage.active { "active" } else { "no answer" },
@@ -128,7 +128,7 @@ fn state(usage: &HostUsage) -> String {
     )
 }
 
-fn part_of(part: Option<u64>, total: Option<u64>) -> String {
+fn format_used_of_total(part: Option<u64>, total: Option<u64>) -> String {
     or_unknown(
         part.zip(total)
             .map(|(part, total)| [part, total].map(format_bytes).join(" of ")),
@@ -156,7 +156,7 @@ fn percent_used(pool: &Pool) -> Option<u64> {
 
 fn pool_text(pool: &Pool) -> String {
     let space = pool.missing.as_ref().map_or_else(
-        || part_of(used_bytes(pool), pool.total_bytes),
+        || format_used_of_total(used_bytes(pool), pool.total_bytes),
         format_missing_prerequisite,
     );
     let warning = if pool.nearly_full {
@@ -166,12 +166,12 @@ fn pool_text(pool: &Pool) -> String {
     };
     format!(
         "{} ({}): {space}{warning}",
-        plain(&pool.name),
-        plain(pool.kind.as_str())
+        escape_for_terminal(&pool.name),
+        escape_for_terminal(pool.kind.as_str())
     )
 }
 
-fn outlook(usage: &HostUsage) -> String {
+fn format_failure_outcome(usage: &HostUsage) -> String {
     let HostOutlook {
         keeps_majority,
         fail_over,

@@ -10,7 +10,7 @@ use crate::address::seconds;
 use crate::print::counted;
 
 /// The note for a server whose wait for a gap between calls has reached its deadline.
-pub(super) const OVERDUE: &str = "the deadline came first, so calls in progress were cut";
+pub(super) const OVERDUE_NOTE: &str = "the deadline came first, so calls in progress were cut";
 
 /// Whether a server stops only between calls.
 #[derive(Args, Clone, Copy)]
@@ -43,7 +43,7 @@ pub struct IdleArguments {
 impl IdleArguments {
     /// Builds the request, which always states the choice, since a host of version 0.3.0 has
     /// another default.
-    pub(super) const fn form(self) -> PostWhenIdle {
+    pub(super) const fn to_request(self) -> PostWhenIdle {
         PostWhenIdle {
             when_idle: Some(!self.now),
             deadline_seconds: self.deadline,
@@ -94,7 +94,7 @@ pub(super) fn format_task_wait(task: &Task) -> Option<String> {
 /// Says how a completed task's wait for calls has ended, if it had one.
 pub(super) fn print_outcome(task: &Task) {
     if task.overdue {
-        println!("{OVERDUE}");
+        println!("{OVERDUE_NOTE}");
     } else if task.steps.contains(&TaskStep::AwaitIdle) {
         println!("it stopped at a moment without a call");
     }

@@ -9,8 +9,8 @@ use engine_protocol::format_bytes;
 use super::tasks::Wait;
 use super::{List, NameArguments, resource_path, submit, submit_empty, text_or_empty};
 use crate::Failure;
-use crate::client::named;
-use crate::print::plain;
+use crate::client::parse_non_empty;
+use crate::print::escape_for_terminal;
 use crate::requests::send;
 use crate::table::{Table, all_pages};
 
@@ -22,14 +22,14 @@ const TABLE: Table<Image, 5> = Table {
             .iter()
             .map(|place| format!("{}/{}", place.host.name, place.pool));
         [
-            plain(&image.name),
+            escape_for_terminal(&image.name),
             format_bytes(image.size_bytes),
             if image.offered_to_all {
                 "all".to_owned()
             } else {
-                plain(&image.offered_to.join(","))
+                escape_for_terminal(&image.offered_to.join(","))
             },
-            plain(&pools.collect::<Vec<_>>().join(",")),
+            escape_for_terminal(&pools.collect::<Vec<_>>().join(",")),
             text_or_empty(image.source.as_ref()),
         ]
     },
@@ -48,7 +48,7 @@ pub enum Command {
         #[arg(required_unless_present = "from_server")]
         source: Option<String>,
         /// Make the image from this container's current files. The container keeps running
-        #[arg(long, value_name = "SERVER", value_parser = named, conflicts_with_all = ["source", "on"])]
+        #[arg(long, value_name = "SERVER", value_parser = parse_non_empty, conflicts_with_all = ["source", "on"])]
         from_server: Option<String>,
         /// The host that reads the image [default: the host that receives this command]
         #[arg(long = "host", visible_alias = "on", value_name = "HOST")]

@@ -5,9 +5,9 @@ use clap::Args;
 use engine_protocol::format_bytes;
 use log_format::event::AllowedAddress;
 
-use super::{Amount, parse_size_or_zero, text_or_empty, word};
+use super::{Amount, parse_size_or_zero, text_or_empty, parse_word};
 use crate::Failure;
-use crate::print::plain;
+use crate::print::escape_for_terminal;
 
 /// The ids of the options in [`Limits`].
 pub(super) const OPTIONS: [&str; 7] = [
@@ -53,14 +53,14 @@ pub(super) struct Limits {
 
 impl Limits {
     /// The request for the given limits. `allowed` is the server's whole new list, if it changes.
-    pub(super) fn form(&self, allowed: Option<Vec<String>>) -> PatchServer {
+    pub(super) fn to_request(&self, allowed: Option<Vec<String>>) -> PatchServer {
         PatchServer {
             disk_bytes: self.disk,
             processes: self.processes,
             swap_bytes: self.swap.map(|Amount(swap)| swap),
             io_mbps: self.io_mbps,
             bandwidth_mbps: self.bandwidth_mbps,
-            address_filter: word(&self.address_filter),
+            address_filter: parse_word(&self.address_filter),
             allowed_addresses: allowed,
             ..PatchServer::default()
         }
@@ -68,7 +68,7 @@ impl Limits {
 
     /// The server's new list of allowed addresses: those from `read_current`, plus the added ones,
     /// minus `removed`. Returns `None` if nothing is added or removed.
-    pub(super) fn allowed_after(
+    pub(super) fn updated_allowed_addresses(
         &self,
         read_current: impl FnOnce() -> Result<Vec<String>, Failure>,
         removed: &[AllowedAddress],
@@ -117,8 +117,8 @@ pub(super) fn rows(server: &Server) -> Vec<(&'static str, String)> {
             "limits",
             Vec::from_iter(limits.into_iter().flatten()).join(", "),
         ),
-        ("address filter", plain(server.address_filter.as_str())),
-        ("also sends as", plain(&server.allowed_addresses.join(", "))),
+        ("address filter", escape_for_terminal(server.address_filter.as_str())),
+        ("also sends as", escape_for_terminal(&server.allowed_addresses.join(", "))),
     ];
     rows.extend(server.filtered.iter().map(|packets| {
         let remedy = packets
@@ -130,7 +130,7 @@ pub(super) fn rows(server: &Server) -> Vec<(&'static str, String)> {
         } else {
             "would drop"
         };
-        (name, plain(&packets.what) + &text_or_empty(remedy.as_ref()))
+        (name, escape_for_terminal(&packets.what) + &text_or_empty(remedy.as_ref()))
     }));
     rows
 }

@@ -4,8 +4,8 @@ use api_types::compute::{ServerState, TemplateList};
 use clap::Args;
 use clap::builder::PossibleValuesParser;
 
-use super::{List, display, more_parameters, sort_order};
-use crate::client::named;
+use super::{List, display, appended_parameters, sort_parameter};
+use crate::client::parse_non_empty;
 use crate::requests::get;
 use crate::table::all_pages;
 use crate::{Failure, Format};
@@ -18,10 +18,10 @@ const SORT_KEYS: [&str; 12] = [
 #[derive(Args)]
 pub struct Arguments {
     /// Only the servers of this customer
-    #[arg(id = "partition", long = "customer", value_name = "NAME", value_parser = named)]
+    #[arg(id = "partition", long = "customer", value_name = "NAME", value_parser = parse_non_empty)]
     customer: Option<String>,
     /// Only the servers on this host
-    #[arg(long = "host", value_name = "HOST", value_parser = named)]
+    #[arg(long = "host", value_name = "HOST", value_parser = parse_non_empty)]
     on: Option<String>,
     /// Only the servers with this text in their name, customer, address or host
     #[arg(long, value_name = "TEXT")]
@@ -67,7 +67,7 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
         return super::deleted::list_servers(list);
     }
     let List { format, host } = list;
-    let filter = more_parameters(&[
+    let filter = appended_parameters(&[
         ("partition", customer.as_deref()),
         ("host", on.as_deref()),
         ("q", search.as_deref()),
@@ -84,7 +84,7 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
     let servers = all_pages(
         host,
         "/vps",
-        &format!("{filter}{}", sort_order(key, *reverse)),
+        &format!("{filter}{}", sort_parameter(key, *reverse)),
     )?;
     if servers.is_empty() && !filter.is_empty() && *format == Format::Text {
         println!("no virtual servers match");

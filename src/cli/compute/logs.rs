@@ -6,8 +6,8 @@ use anyhow::Context;
 use serde::Serialize;
 
 use super::{NameArguments, resource_path};
-use crate::print::plain;
-use crate::{Failure, block_on, checked, output};
+use crate::print::escape_for_terminal;
+use crate::{Failure, block_on, body_or_failure, output};
 
 /// A line that grows longer than this is printed in pieces.
 const LONGEST_LINE: usize = 16 << 10;
@@ -24,8 +24,8 @@ pub(super) fn run(
         line: Vec::new(),
     };
     let answer = block_on(async { Ok::<_, Failure>(client.fetch_file(&path, &mut lines).await) })?;
-    lines.end_line().context("print the output")?;
-    checked(answer.map_err(|error| super::copy::interrupted(error, "the output was interrupted"))?)
+    lines.print_buffered_line().context("print the output")?;
+    body_or_failure(answer.map_err(|error| super::copy::interruption_failure(error, "the output was interrupted"))?)
         .map(drop)
 }
 
@@ -42,12 +42,12 @@ struct PlainLines<W> {
 }
 
 impl<W: Write> PlainLines<W> {
-    fn end_line(&mut self) -> io::Result<()> {
+    fn print_buffered_line(&mut self) -> io::Result<()> {
         let line = std::mem::take(&mut self.line);
         if line.is_empty() {
             return Ok(());
         }
-        let text = as_text(&String::from_utf8_lossy(&line));
+        let text = strip_terminal_controls(&String::from_utf8_lossy(&line));
         let text = if output::is_json() {
             serde_json::to_string(&Line { line: text })?
         } else {
@@ -62,7 +62,7 @@ impl<W: Write> Write for PlainLines<W> {
         for part in bytes.split_inclusive(|byte| *byte == b'\n') {
             self.line.extend_from_slice(part);
             if part.ends_with(b"\n") || self.line.len() >= LONGEST_LINE {
-                self.end_line()?;
+                self.print_buffered_line()?;
             }
         }
         Ok(bytes.len())
@@ -74,7 +74,7 @@ impl<W: Write> Write for PlainLines<W> {
 }
 
 /// A line without its colours and cursor movements, and with other control characters made visible.
-fn as_text(line: &str) -> String {
+fn strip_terminal_controls(line: &str) -> String {
     let mut text = String::new();
     let mut characters = line.chars().peekable();
     while let Some(character) = characters.next() {
@@ -86,7 +86,7 @@ fn as_text(line: &str) -> String {
             }
             '\r' | '\n' => {}
             '\t' | ' '..='~' => text.push(character),
-            other => text.push_str(&plain(other.encode_utf8(&mut [0; 4]))),
+            other => text.push_str(&escape_for_terminal(other.encode_utf8(&mut [0; 4]))),
         }
     }
     text
@@ -108,7 +108,7 @@ mod tests {
         {
             lines.write_all(part).unwrap();
         }
-        lines.end_line().unwrap();
+        lines.print_buffered_line().unwrap();
         let text = String::from_utf8(lines.out).unwrap();
         assert!(
             text.starts_with("[ OK ] Grüße\n\n") && text.contains("title"),

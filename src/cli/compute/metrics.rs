@@ -5,8 +5,8 @@ use clap::Args;
 use engine_protocol::format_bytes;
 
 use super::{NameArguments, WithItems, format_time, print_name_value_rows, resource_path};
-use crate::client::named;
-use crate::print::plain;
+use crate::client::parse_non_empty;
+use crate::print::escape_for_terminal;
 use crate::requests::{Received, get};
 use crate::table::Table;
 use crate::{Failure, Format, Host, output};
@@ -37,7 +37,7 @@ const PROCESS_TABLE: Table<HostProcess, 5> = Table {
         let server = process
             .server
             .as_ref()
-            .map(|server| plain(&server.name))
+            .map(|server| escape_for_terminal(&server.name))
             .unwrap_or_default();
         let cpu = format_percent(process.cpu_percent);
         let memory = format_bytes(process.memory_bytes);
@@ -46,7 +46,7 @@ const PROCESS_TABLE: Table<HostProcess, 5> = Table {
             cpu,
             memory,
             server,
-            plain(&process.name),
+            escape_for_terminal(&process.name),
         ]
     },
     empty: "the processes are unknown: they come from the host's engine service",
@@ -67,7 +67,7 @@ pub struct History {
 #[derive(Args)]
 pub struct OfHost {
     /// The name of the host
-    #[arg(value_name = "HOST", value_parser = named)]
+    #[arg(value_name = "HOST", value_parser = parse_non_empty)]
     pub(super) name: String,
     /// Output format
     #[arg(long, default_value = "text")]
@@ -76,7 +76,7 @@ pub struct OfHost {
     pub(super) host: Host,
 }
 
-pub(super) fn history(
+pub(super) fn show_history(
     History {
         server,
         step,
@@ -93,13 +93,13 @@ pub(super) fn history(
     Ok(())
 }
 
-pub fn load(OfHost { name, format, host }: &OfHost) -> Result<(), Failure> {
+pub fn show_host_load(OfHost { name, format, host }: &OfHost) -> Result<(), Failure> {
     let load: Received<HostLoad> = get(host, &format!("{}/load", resource_path("hosts", name)))?;
     if *load == HostLoad::default() {
         return Err(anyhow::anyhow!("the load is unknown: the host does not answer").into());
     }
     match format {
-        Format::Json => output::indented(&load),
+        Format::Json => output::print_indented(&load),
         Format::Text => print_load(&load),
     }
     Ok(())

@@ -8,26 +8,26 @@ use api_types::compute::{Follows, MoveWarningCode, PostServer, Server, ServerNet
 
 use super::resource_path;
 use super::snapshots::confirm;
-use crate::print::plain;
+use crate::print::escape_for_terminal;
 use crate::requests::get;
 use crate::table::all_pages;
 use crate::{Failure, Host};
 
 /// Warns and asks before a server changes its host.
-pub(super) fn confirm_server(host: &Host, name: &str) -> Result<(), Failure> {
+pub(super) fn confirm_server_move(host: &Host, name: &str) -> Result<(), Failure> {
     let server = get::<Server>(host, &format!("{}?usage=false", resource_path("vps", name)));
     warn_and_confirm(server.iter())
 }
 
 /// Warns and asks before all servers of a host leave it.
-pub(super) fn confirm_host(host: &Host, source_host: &str) -> Result<(), Failure> {
+pub(super) fn confirm_moves_from_host(host: &Host, source_host: &str) -> Result<(), Failure> {
     let servers: Vec<Server> = all_pages(host, "/vps", "").unwrap_or_default();
-    warn_and_confirm(servers.iter().filter(|server| is_on(server, source_host)))
+    warn_and_confirm(servers.iter().filter(|server| runs_on_host(server, source_host)))
 }
 
 /// Warns and asks before a server is created. If no host is named, the cluster chooses the host of
 /// the server's network.
-pub(super) fn confirm_new(host: &Host, form: &PostServer) -> Result<(), Failure> {
+pub(super) fn confirm_new_server(host: &Host, form: &PostServer) -> Result<(), Failure> {
     let Some(chosen_host) = &form.host else {
         return Ok(());
     };
@@ -49,18 +49,18 @@ pub(super) fn confirm_new(host: &Host, form: &PostServer) -> Result<(), Failure>
     let servers: Vec<Server> = all_pages(host, "/vps", "").unwrap_or_default();
     let Some(other) = servers
         .iter()
-        .find(|server| server.network.as_ref() == Some(name) && !is_on(server, chosen_host))
+        .find(|server| server.network.as_ref() == Some(name) && !runs_on_host(server, chosen_host))
     else {
         return Ok(());
     };
-    let [name, server, other_host] = [name, &other.name, &other.host.name].map(|text| plain(text));
+    let [name, server, other_host] = [name, &other.name, &other.host.name].map(|text| escape_for_terminal(text));
     eprintln!(
         "attention: {name} does not span the hosts, and has {server} on {other_host}; see `palisade network list`"
     );
     confirm("The new server may be cut off.")
 }
 
-fn is_on(server: &Server, host: &str) -> bool {
+fn runs_on_host(server: &Server, host: &str) -> bool {
     server.host.name.eq_ignore_ascii_case(host) || server.host.id == host
 }
 
@@ -77,7 +77,7 @@ fn warn_and_confirm<'a>(servers: impl Iterator<Item = &'a Server>) -> Result<(),
         eprintln!(
             "{}: {}",
             if is_note { "note" } else { "attention" },
-            plain(&warning.detail)
+            escape_for_terminal(&warning.detail)
         );
         cuts_off |= !is_note;
     }

@@ -7,14 +7,14 @@ use clap::Args;
 use super::server::ServerWaitArguments;
 use super::tasks::Wait;
 use super::{NameArguments, resource_path};
-use crate::client::named;
-use crate::print::plain;
-use crate::{Failure, Host, block_on, checked, output};
+use crate::client::parse_non_empty;
+use crate::print::escape_for_terminal;
+use crate::{Failure, Host, block_on, body_or_failure, output};
 
 #[derive(Args)]
 pub struct ServerListArguments {
     /// The servers. They are handled one after another, even if one fails
-    #[arg(id = "name", value_name = "NAME", required = true, value_parser = named)]
+    #[arg(id = "name", value_name = "NAME", required = true, value_parser = parse_non_empty)]
     names: Vec<String>,
     #[command(flatten)]
     host: Host,
@@ -25,7 +25,7 @@ pub struct ServerListArguments {
 impl ServerListArguments {
     /// Runs `act` for each server. With several names, the JSON is a list of their results, and the
     /// exit code is that of the first failure.
-    pub(super) fn each(
+    pub(super) fn for_each_server(
         &self,
         act: impl Fn(&ServerWaitArguments) -> Result<(), Failure>,
     ) -> Result<(), Failure> {
@@ -42,7 +42,7 @@ impl ServerListArguments {
         if let [name] = self.names.as_slice() {
             return act_on(name);
         }
-        self.require_all()?;
+        self.require_all_exist()?;
         let mut seen = BTreeSet::new();
         let mut failed = Vec::new();
         let mut first_exit_code = None;
@@ -52,16 +52,16 @@ impl ServerListArguments {
             .filter(|name| seen.insert(name.to_lowercase()))
         {
             let failure = act_on(name).err();
-            output::set("name", name);
-            output::set(
+            output::set_result_member("name", name);
+            output::set_result_member(
                 "error",
                 &failure.as_ref().map(|failure| format!("{failure:#}")),
             );
             output::print_result_as_item();
             if let Some(failure) = failure {
-                eprintln!("palisade: {}: {failure:#}", plain(name));
+                eprintln!("palisade: {}: {failure:#}", escape_for_terminal(name));
                 first_exit_code = first_exit_code.or(Some(failure.exit_code()));
-                failed.push(plain(name));
+                failed.push(escape_for_terminal(name));
             }
         }
         let Some(first_exit_code) = first_exit_code else {
@@ -78,7 +78,7 @@ impl ServerListArguments {
 
     /// Fails unless all servers exist, so that a mistyped name ends the command before it has
     /// changed anything.
-    fn require_all(&self) -> Result<(), Failure> {
+    fn require_all_exist(&self) -> Result<(), Failure> {
         for name in &self.names {
             let path = format!("{}?usage=false", resource_path("vps", name));
             let answer = block_on(self.host.client()?.ask("GET", &path, None))?;
@@ -86,7 +86,7 @@ impl ServerListArguments {
             if answer.status == 403 {
                 break;
             }
-            checked(answer)?;
+            body_or_failure(answer)?;
         }
         Ok(())
     }

@@ -7,8 +7,8 @@ use api_types::compute::{
 use clap::{ArgGroup, Args, Subcommand};
 use log_format::event::ReachRule;
 
-use super::{List, NameArguments, is_on, resource_path, submit, submit_empty, text_or_empty, word};
-use crate::print::plain;
+use super::{List, NameArguments, is_on, resource_path, submit, submit_empty, text_or_empty, parse_word};
+use crate::print::escape_for_terminal;
 use crate::requests::{Received, get};
 use crate::table::{Table, all_pages};
 use crate::{Failure, Format, Host, output};
@@ -34,25 +34,25 @@ const TABLE: Table<ServerNetwork, 16> = Table {
     ],
     row: |network| {
         [
-            plain(&network.name),
-            plain(&network.range),
-            plain(&network.bridge),
-            plain(&network.gateway),
-            plain(&network.customer),
+            escape_for_terminal(&network.name),
+            escape_for_terminal(&network.range),
+            escape_for_terminal(&network.bridge),
+            escape_for_terminal(&network.gateway),
+            escape_for_terminal(&network.customer),
             network.servers.to_string(),
             text_or_empty(network.next_free_address.as_ref()),
             if network.decoys { "on" } else { "off" }.to_owned(),
             if network.nat { "on" } else { "off" }.to_owned(),
-            plain(&network.dns.join(",")),
+            escape_for_terminal(&network.dns.join(",")),
             network
                 .vlan
                 .map(|vlan| vlan.to_string())
                 .unwrap_or_default(),
             text_or_empty(network.give.as_ref()),
-            plain(&network.open_to.join(",")),
-            plain(&network.offered_to.join(",")),
-            plain(network.follows.as_str()),
-            plain(network.fence.as_str()),
+            escape_for_terminal(&network.open_to.join(",")),
+            escape_for_terminal(&network.offered_to.join(",")),
+            escape_for_terminal(network.follows.as_str()),
+            escape_for_terminal(network.fence.as_str()),
         ]
     },
     empty: "no networks; `palisade network add LAN 10.1.0.0/24` adds one",
@@ -63,8 +63,8 @@ const TUNNEL_TABLE: Table<Tunnel, 3> = Table {
     row: |tunnel| {
         let names = Vec::from_iter(tunnel.hosts.iter().map(|host| host.name.as_str()));
         [
-            plain(&names.join(" and ")),
-            plain(tunnel.state.as_str()),
+            escape_for_terminal(&names.join(" and ")),
+            escape_for_terminal(tunnel.state.as_str()),
             text_or_empty(tunnel.detail.as_ref()),
         ]
     },
@@ -199,7 +199,7 @@ pub struct Policy {
 }
 
 impl Policy {
-    fn form(&self) -> PatchServerNetwork {
+    fn to_request(&self) -> PatchServerNetwork {
         PatchServerNetwork {
             give: self.give.clone(),
             on_move: self.on_move.clone(),
@@ -230,16 +230,16 @@ pub fn run(command: &Command) -> Result<(), Failure> {
             TABLE.print(&networks, *format);
             if *format == Format::Text {
                 for network in networks.iter() {
-                    print_troubles(network);
+                    print_problems(network);
                 }
             }
         }
         Command::Show(NameArguments { name, host }) => {
             let network = TABLE.print_named(all_pages(host, "/networks", "")?, "network", name)?;
-            print_following(&network);
+            print_address_mobility(&network);
             print_fence(&network);
-            print_reach(&network);
-            print_troubles(&network);
+            print_reachable_targets(&network);
+            print_problems(&network);
         }
         Command::Set {
             network: NameArguments { name, host },
@@ -254,21 +254,21 @@ pub fn run(command: &Command) -> Result<(), Failure> {
                 dns: without_empty(dns.as_ref()),
                 nat: is_on(nat),
                 span: is_on(span),
-                fence: word(fence),
-                reaches: changed_reaches(host, name, &policy.reach, stop_reaching)?,
-                ..policy.form()
+                fence: parse_word(fence),
+                reaches: updated_reach_rules(host, name, &policy.reach, stop_reaching)?,
+                ..policy.to_request()
             };
             submit(host, "PATCH", &resource_path("networks", name), &form)?;
             println!("changed the network {name}");
             if (span.is_some() || policy.on_move.is_some())
                 && let Some(network) = &find_network(host, name)
             {
-                print_following(network);
+                print_address_mobility(network);
             }
             if form.reaches.is_some()
                 && let Some(network) = &find_network(host, name)
             {
-                print_reach(network);
+                print_reachable_targets(network);
             }
             if fence.is_some()
                 && let Some(network) = &find_network(host, name)
@@ -296,9 +296,9 @@ pub fn run(command: &Command) -> Result<(), Failure> {
             rotate,
             list,
         } => {
-            tunnels(
+            show_or_change_tunnels(
                 &PatchTunnels {
-                    encrypt: word(encrypt),
+                    encrypt: parse_word(encrypt),
                     rotate: *rotate,
                 },
                 list,
@@ -308,7 +308,7 @@ pub fn run(command: &Command) -> Result<(), Failure> {
     Ok(())
 }
 
-fn tunnels(form: &PatchTunnels, List { format, host }: &List) -> Result<(), Failure> {
+fn show_or_change_tunnels(form: &PatchTunnels, List { format, host }: &List) -> Result<(), Failure> {
     if *form != PatchTunnels::default() {
         submit(host, "PATCH", "/tunnels", form)?;
         if *format == Format::Text {
@@ -319,7 +319,7 @@ fn tunnels(form: &PatchTunnels, List { format, host }: &List) -> Result<(), Fail
         }
     }
     if *format == Format::Json {
-        output::indented(&get::<Received<Tunnels>>(host, "/tunnels")?);
+        output::print_indented(&get::<Received<Tunnels>>(host, "/tunnels")?);
         return Ok(());
     }
     let Tunnels {
@@ -343,8 +343,8 @@ fn tunnels(form: &PatchTunnels, List { format, host }: &List) -> Result<(), Fail
         };
         println!(
             "{} has its keys since {}{renewal_note}",
-            plain(&key.host.name),
-            plain(&key.since.0)
+            escape_for_terminal(&key.host.name),
+            escape_for_terminal(&key.since.0)
         );
     }
     Ok(())
@@ -371,7 +371,7 @@ fn add(arguments: &Add) -> Result<(), Failure> {
         reaches_console,
         on_move,
         ..
-    } = policy.form();
+    } = policy.to_request();
     let form = PostServerNetwork {
         name: name.clone(),
         range: range.clone(),
@@ -393,12 +393,12 @@ fn add(arguments: &Add) -> Result<(), Failure> {
     submit(host, "POST", "/networks", &form)?;
     println!("added the network {name}, {range}");
     if let Some(added) = &find_network(host, name) {
-        output::set("network", added);
-        let bridge = plain(&added.bridge);
+        output::set_result_member("network", added);
+        let bridge = escape_for_terminal(&added.bridge);
         if added.own == Some(true) {
             println!(
                 "each host makes the bridge {bridge} and is the gateway {}",
-                plain(&added.gateway)
+                escape_for_terminal(&added.gateway)
             );
         }
         if *nat && !added.nat {
@@ -407,10 +407,10 @@ fn add(arguments: &Add) -> Result<(), Failure> {
             );
         }
         if added.nat {
-            print_reach(added);
+            print_reachable_targets(added);
         }
-        print_following(added);
-        print_troubles(added);
+        print_address_mobility(added);
+        print_problems(added);
     }
     Ok(())
 }
@@ -426,7 +426,7 @@ fn find_network(host: &Host, name: &str) -> Option<ServerNetwork> {
 
 /// The whole new list of `--reach` entries, as the API expects it; `None` if no change is
 /// requested.
-fn changed_reaches(
+fn updated_reach_rules(
     host: &Host,
     name: &str,
     opened: &[ReachRule],
@@ -438,7 +438,7 @@ fn changed_reaches(
     let unknown = || {
         Failure::Usage(format!(
             "there is no network {}; see `palisade network list`",
-            plain(name)
+            escape_for_terminal(name)
         ))
     };
     let networks: Vec<ServerNetwork> = all_pages(host, "/networks", "")?;
@@ -458,8 +458,8 @@ fn changed_reaches(
     Ok(Some(reaches))
 }
 
-fn print_reach(network: &ServerNetwork) {
-    let name = plain(&network.name);
+fn print_reachable_targets(network: &ServerNetwork) {
+    let name = escape_for_terminal(&network.name);
     let closed_targets = if network.nat {
         "the hosts and private networks"
     } else {
@@ -470,7 +470,7 @@ fn print_reach(network: &ServerNetwork) {
             "{closed_targets} are closed to its servers; `palisade network set {name} --reach ADDRESS` opens one"
         );
     } else {
-        let open_targets = plain(&network.reaches.join(","));
+        let open_targets = escape_for_terminal(&network.reaches.join(","));
         println!(
             "of {closed_targets}, its servers reach {open_targets}; `palisade network set {name} --stop-reaching` closes"
         );
@@ -478,12 +478,12 @@ fn print_reach(network: &ServerNetwork) {
 }
 
 /// Says whether and how an address stays reachable when its server moves to another host.
-fn print_following(network: &ServerNetwork) {
-    let name = plain(&network.name);
+fn print_address_mobility(network: &ServerNetwork) {
+    let name = escape_for_terminal(&network.name);
     if let Some(hook) = &network.on_move {
         println!(
             "an address follows its server once the hook {} has succeeded on its new host",
-            plain(hook)
+            escape_for_terminal(hook)
         );
     } else if network.routed {
         println!(
@@ -525,14 +525,14 @@ fn print_fence(network: &ServerNetwork) {
         let paths = network.paths.iter().filter(|path| path.reached == reached);
         let hosts = Vec::from_iter(paths.map(|path| path.host.name.as_str()));
         if !hosts.is_empty() {
-            println!("{label} {}", plain(&hosts.join(", ")));
+            println!("{label} {}", escape_for_terminal(&hosts.join(", ")));
         }
     }
 }
 
-fn print_troubles(network: &ServerNetwork) {
+fn print_problems(network: &ServerNetwork) {
     for error in &network.hook_errors {
-        println!("{}", plain(error));
+        println!("{}", escape_for_terminal(error));
     }
     let prerequisite = network
         .on_move
@@ -543,14 +543,14 @@ fn print_troubles(network: &ServerNetwork) {
     for host in &network.not_routing {
         println!(
             "{}",
-            plain(&format!(
+            escape_for_terminal(&format!(
                 "host {} lacks {prerequisite} for the network {}",
                 host.name, network.name
             ))
         );
     }
     for missing in &network.bridge_missing {
-        println!("{}", plain(&missing.detail));
+        println!("{}", escape_for_terminal(&missing.detail));
     }
     let name = &network.name;
     let cable = format!("check the cable at its bridge {}", network.bridge);
@@ -559,7 +559,7 @@ fn print_troubles(network: &ServerNetwork) {
         let advice = path.and_then(|path| path.detail.as_ref()).unwrap_or(&cable);
         println!(
             "{}",
-            plain(&format!(
+            escape_for_terminal(&format!(
                 "host {} does not reach the network {name}; {advice}",
                 host.name
             ))
@@ -576,7 +576,7 @@ fn print_troubles(network: &ServerNetwork) {
             let peer = &peer.name;
             println!(
                 "{}",
-                plain(&format!(
+                escape_for_terminal(&format!(
                     "host {host} does not hear {peer} on the network {name}"
                 ))
             );

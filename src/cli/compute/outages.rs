@@ -6,8 +6,8 @@ use log_format::time::format_seconds;
 
 use super::{List, format_time, query_string, underscores_to_spaces};
 use crate::Failure;
-use crate::client::named;
-use crate::print::plain;
+use crate::client::parse_non_empty;
+use crate::print::escape_for_terminal;
 use crate::table::Table;
 use crate::when::{Period, format_with_nanoseconds};
 
@@ -30,8 +30,8 @@ const TABLE: Table<Outage, 8> = Table {
         };
         let planned = if outage.planned { " (planned)" } else { "" };
         [
-            plain(&outage.server),
-            plain(&outage.customer),
+            escape_for_terminal(&outage.server),
+            escape_for_terminal(&outage.customer),
             format_time(&outage.from),
             format!("{}{lasts}", format_seconds(outage.seconds)),
             format!("{}{planned}", underscores_to_spaces(&outage.cause)),
@@ -53,10 +53,10 @@ const TABLE: Table<Outage, 8> = Table {
 #[derive(Args)]
 pub struct Arguments {
     /// Only the outages of this server, which may have been removed
-    #[arg(long, value_name = "SERVER", value_parser = named)]
+    #[arg(long, value_name = "SERVER", value_parser = parse_non_empty)]
     of: Option<String>,
     /// Only the outages of this customer
-    #[arg(id = "partition", long = "customer", value_name = "NAME", value_parser = named)]
+    #[arg(id = "partition", long = "customer", value_name = "NAME", value_parser = parse_non_empty)]
     customer: Option<String>,
     #[command(flatten)]
     period: Period,

@@ -7,7 +7,7 @@ use api_types::compute::{
 use clap::{ArgGroup, Args};
 
 use super::{NameArguments, display, format_seconds, resource_path, submit};
-use crate::print::plain;
+use crate::print::escape_for_terminal;
 use crate::requests::{Received, get};
 use crate::table::Table;
 use crate::{Failure, Host, output};
@@ -23,7 +23,7 @@ const RULES: Table<ServerPortRule, 2> = Table {
         } else {
             rule.from.join(", ")
         };
-        [plain(&rule.ports), plain(&from)]
+        [escape_for_terminal(&rule.ports), escape_for_terminal(&from)]
     },
     empty: "",
 };
@@ -32,7 +32,7 @@ const VISITS: Table<VisitedPort, 3> = Table {
     headings: ["PORT", "ANSWERED", "REFUSED"],
     row: |port| {
         [
-            plain(&port.port),
+            escape_for_terminal(&port.port),
             visitors_cell(&port.answered),
             visitors_cell(&port.refused),
         ]
@@ -75,7 +75,7 @@ pub struct Arguments {
 }
 
 impl Arguments {
-    fn form(&self) -> PatchServerPorts {
+    fn to_request(&self) -> PatchServerPorts {
         let closed = self.close_others.then_some(OtherPorts::Closed);
         PatchServerPorts {
             open: self.open.clone(),
@@ -93,13 +93,13 @@ fn path_of(name: &str) -> String {
 
 pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
     let NameArguments { name, host } = &arguments.server;
-    let form = arguments.form();
+    let form = arguments.to_request();
     if form == PatchServerPorts::default() {
         return show(host, name);
     }
     submit(host, "PATCH", &path_of(name), &form)?;
     let server: Server = get(host, &format!("{}?usage=false", resource_path("vps", name)))?;
-    output::set("ports", &server.ports);
+    output::set_result_member("ports", &server.ports);
     print_rules(&server.ports.rules, &server.ports.others);
     if server.wanted == WantedState::Running {
         display::wait_until_settled(host, name)?;
@@ -110,7 +110,7 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
 fn show(host: &Host, name: &str) -> Result<(), Failure> {
     let ports: Received<ServerPorts> = get(host, &path_of(name))?;
     if output::is_json() {
-        output::indented(&ports);
+        output::print_indented(&ports);
         return Ok(());
     }
     print_rules(&ports.rules, &ports.others);
@@ -154,7 +154,7 @@ fn print_visits(name: &str, visits: &ServerPortVisits) {
         println!("there were more ports or visitors than are listed");
     }
     if !visits.phones.is_empty() {
-        println!("its phones are at {}", plain(&visits.phones.join(", ")));
+        println!("its phones are at {}", escape_for_terminal(&visits.phones.join(", ")));
     }
     if let Some(exposed) = exposed_text(name, visits) {
         println!("anyone can reach {exposed}");
@@ -166,7 +166,7 @@ fn visitors_cell(visitors: &PortVisitors) -> String {
         |visitor| {
             format!(
                 "{} ({} ago)",
-                plain(&visitor.address),
+                escape_for_terminal(&visitor.address),
                 format_seconds(visitor.seconds_ago.into())
             )
         },
@@ -184,12 +184,12 @@ fn exposed_text(name: &str, visits: &ServerPortVisits) -> Option<String> {
             .ports
             .iter()
             .filter(|port| port.exposed)
-            .map(|port| plain(&port.port)),
+            .map(|port| escape_for_terminal(&port.port)),
     );
     (!ports.is_empty()).then(|| {
         let command = format!(
             "palisade server ports {} --close {}",
-            plain(name),
+            escape_for_terminal(name),
             ports.join(",")
         );
         format!("{}; to close: {command}", ports.join(", "))
@@ -197,7 +197,7 @@ fn exposed_text(name: &str, visits: &ServerPortVisits) -> Option<String> {
 }
 
 /// Fetches the clients that a server's filter has recorded; `None` if they are unknown.
-pub(super) fn visits_of(host: &Host, server: &Server) -> Option<ServerPortVisits> {
+pub(super) fn fetch_visits(host: &Host, server: &Server) -> Option<ServerPortVisits> {
     get::<ServerPorts>(host, &path_of(&server.id)).ok()?.visits
 }
 
@@ -208,8 +208,8 @@ pub(super) fn rows(
 ) -> Vec<(&'static str, String)> {
     let mut parts = Vec::from_iter(server.ports.rules.iter().map(
         |rule| match rule.from.as_slice() {
-            [] => format!("{} closed", plain(&rule.ports)),
-            from => format!("{} open to {}", plain(&rule.ports), plain(&from.join(", "))),
+            [] => format!("{} closed", escape_for_terminal(&rule.ports)),
+            from => format!("{} open to {}", escape_for_terminal(&rule.ports), escape_for_terminal(&from.join(", "))),
         },
     ));
     let rest = if parts.is_empty() { "all" } else { "others" };
@@ -217,7 +217,7 @@ pub(super) fn rows(
         OtherPorts::Closed => parts.push(format!("{rest} closed, except for calls")),
         OtherPorts::Open => parts.push(format!(
             "{rest} open to everybody; to close all but those for calls: palisade server ports {} --close-others",
-            plain(&server.name)
+            escape_for_terminal(&server.name)
         )),
         OtherPorts::Other(_) => {}
     }
@@ -231,7 +231,7 @@ pub(super) fn rows(
 /// Warns that a new server has no open port, before its owner looks for the fault elsewhere.
 pub(super) fn print_if_all_closed(server: &Server) {
     if server.ports.others == OtherPorts::Closed && server.ports.rules.is_empty() {
-        let name = plain(&server.name);
+        let name = escape_for_terminal(&server.name);
         println!(
             "only calls reach it; for SSH: palisade server ports {name} --open 22 --from NETWORK"
         );

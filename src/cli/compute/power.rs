@@ -39,7 +39,7 @@ pub(super) fn stop(
 /// Restarts a server. A stopped server is just started, which needs no task.
 pub(super) fn restart(target: &ServerWaitArguments, idle: IdleArguments) -> Result<(), Failure> {
     let host = &target.server.host;
-    let answer: StartedTask = send(host, "POST", &target.path("restart"), &idle.form())?;
+    let answer: StartedTask = send(host, "POST", &target.path("restart"), &idle.to_request())?;
     if answer.task.is_none() {
         return wait_for_start_or_stop(target, "start");
     }

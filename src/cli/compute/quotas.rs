@@ -9,7 +9,7 @@ use clap::{Args, Subcommand};
 use engine_protocol::format_bytes;
 
 use super::{Amount, format_optional_bytes, resource_path, submit};
-use crate::print::plain;
+use crate::print::escape_for_terminal;
 use crate::requests::{Received, get};
 use crate::table::Table;
 use crate::{Failure, Format, Host, output};
@@ -27,7 +27,7 @@ const HOST_TABLE: Table<HostCapacity, 6> = Table {
             .bookable_memory_bytes
             .map(|bookable| bookable.saturating_sub(row.booked_memory_bytes));
         [
-            plain(&row.host.name),
+            escape_for_terminal(&row.host.name),
             row.servers.to_string(),
             row.processors
                 .map(|count| count.to_string())
@@ -103,7 +103,7 @@ pub enum Capacity {
 
 impl Quotas {
     /// The request for the quotas that are given.
-    pub(super) fn form(&self) -> Result<PatchCustomer, Failure> {
+    pub(super) fn to_request(&self) -> Result<PatchCustomer, Failure> {
         let unwrap_amount = |amount: Option<Amount<u64>>| amount.map(|Amount(amount)| amount);
         if let Some(Amount(Some(cpus))) = self
             .cpus
@@ -134,7 +134,7 @@ pub fn show(host: &Host, customer: &str, format: Format) -> Result<(), Failure> 
     let answer: Received<CustomerQuotas> = get(host, &resource_path("partitions", customer))?;
     match format {
         Format::Text => print_customer(&answer),
-        Format::Json => output::indented(&answer),
+        Format::Json => output::print_indented(&answer),
     }
     Ok(())
 }
@@ -167,7 +167,7 @@ fn print_customer(customer: &CustomerQuotas) {
             .as_deref()
             .filter(|reason| !reason.is_empty());
         let reason = reason
-            .map(|reason| format!(": {}", plain(reason)))
+            .map(|reason| format!(": {}", escape_for_terminal(reason)))
             .unwrap_or_default();
         let state = if customer.state == CustomerState::Removing {
             "being removed, and suspended"
@@ -179,7 +179,7 @@ fn print_customer(customer: &CustomerQuotas) {
     let contents = customer
         .contents
         .as_ref()
-        .map(super::customers::contents_text)
+        .map(super::customers::content_lines)
         .unwrap_or_default();
     if !contents.is_empty() {
         println!("\n{}", contents.join("\n"));
@@ -224,13 +224,13 @@ fn amounts_text(amounts: &Amounts) -> [(&'static str, String); 7] {
     ]
 }
 
-pub fn capacity(command: &Capacity) -> Result<(), Failure> {
+pub fn run_capacity(command: &Capacity) -> Result<(), Failure> {
     match command {
         Capacity::Show {
             format: Format::Json,
             host,
         } => {
-            output::indented(&get::<Received<ClusterCapacity>>(host, "/capacity")?);
+            output::print_indented(&get::<Received<ClusterCapacity>>(host, "/capacity")?);
         }
         Capacity::Show {
             format: Format::Text,

@@ -6,8 +6,8 @@ use api_types::compute::{
 };
 use clap::{Args, Subcommand};
 
-use super::{List, format_time, print_name_value_rows, query_string, word};
-use crate::print::{counted, plain};
+use super::{List, format_time, print_name_value_rows, query_string, parse_word};
+use crate::print::{counted, escape_for_terminal};
 use crate::requests::{Received, get, send};
 use crate::table::Table;
 use crate::{Failure, Format, Host, output};
@@ -31,7 +31,7 @@ const HOSTS: Table<HostReadiness, 5> = Table {
         };
         let [back, waiting, without] = [&host.fail_over, &host.require_person, &host.no_copy]
             .map(|names| names.len().to_string());
-        [plain(&host.name), back, waiting, without, lost]
+        [escape_for_terminal(&host.name), back, waiting, without, lost]
     },
     empty: "no host runs servers",
 };
@@ -79,12 +79,12 @@ struct Defaults {
 
 pub fn run(Arguments { command, list }: &Arguments) -> Result<(), Failure> {
     if let Some(Command::Defaults(arguments)) = command {
-        return defaults(arguments);
+        return show_or_set_defaults(arguments);
     }
     let answer: Received<Readiness> = get(&list.host, "/readiness")?;
     match list.format {
-        Format::Json => output::indented(&answer),
-        Format::Text => print_answer(&answer),
+        Format::Json => output::print_indented(&answer),
+        Format::Text => print_readiness(&answer),
     }
     if answer.ok {
         Ok(())
@@ -94,7 +94,7 @@ pub fn run(Arguments { command, list }: &Arguments) -> Result<(), Failure> {
 }
 
 fn format_names(names: &[String]) -> String {
-    let first = plain(
+    let first = escape_for_terminal(
         &names
             .chunks(MAX_LISTED_NAMES)
             .next()
@@ -107,7 +107,7 @@ fn format_names(names: &[String]) -> String {
     }
 }
 
-fn print_answer(answer: &Readiness) {
+fn print_readiness(answer: &Readiness) {
     HOSTS.print_text(&answer.hosts);
     println!("");
     print_name_value_rows(&[
@@ -122,9 +122,9 @@ fn print_answer(answer: &Readiness) {
         );
     }
     for left in &answer.left_to_majority {
-        println!("  {}: {}", format_names(&left.servers), plain(&left.detail));
+        println!("  {}: {}", format_names(&left.servers), escape_for_terminal(&left.detail));
         if let Some(command) = &left.command {
-            println!("    {}", plain(command));
+            println!("    {}", escape_for_terminal(command));
         }
     }
     if !answer.long_registrations.is_empty() {
@@ -140,7 +140,7 @@ fn print_answer(answer: &Readiness) {
         println!("\ntoll fraud would not be stopped at these servers:");
     }
     for open in &answer.open_to_fraud {
-        println!("  {}: {}", format_names(&open.servers), plain(&open.detail));
+        println!("  {}: {}", format_names(&open.servers), escape_for_terminal(&open.detail));
     }
     if answer.ok {
         println!("\nno gaps");
@@ -155,8 +155,8 @@ fn print_answer(answer: &Readiness) {
         };
         println!(
             "  {servers}{}\n    {}",
-            plain(&gap.reason),
-            plain(&gap.command)
+            escape_for_terminal(&gap.reason),
+            escape_for_terminal(&gap.command)
         );
     }
 }
@@ -193,7 +193,7 @@ fn restore_tests_text(BackupReadiness { proofs: restore_tests, .. }: &BackupRead
             "{} of {}; longest ago {}, at {}",
             passed.len(),
             restore_tests.len(),
-            plain(name),
+            escape_for_terminal(name),
             format_time(at)
         ),
     }
@@ -251,13 +251,13 @@ fn defaults_text(defaults: &SafetyDefaults) -> String {
     } else {
         format!("a restore test every {}", defaults.prove_every)
     };
-    plain(&format!(
+    escape_for_terminal(&format!(
         "{copies}, {} failover, {backups}, {restore_tests}",
         defaults.failover
     ))
 }
 
-fn preview(host: &Host, form: &PutDefaults) -> Result<Received<DefaultsEffect>, Failure> {
+fn preview_defaults(host: &Host, form: &PutDefaults) -> Result<Received<DefaultsEffect>, Failure> {
     let failover = form.failover.as_ref().map(|mode| mode.as_str());
     let parameters = [
         ("copy_every", form.copy_every.as_deref()),
@@ -271,7 +271,7 @@ fn preview(host: &Host, form: &PutDefaults) -> Result<Received<DefaultsEffect>, 
     )
 }
 
-fn defaults(
+fn show_or_set_defaults(
     Defaults {
         copy_every,
         failover,
@@ -283,17 +283,17 @@ fn defaults(
 ) -> Result<(), Failure> {
     let form = PutDefaults {
         copy_every: copy_every.clone(),
-        failover: word(failover),
+        failover: parse_word(failover),
         backup: backup.clone(),
         prove_every: prove_every.clone(),
     };
     let has_no_changes = form == PutDefaults::default();
     let effect = if has_no_changes || *dry_run {
-        preview(host, &form)?
+        preview_defaults(host, &form)?
     } else {
         send(host, "PUT", "/readiness/defaults", &form)?
     };
-    output::merge(&effect);
+    output::merge_into_result(&effect);
     let summary = defaults_text(&SafetyDefaults {
         chosen: effect.defaults.chosen || !has_no_changes,
         ..effect.defaults.clone()

@@ -6,7 +6,7 @@ use clap::{Args, Subcommand};
 use super::failover::Failover;
 use super::schedule::{self, Options, parse_interval_minutes};
 use super::{NameArguments, format_optional_bytes, format_seconds, submit};
-use crate::print::plain;
+use crate::print::escape_for_terminal;
 use crate::requests::send;
 use crate::{Failure, Host, output};
 
@@ -85,7 +85,7 @@ pub fn run(command: &Command) -> Result<(), Failure> {
                 to: to.to.clone(),
                 to_site: to.to_site.clone(),
                 keep: *keep,
-                ..failover.add_to(options.form(Some(*every)))
+                ..failover.add_to(options.to_request(Some(*every)))
             };
             // A failed measurement does not stop the job from being added: its servers may not
             // exist yet, or the link may be up again by the first run.
@@ -94,7 +94,7 @@ pub fn run(command: &Command) -> Result<(), Failure> {
             submit(&job.host, "POST", "/schedules", &form)?;
             match measured {
                 Some(Ok(link)) => {
-                    output::set("link", &link);
+                    output::set_result_member("link", &link);
                     print_link_rate(&link, Some(u64::from(*every) * 60));
                 }
                 Some(Err(failure)) => println!("the link is not measured ({failure})"),
@@ -111,8 +111,8 @@ pub fn run(command: &Command) -> Result<(), Failure> {
 }
 
 fn print_link_rate(link: &LinkMeasured, interval_seconds: Option<u64>) {
-    let from = plain(&link.from.name);
-    let to = plain(&link.to.name);
+    let from = escape_for_terminal(&link.from.name);
+    let to = escape_for_terminal(&link.to.name);
     let rate = &link.rate;
     let to = if link.to_site.is_some() {
         format!("the site {to}")

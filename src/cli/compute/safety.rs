@@ -7,9 +7,9 @@ use api_types::compute::{
 use clap::Args;
 
 use super::server::ServerWaitArguments;
-use super::{resource_path, schedule, short_id, text_or_empty, word};
+use super::{resource_path, schedule, short_id, text_or_empty, parse_word};
 use crate::Failure;
-use crate::print::plain;
+use crate::print::escape_for_terminal;
 use crate::requests::send_empty;
 
 /// The ids of the options in [`Safety`].
@@ -55,7 +55,7 @@ impl Safety {
         };
         PatchServer {
             copy_every: self.copy_every.clone(),
-            failover: word(&self.failover),
+            failover: parse_word(&self.failover),
             backup: self.backup.clone(),
             apart_from: names(&self.apart_from),
             together_with: names(&self.together_with),
@@ -69,12 +69,12 @@ impl Safety {
 }
 
 /// Runs the jobs of one kind for a server. The `verb` is replicate or backup.
-pub(super) fn copy_now(target: &ServerWaitArguments, verb: &str) -> Result<(), Failure> {
+pub(super) fn run_jobs_now(target: &ServerWaitArguments, verb: &str) -> Result<(), Failure> {
     let host = &target.server.host;
     let started: RunsStarted = send_empty(host, "POST", &target.path(verb))?;
     let results = started.runs.iter().map(|run| {
         if target.wait.no_wait {
-            println!("started run {} of {}", short_id(&run.run), plain(&run.job));
+            println!("started run {} of {}", short_id(&run.run), escape_for_terminal(&run.job));
             return Ok(());
         }
         schedule::await_run(
@@ -165,12 +165,12 @@ pub(super) fn rows(
         ),
         (
             "own safety",
-            plain(
+            escape_for_terminal(
                 &Vec::from_iter(settings.map(|(name, value)| format!("{name} {value}"))).join(", "),
             ),
         ),
-        ("apart from", plain(&safety.apart_from.join(", "))),
-        ("together with", plain(&safety.together_with.join(", "))),
+        ("apart from", escape_for_terminal(&safety.apart_from.join(", "))),
+        ("together with", escape_for_terminal(&safety.together_with.join(", "))),
         ("replicated", replication_interval.unwrap_or_default()),
     ]
 }

@@ -17,7 +17,7 @@ use super::{
     text_or_empty, underscores_to_spaces,
 };
 use crate::address::seconds;
-use crate::print::{counted, plain};
+use crate::print::{counted, escape_for_terminal};
 use crate::requests::{Received, get, send_empty};
 use crate::table::Table;
 use crate::{Failure, Format, Host, output};
@@ -36,7 +36,7 @@ const BACKUP_JOB_TABLE: Table<Schedule, 7> = Table {
             .map(|run| underscores_to_spaces(&run.state))
             .unwrap_or_default();
         [
-            plain(&job.name),
+            escape_for_terminal(&job.name),
             format_target(job),
             format_interval(job),
             job.servers.len().to_string(),
@@ -139,7 +139,7 @@ pub struct Options {
 }
 
 impl Options {
-    pub(super) fn form(&self, every: Option<u16>) -> PostSchedule {
+    pub(super) fn to_request(&self, every: Option<u16>) -> PostSchedule {
         PostSchedule {
             every_minutes: every,
             at: self.at.clone(),
@@ -260,7 +260,7 @@ pub(super) fn run(command: &Command, kind: &ScheduleKind) -> Result<(), Failure>
                     keep: *keep,
                     to,
                     dataset,
-                    ..options.form(*every)
+                    ..options.to_request(*every)
                 }),
             )
         }
@@ -308,7 +308,7 @@ pub(super) fn print_next_run(
     past_verb: &str,
 ) -> Result<(), Failure> {
     let job: Schedule = get(host, &resource_path("schedules", name))?;
-    output::set("job", &job);
+    output::set_result_member("job", &job);
     println!(
         "{past_verb} the job {name}: every {} to {}; next run: {}",
         format_interval(&job),
@@ -330,7 +330,7 @@ fn print_overlapping_jobs(job: &Schedule) {
     {
         println!(
             "{} overlaps {} at {}",
-            plain(&job.name),
+            escape_for_terminal(&job.name),
             slot.overlaps.join(","),
             format_time(&slot.at)
         );
@@ -364,7 +364,7 @@ pub(super) fn await_run(host: &Host, path: &str, name: &str, id: &str) -> Result
             .map(|task| {
                 let warning =
                     text_or_empty(task.rate.as_ref().and_then(|rate| rate.warning.as_ref()));
-                let status = tasks::Status::of(&tasks::server_name(task), task);
+                let status = tasks::Status::for_task(&tasks::server_name(task), task);
                 tasks::Status {
                     line: format!("{} {warning}", status.line),
                     ..status
@@ -373,13 +373,13 @@ pub(super) fn await_run(host: &Host, path: &str, name: &str, id: &str) -> Result
         Some(line.unwrap_or_default())
     };
     let ended = poll(host, &format!("{path}/runs/{id}"), status_while_waiting)?;
-    output::set("ended_run", &ended.run);
-    output::set("tasks", &ended.tasks);
+    output::set_result_member("ended_run", &ended.run);
+    output::set_result_member("tasks", &ended.tasks);
     print_run(&ended.run, &ended.tasks);
     for server in get::<Schedule>(host, path)?.at_site {
         println!(
             "{} is left out: a site runs it, so its data here is outdated",
-            plain(&server)
+            escape_for_terminal(&server)
         );
     }
     if ended.run.state == RunState::Completed {
@@ -418,7 +418,7 @@ fn show_job(host: &Host, path: &str, run: Option<&str>, format: Format) -> Resul
     let chosen = run.or(newest).map(fetch).transpose()?;
     if format == Format::Json {
         let tasks = chosen.map(|chosen| chosen.tasks).unwrap_or_default();
-        output::indented(&ShownJob {
+        output::print_indented(&ShownJob {
             job: &job,
             runs: &runs,
             tasks: &tasks,
@@ -428,10 +428,10 @@ fn show_job(host: &Host, path: &str, run: Option<&str>, format: Format) -> Resul
     let servers: Vec<String> = job
         .servers
         .iter()
-        .map(|server| plain(&server.name))
+        .map(|server| escape_for_terminal(&server.name))
         .collect();
     print_name_value_rows(&[
-        ("job", plain(&job.name)),
+        ("job", escape_for_terminal(&job.name)),
         ("to", format_target(&job)),
         ("every", format_interval(&job)),
         (
@@ -539,8 +539,8 @@ fn format_target(job: &Schedule) -> String {
     match (&job.dataset, &job.to_site) {
         (None, None) if job.to_auto => "auto".to_owned(),
         (None, None) => host,
-        (None, Some(site)) => format!("site {}", plain(site)),
-        (Some(dataset), _) => format!("{} on {host}", plain(dataset)),
+        (None, Some(site)) => format!("site {}", escape_for_terminal(site)),
+        (Some(dataset), _) => format!("{} on {host}", escape_for_terminal(dataset)),
     }
 }
 
@@ -548,7 +548,7 @@ fn format_interval(job: &Schedule) -> String {
     let at = job
         .at
         .as_ref()
-        .map(|at| format!(" from {at} {}", plain(&job.time_zone)));
+        .map(|at| format!(" from {at} {}", escape_for_terminal(&job.time_zone)));
     format_seconds(u64::from(job.every_minutes) * 60).replace("1 d", "24 h")
         + &at.unwrap_or_default()
 }

@@ -20,11 +20,11 @@ use super::tasks::Wait;
 use super::{
     NameArguments, addresses, archives, calls, copy, deleted, display, exec, forwards, image,
     listing, logs, metrics, move_warnings, parse_size, ports, power, resource_path, snapshots,
-    submit, submit_empty, switch, test_call, word,
+    submit, submit_empty, switch, test_call, parse_word,
 };
 use crate::address::seconds;
-use crate::client::named;
-use crate::print::plain;
+use crate::client::parse_non_empty;
+use crate::print::escape_for_terminal;
 use crate::requests::{Received, get, send};
 use crate::{Failure, Format, output, secret};
 
@@ -199,7 +199,7 @@ pub enum Command {
     /// Bring a deleted server back. `palisade server list --deleted` lists them
     Undelete {
         /// The server's new name [default: its former name]
-        #[arg(long = "as", value_name = "NEW", value_parser = named)]
+        #[arg(long = "as", value_name = "NEW", value_parser = parse_non_empty)]
         new: Option<String>,
         #[command(flatten)]
         target: ServerWaitArguments,
@@ -317,7 +317,7 @@ pub struct CloneServer {
     #[command(flatten)]
     target: ServerWaitArguments,
     /// The name of the clone
-    #[arg(value_parser = named)]
+    #[arg(value_parser = parse_non_empty)]
     new: String,
     #[command(flatten)]
     nic: NicArguments,
@@ -464,19 +464,19 @@ pub fn run(command: &Command) -> Result<(), Failure> {
             match format {
                 Format::Text => display::print_server_details(
                     &server,
-                    ports::visits_of(host, &server.server).as_ref(),
+                    ports::fetch_visits(host, &server.server).as_ref(),
                     test_call::rows(host, &server.server),
                 ),
-                Format::Json => output::indented(&server),
+                Format::Json => output::print_indented(&server),
             }
             Ok(())
         }
-        Command::Start(servers) => servers.each(power::start),
+        Command::Start(servers) => servers.for_each_server(power::start),
         Command::Stop {
             grace,
             idle,
             servers,
-        } => servers.each(|target| power::stop(target, *grace, *idle)),
+        } => servers.for_each_server(|target| power::stop(target, *grace, *idle)),
         Command::Rename {
             server: NameArguments { name, host },
             new,
@@ -521,27 +521,27 @@ pub fn run(command: &Command) -> Result<(), Failure> {
             );
             Ok(())
         }
-        Command::Clone(arguments) => clone(arguments),
-        Command::Restart { idle, servers } => servers.each(|target| power::restart(target, *idle)),
+        Command::Clone(arguments) => clone_server(arguments),
+        Command::Restart { idle, servers } => servers.for_each_server(|target| power::restart(target, *idle)),
         Command::Exec { target, command } => exec::run(target, command),
         Command::Update(arguments) => super::updates::run(arguments),
         Command::Updates(arguments) => super::updates::show(arguments),
         Command::Shell(target) => exec::run(target, &[]),
-        Command::Console(server) => exec::open(server, Default::default()),
+        Command::Console(server) => exec::run_session(server, Default::default()),
         Command::Password(server) => set_password(server),
         Command::Eject(server) => eject(server),
-        Command::Copy(servers) => servers.each(|target| safety::copy_now(target, "replicate")),
-        Command::Backup(servers) => servers.each(|target| safety::copy_now(target, "backup")),
+        Command::Copy(servers) => servers.for_each_server(|target| safety::run_jobs_now(target, "replicate")),
+        Command::Backup(servers) => servers.for_each_server(|target| safety::run_jobs_now(target, "backup")),
         Command::Logs { server, follow } => logs::run(server, *follow),
         Command::Phones {
             server,
             failing,
             format,
         } => service::list_phones(server, *failing, *format),
-        Command::Calls { server, options } => calls::list(calls::of_server(server), options),
-        Command::Trace { server, options } => calls::trace(calls::of_server(server), options),
-        Command::Quality { server, options } => calls::quality(calls::of_server(server), options),
-        Command::History(arguments) => metrics::history(arguments),
+        Command::Calls { server, options } => calls::list(calls::scope_of_server(server), options),
+        Command::Trace { server, options } => calls::trace(calls::scope_of_server(server), options),
+        Command::Quality { server, options } => calls::quality(calls::scope_of_server(server), options),
+        Command::History(arguments) => metrics::show_history(arguments),
         Command::Cp(arguments) => copy::run(arguments),
         Command::Snapshots(command) => snapshots::run(command),
         Command::Remove { yes, purge, target } => deleted::delete_server(target, *yes, *purge),
@@ -558,7 +558,7 @@ impl ServerWaitArguments {
     }
 
     /// Starts a task for this server and returns it once it is done; `None` with `--no-wait`.
-    pub(super) fn start_task(
+    pub(super) fn run_task(
         &self,
         verb: &str,
         form: &impl Serialize,
@@ -579,7 +579,7 @@ impl Create {
             .collect::<Result<_, _>>()?;
         let settings = self.checks.add_to(
             self.limits
-                .form(self.limits.allowed_after(|| Ok(Vec::new()), &[])?),
+                .to_request(self.limits.updated_allowed_addresses(|| Ok(Vec::new()), &[])?),
         );
         let settings = self.safety.add_to(settings);
         Ok(PostServer {
@@ -599,24 +599,24 @@ impl Create {
                 .map(read_user_data)
                 .transpose()?
                 .unwrap_or_default(),
-            firmware: word(&self.firmware),
+            firmware: parse_word(&self.firmware),
             cpu_model: self.cpu_model.clone(),
             time_zone: self.time_zone.clone(),
             root_password: self
                 .root_password_stdin
-                .then(secret::password)
+                .then(secret::read_password)
                 .transpose()?,
             network: self.nic.network.clone(),
             address: self.nic.address.clone(),
             mac: self.nic.mac.clone(),
             memory_bytes: self.memory,
-            cpus: self.cpus.map(Cpus::number),
+            cpus: self.cpus.map(Cpus::to_decimal),
             grace_seconds: self.grace,
             priority: self.priority,
             host: self.on.clone(),
             pool: self.pool.clone(),
             customer: self.customer.clone(),
-            engine: word(&self.engine),
+            engine: parse_word(&self.engine),
             allow_emulation: self.allow_emulation,
             start: Some(!self.no_start),
             disk_bytes: settings.disk_bytes,
@@ -643,7 +643,7 @@ fn create(arguments: &Create) -> Result<(), Failure> {
         wait,
     } = &arguments.target;
     let form = arguments.form()?;
-    move_warnings::confirm_new(host, &form)?;
+    move_warnings::confirm_new_server(host, &form)?;
     let created: ServerCreated = send(host, "POST", "/vps", &form)?;
     let task = wait.wait_for_task(host, &created.started)?;
     let started = task.map_or(Ok(()), |task| display::wait_and_print_location(host, &task));
@@ -665,10 +665,10 @@ fn set_password(NameArguments { name, host }: &NameArguments) -> Result<(), Fail
         "PUT",
         &path,
         &PutServerRootPassword {
-            root_password: secret::password()?,
+            root_password: secret::read_password()?,
         },
     )?;
-    output::set("name", name);
+    output::set_result_member("name", name);
     println!("root of {name} has the new password");
     Ok(())
 }
@@ -676,14 +676,14 @@ fn set_password(NameArguments { name, host }: &NameArguments) -> Result<(), Fail
 fn eject(NameArguments { name, host }: &NameArguments) -> Result<(), Failure> {
     let path = resource_path("vps", name);
     let Some(iso) = get::<Server>(host, &format!("{path}?usage=false"))?.iso else {
-        output::set("ejected", &None::<String>);
+        output::set_result_member("ejected", &None::<String>);
         println!("{name} has no ISO");
         return Ok(());
     };
     submit_empty(host, "POST", &format!("{path}/eject"))?;
     display::wait_until_settled(host, name)?;
-    output::set("ejected", &iso);
-    println!("ejected {} from {name}", plain(&iso));
+    output::set_result_member("ejected", &iso);
+    println!("ejected {} from {name}", escape_for_terminal(&iso));
     Ok(())
 }
 
@@ -732,12 +732,12 @@ pub(super) fn print_accounts(
     let Some(echo) = echo_number else { return };
     println!("its SIP accounts, whose passwords are shown only now:");
     for account in accounts {
-        println!("  {}  {}", plain(&account.number), plain(&account.password));
+        println!("  {}  {}", escape_for_terminal(&account.number), escape_for_terminal(&account.password));
     }
-    println!("call {} to hear your echo", plain(echo));
+    println!("call {} to hear your echo", escape_for_terminal(echo));
 }
 
-fn clone(
+fn clone_server(
     CloneServer {
         target,
         new,
@@ -759,11 +759,11 @@ fn clone(
         address: address.clone(),
         mac: mac.clone(),
         replicate: replicate.clone(),
-        exclude_from_backup: word(exclude_from_backup),
+        exclude_from_backup: parse_word(exclude_from_backup),
         start: no_start.then_some(false),
         with_trunks: *with_trunks,
     };
-    let task = target.start_task("clone", &form)?;
+    let task = target.run_task("clone", &form)?;
     task.map_or(Ok(()), |task| {
         display::wait_and_print_location(&target.server.host, &task)
     })
@@ -771,7 +771,7 @@ fn clone(
 
 impl Changes {
     /// The server's own rules with these changes, since a request replaces all of them.
-    fn protection(&self, server: Server) -> ServerProtection {
+    fn updated_protection(&self, server: Server) -> ServerProtection {
         let mut rules = BTreeMap::from_iter(server.rules);
         for (rule, mode) in &self.rule {
             match mode.as_str() {
@@ -799,7 +799,7 @@ fn settings_form(set: &Set, present: Server) -> Result<PatchServer, Failure> {
         safety,
         ..
     } = set;
-    let allowed = limits.allowed_after(
+    let allowed = limits.updated_allowed_addresses(
         || Ok(present.allowed_addresses.clone()),
         &changes.disallow_address,
     )?;
@@ -807,22 +807,22 @@ fn settings_form(set: &Set, present: Server) -> Result<PatchServer, Failure> {
     Ok(PatchServer {
         customer: changes.customer.clone(),
         memory_bytes: changes.memory,
-        cpus: changes.cpus.map(Cpus::number),
+        cpus: changes.cpus.map(Cpus::to_decimal),
         grace_seconds: changes.grace,
         priority: changes.priority,
-        trunks: word(&changes.trunks),
+        trunks: parse_word(&changes.trunks),
         home_country: changes.home_country.clone(),
         always_call: changes.always_call.as_deref().map(super::calls::split_list),
         trunk_prefixes: changes
             .trunk_prefix
             .as_deref()
             .map(super::calls::split_list),
-        firmware: word(&changes.firmware),
+        firmware: parse_word(&changes.firmware),
         cpu_model: changes.cpu_model.clone(),
         time_zone: changes.time_zone.clone(),
-        exclude_from_backup: word(&changes.exclude_from_backup),
-        protection: changes_rules.then(|| changes.protection(present)),
-        ..safety.add_to(checks.add_to(limits.form(allowed)))
+        exclude_from_backup: parse_word(&changes.exclude_from_backup),
+        protection: changes_rules.then(|| changes.updated_protection(present)),
+        ..safety.add_to(checks.add_to(limits.to_request(allowed)))
     })
 }
 
@@ -837,7 +837,7 @@ fn change_settings(set: &Set) -> Result<(), Failure> {
     let path = resource_path("vps", name);
     let read_path = format!("{path}?usage=false");
     let _: serde::de::IgnoredAny =
-        crate::requests::edit(host, &read_path, "PATCH", &path, |present| {
+        crate::requests::read_modify_write(host, &read_path, "PATCH", &path, |present| {
             settings_form(set, present)
         })?;
     let affects_engine = [

@@ -9,7 +9,7 @@ use clap::Args;
 use log_format::event::HealthCheckSetting;
 
 use super::{NameArguments, format_time, is_on, resource_path};
-use crate::print::{counted, or_dash, plain};
+use crate::print::{counted, or_dash, escape_for_terminal};
 use crate::requests::{Received, get};
 use crate::table::{Table, all_pages};
 use crate::{Failure, Format};
@@ -37,13 +37,13 @@ const PHONE_TABLE: Table<Phone, 5> = Table {
         } else {
             phone.address.clone()
         };
-        let address = plain(&format!("{address}:{}", phone.port));
+        let address = escape_for_terminal(&format!("{address}:{}", phone.port));
         [
-            plain(&phone.account),
+            escape_for_terminal(&phone.account),
             address,
             state.to_owned(),
             format_time(&phone.until),
-            plain(&phone.user_agent),
+            escape_for_terminal(&phone.user_agent),
         ]
     },
     empty: "no phone is registered",
@@ -59,7 +59,7 @@ const FAILING_TABLE: Table<FailingAccount, 6> = Table {
         "LIKELY CAUSE",
     ],
     row: |account| {
-        let cause = plain(&account.detail)
+        let cause = escape_for_terminal(&account.detail)
             + if account.blocked {
                 "; it is blocked by now"
             } else {
@@ -71,8 +71,8 @@ const FAILING_TABLE: Table<FailingAccount, 6> = Table {
                 ""
             };
         [
-            plain(&account.account),
-            plain(&account.address),
+            escape_for_terminal(&account.account),
+            escape_for_terminal(&account.address),
             or_dash(account.status),
             account.count.to_string(),
             format_time(&account.since),
@@ -148,7 +148,7 @@ pub(super) fn rows(server: &Server) -> Vec<(&'static str, String)> {
     } else {
         ""
     };
-    let check = format!("{}{restarts}", plain(&server.check));
+    let check = format!("{}{restarts}", escape_for_terminal(&server.check));
     let mut rows = Vec::from_iter(
         (server.wanted == WantedState::Running).then(|| ("service", describe(&server.service))),
     );
@@ -156,29 +156,29 @@ pub(super) fn rows(server: &Server) -> Vec<(&'static str, String)> {
         server
             .off_network
             .as_ref()
-            .map(|cause| ("off the network", plain(&cause.as_str().replace('_', " ")))),
+            .map(|cause| ("off the network", escape_for_terminal(&cause.as_str().replace('_', " ")))),
     );
-    rows.extend(server.service.pbx.as_ref().map(|name| ("PBX", plain(name))));
+    rows.extend(server.service.pbx.as_ref().map(|name| ("PBX", escape_for_terminal(name))));
     rows.extend(
         server
             .unreachable
             .as_ref()
-            .map(|unreachable| ("unreachable", plain(&unreachable.detail))),
+            .map(|unreachable| ("unreachable", escape_for_terminal(&unreachable.detail))),
     );
     if !server.forwards.is_empty() {
         rows.push(("forwards", super::forwards::describe(&server.forwards)));
     }
     if !server.certificate_names.is_empty() {
-        rows.push(("certificate", plain(&server.certificate_names.join(", "))));
+        rows.push(("certificate", escape_for_terminal(&server.certificate_names.join(", "))));
     }
     rows.extend(
         server
             .lost
             .iter()
             .flat_map(|reachability| &reachability.details)
-            .map(|detail| ("lacks", plain(detail))),
+            .map(|detail| ("lacks", escape_for_terminal(detail))),
     );
-    let name = plain(&server.name);
+    let name = escape_for_terminal(&server.name);
     let failing = server.service.failing_accounts;
     if failing > 0 {
         rows.push((
@@ -208,7 +208,7 @@ pub(super) fn rows(server: &Server) -> Vec<(&'static str, String)> {
             .service
             .phones_back
             .as_ref()
-            .map(|count| ("since its start", plain(&count.detail))),
+            .map(|count| ("since its start", escape_for_terminal(&count.detail))),
     );
     rows.extend(
         server
@@ -223,7 +223,7 @@ pub(super) fn rows(server: &Server) -> Vec<(&'static str, String)> {
             .unwrap_or_default();
         (
             "trunk",
-            plain(&format!(
+            escape_for_terminal(&format!(
                 "{}: {}{status} since {}",
                 [trunk.account.as_str(), &trunk.registrar]
                     .join("@")
@@ -234,7 +234,7 @@ pub(super) fn rows(server: &Server) -> Vec<(&'static str, String)> {
         )
     }));
     if server.trunks != Trunks::On {
-        rows.push(("trunks", plain(server.trunks.as_str())));
+        rows.push(("trunks", escape_for_terminal(server.trunks.as_str())));
     }
     rows.extend(super::calls::toll_fraud_rows(server));
     if check != "auto" {
@@ -245,13 +245,13 @@ pub(super) fn rows(server: &Server) -> Vec<(&'static str, String)> {
         let at = format_time(&endings.at);
         rows.push((
             "ended",
-            format!("{count} by itself, last at {at}: {}", plain(&endings.cause)),
+            format!("{count} by itself, last at {at}: {}", escape_for_terminal(&endings.cause)),
         ));
         rows.extend(
             endings
                 .last_output
                 .iter()
-                .map(|line| ("last output", plain(line))),
+                .map(|line| ("last output", escape_for_terminal(line))),
         );
     }
     rows
@@ -294,7 +294,7 @@ fn describe(service: &Service) -> String {
         .at_least_phones
         .map(|known| format!("at least {}", count(Some(known), "phone", "phones")));
     let parts = [
-        Some(plain(&if failing_sides.is_empty() {
+        Some(escape_for_terminal(&if failing_sides.is_empty() {
             service.state.to_string()
         } else {
             format!("{} ({failing_sides})", service.state)

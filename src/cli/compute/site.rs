@@ -9,8 +9,8 @@ use api_types::compute::{
 use clap::{ArgGroup, Args, Subcommand};
 
 use super::{List, format_time, parse_size_or_zero, resource_path, submit, submit_empty};
-use crate::client::named;
-use crate::print::{counted, plain};
+use crate::client::parse_non_empty;
+use crate::print::{counted, escape_for_terminal};
 use crate::requests::{Received, get, send, send_empty};
 use crate::{Failure, Format, Host, output, secret};
 
@@ -52,7 +52,7 @@ pub enum Command {
         #[command(flatten)]
         site: SiteArguments,
         /// The network's name at the source
-        #[arg(value_parser = named)]
+        #[arg(value_parser = parse_non_empty)]
         network: String,
         /// The network of this cluster
         #[arg(long, value_name = "NETWORK", required_unless_present = "remove")]
@@ -64,7 +64,7 @@ pub enum Command {
     /// List the recovery points that a site keeps, the newest first
     Points {
         /// The name of the other cluster [default: all]
-        #[arg(value_parser = named)]
+        #[arg(value_parser = parse_non_empty)]
         site: Option<String>,
         #[command(flatten)]
         list: List,
@@ -84,7 +84,7 @@ pub enum Command {
 #[derive(Args)]
 pub struct SiteArguments {
     /// The name of the other cluster in this one
-    #[arg(value_name = "SITE", value_parser = named)]
+    #[arg(value_name = "SITE", value_parser = parse_non_empty)]
     name: String,
     #[command(flatten)]
     host: Host,
@@ -148,7 +148,7 @@ pub fn run(command: &Command) -> Result<(), Failure> {
             let found: Received<Site> = get(&site.host, &site.path())?;
             match format {
                 Format::Text => display::print_site(&found),
-                Format::Json => output::indented(&found),
+                Format::Json => output::print_indented(&found),
             }
         }
         Command::Set { site, policy } => {
@@ -158,7 +158,7 @@ pub fn run(command: &Command) -> Result<(), Failure> {
             };
             submit(&site.host, "PATCH", &site.path(), &form)?;
             let changed: Site = get(&site.host, &site.path())?;
-            output::set("site", &changed);
+            output::set_result_member("site", &changed);
             let used = display::format_space_used(changed.used_bytes, changed.quota_bytes);
             let keeps = display::format_retention(&changed);
             println!(
@@ -168,7 +168,7 @@ pub fn run(command: &Command) -> Result<(), Failure> {
         }
         Command::Map {
             site, network, to, ..
-        } => map(site, network, to.as_deref())?,
+        } => map_network(site, network, to.as_deref())?,
         Command::Points {
             site,
             list: List { format, host },
@@ -208,7 +208,7 @@ fn invite(
         address: address.clone(),
     };
     let created: SiteInvitation = send(host, "POST", "/site-invitations", &form)?;
-    crate::print::secret(format_args!("{}", plain(&created.invitation)));
+    crate::print::secret(format_args!("{}", escape_for_terminal(&created.invitation)));
     let until = created
         .valid_until
         .as_ref()
@@ -220,7 +220,7 @@ fn invite(
     Ok(())
 }
 
-fn map(site: &SiteArguments, network: &str, to: Option<&str>) -> Result<(), Failure> {
+fn map_network(site: &SiteArguments, network: &str, to: Option<&str>) -> Result<(), Failure> {
     let name = &site.name;
     let path = site.path() + &resource_path("networks", network);
     match to {
@@ -238,6 +238,6 @@ fn map(site: &SiteArguments, network: &str, to: Option<&str>) -> Result<(), Fail
             println!("no network stands for {network} of {name} now");
         }
     }
-    display::print_attention(&get(&site.host, &site.path())?);
+    display::print_required_actions(&get(&site.host, &site.path())?);
     Ok(())
 }

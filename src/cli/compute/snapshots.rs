@@ -7,7 +7,7 @@ use clap::Subcommand;
 
 use super::server::ServerWaitArguments;
 use super::{NameArguments, display, submit_empty, tasks, text_or_empty};
-use crate::client::{escaped, named};
+use crate::client::{percent_encoded, parse_non_empty};
 use crate::{Failure, Host};
 
 #[derive(Subcommand)]
@@ -21,7 +21,7 @@ pub enum Command {
         #[command(flatten)]
         target: ServerWaitArguments,
         /// The snapshot's name, such as before-upgrade
-        #[arg(value_parser = named)]
+        #[arg(value_parser = parse_non_empty)]
         label: String,
         /// Remove the snapshot with this label instead
         #[arg(long)]
@@ -32,7 +32,7 @@ pub enum Command {
         #[command(flatten)]
         target: ServerWaitArguments,
         /// The label of a snapshot, or the id of a recovery point or a backup
-        #[arg(value_parser = named)]
+        #[arg(value_parser = parse_non_empty)]
         label: String,
         /// Do not ask for confirmation. The question is only asked on a terminal
         #[arg(long)]
@@ -51,7 +51,7 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
             submit_empty(
                 host,
                 "DELETE",
-                &target.path(&format!("snapshots/{}", escaped(label))),
+                &target.path(&format!("snapshots/{}", percent_encoded(label))),
             )?;
             println!("removed the snapshot {label} of {name}");
         }
@@ -61,7 +61,7 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
             remove: false,
         } => {
             if target
-                .start_task(
+                .run_task(
                     "snapshots",
                     &PostServerSnapshot {
                         label: label.clone(),
@@ -75,7 +75,7 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
         Command::Rollback { target, label, yes } => {
             confirm_rollback(&target.server.name, label, *yes)?;
             if let Some(task) =
-                target.start_task("rollback", &PostServerRollback { to: label.clone() })?
+                target.run_task("rollback", &PostServerRollback { to: label.clone() })?
             {
                 print_rollback(&target.server.host, &task)?;
             }

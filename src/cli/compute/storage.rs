@@ -26,10 +26,10 @@ use super::adoption::{self, Adopt};
 use super::tasks::Wait;
 use super::{
     List, NameArguments, WithItems, format_missing_prerequisite, format_optional_bytes, get_items,
-    parse_size, resource_path, word,
+    parse_size, resource_path, parse_word,
 };
-use crate::client::{escaped, named};
-use crate::print::plain;
+use crate::client::{percent_encoded, parse_non_empty};
+use crate::print::escape_for_terminal;
 use crate::requests::{Received, get, send, send_empty};
 use crate::table::Table;
 use crate::{Failure, Format, Host, block_on, output};
@@ -69,7 +69,7 @@ const POOL_TABLE: Table<PoolOfHost, 7> = Table {
             pool.kind.as_str(),
             &pool.location,
         ]
-        .map(plain);
+        .map(escape_for_terminal);
         let nearly_full = pool.nearly_full.then(|| "nearly full".to_owned());
         let problem = pool
             .missing
@@ -98,9 +98,9 @@ const TEMPLATE_TABLE: Table<Template, 3> = Table {
             .as_ref()
             .map(|missing| format!(" Not ready: {}", format_missing_prerequisite(missing)));
         [
-            plain(&template.name),
-            plain(template.engine.as_str()),
-            plain(&template.about) + &missing.unwrap_or_default(),
+            escape_for_terminal(&template.name),
+            escape_for_terminal(template.engine.as_str()),
+            escape_for_terminal(&template.about) + &missing.unwrap_or_default(),
         ]
     },
     empty: "no templates",
@@ -159,7 +159,7 @@ pub enum Command {
 #[derive(Args)]
 pub struct PoolArguments {
     /// The name of the pool
-    #[arg(value_parser = named)]
+    #[arg(value_parser = parse_non_empty)]
     pool: String,
     /// The pool's host [default: the host that receives this command]
     #[arg(long = "host", value_name = "HOST")]
@@ -255,7 +255,7 @@ pub fn run(command: &Command) -> Result<(), Failure> {
         Command::Remove(PoolArguments { pool, on, host }) => {
             let query = on
                 .as_ref()
-                .map(|name| format!("?host={}", escaped(name)))
+                .map(|name| format!("?host={}", percent_encoded(name)))
                 .unwrap_or_default();
             let started = send_empty(
                 host,
@@ -286,7 +286,7 @@ pub fn run(command: &Command) -> Result<(), Failure> {
     }
 }
 
-pub fn templates(command: &Templates) -> Result<(), Failure> {
+pub fn run_templates(command: &Templates) -> Result<(), Failure> {
     match command {
         Templates::List(list) => list_templates(list),
         Templates::Show(NameArguments { name, host }) => TEMPLATE_TABLE
@@ -318,7 +318,7 @@ fn wait_and_print(
 ) -> Result<(), Failure> {
     let task = wait.wait_for_task(host, started)?;
     if let Some(task) = &task {
-        println!("{done} on {}", plain(&task.host.name));
+        println!("{done} on {}", escape_for_terminal(&task.host.name));
     }
     Ok(())
 }
@@ -327,12 +327,12 @@ fn print_host_warnings(row: &HostStorage) {
     if let Some(missing) = &row.missing {
         println!(
             "host {} is not ready: {} there",
-            plain(&row.host.name),
+            escape_for_terminal(&row.host.name),
             format_missing_prerequisite(missing)
         );
     }
     if let Some(warning) = &row.virtualization_warning {
-        println!("{}", plain(warning));
+        println!("{}", escape_for_terminal(warning));
     }
 }
 
@@ -348,16 +348,16 @@ fn init(
     }: &Init,
 ) -> Result<(), Failure> {
     if on.is_none() && !host.is_remote() {
-        let capabilities = ensure_engine_service_runs(&host.load()?)?;
+        let capabilities = ensure_engine_service_runs(&host.load_config()?)?;
         let has_no_pool_options =
             loop_bytes.is_none() && [path, kind, name].iter().all(|given| given.is_none());
         if has_no_pool_options && !capabilities.pools.is_empty() {
             let pools: Vec<_> = capabilities
                 .pools
                 .iter()
-                .map(|pool| plain(&pool.name))
+                .map(|pool| escape_for_terminal(&pool.name))
                 .collect();
-            output::set("pools", &pools);
+            output::set_result_member("pools", &pools);
             println!("the engine service runs; its pools: {}", pools.join(", "));
             return Ok(());
         }
@@ -365,10 +365,10 @@ fn init(
     let form = PostPool {
         loop_bytes: *loop_bytes,
         path: path.clone(),
-        kind: word(kind),
+        kind: parse_word(kind),
         name: name.clone(),
         host: on.clone(),
-        ..ceph.form()?
+        ..ceph.to_pool_request()?
     };
     let Some(task) = WAIT.wait_for_task(host, &send(host, "POST", "/storage/pools", &form)?)?
     else {
@@ -376,8 +376,8 @@ fn init(
     };
     println!(
         "made the pool {} on {}",
-        plain(&task.pool),
-        plain(&task.host.name)
+        escape_for_terminal(&task.pool),
+        escape_for_terminal(&task.host.name)
     );
     let hosts: Vec<HostStorage> = get_items(host, "/storage")?;
     let row = hosts

@@ -15,8 +15,8 @@ use super::tasks::Wait;
 use super::{
     List, display, move_warnings, resource_path, submit_empty, tasks, text_or_empty, whole_host,
 };
-use crate::client::named;
-use crate::print::plain;
+use crate::client::parse_non_empty;
+use crate::print::escape_for_terminal;
 use crate::requests::{get, send};
 use crate::table::all_pages;
 use crate::{Failure, Format, Host};
@@ -27,10 +27,10 @@ pub enum Command {
     /// they are
     Points {
         /// The name of the virtual server
-        #[arg(value_parser = named)]
+        #[arg(value_parser = parse_non_empty)]
         name: String,
         /// Remove this recovery point before listing the others
-        #[arg(long, value_name = "POINT", value_parser = named)]
+        #[arg(long, value_name = "POINT", value_parser = parse_non_empty)]
         remove: Option<String>,
         #[command(flatten)]
         list: List,
@@ -56,10 +56,10 @@ pub enum Command {
     /// A host that answers sends the last changes first
     Takeover {
         /// The name of the virtual server
-        #[arg(value_parser = named, required_unless_present = "all_of")]
+        #[arg(value_parser = parse_non_empty, required_unless_present = "all_of")]
         name: Option<String>,
         /// Take over all servers of this host that are switched on, the highest priority first
-        #[arg(long, value_name = "HOST", value_parser = named, conflicts_with_all = ["name", "point"])]
+        #[arg(long, value_name = "HOST", value_parser = parse_non_empty, conflicts_with_all = ["name", "point"])]
         all_of: Option<String>,
         #[command(flatten)]
         caller: HostAndWait,
@@ -94,10 +94,10 @@ pub enum Command {
     /// Move a virtual server back to its former host, with all that it has written since
     Failback {
         /// The name of the virtual server
-        #[arg(value_parser = named, required_unless_present = "all_of")]
+        #[arg(value_parser = parse_non_empty, required_unless_present = "all_of")]
         name: Option<String>,
         /// Move back all servers that came from this host
-        #[arg(long, value_name = "HOST", value_parser = named, conflicts_with = "name")]
+        #[arg(long, value_name = "HOST", value_parser = parse_non_empty, conflicts_with = "name")]
         all_of: Option<String>,
         #[command(flatten)]
         idle: IdleArguments,
@@ -148,7 +148,7 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
             let PostWhenIdle {
                 when_idle,
                 deadline_seconds,
-            } = idle.form();
+            } = idle.to_request();
             let form = PostServerMove {
                 to: to.clone().unwrap_or_default(),
                 pool: pool.clone(),
@@ -156,7 +156,7 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
                 when_idle: if *live { None } else { when_idle },
                 deadline_seconds,
             };
-            servers.each(|ServerWaitArguments { server, wait }| {
+            servers.for_each_server(|ServerWaitArguments { server, wait }| {
                 move_to_other_host(&server.host, &server.name, "move", &form, *wait)
             })
         }
@@ -165,7 +165,7 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
             idle,
             caller: HostAndWait { host, wait },
             ..
-        } => whole_host::run(host, source_host, "failback", &idle.form(), *wait),
+        } => whole_host::run(host, source_host, "failback", &idle.to_request(), *wait),
         Command::Failback {
             name,
             idle,
@@ -173,7 +173,7 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
             ..
         } => {
             let name = name.as_deref().unwrap_or_default();
-            move_to_other_host(host, name, "failback", &idle.form(), *wait)
+            move_to_other_host(host, name, "failback", &idle.to_request(), *wait)
         }
         Command::Takeover {
             all_of: Some(source_host),
@@ -188,7 +188,7 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
                 force: *force,
                 reason: reason.clone().unwrap_or_default(),
             };
-            move_warnings::confirm_host(host, source_host)?;
+            move_warnings::confirm_moves_from_host(host, source_host)?;
             whole_host::run(host, source_host, "takeover", &form, *wait)
         }
         Command::Takeover {
@@ -209,7 +209,7 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
             take_over(host, name.as_deref().unwrap_or_default(), &form, *wait)
         }
         Command::Drill { target, on } => {
-            if let Some(task) = &target.start_task("drill", &PostServerTarget { to: on.clone() })? {
+            if let Some(task) = &target.run_task("drill", &PostServerTarget { to: on.clone() })? {
                 print_restore_test_result(task);
             }
             Ok(())
@@ -224,7 +224,7 @@ fn move_to_other_host(
     form: &impl Serialize,
     wait: Wait,
 ) -> Result<(), Failure> {
-    move_warnings::confirm_server(host, name)?;
+    move_warnings::confirm_server_move(host, name)?;
     let started = send(
         host,
         "POST",
@@ -251,7 +251,7 @@ fn take_over(
     form: &PostServerTakeover,
     wait: Wait,
 ) -> Result<(), Failure> {
-    move_warnings::confirm_server(host, name)?;
+    move_warnings::confirm_server_move(host, name)?;
     let started: StartedTask = send(
         host,
         "POST",
@@ -270,7 +270,7 @@ fn take_over(
     if task.keeps_volume {
         println!("it has every write, since its pool is shared");
         for client in &task.fenced {
-            println!("fenced in Ceph: {}", plain(client));
+            println!("fenced in Ceph: {}", escape_for_terminal(client));
         }
         return Ok(());
     }
@@ -285,9 +285,9 @@ fn take_over(
         _ => println!("it has the MAC address of its recovery point"),
     }
     let server: Server = get(host, &format!("{}?usage=false", resource_path("vps", name)))?;
-    let name = plain(&server.name);
+    let name = escape_for_terminal(&server.name);
     println!("to go back with all new data: palisade server failback {name}");
-    if let Some(hosts) = display::format_copy_hosts(&server) {
+    if let Some(hosts) = display::format_replica_hosts(&server) {
         println!("it is now replicated to {hosts}");
     } else {
         println!("to protect it meanwhile: palisade server set {name} --copy-every 5m");
@@ -303,7 +303,7 @@ pub(super) fn print_restore_test_result(task: &Task) {
         "stayed up, but answered no SIP on port 5060"
     };
     let name = tasks::server_name(task);
-    let host = plain(&task.host.name);
+    let host = escape_for_terminal(&task.host.name);
     println!("in a restore test, {name} started on {host} in isolation and {sip}");
     if task.answers_strangers == Some(false) {
         println!(

@@ -18,12 +18,12 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::{
-    List, format_millis, format_optional_bytes, format_time, get_items, idle, of_servers,
+    List, format_millis, format_optional_bytes, format_time, get_items, idle, list_for_servers,
     print_name_value_rows, problem_text, resource_path, short_id, submit_empty, text_or_empty,
     underscores_to_spaces,
 };
-use crate::client::named;
-use crate::print::plain;
+use crate::client::parse_non_empty;
+use crate::print::escape_for_terminal;
 use crate::progress::{Extent, Progress, Unit, clear_status_line, show_status_line};
 use crate::requests::get;
 use crate::table::Table;
@@ -44,7 +44,7 @@ const TABLE: Table<Task, 7> = Table {
             .map(|server| &server.name)
             .or(task.image.as_ref())
             .or(task.repository.as_ref());
-        let of = plain(of.unwrap_or(&task.pool));
+        let of = escape_for_terminal(of.unwrap_or(&task.pool));
 
         [
             short_id(&task.id),
@@ -94,7 +94,7 @@ enum Command {
 #[derive(Args)]
 struct TaskArguments {
     /// The task's id, or its first digits
-    #[arg(value_parser = named)]
+    #[arg(value_parser = parse_non_empty)]
     id: String,
     #[command(flatten)]
     host: Host,
@@ -118,7 +118,7 @@ pub fn run(
 ) -> Result<(), Failure> {
     match command {
         None => {
-            let tasks = of_servers(servers, |server_filter| {
+            let tasks = list_for_servers(servers, |server_filter| {
                 get_items(
                     &list.host,
                     &format!("/vps-tasks?per={limit}{server_filter}"),
@@ -154,7 +154,7 @@ pub fn run(
 
 fn show(task: &Task) {
     if output::is_json() {
-        return output::indented(task);
+        return output::print_indented(task);
     }
     let steps = task.steps.iter().enumerate().map(|(index, step)| {
         format!(
@@ -168,17 +168,17 @@ fn show(task: &Task) {
         )
     });
     print_name_value_rows(&[
-        ("task", plain(&task.id)),
-        ("kind", plain(task.kind.as_str())),
+        ("task", escape_for_terminal(&task.id)),
+        ("kind", escape_for_terminal(task.kind.as_str())),
         ("server", server_name(task)),
-        ("state", plain(task.state.as_str())),
+        ("state", escape_for_terminal(task.state.as_str())),
         ("detail", format_task_detail(task)),
         ("steps", steps.collect::<Vec<_>>().join(", ")),
-        ("host", plain(&task.host.name)),
+        ("host", escape_for_terminal(&task.host.name)),
         ("to", text_or_empty(task.to.as_ref().map(|to| &to.name))),
         ("site", text_or_empty(task.site.as_ref())),
         ("repository", text_or_empty(task.repository.as_ref())),
-        ("by", plain(&task.by)),
+        ("by", escape_for_terminal(&task.by)),
         ("started", format_time(&task.started_at)),
         ("took", format_millis(task.duration_ms)),
         ("phones", format_phones(task)),
@@ -190,7 +190,7 @@ fn format_phones(task: &Task) -> String {
     let so_far = if task.awaits_phones { "so far, " } else { "" };
     task.phones_back
         .as_ref()
-        .map(|count| format!("{so_far}{}", plain(&count.detail)))
+        .map(|count| format!("{so_far}{}", escape_for_terminal(&count.detail)))
         .unwrap_or_default()
 }
 
@@ -254,7 +254,7 @@ pub(super) fn format_task_detail(task: &Task) -> String {
         },
         task.cancelled_by
             .as_ref()
-            .map(|by| format!("by {}", plain(by)))
+            .map(|by| format!("by {}", escape_for_terminal(by)))
             .unwrap_or_default(),
     ];
     parts
@@ -267,7 +267,7 @@ pub(super) fn format_task_detail(task: &Task) -> String {
 /// What a task waits for, if that may take long: calls, or the end of a lease.
 pub(super) fn format_long_wait(task: &Task) -> Option<String> {
     let lease = if task.kind == TaskKind::Takeover {
-        task.waits_for.as_ref().map(|wait| plain(wait))
+        task.waits_for.as_ref().map(|wait| escape_for_terminal(wait))
     } else {
         None
     };
@@ -306,7 +306,7 @@ impl From<String> for Status {
 }
 
 impl Status {
-    pub(super) fn of(label: &str, task: &Task) -> Self {
+    pub(super) fn for_task(label: &str, task: &Task) -> Self {
         let step = text_or_empty(task.steps.get(task.steps_done)).replace('_', " ");
         let warning = task.rate.as_ref().and_then(|rate| rate.warning.as_ref());
         let is_progressing = task.state == TaskState::Running
@@ -389,17 +389,17 @@ pub(crate) fn wait_until_task_ends(host: &Host, id: &str) -> Result<Task, Failur
             printed_waits.print_once(&task.id, wait);
         }
         (task.state == TaskState::Running)
-            .then(|| Status::of(&format!("task {}", short_id(&task.id)), task))
+            .then(|| Status::for_task(&format!("task {}", short_id(&task.id)), task))
     };
     let task = poll(host, &resource_path("vps-tasks", id), status_while_waiting)?;
     output::push("tasks", &task);
-    update_started(&task);
+    update_task_in_result(&task);
     require_success(&task).map(|()| task)
 }
 
 /// Updates the task in the command's result, which still has the state from when the task was
 /// started.
-fn update_started(task: &Task) {
+fn update_task_in_result(task: &Task) {
     #[derive(Deserialize)]
     struct Started {
         task: String,
@@ -410,11 +410,11 @@ fn update_started(task: &Task) {
         problem: Option<&'a ServerProblem>,
     }
     let mut is_task_of_result = false;
-    output::update(|result| {
+    output::update_result(|result| {
         is_task_of_result = Started::deserialize(&*result).is_ok_and(|started| started.task == task.id)
     });
     if is_task_of_result {
-        output::merge(&Ended {
+        output::merge_into_result(&Ended {
             state: &task.state,
             problem: task.problem.as_ref(),
         });

@@ -4,7 +4,7 @@ use api_types::compute::{PutServerTestCall, Server, ServerTestCalls, TestCall, T
 use clap::Args;
 
 use super::{NameArguments, format_time, print_name_value_rows, resource_path, submit};
-use crate::print::plain;
+use crate::print::escape_for_terminal;
 use crate::requests::{Received, get, send_empty};
 use crate::{Failure, Host, output, secret};
 
@@ -41,7 +41,7 @@ impl Arguments {
         } else {
             return Ok(None);
         };
-        let password = self.password_stdin.then(secret::password).transpose()?;
+        let password = self.password_stdin.then(secret::read_password).transpose()?;
         Ok(Some(PutServerTestCall {
             mode,
             account: self.account.clone(),
@@ -59,7 +59,7 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
     let NameArguments { name, host } = &arguments.server;
     if let Some(form) = arguments.form()? {
         submit(host, "PUT", &path_of(name), &form)?;
-        output::set("mode", &form.mode);
+        output::set_result_member("mode", &form.mode);
         if arguments.off {
             println!("{name} gets no test calls, so none can roll an update back");
             return Ok(());
@@ -67,12 +67,12 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
         println!("{name} has the account for its test calls");
     }
     let call: Received<TestCall> = send_empty(host, "POST", &path_of(name))?;
-    output::merge(&call);
+    output::merge_into_result(&call);
     print_name_value_rows(&stat_rows(&call));
     if !call.works {
         return Err(anyhow::anyhow!(
             "the test call of {name} has failed: {}",
-            plain(&call.detail)
+            escape_for_terminal(&call.detail)
         )
         .into());
     }
@@ -123,7 +123,7 @@ pub(super) fn rows(host: &Host, server: &Server) -> Vec<(&'static str, String)> 
         format!(
             "{verdict} at {}: {}",
             format_time(&call.at),
-            plain(&call.detail)
+            escape_for_terminal(&call.detail)
         )
     };
     let without_call = if calls.mode == TestCallMode::Off {
@@ -136,7 +136,7 @@ pub(super) fn rows(host: &Host, server: &Server) -> Vec<(&'static str, String)> 
         (
             "test account",
             account
-                .map(|(name, echo)| plain(&format!("{name}, echo at {echo}")))
+                .map(|(name, echo)| escape_for_terminal(&format!("{name}, echo at {echo}")))
                 .unwrap_or_default(),
         ),
         (

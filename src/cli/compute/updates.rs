@@ -15,11 +15,11 @@ use projections::decide::{MAX_AT_ONCE, MAX_TIMEOUT_SECONDS};
 use super::idle::parse_deadline;
 use super::tasks::{Status, poll};
 use super::{
-    format_time, get_items, more_parameters, problem_text, resource_path, short_id, submit_empty,
+    format_time, get_items, appended_parameters, problem_text, resource_path, short_id, submit_empty,
     text_or_empty, underscores_to_spaces,
 };
-use crate::client::{escaped, named};
-use crate::print::{counted, plain};
+use crate::client::{percent_encoded, parse_non_empty};
+use crate::print::{counted, escape_for_terminal};
 use crate::progress::clear_status_line;
 use crate::requests::{get, send};
 use crate::table::Table;
@@ -38,9 +38,9 @@ const TABLE: Table<Batch, 7> = Table {
         [
             short_id(&batch.id),
             text_or_empty(batch.program.as_ref()),
-            plain(batch.state.as_str()),
+            escape_for_terminal(batch.state.as_str()),
             format_time(&batch.started_at),
-            plain(&batch.by),
+            escape_for_terminal(&batch.by),
             format!("{} of {}", batch.done, batch.total),
             batch.failed.to_string(),
         ]
@@ -53,13 +53,13 @@ const TABLE: Table<Batch, 7> = Table {
 #[command(group(ArgGroup::new("work").required(true).args(["packages", "command"])))]
 pub struct Arguments {
     /// The servers to update. The first one is updated alone
-    #[arg(id = "name", value_name = "NAME", value_parser = named)]
+    #[arg(id = "name", value_name = "NAME", value_parser = parse_non_empty)]
     names: Vec<String>,
     /// Update all servers that are switched on
     #[arg(long)]
     all: bool,
     /// Update this customer's servers that are switched on
-    #[arg(id = "partition", long = "customer", value_name = "NAME", value_parser = named)]
+    #[arg(id = "partition", long = "customer", value_name = "NAME", value_parser = parse_non_empty)]
     customer: Option<String>,
     /// With --all or --customer: only those with this text in the name and version of their PBX
     #[arg(long, value_name = "TEXT", conflicts_with = "name")]
@@ -89,10 +89,10 @@ pub struct Arguments {
 #[derive(Args)]
 pub struct Show {
     /// The id of the batch to follow, or its first digits
-    #[arg(value_name = "BATCH", value_parser = named)]
+    #[arg(value_name = "BATCH", value_parser = parse_non_empty)]
     id: Option<String>,
     /// Print the end of the command's output in this server
-    #[arg(long, value_name = "NAME", requires = "id", value_parser = named)]
+    #[arg(long, value_name = "NAME", requires = "id", value_parser = parse_non_empty)]
     output: Option<String>,
     /// Skip the servers that still wait
     #[arg(long, requires = "id", conflicts_with = "output")]
@@ -142,7 +142,7 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
     if *no_wait {
         Ok(())
     } else {
-        follow(host, &batch.id)
+        follow_batch(host, &batch.id)
     }
 }
 
@@ -154,7 +154,7 @@ fn switched_on_server_ids(
         ..
     }: &Arguments,
 ) -> Result<Vec<String>, Failure> {
-    let filter = more_parameters(&[("partition", customer.as_deref()), ("pbx", pbx.as_deref())]);
+    let filter = appended_parameters(&[("partition", customer.as_deref()), ("pbx", pbx.as_deref())]);
     let ids = |query: &str| {
         let names: List<ServerName> = get(host, &format!("/vps-names?{query}{filter}"))?;
         Ok::<_, Failure>(Vec::from_iter(names.items.into_iter().map(|name| name.id)))
@@ -191,14 +191,14 @@ pub(super) fn show(
         return Ok(());
     };
     if let Some(name) = name {
-        let printed = output_of(&list.host, id, name)?;
+        let printed = fetch_output(&list.host, id, name)?;
         match list.format == Format::Text {
             true => {
                 for line in &printed.lines {
-                    println!("{}", plain(line));
+                    println!("{}", escape_for_terminal(line));
                 }
             }
-            false => output::document(&printed),
+            false => output::print_document(&printed),
         }
         return Ok(());
     }
@@ -211,22 +211,22 @@ pub(super) fn show(
         println!("no further server is updated; those at work finish");
         return Ok(());
     }
-    follow(&list.host, id)
+    follow_batch(&list.host, id)
 }
 
-fn output_of(host: &Host, batch: &str, server: &str) -> Result<UpdateOutput, Failure> {
+fn fetch_output(host: &Host, batch: &str, server: &str) -> Result<UpdateOutput, Failure> {
     get(
         host,
         &format!(
             "{}/outputs/{}",
             resource_path("vps-batches", batch),
-            escaped(server)
+            percent_encoded(server)
         ),
     )
 }
 
 /// Prints each server as its update ends. Fails unless all are updated.
-fn follow(host: &Host, id: &str) -> Result<(), Failure> {
+fn follow_batch(host: &Host, id: &str) -> Result<(), Failure> {
     let path = format!("{}?per={ROWS_PER_PAGE}", resource_path("vps-batches", id));
     let mut printed = BTreeSet::new();
     let rows_of = |batch: &Batch| {
@@ -253,9 +253,9 @@ fn follow(host: &Host, id: &str) -> Result<(), Failure> {
                 print_row_outcome(host, id, row);
             }
         }
-        (batch.state == TaskState::Running).then(|| Status::from(progress_of(batch)))
+        (batch.state == TaskState::Running).then(|| Status::from(format_progress(batch)))
     })?;
-    output::merge(&Batch {
+    output::merge_into_result(&Batch {
         rows: rows_of(&batch),
         ..batch.clone()
     });
@@ -276,11 +276,11 @@ fn follow(host: &Host, id: &str) -> Result<(), Failure> {
     .into())
 }
 
-fn progress_of(batch: &Batch) -> String {
+fn format_progress(batch: &Batch) -> String {
     let running_steps = batch.rows.iter().filter_map(|row| {
         Some(format!(
             "; {}: {}",
-            plain(&row.server.name),
+            escape_for_terminal(&row.server.name),
             underscores_to_spaces(row.update.as_ref()?.step.as_ref()?)
         ))
     });
@@ -294,11 +294,11 @@ fn progress_of(batch: &Batch) -> String {
 
 fn print_row_outcome(host: &Host, batch: &str, row: &BatchRow) {
     clear_status_line();
-    let name = plain(&row.server.name);
+    let name = escape_for_terminal(&row.server.name);
     if row.state == BatchRowState::Done {
         return println!("{name}: updated");
     }
-    let refusal = row.refusal.as_ref().map(|refusal| plain(&refusal.detail));
+    let refusal = row.refusal.as_ref().map(|refusal| escape_for_terminal(&refusal.detail));
     eprintln!(
         "{name}: {}",
         refusal.unwrap_or_else(|| problem_text(row.problem.as_ref()))
@@ -307,9 +307,9 @@ fn print_row_outcome(host: &Host, batch: &str, row: &BatchRow) {
         .update
         .as_ref()
         .filter(|update| update.has_output)
-        .and_then(|_| output_of(host, batch, &row.server.id).ok());
+        .and_then(|_| fetch_output(host, batch, &row.server.id).ok());
     let lines = printed.map(|output| output.lines).unwrap_or_default();
     for line in lines.iter().skip(lines.len().saturating_sub(FAILURE_LINES)) {
-        eprintln!("  | {}", plain(line));
+        eprintln!("  | {}", escape_for_terminal(line));
     }
 }

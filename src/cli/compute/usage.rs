@@ -6,8 +6,8 @@ use engine_protocol::format_bytes;
 use serde::{Deserialize, Serialize};
 
 use super::{query_string, submit};
-use crate::client::named;
-use crate::print::plain;
+use crate::client::parse_non_empty;
+use crate::print::escape_for_terminal;
 use crate::requests::{Received, get};
 use crate::table::Table;
 use crate::{Failure, Host, output};
@@ -56,7 +56,7 @@ const TABLE: Table<UsageRow, 12> = Table {
 #[derive(Args)]
 pub struct Arguments {
     /// Only this customer, which may have been removed
-    #[arg(id = "partition", long = "customer", value_name = "NAME", value_parser = named)]
+    #[arg(id = "partition", long = "customer", value_name = "NAME", value_parser = parse_non_empty)]
     customer: Option<String>,
     /// A month, such as 2027-01 [default: the present one]
     #[arg(long, value_name = "YYYY-MM")]
@@ -133,10 +133,10 @@ pub fn run(
     match format {
         Format::Text => print_table(&usage),
         Format::Csv => println!("{}", usage.to_csv().trim_end()),
-        Format::Json => output::indented(&answer),
+        Format::Json => output::print_indented(&answer),
         Format::Jsonl => {
             for row in &answer.servers {
-                output::item(&RowOfMonth {
+                output::print_item(&RowOfMonth {
                     row,
                     month: &usage.month,
                     closed: usage.closed,
@@ -175,6 +175,6 @@ fn print_table(usage: &MonthUsage) {
     println!(
         "{} ({}) {state}. Memory, disk and backups are in GiB hours; phones and calls are the most at once",
         usage.month,
-        plain(&usage.time_zone)
+        escape_for_terminal(&usage.time_zone)
     );
 }

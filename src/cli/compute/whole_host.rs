@@ -9,10 +9,10 @@ use api_types::access::ProblemCode;
 use api_types::compute::{HostTasksStarted, SkippedServer, Task, TaskState};
 use serde::Serialize;
 
-use super::idle::OVERDUE;
+use super::idle::OVERDUE_NOTE;
 use super::tasks::{self, PrintedWaits, Wait, poll};
 use super::{display, resource_path, short_id};
-use crate::print::plain;
+use crate::print::escape_for_terminal;
 use crate::requests::{get, send};
 use crate::{Failure, Host, output};
 
@@ -35,15 +35,15 @@ pub(super) fn run(
     wait: Wait,
 ) -> Result<(), Failure> {
     let path = format!("{}/{verb}", resource_path("hosts", source_host));
-    let source_host = plain(source_host);
+    let source_host = escape_for_terminal(source_host);
     let is_takeover = verb == "takeover";
     let repeats = if is_takeover || wait.no_wait {
         0
     } else {
         FAILBACK_REPEATS
     };
-    let HostTasksStarted { mut tasks, skipped } = start(host, &path, form, repeats)?;
-    output::set("tasks", &tasks);
+    let HostTasksStarted { mut tasks, skipped } = start_tasks(host, &path, form, repeats)?;
+    output::set_result_member("tasks", &tasks);
     if tasks.is_empty() && skipped.is_empty() {
         println!(
             "{}",
@@ -55,7 +55,7 @@ pub(super) fn run(
         );
         return Ok(());
     }
-    let failed = follow(host, &mut tasks, &skipped, wait)?;
+    let failed = follow_tasks(host, &mut tasks, &skipped, wait)?;
     if is_takeover && !wait.no_wait && tasks.iter().any(|task| task.state == TaskState::Completed) {
         println!("to go back with all new data: palisade server failback --all-of {source_host}");
     }
@@ -78,7 +78,7 @@ pub(super) fn run(
 }
 
 /// Prints the outcome for each server, and returns the names of the servers whose task has failed.
-pub(super) fn follow(
+pub(super) fn follow_tasks(
     host: &Host,
     tasks: &mut [Task],
     skipped: &[SkippedServer],
@@ -87,14 +87,14 @@ pub(super) fn follow(
     for server in skipped {
         println!(
             "{} is left out: {}",
-            plain(&server.name),
-            plain(&server.detail)
+            escape_for_terminal(&server.name),
+            escape_for_terminal(&server.detail)
         );
     }
     let refused_servers = skipped
         .iter()
         .filter(|server| server.code != SkippedServer::SWITCHED_OFF);
-    let mut failed = Vec::from_iter(refused_servers.map(|server| plain(&server.name)));
+    let mut failed = Vec::from_iter(refused_servers.map(|server| escape_for_terminal(&server.name)));
     if wait.no_wait {
         for task in &*tasks {
             let wait = tasks::format_long_wait(task)
@@ -108,7 +108,7 @@ pub(super) fn follow(
         }
     } else {
         wait_for_all(host, tasks)?;
-        output::set("tasks", &&*tasks);
+        output::set_result_member("tasks", &&*tasks);
         failed.extend(
             tasks
                 .iter()
@@ -128,7 +128,7 @@ fn is_not_back_yet(server: &SkippedServer) -> bool {
     clippy::disallowed_methods,
     reason = "the command line is a shell, and waits by its own clock"
 )]
-fn start(
+fn start_tasks(
     host: &Host,
     path: &str,
     form: &impl Serialize,
@@ -145,7 +145,7 @@ fn start(
         else {
             break;
         };
-        let cause = plain(refused_server.detail.split("; ").next().unwrap_or_default());
+        let cause = escape_for_terminal(refused_server.detail.split("; ").next().unwrap_or_default());
         let seconds = (FAILBACK_PAUSE * repeats).as_secs();
         printed_waits.print_once(path, &format!("{cause}; waiting up to {seconds} s for it"));
         std::thread::sleep(FAILBACK_PAUSE);
@@ -193,7 +193,7 @@ fn wait_for_all(host: &Host, awaited_tasks: &mut [Task]) -> Result<(), Failure> 
             running().min_by_key(|task| tasks::format_long_wait(task).is_none())?;
         let ended_count = awaited_tasks.len() - running().count();
         let name = tasks::server_name(displayed_task);
-        Some(tasks::Status::of(
+        Some(tasks::Status::for_task(
             &format!("{ended_count} of {} done; {name}", awaited_tasks.len()),
             displayed_task,
         ))
@@ -206,7 +206,7 @@ fn print_result(host: &Host, task: &Task) -> bool {
     let id = task.server.as_ref().map_or("-", |server| &server.id);
     let settled = tasks::require_success(task).and_then(|()| display::wait_until_settled(host, id));
     match &settled {
-        Ok(server) if task.overdue => println!("{}; {OVERDUE}", display::format_location(server)),
+        Ok(server) if task.overdue => println!("{}; {OVERDUE_NOTE}", display::format_location(server)),
         Ok(server) => println!("{}", display::format_location(server)),
         Err(failure) => println!("{}: {failure}", tasks::server_name(task)),
     }

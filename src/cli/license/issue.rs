@@ -18,7 +18,7 @@ use rustls_pki_types::PrivatePkcs8KeyDer;
 use rustls_pki_types::pem::PemObject as _;
 use serde::Serialize;
 
-use crate::print::plain;
+use crate::print::escape_for_terminal;
 use crate::{Failure, output};
 
 #[derive(Args)]
@@ -27,13 +27,13 @@ pub struct Arguments {
     #[arg(long, value_name = "NAME", value_parser = read_customer)]
     customer: String,
     /// How many hosts the cluster may have
-    #[arg(long, value_name = "NUMBER", value_parser = host_limit)]
+    #[arg(long, value_name = "NUMBER", value_parser = parse_host_limit)]
     hosts: u32,
     /// Last day of the licence in UTC, such as 2030-12-31, or a time such as 2030-12-31T12:00:00Z
-    #[arg(long, value_name = "DATE", value_parser = last_moment)]
+    #[arg(long, value_name = "DATE", value_parser = parse_end_time)]
     expires: Timestamp,
     /// First day or time at which it can be applied [default: at once]
-    #[arg(long, value_name = "DATE", value_parser = first_moment)]
+    #[arg(long, value_name = "DATE", value_parser = parse_start_time)]
     not_before: Option<Timestamp>,
     /// Key of the licence: eight hexadecimal digits [default: a new one]
     #[arg(long, value_parser = read_key)]
@@ -74,9 +74,9 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
             "--not-before ({start}) must be earlier than --expires ({end})"
         )));
     }
-    let signer = load_or_create(authority)?;
+    let signer = load_or_create_signing_key(authority)?;
     let terms = LicenseTerms {
-        key: key.clone().map_or_else(new_key, Ok)?,
+        key: key.clone().map_or_else(new_license_key, Ok)?,
         authority: signer
             .public_key()
             .as_ref()
@@ -92,7 +92,7 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
     // The file is written atomically, so that a web server never sends half of it.
     let file = LicenseFile::sign(&terms, &signer).to_string();
     fs::create_dir_all(out)
-        .and_then(|()| whole_file::replace(&path, file.as_bytes(), whole_file::USUAL))
+        .and_then(|()| whole_file::replace(&path, file.as_bytes(), whole_file::DEFAULT_MODE))
         .with_context(|| format!("write {}", path.display()))?;
     if terms.expires_at <= terms.issued_at {
         eprintln!(
@@ -110,7 +110,7 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
     }
     let end = moment(*expires);
     let signer = fingerprint(&terms.authority);
-    output::merge(&Issued {
+    output::merge_into_result(&Issued {
         key: &terms.key,
         customer,
         host_limit: *hosts,
@@ -129,10 +129,10 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
     Ok(())
 }
 
-fn load_or_create(path: &Path) -> Result<Ed25519KeyPair, Failure> {
+fn load_or_create_signing_key(path: &Path) -> Result<Ed25519KeyPair, Failure> {
     let pem = match config::text_file::read_pem(path) {
         Ok(pem) => pem.into_bytes(),
-        Err(error) if error.kind() == ErrorKind::NotFound => create(path)?,
+        Err(error) if error.kind() == ErrorKind::NotFound => create_signing_key(path)?,
         Err(error) => return Err(Failure::Usage(format!("read {}: {error}", path.display()))),
     };
     let der = PrivatePkcs8KeyDer::from_pem_slice(&pem).ok();
@@ -146,7 +146,7 @@ fn load_or_create(path: &Path) -> Result<Ed25519KeyPair, Failure> {
     })
 }
 
-fn create(path: &Path) -> anyhow::Result<Vec<u8>> {
+fn create_signing_key(path: &Path) -> anyhow::Result<Vec<u8>> {
     let pem = rcgen::KeyPair::generate_for(&rcgen::PKCS_ED25519)
         .context("make a key")?
         .serialize_pem();
@@ -167,39 +167,39 @@ fn create(path: &Path) -> anyhow::Result<Vec<u8>> {
     Ok(pem.into_bytes())
 }
 
-fn new_key() -> anyhow::Result<String> {
+fn new_license_key() -> anyhow::Result<String> {
     Ok(format!(
         "{:08X}",
         getrandom::u32().map_err(|error| anyhow!("draw a key: {error}"))?
     ))
 }
 
-fn host_limit(text: &str) -> Result<u32, String> {
+fn parse_host_limit(text: &str) -> Result<u32, String> {
     let limit = text.trim().parse().ok().filter(|limit| *limit > 0);
     limit.ok_or_else(|| {
         format!(
             "'{}' is not a number of hosts; use 1 or more, such as 4",
-            plain(text)
+            escape_for_terminal(text)
         )
     })
 }
 
-fn first_moment(text: &str) -> Result<Timestamp, String> {
+fn parse_start_time(text: &str) -> Result<Timestamp, String> {
     Ok(date_or_time(text)?.first)
 }
 
 /// Parses the end of a licence, cut to whole seconds as the file stores it.
-fn last_moment(text: &str) -> Result<Timestamp, String> {
+fn parse_end_time(text: &str) -> Result<Timestamp, String> {
     Ok(Timestamp::from_seconds(
         date_or_time(text)?.last.since(Timestamp::ZERO).as_secs(),
     ))
 }
 
 fn date_or_time(text: &str) -> Result<Span, String> {
-    times::read(text).map_err(|_| {
+    times::parse(text).map_err(|_| {
         format!(
             "'{}' is not a date from 1970 to 2261; use year-month-day, such as 2030-12-31",
-            plain(text)
+            escape_for_terminal(text)
         )
     })
 }
@@ -211,15 +211,15 @@ mod tests {
     #[test]
     fn a_date_covers_its_whole_day() {
         let at = |text| Timestamp::parse(text).unwrap();
-        assert_eq!(first_moment("2030-12-31"), Ok(at("2030-12-31T00:00:00Z")));
-        assert_eq!(last_moment(" 2030-12-31"), Ok(at("2030-12-31T23:59:59Z")));
+        assert_eq!(parse_start_time("2030-12-31"), Ok(at("2030-12-31T00:00:00Z")));
+        assert_eq!(parse_end_time(" 2030-12-31"), Ok(at("2030-12-31T23:59:59Z")));
         assert_eq!(
-            last_moment("2030-12-31T12:00:00+01:00"),
+            parse_end_time("2030-12-31T12:00:00+01:00"),
             Ok(at("2030-12-31T11:00:00Z"))
         );
         for input in ["31.12.2030", "2030-02-30", "9999-12-31", "1y", ""] {
             assert!(
-                last_moment(input)
+                parse_end_time(input)
                     .unwrap_err()
                     .starts_with(&format!("'{input}' is not a date"))
             );
@@ -228,11 +228,11 @@ mod tests {
 
     #[test]
     fn a_licence_is_for_one_host_or_more() {
-        assert_eq!(host_limit("4"), Ok(4));
+        assert_eq!(parse_host_limit("4"), Ok(4));
         assert!(
             ["0", "-1", "four", "4294967296"]
                 .iter()
-                .all(|input| host_limit(input).is_err())
+                .all(|input| parse_host_limit(input).is_err())
         );
     }
 }

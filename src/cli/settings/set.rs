@@ -5,7 +5,7 @@ use clap::Args;
 use log_format::event::Rule;
 
 use super::{
-    PATH, apply_preset, join_or_none, mode, port_range, preset, rule, set_countries, set_rule_mode,
+    PATH, apply_preset, join_or_none, parse_rule_mode, format_port_range, parse_preset, parse_rule, set_countries, set_rule_mode,
     set_webhook,
 };
 use crate::address::seconds;
@@ -41,11 +41,11 @@ pub(super) fn run(Arguments { key, value, host }: &Arguments) -> Result<(), Fail
         .strip_prefix("rules.")
         .or_else(|| key.strip_prefix("rule "));
     if rule_name.is_some() || Rule::from_name(&key.replace('_', "-")).is_some() {
-        let rule = rule(&rule_name.unwrap_or(key).replace('_', "-")).map_err(refuse)?;
-        return set_rule_mode(host, rule, mode(&joined_value).map_err(invalid_value)?);
+        let rule = parse_rule(&rule_name.unwrap_or(key).replace('_', "-")).map_err(refuse)?;
+        return set_rule_mode(host, rule, parse_rule_mode(&joined_value).map_err(invalid_value)?);
     }
     match name.as_str() {
-        "preset" => apply_preset(host, preset(&joined_value).map_err(invalid_value)?),
+        "preset" => apply_preset(host, parse_preset(&joined_value).map_err(invalid_value)?),
         "webhook" => set_webhook(
             host,
             if joined_value == "none" || joined_value.is_empty() {
@@ -67,7 +67,7 @@ pub(super) fn run(Arguments { key, value, host }: &Arguments) -> Result<(), Fail
             )),
         },
         _ => {
-            let (patch, value_text) = read(&name, value).map_err(refuse)?;
+            let (patch, value_text) = parse_setting(&name, value).map_err(refuse)?;
             let answer: SettingsChanged = requests::send(host, "PATCH", PATH, &patch)?;
             println!("{name}: {value_text} (version {})", answer.version);
             Ok(())
@@ -77,7 +77,7 @@ pub(super) fn run(Arguments { key, value, host }: &Arguments) -> Result<(), Fail
 
 /// Parses the change of one setting, and returns it with the value as `show` prints it. The cluster
 /// checks the value's range.
-fn read(name: &str, arguments: &[String]) -> Result<(FirewallSettingsPatch, String), String> {
+fn parse_setting(name: &str, arguments: &[String]) -> Result<(FirewallSettingsPatch, String), String> {
     let joined_value = arguments.join(" ");
     let number = || {
         let number = joined_value.trim().parse::<u64>();
@@ -102,8 +102,8 @@ fn read(name: &str, arguments: &[String]) -> Result<(FirewallSettingsPatch, Stri
             .insert(joined_value.as_str().into())
             .to_string(),
         "sip_ports" => {
-            let ranges = words(&joined_value).map(ports).collect::<Result<_, _>>()?;
-            join_or_none(patch.sip_ports.insert(ranges).iter().map(port_range))
+            let ranges = words(&joined_value).map(parse_port_range).collect::<Result<_, _>>()?;
+            join_or_none(patch.sip_ports.insert(ranges).iter().map(format_port_range))
         }
         "block_seconds" => {
             // The setting's name gives the unit of a bare number.
@@ -138,7 +138,7 @@ fn words(text: &str) -> impl Iterator<Item = &str> {
     text.split([',', ' ']).filter(|word| !word.is_empty())
 }
 
-fn ports(word: &str) -> Result<Ports, String> {
+fn parse_port_range(word: &str) -> Result<Ports, String> {
     let (first, last) = word.split_once('-').unwrap_or((word, word));
     match (first.parse::<u16>(), last.parse::<u16>()) {
         (Ok(first), Ok(last)) => Ok(Ports { first, last }),
@@ -163,9 +163,9 @@ mod tests {
             ("blocked_user_agents", "none"),
             ("mode", "watch"),
         ] {
-            assert_eq!(read(name, &[shown.to_owned()]).unwrap().1, shown);
+            assert_eq!(parse_setting(name, &[shown.to_owned()]).unwrap().1, shown);
         }
-        let (patch, _) = read("block_seconds", &["1h,".to_owned(), "1d".to_owned()]).unwrap();
+        let (patch, _) = parse_setting("block_seconds", &["1h,".to_owned(), "1d".to_owned()]).unwrap();
         assert_eq!(
             serde_json::to_string(&patch).unwrap(),
             r#"{"block_seconds":[3600,86400]}"#
@@ -180,13 +180,13 @@ mod tests {
             ("feed_quorum", "-1"),
         ] {
             assert!(
-                read(name, &[input.to_owned()])
+                parse_setting(name, &[input.to_owned()])
                     .unwrap_err()
                     .starts_with(&format!("'{input}'")),
                 "{name}"
             );
         }
-        assert!(read("version", &[]).unwrap_err().contains("use sip_ports,"));
+        assert!(parse_setting("version", &[]).unwrap_err().contains("use sip_ports,"));
     }
 
     #[test]

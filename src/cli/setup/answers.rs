@@ -52,7 +52,7 @@ pub(super) struct Subnet {
     pub gateway: IpAddr,
 }
 
-pub(super) fn cluster(answer: &str) -> Result<Cluster, String> {
+pub(super) fn parse_cluster_choice(answer: &str) -> Result<Cluster, String> {
     match answer.to_ascii_lowercase().as_str() {
         "new" | "n" => Ok(Cluster::New),
         "join" | "j" => Ok(Cluster::Join),
@@ -60,7 +60,7 @@ pub(super) fn cluster(answer: &str) -> Result<Cluster, String> {
     }
 }
 
-pub(super) fn name(answer: &str) -> Result<String, String> {
+pub(super) fn parse_host_name(answer: &str) -> Result<String, String> {
     match config::is_name(answer) {
         true => Ok(answer.to_owned()),
         false => Err(format!(
@@ -70,7 +70,7 @@ pub(super) fn name(answer: &str) -> Result<String, String> {
 }
 
 /// Parses the address of any host.
-pub(super) fn address(answer: &str) -> Result<SocketAddr, String> {
+pub(super) fn parse_address(answer: &str) -> Result<SocketAddr, String> {
     let without_port = || {
         answer
             .parse::<IpAddr>()
@@ -80,19 +80,19 @@ pub(super) fn address(answer: &str) -> Result<SocketAddr, String> {
         .parse()
         .or_else(|_| without_port())
         .ok()
-        .filter(|address| provision::is_reachable(*address));
+        .filter(|address| provision::is_usable_host_address(*address));
     address.ok_or_else(|| {
         format!("'{answer}' is not the address of a host, such as 10.0.0.1 or 10.0.0.1:7100")
     })
 }
 
 /// Parses an address of this machine, whose console uses `console_port`.
-pub(super) fn own_address(
+pub(super) fn parse_own_address(
     answer: &str,
     machine_devices: &[Device],
     console_port: u16,
 ) -> Result<SocketAddr, String> {
-    let address = address(answer)?;
+    let address = parse_address(answer)?;
     let addresses: Vec<IpAddr> = machine_devices
         .iter()
         .flat_map(|device| device.addresses.iter().copied())
@@ -116,7 +116,7 @@ pub(super) fn own_address(
     Ok(address)
 }
 
-pub(super) fn devices(answer: &str, machine_devices: &[Device]) -> Result<Vec<String>, String> {
+pub(super) fn parse_devices(answer: &str, machine_devices: &[Device]) -> Result<Vec<String>, String> {
     let names: Vec<&str> = machine_devices
         .iter()
         .map(|device| device.name.as_str())
@@ -134,7 +134,7 @@ pub(super) fn devices(answer: &str, machine_devices: &[Device]) -> Result<Vec<St
     Ok(devices)
 }
 
-pub(super) fn networks(answer: &str) -> Result<Vec<IpNet>, String> {
+pub(super) fn parse_networks(answer: &str) -> Result<Vec<IpNet>, String> {
     if items(answer).count() > never_block::MAX_NETWORKS {
         return Err(format!(
             "that is more than {} networks; join some",
@@ -143,7 +143,7 @@ pub(super) fn networks(answer: &str) -> Result<Vec<IpNet>, String> {
     }
     let network = |item: &str| match item.parse::<IpNet>().is_ok() || item.parse::<IpAddr>().is_ok()
     {
-        true => never_block::network(item),
+        true => never_block::parse_network(item),
         false => Err(format!(
             "'{item}' is not an address or network, such as 192.0.2.0/24"
         )),
@@ -152,12 +152,12 @@ pub(super) fn networks(answer: &str) -> Result<Vec<IpNet>, String> {
 }
 
 /// Parses the value of `--join`. An error does not quote it, since it contains secrets.
-pub(super) fn invitation(answer: &str) -> Result<Invitation, String> {
+pub(super) fn parse_invitation(answer: &str) -> Result<Invitation, String> {
     let format_error = "it is not ADDRESS,TOKEN; `palisade cluster token add --hosts 1` on a host prints the whole line";
     let mut parts = items(answer.trim().trim_matches('\''));
     let via = parts
         .next()
-        .and_then(|first| address(first).ok())
+        .and_then(|first| parse_address(first).ok())
         .ok_or(format_error)?;
     let tokens: Vec<_> = parts
         .map(JoinToken::parse)
@@ -171,7 +171,7 @@ pub(super) fn invitation(answer: &str) -> Result<Invitation, String> {
 }
 
 /// Parses a range of addresses for servers. Returns its subnet, and the range in the API's format.
-pub(super) fn server_addresses(
+pub(super) fn parse_server_addresses(
     answer: &str,
     subnets: &[Subnet],
 ) -> Result<(Subnet, String), String> {
@@ -194,12 +194,12 @@ pub(super) fn server_addresses(
         .ok_or_else(|| {
             format!(
                 "'{answer}' is not in {}; `palisade network add` takes any other network",
-                ranges(subnets)
+                format_ranges(subnets)
             )
         })
 }
 
-pub(super) fn ranges(subnets: &[Subnet]) -> String {
+pub(super) fn format_ranges(subnets: &[Subnet]) -> String {
     match subnets {
         [] => "a subnet that the bridge shares with its gateway".to_owned(),
         _ => Vec::from_iter(subnets.iter().map(|subnet| subnet.range.to_string())).join(" or "),
@@ -208,7 +208,7 @@ pub(super) fn ranges(subnets: &[Subnet]) -> String {
 
 /// Checks an e-mail address only enough to catch an answer to another question. The cluster checks
 /// the rest.
-pub(super) fn email(answer: &str) -> Result<String, String> {
+pub(super) fn parse_email(answer: &str) -> Result<String, String> {
     let parts = answer
         .split_once('@')
         .filter(|(user, domain)| !user.is_empty() && !domain.is_empty());
@@ -216,7 +216,7 @@ pub(super) fn email(answer: &str) -> Result<String, String> {
     address.ok_or_else(|| format!("'{answer}' is not an e-mail address, such as noc@example.com"))
 }
 
-pub(super) fn mail_server(answer: &str) -> Result<(String, u16), String> {
+pub(super) fn parse_mail_server(answer: &str) -> Result<(String, u16), String> {
     let name_and_port = if answer.parse::<IpAddr>().is_ok() {
         None
     } else {
@@ -233,7 +233,7 @@ pub(super) fn mail_server(answer: &str) -> Result<(String, u16), String> {
     })
 }
 
-pub(super) fn text(answer: &str) -> Result<String, String> {
+pub(super) fn parse_non_empty(answer: &str) -> Result<String, String> {
     if answer.is_empty() {
         Err("it is empty; write none to leave it out".to_owned())
     } else {
@@ -270,7 +270,7 @@ mod tests {
 
     #[test]
     fn answers_may_leave_out_the_port_and_separate_items_freely() {
-        let parse_own = |answer| own_address(answer, &present(), 8443).unwrap().to_string();
+        let parse_own = |answer| parse_own_address(answer, &present(), 8443).unwrap().to_string();
         assert_eq!(
             [
                 parse_own("10.0.0.1"),
@@ -280,15 +280,15 @@ mod tests {
             ["10.0.0.1:7100", "[2001:db8::1]:7100", "10.0.0.1:9"]
         );
         assert_eq!(
-            devices("eth1, eth0 eth1", &present()).unwrap(),
+            parse_devices("eth1, eth0 eth1", &present()).unwrap(),
             ["eth1", "eth0"]
         );
-        assert_eq!(devices("none", &present()).unwrap(), [""; 0]);
+        assert_eq!(parse_devices("none", &present()).unwrap(), [""; 0]);
         assert_eq!(
-            format!("{:?}", networks("192.0.2.9/24,10.0.0.7").unwrap()),
+            format!("{:?}", parse_networks("192.0.2.9/24,10.0.0.7").unwrap()),
             "[192.0.2.0/24, 10.0.0.7/32]"
         );
-        assert_eq!(cluster("Join"), Ok(Cluster::Join));
+        assert_eq!(parse_cluster_choice("Join"), Ok(Cluster::Join));
     }
 
     #[test]
@@ -298,11 +298,11 @@ mod tests {
             via: "[2001:db8::1]:7100".parse().unwrap(),
             tokens,
         };
-        assert_eq!(invitation(&format!("'{printed}'\n")).unwrap(), printed);
+        assert_eq!(parse_invitation(&format!("'{printed}'\n")).unwrap(), printed);
         assert!(printed.is_from([7; 32]) && !printed.is_from([8; 32]));
         let line = printed.to_string();
         for cut in [&line[..18], &line[19..], &line[..line.len() - 5]] {
-            assert!(!invitation(cut).unwrap_err().contains("CQkJ"), "{cut}");
+            assert!(!parse_invitation(cut).unwrap_err().contains("CQkJ"), "{cut}");
         }
     }
 
@@ -312,7 +312,7 @@ mod tests {
             range: "192.0.2.0/24".parse().unwrap(),
             gateway: "192.0.2.1".parse().unwrap(),
         };
-        let read = |answer| server_addresses(answer, &[subnet]);
+        let read = |answer| parse_server_addresses(answer, &[subnet]);
         assert_eq!(
             read("192.0.2.20 - 192.0.2.99"),
             Ok((subnet, "192.0.2.20-192.0.2.99".to_owned()))
@@ -338,24 +338,24 @@ mod tests {
             ("::1", "::1", 587),
             ("[::1]:25", "::1", 25),
         ] {
-            assert_eq!(mail_server(answer), Ok((name.to_owned(), port)));
+            assert_eq!(parse_mail_server(answer), Ok((name.to_owned(), port)));
         }
         assert!(
             ["", "mx:", "mx:0", "smtp://mx:25", "noc@mx"]
                 .iter()
-                .all(|wrong| mail_server(wrong).is_err())
+                .all(|wrong| parse_mail_server(wrong).is_err())
         );
     }
 
     #[test]
     fn a_wrong_answer_is_quoted_beside_a_right_one() {
-        let parse_own = |answer| own_address(answer, &present(), 8443).unwrap_err();
+        let parse_own = |answer| parse_own_address(answer, &present(), 8443).unwrap_err();
         for (error, expected) in [
             (
-                cluster("yes").unwrap_err(),
+                parse_cluster_choice("yes").unwrap_err(),
                 "'yes' is not a choice; answer new or join",
             ),
-            (name("Proc 1").unwrap_err(), "'Proc 1' is not 1 to 31"),
+            (parse_host_name("Proc 1").unwrap_err(), "'Proc 1' is not 1 to 31"),
             (
                 parse_own("0.0.0.0"),
                 "'0.0.0.0' is not the address of a host, such as",
@@ -370,19 +370,19 @@ mod tests {
             ),
             (parse_own("10.0.0.1:8443"), "has the port of the console"),
             (
-                devices("eth0 eth9", &present()).unwrap_err(),
+                parse_devices("eth0 eth9", &present()).unwrap_err(),
                 "'eth9' is not a device of this machine; choose from eth0",
             ),
             (
-                networks("office").unwrap_err(),
+                parse_networks("office").unwrap_err(),
                 "'office' is not an address or network, such as",
             ),
             (
-                networks("0.0.0.0/0").unwrap_err(),
+                parse_networks("0.0.0.0/0").unwrap_err(),
                 "0.0.0.0/0 is wider than a /8",
             ),
             (
-                networks(&"10.0.0.1 ".repeat(257)).unwrap_err(),
+                parse_networks(&"10.0.0.1 ".repeat(257)).unwrap_err(),
                 "more than 256",
             ),
         ] {

@@ -9,8 +9,8 @@ use config::installation::DEFAULT_STATE_DIR;
 use crate::cluster::MAX_INVITED;
 use crate::host::DEFAULT_CONFIG_PATH;
 
-const SERVERS: &str = "For servers";
-const FIRST: &str = "On the first host";
+const SERVERS_HEADING: &str = "For servers";
+const FIRST_HOST_HEADING: &str = "On the first host";
 
 #[derive(Args)]
 pub struct Arguments {
@@ -70,46 +70,46 @@ pub(super) struct SetupOptions {
     pub outside_allow: Option<String>,
     /// Put this interface and its addresses into the bridge br0; auto for that of the default
     /// route, or none. An existing bridge is used as it is
-    #[arg(long, value_name = "DEVICE", help_heading = SERVERS)]
+    #[arg(long, value_name = "DEVICE", help_heading = SERVERS_HEADING)]
     pub bridge_on: Option<String>,
     /// Keep the new bridge only if this address still answers ping [default: the gateway and the
     /// client of SSH]
-    #[arg(long, value_name = "ADDRESS", help_heading = SERVERS)]
+    #[arg(long, value_name = "ADDRESS", help_heading = SERVERS_HEADING)]
     pub reach: Option<IpAddr>,
     /// Erase these unused disks for the pool, or none. Two or more make a mirror
-    #[arg(long, value_name = "A,B", help_heading = SERVERS)]
+    #[arg(long, value_name = "A,B", help_heading = SERVERS_HEADING)]
     pub erase_disks: Option<String>,
     /// Addresses for servers in the bridge's subnet, such as 192.0.2.20-192.0.2.99, or none
-    #[arg(long, value_name = "FIRST-LAST", help_heading = FIRST)]
+    #[arg(long, value_name = "FIRST-LAST", help_heading = FIRST_HOST_HEADING)]
     pub server_addresses: Option<String>,
     /// E-mail address of the first administrator, or none
-    #[arg(long, value_name = "EMAIL", help_heading = FIRST)]
+    #[arg(long, value_name = "EMAIL", help_heading = FIRST_HOST_HEADING)]
     pub admin: Option<String>,
     /// Country in which calls are domestic, such as DE, or none [default: that of the time zone]
-    #[arg(long, value_name = "COUNTRY", help_heading = FIRST)]
+    #[arg(long, value_name = "COUNTRY", help_heading = FIRST_HOST_HEADING)]
     pub home_country: Option<String>,
     /// Mail server for alerts, or none. Port 465 is for TLS; any other, by default 587, for
     /// STARTTLS
-    #[arg(long, value_name = "NAME:PORT", help_heading = FIRST)]
+    #[arg(long, value_name = "NAME:PORT", help_heading = FIRST_HOST_HEADING)]
     pub mail_server: Option<String>,
     /// Account at the mail server, or none
-    #[arg(long, value_name = "USER", requires = "mail_server", help_heading = FIRST)]
+    #[arg(long, value_name = "USER", requires = "mail_server", help_heading = FIRST_HOST_HEADING)]
     pub mail_user: Option<String>,
     /// File with that account's password
-    #[arg(long, value_name = "FILE", requires = "mail_user", help_heading = FIRST)]
+    #[arg(long, value_name = "FILE", requires = "mail_user", help_heading = FIRST_HOST_HEADING)]
     pub mail_password_file: Option<PathBuf>,
     /// Sender's e-mail address [default: the account, or else the administrator]
-    #[arg(long, value_name = "ADDRESS", requires = "mail_server", help_heading = FIRST)]
+    #[arg(long, value_name = "ADDRESS", requires = "mail_server", help_heading = FIRST_HOST_HEADING)]
     pub mail_from: Option<String>,
     /// Back all servers up in this restic repository, such as s3:URL/BUCKET or rest:URL; or none
-    #[arg(long, value_name = "REPOSITORY", help_heading = FIRST)]
+    #[arg(long, value_name = "REPOSITORY", help_heading = FIRST_HOST_HEADING)]
     pub backup: Option<String>,
     /// File of NAME=VALUE lines with the repository's keys. Without RESTIC_PASSWORD a password is
     /// made, and shown once
-    #[arg(long, value_name = "FILE", requires = "backup", help_heading = FIRST)]
+    #[arg(long, value_name = "FILE", requires = "backup", help_heading = FIRST_HOST_HEADING)]
     pub backup_env_file: Option<PathBuf>,
     /// Number of hosts that can join with the printed command [default: 2]
-    #[arg(long, value_name = "N", help_heading = FIRST, value_parser = value_parser!(u8).range(..=MAX_INVITED))]
+    #[arg(long, value_name = "N", help_heading = FIRST_HOST_HEADING, value_parser = value_parser!(u8).range(..=MAX_INVITED))]
     pub invite: Option<u8>,
 }
 

@@ -67,11 +67,11 @@ pub(super) fn choose(
     prompter: Prompter,
     proposal: Proposal,
 ) -> Result<Option<Bridge>, Failure> {
-    if options.bridge_on.is_none() && !(machine::can_run_servers() && machine::has("ip")) {
+    if options.bridge_on.is_none() && !(machine::can_run_servers() && machine::has_program("ip")) {
         return Ok(None);
     }
     let read =
-        |answer: &str| Bridge::on(answer, options, prompter).map_err(|error| format!("{error:#}"));
+        |answer: &str| Bridge::find_or_plan(answer, options, prompter).map_err(|error| format!("{error:#}"));
     let mut default_answer = "none".to_owned();
     if options.bridge_on.is_none() {
         let network = Network::read()?;
@@ -80,14 +80,14 @@ pub(super) fn choose(
             .flatten()
             .find(|link| link.is_bridge())
         {
-            return Ok(Some(Bridge::on(&bridge.ifname, options, prompter)?));
+            return Ok(Some(Bridge::find_or_plan(&bridge.ifname, options, prompter)?));
         }
         if let (Some(uplink), Prompter::Terminal, Proposal::Uplink) =
             (network.uplink(), prompter, proposal)
         {
             match read(&uplink.ifname) {
                 Ok(_) => default_answer.clone_from(&uplink.ifname),
-                Err(reason) => eprintln!("{}", crate::print::plain(&reason)),
+                Err(reason) => eprintln!("{}", crate::print::escape_for_terminal(&reason)),
             }
         }
     }
@@ -102,7 +102,7 @@ pub(super) fn choose(
 }
 
 impl Bridge {
-    fn on(device: &str, options: &SetupOptions, prompter: Prompter) -> anyhow::Result<Self> {
+    fn find_or_plan(device: &str, options: &SetupOptions, prompter: Prompter) -> anyhow::Result<Self> {
         machine::require_program("ip", "iproute2")?;
         let network = Network::read()?;
         let link = if device == "auto" {
@@ -115,7 +115,7 @@ impl Bridge {
             .with_context(|| {
                 format!(
                     "'{device}' names no interface of this machine; choose from {}, none",
-                    network.names()
+                    network.ethernet_names()
                 )
             })?;
         let master = link.master.as_deref().and_then(|name| network.link(name));
@@ -131,7 +131,7 @@ impl Bridge {
             });
         }
         let change =
-            change(link, &network).map_err(|error| anyhow!("{error:#}; {MANUAL_BRIDGE_ADVICE}"))?;
+            plan_change(link, &network).map_err(|error| anyhow!("{error:#}; {MANUAL_BRIDGE_ADVICE}"))?;
         let ping_targets = ping_targets(link, &network, options.reach)?;
         ensure!(
             !ping_targets.is_empty() || prompter == Prompter::Terminal,
@@ -177,7 +177,7 @@ impl Bridge {
             trial::undo().with_context(|| format!("take the bridge back ({error:#})"))?;
             return Err(error.context("the bridge is taken back").into());
         }
-        outcome.changed(format!(
+        outcome.record_change(format!(
             "made the bridge {BRIDGE} on {port}, with {}",
             plan.change.tool
         ));
@@ -215,20 +215,20 @@ const LEGACY_FIREWALLS: [(&str, &str); 2] = [
     ("/proc/net/ip6_tables_names", "ip6tables-legacy-save"),
 ];
 
-fn change(port: &Link, network: &Network) -> anyhow::Result<Change> {
+fn plan_change(port: &Link, network: &Network) -> anyhow::Result<Change> {
     let name = &port.ifname;
     ensure!(
         network.link(BRIDGE).is_none(),
         "{BRIDGE} exists already, without '{name}'"
     );
     ensure!(
-        network.is_plain(port),
+        network.is_plain_ethernet(port),
         "'{name}' is not plain Ethernet, or has a bond or VLANs"
     );
     // Refuse rules that name the interface: they would block new connections, while ping and this
     // session would keep working.
     if let Some(table) =
-        links::table_that_names(&machine::run("nft", &["--terse", "list", "ruleset"])?, name)
+        links::foreign_table_mentioning(&machine::run("nft", &["--terse", "list", "ruleset"])?, name)
     {
         bail!("the firewall's {table} names '{name}', and would not apply to {BRIDGE}");
     }

@@ -25,7 +25,7 @@ pub(super) struct Disk {
 
 impl Disk {
     /// Finds a disk by a name such as `sdb` or `/dev/sdb`, or by a link to it.
-    pub(super) fn named(name: &str) -> anyhow::Result<Self> {
+    pub(super) fn find(name: &str) -> anyhow::Result<Self> {
         let path = Path::new("/dev")
             .join(name)
             .canonicalize()
@@ -51,7 +51,7 @@ impl Disk {
         let nodes = machine::entries(Path::new("/dev"))
             .into_iter()
             .filter(|path| !path.is_symlink());
-        nodes.filter_map(|path| Self::named(path.to_str()?).ok())
+        nodes.filter_map(|path| Self::find(path.to_str()?).ok())
     }
 
     /// Whether setup proposes this disk: a whole, fixed, local disk that nothing uses.
@@ -94,17 +94,17 @@ impl Disk {
 
     /// The UUID of the file system on this disk.
     pub(super) fn uuid(&self) -> Option<String> {
-        self.tag("UUID")
+        self.blkid_tag("UUID")
     }
 
     /// Whether `setup` has made the disk's file system, on this machine or another.
     pub(super) fn has_pool(&self) -> bool {
-        self.tag("LABEL").is_some_and(|tag| tag == POOL_LABEL)
-            && self.tag("TYPE").is_some_and(|tag| tag == "btrfs")
+        self.blkid_tag("LABEL").is_some_and(|tag| tag == POOL_LABEL)
+            && self.blkid_tag("TYPE").is_some_and(|tag| tag == "btrfs")
     }
 
     /// Whether this is a local disk, or a partition of one, with a pool that is not mounted.
-    pub(super) fn has_idle_pool(&self) -> bool {
+    pub(super) fn has_unmounted_pool(&self) -> bool {
         self.is_local() && self.open_exclusively().is_ok() && self.has_pool()
     }
 
@@ -123,7 +123,7 @@ impl Disk {
             .open(&self.path)
     }
 
-    fn tag(&self, name: &str) -> Option<String> {
+    fn blkid_tag(&self, name: &str) -> Option<String> {
         let output = machine::run(
             "blkid",
             &[

@@ -23,7 +23,7 @@ use super::{Outcome, answers, machine};
 use crate::compute::datasets::env_file;
 use crate::compute::get_items;
 use crate::compute::tasks::wait_until_task_ends;
-use crate::print::{or_dash, plain};
+use crate::print::{or_dash, escape_for_terminal};
 use crate::requests::{get, send, send_empty};
 use crate::table::all_pages;
 use crate::{Failure, Host, secret};
@@ -41,11 +41,11 @@ pub(super) struct Steps<'a> {
 }
 
 /// Refuses wrong options before the machine is changed.
-pub(super) fn check(options: &SetupOptions, bridge: Option<&Bridge>) -> Result<(), Failure> {
+pub(super) fn check_options(options: &SetupOptions, bridge: Option<&Bridge>) -> Result<(), Failure> {
     if let Some(range) = unless_none(&options.server_addresses) {
         let required_bridge = bridge.ok_or("they need a bridge; add --bridge-on auto".to_owned());
         required_bridge
-            .and_then(|bridge| answers::server_addresses(range, &bridge.subnets))
+            .and_then(|bridge| answers::parse_server_addresses(range, &bridge.subnets))
             .map_err(|reason| invalid_option("--server-addresses", &reason))?;
     }
     for (name, value) in [
@@ -53,16 +53,16 @@ pub(super) fn check(options: &SetupOptions, bridge: Option<&Bridge>) -> Result<(
         ("--mail-from", &options.mail_from),
     ] {
         unless_none(value)
-            .map(answers::email)
+            .map(answers::parse_email)
             .transpose()
             .map_err(|reason| invalid_option(name, &reason))?;
     }
     unless_none(&options.home_country)
-        .map(super::home::country)
+        .map(super::home::parse_country)
         .transpose()
         .map_err(|reason| invalid_option("--home-country", &reason))?;
     let server = unless_none(&options.mail_server)
-        .map(answers::mail_server)
+        .map(answers::parse_mail_server)
         .transpose();
     server
         .map(drop)
@@ -73,15 +73,15 @@ impl Steps<'_> {
     pub(super) fn run(mut self, bridge: Option<&Bridge>) -> Result<(), Failure> {
         let given = self.given;
         if let Some(bridge) = bridge {
-            self.attempt(&given.server_addresses, |steps| steps.network(bridge))?;
+            self.run_step(&given.server_addresses, |steps| steps.set_up_network(bridge))?;
         }
-        self.attempt(&given.admin, Self::administrator)?;
-        self.attempt(&given.mail_server, Self::mail)?;
-        self.attempt(&given.backup, Self::backups)
+        self.run_step(&given.admin, Self::set_up_administrator)?;
+        self.run_step(&given.mail_server, Self::set_up_mail)?;
+        self.run_step(&given.backup, Self::set_up_backups)
     }
 
     /// Runs a step. If it fails with answers that the user has typed, the user is asked again.
-    fn attempt(
+    fn run_step(
         &mut self,
         option: &Option<String>,
         step: impl Fn(&mut Self) -> Result<(), Failure>,
@@ -103,7 +103,7 @@ impl Steps<'_> {
         Err(too_many_wrong_answers())
     }
 
-    fn network(&mut self, bridge: &Bridge) -> Result<(), Failure> {
+    fn set_up_network(&mut self, bridge: &Bridge) -> Result<(), Failure> {
         let option = ("--server-addresses", &self.given.server_addresses);
         if let Some(network) = all_pages::<ServerNetwork>(self.host, "/networks", "")?.first() {
             return print_setting_kept(
@@ -121,9 +121,9 @@ impl Steps<'_> {
         }
         let question = format!(
             "Free addresses for servers in {} (FIRST-LAST)",
-            answers::ranges(&bridge.subnets)
+            answers::format_ranges(&bridge.subnets)
         );
-        let read = answers::optional(|answer| answers::server_addresses(answer, &bridge.subnets));
+        let read = answers::optional(|answer| answers::parse_server_addresses(answer, &bridge.subnets));
         let Some((subnet, assignable_range)) =
             self.prompter.answer(option, &question, "none", read)?
         else {
@@ -138,14 +138,14 @@ impl Steps<'_> {
             ..PostServerNetwork::default()
         };
         send::<IgnoredAny>(self.host, "POST", "/networks", &form)?;
-        self.outcome.changed(format!(
+        self.outcome.record_change(format!(
             "added the network {NETWORK}, with the gateway {}",
             subnet.gateway
         ));
         Ok(())
     }
 
-    fn administrator(&mut self) -> Result<(), Failure> {
+    fn set_up_administrator(&mut self) -> Result<(), Failure> {
         if let Some(user) = first_administrator(self.host)? {
             return print_setting_kept(
                 &self.given.admin,
@@ -154,7 +154,7 @@ impl Steps<'_> {
             );
         }
         let question = "Your e-mail address, to sign in and to get alerts";
-        let read = answers::optional(answers::email);
+        let read = answers::optional(answers::parse_email);
         let Some(email) =
             self.prompter
                 .answer(("--admin", &self.given.admin), question, "none", read)?
@@ -170,10 +170,10 @@ impl Steps<'_> {
         };
         let written: UserWritten = send(self.host, "POST", "/users", &form)?;
         self.outcome
-            .changed(format!("added the administrator {email}"));
+            .record_change(format!("added the administrator {email}"));
         if let Some(link) = written.link {
             let url = format!("{}{}", self.host.client()?.console_url(), link.path);
-            self.outcome.secret(
+            self.outcome.show_secret(
                 "password_link",
                 "Open this link within 24 hours, and choose your password:",
                 &url,
@@ -182,7 +182,7 @@ impl Steps<'_> {
         Ok(())
     }
 
-    fn mail(&mut self) -> Result<(), Failure> {
+    fn set_up_mail(&mut self) -> Result<(), Failure> {
         let Self {
             given,
             prompter,
@@ -194,7 +194,7 @@ impl Steps<'_> {
             return print_setting_kept(&given.mail_server, "its mail server", "mail");
         }
         let question = "Mail server for alerts (NAME or NAME:PORT)";
-        let read = answers::optional(answers::mail_server);
+        let read = answers::optional(answers::parse_mail_server);
         let Some((name, port)) = prompter.answer(
             ("--mail-server", &given.mail_server),
             question,
@@ -204,7 +204,7 @@ impl Steps<'_> {
         else {
             return Ok(());
         };
-        let read = answers::optional(answers::text);
+        let read = answers::optional(answers::parse_non_empty);
         let user = prompter.answer(
             ("--mail-user", &given.mail_user),
             "Account at the mail server",
@@ -231,7 +231,7 @@ impl Steps<'_> {
             ("--mail-from", &given.mail_from),
             "Sender of the mails",
             default_sender,
-            answers::email,
+            answers::parse_email,
         )?;
         let encryption = if port == SUBMISSIONS_PORT {
             Encryption::Tls
@@ -251,7 +251,7 @@ impl Steps<'_> {
         };
         send::<IgnoredAny>(host, "PUT", "/mail/server", &form)?;
         self.outcome
-            .changed(format!("set the mail server {}", form.host));
+            .record_change(format!("set the mail server {}", form.host));
         let trial: Trial = send(
             host,
             "POST",
@@ -259,13 +259,13 @@ impl Steps<'_> {
             &PostMailTest { to, example: None },
         )?;
         if !trial.accepted {
-            return Err(anyhow!("the test mail failed: {}", plain(&or_dash(trial.error))).into());
+            return Err(anyhow!("the test mail failed: {}", escape_for_terminal(&or_dash(trial.error))).into());
         }
-        println!("it accepted a test mail to {}", plain(&trial.to));
+        println!("it accepted a test mail to {}", escape_for_terminal(&trial.to));
         Ok(())
     }
 
-    fn backups(&mut self) -> Result<(), Failure> {
+    fn set_up_backups(&mut self) -> Result<(), Failure> {
         let Self {
             given,
             prompter,
@@ -288,11 +288,11 @@ impl Steps<'_> {
                 "readiness defaults",
             );
         }
-        if given.backup.is_none() && !(machine::has("restic") && super::pool::of(host)?.is_some()) {
+        if given.backup.is_none() && !(machine::has_program("restic") && super::pool::first_pool(host)?.is_some()) {
             return Ok(());
         }
         let question = "Repository for backups (s3:URL/BUCKET or rest:URL)";
-        let read = answers::optional(answers::text);
+        let read = answers::optional(answers::parse_non_empty);
         let Some(location) =
             prompter.answer(("--backup", &given.backup), question, "none", read)?
         else {
@@ -316,7 +316,7 @@ impl Steps<'_> {
             ..PutDefaults::default()
         };
         send::<IgnoredAny>(host, "PUT", "/readiness/defaults", &form)?;
-        self.outcome.changed(format!(
+        self.outcome.record_change(format!(
             "each server is backed up daily, in the dataset {name}"
         ));
         Ok(())
@@ -340,7 +340,7 @@ impl Steps<'_> {
         if let Some(password) = &written.password {
             let heading =
                 "The password of the backups is shown only now. Keep it outside the cluster:";
-            self.outcome.secret("backup_password", heading, password);
+            self.outcome.show_secret("backup_password", heading, password);
         }
         written
             .task
@@ -372,7 +372,7 @@ pub(super) fn adopt_host_time_zone(host: &Host, outcome: &mut Outcome) -> Result
         ..PutNotifications::default()
     };
     send::<IgnoredAny>(host, "PUT", "/notifications", &form)?;
-    outcome.changed(format!(
+    outcome.record_change(format!(
         "set the cluster's time zone to {name}, that of this host"
     ));
     Ok(())
@@ -383,7 +383,7 @@ pub(super) fn print_first_sign_in(host: &Host, outcome: &mut Outcome) -> Result<
     let has_link = outcome.members.contains_key("password_link");
     if !has_link && !first_administrator(host)?.is_some_and(|user| user.has_password) {
         let OneTimePassword { password } = send_empty(host, "POST", "/one-time-passwords")?;
-        outcome.secret(
+        outcome.show_secret(
             "one_time_password",
             "Sign in within 15 minutes with this one-time password:",
             &password,
@@ -411,7 +411,7 @@ fn ask_for_keys(location: &str) -> Result<BTreeMap<String, String>, Failure> {
         _ => return Ok(BTreeMap::new()),
     };
     Ok(
-        match ask(question, "none", answers::optional(answers::text))? {
+        match ask(question, "none", answers::optional(answers::parse_non_empty))? {
             Some(user) => [
                 (account.to_owned(), user),
                 (key.to_owned(), secret::read(name, None)?),
@@ -431,7 +431,7 @@ pub(super) fn print_setting_kept(
     if option.is_some() {
         println!(
             "the cluster keeps {}; `palisade {command}` changes that",
-            plain(what)
+            escape_for_terminal(what)
         );
     }
     Ok(())

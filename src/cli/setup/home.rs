@@ -19,7 +19,7 @@ const ZONES: &str = "/usr/share/zoneinfo/zone.tab";
 
 /// Sets the home country. Without the option, the user is asked only for a new cluster, and only if
 /// a country can be proposed.
-pub(super) fn take(
+pub(super) fn set_home_country(
     options: &SetupOptions,
     prompter: Prompter,
     is_new: bool,
@@ -55,7 +55,7 @@ pub(super) fn take(
     let option = ("--home-country", &options.home_country);
     let question = "Country in which calls are domestic, against toll fraud";
     let Some(country) =
-        prompter.answer(option, question, default_answer, answers::optional(country))?
+        prompter.answer(option, question, default_answer, answers::optional(parse_country))?
     else {
         return Ok(());
     };
@@ -67,12 +67,12 @@ pub(super) fn take(
             country: country.to_string(),
         },
     )?;
-    outcome.changed(format!("set the cluster's home country to {country}"));
+    outcome.record_change(format!("set the cluster's home country to {country}"));
     Ok(())
 }
 
 /// Parses a country code, and refuses one that has no telephone numbers.
-pub(super) fn country(answer: &str) -> Result<Country, String> {
+pub(super) fn parse_country(answer: &str) -> Result<Country, String> {
     let country =
         Country::read(&answer.to_ascii_uppercase()).filter(|country| numbering::has_plan(*country));
     country.ok_or_else(|| format!("'{answer}' is no country; use a code such as DE, GB or US"))
@@ -82,7 +82,7 @@ fn country_of(zone: &str, table: &str) -> Option<Country> {
     let row = table
         .lines()
         .find(|row| !row.starts_with('#') && row.split('\t').nth(2) == Some(zone))?;
-    country(row.split('\t').next()?).ok()
+    parse_country(row.split('\t').next()?).ok()
 }
 
 #[cfg(test)]
@@ -95,6 +95,6 @@ mod tests {
         let proposals = ["Europe/Oslo", "Antarctica/McMurdo", "Etc/UTC", "TZ"]
             .map(|zone| country_of(zone, table));
         assert_eq!(proposals, [Country::read("NO"), None, None, None]);
-        assert!(country("UK").unwrap_err().contains("'UK'"));
+        assert!(parse_country("UK").unwrap_err().contains("'UK'"));
     }
 }

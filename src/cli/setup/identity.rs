@@ -45,7 +45,7 @@ impl Identity {
         prompter: Prompter,
         choose_bridge: impl FnOnce() -> Result<Option<String>, Failure>,
     ) -> Result<Self, Failure> {
-        let invitation = invitation(options)?;
+        let invitation = read_invitation(options)?;
         let cluster = match prompter {
             _ if invitation.is_some() => Cluster::Join,
             _ if options.new => Cluster::New,
@@ -63,7 +63,7 @@ impl Identity {
             Prompter::Terminal | Prompter::Piped => ask(
                 "Start a new cluster, or join one? (new, join)",
                 "new",
-                answers::cluster,
+                answers::parse_cluster_choice,
             )?,
         };
         let mut machine_devices = firewall::devices().context("list the network devices")?;
@@ -78,14 +78,14 @@ impl Identity {
             ("--name", &options.name),
             "Name of this host",
             default_answer,
-            answers::name,
+            answers::parse_host_name,
         )?;
         let first_address = machine_devices
             .iter()
             .find_map(|device| device.addresses.first());
         let default_answer = first_address.map(ToString::to_string).unwrap_or_default();
         let question = "Address on which other hosts and browsers reach this host";
-        let read = |answer: &str| answers::own_address(answer, &machine_devices, *console_port);
+        let read = |answer: &str| answers::parse_own_address(answer, &machine_devices, *console_port);
         let address = prompter.answer(
             ("--address", &options.address),
             question,
@@ -116,7 +116,7 @@ impl Identity {
             seen_on: Vec::new(),
         }));
         let question = "Devices on which SIP arrives (on a hypervisor: the bridge of the guests)";
-        let read = |answer: &str| answers::devices(answer, &machine_devices);
+        let read = |answer: &str| answers::parse_devices(answer, &machine_devices);
         let devices = devices_prompter.answer(
             ("--devices", &options.devices),
             question,
@@ -129,11 +129,11 @@ impl Identity {
             ("--own-networks", &options.own_networks),
             question,
             "none",
-            answers::networks,
+            answers::parse_networks,
         )?;
         // Other hosts get this answer through the join command that the first host prints.
         let asks_for_backup_server =
-            prompter == Prompter::Terminal && cluster == Cluster::New && machine::has("restic");
+            prompter == Prompter::Terminal && cluster == Cluster::New && machine::has_program("restic");
         let backups_prompter = if asks_for_backup_server {
             prompter
         } else {
@@ -141,7 +141,7 @@ impl Identity {
         };
         let option = ("--outside-allow", &options.outside_allow);
         let question = "Backup server's IP address, if it is a private one";
-        let outside_allow = backups_prompter.answer(option, question, "none", answers::networks)?;
+        let outside_allow = backups_prompter.answer(option, question, "none", answers::parse_networks)?;
         let host = NewHost {
             name,
             address,
@@ -167,7 +167,7 @@ impl Identity {
 
     pub(super) fn write(self, folder: &Path) -> Result<(), Failure> {
         match (self.cluster, &self.invitation) {
-            (Cluster::New, _) => found_cluster(self.host, folder)?,
+            (Cluster::New, _) => create_cluster(self.host, folder)?,
             (Cluster::Join, Some(invitation)) => {
                 join_with_invitation(&self.host, self.is_witness, invitation, folder)?
             }
@@ -200,13 +200,13 @@ pub(super) fn check_options_match_host(
     if let Some(address) = options
         .address
         .as_ref()
-        .filter(|address| answers::address(address) != Ok(listen))
+        .filter(|address| answers::parse_address(address) != Ok(listen))
     {
         return refuse(format!("at {listen} and not at '{address}'"));
     }
     if let Some(line) = &options.join {
         let invitation =
-            answers::invitation(line).map_err(|reason| invalid_option("--join", &reason))?;
+            answers::parse_invitation(line).map_err(|reason| invalid_option("--join", &reason))?;
         let pem = config::text_file::read_pem(&config.cluster.ca)
             .context("read the cluster's authority")?;
         if !authority_hash(pem.as_bytes()).is_ok_and(|authority| invitation.is_from(authority)) {
@@ -229,7 +229,7 @@ pub(super) fn check_options_match_host(
             Vec::from_iter(&config.outside.allow),
         ),
     ] {
-        let networks = Prompter::Silent.answer((option, value), "", "none", answers::networks)?;
+        let networks = Prompter::Silent.answer((option, value), "", "none", answers::parse_networks)?;
         if !networks.iter().all(|network| configured.contains(&network)) {
             eprintln!(
                 "warning: {option} is for a new host; change {key} in this one's configuration"
@@ -239,13 +239,13 @@ pub(super) fn check_options_match_host(
     Ok(())
 }
 
-fn invitation(options: &SetupOptions) -> Result<Option<Invitation>, Failure> {
+fn read_invitation(options: &SetupOptions) -> Result<Option<Invitation>, Failure> {
     let in_file = options
         .join_file
         .as_deref()
         .map(|file| secret::read("value of --join", Some(file)));
     let line = in_file.transpose()?.or_else(|| options.join.clone());
-    line.map(|line| answers::invitation(&line).map_err(|reason| invalid_option("--join", &reason)))
+    line.map(|line| answers::parse_invitation(&line).map_err(|reason| invalid_option("--join", &reason)))
         .transpose()
 }
 
@@ -270,7 +270,7 @@ fn join_with_invitation(
 }
 
 /// Writes the only host of a new cluster into `folder`.
-fn found_cluster(host: NewHost, folder: &Path) -> Result<(), Failure> {
+fn create_cluster(host: NewHost, folder: &Path) -> Result<(), Failure> {
     let cluster_folder = folder.with_extension("cluster");
     let name = host.name.clone();
     let cluster = NewCluster {
@@ -291,7 +291,7 @@ fn join(mut host: NewHost, is_witness: bool, folder: &Path) -> Result<(), Failur
         let via = ask(
             "Address of any host of the cluster",
             &default_address,
-            answers::address,
+            answers::parse_address,
         )?;
         match enrol(&host, is_witness, &[], via, &ask_for_token()?, folder) {
             Ok(_) => return Ok(()),
@@ -300,7 +300,7 @@ fn join(mut host: NewHost, is_witness: bool, folder: &Path) -> Result<(), Failur
             Err(failure) => failure.print(),
         }
         default_address = via.to_string();
-        host.name = ask("Name of this host", &host.name, answers::name)?;
+        host.name = ask("Name of this host", &host.name, answers::parse_host_name)?;
     }
     Err(too_many_wrong_answers())
 }

@@ -49,14 +49,14 @@ pub(super) fn succeeds(program: &str, arguments: &[&str]) -> bool {
     run(program, arguments).is_ok()
 }
 
-pub(super) fn has(program: &str) -> bool {
+pub(super) fn has_program(program: &str) -> bool {
     PATH.split(':')
         .any(|folder| Path::new(folder).join(program).exists())
 }
 
 pub(super) fn require_program(program: &str, package: &str) -> anyhow::Result<()> {
     ensure!(
-        has(program),
+        has_program(program),
         "{program} is missing; run `apt-get install {package}`"
     );
     Ok(())
@@ -64,7 +64,7 @@ pub(super) fn require_program(program: &str, package: &str) -> anyhow::Result<()
 
 /// Whether the packages for servers are installed. A host without them only protects.
 pub(super) fn can_run_servers() -> bool {
-    has("lxc-start") && has("mkfs.btrfs")
+    has_program("lxc-start") && has_program("mkfs.btrfs")
 }
 
 pub(super) fn read(path: &Path) -> anyhow::Result<String> {
@@ -91,7 +91,7 @@ pub(super) fn write(path: &Path, text: &str) -> anyhow::Result<()> {
         let draft = Draft::at(
             &path.with_file_name(".palisade-new"),
             path,
-            whole_file::PRIVATE,
+            whole_file::PRIVATE_MODE,
         )?;
         let mode = path
             .metadata()

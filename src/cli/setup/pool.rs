@@ -16,11 +16,11 @@ use super::arguments::{SetupOptions, unless_none};
 use super::disks::Disk;
 use super::prompter::Prompter;
 use super::{Outcome, answers, machine};
-use crate::compute::adoption::adopt_again;
+use crate::compute::adoption::adopt_after_reinstall;
 use crate::compute::get_items;
 use crate::compute::storage::ensure_engine_service_runs;
 use crate::compute::tasks::wait_until_task_ends;
-use crate::print::plain;
+use crate::print::escape_for_terminal;
 use crate::{Failure, Host, requests};
 
 const MOUNT: &str = "/srv/palisade";
@@ -55,10 +55,10 @@ pub(super) fn choose(options: &SetupOptions, prompter: Prompter) -> Result<Disks
             false => eprintln!("These disks are unused. Two make a mirror."),
         }
         for disk in unused.iter() {
-            eprintln!("  {}", plain(disk.description().trim_end()));
+            eprintln!("  {}", escape_for_terminal(disk.description().trim_end()));
         }
     }
-    let read = |answer: &str| read(answer, &own_disks).map_err(|error| format!("{error:#}"));
+    let read = |answer: &str| parse_disks(answer, &own_disks).map_err(|error| format!("{error:#}"));
     let question = "Disks to ERASE for the servers (type their names)";
     prompter.answer(
         ("--erase-disks", &options.erase_disks),
@@ -68,10 +68,10 @@ pub(super) fn choose(options: &SetupOptions, prompter: Prompter) -> Result<Disks
     )
 }
 
-fn read(answer: &str, own_disks: &[Disk]) -> anyhow::Result<Disks> {
+fn parse_disks(answer: &str, own_disks: &[Disk]) -> anyhow::Result<Disks> {
     let mut disks = Vec::new();
     for name in answers::items(answer) {
-        let disk = Disk::named(name)?;
+        let disk = Disk::find(name)?;
         ensure!(
             !disks.contains(&disk),
             "'{name}' is named twice; a mirror needs two disks"
@@ -107,7 +107,7 @@ fn read(answer: &str, own_disks: &[Disk]) -> anyhow::Result<Disks> {
 }
 
 fn is_mount_point_free() -> bool {
-    let is_foreign = own_uuid().is_none() && machine::succeeds("systemctl", &["cat", UNIT]);
+    let is_foreign = uuid_in_mount_unit().is_none() && machine::succeeds("systemctl", &["cat", UNIT]);
     !is_foreign
         && !machine::succeeds("mountpoint", &[MOUNT])
         && machine::entries(Path::new(MOUNT)).is_empty()
@@ -127,19 +127,19 @@ pub(super) fn make(
     host: &Host,
     outcome: &mut Outcome,
 ) -> Result<(), Failure> {
-    if let Some(pool) = of(host)? {
+    if let Some(pool) = first_pool(host)? {
         if unless_none(&options.erase_disks).is_some()
             && matches!(choose(options, Prompter::Silent)?, Disks::ToErase(_))
         {
             let advice = "`palisade storage init` adds another";
             return Err(Failure::Refused(format!(
                 "this host has the pool {}; {advice}",
-                plain(&pool.name)
+                escape_for_terminal(&pool.name)
             )));
         }
         return Ok(());
     }
-    let disks = match chosen.map_or_else(|| choose(options, Prompter::of(options)), Ok)? {
+    let disks = match chosen.map_or_else(|| choose(options, Prompter::for_options(options)), Ok)? {
         Disks::None => {
             println!(
                 "This host has no pool, so it runs no servers; `palisade storage init` makes one."
@@ -148,25 +148,25 @@ pub(super) fn make(
         }
         Disks::Ours(disks) => disks,
         Disks::ToErase(disks) => {
-            format(&disks)?;
+            format_disks(&disks)?;
             let kind = if disks.len() == 1 {
                 "btrfs without a mirror"
             } else {
                 "a mirror of btrfs"
             };
-            outcome.changed(format!("made {kind} on {}", paths(&disks).join(" and ")));
+            outcome.record_change(format!("made {kind} on {}", paths(&disks).join(" and ")));
             disks
         }
     };
     mount(&disks)?;
     let has_data = !machine::entries(Path::new(POOL)).is_empty();
-    if has_data && !storage(host)?.awaited_pools.is_empty() {
-        wait_until_heard(host)?;
-        adopt_again(host, POOL)?;
-        outcome.changed(
+    if has_data && !fetch_host_storage(host)?.awaited_pools.is_empty() {
+        wait_until_host_active(host)?;
+        adopt_after_reinstall(host, POOL)?;
+        outcome.record_change(
             "took the place of the host that this machine was, with its pool and its servers",
         );
-        return wait_until_listed(host);
+        return wait_until_pool_listed(host);
     }
     if has_data {
         let advice =
@@ -179,7 +179,7 @@ pub(super) fn make(
         println!("{message}");
         return Ok(());
     }
-    wait_until_heard(host)?;
+    wait_until_host_active(host)?;
     let form = PostPool {
         path: Some(POOL.to_owned()),
         ..PostPool::default()
@@ -189,35 +189,35 @@ pub(super) fn make(
         .task
         .iter()
         .try_for_each(|task| wait_until_task_ends(host, task).map(drop))?;
-    outcome.changed(format!("made the pool in {POOL}"));
-    wait_until_listed(host)
+    outcome.record_change(format!("made the pool in {POOL}"));
+    wait_until_pool_listed(host)
 }
 
 /// Waits until the cluster sees the host as up. A host that has just started may still be down in
 /// the log, and then gets no task.
-fn wait_until_heard(host: &Host) -> Result<(), Failure> {
-    ensure_engine_service_runs(&host.load()?)?;
+fn wait_until_host_active(host: &Host) -> Result<(), Failure> {
+    ensure_engine_service_runs(&host.load_config()?)?;
     let error_text = "the cluster does not hear this host, or it is sensor-only";
     machine::retry(machine::READY_TIMEOUT, || {
-        Ok(storage(host)?.active.then_some(()).context(error_text)?)
+        Ok(fetch_host_storage(host)?.active.then_some(()).context(error_text)?)
     })
 }
 
-fn wait_until_listed(host: &Host) -> Result<(), Failure> {
+fn wait_until_pool_listed(host: &Host) -> Result<(), Failure> {
     let error_text = "the cluster does not list the pool; see `palisade storage list`";
     machine::retry(machine::READY_TIMEOUT, || {
-        Ok(of(host)?.map(drop).context(error_text)?)
+        Ok(first_pool(host)?.map(drop).context(error_text)?)
     })
 }
 
 /// The first pool of the host on this machine.
-pub(super) fn of(host: &Host) -> Result<Option<Pool>, Failure> {
-    Ok(storage(host)?.pools.into_iter().next())
+pub(super) fn first_pool(host: &Host) -> Result<Option<Pool>, Failure> {
+    Ok(fetch_host_storage(host)?.pools.into_iter().next())
 }
 
 /// What the cluster's log says of the host on this machine.
-fn storage(host: &Host) -> Result<HostStorage, Failure> {
-    let name = host.load()?.name;
+fn fetch_host_storage(host: &Host) -> Result<HostStorage, Failure> {
+    let name = host.load_config()?.name;
     let hosts = get_items::<HostStorage>(host, "/storage")?;
     Ok(hosts
         .into_iter()
@@ -225,11 +225,11 @@ fn storage(host: &Host) -> Result<HostStorage, Failure> {
         .unwrap_or_default())
 }
 
-fn format(disks: &[Disk]) -> anyhow::Result<()> {
+fn format_disks(disks: &[Disk]) -> anyhow::Result<()> {
     // Check again, since minutes may have passed since the question.
     disks.iter().try_for_each(Disk::check_unused)?;
-    let uuid = uuid(system::random()?);
-    machine::write(&Path::new(machine::UNITS).join(UNIT), &unit(&uuid))?;
+    let uuid = format_uuid(system::random()?);
+    machine::write(&Path::new(machine::UNITS).join(UNIT), &mount_unit_text(&uuid))?;
     let mut arguments = vec!["--quiet", "--label", POOL_LABEL, "--uuid", &uuid];
     if disks.len() > 1 {
         arguments.extend(["--data", "raid1", "--metadata", "raid1"]);
@@ -240,8 +240,8 @@ fn format(disks: &[Disk]) -> anyhow::Result<()> {
 fn mount(disks: &[Disk]) -> anyhow::Result<()> {
     let paths = paths(disks);
     let uuid = common_uuid(disks).context("the disks hold no file system")?;
-    if own_uuid().as_ref() != Some(&uuid) {
-        machine::write(&Path::new(machine::UNITS).join(UNIT), &unit(&uuid))?;
+    if uuid_in_mount_unit().as_ref() != Some(&uuid) {
+        machine::write(&Path::new(machine::UNITS).join(UNIT), &mount_unit_text(&uuid))?;
     }
     // Half of a mirror that is mounted alone would leave the other half behind.
     let others = Vec::from_iter(
@@ -268,12 +268,12 @@ fn mount(disks: &[Disk]) -> anyhow::Result<()> {
 }
 
 fn find_own_disks() -> Vec<Disk> {
-    if let Some(uuid) = own_uuid() {
+    if let Some(uuid) = uuid_in_mount_unit() {
         return Disk::all()
             .filter(|disk| disk.uuid().as_ref() == Some(&uuid))
             .collect();
     }
-    let idle = Vec::from_iter(Disk::all().filter(Disk::has_idle_pool));
+    let idle = Vec::from_iter(Disk::all().filter(Disk::has_unmounted_pool));
     if common_uuid(&idle).is_some() && is_mount_point_free() {
         idle
     } else {
@@ -281,7 +281,7 @@ fn find_own_disks() -> Vec<Disk> {
     }
 }
 
-fn own_uuid() -> Option<String> {
+fn uuid_in_mount_unit() -> Option<String> {
     let unit = machine::read(&Path::new(machine::UNITS).join(UNIT)).ok()?;
     unit.strip_prefix(HEADER)?
         .lines()
@@ -290,7 +290,7 @@ fn own_uuid() -> Option<String> {
 }
 
 /// The text of the mount unit. With `nofail` a host boots without its disk, and can report that.
-fn unit(uuid: &str) -> String {
+fn mount_unit_text(uuid: &str) -> String {
     format!(
         "{HEADER}[Unit]\nDescription=Palisade: the disks of the servers\nBefore=palisade-engines.service\n\n\
          [Mount]\n{WHAT_LINE_PREFIX}{uuid}\nWhere={MOUNT}\nType=btrfs\nOptions=noatime,nofail\n\n\
@@ -298,7 +298,7 @@ fn unit(uuid: &str) -> String {
     )
 }
 
-fn uuid(random: [u8; 16]) -> String {
+fn format_uuid(random: [u8; 16]) -> String {
     let mut text = format!("{:032x}", u128::from_be_bytes(random));
     for position in [20, 16, 12, 8] {
         text.insert(position, '-');

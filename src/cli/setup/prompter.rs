@@ -9,7 +9,7 @@ use rustix::termios::{QueueSelector, tcflush};
 
 use super::arguments::SetupOptions;
 use crate::Failure;
-use crate::print::plain;
+use crate::print::escape_for_terminal;
 
 /// The number of wrong answers to one question after which a script is taken to be broken.
 pub(super) const MAX_TRIES: usize = 10;
@@ -32,7 +32,7 @@ pub(super) enum Prompter {
 pub(super) type Flag<'a> = (&'a str, &'a Option<String>);
 
 impl Prompter {
-    pub(super) fn of(options: &SetupOptions) -> Self {
+    pub(super) fn for_options(options: &SetupOptions) -> Self {
         if io::stdin().is_terminal() && !options.no_questions {
             Self::Terminal
         } else if *options == SetupOptions::default() {
@@ -64,7 +64,7 @@ impl Prompter {
 }
 
 pub(super) fn invalid_option(option: &str, reason: &str) -> Failure {
-    Failure::Usage(format!("{option}: {}", plain(reason)))
+    Failure::Usage(format!("{option}: {}", escape_for_terminal(reason)))
 }
 
 /// Asks until `read` accepts the answer. An empty answer stands for `default_answer`.
@@ -80,14 +80,14 @@ pub(super) fn ask<T>(
     };
     for _ in 0..MAX_TRIES {
         eprint!("{question}{hint}: ");
-        let line = line()?;
+        let line = read_line()?;
         match read(
             Some(line.trim())
                 .filter(|answer| !answer.is_empty())
                 .unwrap_or(default_answer),
         ) {
             Ok(answer) => return Ok(answer),
-            Err(reason) => eprintln!("{}", plain(&reason)),
+            Err(reason) => eprintln!("{}", escape_for_terminal(&reason)),
         }
     }
     Err(too_many_wrong_answers())
@@ -104,10 +104,10 @@ pub(super) fn is_confirmed(question: &str, timeout: Duration) -> bool {
         eprintln!();
         return false;
     }
-    line().is_ok_and(|line| ["", "y", "yes"].contains(&line.trim().to_ascii_lowercase().as_str()))
+    read_line().is_ok_and(|line| ["", "y", "yes"].contains(&line.trim().to_ascii_lowercase().as_str()))
 }
 
-fn line() -> Result<String, Failure> {
+fn read_line() -> Result<String, Failure> {
     let mut line = Vec::new();
     let length = io::stdin()
         .lock()

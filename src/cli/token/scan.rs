@@ -14,7 +14,7 @@ use clap::Args;
 use log_format::event::ApiTokenId;
 use serde::Serialize;
 
-use crate::print::{plain, try_line};
+use crate::print::{escape_for_terminal, try_line};
 use crate::{Failure, Format, output};
 
 /// Bytes of a file that are in memory at once.
@@ -48,8 +48,8 @@ pub(super) fn run(Arguments { paths, format }: &Arguments) -> Result<(), Failure
         let report = |line, id: ApiTokenId| {
             token_count += 1;
             match format {
-                Format::Text => try_line(format_args!("{}:{line}: token {id}", plain(&name))),
-                Format::Json => output::try_item(&Found {
+                Format::Text => try_line(format_args!("{}:{line}: token {id}", escape_for_terminal(&name))),
+                Format::Json => output::try_print_item(&Found {
                     path: &name,
                     line,
                     id: id.to_string(),
@@ -59,13 +59,13 @@ pub(super) fn run(Arguments { paths, format }: &Arguments) -> Result<(), Failure
         let read = if name == "-" {
             search(io::stdin(), report)
         } else if path.is_dir() {
-            contents(&path).map(|paths| pending_paths.extend(paths.into_iter().rev()))
+            folder_entries(&path).map(|paths| pending_paths.extend(paths.into_iter().rev()))
         } else {
             File::open(&path).and_then(|file| search(file, report))
         };
         if let Err(error) = read {
             unreadable_count += 1;
-            eprintln!("cannot read {}: {error}", plain(&name));
+            eprintln!("cannot read {}: {error}", escape_for_terminal(&name));
         }
     }
     match (token_count, unreadable_count) {
@@ -87,7 +87,7 @@ pub(super) fn run(Arguments { paths, format }: &Arguments) -> Result<(), Failure
 
 /// The files and folders in a folder, sorted. Links and pipes are skipped, since links could form a
 /// cycle and pipes never end.
-fn contents(folder: &Path) -> io::Result<Vec<PathBuf>> {
+fn folder_entries(folder: &Path) -> io::Result<Vec<PathBuf>> {
     let mut paths = Vec::new();
     for entry in fs::read_dir(folder)? {
         let entry = entry?;

@@ -8,8 +8,8 @@ use api_types::cluster::PostLoginMail;
 use clap::{Args, Subcommand};
 use serde::de::IgnoredAny;
 
-use crate::client::{escaped, named};
-use crate::print::{self, or_never, plain};
+use crate::client::{percent_encoded, parse_non_empty};
+use crate::print::{self, format_time_or_never, escape_for_terminal};
 use crate::table::{Table, all_pages, joined};
 use crate::{Failure, Format, Host, output, requests, secret};
 
@@ -68,7 +68,7 @@ pub enum Command {
 #[derive(Args)]
 pub struct User {
     /// E-mail address with which the user signs in
-    #[arg(value_parser = named)]
+    #[arg(value_parser = parse_non_empty)]
     email: String,
     #[command(flatten)]
     host: Host,
@@ -159,7 +159,7 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
             let UserWritten { link, .. } =
                 requests::send_empty(&user.host, "POST", &user.path("/password-link"))?;
             let link = link.context("the host's answer has no link")?;
-            user.print_link(&link, mail.then(|| user.mail_login(Some(&link))))?;
+            user.print_link(&link, mail.then(|| user.send_login_mail(Some(&link))))?;
         }
         Command::ResetSecondFactor(user) => {
             user.delete("/totp", "has no second factor any more")?
@@ -189,11 +189,11 @@ fn add(arguments: &Add) -> Result<(), Failure> {
         role: Some(role.clone()),
         customers: Some(customers.clone()),
         status: suspended.then_some(UserStatus::Suspended),
-        password: password_stdin.then(secret::password).transpose()?,
-        ..contact.form().into()
+        password: password_stdin.then(secret::read_password).transpose()?,
+        ..contact.to_request().into()
     };
     let answer: UserWritten = requests::send(&user.host, "POST", "/users", &body)?;
-    let mailed = (!no_mail).then(|| user.mail_login(answer.link.as_ref()));
+    let mailed = (!no_mail).then(|| user.send_login_mail(answer.link.as_ref()));
     let Some(link) = &answer.link else {
         println!("added {}", summary(&answer));
         if let Some(Ok(())) = mailed {
@@ -223,7 +223,7 @@ fn edit(
         email: new_email.clone(),
         role: role.clone(),
         customers,
-        ..contact.form()
+        ..contact.to_request()
     };
     if body == PutUser::default() {
         return Err(Failure::Usage(
@@ -236,7 +236,7 @@ fn edit(
 
 impl User {
     fn path(&self, suffix: &str) -> String {
-        format!("/users/{}{suffix}", escaped(&self.email))
+        format!("/users/{}{suffix}", percent_encoded(&self.email))
     }
 
     fn change(&self, body: &PutUser) -> Result<UserWritten, Failure> {
@@ -248,21 +248,21 @@ impl User {
             status: Some(status),
             ..PutUser::default()
         })?;
-        self.report(state);
+        self.print_state(state);
         Ok(())
     }
 
     fn delete(&self, suffix: &str, state: &str) -> Result<(), Failure> {
         requests::send_empty::<Written>(&self.host, "DELETE", &self.path(suffix))?;
-        self.report(state);
+        self.print_state(state);
         Ok(())
     }
 
-    fn report(&self, state: &str) {
+    fn print_state(&self, state: &str) {
         println!("{} {state}", self.email);
     }
 
-    fn mail_login(&self, link: Option<&PasswordLink>) -> Result<(), Failure> {
+    fn send_login_mail(&self, link: Option<&PasswordLink>) -> Result<(), Failure> {
         let body = PostLoginMail {
             link: link.map(|link| link.path.clone()),
         };
@@ -277,8 +277,8 @@ impl User {
         mailed: Option<Result<(), Failure>>,
     ) -> Result<(), Failure> {
         let email = &self.email;
-        let until = or_never(Some(&link.expires_at));
-        output::set("mailed", &matches!(mailed, Some(Ok(()))));
+        let until = format_time_or_never(Some(&link.expires_at));
+        output::set_result_member("mailed", &matches!(mailed, Some(Ok(()))));
         let mail_status = match mailed {
             Some(Ok(())) => format!("This link is being mailed to {email}"),
             Some(Err(Failure::Refused(why))) => {
@@ -291,14 +291,14 @@ impl User {
         };
         eprintln!("{mail_status}. It sets the password, once, until {until}:");
         let url = format!("{}{}", self.host.client()?.console_url(), link.path);
-        output::set("url", &url);
+        output::set_result_member("url", &url);
         print::secret(format_args!("{url}"));
         Ok(())
     }
 }
 
 impl Contact {
-    fn form(&self) -> PutUser {
+    fn to_request(&self) -> PutUser {
         let Self {
             first_name,
             last_name,
@@ -319,8 +319,8 @@ fn summary(UserWritten { user, .. }: &UserWritten) -> String {
     let customers = joined(&user.customers, "all customers");
     format!(
         "{}: {} for {customers}",
-        plain(&user.email),
-        plain(&user.role)
+        escape_for_terminal(&user.email),
+        escape_for_terminal(&user.role)
     )
 }
 
@@ -339,6 +339,6 @@ fn row(user: &access::User) -> [String; 8] {
         joined(&user.customers, "(all)"),
         sign_in.to_owned(),
         user.tokens.to_string(),
-        or_never(user.signed_in_at.as_ref()),
+        format_time_or_never(user.signed_in_at.as_ref()),
     ]
 }

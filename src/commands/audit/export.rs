@@ -10,7 +10,7 @@ use api_types::access::Me;
 use clap::Args;
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use cli::output::{self, Lines};
-use cli::{Failure, Host, block_on, checked, requests};
+use cli::{Failure, Host, block_on, body_or_failure, requests};
 use log_format::disk::StdDisk;
 use log_format::ids::LogIndex;
 use log_format::verify::LogView;
@@ -64,21 +64,21 @@ fn formats() -> impl TypedValueParser<Value = Format> {
 
 pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
     if let Some(data) = &arguments.data {
-        return Ok(read(data, arguments)?);
+        return Ok(export_from_data_folder(data, arguments)?);
     }
-    match arguments.host.stopped()? {
+    match arguments.host.data_folder_if_stopped()? {
         Some(data) if !arguments.follow => {
             eprintln!(
                 "the host does not run, so the export is read from {}",
                 data.display()
             );
-            Ok(read(&data, arguments)?)
+            Ok(export_from_data_folder(&data, arguments)?)
         }
-        Some(_) | None => fetch(arguments),
+        Some(_) | None => export_from_host(arguments),
     }
 }
 
-fn fetch(arguments: &Arguments) -> Result<(), Failure> {
+fn export_from_host(arguments: &Arguments) -> Result<(), Failure> {
     let Arguments {
         from,
         search,
@@ -88,7 +88,7 @@ fn fetch(arguments: &Arguments) -> Result<(), Failure> {
         host,
         ..
     } = arguments;
-    let format = if arguments.has_proof() && may_prove(host)? {
+    let format = if arguments.has_proof() && check_proof_access(host)? {
         "proof"
     } else {
         format.name()
@@ -98,10 +98,10 @@ fn fetch(arguments: &Arguments) -> Result<(), Failure> {
         "/audit/export?{search}&format={format}&from={from}&follow={follow}&pseudonymise={pseudonymise}"
     );
     let answer = block_on(host.client()?.fetch_file(&path, &mut Lines));
-    checked(answer.context("the export is not complete (--from N resumes it)")?).map(drop)
+    body_or_failure(answer.context("the export is not complete (--from N resumes it)")?).map(drop)
 }
 
-fn may_prove(host: &Host) -> Result<bool, Failure> {
+fn check_proof_access(host: &Host) -> Result<bool, Failure> {
     let has_all_customers = requests::get::<Me>(host, "/me")?.all_customers;
     if !has_all_customers {
         eprintln!(
@@ -111,16 +111,16 @@ fn may_prove(host: &Host) -> Result<bool, Failure> {
     Ok(has_all_customers)
 }
 
-fn read(data: &Path, arguments: &Arguments) -> anyhow::Result<()> {
+fn export_from_data_folder(data: &Path, arguments: &Arguments) -> anyhow::Result<()> {
     let view = LogView::open(&StdDisk, data)
         .with_context(|| format!("read the log in {}", data.display()))?;
     let log = StoredLog::written(&StdDisk, data, &view)?;
     let summary = LogSummary::of(&log)?;
     let mut query = arguments.search.query(LogIndex::new(arguments.from));
-    query.keep_since(kept_since(summary.days, now()));
+    query.keep_since(kept_since(summary.retention_days, now()));
     query.filter.recovered_at = summary.recovered_at;
     if arguments.has_proof() {
-        let sealed = audit::prove(&log, &summary, &query, &mut BufWriter::new(Lines))?.sealed;
+        let sealed = audit::export_with_proof(&log, &summary, &query, &mut BufWriter::new(Lines))?.sealed;
         if sealed < log.last().min(query.upto) {
             eprintln!(
                 "entries from {} on are not sealed yet; the export marks them",
@@ -140,7 +140,7 @@ fn read(data: &Path, arguments: &Arguments) -> anyhow::Result<()> {
     loop {
         let page = index.find(&log, &query, &summary.hosts)?;
         Lines.write_all(
-            api::audit::lines(format, page.records, page.sealed_upto, pseudonyms.as_ref())
+            api::audit::format_records(format, page.records, page.sealed_upto, pseudonyms.as_ref())
                 .as_bytes(),
         )?;
         let Some(next) = page.next else {

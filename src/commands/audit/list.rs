@@ -2,7 +2,7 @@
 
 use api_types::access::{AuditActorKind, AuditChange, AuditRecord, AuditRecordList, AuditTarget};
 use clap::Args;
-use cli::print::{or_never, plain};
+use cli::print::{format_time_or_never, escape_for_terminal};
 use cli::requests::Received;
 use cli::{Failure, Format, Host, output, requests};
 use log_format::ids::LogIndex;
@@ -11,15 +11,15 @@ use super::search::Search;
 use crate::commands::log::Until;
 
 /// The number of records per request, which is the API's maximum.
-const PAGE: u64 = 200;
+const RECORDS_PER_PAGE: u64 = 200;
 /// The default number of records in a list as text without `--since`.
 const DEFAULT_LIMIT: u64 = 100;
 /// The maximum number of targets, and of changes, in one row.
 const MAX_SHOWN: usize = 6;
 /// The type of target that a request without an event has.
-const PATH: &str = "path";
+const PATH_TARGET_TYPE: &str = "path";
 /// The types of target that are obvious from the target's name.
-const SELF_EVIDENT_TARGET_TYPES: [&str; 3] = ["address", PATH, "user"];
+const SELF_EVIDENT_TARGET_TYPES: [&str; 3] = ["address", PATH_TARGET_TYPE, "user"];
 
 #[derive(Args)]
 pub(crate) struct Arguments {
@@ -55,16 +55,16 @@ pub(super) fn run(
         let path = format!(
             "/audit?{}&per={}",
             search.parameters(),
-            PAGE.min(limit - printed_count)
+            RECORDS_PER_PAGE.min(limit - printed_count)
         );
         let page: AuditRecordList<Received<AuditRecord>> = requests::get(host, &path)?;
         for record in &page.items {
             match format {
-                Format::Json => output::item(record),
+                Format::Json => output::print_item(record),
                 Format::Text if printed_count == 0 => {
                     println!(
                         "{}\n{}",
-                        columns(["SEQ", "TIME", "RESULT", "ACTION", "WHO", "WHAT"]),
+                        format_columns(["SEQ", "TIME", "RESULT", "ACTION", "WHO", "WHAT"]),
                         row(record)
                     );
                 }
@@ -87,7 +87,7 @@ pub(super) fn run(
 
 fn row(record: &AuditRecord) -> String {
     let actor = &record.actor;
-    let mut what = join_truncated(record.targets.iter().map(target));
+    let mut what = join_truncated(record.targets.iter().map(format_target));
     let is_claimed = actor.kind == AuditActorKind::Unauthenticated && actor.email.is_some();
     let mut who = format!(
         "{}{}",
@@ -116,18 +116,18 @@ fn row(record: &AuditRecord) -> String {
     if record
         .targets
         .first()
-        .is_some_and(|target| target.r#type == PATH)
+        .is_some_and(|target| target.r#type == PATH_TARGET_TYPE)
     {
         what = format!("{} {what}", record.method.as_deref().unwrap_or("-"));
     }
     what.extend(record.error_code.as_ref().map(|code| format!(": {code}")));
-    let changes = join_truncated(record.changes.iter().filter_map(change));
+    let changes = join_truncated(record.changes.iter().filter_map(format_change));
     if !changes.is_empty() {
         what = format!("{what} ({changes})");
     }
     let seq = record.seq.to_string();
-    let at = or_never(Some(&record.at));
-    plain(&columns([
+    let at = format_time_or_never(Some(&record.at));
+    escape_for_terminal(&format_columns([
         &seq,
         &at,
         record.result.as_str(),
@@ -137,11 +137,11 @@ fn row(record: &AuditRecord) -> String {
     ]))
 }
 
-fn columns([seq, at, result, action, who, what]: [&str; 6]) -> String {
+fn format_columns([seq, at, result, action, who, what]: [&str; 6]) -> String {
     format!("{seq:>7}  {at:23}  {result:7}  {action:20}  {who:24}  {what}")
 }
 
-fn target(AuditTarget { r#type: kind, name }: &AuditTarget) -> String {
+fn format_target(AuditTarget { r#type: kind, name }: &AuditTarget) -> String {
     if SELF_EVIDENT_TARGET_TYPES.contains(&kind.as_str()) {
         name.clone()
     } else {
@@ -150,7 +150,7 @@ fn target(AuditTarget { r#type: kind, name }: &AuditTarget) -> String {
 }
 
 /// Formats a change; `None` for empty values, ids and hashes, which only `jsonl` shows.
-fn change(
+fn format_change(
     AuditChange {
         field,
         before,

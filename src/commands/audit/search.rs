@@ -2,7 +2,7 @@
 
 use clap::Args;
 use clap::builder::PossibleValuesParser;
-use cli::client::escaped;
+use cli::client::percent_encoded;
 use log_format::ids::LogIndex;
 use projections::audit::{Filter, Outcome, Query, SearchTerm};
 use projections::decide::short_name;
@@ -19,15 +19,15 @@ pub(super) struct Search {
     #[arg(long, value_name = "EMAIL")]
     user: Option<String>,
     /// Only the records of this customer, who may have been removed
-    #[arg(long, value_name = "NAME", value_parser = cli::client::named)]
+    #[arg(long, value_name = "NAME", value_parser = cli::client::parse_non_empty)]
     customer: Option<String>,
     /// Start of the period: yesterday, 2h or 7d ago, a day in UTC (2026-01-02), a time as Palisade
     /// prints it, or a log index
-    #[arg(long, value_name = "T", value_parser = log::since)]
+    #[arg(long, value_name = "T", value_parser = log::parse_since)]
     since: Option<Until>,
     /// End of the period, in the same forms. A date includes that whole day, but `today` means the
     /// start of today
-    #[arg(long, value_name = "T", value_parser = log::until)]
+    #[arg(long, value_name = "T", value_parser = log::parse_until)]
     pub(super) until: Option<Until>,
     /// Only records with this result
     #[arg(long, value_parser = PossibleValuesParser::new(Outcome::ALL.map(Outcome::name)))]
@@ -67,7 +67,7 @@ impl Search {
             text.extend(
                 value
                     .as_ref()
-                    .map(|value| format!("&{name}={}", escaped(value))),
+                    .map(|value| format!("&{name}={}", percent_encoded(value))),
             );
         }
         text
@@ -78,7 +78,7 @@ impl Search {
         let filter = Filter {
             audience: log_format::readers::Audience::Administrator,
             user: self.user.as_deref().map(str::to_lowercase),
-            search_terms: self.search_terms.as_deref().map(SearchTerm::parse),
+            search_term: self.search_terms.as_deref().map(SearchTerm::parse),
             of: self
                 .customer
                 .as_deref()
@@ -90,7 +90,7 @@ impl Search {
             is_without_automatic: self.no_automatic,
             ..Filter::default()
         };
-        let mut query = Query::onwards(from, filter);
+        let mut query = Query::oldest_first_from(from, filter);
         match self.since {
             Some(Until::Index(index)) => query.from = from.max(index),
             Some(Until::Time(time)) => query.keep_since(time),

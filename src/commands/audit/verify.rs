@@ -9,7 +9,7 @@ use std::path::PathBuf;
 
 use anyhow::{Context, anyhow};
 use clap::Args;
-use cli::print::plain;
+use cli::print::escape_for_terminal;
 use cli::{Failure, output};
 use node::witness;
 use palisade::audit::{self, Recent, Signer, Verified};
@@ -49,7 +49,7 @@ pub(super) fn run(Arguments { file, seal, key }: &Arguments) -> Result<(), Failu
         .into());
     }
     if output::is_json() {
-        output::indented(&verdict(&verified));
+        output::print_indented(&verdict(&verified));
         return Ok(());
     }
     let Verified {
@@ -66,9 +66,9 @@ pub(super) fn run(Arguments { file, seal, key }: &Arguments) -> Result<(), Failu
     let events = events + verified.recent.map_or(0, |recent| recent.events);
     println!(
         "sound: {events} {class} events of cluster {}",
-        plain(cluster)
+        escape_for_terminal(cluster)
     );
-    for earlier in &verified.earlier {
+    for earlier in &verified.earlier_clusters {
         println!("continues cluster {earlier} after a forced recovery");
     }
     if let Some(recent) = verified.recent {
@@ -213,7 +213,7 @@ fn verdict(verified: &Verified) -> Verdict<'_> {
     Verdict {
         sound: true,
         cluster: &verified.cluster,
-        earlier_clusters: &verified.earlier,
+        earlier_clusters: &verified.earlier_clusters,
         class: &verified.class,
         from,
         until,

@@ -21,7 +21,7 @@ pub(super) fn list(path: &Path, format: Format) -> Result<(), Failure> {
     let mut report = |calls: Vec<CallRecord>| match format {
         Format::Json => {
             for call in calls.iter() {
-                output::item(call);
+                output::print_item(call);
             }
         }
         Format::Text => rows.extend(calls.into_iter().map(|call| CallRecord {
@@ -32,18 +32,18 @@ pub(super) fn list(path: &Path, format: Format) -> Result<(), Failure> {
     let mut play = || -> anyhow::Result<()> {
         while let Some(frame) = file.next().transpose()? {
             skipped_packets.count(&frame);
-            tap.frame(&frame, &mut |packet| report(captured_calls.take(packet)));
+            tap.process_frame(&frame, &mut |packet| report(captured_calls.process(packet)));
         }
         Ok(())
     };
     let played = play();
-    report(captured_calls.end());
+    report(captured_calls.finish());
     if format == Format::Text {
         rows.sort_by(|one, other| one.id.cmp(&other.id));
         CALL_TABLE.print_text(&rows);
     }
     let gaps = [
-        (skipped_packets.cut, "were cut when they were recorded"),
+        (skipped_packets.truncated, "were cut when they were recorded"),
         (
             skipped_packets.of_unknown_link,
             "have a link type that is not supported",

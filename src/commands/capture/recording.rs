@@ -28,7 +28,7 @@ pub(super) struct Recording {
 
 impl Recording {
     pub(super) fn open(path: &Path) -> anyhow::Result<Self> {
-        let Some(packed) = open_packed(path) else {
+        let Some(packed) = open_if_gzip(path) else {
             return Ok(Self {
                 file: PcapFile::open(path)?,
                 unpacker: None,
@@ -62,7 +62,7 @@ impl Recording {
 
 /// Opens the file if it is compressed. Pipes are not tested, since the test would consume their
 /// first bytes.
-fn open_packed(path: &Path) -> Option<File> {
+fn open_if_gzip(path: &Path) -> Option<File> {
     let mut file = File::open(path)
         .ok()
         .filter(|file| file.metadata().is_ok_and(|file| file.is_file()))?;

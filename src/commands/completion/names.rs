@@ -45,7 +45,7 @@ pub(super) enum Kind {
 
 /// The kind of object that an argument of the command at `path` names, judged by the argument's id
 /// and the name of its value.
-pub(super) fn kind(path: &str, id: &str, value: &str) -> Option<Kind> {
+pub(super) fn kind_of_argument(path: &str, id: &str, value: &str) -> Option<Kind> {
     let (group, verb) = path.rsplit_once(' ').unwrap_or((path, ""));
     Some(match (group, id, value) {
         (_, _, "HOST") => Kind::Hosts,
@@ -79,7 +79,7 @@ pub(super) fn kind(path: &str, id: &str, value: &str) -> Option<Kind> {
 
 /// Fetches the names from the host that the typed words select; none if it does not answer in time.
 pub(super) fn fetch(kind: Kind, words: &[OsString]) -> Vec<String> {
-    let Some(host) = host(words) else {
+    let Some(host) = host_from_words(words) else {
         return Vec::new();
     };
     let (sender, answer) = mpsc::sync_channel(1);
@@ -94,7 +94,7 @@ pub(super) fn fetch(kind: Kind, words: &[OsString]) -> Vec<String> {
     names
 }
 
-fn host(words: &[OsString]) -> Option<Host> {
+fn host_from_words(words: &[OsString]) -> Option<Host> {
     let words = words.iter().map(|word| word.to_string_lossy().into_owned());
     let words = Vec::from_iter(words.flat_map(|word| match word.split_once('=') {
         Some((option, value)) if HOST_OPTIONS.contains(&option) => {
@@ -105,13 +105,13 @@ fn host(words: &[OsString]) -> Option<Host> {
     let pairs = words.iter().zip(words.iter().skip(1));
     let host_arguments = pairs.filter(|(option, _)| HOST_OPTIONS.contains(&option.as_str()));
     let host_arguments =
-        host_arguments.flat_map(|(option, value)| [option.clone(), expanded(value)]);
+        host_arguments.flat_map(|(option, value)| [option.clone(), expand_shell_value(value)]);
     let command = Host::augment_args(Command::new("palisade").no_binary_name(true));
     Host::from_arg_matches(&command.try_get_matches_from(host_arguments).ok()?).ok()
 }
 
 /// A typed value without its quotes, and with the home folder for `~`.
-fn expanded(value: &str) -> String {
+fn expand_shell_value(value: &str) -> String {
     match value.strip_prefix("~/").zip(std::env::var("HOME").ok()) {
         Some((rest, home)) => format!("{home}/{rest}"),
         None => value.trim_matches(['"', '\'']).to_owned(),
@@ -128,23 +128,23 @@ fn list(kind: Kind, host: &Host) -> Result<Vec<String>, Failure> {
             .collect())
     };
     match kind {
-        Kind::Servers => on_all_pages(host, "/vps", |server: Server| server.name),
-        Kind::Hosts => on_one_page(host, "/hosts", |host: HostName| host.name),
+        Kind::Servers => names_on_all_pages(host, "/vps", |server: Server| server.name),
+        Kind::Hosts => names_on_first_page(host, "/hosts", |host: HostName| host.name),
         Kind::ReplicationJobs => jobs(ScheduleKind::Replication),
         Kind::BackupJobs => jobs(ScheduleKind::Backup),
-        Kind::Tasks => on_one_page(host, "/vps-tasks?per=20", |task: Task| {
+        Kind::Tasks => names_on_first_page(host, "/vps-tasks?per=20", |task: Task| {
             format!("{:.8}", task.id)
         }),
-        Kind::Datasets => on_one_page(host, "/datasets", |dataset: Dataset| dataset.name),
-        Kind::Networks => on_all_pages(host, "/networks", |network: ServerNetwork| network.name),
-        Kind::Templates => on_one_page(host, "/templates", |template: Template| template.name),
-        Kind::Images => on_all_pages(host, "/images", |image: Image| image.name),
-        Kind::Customers => on_one_page(host, "/partitions", |customer: Customer| customer.name),
-        Kind::Sites => on_one_page(host, "/sites", |site: Site| site.name),
+        Kind::Datasets => names_on_first_page(host, "/datasets", |dataset: Dataset| dataset.name),
+        Kind::Networks => names_on_all_pages(host, "/networks", |network: ServerNetwork| network.name),
+        Kind::Templates => names_on_first_page(host, "/templates", |template: Template| template.name),
+        Kind::Images => names_on_all_pages(host, "/images", |image: Image| image.name),
+        Kind::Customers => names_on_first_page(host, "/partitions", |customer: Customer| customer.name),
+        Kind::Sites => names_on_first_page(host, "/sites", |site: Site| site.name),
     }
 }
 
-fn on_one_page<T: DeserializeOwned>(
+fn names_on_first_page<T: DeserializeOwned>(
     host: &Host,
     path: &str,
     name: fn(T) -> String,
@@ -156,7 +156,7 @@ fn on_one_page<T: DeserializeOwned>(
         .collect())
 }
 
-fn on_all_pages<T: DeserializeOwned>(
+fn names_on_all_pages<T: DeserializeOwned>(
     host: &Host,
     path: &str,
     name: fn(T) -> String,

@@ -9,18 +9,18 @@ use palisade::runtime::confinement;
 
 /// What the kernel offers, and a line for each process if the host runs.
 pub(super) fn findings(config: Option<&Config>) -> Vec<Finding> {
-    let running = config.and_then(processes).unwrap_or_default();
-    [kernel(confinement::available_sandboxes())]
+    let running = config.and_then(fetch_processes).unwrap_or_default();
+    [kernel_finding(confinement::available_sandboxes())]
         .into_iter()
-        .chain(running.iter().map(process))
+        .chain(running.iter().map(process_finding))
         .collect()
 }
 
-fn processes(config: &Config) -> Option<Vec<Process>> {
+fn fetch_processes(config: &Config) -> Option<Vec<Process>> {
     super::read::<List<Process>>(config, "/processes").map(|list| list.items)
 }
 
-fn kernel(guards: [ports::SandboxState; 2]) -> Finding {
+fn kernel_finding(guards: [ports::SandboxState; 2]) -> Finding {
     let (health, detail) = match guards.map(|guard| guard == ports::SandboxState::InForce) {
         [true, true] => (Health::Good, "the kernel has seccomp and Landlock"),
         [true, false] => (
@@ -39,7 +39,7 @@ fn kernel(guards: [ports::SandboxState; 2]) -> Finding {
     }
 }
 
-fn process(process: &Process) -> Finding {
+fn process_finding(process: &Process) -> Finding {
     let Process {
         name,
         id,
@@ -88,7 +88,7 @@ mod tests {
             landlock,
         };
         let findings =
-            [Guard::InForce, Guard::Unavailable, Guard::Unused].map(|guard| process(&view(guard)));
+            [Guard::InForce, Guard::Unavailable, Guard::Unused].map(|guard| process_finding(&view(guard)));
         assert_eq!(
             findings.each_ref().map(|line| line.health),
             [Health::Good, Health::Limited, Health::Good]
@@ -98,7 +98,7 @@ mod tests {
             "sensor eth0 (7): no capabilities; seccomp, no Landlock"
         );
         assert_eq!(
-            kernel([
+            kernel_finding([
                 ports::SandboxState::InForce,
                 ports::SandboxState::Unavailable
             ])

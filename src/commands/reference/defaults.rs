@@ -36,12 +36,12 @@ struct Table {
 
 impl Table {
     /// A default that a command changes.
-    fn command(&mut self, what: &str, default: impl ToString, command: &str) {
+    fn add_command_row(&mut self, what: &str, default: impl ToString, command: &str) {
         self.row(what, &default.to_string(), &format!("`palisade {command}`"));
     }
 
     /// A default that a key of each host's configuration changes.
-    fn key(&mut self, what: &str, default: impl ToString, key: &str) {
+    fn add_config_key_row(&mut self, what: &str, default: impl ToString, key: &str) {
         self.row(
             what,
             &default.to_string(),
@@ -59,53 +59,53 @@ impl Table {
 
 fn firewall(table: &mut Table) {
     let settings = Settings::default();
-    let ports = listed(settings.sip_ports.iter().map(ToString::to_string));
-    let block_times = listed(settings.block_seconds.iter().copied().map(format_seconds));
-    let agents = listed(settings.blocked_user_agents.iter().map(Text::visible));
-    let fraud_mode = RuleMode::standard(Rule::AccountFraud);
+    let ports = join_with_commas(settings.sip_ports.iter().map(ToString::to_string));
+    let block_times = join_with_commas(settings.block_seconds.iter().copied().map(format_seconds));
+    let agents = join_with_commas(settings.blocked_user_agents.iter().map(Text::visible));
+    let fraud_mode = RuleMode::default_for(Rule::AccountFraud);
     table.area = "Firewall";
-    table.command(
+    table.add_command_row(
         "Whether to block, or only to watch",
         settings.mode.name(),
         "settings mode",
     );
-    table.command("SIP ports", ports, "settings set sip_ports");
-    table.command(
+    table.add_command_row("SIP ports", ports, "settings set sip_ports");
+    table.add_command_row(
         "Failed authentications in a minute that cause a block",
         settings.bad_registrations_per_minute,
         "settings set bad_registrations_per_minute",
     );
-    table.command(
+    table.add_command_row(
         "Lengths of an address's successive blocks",
         block_times,
         "settings set block_seconds",
     );
-    table.command(
+    table.add_command_row(
         "Blocks before a permanent one",
         settings.block_threshold,
         "settings set block_threshold",
     );
-    table.command(
+    table.add_command_row(
         "Ports that a block closes",
         BlockScope::SAFE.name(),
         "settings scope",
     );
-    table.command(
+    table.add_command_row(
         "Blocked User-Agents",
         agents,
         "settings set blocked_user_agents",
     );
-    table.command(
+    table.add_command_row(
         "Blocking by country",
         on_or_off(settings.geo.is_on),
         "settings geo",
     );
-    table.command(
+    table.add_command_row(
         "Feeds that must list an address",
         settings.feed_quorum,
         "settings feed-quorum",
     );
-    table.command(
+    table.add_command_row(
         "Response to toll fraud",
         fraud_mode.name(),
         "calls fraud --mode",
@@ -113,33 +113,33 @@ fn firewall(table: &mut Table) {
 }
 
 fn failover(table: &mut Table) {
-    let defaults = Defaults::SAFE;
+    let defaults = Defaults::NEW_CLUSTER;
     let config = configuration::minimal();
     let lease = format_seconds(config.lease_seconds.into());
     let long_lease = format_seconds(config.long_lease_seconds.into());
     table.area = "Failover";
-    table.command(
+    table.add_command_row(
         "Replication interval",
         minutes(defaults.copy_minutes),
         "readiness defaults --copy-every",
     );
-    table.command(
+    table.add_command_row(
         "Failover when a host is down",
         defaults.failover.name(),
         "readiness defaults --failover",
     );
-    table.command(
+    table.add_command_row(
         "Recovery points of each server",
         DEFAULT_POINTS_KEPT,
         "replication set --keep",
     );
-    table.command(
+    table.add_command_row(
         "Daily recovery points at a site",
         days(DEFAULT_KEEP_DAYS),
         "site set --keep-days",
     );
-    table.key("Lease of a host without quorum", lease, "vps.lease_seconds");
-    table.key(
+    table.add_config_key_row("Lease of a host without quorum", lease, "vps.lease_seconds");
+    table.add_config_key_row(
         "Lease while Palisade is stopped",
         long_lease,
         "vps.long_lease_seconds",
@@ -147,38 +147,38 @@ fn failover(table: &mut Table) {
 }
 
 fn backups(table: &mut Table) {
-    let defaults = Defaults::SAFE;
+    let defaults = Defaults::NEW_CLUSTER;
     let dataset = defaults.backup.dataset().map_or("none", String::as_str);
     let test_interval = minutes(defaults.restore_test_minutes);
     let retention = Retention::BY_TIME;
     let keeps_recent = on_or_off(retention.keeps_recent());
     table.area = "Backups";
-    table.command(
+    table.add_command_row(
         "Dataset for daily backups",
         dataset,
         "readiness defaults --backup",
     );
-    table.command(
+    table.add_command_row(
         "Interval between restore tests",
         test_interval,
         "readiness defaults --prove-every",
     );
-    table.command(
+    table.add_command_row(
         "Keeping all backups of two days",
         keeps_recent,
         "backup dataset set --keep-recent",
     );
-    table.command(
+    table.add_command_row(
         "Daily backups that are kept",
         retention.daily,
         "backup dataset set --keep-daily",
     );
-    table.command(
+    table.add_command_row(
         "Weekly backups that are kept",
         retention.weekly,
         "backup dataset set --keep-weekly",
     );
-    table.command(
+    table.add_command_row(
         "Monthly backups that are kept",
         retention.monthly,
         "backup dataset set --keep-monthly",
@@ -190,32 +190,32 @@ fn servers(table: &mut Table) {
     let deadline = format_seconds(DEFAULT_DEADLINE_SECONDS.into());
     let overcommitment = format!("{} %", Compute::default().memory_percent());
     table.area = "Servers";
-    table.command(
+    table.add_command_row(
         "Memory of a server",
         bytes(DEFAULT_MEMORY),
         "server set --memory",
     );
-    table.command(
+    table.add_command_row(
         "Processes of a container",
         DEFAULT_PROCESSES,
         "server set --processes",
     );
-    table.command(
+    table.add_command_row(
         "Time to shut down before it is killed",
         grace,
         "server set --grace",
     );
-    table.command(
+    table.add_command_row(
         "Longest wait for calls to end before a move",
         deadline,
         "server move --deadline",
     );
-    table.command(
+    table.add_command_row(
         "Servers that are updated at once",
         DEFAULT_AT_ONCE,
         "server update --at-once",
     );
-    table.command(
+    table.add_command_row(
         "Share of a host's memory for servers",
         overcommitment,
         "capacity set --memory-percent",
@@ -235,7 +235,7 @@ fn quotas(table: &mut Table) {
             Resource::Roles => "Quota of custom roles",
         };
         let quota = amount_text(resource, default_quota(resource));
-        table.command(what, quota, &format!("customer set --{}", resource.name()));
+        table.add_command_row(what, quota, &format!("customer set --{}", resource.name()));
     }
 }
 
@@ -243,22 +243,22 @@ fn records(table: &mut Table) {
     let calls = CallRetention::USUAL;
     let attack_retention = format_seconds(configuration::minimal().log.retention.as_secs());
     table.area = "Records";
-    table.command(
+    table.add_command_row(
         "Retention of SIP messages",
         days(calls.message_days),
         "calls keep --message-days",
     );
-    table.command(
+    table.add_command_row(
         "Retention of call records",
         days(calls.summary_days),
         "calls keep --summary-days",
     );
-    table.command(
+    table.add_command_row(
         "Space for both on each host",
         bytes(CallRetention::DEFAULT_STORE_BYTES),
         "calls keep --size",
     );
-    table.key(
+    table.add_config_key_row(
         "Retention of attack data",
         attack_retention,
         "log.retention_seconds",
@@ -270,24 +270,24 @@ fn mail(table: &mut Table) {
     let each_attack = on_or_off(notifications.each_attack);
     let patience = format_seconds(configuration::minimal().alert_delay.as_secs());
     table.area = "Mail";
-    table.command(
+    table.add_command_row(
         "A mail for each attack",
         each_attack,
         "notifications set --each-attack",
     );
-    table.command(
+    table.add_command_row(
         "Time of the daily summary",
         notifications.daily_at(),
         "notifications set --daily",
     );
-    table.key(
+    table.add_config_key_row(
         "Delay of alerts about the set-up",
         patience,
         "alerts.patience_seconds",
     );
 }
 
-fn listed(values: impl Iterator<Item = String>) -> String {
+fn join_with_commas(values: impl Iterator<Item = String>) -> String {
     Vec::from_iter(values).join(", ")
 }
 

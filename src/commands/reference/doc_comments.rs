@@ -12,7 +12,7 @@ pub(super) struct Member {
 }
 
 /// The members of the item whose first line ends with `item` and a brace, such as `enum Rule`. Each
-/// member and each of its attributes has to fit on one line.
+/// member has to fit on one line, and is named as serde names it.
 pub(super) fn members(path: &str, item: &str) -> Vec<Member> {
     let source = read(path);
     let (_, body) = source
@@ -20,8 +20,15 @@ pub(super) fn members(path: &str, item: &str) -> Vec<Member> {
         .unwrap_or_else(|| panic!("{path} lacks {item}"));
     let mut members = Vec::new();
     let mut comment_lines = Vec::new();
+    let mut stored_name = None;
+    let mut is_in_attribute = false;
     for line in body.lines().map(str::trim).take_while(|line| *line != "}") {
-        if let Some(text) = line.strip_prefix("/// ") {
+        if is_in_attribute || line.starts_with("#[") {
+            is_in_attribute = !line.ends_with(']');
+            if let Some((_, rest)) = line.split_once("rename = \"") {
+                stored_name = rest.split('"').next();
+            }
+        } else if let Some(text) = line.strip_prefix("/// ") {
             comment_lines.push(text);
         } else if line.starts_with(char::is_alphabetic) {
             assert!(
@@ -33,7 +40,7 @@ pub(super) fn members(path: &str, item: &str) -> Vec<Member> {
                 .trim_start_matches("pub ");
             let (name, declaration) = line.split_once([':', ' ', ',']).unwrap();
             members.push(Member {
-                name: name.to_owned(),
+                name: stored_name.take().unwrap_or(name).to_owned(),
                 declaration: declaration.to_owned(),
                 comment: comment_lines.join(" "),
             });

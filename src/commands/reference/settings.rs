@@ -67,7 +67,7 @@ fn rules() -> String {
     let mut rules = Rule::ALL;
     rules.sort_by_key(|rule| rule.name());
     for rule in rules {
-        let mode = RuleMode::standard(rule).name();
+        let mode = RuleMode::default_for(rule).name();
         let trigger = comment_of(&variants, &format!("{rule:?}"));
         text.push_str(&format!("| `{}` | `{mode}` | {trigger} |\n", rule.name()));
     }

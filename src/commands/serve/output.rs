@@ -27,7 +27,7 @@ impl Output {
         Ok(match file {
             Some(path) => Self::File {
                 path: path.to_owned(),
-                file: Arc::new(Mutex::new(append(path)?)),
+                file: Arc::new(Mutex::new(open_for_append(path)?)),
             },
             None if is_journal() => Self::Journal,
             None => Self::StandardError,
@@ -44,7 +44,7 @@ impl Output {
         let Self::File { path, file } = self else {
             return;
         };
-        match append(path) {
+        match open_for_append(path) {
             Ok(new) => *file.lock().unwrap_or_else(PoisonError::into_inner) = new,
             Err(error) => tracing::error!(
                 error = format!("{error:#}"),
@@ -110,7 +110,7 @@ pub(super) fn is_journal() -> bool {
 }
 
 /// The prefix by which the journal knows a line's priority (sd-daemon(3)).
-pub(super) fn priority(level: Level) -> &'static str {
+pub(super) fn priority_prefix(level: Level) -> &'static str {
     match level {
         Level::ERROR => "<3>",
         Level::WARN => "<4>",
@@ -122,13 +122,13 @@ pub(super) fn priority(level: Level) -> &'static str {
 fn with_priority(level: Level, record: &[u8]) -> Vec<u8> {
     let lines = record.split_inclusive(|byte| *byte == b'\n');
     lines
-        .flat_map(|line| [priority(level).as_bytes(), line])
+        .flat_map(|line| [priority_prefix(level).as_bytes(), line])
         .flatten()
         .copied()
         .collect()
 }
 
-fn append(path: &Path) -> anyhow::Result<File> {
+fn open_for_append(path: &Path) -> anyhow::Result<File> {
     let opened = OpenOptions::new()
         .create(true)
         .append(true)
@@ -150,7 +150,7 @@ mod tests {
             b"<4>one\n<4>two\n"
         );
         assert_eq!(
-            [Level::ERROR, Level::INFO, Level::TRACE].map(priority),
+            [Level::ERROR, Level::INFO, Level::TRACE].map(priority_prefix),
             ["<3>", "<6>", "<7>"]
         );
     }

@@ -16,7 +16,7 @@ const LONGEST_NAME: usize = 32;
 
 /// The one public key in a file's text, without its comment. The text may be a private key, so
 /// errors do not quote it.
-pub(super) fn public_key(text: &str) -> Result<String, &'static str> {
+pub(super) fn parse_public_key(text: &str) -> Result<String, &'static str> {
     const FORM: &str = "is not a public key; it must be one line, such as ssh-ed25519 AAAAC3… name";
     if text.contains("BEGIN SSH2 PUBLIC KEY") {
         return Err("is in the form of PuTTY; convert it with `ssh-keygen -i -f FILE`");
@@ -39,7 +39,7 @@ pub(super) fn public_key(text: &str) -> Result<String, &'static str> {
 }
 
 /// Refuses what OpenSSH would read as a pattern or as more than a name.
-pub(super) fn account(name: &str) -> Result<String, String> {
+pub(super) fn parse_account(name: &str) -> Result<String, String> {
     let is_usable = |byte: u8| byte.is_ascii_alphanumeric() || b"._-".contains(&byte);
     match (1..=LONGEST_NAME).contains(&name.len())
         && !name.starts_with('-')
@@ -62,7 +62,7 @@ pub(super) fn sshd_config(folder: &str, port: u16, account: &str) -> String {
 
 /// The PAM rules, which record each sign-in and refuse it if that fails. The system's rules would
 /// move a session out of the unit, so that it would outlive the unit.
-pub(super) fn pam(folder: &str) -> String {
+pub(super) fn pam_rules(folder: &str) -> String {
     format!(
         "auth required pam_deny.so\naccount required pam_unix.so\n\
          session required pam_exec.so type=open_session {folder}/palisade support note sign-in\n\
@@ -76,7 +76,7 @@ mod tests {
 
     #[test]
     fn one_public_key_is_taken_without_its_comment() {
-        let key = public_key("# from the vendor\r\n\n ssh-ed25519 AAAA ada@example.net\r\n");
+        let key = parse_public_key("# from the vendor\r\n\n ssh-ed25519 AAAA ada@example.net\r\n");
         assert_eq!(key.as_deref(), Ok("ssh-ed25519 AAAA\n"));
         for (text, expected) in [
             ("", "is not a public key"),
@@ -94,7 +94,7 @@ mod tests {
             ),
         ] {
             assert!(
-                public_key(text).unwrap_err().starts_with(expected),
+                parse_public_key(text).unwrap_err().starts_with(expected),
                 "{text}"
             );
         }
@@ -102,9 +102,9 @@ mod tests {
 
     #[test]
     fn an_account_is_one_plain_name() {
-        assert_eq!(account("ada.l-1").as_deref(), Ok("ada.l-1"));
+        assert_eq!(parse_account("ada.l-1").as_deref(), Ok("ada.l-1"));
         for name in ["", "*", "root ada", "root\nPort 22", "-x", "root@10.0.0.1"] {
-            account(name).unwrap_err();
+            parse_account(name).unwrap_err();
         }
     }
 }

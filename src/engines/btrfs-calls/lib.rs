@@ -18,17 +18,17 @@ const _: () = assert!(
     "the offsets are those of a 64-bit kernel"
 );
 
-const GROUP: u8 = 0x94;
+const IOCTL_MAGIC: u8 = 0x94;
 /// The size of most ioctl arguments, in bytes.
 const PAGE: usize = 4_096;
-const SUBVOL_CREATE: Opcode = opcode::write::<[u8; PAGE]>(GROUP, 14);
-const SNAP_DESTROY: Opcode = opcode::write::<[u8; PAGE]>(GROUP, 15);
-const TREE_SEARCH: Opcode = opcode::read_write::<[u8; PAGE]>(GROUP, 17);
-const INO_LOOKUP: Opcode = opcode::read_write::<[u8; PAGE]>(GROUP, 18);
-const SNAP_CREATE_V2: Opcode = opcode::write::<[u8; PAGE]>(GROUP, 23);
-const QGROUP_LIMIT: Opcode = opcode::read::<[u8; 48]>(GROUP, 43);
-const QUOTA_RESCAN_STATUS: Opcode = opcode::read::<[u8; 64]>(GROUP, 45);
-const GET_SUBVOL_INFO: Opcode = opcode::read::<[u8; 504]>(GROUP, 60);
+const SUBVOL_CREATE: Opcode = opcode::write::<[u8; PAGE]>(IOCTL_MAGIC, 14);
+const SNAP_DESTROY: Opcode = opcode::write::<[u8; PAGE]>(IOCTL_MAGIC, 15);
+const TREE_SEARCH: Opcode = opcode::read_write::<[u8; PAGE]>(IOCTL_MAGIC, 17);
+const INO_LOOKUP: Opcode = opcode::read_write::<[u8; PAGE]>(IOCTL_MAGIC, 18);
+const SNAP_CREATE_V2: Opcode = opcode::write::<[u8; PAGE]>(IOCTL_MAGIC, 23);
+const QGROUP_LIMIT: Opcode = opcode::read::<[u8; 48]>(IOCTL_MAGIC, 43);
+const QUOTA_RESCAN_STATUS: Opcode = opcode::read::<[u8; 64]>(IOCTL_MAGIC, 45);
+const GET_SUBVOL_INFO: Opcode = opcode::read::<[u8; 504]>(IOCTL_MAGIC, 60);
 
 /// The longest name of a file, in bytes.
 const MAX_NAME: usize = 255;
@@ -42,7 +42,7 @@ struct Argument<const BYTES: usize>([u8; BYTES]);
 
 impl<const BYTES: usize> Argument<BYTES> {
     /// Builds a zeroed argument with these fields at their offsets.
-    fn with(fields: &[(usize, &[u8])]) -> Self {
+    fn with_fields(fields: &[(usize, &[u8])]) -> Self {
         let mut bytes = [0; BYTES];
         for (offset, field) in fields {
             for (byte, value) in bytes.iter_mut().skip(*offset).zip(*field) {
@@ -64,7 +64,7 @@ impl<const BYTES: usize> Argument<BYTES> {
         Ok(self)
     }
 
-    fn bytes<const COUNT: usize>(&self, offset: usize) -> [u8; COUNT] {
+    fn bytes_at<const COUNT: usize>(&self, offset: usize) -> [u8; COUNT] {
         self.0
             .get(offset..)
             .and_then(<[u8]>::first_chunk)
@@ -72,8 +72,8 @@ impl<const BYTES: usize> Argument<BYTES> {
             .unwrap_or([0; COUNT])
     }
 
-    fn number(&self, offset: usize) -> u64 {
-        u64::from_ne_bytes(self.bytes(offset))
+    fn u64_at(&self, offset: usize) -> u64 {
+        u64::from_ne_bytes(self.bytes_at(offset))
     }
 }
 
@@ -88,7 +88,7 @@ pub struct Subvolume {
     /// The UUID of the snapshot from whose stream this subvolume was received.
     pub received_uuid: Option<[u8; 16]>,
     /// The last transaction that changed a file. A write counts once it has left the page cache.
-    pub changed_in: u64,
+    pub last_change_transaction: u64,
     /// In seconds since 1970.
     pub made_at: u64,
     pub is_read_only: bool,
@@ -106,22 +106,22 @@ pub struct Child {
 
 /// Describes the subvolume that contains `file`.
 pub fn describe(file: &File) -> io::Result<Subvolume> {
-    let info = Argument::<504>::with(&[]).call::<GET_SUBVOL_INFO>(file)?;
-    let uuid = |offset| Some(info.bytes(offset)).filter(|uuid| *uuid != [0; 16]);
+    let info = Argument::<504>::with_fields(&[]).call::<GET_SUBVOL_INFO>(file)?;
+    let uuid = |offset| Some(info.bytes_at(offset)).filter(|uuid| *uuid != [0; 16]);
     // The offsets are those of `struct btrfs_ioctl_get_subvol_info_args`.
     Ok(Subvolume {
-        id: info.number(0),
-        is_read_only: info.number(288) & 1 != 0,
-        uuid: info.bytes(296),
+        id: info.u64_at(0),
+        is_read_only: info.u64_at(288) & 1 != 0,
+        uuid: info.bytes_at(296),
         parent_uuid: uuid(312),
         received_uuid: uuid(328),
-        changed_in: info.number(344),
-        made_at: info.number(392),
+        last_change_transaction: info.u64_at(344),
+        made_at: info.u64_at(392),
     })
 }
 
 /// Opens the parent folder of a path, and returns it with the file name.
-fn split(path: &Path) -> io::Result<(File, &[u8])> {
+fn open_parent(path: &Path) -> io::Result<(File, &[u8])> {
     let name = path
         .file_name()
         .map(OsStr::as_bytes)
@@ -132,15 +132,15 @@ fn split(path: &Path) -> io::Result<(File, &[u8])> {
 
 /// Makes an empty subvolume.
 pub fn create(path: &Path) -> io::Result<()> {
-    let (folder, name) = split(path)?;
-    Argument::<PAGE>::with(&[(8, name)])
+    let (folder, name) = open_parent(path)?;
+    Argument::<PAGE>::with_fields(&[(8, name)])
         .call::<SUBVOL_CREATE>(&folder)
         .map(drop)
 }
 
 /// Takes a snapshot of an open subvolume. It is on the disk when this returns.
 pub fn snapshot(source: &File, path: &Path, is_read_only: bool) -> io::Result<()> {
-    let (folder, name) = split(path)?;
+    let (folder, name) = open_parent(path)?;
     let source = i64::from(source.as_raw_fd());
     let flags = u64::from(is_read_only) << 1;
     let fields = [
@@ -148,15 +148,15 @@ pub fn snapshot(source: &File, path: &Path, is_read_only: bool) -> io::Result<()
         (16, &flags.to_ne_bytes()),
         (56, name),
     ];
-    Argument::<PAGE>::with(&fields)
+    Argument::<PAGE>::with_fields(&fields)
         .call::<SNAP_CREATE_V2>(&folder)
         .map(drop)
 }
 
 /// Deletes a subvolume without nested subvolumes. Anything else is refused, even a link to one.
 pub fn delete(path: &Path) -> io::Result<()> {
-    let (folder, name) = split(path)?;
-    Argument::<PAGE>::with(&[(8, name)])
+    let (folder, name) = open_parent(path)?;
+    Argument::<PAGE>::with_fields(&[(8, name)])
         .call::<SNAP_DESTROY>(&folder)
         .map(drop)
 }
@@ -174,8 +174,8 @@ pub fn children(pool: &File, parent: u64, limit: usize) -> io::Result<Vec<Child>
             [ROOT_TREE, parent, parent, first_id, u64::MAX, 0, u64::MAX].map(u64::to_ne_bytes);
         let types = [ROOT_REF, ROOT_REF, u32::MAX].map(u32::to_ne_bytes);
         let fields = [(0, bounds.as_flattened()), (56, types.as_flattened())];
-        let answer = Argument::<PAGE>::with(&fields).call::<TREE_SEARCH>(pool)?;
-        let count = u32::from_ne_bytes(answer.bytes(64));
+        let answer = Argument::<PAGE>::with_fields(&fields).call::<TREE_SEARCH>(pool)?;
+        let count = u32::from_ne_bytes(answer.bytes_at(64));
         let mut header_offset = KEY;
         if count == 0 {
             break;
@@ -183,13 +183,13 @@ pub fn children(pool: &File, parent: u64, limit: usize) -> io::Result<Vec<Child>
         for _ in 0..count {
             // An item has its on-disk layout: the folder's inode, an index, the length of the name.
             let item_offset = header_offset + HEAD;
-            let length = u32::from_ne_bytes(answer.bytes(header_offset + 28)) as usize;
+            let length = u32::from_ne_bytes(answer.bytes_at(header_offset + 28)) as usize;
             let name = answer
                 .0
                 .get(item_offset + 18..item_offset + length)
                 .ok_or(ErrorKind::InvalidData)?;
-            let id = answer.number(header_offset + 16);
-            let folder = u64::from_le_bytes(answer.bytes(item_offset));
+            let id = answer.u64_at(header_offset + 16);
+            let folder = u64::from_le_bytes(answer.bytes_at(item_offset));
             found.push(Child {
                 id,
                 folder,
@@ -205,7 +205,7 @@ pub fn children(pool: &File, parent: u64, limit: usize) -> io::Result<Vec<Child>
 /// The path of a folder within its subvolume. It fails beyond 4,079 bytes.
 pub fn path_of(pool: &File, subvolume: u64, folder: u64) -> io::Result<PathBuf> {
     let fields = [subvolume, folder].map(u64::to_ne_bytes);
-    let answer = Argument::<PAGE>::with(&[(0, fields.as_flattened())]).call::<INO_LOOKUP>(pool)?;
+    let answer = Argument::<PAGE>::with_fields(&[(0, fields.as_flattened())]).call::<INO_LOOKUP>(pool)?;
     let path = answer
         .0
         .get(16..)
@@ -214,19 +214,19 @@ pub fn path_of(pool: &File, subvolume: u64, folder: u64) -> io::Result<PathBuf> 
 }
 
 /// Limits the bytes that a subvolume refers to; `None` lifts the limit.
-pub fn limit(pool: &File, subvolume: u64, bytes: Option<u64>) -> io::Result<()> {
+pub fn set_size_limit(pool: &File, subvolume: u64, bytes: Option<u64>) -> io::Result<()> {
     /// The flag for the limit on referenced bytes.
     const MAX_REFERENCED: u64 = 1;
     let fields = [subvolume, MAX_REFERENCED, bytes.unwrap_or(u64::MAX)].map(u64::to_ne_bytes);
-    Argument::<48>::with(&[(0, fields.as_flattened())])
+    Argument::<48>::with_fields(&[(0, fields.as_flattened())])
         .call::<QGROUP_LIMIT>(pool)
         .map(drop)
 }
 
 /// Whether a quota rescan is running.
 pub fn is_rescanning(pool: &File) -> io::Result<bool> {
-    Ok(Argument::<64>::with(&[])
+    Ok(Argument::<64>::with_fields(&[])
         .call::<QUOTA_RESCAN_STATUS>(pool)?
-        .number(0)
+        .u64_at(0)
         != 0)
 }

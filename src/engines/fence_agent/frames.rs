@@ -18,7 +18,7 @@ use log_format::ids::{Epoch, HostId, ServerId};
 use siphasher::sip::SipHasher24;
 
 use crate::network::deadline::network_number;
-use crate::network::neighbours::{BROADCAST, IPV6_TYPE, Question, SHORTEST_FRAME, answer_in};
+use crate::network::neighbours::{BROADCAST, IPV6_TYPE, NeighbourRequest, SHORTEST_FRAME, parse_answer};
 
 const IPV4_TYPE: [u8; 2] = [0x08, 0x00];
 /// The first EtherType that IEEE 802 reserves for local use.
@@ -80,14 +80,14 @@ impl Wire<'_> {
     }
 
     /// The entry of a beacon, which names its network in place of a server.
-    fn beacon(&self) -> (ServerId, Epoch) {
+    fn beacon_entry(&self) -> (ServerId, Epoch) {
         (
             ServerId::new([0; 16]),
             Epoch::new(network_number(&self.network.name)),
         )
     }
 
-    fn ethernet(&self, to: [u8; 6], kind: [u8; 2], payload: &[&[u8]]) -> Vec<u8> {
+    fn ethernet_frame(&self, to: [u8; 6], kind: [u8; 2], payload: &[&[u8]]) -> Vec<u8> {
         let mut frame = [&[&to[..], &self.mac.0, &kind], payload].concat().concat();
         frame.resize(frame.len().max(SHORTEST_FRAME), 0);
         frame
@@ -96,9 +96,9 @@ impl Wire<'_> {
     pub(crate) fn encode(&self, frame: &Frame) -> Vec<Vec<u8>> {
         match frame {
             Frame::Has(..) => Vec::new(),
-            Frame::WhoHas(address, to) => self.question(*address, *to, [0; 4]),
-            Frame::WhoServes(address, to) => self.question(*address, Some(*to), MAGIC),
-            Frame::Doubt(host) => vec![self.notice(DOUBT, *host, &[self.beacon()])],
+            Frame::WhoHas(address, to) => self.encode_address_query(*address, *to, [0; 4]),
+            Frame::WhoServes(address, to) => self.encode_address_query(*address, Some(*to), MAGIC),
+            Frame::Doubt(host) => vec![self.encode_notice(DOUBT, *host, &[self.beacon_entry()])],
             Frame::Reply {
                 doubters,
                 reaches_gateway,
@@ -108,13 +108,13 @@ impl Wire<'_> {
                 } else {
                     REPLY
                 };
-                let (_, network) = self.beacon();
+                let (_, network) = self.beacon_entry();
                 let entry =
                     |host: &HostId| (ServerId::new(u128::from(host.get()).to_le_bytes()), network);
                 let entries = Vec::from_iter(doubters.iter().map(entry));
                 entries
                     .chunks(MAX_ENTRIES)
-                    .map(|chunk| self.notice(kind, HostId::default(), chunk))
+                    .map(|chunk| self.encode_notice(kind, HostId::default(), chunk))
                     .collect()
             }
             Frame::Loop => LOOP_PORTS
@@ -122,24 +122,24 @@ impl Wire<'_> {
                 .filter_map(|port| self.loop_packet(port))
                 .collect(),
             Frame::Notice(NoticeKind::Beacon, host, _) => {
-                vec![self.notice(NoticeKind::Beacon as u8, *host, &[self.beacon()])]
+                vec![self.encode_notice(NoticeKind::Beacon as u8, *host, &[self.beacon_entry()])]
             }
             Frame::Notice(kind, host, servers) => servers
                 .chunks(MAX_ENTRIES)
-                .map(|chunk| self.notice(*kind as u8, *host, chunk))
+                .map(|chunk| self.encode_notice(*kind as u8, *host, chunk))
                 .collect(),
         }
     }
 
     /// Builds the frames that ask who has `address`. An ARP request from 0.0.0.0 would claim the
     /// address (RFC 5227), so a host without an address sends from a link-local one (RFC 3927).
-    fn question(&self, address: IpAddr, to: Option<Mac>, mark: [u8; 4]) -> Vec<Vec<u8>> {
+    fn encode_address_query(&self, address: IpAddr, to: Option<Mac>, mark: [u8; 4]) -> Vec<Vec<u8>> {
         let [.., high, low] = self.mac.0;
         let from = self
             .address
             .unwrap_or(Ipv4Addr::new(169, 254, high.clamp(1, 254), low));
         Vec::from_iter(
-            Question {
+            NeighbourRequest {
                 sender: self.mac,
                 from,
                 address,
@@ -150,7 +150,7 @@ impl Wire<'_> {
         )
     }
 
-    fn notice(&self, kind: u8, host: HostId, servers: &[(ServerId, Epoch)]) -> Vec<u8> {
+    fn encode_notice(&self, kind: u8, host: HostId, servers: &[(ServerId, Epoch)]) -> Vec<u8> {
         let host = host.get();
         let entry = |(server, epoch): &(ServerId, Epoch)| {
             let signature = self.signature(kind, host, &server.get(), epoch.get());
@@ -163,7 +163,7 @@ impl Wire<'_> {
             &host.to_le_bytes(),
             &entries,
         ];
-        self.ethernet(BROADCAST, NOTICE_TYPE, &payload)
+        self.ethernet_frame(BROADCAST, NOTICE_TYPE, &payload)
     }
 
     /// Builds a packet that looks like one from the gateway to a guest. It is addressed to this
@@ -194,7 +194,7 @@ impl Wire<'_> {
             IPV6_TYPE if is_own && payload.get(6) == Some(&UDP) => Frame::Loop,
             _ if is_own => return None,
             NOTICE_TYPE => self.read_notice(payload)?,
-            _ => answer_in(bytes).map(|(address, mac)| Frame::Has(address, mac))?,
+            _ => parse_answer(bytes).map(|(address, mac)| Frame::Has(address, mac))?,
         };
         Some((frame, Mac(*source)))
     }
@@ -220,7 +220,7 @@ impl Wire<'_> {
         let host = HostId::new(host);
         let is_of_network = servers
             .iter()
-            .all(|(_, network)| *network == self.beacon().1);
+            .all(|(_, network)| *network == self.beacon_entry().1);
         match *kind {
             DOUBT => is_of_network.then_some(Frame::Doubt(host)),
             REPLY | REPLY_WITH_GATEWAY => {

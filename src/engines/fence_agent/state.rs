@@ -14,7 +14,7 @@ use super::frames::probe_mac;
 use super::port::Port;
 use crate::network::deadline::{Classifier, KernelIds, network_number};
 use crate::network::probe::Interfaces;
-use crate::network::sip::standby::Questions;
+use crate::network::sip::standby::PendingRequests;
 use crate::process::since_boot;
 
 /// How often the kernel's state of all fenced servers is read.
@@ -22,7 +22,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(400);
 
 pub(super) struct State {
     /// The epoll instance with which the probe ports are registered.
-    frames: Arc<OwnedFd>,
+    poller: Arc<OwnedFd>,
     agent: Agent,
     orders: Orders,
     ordered_at: Duration,
@@ -30,9 +30,9 @@ pub(super) struct State {
     /// The probe ports, by their interface index.
     ports: BTreeMap<u32, Port>,
     /// One port of each fenced server that runs.
-    servers: BTreeMap<ServerId, u32>,
+    fenced_server_ports: BTreeMap<ServerId, u32>,
     local_servers: Vec<LocalServer>,
-    questions: Questions,
+    sip_probes: PendingRequests,
     next_poll: Duration,
     next_tick: Duration,
 }
@@ -44,15 +44,15 @@ fn has_same_port(one: &ProbedNetwork, other: &ProbedNetwork) -> bool {
 impl State {
     pub(super) fn new(frames: Arc<OwnedFd>, now: Duration) -> Self {
         Self {
-            frames,
+            poller: frames,
             agent: Agent::default(),
             orders: Orders::default(),
             ordered_at: now,
             classifier: None,
             ports: BTreeMap::new(),
-            servers: BTreeMap::new(),
+            fenced_server_ports: BTreeMap::new(),
             local_servers: Vec::new(),
-            questions: Questions::default(),
+            sip_probes: PendingRequests::default(),
             next_poll: now,
             next_tick: now,
         }
@@ -63,7 +63,7 @@ impl State {
     }
 
     pub(super) fn is_idle(&self, timeout: Duration, now: Duration) -> bool {
-        self.servers.is_empty() && self.ordered_at + timeout <= now
+        self.fenced_server_ports.is_empty() && self.ordered_at + timeout <= now
     }
 
     /// Applies new orders. Returns whether the probe ports need maintenance, and the agent's
@@ -78,14 +78,14 @@ impl State {
         if let Some(classifier) = classifier {
             for port in self.ports.keys() {
                 // Best effort: a failure at one port must not affect the others.
-                let _ = classifier.guard_probe(*port);
+                let _ = classifier.attach_probe_filter(*port);
             }
             self.classifier = Some(classifier);
         }
         self.ordered_at = now;
         if orders != self.orders {
             self.orders = orders;
-            self.pass_orders_on(now);
+            self.pass_orders_to_agent(now);
         }
         let mut findings = self.agent.findings(now);
         for (name, path) in &mut findings.paths {
@@ -97,7 +97,7 @@ impl State {
         (has_changes, findings)
     }
 
-    fn pass_orders_on(&mut self, now: Duration) {
+    fn pass_orders_to_agent(&mut self, now: Duration) {
         let mut orders = self.orders.clone();
         orders.networks.retain(|network| {
             let port = self
@@ -106,13 +106,13 @@ impl State {
                 .find(|port| has_same_port(&port.network, network));
             port.map(|port| port.network.clone_from(network)).is_some()
         });
-        self.agent.order(&orders, now);
+        self.agent.apply_orders(&orders, now);
         self.next_tick = now;
         self.step(std::iter::empty(), now);
     }
 
     /// Returns the probe ports that are to be removed, and the networks that lack one.
-    pub(super) fn follow(
+    pub(super) fn reconcile_ports(
         &mut self,
         interfaces: &Interfaces,
         now: Duration,
@@ -147,7 +147,7 @@ impl State {
             |network: &ProbedNetwork| (network.clone(), probe_mac(*key, *host, &network.name));
         let missing = networks.iter().filter(lacks_port).map(with_mac).collect();
         if let Some(classifier) = &mut self.classifier {
-            classifier.keep_gateways(|number| {
+            classifier.retain_gateways(|number| {
                 networks
                     .iter()
                     .any(|network| network_number(&network.name) == number)
@@ -156,12 +156,12 @@ impl State {
                 .fenced_ports()
                 .into_iter()
                 .filter(|port| interfaces.is_plugged(*port, None));
-            self.servers = live
+            self.fenced_server_ports = live
                 .filter_map(|port| Some((classifier.fenced_port(port)?.server, port)))
                 .collect();
         }
         if !surplus.is_empty() {
-            self.pass_orders_on(now);
+            self.pass_orders_to_agent(now);
         }
         (surplus, missing)
     }
@@ -171,15 +171,15 @@ impl State {
         let guarded = self
             .classifier
             .as_ref()
-            .map_or(Ok(()), |classifier| classifier.guard_probe(number));
-        if let Err(error) = guarded.and(port.register(&self.frames)) {
+            .map_or(Ok(()), |classifier| classifier.attach_probe_filter(number));
+        if let Err(error) = guarded.and(port.register(&self.poller)) {
             tracing::warn!(
                 network = port.network.name,
                 "cannot set a probe port up: {error}"
             );
         }
         self.ports.insert(number, port);
-        self.pass_orders_on(since_boot());
+        self.pass_orders_to_agent(since_boot());
     }
 
     /// The networks whose gateway fails to answer probes, each with its probe port's MAC address.
@@ -190,21 +190,21 @@ impl State {
     }
 
     pub(super) fn note_traffic(&mut self, network: &str, now: Duration) {
-        self.agent.hear_traffic(network, now);
+        self.agent.record_traffic(network, now);
     }
 
     /// Reads the frames of the ready ports and does what is due. Returns the time of the next step.
     pub(super) fn step(&mut self, ready: impl Iterator<Item = u64>, now: Duration) -> Duration {
         if self.next_poll <= now {
             self.next_poll = now + POLL_INTERVAL;
-            self.poll();
-            for server in self.questions.take_answered(now) {
-                self.agent.hear_sip(server, now);
+            self.refresh_local_servers();
+            for server in self.sip_probes.take_answered(now) {
+                self.agent.record_sip_answer(server, now);
             }
         }
         let mut actions = Vec::new();
         for number in ready.filter_map(|number| u32::try_from(number).ok()) {
-            self.read(number, now, &mut actions);
+            self.receive_frames(number, now, &mut actions);
         }
         if self.next_tick <= now {
             self.next_tick = self.agent.tick(&self.local_servers, now, &mut actions);
@@ -215,7 +215,7 @@ impl State {
         self.next_tick
     }
 
-    fn poll(&mut self) {
+    fn refresh_local_servers(&mut self) {
         let names = BTreeMap::from_iter(
             self.orders
                 .networks
@@ -232,15 +232,15 @@ impl State {
                 gate: fenced.gate,
             })
         };
-        self.local_servers = self.servers.values().filter_map(local_server).collect();
+        self.local_servers = self.fenced_server_ports.values().filter_map(local_server).collect();
     }
 
-    fn read(&mut self, number: u32, now: Duration, actions: &mut Vec<AgentAction>) {
+    fn receive_frames(&mut self, number: u32, now: Duration, actions: &mut Vec<AgentAction>) {
         let Some(port) = self.ports.get_mut(&number) else {
             return;
         };
         let key = self.orders.key;
-        for (frame, source) in port.receive(key, &self.frames) {
+        for (frame, source) in port.receive(key, &self.poller) {
             let network = &port.network;
             let is_gateway = matches!(frame, Frame::Has(address, _) if address == network.gateway);
             let classifier = if is_gateway {
@@ -255,7 +255,7 @@ impl State {
                     .is_ok()
             }) {
                 self.agent
-                    .hear(&network.name, &frame, &self.local_servers, now, actions);
+                    .handle_frame(&network.name, &frame, &self.local_servers, now, actions);
             }
         }
     }
@@ -279,19 +279,19 @@ impl State {
                     .find(|probed_network| probed_network.name == target.network)
                 {
                     // A request that cannot be sent counts as unanswered.
-                    let _ = self.questions.ask(&target, network.guest, now);
+                    let _ = self.sip_probes.send_options(&target, network.guest, now);
                 }
             }
-            AgentAction::Renew(server, at) => drop(self.keep(server, Some(at), Epoch::default())),
-            AgentAction::Confirm(server, epoch) => drop(self.keep(server, None, epoch)),
+            AgentAction::Renew(server, at) => drop(self.keep_on_network(server, Some(at), Epoch::default())),
+            AgentAction::Confirm(server, epoch) => drop(self.keep_on_network(server, None, epoch)),
         }
     }
 
     /// Keeps a server on the network. Its lease is not renewed if a claim has arrived since the
     /// last poll, because the decision was made without that claim.
-    fn keep(&mut self, server: ServerId, renewed_at: Option<Duration>, epoch: Epoch) -> Option<()> {
+    fn keep_on_network(&mut self, server: ServerId, renewed_at: Option<Duration>, epoch: Epoch) -> Option<()> {
         let classifier = self.classifier.as_mut()?;
-        let port = *self.servers.get(&server)?;
+        let port = *self.fenced_server_ports.get(&server)?;
         let local_server = self
             .local_servers
             .iter_mut()
@@ -299,7 +299,7 @@ impl State {
         let is_current =
             classifier.fenced_port(port)?.gate.claimed_at == local_server.gate.claimed_at;
         let renewed_at = if is_current { renewed_at } else { None };
-        classifier.keep(server, renewed_at, epoch).ok()?;
+        classifier.advance_lease(server, renewed_at, epoch).ok()?;
         local_server.gate = classifier.fenced_port(port)?.gate;
         Some(())
     }

@@ -29,7 +29,7 @@ impl Taps {
         let mut previous_taps = std::mem::take(&mut self.0);
         let mut names = Vec::new();
         for (network, probe_mac) in networks.iter().take(MAX_TAPS) {
-            let key = (network.bridge.clone(), filter(network, *probe_mac));
+            let key = (network.bridge.clone(), gateway_traffic_filter(network, *probe_mac));
             let Some(mut tap) = previous_taps
                 .remove(&key)
                 .or_else(|| open(&key.0, &key.1).ok())
@@ -51,7 +51,7 @@ impl Taps {
 
 /// The pcap filter for unicast packets from the gateway or beyond it. Broadcasts do not count,
 /// since they also arrive over a link that works in one direction only.
-fn filter(network: &ProbedNetwork, probe_mac: Mac) -> String {
+fn gateway_traffic_filter(network: &ProbedNetwork, probe_mac: Mac) -> String {
     let range = network.guest.trunc();
     let routed = format!(
         "dst net {range} and (src host {} or not src net {range})",

@@ -15,7 +15,7 @@ use std::path::Path;
 use engine_protocol::ImportResult;
 use log_format::event::{Mac, Problem};
 
-pub(crate) use self::adapted::{adapted_files, list_adapted_files};
+pub(crate) use self::adapted::{adapted_files, write_adapted_file_list};
 use super::config_files::{ConfigFiles, Entry};
 use super::managed::ManagedFiles;
 use super::{name_servers, network, real_time};
@@ -69,7 +69,7 @@ pub(crate) fn adapt_machine(volume: &Path) -> Result<ImportResult, Problem> {
         unlisted: 0,
     };
     adaptation
-        .attempt("interfaces", names::record_nic_names)
+        .run_step("interfaces", names::record_nic_names)
         .failed_to(ACTION)?;
     let found_settings = adaptation.adapt().failed_to(ACTION)?;
     if adaptation.files.entry("etc/cloud/cloud.cfg") != Entry::Missing {
@@ -77,7 +77,7 @@ pub(crate) fn adapt_machine(volume: &Path) -> Result<ImportResult, Problem> {
             .files
             .write(CLOUD_INIT_SWITCH, &Entry::text(String::new()), 0o644)
             .failed_to(ACTION)?;
-        adaptation.note(
+        adaptation.record_change(
             CLOUD_INIT_SWITCH,
             "added, so that cloud-init makes no new identity",
         );
@@ -102,7 +102,7 @@ pub(crate) fn adapt_machine(volume: &Path) -> Result<ImportResult, Problem> {
             )
             .failed_to(ACTION)?;
     } else if lacks_servers {
-        adaptation.note(
+        adaptation.record_change(
             name_servers::FILE,
             "was a link, and gets the name servers of the network",
         );
@@ -148,10 +148,10 @@ fn with_proxmox_settings(import_result: ImportResult, settings: &str) -> ImportR
 
 impl Adaptation<'_> {
     fn adapt(&mut self) -> io::Result<nics::FoundSettings> {
-        self.attempt("mounts", mounts::adapt)?;
-        self.attempt("units", |adaptation| {
-            if real_time::set_aside(adaptation.files)? {
-                adaptation.note(
+        self.run_step("mounts", mounts::adapt)?;
+        self.run_step("units", |adaptation| {
+            if real_time::disable_for_all_services(adaptation.files)? {
+                adaptation.record_change(
                     real_time::FILE,
                     "added, so that a service which asks for real-time scheduling starts",
                 );
@@ -161,27 +161,27 @@ impl Adaptation<'_> {
         let former_nics = FormerNic::parse_all(&self.files.read_text(nic_names::GUEST_FILE));
         let primary = former_nics.first().map(|nic| nic.name.as_str());
         let found_settings =
-            self.attempt("interfaces", |adaptation| nics::adapt(adaptation, primary))?;
-        let written = self.attempt("network managers", |adaptation| {
+            self.run_step("interfaces", |adaptation| nics::adapt(adaptation, primary))?;
+        let written = self.run_step("network managers", |adaptation| {
             network::keep_managers_off_nics(adaptation.files, &former_nics)
         })?;
         for path in written.iter() {
-            self.note(path, "now leaves the interfaces to Palisade");
+            self.record_change(path, "now leaves the interfaces to Palisade");
         }
-        adapted::note_accounts(self);
+        adapted::record_unmappable_accounts(self);
         Ok(found_settings)
     }
 
     /// Runs a step. If it fails at an odd file, such as a dangling link in place of a folder, the
     /// failure is only listed. The test boot then shows whether it matters.
-    fn attempt<T: Default>(
+    fn run_step<T: Default>(
         &mut self,
         subject: &str,
         step: impl FnOnce(&mut Self) -> io::Result<T>,
     ) -> io::Result<T> {
         match step(self) {
             Err(error) if ODD_FILE_ERRORS.contains(&error.kind()) => {
-                self.note(
+                self.record_change(
                     "etc",
                     &format!("the settings of its {subject} are NOT ALL ADAPTED: {error}"),
                 );
@@ -191,7 +191,7 @@ impl Adaptation<'_> {
         }
     }
 
-    fn note(&mut self, path: &str, description: &str) {
+    fn record_change(&mut self, path: &str, description: &str) {
         if self.changes.len() == MAX_CHANGES {
             self.unlisted += 1;
             return;
@@ -203,7 +203,7 @@ impl Adaptation<'_> {
 
     /// Saves the original of a file. Only root may read it, since network settings may hold
     /// passwords.
-    fn keep_original(&self, path: &str) -> io::Result<()> {
+    fn save_original(&self, path: &str) -> io::Result<()> {
         match self.files.entry(path) {
             Entry::Missing | Entry::Other => Ok(()),
             original @ (Entry::File(_) | Entry::Link(_)) => {
@@ -214,20 +214,20 @@ impl Adaptation<'_> {
     }
 
     fn rewrite(&self, path: &str, text: String) -> io::Result<()> {
-        self.keep_original(path)?;
+        self.save_original(path)?;
         self.files.write(path, &Entry::text(text), 0o644)
     }
 
     fn replace(&mut self, path: &str, text: String, description: &str) -> io::Result<()> {
         self.rewrite(path, text)
-            .map(|()| self.note(path, description))
+            .map(|()| self.record_change(path, description))
     }
 
     fn set_aside(&mut self, path: &str, why: &str) -> io::Result<()> {
-        self.keep_original(path)?;
+        self.save_original(path)?;
         self.files
             .remove(path)
-            .map(|()| self.note(path, &format!("set aside, since {why}")))
+            .map(|()| self.record_change(path, &format!("set aside, since {why}")))
     }
 
     /// Whether a file contains more than comments. False for a link to /dev/null, which masks a

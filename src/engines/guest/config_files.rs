@@ -58,7 +58,7 @@ impl ConfigFiles {
         let read = |descriptor: OwnedFd| match rustix::fs::readlinkat(&descriptor, "", Vec::new()) {
             Ok(target) => Ok(Entry::Link(OsString::from_vec(target.into_bytes()).into())),
             Err(_) => {
-                records::contents(self.0.describe(descriptor.into())?.open_file()?).map(Entry::File)
+                records::read_limited(self.0.describe(descriptor.into())?.open_file()?).map(Entry::File)
             }
         };
         match self
@@ -155,8 +155,8 @@ impl ConfigFiles {
 
     /// Atomically replaces whatever is at `path` with a file or link owned by the container's root.
     pub(super) fn write(&self, path: &str, entry: &Entry, mode: u32) -> io::Result<()> {
-        let (parent, name) = split(path)?;
-        let folder = self.0.root.folder(parent)?;
+        let (parent, name) = split_parent_and_name(path)?;
+        let folder = self.0.root.open_or_create_folder(parent)?;
         let remove_draft = || rustix::fs::unlinkat(&folder, DRAFT_NAME, AtFlags::empty());
         // A draft exists only if a crash has left one.
         let _ = remove_draft();
@@ -167,7 +167,7 @@ impl ConfigFiles {
 
     /// Removes a file or a link, if there is one at the path.
     pub(super) fn remove(&self, path: &str) -> io::Result<()> {
-        let (parent, name) = split(path)?;
+        let (parent, name) = split_parent_and_name(path)?;
         let Ok(folder) = self.0.root.find(parent, OFlags::DIRECTORY) else {
             return Ok(());
         };
@@ -179,11 +179,11 @@ impl ConfigFiles {
 
     /// Creates a folder if it is missing, and makes it accessible only to the container's root.
     pub(super) fn make_private_folder(&self, path: &str) -> io::Result<()> {
-        give_to_root(&self.0.root.folder(Path::new(path))?, 0o700)
+        set_root_owner_and_mode(&self.0.root.open_or_create_folder(Path::new(path))?, 0o700)
     }
 }
 
-fn split(path: &str) -> io::Result<(&Path, &OsStr)> {
+fn split_parent_and_name(path: &str) -> io::Result<(&Path, &OsStr)> {
     let path = Path::new(path);
     path.parent()
         .zip(path.file_name())
@@ -196,7 +196,7 @@ fn write_draft(folder: &OwnedFd, entry: &Entry, mode: u32) -> io::Result<()> {
             let flags = OFlags::WRONLY | OFlags::CREATE | OFlags::EXCL | OFlags::CLOEXEC;
             let mut file = File::from(rustix::fs::openat(folder, DRAFT_NAME, flags, Mode::RUSR)?);
             file.write_all(bytes)?;
-            give_to_root(&file.into(), mode)
+            set_root_owner_and_mode(&file.into(), mode)
         }
         Entry::Link(target) => {
             rustix::fs::symlinkat(target, folder, DRAFT_NAME)?;
@@ -213,7 +213,7 @@ fn write_draft(folder: &OwnedFd, entry: &Entry, mode: u32) -> io::Result<()> {
 }
 
 /// Sets the owner and the mode of an open file or folder.
-fn give_to_root(descriptor: &OwnedFd, mode: u32) -> io::Result<()> {
+fn set_root_owner_and_mode(descriptor: &OwnedFd, mode: u32) -> io::Result<()> {
     rustix::fs::chown(records::path_of(descriptor), ROOT_USER, ROOT_GROUP)?;
     Ok(rustix::fs::chmod(
         records::path_of(descriptor),

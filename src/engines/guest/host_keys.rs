@@ -10,7 +10,7 @@ use ring::rand::SystemRandom;
 use ring::signature::{ECDSA_P256_SHA256_ASN1_SIGNING, EcdsaKeyPair, Ed25519KeyPair, KeyPair};
 
 use super::config_files::{ConfigFiles, Entry};
-use super::identity::random;
+use super::identity::random_bytes;
 
 const SETTINGS: &str = "etc/ssh/sshd_config";
 /// The key files that sshd reads unless its settings name others. No RSA key is made: `ring`
@@ -36,7 +36,7 @@ struct HostKey {
 
 /// Whether the keys look like those that [`renew`] writes. `ssh-keygen` gives a key a comment, and
 /// Dropbear's packages make more than one.
-pub(super) fn are_generated(files: &ConfigFiles) -> bool {
+pub(super) fn are_generated_by_palisade(files: &ConfigFiles) -> bool {
     let has_no_comment = |path| {
         files
             .read_text(&format!("{path}.pub"))
@@ -127,7 +127,7 @@ fn configured_key_files(files: &ConfigFiles) -> Vec<String> {
 impl HostKey {
     fn ed25519() -> io::Result<Self> {
         let algorithm = "ssh-ed25519";
-        let seed = random::<32>()?;
+        let seed = random_bytes::<32>()?;
         let pair = Ed25519KeyPair::from_seed_unchecked(&seed).map_err(key_generation_error)?;
         let point = pair.public_key().as_ref();
         let public = [algorithm.as_bytes(), point].map(ssh_string).concat();
@@ -176,7 +176,7 @@ impl HostKey {
 
     /// The key in OpenSSH's own format, without a passphrase and without a comment.
     fn private_file(&self) -> io::Result<String> {
-        let check_integer = random::<4>()?;
+        let check_integer = random_bytes::<4>()?;
         let empty = ssh_string(b"");
         let none = ssh_string(b"none");
         let mut private = [&check_integer[..], &check_integer, &self.public, &self.secret, &empty].concat();

@@ -20,15 +20,15 @@ const RANDOM_SEED_FILES: [&str; 6] = [
     "var/lib/NetworkManager/secret_key",
 ];
 
-pub(super) fn random<const N: usize>() -> io::Result<[u8; N]> {
+pub(super) fn random_bytes<const N: usize>() -> io::Result<[u8; N]> {
     let mut bytes = [0; N];
     getrandom::fill(&mut bytes).map_err(|error| io::Error::other(error.to_string()))?;
     Ok(bytes)
 }
 
 /// Replaces the machine id, and removes the seeds that two machines must not share.
-pub(super) fn renew(files: &ConfigFiles) -> io::Result<()> {
-    let id = Entry::text(format!("{}\n", HEXLOWER.encode(&random::<16>()?)));
+pub(super) fn renew_machine_id(files: &ConfigFiles) -> io::Result<()> {
+    let id = Entry::text(format!("{}\n", HEXLOWER.encode(&random_bytes::<16>()?)));
     if files.entry(MACHINE_ID) != Entry::Other {
         files.write(MACHINE_ID, &id, 0o444)?;
     }
@@ -41,7 +41,7 @@ pub(super) fn renew(files: &ConfigFiles) -> io::Result<()> {
 }
 
 /// Adds public keys to root's `authorized_keys`, with the modes that sshd demands.
-pub(super) fn authorize(files: &ConfigFiles, keys: &[String]) -> io::Result<()> {
+pub(super) fn add_authorized_keys(files: &ConfigFiles, keys: &[String]) -> io::Result<()> {
     let accounts = Accounts::read(|path| files.read_text(path));
     let home = accounts.user("root").map(|root| root.home);
     let home = home.filter(|home| home.starts_with('/')).unwrap_or("/root");

@@ -77,7 +77,7 @@ impl ManagedFiles {
 
     /// Writes `wanted` to a path, unless the file was changed by hand. Returns whether the file now
     /// has that content.
-    pub(super) fn provide(&mut self, path: &str, wanted: &Entry) -> Result<bool, Problem> {
+    pub(super) fn write_unless_edited(&mut self, path: &str, wanted: &Entry) -> Result<bool, Problem> {
         let current = self.files.entry(path);
         if !self.is_replaceable(path, &current) {
             return Ok(false);
@@ -104,7 +104,7 @@ impl ManagedFiles {
     pub(super) fn save(&mut self) -> Result<(), Problem> {
         if self.record != self.saved {
             let json = serde_json::to_vec(&self.record).failed_to("describe the server's files")?;
-            records::provide(&self.volume.join(RECORD_FILE), &json)?;
+            records::write_if_changed(&self.volume.join(RECORD_FILE), &json)?;
             self.saved.clone_from(&self.record);
         }
         Ok(())

@@ -23,13 +23,13 @@ pub(super) fn update(
         .iter()
         .map(|server| format!("nameserver {server}\n"))
         .collect();
-    managed.provide(FILE, &Entry::text(format!("{HEADING}{lines}")))?;
+    managed.write_unless_edited(FILE, &Entry::text(format!("{HEADING}{lines}")))?;
     if needs_drop_in(managed) {
         let lines: String = servers
             .iter()
             .map(|server| format!("DNS={server}\n"))
             .collect();
-        managed.provide(
+        managed.write_unless_edited(
             RESOLVED_DROP_IN,
             &Entry::text(format!("{HEADING}[Resolve]\n{lines}")),
         )?;

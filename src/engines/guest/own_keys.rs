@@ -38,16 +38,16 @@ const NAME_PARTS: [&str; 5] = ["pem", "key", "crt", "cer", "tls"];
 
 /// Removes or replaces, in the copy in `volume`, the TLS keys and SSH host keys that Palisade has
 /// given its original.
-pub(crate) fn withhold_keys(volume: &Path) -> Result<(), Problem> {
+pub(crate) fn strip_original_keys(volume: &Path) -> Result<(), Problem> {
     let files = ConfigFiles::open(volume)?;
-    withhold_tls_keys(&files)?;
-    if host_keys::are_generated(&files) {
+    strip_tls_keys(&files)?;
+    if host_keys::are_generated_by_palisade(&files) {
         host_keys::renew(&files).failed_to("replace the SSH host keys in the server's copy")?;
     }
     Ok(())
 }
 
-pub(super) fn withhold_tls_keys(files: &ConfigFiles) -> Result<(), Problem> {
+pub(super) fn strip_tls_keys(files: &ConfigFiles) -> Result<(), Problem> {
     let withhold = || {
         files.remove(NEXT_KEY)?;
         TEMPLATE_FOLDERS
@@ -85,17 +85,17 @@ fn reset_template(files: &ConfigFiles, folder: &str) -> io::Result<()> {
 /// either. A combined file thus stays complete, and no certificate is paired with the wrong key.
 fn replace_issued_key(files: &ConfigFiles) -> io::Result<()> {
     let key_file = files.read_text(KEY);
-    let Some(key) = first_block(&key_file, "PRIVATE KEY") else {
+    let Some(key) = first_pem_block(&key_file, "PRIVATE KEY") else {
         return Ok(());
     };
     let chain = files.read_text(CERTIFICATE);
-    let placeholder_key = placeholder_key();
+    let placeholder_key = generate_placeholder_pem();
     let mut replacements = vec![(
         key,
-        first_block(&placeholder_key, "PRIVATE KEY").unwrap_or_default(),
+        first_pem_block(&placeholder_key, "PRIVATE KEY").unwrap_or_default(),
     )];
     replacements.extend(
-        first_block(&chain, "CERTIFICATE").zip(first_block(&placeholder_key, "CERTIFICATE")),
+        first_pem_block(&chain, "CERTIFICATE").zip(first_pem_block(&placeholder_key, "CERTIFICATE")),
     );
 
     let may_be_copy = |name: &str| NAME_PARTS.iter().any(|part| name.contains(part));
@@ -122,7 +122,7 @@ fn replace_issued_key(files: &ConfigFiles) -> io::Result<()> {
 
 /// Generates a key and a self-signed certificate. Returns an empty text if the host cannot, in
 /// which case the old key is removed without a replacement.
-fn placeholder_key() -> String {
+fn generate_placeholder_pem() -> String {
     let mut command = program::command("openssl");
     // Many desk phones accept only RSA.
     command.args([
@@ -136,7 +136,7 @@ fn placeholder_key() -> String {
 }
 
 /// The first block of a PEM text with this label.
-fn first_block<'a>(pem: &'a str, label: &str) -> Option<&'a str> {
+fn first_pem_block<'a>(pem: &'a str, label: &str) -> Option<&'a str> {
     let rest = pem.get(pem.find(&format!("-----BEGIN {label}-----"))?..)?;
     let end = format!("-----END {label}-----");
     rest.get(..rest.find(&end)? + end.len())

@@ -20,7 +20,7 @@ LimitRTPRIO=0
 const PROGRAMS: [&str; 2] = ["usr/lib/systemd/systemd", "lib/systemd/systemd"];
 
 /// Writes the override for all services. Returns whether the file was written.
-pub(super) fn set_aside(files: &ConfigFiles) -> io::Result<bool> {
+pub(super) fn disable_for_all_services(files: &ConfigFiles) -> io::Result<bool> {
     if !PROGRAMS.iter().any(|program| files.exists(program)) || files.entry(FILE) != Entry::Missing
     {
         return Ok(false);

@@ -19,7 +19,7 @@ const ZONES: &str = "/usr/share/zoneinfo";
 const MAGIC: &[u8] = b"TZif";
 const MAX_NAME_BYTES: usize = 64;
 
-pub(crate) fn of_options(options: &[ServerOption]) -> Option<&str> {
+pub(crate) fn from_options(options: &[ServerOption]) -> Option<&str> {
     options.iter().find_map(|option| {
         if let ServerOption::TimeZone(zone) = option {
             Some(&**zone)
@@ -71,10 +71,10 @@ pub(super) fn update(managed: &mut ManagedFiles, zone: &str) -> Result<(), Probl
                 .ok_or_else(|| unknown_zone(zone))?,
         ),
     };
-    if managed.provide(RULES_FILE, &wanted)? {
+    if managed.write_unless_edited(RULES_FILE, &wanted)? {
         // Installing tzdata in the guest replaces the copy with the link. That is no manual edit.
         managed.set_replaceable(RULES_FILE, &[&wanted, &link]);
-        managed.provide(NAME_FILE, &Entry::text(format!("{zone}\n")))?;
+        managed.write_unless_edited(NAME_FILE, &Entry::text(format!("{zone}\n")))?;
     }
     Ok(())
 }

@@ -21,14 +21,14 @@ pub(super) enum AclNames {
 }
 
 impl AclNames {
-    pub(super) fn user(&self, name: &str) -> Option<u32> {
+    pub(super) fn user_id(&self, name: &str) -> Option<u32> {
         match self {
             Self::Own(accounts) => Some(accounts.user(name)?.uid),
             Self::ProxmoxHost => fixed_id(FIXED_USERS, name),
         }
     }
 
-    pub(super) fn group(&self, name: &str) -> Option<u32> {
+    pub(super) fn group_id(&self, name: &str) -> Option<u32> {
         match self {
             Self::Own(accounts) => accounts.group_id(name),
             Self::ProxmoxHost => fixed_id(FIXED_GROUPS, name),

@@ -220,7 +220,7 @@ pub(super) struct AdaptedAcl {
 
 impl AdaptedAcl {
     /// Parses an ACL such as `user::rwx,group:adm:r-x,…`.
-    pub(super) fn of_text(text: &str, names: &AclNames) -> Self {
+    pub(super) fn from_text(text: &str, names: &AclNames) -> Self {
         let mut rules = Vec::new();
         let mut lost_rules = Vec::new();
         let lines = text
@@ -238,19 +238,19 @@ impl AdaptedAcl {
             lost_rules.push(format!("its ACL has the rule {}, {why}", quoted(line)));
         }
         Self {
-            value: acl_of(rules),
+            value: encode_acl(rules),
             lost_rules,
         }
     }
 
     /// Adapts the value of an attribute. A damaged value is kept, and refused later when it is set.
-    pub(super) fn of_value(value: Vec<u8>, names: &AclNames) -> Self {
+    pub(super) fn from_attribute_value(value: Vec<u8>, names: &AclNames) -> Self {
         let attribute = [(ACCESS_ACL.to_owned(), value)];
         let text = acls_as_text(&attribute)
             .pop()
             .map(|(_, text)| text)
             .unwrap_or_default();
-        let adapted = Self::of_text(&text, names);
+        let adapted = Self::from_text(&text, names);
         let [(_, value)] = attribute;
         if adapted.lost_rules.is_empty() {
             Self { value, ..adapted }
@@ -276,7 +276,7 @@ impl AdaptedAcl {
 }
 
 /// The value of the attribute with these tags, ids and permissions.
-fn acl_of(mut rules: Vec<(u16, u32, u16)>) -> Vec<u8> {
+fn encode_acl(mut rules: Vec<(u16, u32, u16)>) -> Vec<u8> {
     // The kernel wants the rules of an ACL sorted by tag, and then by id.
     rules.sort_unstable();
     let mut acl = ACL_VERSION.to_vec();
@@ -300,9 +300,9 @@ fn parse_rule(line: &str, names: &AclNames) -> Option<(u16, u32, u16)> {
     let number = fields.next().unwrap_or(name).parse().ok();
     let (tag, id) = match (kind, name) {
         ("user", "") => (TAG_OWNER, u32::MAX),
-        ("user", _) => (TAG_NAMED_USER, number.or_else(|| names.user(name))?),
+        ("user", _) => (TAG_NAMED_USER, number.or_else(|| names.user_id(name))?),
         ("group", "") => (TAG_OWNING_GROUP, u32::MAX),
-        ("group", _) => (TAG_NAMED_GROUP, number.or_else(|| names.group(name))?),
+        ("group", _) => (TAG_NAMED_GROUP, number.or_else(|| names.group_id(name))?),
         ("mask", _) => (TAG_MASK, u32::MAX),
         ("other", _) => (TAG_OTHERS, u32::MAX),
         _ => return None,
@@ -335,7 +335,7 @@ mod tests {
             }
             .to_owned()
         };
-        let adapted = AdaptedAcl::of_text(RULES, &AclNames::Own(Accounts::read(table)));
+        let adapted = AdaptedAcl::from_text(RULES, &AclNames::Own(Accounts::read(table)));
         assert_eq!(
             named_rules(&adapted),
             "user:33:r--,user:1001:r--,group:9:r--"
@@ -345,19 +345,19 @@ mod tests {
             ["its ACL has the rule 'user:70000:rw-', whose id no container has"]
         );
 
-        let dumped = AdaptedAcl::of_text(RULES, &AclNames::ProxmoxHost);
+        let dumped = AdaptedAcl::from_text(RULES, &AclNames::ProxmoxHost);
         assert_eq!(named_rules(&dumped), "user:33:r--,group:4:r--");
         assert_eq!((dumped.lost_rules.len(), dumped.group_bits()), (2, 0o040));
     }
 
     #[test]
     fn an_attribute_loses_only_the_rules_whose_ids_no_container_has() {
-        let value = acl_of(vec![
+        let value = encode_acl(vec![
             (TAG_OWNER, u32::MAX, 6),
             (TAG_NAMED_USER, 7, 4),
             (TAG_NAMED_GROUP, IDS, 4),
         ]);
-        let adapted = AdaptedAcl::of_value(value, &AclNames::ProxmoxHost);
+        let adapted = AdaptedAcl::from_attribute_value(value, &AclNames::ProxmoxHost);
         assert_eq!(
             (named_rules(&adapted).as_str(), adapted.lost_rules.len()),
             ("user:7:r--", 1)

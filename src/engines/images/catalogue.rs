@@ -67,7 +67,7 @@ static RECIPES: [Recipe; 5] = [
 ];
 
 impl Recipe {
-    fn named(name: &str) -> Result<&'static Self, Problem> {
+    fn find(name: &str) -> Result<&'static Self, Problem> {
         RECIPES
             .iter()
             .find(|recipe| recipe.name == name)
@@ -109,7 +109,7 @@ pub(crate) fn templates(missing_for_engine: Option<&MissingPrerequisite>) -> Vec
 
 /// Refuses a setup that does not suit the template. Call it before the download, which is slow.
 pub(super) fn check_setup(name: &str, setup: &GuestSetup) -> Result<(), Problem> {
-    if matches!(Recipe::named(name)?.source, Source::Packages(system) if system.is_telephone_system)
+    if matches!(Recipe::find(name)?.source, Source::Packages(system) if system.is_telephone_system)
     {
         return telephone::check_accounts(name, &setup.accounts);
     }
@@ -124,14 +124,14 @@ pub(super) fn check_setup(name: &str, setup: &GuestSetup) -> Result<(), Problem>
 
 /// Opens the template's archive, and first builds it if it is missing or old. Returns `None` if the
 /// template is small and has no archive, so [`build`] makes it for each server.
-pub(crate) fn archive(
+pub(crate) fn open_archive(
     name: &str,
     cache: &Path,
     context: &CallContext,
 ) -> Result<Option<Archive>, Problem> {
-    match Recipe::named(name)?.usable_source()? {
+    match Recipe::find(name)?.usable_source()? {
         Source::Host(_) => Ok(None),
-        Source::Packages(system) => Archive::provide(system, cache, context).map(Some),
+        Source::Packages(system) => Archive::open_or_build(system, cache, context).map(Some),
     }
 }
 
@@ -142,16 +142,16 @@ pub(super) fn build(
     cache: &Path,
     context: &CallContext,
 ) -> Result<Launch, Problem> {
-    match Recipe::named(name)?.usable_source()? {
+    match Recipe::find(name)?.usable_source()? {
         Source::Host(build) => build(root, context),
-        Source::Packages(system) => Archive::provide(system, cache, context)?.unpack(root, context),
+        Source::Packages(system) => Archive::open_or_build(system, cache, context)?.unpack(root, context),
     }
 }
 
 /// Writes what belongs to one new server, after [`build`] or [`Archive::unpack`].
 pub(super) fn personalise(name: &str, root: &Root, setup: &GuestSetup) -> Result<(), Problem> {
     check_setup(name, setup)?;
-    let Source::Packages(system) = Recipe::named(name)?.source else {
+    let Source::Packages(system) = Recipe::find(name)?.source else {
         return Ok(());
     };
     if system.is_telephone_system {
@@ -169,7 +169,7 @@ fn build_busybox(root: &Root, context: &CallContext) -> Result<Launch, Problem> 
     let tools = program::run(program::command("busybox").arg("--list"), context)?;
     for tool in tools.lines().filter(|tool| *tool != "busybox") {
         let link = Path::new("bin").join(tool);
-        root.link(&link, Access::root(0o777), Path::new("busybox"))
+        root.create_symlink(&link, Access::root(0o777), Path::new("busybox"))
             .failed_to("link the tools of busybox")?;
     }
     for (folder, mode) in [
@@ -179,7 +179,7 @@ fn build_busybox(root: &Root, context: &CallContext) -> Result<Launch, Problem> 
         ("var/log", 0o755),
     ] {
         let resolved = root
-            .folder(Path::new(folder))
+            .open_or_create_folder(Path::new(folder))
             .and_then(|_| root.resolve(Path::new(folder)));
         resolved
             .and_then(|spot| Access::root(mode).apply(&spot.path))

@@ -149,7 +149,7 @@ fn decompress_with_xz<T>(
             result => Ok(result),
         });
         early_problem.map_or(Ok(()), Err)?;
-        context.check()?;
+        context.check_cancelled()?;
         result.map_err(|problem| {
             let reason = problem.detail.rsplit(": ").next().unwrap_or_default();
             invalid(format!(

@@ -13,7 +13,7 @@ use log_format::event::Problem;
 use serde::{Deserialize, Serialize};
 
 use super::tar::Writer;
-use super::{finish_volume, folder, image_problem, layer, measure, restrict_volume_to_root};
+use super::{finish_volume, folder, image_problem, layer, total_file_bytes, restrict_volume_to_root};
 use crate::context::CallContext;
 use crate::problem::{IoContext, invalid};
 use crate::volume::ROOTFS;
@@ -42,7 +42,7 @@ pub(crate) struct Import<R> {
 /// Writes the image that is in this volume.
 pub(crate) fn export(volume: &Path, out: impl Write, context: &CallContext) -> Result<(), Problem> {
     let preamble = Preamble {
-        bytes: measure(volume, context)?,
+        bytes: total_file_bytes(volume, context)?,
         launch: Launch::read(volume)?,
     };
     let rootfs = folder::open(&volume.join(ROOTFS)).failed_to("open the image")?;
@@ -95,7 +95,7 @@ impl<R: Read> Import<R> {
         restrict_volume_to_root(draft)?;
         let root = Root::create(&draft.join(ROOTFS))?;
         let archive = zstd::Decoder::with_buffer(self.archive).failed_to("start zstd")?;
-        layer::apply(BufReader::with_capacity(MAX_BODY, archive), &root, context)?;
+        layer::unpack_root_archive(BufReader::with_capacity(MAX_BODY, archive), &root, context)?;
         // Only the catalogue's telephone systems may report SIP messages, never an image.
         finish_volume(
             draft,

@@ -32,7 +32,7 @@ struct Entries {
 
 impl Findings {
     /// Records a change. A folder stands for all entries in it that were changed in the same way.
-    pub(super) fn note_change(&mut self, path: &Path, change: String) {
+    pub(super) fn record_change(&mut self, path: &Path, change: String) {
         let path: PathBuf = Path::new("/").join(path).components().collect();
         let mut key = (PathBuf::new(), change);
         for folder in path.ancestors().skip(1) {
@@ -49,7 +49,7 @@ impl Findings {
         }
     }
 
-    pub(super) fn note_refusal(&mut self, path: &Path, cause: String) {
+    pub(super) fn record_refusal(&mut self, path: &Path, cause: String) {
         if self.causes.len() == MAX_CAUSES && !self.causes.contains_key(&cause) {
             return;
         }
@@ -62,7 +62,7 @@ impl Findings {
 
     /// Passes `outcome` through, unless it is an error or an entry was refused. The error then
     /// names all causes.
-    pub(super) fn join<T>(&self, outcome: Result<T, Problem>) -> Result<T, Problem> {
+    pub(super) fn combine_with_refusals<T>(&self, outcome: Result<T, Problem>) -> Result<T, Problem> {
         if self.causes.is_empty() {
             return outcome;
         }
@@ -93,7 +93,7 @@ impl Findings {
     }
 
     /// One line for each change.
-    pub(super) fn lines(&self) -> Vec<String> {
+    pub(super) fn change_lines(&self) -> Vec<String> {
         let line = |((path, change), includes_contents): (&(PathBuf, String), &bool)| {
             let path: String = path
                 .to_string_lossy()
@@ -146,10 +146,10 @@ mod tests {
             ("home/a/z", "two"),
             ("home/ab", "one"),
         ] {
-            findings.note_change(Path::new(path), change.to_owned());
+            findings.record_change(Path::new(path), change.to_owned());
         }
         assert_eq!(
-            findings.lines(),
+            findings.change_lines(),
             [
                 "/home/a and files in it: one",
                 "/home/a/z: two",
@@ -157,10 +157,10 @@ mod tests {
             ]
         );
         for number in 0..MAX_CHANGES {
-            findings.note_change(Path::new("x"), number.to_string());
+            findings.record_change(Path::new("x"), number.to_string());
         }
         assert_eq!(
-            findings.lines().last().unwrap(),
+            findings.change_lines().last().unwrap(),
             "3 further files were changed in such ways"
         );
     }
@@ -168,14 +168,14 @@ mod tests {
     #[test]
     fn a_refusal_names_every_cause() {
         let mut findings = Findings::default();
-        assert_eq!(findings.join(Ok(7)), Ok(7));
+        assert_eq!(findings.combine_with_refusals(Ok(7)), Ok(7));
         for path in ["a", "b", "c", "d"].iter() {
-            findings.note_refusal(Path::new(path), "one".to_owned());
+            findings.record_refusal(Path::new(path), "one".to_owned());
         }
-        findings.note_refusal(Path::new("e"), "two".to_owned());
+        findings.record_refusal(Path::new("e"), "two".to_owned());
         assert_eq!(
             findings
-                .join::<()>(Err(invalid("no init")))
+                .combine_with_refusals::<()>(Err(invalid("no init")))
                 .unwrap_err()
                 .detail,
             "no init; cannot unpack 'a', 'b', 'c' and 1 more of the image: one; cannot unpack 'e' of the image: two"

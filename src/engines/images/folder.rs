@@ -75,7 +75,7 @@ pub(super) fn pack_root(
 ) -> Result<(), Problem> {
     let path = Path::new("");
     let access_path = &records::path_of(top).join(".");
-    let metadata = &fs::metadata(access_path).map_err(|error| unreadable(path, error))?;
+    let metadata = &fs::metadata(access_path).map_err(|error| read_problem(path, error))?;
     // The guest may have given its root folder to any of its users.
     let mut visit = packer(
         archive,
@@ -87,7 +87,7 @@ pub(super) fn pack_root(
         access_path,
         metadata,
     })
-    .map_err(|error| unreadable(path, error))?;
+    .map_err(|error| read_problem(path, error))?;
     walk(top, path, context, &mut visit)
 }
 
@@ -144,7 +144,7 @@ fn packer(
                 gid: id_in_container(metadata.gid()),
                 mode: metadata.mode(),
             },
-            modified: modified(metadata),
+            modified: modified_since_epoch(metadata),
             text_acls: attributes::acls_as_text(&attributes),
             attributes,
         };
@@ -153,7 +153,7 @@ fn packer(
 }
 
 /// A file's modification time since 1970; zero for an earlier time.
-pub(super) fn modified(metadata: &Metadata) -> Duration {
+pub(super) fn modified_since_epoch(metadata: &Metadata) -> Duration {
     metadata
         .modified()
         .ok()
@@ -204,7 +204,7 @@ pub(super) fn hash_tree(
         Path::new(""),
         context,
         &mut |&WalkEntry { path, metadata, .. }| {
-            hash_state(
+            hash_metadata(
                 metadata,
                 hasher.update(path.as_os_str().as_bytes()).update(b"\0"),
             );
@@ -215,7 +215,7 @@ pub(super) fn hash_tree(
 
 /// Hashes a file's identity and its inode's change time. The kernel sets that time at every change
 /// of contents, owner, mode or attributes, and no user can set it back.
-pub(super) fn hash_state(metadata: &Metadata, hasher: &mut blake3::Hasher) {
+pub(super) fn hash_metadata(metadata: &Metadata, hasher: &mut blake3::Hasher) {
     let changed = [
         metadata.ctime(),
         metadata.ctime_nsec(),
@@ -244,12 +244,12 @@ fn walk(
     visit: Visit<'_>,
 ) -> Result<(), Problem> {
     if path.components().count() > MAX_DEPTH {
-        return Err(unreadable(path, bad_data("its path is too deep")));
+        return Err(read_problem(path, bad_data("its path is too deep")));
     }
     let folder_path = records::path_of(folder);
-    for entry in fs::read_dir(&folder_path).map_err(|error| unreadable(path, error))? {
-        context.check()?;
-        let name = entry.map_err(|error| unreadable(path, error))?.file_name();
+    for entry in fs::read_dir(&folder_path).map_err(|error| read_problem(path, error))? {
+        context.check_cancelled()?;
+        let name = entry.map_err(|error| read_problem(path, error))?.file_name();
         let path = path.join(&name);
         let access_path = folder_path.join(&name);
         let mut visit_and_open = || {
@@ -265,7 +265,7 @@ fn walk(
                 .then(|| open(&access_path))
                 .transpose()
         };
-        if let Some(inner) = visit_and_open().map_err(|error| unreadable(&path, error))? {
+        if let Some(inner) = visit_and_open().map_err(|error| read_problem(&path, error))? {
             walk(&inner, &path, context, visit)?;
         }
     }
@@ -327,7 +327,7 @@ fn extents_by_reading(file: &File, size: u64) -> io::Result<Vec<Extent>> {
     Ok(extents)
 }
 
-fn unreadable(path: &Path, error: io::Error) -> Problem {
+fn read_problem(path: &Path, error: io::Error) -> Problem {
     let path = quoted(Path::new("/").join(path).display());
     if error.kind() == io::ErrorKind::PermissionDenied {
         return invalid(format!(

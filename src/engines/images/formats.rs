@@ -66,14 +66,14 @@ pub(super) fn unpack(
         ImageLocation::Folder(top, path) => {
             match source
                 .reader
-                .run(|| recognise(&records::path_of(top)))
+                .run_as(|| detect_format(&records::path_of(top)))
                 .failed_to("examine the image")??
             {
                 ImageFormat::RootFileSystem(inner) => {
                     refuse_tag(source)?;
                     let root = Root::create(&draft.join(ROOTFS))?;
                     let adapted = copy_folder(source, top, &inner, &root, context)?;
-                    guest::list_adapted_files(draft, adapted)?;
+                    guest::write_adapted_file_list(draft, adapted)?;
                     prepare_system(&root)?
                 }
                 ImageFormat::Export(_) => {
@@ -99,7 +99,7 @@ pub(super) fn unpack(
                 reference,
                 &scratch,
                 source.reader,
-                &mut SpaceGuard::around(&downloads)?,
+                &mut SpaceGuard::for_pool_of(&downloads)?,
                 context,
             )?;
             unpack_layout_in(
@@ -122,7 +122,7 @@ pub(super) fn hash_folder(
     context: &CallContext,
 ) -> Result<(), Problem> {
     let path = records::path_of(top);
-    match recognise(&path)? {
+    match detect_format(&path)? {
         ImageFormat::RootFileSystem(_) | ImageFormat::Export(_) => {
             folder::hash_tree(top, hasher, context)
         }
@@ -132,7 +132,7 @@ pub(super) fn hash_folder(
                 .iter()
                 .filter_map(|name| fs::metadata(path.join(&inner).join(name)).ok());
             for metadata in index_files {
-                folder::hash_state(&metadata, hasher);
+                folder::hash_metadata(&metadata, hasher);
             }
             Ok(())
         }
@@ -147,7 +147,7 @@ fn unpack_archive(
 ) -> Result<Launch, Problem> {
     let scratch = draft.join(SCRATCH_FOLDER);
     let files = Root::create(&scratch)?;
-    let mut space_guard = SpaceGuard::around(&files)?;
+    let mut space_guard = SpaceGuard::for_pool_of(&files)?;
     let total_bytes = file.metadata().failed_to("examine the image")?.len();
     let archive = ReportingFile {
         file,
@@ -156,9 +156,9 @@ fn unpack_archive(
         context,
     };
     let unpacker = with_decompressed(archive, source.reader, context, |decompressed| {
-        Unpacker::run(decompressed, Role::Whole, &files, &mut space_guard, context)
+        Unpacker::unpack_all(decompressed, Role::Whole, &files, &mut space_guard, context)
     })?;
-    let (inner, launch) = match unpacker.with_refusals(recognise(&scratch))? {
+    let (inner, launch) = match unpacker.with_refusals(detect_format(&scratch))? {
         ImageFormat::Layout(inner) => {
             return unpack_layout_in(&files, &inner, source, draft, context);
         }
@@ -178,7 +178,7 @@ fn unpack_archive(
     let adapted = unpacker.finish(&root)?;
     let moved = fs::rename(&unpacked, &rootfs).and_then(|()| Access::root(0o755).apply(&rootfs));
     moved.failed_to("move the image's files into the volume")?;
-    guest::list_adapted_files(draft, adapted)?;
+    guest::write_adapted_file_list(draft, adapted)?;
     launch.map_or_else(
         || prepare_system(&root),
         |launch| launch_as_image(launch, &root),
@@ -203,7 +203,7 @@ pub(super) fn launch_as_image(launch: Launch, root: &Root) -> Result<Launch, Pro
 
 /// The subfolder of an unpacked archive that is the root of a machine.
 pub(super) fn root_of_machine(top: &Path) -> Result<PathBuf, Problem> {
-    match recognise(top) {
+    match detect_format(top) {
         Ok(ImageFormat::RootFileSystem(inner)) => Ok(inner),
         Ok(ImageFormat::Export(_)) => Err(invalid(
             "the archive is an export in another form; pack it as in \
@@ -267,7 +267,7 @@ fn copy_folder(
     copy_files(root, context, |archive| {
         source
             .reader
-            .run(|| pack(archive))
+            .run_as(|| pack(archive))
             .failed_to("read the image")?
     })
 }
@@ -294,7 +294,7 @@ pub(super) fn copy_files(
             .spawn_scoped(scope, pack)
             .failed_to("start a thread")?;
         let mut input = BufReader::with_capacity(BUFFER_BYTES, input);
-        let unpacked = super::layer::apply(&mut input, root, context);
+        let unpacked = super::layer::unpack_root_archive(&mut input, root, context);
         // If the packing thread is still writing, unpacking has failed first, so report that error.
         if unpacked.is_err() && !matches!(input.read(&mut [0]), Ok(0)) {
             return unpacked;
@@ -308,7 +308,7 @@ pub(super) fn copy_files(
 
 /// Recognises the kind of image in `top`, or in its only subfolder if the archive was made one
 /// level higher.
-fn recognise(top: &Path) -> Result<ImageFormat, Problem> {
+fn detect_format(top: &Path) -> Result<ImageFormat, Problem> {
     let names: Vec<_> = fs::read_dir(top)
         .failed_to("examine the image")?
         .flatten()
@@ -386,7 +386,7 @@ pub(super) fn refuse_old_systemd(root: &Root) -> Result<(), Problem> {
     let init_file = root
         .find(Path::new(INIT), OFlags::empty())
         .and_then(|init_file| records::reopen_regular_file(&init_file));
-    let version = systemd::version_of(&init_file.and_then(records::contents).unwrap_or_default());
+    let version = systemd::version_of(&init_file.and_then(records::read_limited).unwrap_or_default());
     let has_cgroup_v1 =
         || fs::read_to_string("/proc/self/cgroup").is_ok_and(|text| text.contains("name=systemd"));
     version.filter(|version| *version < FIRST_SYSTEMD_FOR_CGROUP_V2 && !has_cgroup_v1()).map_or(Ok(()), |version| {
@@ -425,10 +425,10 @@ pub(super) fn prepare_system(root: &Root) -> Result<Launch, Problem> {
 
 impl Read for ReportingFile<'_> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        self.context.check().map_err(io::Error::other)?;
+        self.context.check_cancelled().map_err(io::Error::other)?;
         let length = std::os::unix::fs::FileExt::read_at(self.file, buffer, self.done_bytes)?;
         self.done_bytes += length as u64;
-        self.context.report(self.done_bytes, Some(self.total_bytes));
+        self.context.report_progress(self.done_bytes, Some(self.total_bytes));
         Ok(length)
     }
 }

@@ -63,7 +63,7 @@ impl Role {
 
     /// Whether entries that a container cannot have are changed or skipped. Layers and exports were
     /// made for containers, so they are refused instead if they have such an entry.
-    const fn adapts(self) -> bool {
+    const fn adapts_unsupported_entries(self) -> bool {
         matches!(self, Self::Whole | Self::Machine)
     }
 }
@@ -83,7 +83,7 @@ pub(super) struct Unpacker<'a> {
     /// The times of folders, links and pipes. They are set last, since a new file changes its
     /// folder's time.
     times: Vec<(PathBuf, Duration)>,
-    remembered_bytes: usize,
+    bytes_in_memory: usize,
     findings: Findings,
     is_from_vzdump: bool,
     /// How many attributes the pool could not store.
@@ -104,16 +104,16 @@ enum Acl {
 }
 
 /// Unpacks an uncompressed archive of a root file system. Returns a line for each changed entry.
-pub(super) fn apply(
+pub(super) fn unpack_root_archive(
     source: impl Read,
     root: &Root,
     context: &CallContext,
 ) -> Result<Vec<String>, Problem> {
-    Unpacker::run(
+    Unpacker::unpack_all(
         source,
         Role::Whole,
         root,
-        &mut SpaceGuard::around(root)?,
+        &mut SpaceGuard::for_pool_of(root)?,
         context,
     )?
     .finish(root)
@@ -135,7 +135,7 @@ impl<'a> Unpacker<'a> {
             layer_paths: BTreeSet::new(),
             acls: Vec::new(),
             times: Vec::new(),
-            remembered_bytes: 0,
+            bytes_in_memory: 0,
             findings: Findings::default(),
             is_from_vzdump: false,
             lost_attributes: 0,
@@ -143,7 +143,7 @@ impl<'a> Unpacker<'a> {
     }
 
     /// Writes all entries. After an error the files are unusable.
-    pub(super) fn run(
+    pub(super) fn unpack_all(
         source: impl Read,
         role: Role,
         root: &'a Root,
@@ -171,7 +171,7 @@ impl<'a> Unpacker<'a> {
             .next_entry()
             .map_err(|error| image_problem("read the image", error))?
         {
-            self.context.check()?;
+            self.context.check_cancelled()?;
             self.add(&entry, archive)
                 .map_err(|error| entry_problem(&entry.path, error))?;
         }
@@ -180,7 +180,7 @@ impl<'a> Unpacker<'a> {
 
     /// Fails if `outcome` has failed or an entry was refused, and then names all causes.
     pub(super) fn with_refusals<T>(&self, outcome: Result<T, Problem>) -> Result<T, Problem> {
-        self.findings.join(outcome)
+        self.findings.combine_with_refusals(outcome)
     }
 
     /// Sets the ACLs and the remaining times, and fails if any entry was refused. The names in ACLs
@@ -192,16 +192,16 @@ impl<'a> Unpacker<'a> {
             AclNames::Own(Accounts::of_image(system))
         };
         for (path, name, acl) in std::mem::take(&mut self.acls) {
-            self.context.check()?;
+            self.context.check_cancelled()?;
             let acl = match acl {
-                Acl::Text(text) => AdaptedAcl::of_text(&text, &names),
-                Acl::Attribute(value) => AdaptedAcl::of_value(value, &names),
+                Acl::Text(text) => AdaptedAcl::from_text(&text, &names),
+                Acl::Attribute(value) => AdaptedAcl::from_attribute_value(value, &names),
             };
             self.set_acl(&path, &name, &acl)
                 .map_err(|error| entry_problem(&path, error))?;
         }
         for (path, time) in &self.times {
-            self.context.check()?;
+            self.context.check_cancelled()?;
             // A later entry may have replaced this entry's parent folder.
             let outcome = self.set_time(path, *time);
             outcome.or_else(|error| {
@@ -219,7 +219,7 @@ impl<'a> Unpacker<'a> {
                 "left out extended attributes or ACLs that the pool cannot store"
             );
         }
-        self.with_refusals(Ok(self.findings.lines()))
+        self.with_refusals(Ok(self.findings.change_lines()))
     }
 
     /// Writes one entry, with its contents from `data`. An error that concerns only this entry is
@@ -229,7 +229,7 @@ impl<'a> Unpacker<'a> {
         let Created { path, file, mode } = match self.create(entry) {
             Ok(Some(created)) => created,
             Ok(None) => return Ok(()),
-            Err(error) => return self.skip(entry, error),
+            Err(error) => return self.record_failed_entry(entry, error),
         };
         if let (Some(file), Kind::File { size, extents }) = (file, &entry.kind) {
             self.write_contents(&file, *size, extents, data)?;
@@ -258,7 +258,7 @@ impl<'a> Unpacker<'a> {
         let (Some(folder), Some(name)) = (path.parent(), path.file_name()) else {
             return Ok(None);
         };
-        self.space_guard.take_entry()?;
+        self.space_guard.charge_entry()?;
         if self.role == Role::Layer {
             match name.as_bytes().strip_prefix(WHITEOUT) {
                 Some(OPAQUE_WHITEOUT) => {
@@ -284,7 +284,7 @@ impl<'a> Unpacker<'a> {
         match &entry.kind {
             // A container gets its devices from LXC.
             Kind::Device => return Ok(None),
-            Kind::Symlink(target) => return self.root.link(&path, access, target).map(|()| None),
+            Kind::Symlink(target) => return self.root.create_symlink(&path, access, target).map(|()| None),
             Kind::HardLink(target) => return self.make_hard_link(&path, target).map(|()| None),
             Kind::Fifo | Kind::Whiteout => {
                 let kind = if matches!(entry.kind, Kind::Fifo) {
@@ -350,7 +350,7 @@ impl<'a> Unpacker<'a> {
 
     /// Records an entry that could not be created. Fails if the error concerns more than this
     /// entry.
-    fn skip(&mut self, entry: &Entry, error: io::Error) -> io::Result<()> {
+    fn record_failed_entry(&mut self, entry: &Entry, error: io::Error) -> io::Result<()> {
         let cause = match (error.kind(), &entry.kind) {
             _ if !is_fault_of_entry(&error) => return Err(error),
             (ErrorKind::NotFound, Kind::HardLink(_)) => {
@@ -358,7 +358,7 @@ impl<'a> Unpacker<'a> {
             }
             (ErrorKind::InvalidFilename | ErrorKind::TooManyLinks, _) => error.to_string(),
             _ => {
-                self.findings.note_refusal(&entry.path, error.to_string());
+                self.findings.record_refusal(&entry.path, error.to_string());
                 return Ok(());
             }
         };
@@ -369,11 +369,11 @@ impl<'a> Unpacker<'a> {
     /// Records an entry that no container can have: as a change with its remedy, or as a cause for
     /// refusing the archive.
     fn record_unsupported(&mut self, path: &Path, cause: String, remedy: &str) {
-        if self.role.adapts() {
+        if self.role.adapts_unsupported_entries() {
             self.findings
-                .note_change(path, format!("{cause}; {remedy}"));
+                .record_change(path, format!("{cause}; {remedy}"));
         } else {
-            self.findings.note_refusal(path, cause);
+            self.findings.record_refusal(path, cause);
         }
     }
 
@@ -427,12 +427,12 @@ impl<'a> Unpacker<'a> {
         data: &mut impl Read,
     ) -> io::Result<()> {
         for done in (0..extent.length).step_by(CHUNK_BYTES) {
-            self.context.check().map_err(io::Error::other)?;
+            self.context.check_cancelled().map_err(io::Error::other)?;
             let (chunk, _) = self
                 .chunk
                 .split_at_mut((extent.length - done).min(CHUNK_BYTES as u64) as usize);
             data.read_exact(chunk)?;
-            self.space_guard.take_data(chunk.len())?;
+            self.space_guard.charge_data(chunk.len())?;
             file.write_all_at(chunk, extent.offset + done)?;
         }
         Ok(())
@@ -440,7 +440,7 @@ impl<'a> Unpacker<'a> {
 
     fn add_attributes(&mut self, path: &Path, entry: &Entry) -> io::Result<()> {
         for (name, value) in &entry.attributes {
-            self.space_guard.take(value.len() as u64)?;
+            self.space_guard.charge_bytes(value.len() as u64)?;
             if attributes::is_acl(name) {
                 self.charge_memory(path.as_os_str().len() + name.len() + value.len())?;
                 self.acls
@@ -467,7 +467,7 @@ impl<'a> Unpacker<'a> {
             Ok(true) => return Ok(true),
             Ok(false) => {
                 self.lost_attributes += 1;
-                self.findings.note_change(
+                self.findings.record_change(
                     path,
                     format!("the pool cannot store its attribute {}", quoted(name)),
                 );
@@ -484,7 +484,7 @@ impl<'a> Unpacker<'a> {
         for rule in &acl.lost_rules {
             self.record_unsupported(path, rule.clone(), "it comes without that rule");
         }
-        if self.set_attribute(path, name, &acl.value)? || name != ACCESS_ACL || !self.role.adapts()
+        if self.set_attribute(path, name, &acl.value)? || name != ACCESS_ACL || !self.role.adapts_unsupported_entries()
         {
             return Ok(());
         }
@@ -504,8 +504,8 @@ impl<'a> Unpacker<'a> {
 
     /// Counts memory that stays in use until the archive's end, and fails above the limit.
     fn charge_memory(&mut self, bytes: usize) -> io::Result<()> {
-        self.remembered_bytes += bytes + size_of::<(PathBuf, Acl)>();
-        if self.remembered_bytes > MAX_BYTES_IN_MEMORY {
+        self.bytes_in_memory += bytes + size_of::<(PathBuf, Acl)>();
+        if self.bytes_in_memory > MAX_BYTES_IN_MEMORY {
             return Err(io::Error::other("its archive has too many files"));
         }
         Ok(())
@@ -545,7 +545,7 @@ impl<'a> Unpacker<'a> {
     }
 
     fn hide_all_in(&self, path: &Path) -> io::Result<()> {
-        let folder = self.root.folder(path)?;
+        let folder = self.root.open_or_create_folder(path)?;
         fs::read_dir(records::path_of(&folder))?
             .try_for_each(|entry| self.apply_whiteout(&path.join(entry?.file_name())))
     }

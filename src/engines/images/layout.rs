@@ -54,7 +54,7 @@ struct HashingReader<'a, R> {
 /// read.
 struct ProgressReader<F> {
     file: File,
-    watch: F,
+    on_read: F,
 }
 
 impl Layout<'_> {
@@ -82,22 +82,22 @@ impl Layout<'_> {
             .map(|metadata| metadata.len());
         let mut done_bytes = 0;
         let total_bytes = sizes.fold(0, u64::saturating_add);
-        let mut space_guard = SpaceGuard::around(root)?;
+        let mut space_guard = SpaceGuard::for_pool_of(root)?;
         let context = self.context;
         for (layer, file) in layers.iter().zip(files) {
             let watch = |length| {
                 done_bytes += length;
-                context.report(done_bytes, Some(total_bytes));
-                context.check()
+                context.report_progress(done_bytes, Some(total_bytes));
+                context.check_cancelled()
             };
             self.apply_layer(
                 layer,
-                ProgressReader { file, watch },
+                ProgressReader { file, on_read: watch },
                 root,
                 &mut space_guard,
             )?;
         }
-        image.launch(root)
+        image.into_launch(root)
     }
 
     fn apply_layer(
@@ -110,7 +110,7 @@ impl Layout<'_> {
         let reader = self.source.reader;
         let context = self.context;
         let mut unpack = |archive: &mut dyn Read| {
-            Unpacker::run(archive, Role::Layer, root, space_guard, context)?
+            Unpacker::unpack_all(archive, Role::Layer, root, space_guard, context)?
                 .finish(root)
                 .map(drop)
         };
@@ -172,7 +172,7 @@ impl<R: Read> Read for HashingReader<'_, R> {
 impl<F: FnMut(u64) -> Result<(), Problem>> Read for ProgressReader<F> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let length = self.file.read(buffer)?;
-        (self.watch)(length as u64).map_err(io::Error::other)?;
+        (self.on_read)(length as u64).map_err(io::Error::other)?;
         Ok(length)
     }
 }
@@ -193,7 +193,7 @@ fn split_digest(digest: &str) -> Result<(&str, &str), Problem> {
 }
 
 fn read_document(file: impl Read, name: &str) -> Result<Vec<u8>, Problem> {
-    records::contents(file).map_err(|error| image_problem(format_args!("read {name}"), error))
+    records::read_limited(file).map_err(|error| image_problem(format_args!("read {name}"), error))
 }
 
 fn parse<T: DeserializeOwned>(bytes: &[u8], name: &str) -> Result<T, Problem> {
@@ -203,7 +203,7 @@ fn parse<T: DeserializeOwned>(bytes: &[u8], name: &str) -> Result<T, Problem> {
         ))
     };
     let text = user_text::decode(bytes)
-        .whole()
+        .into_valid_text()
         .map_err(|line| damaged(line.to_string()))?;
     serde_json::from_str(&text).map_err(|error| damaged(error.to_string()))
 }

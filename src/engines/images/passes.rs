@@ -13,7 +13,7 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
 use engine_protocol::session::MAX_BODY;
-use engine_protocol::{ImportResult, Listed, Listing, MACHINE_ID_FILE};
+use engine_protocol::{ImportResult, ListedFile, Listing, MACHINE_ID_FILE};
 use log_format::event::Problem;
 use rustix::fs::{CWD, OFlags, RenameFlags, renameat_with};
 
@@ -49,7 +49,7 @@ pub(crate) struct Staged {
 pub(crate) struct Incoming<R> {
     pub(crate) input: R,
     /// Whether the input is incremental: the paths to remove, followed by the changed files.
-    pub(crate) has_changes: bool,
+    pub(crate) is_incremental: bool,
     /// The maximum size of the files.
     pub(crate) disk_bytes: Option<u64>,
     /// The user who decompresses the input.
@@ -74,8 +74,8 @@ impl<R: Read + Send> Incoming<R> {
         let mut input = BufReader::with_capacity(MAX_BODY, self.input);
         records::remove(&stage).failed_to("remove an earlier pass")?;
         let removed = self
-            .has_changes
-            .then(|| read_removed(&mut input))
+            .is_incremental
+            .then(|| read_removed_paths(&mut input))
             .transpose();
         let removed = removed.map_err(|error| image_problem("read the paths to remove", error))?;
         let mut staged = Staged {
@@ -85,9 +85,9 @@ impl<R: Read + Send> Incoming<R> {
             adapted: Vec::new(),
         };
         let files = Root::create(&staged.stage)?;
-        let mut space_guard = SpaceGuard::around(&files)?.within(self.disk_bytes);
+        let mut space_guard = SpaceGuard::for_pool_of(&files)?.with_disk_limit(self.disk_bytes);
         let unpacker = with_decompressed(input, self.reader, context, |decompressed| {
-            Unpacker::run(
+            Unpacker::unpack_all(
                 decompressed,
                 Role::Machine,
                 &files,
@@ -95,7 +95,7 @@ impl<R: Read + Send> Incoming<R> {
                 context,
             )
         })?;
-        if !self.has_changes {
+        if !self.is_incremental {
             let top = formats::root_of_machine(&staged.stage).and_then(|inner| {
                 let top = staged.stage.join(inner);
                 formats::refuse_old_systemd(&Root::open(&top.join("."))?).map(|()| top)
@@ -104,7 +104,7 @@ impl<R: Read + Send> Incoming<R> {
         }
         // ACLs name the machine's accounts, but an incremental pass may lack /etc/passwd.
         let has_accounts =
-            !self.has_changes || files.find(Path::new("etc/passwd"), OFlags::empty()).is_ok();
+            !self.is_incremental || files.find(Path::new("etc/passwd"), OFlags::empty()).is_ok();
         let system = if has_accounts {
             staged.top.join(".")
         } else {
@@ -149,7 +149,7 @@ impl Staged {
         .failed_to("put the files into the server")?;
         let root = Root::open(&rootfs)?;
         finish_volume(volume, &root, &formats::prepare_system(&root)?)?;
-        guest::list_adapted_files(volume, adapted)?;
+        guest::write_adapted_file_list(volume, adapted)?;
         guest::adapt_machine(volume)
     }
 }
@@ -163,7 +163,7 @@ impl Drop for Staged {
 }
 
 /// Reads NUL-terminated paths up to the first empty one.
-fn read_removed(input: &mut impl BufRead) -> io::Result<Vec<PathBuf>> {
+fn read_removed_paths(input: &mut impl BufRead) -> io::Result<Vec<PathBuf>> {
     let mut paths = Vec::new();
     let mut bytes_left = Listing::MAX_BYTES;
     loop {
@@ -246,7 +246,7 @@ fn access_of(metadata: &Metadata) -> Access {
 }
 
 /// Writes the [`Listing`] of a container's files.
-pub(crate) fn list(volume: &Path, out: impl Write, context: &CallContext) -> Result<(), Problem> {
+pub(crate) fn write_listing(volume: &Path, out: impl Write, context: &CallContext) -> Result<(), Problem> {
     const ACTION: &str = "list the server's files";
     let top = folder::open(&volume.join(ROOTFS)).failed_to(ACTION)?;
     let mut out = BufWriter::with_capacity(MAX_BODY, out);
@@ -271,15 +271,15 @@ pub(crate) fn list(volume: &Path, out: impl Write, context: &CallContext) -> Res
             metadata.ctime().try_into().unwrap_or(0),
             metadata.ctime_nsec().try_into().unwrap_or(0),
         );
-        let listed = Listed {
+        let listed = ListedFile {
             kind,
             mode,
             owner: (uid, gid),
             size: metadata.len(),
-            modified: folder::modified(metadata),
-            touched,
+            modified: folder::modified_since_epoch(metadata),
+            changed: touched,
         };
-        out.write_all(&listed.record(path.as_os_str().as_bytes()))
+        out.write_all(&listed.to_record(path.as_os_str().as_bytes()))
     })?;
     out.flush().failed_to(ACTION)
 }
@@ -292,12 +292,12 @@ mod tests {
     fn the_paths_to_remove_are_whole_and_lie_below_the_root() {
         let mut input = &b"./a b\0/c/d\0\0rest"[..];
         assert_eq!(
-            read_removed(&mut input).unwrap(),
+            read_removed_paths(&mut input).unwrap(),
             ["a b", "c/d"].map(PathBuf::from)
         );
         assert_eq!(input, b"rest");
         for damaged in ["", "a\0", "a\0b", "../a\0\0", "/\0\0"] {
-            assert!(read_removed(&mut damaged.as_bytes()).is_err(), "{damaged}");
+            assert!(read_removed_paths(&mut damaged.as_bytes()).is_err(), "{damaged}");
         }
     }
 }

@@ -24,7 +24,7 @@ pub(super) fn install(
     copy(root, from, Path::new(to))?;
     // `ldd` fails for a static program, which needs no libraries.
     let ldd_output = program::run(program::command("ldd").arg(from), context).unwrap_or_default();
-    context.check()?;
+    context.check_cancelled()?;
     let mut libraries = ldd_output
         .split_whitespace()
         .filter(|word| word.starts_with('/'))

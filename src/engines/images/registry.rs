@@ -26,7 +26,7 @@ const DOWNLOAD_TIMEOUT: &str = "--command-timeout=6h";
 /// How many characters are quoted from the end of skopeo's error, which names the cause.
 const MAX_REASON_CHARACTERS: usize = 300;
 
-pub(super) fn check(reference: &str) -> Result<(), Problem> {
+pub(super) fn check_reference(reference: &str) -> Result<(), Problem> {
     let name = reference.strip_prefix(PREFIX).unwrap_or_default();
     if name.is_empty()
         || !name
@@ -43,7 +43,7 @@ pub(super) fn check(reference: &str) -> Result<(), Problem> {
 }
 
 /// Fetches the manifest that the image's reference points to now.
-pub(super) fn manifest(
+pub(super) fn fetch_manifest(
     reference: &str,
     user: User,
     context: &CallContext,
@@ -55,8 +55,8 @@ pub(super) fn manifest(
         context,
     );
     let result = program::run(&mut skopeo, context);
-    context.check()?;
-    result.map_err(|problem| explain(reference, problem))
+    context.check_cancelled()?;
+    result.map_err(|problem| fetch_problem(reference, problem))
 }
 
 /// Downloads the image as the layout [`LAYOUT`] into `folder`, and makes the user its owner.
@@ -106,9 +106,9 @@ pub(super) fn download(
         let bytes = folder::measure(&downloads, context)
             .unwrap_or_default()
             .max(counted_bytes);
-        let space_check = space_guard.take(bytes - std::mem::replace(&mut counted_bytes, bytes));
+        let space_check = space_guard.charge_bytes(bytes - std::mem::replace(&mut counted_bytes, bytes));
         if let Err(problem) = context
-            .check()
+            .check_cancelled()
             .and(space_check.map_err(|error| image_problem("measure the pool", error)))
         {
             interruption = Err(problem);
@@ -118,7 +118,7 @@ pub(super) fn download(
     interruption.and(
         result
             .map(drop)
-            .map_err(|problem| explain(reference, problem)),
+            .map_err(|problem| fetch_problem(reference, problem)),
     )
 }
 
@@ -138,7 +138,7 @@ fn set_environment(command: &mut Command, user: User, context: &CallContext) {
     command.env("XDG_RUNTIME_DIR", format!("/run/user/{}", user.uid));
 }
 
-fn explain(reference: &str, problem: Problem) -> Problem {
+fn fetch_problem(reference: &str, problem: Problem) -> Problem {
     if problem.code == ProblemCode::NoSpace {
         return problem;
     }

@@ -45,7 +45,7 @@ impl<'a> Source<'a> {
             )));
         }
         if text.starts_with(registry::PREFIX) {
-            return registry::check(text).map(|()| Self {
+            return registry::check_reference(text).map(|()| Self {
                 location: ImageLocation::Registry(text),
                 tag: None,
                 reader,
@@ -62,7 +62,7 @@ impl<'a> Source<'a> {
             .filter_map(|(at, _)| Some((text.get(..at)?, text.get(at + 1..))));
         for (path, tag) in [(text, None)].into_iter().chain(splits) {
             let path = Path::new(path);
-            match reader.run(|| open(path)).and_then(|opened| opened) {
+            match reader.run_as(|| open(path)).and_then(|opened| opened) {
                 Ok(location) => {
                     return Ok(Self {
                         location,
@@ -86,17 +86,17 @@ impl<'a> Source<'a> {
         // Another version of the program may unpack the same source differently.
         hasher.update(format!("{} {:?}\n", env!("CARGO_PKG_VERSION"), self.tag).as_bytes());
         match &self.location {
-            ImageLocation::File(file) => folder::hash_state(
+            ImageLocation::File(file) => folder::hash_metadata(
                 &file.metadata().failed_to("examine the image")?,
                 &mut hasher,
             ),
             ImageLocation::Folder(top, _) => {
                 self.reader
-                    .run(|| formats::hash_folder(top, &mut hasher, context))
+                    .run_as(|| formats::hash_folder(top, &mut hasher, context))
                     .failed_to("examine the image")??;
             }
             ImageLocation::Registry(reference) => {
-                hasher.update(registry::manifest(reference, self.reader, context)?.as_bytes());
+                hasher.update(registry::fetch_manifest(reference, self.reader, context)?.as_bytes());
             }
         }
         Ok(hasher.finalize())

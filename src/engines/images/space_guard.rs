@@ -35,9 +35,9 @@ pub(crate) struct SpaceGuard {
 }
 
 impl SpaceGuard {
-    pub(crate) fn around(root: &Root) -> Result<Self, Problem> {
+    pub(crate) fn for_pool_of(root: &Root) -> Result<Self, Problem> {
         let folder = root
-            .folder(Path::new(""))
+            .open_or_create_folder(Path::new(""))
             .and_then(|top| File::open(records::path_of(&top)));
         let folder = folder.failed_to("measure the pool")?;
         let at_start = Capacity::of(&records::path_of(&folder))?;
@@ -52,7 +52,7 @@ impl SpaceGuard {
     }
 
     /// Also limits the bytes to the size of a server's disk.
-    pub(super) fn within(self, disk_bytes: Option<u64>) -> Self {
+    pub(super) fn with_disk_limit(self, disk_bytes: Option<u64>) -> Self {
         Self {
             disk: disk_bytes.map(|bytes| (bytes, 0)),
             ..self
@@ -61,9 +61,9 @@ impl SpaceGuard {
 
     /// Counts the data of a file, or a chunk of it. File systems store small files inline, so the
     /// server's quota has charged less than a whole block for them.
-    pub(super) fn take_data(&mut self, bytes: usize) -> io::Result<()> {
+    pub(super) fn charge_data(&mut self, bytes: usize) -> io::Result<()> {
         let blocks = bytes.next_multiple_of(DISK_BLOCK_BYTES) as u64;
-        self.count(
+        self.charge(
             blocks,
             if bytes <= DISK_BLOCK_BYTES / 2 {
                 bytes as u64
@@ -74,16 +74,16 @@ impl SpaceGuard {
     }
 
     /// Counts the name and the inode of an entry.
-    pub(super) fn take_entry(&mut self) -> io::Result<()> {
-        self.count(METADATA_BYTES, METADATA_BYTES / 2)
+    pub(super) fn charge_entry(&mut self) -> io::Result<()> {
+        self.charge(METADATA_BYTES, METADATA_BYTES / 2)
     }
 
     /// Counts bytes that are about to be written, and fails if the pool has no space for them.
-    pub(crate) fn take(&mut self, bytes: u64) -> io::Result<()> {
-        self.count(bytes, bytes)
+    pub(crate) fn charge_bytes(&mut self, bytes: u64) -> io::Result<()> {
+        self.charge(bytes, bytes)
     }
 
-    fn count(&mut self, bytes: u64, for_quota: u64) -> io::Result<()> {
+    fn charge(&mut self, bytes: u64, for_quota: u64) -> io::Result<()> {
         if let Some((size, used_bytes)) = &mut self.disk {
             *used_bytes = used_bytes.saturating_add(for_quota);
             if size.saturating_add(*size / DISK_TOLERANCE_DIVISOR) < *used_bytes {
@@ -108,7 +108,7 @@ impl SpaceGuard {
             .free_bytes
             .saturating_sub(free_bytes(&self.folder)?);
         self.at_start
-            .admit("the image", used_bytes.max(self.written))
+            .check_fits("the image", used_bytes.max(self.written))
             .map_err(io::Error::other)
     }
 }

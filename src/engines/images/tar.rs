@@ -44,7 +44,7 @@ pub(super) struct Entry {
 
 impl Entry {
     /// An entry without attributes that only root may read.
-    pub(super) fn of_root(name: &str, kind: Kind, modified: Duration) -> Self {
+    pub(super) fn owned_by_root(name: &str, kind: Kind, modified: Duration) -> Self {
         let (attributes, text_acls) = Default::default();
         Self {
             path: name.into(),

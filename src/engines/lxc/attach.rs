@@ -48,7 +48,7 @@ pub(crate) enum Streams<'a> {
     Terminal(BorrowedFd<'a>),
 }
 
-/// A command in a container. Dropping it before [`Self::finish`] kills the command's processes.
+/// A command in a container. Dropping it before [`Self::wait_for_exit`] kills the command's processes.
 pub(crate) struct Attached {
     lxc_attach: Child,
     pidfd: OwnedFd,
@@ -75,7 +75,7 @@ impl RunningContainer {
             return Ok(None);
         };
         let init = container
-            .init()
+            .init_process()
             .filter(|init| init.stat().is_some_and(|stat| stat.has_called_exec));
         let init = init
             .ok_or_else(|| failed("the server is starting or stopping; try again in a moment"))?;
@@ -175,7 +175,7 @@ impl RunningContainer {
 
 /// Makes a pipe for a command, and returns its reading and its writing end. The pipe belongs to the
 /// command's user, so that the command can open it again as `/dev/stdout`.
-pub(crate) fn pipe(invocation: &Invocation) -> io::Result<(OwnedFd, OwnedFd)> {
+pub(crate) fn pipe_for_user(invocation: &Invocation) -> io::Result<(OwnedFd, OwnedFd)> {
     let (reader, writer) = io::pipe()?;
     fchown(
         &reader,
@@ -240,7 +240,7 @@ impl Attached {
     /// A descriptor that becomes readable when the command has ended; `None` until it has started.
     pub(crate) fn command_exit_descriptor(&self) -> Option<OwnedFd> {
         let children = Process::open(self.lxc_attach.id())?.children();
-        let command = children.into_iter().find(|child| child.ids().len() > 1)?;
+        let command = children.into_iter().find(|child| child.namespace_pids().len() > 1)?;
         pidfd_open(
             Pid::from_raw(command.id().try_into().ok()?)?,
             PidfdFlags::empty(),
@@ -256,7 +256,7 @@ impl Attached {
     }
 
     /// Waits for the command to exit. Processes that it has left behind keep running.
-    pub(crate) fn finish(mut self) -> Result<CommandExit, Problem> {
+    pub(crate) fn wait_for_exit(mut self) -> Result<CommandExit, Problem> {
         let status = self.lxc_attach.wait().failed_to("wait for lxc-attach")?;
         self.is_reaped = true;
         let code = status.code().or(status.signal().map(|signal| 128 + signal));

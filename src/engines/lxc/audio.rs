@@ -16,7 +16,7 @@ const SAMPLE_TIME: Duration = Duration::from_millis(70);
 #[derive(Default)]
 pub(super) struct AudioDetector {
     /// The count of datagrams, if it has stayed the same for a whole sample.
-    silent_at: Cell<Option<u64>>,
+    silent_count: Cell<Option<u64>>,
 }
 
 impl AudioDetector {
@@ -35,12 +35,12 @@ impl AudioDetector {
 
     fn counter_advances(&self, count: impl Fn() -> Option<u64>, wait: impl FnOnce()) -> bool {
         let before = count();
-        if before.is_some() && before == self.silent_at.get() {
+        if before.is_some() && before == self.silent_count.get() {
             return false;
         }
         wait();
         let is_silent = count() == before;
-        self.silent_at.set(if is_silent { before } else { None });
+        self.silent_count.set(if is_silent { before } else { None });
         !is_silent
     }
 }

@@ -34,11 +34,11 @@ pub(super) struct Cgroups<'a> {
     /// The contents of `/proc/PID/cgroup` of the container's init process.
     membership: String,
     /// The index of the container's PID namespace in the `NSpid` line of `/proc/PID/status`.
-    depth: usize,
+    pid_namespace_depth: usize,
 }
 
 struct Freezer {
-    switch: PathBuf,
+    control_file: PathBuf,
     frozen: &'static str,
     thawed: &'static str,
     /// A file, and the text that it contains once every process is frozen.
@@ -95,7 +95,7 @@ impl<'a> Cgroups<'a> {
         Some(Self {
             monitor,
             membership: init.read("cgroup")?,
-            depth: init.ids().len().checked_sub(1)?,
+            pid_namespace_depth: init.namespace_pids().len().checked_sub(1)?,
         })
     }
 
@@ -120,7 +120,7 @@ impl<'a> Cgroups<'a> {
             let switch = folder.join("cgroup.freeze");
             let frozen_state = (folder.join("cgroup.events"), "frozen 1");
             return Some(Freezer {
-                switch,
+                control_file: switch,
                 frozen: "1",
                 thawed: "0",
                 frozen_state,
@@ -129,7 +129,7 @@ impl<'a> Cgroups<'a> {
         let switch = self.folder("freezer")?.join("freezer.state");
         Some(Freezer {
             frozen_state: (switch.clone(), "FROZEN"),
-            switch,
+            control_file: switch,
             frozen: "FROZEN",
             thawed: "THAWED",
         })
@@ -164,7 +164,7 @@ impl<'a> Cgroups<'a> {
     ) -> Result<(), Problem> {
         let open_switch = |freezer: Freezer| {
             Some((
-                File::options().write(true).open(&freezer.switch).ok()?,
+                File::options().write(true).open(&freezer.control_file).ok()?,
                 freezer,
             ))
         };
@@ -188,7 +188,7 @@ impl<'a> Cgroups<'a> {
             .failed_to("prepare a freeze")?;
         let (done_sender, done_receiver) = mpsc::channel::<()>();
         thread::scope(|scope| {
-            let is_freeze_requested = fs::write(&freezer.switch, freezer.frozen).is_ok();
+            let is_freeze_requested = fs::write(&freezer.control_file, freezer.frozen).is_ok();
             scope.spawn(move || {
                 // Wait until the work is done, or the freeze has lasted too long.
                 let _ = done_receiver.recv_timeout(MAX_FREEZE_TIME);
@@ -215,7 +215,7 @@ impl<'a> Cgroups<'a> {
     pub(super) fn thaw(&self) {
         if let Some(freezer) = self.freezer() {
             // Fails only if the container has ended.
-            let _ = fs::write(freezer.switch, freezer.thawed);
+            let _ = fs::write(freezer.control_file, freezer.thawed);
         }
     }
 
@@ -265,7 +265,7 @@ impl<'a> Cgroups<'a> {
             .ok()
     }
 
-    pub(super) fn load(&self) -> Load {
+    pub(super) fn sample_load(&self) -> Load {
         let Some((folder, _)) = self.memory_counter() else {
             return Load::default();
         };
@@ -289,7 +289,7 @@ impl<'a> Cgroups<'a> {
                 cpu_permille: (busy_millis * 1_000 / millis(since.elapsed()).max(1))
                     .try_into()
                     .ok()?,
-                id: *process.ids().get(self.depth)?,
+                id: *process.namespace_pids().get(self.pid_namespace_depth)?,
                 name: stat.name,
                 memory_bytes: process.resident_bytes().unwrap_or(0),
             })

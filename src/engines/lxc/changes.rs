@@ -51,7 +51,7 @@ pub(crate) struct Watch {
 
 impl Watch {
     pub(crate) fn begin(server_dir: ServerDir) -> Result<Self, Problem> {
-        let services = services_of(&server_dir).ok_or_else(|| failed("the server does not run"))?;
+        let services = service_pids(&server_dir).ok_or_else(|| failed("the server does not run"))?;
         let now = SystemTime::now()
             .duration_since(SystemTime::UNIX_EPOCH)
             .unwrap_or_default();
@@ -69,7 +69,7 @@ impl Watch {
         volume: &Path,
         context: &CallContext,
     ) -> Result<Option<String>, Problem> {
-        if services_of(&self.server_dir).as_ref() != Some(&self.services) {
+        if service_pids(&self.server_dir).as_ref() != Some(&self.services) {
             return Ok(Some("a service has started or ended".to_owned()));
         }
         let changed = changed_file(&volume.join(ROOTFS), Path::new(""), self.began_at, context);
@@ -80,8 +80,8 @@ impl Watch {
 }
 
 /// The PIDs of a container's first process and of its children, which include all daemons.
-fn services_of(server_dir: &ServerDir) -> Option<BTreeSet<u32>> {
-    let init = Container::find(server_dir)?.init()?;
+fn service_pids(server_dir: &ServerDir) -> Option<BTreeSet<u32>> {
+    let init = Container::find(server_dir)?.init_process()?;
     let children = init
         .children()
         .into_iter()
@@ -109,7 +109,7 @@ fn changed_file(
     {
         return Ok(None);
     }
-    context.check().map_err(io::Error::other)?;
+    context.check_cancelled().map_err(io::Error::other)?;
     let metadata = fs::symlink_metadata(host_path)?;
     let seconds = Duration::from_secs(metadata.ctime().try_into().unwrap_or_default());
     let changed_at =

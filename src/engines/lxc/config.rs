@@ -93,7 +93,7 @@ pub(super) fn render(
         lines.push("apparmor.profile = unconfined".to_owned());
     }
     lines.extend(changeable_lines(definition, names, machine));
-    text_of(&lines)
+    to_config_text(&lines)
 }
 
 /// The host name in a configuration that [`render`] wrote.
@@ -103,7 +103,7 @@ pub(super) fn host_name_in(config: &str) -> Option<&str> {
         .find_map(|line| line.strip_prefix("lxc.uts.name = "))
 }
 
-pub(super) fn text_of(lines: &[String]) -> String {
+pub(super) fn to_config_text(lines: &[String]) -> String {
     lines.iter().map(|line| format!("lxc.{line}\n")).collect()
 }
 
@@ -181,7 +181,7 @@ pub(super) struct LxcNic {
 
 impl LiveSettings {
     pub(super) fn from_definition(definition: &RunConfig, names: &NicNames) -> Self {
-        Self::of(&text_of(&changeable_lines(
+        Self::of(&to_config_text(&changeable_lines(
             definition,
             names,
             &Machine::probe(),

@@ -44,13 +44,13 @@ pub(super) fn end_command(server_dir: &ServerDir, lxc_attach: &Process, grace: D
     };
     let start = Instant::now();
     // A stopped process handles `SIGHUP` only after `SIGCONT`.
-    let mut is_any_left = processes.signal(&[Signal::HUP, Signal::CONT]);
+    let mut is_any_left = processes.signal_all(&[Signal::HUP, Signal::CONT]);
     while is_any_left && start.elapsed() < grace {
         thread::sleep(SEARCH_INTERVAL);
-        is_any_left = processes.signal(&[]);
+        is_any_left = processes.signal_all(&[]);
     }
     lxc_attach.kill();
-    while processes.signal(&[Signal::KILL]) && start.elapsed() < grace + KILL_RETRY_TIME {
+    while processes.signal_all(&[Signal::KILL]) && start.elapsed() < grace + KILL_RETRY_TIME {
         thread::sleep(SEARCH_INTERVAL);
     }
 }
@@ -64,12 +64,12 @@ pub(crate) struct AbandonedCommand {
 impl AbandonedCommand {
     /// Finds the commands of all engine services on this machine. Call it before this service has
     /// started any command.
-    pub(crate) fn all() -> Vec<Self> {
+    pub(crate) fn find_all() -> Vec<Self> {
         let is_lxc_attach = |process: &Process| {
             process
-                .status("Uid")
+                .status_field("Uid")
                 .is_some_and(|ids| ids.starts_with("0\t"))
-                && process.ids().len() == 1
+                && process.namespace_pids().len() == 1
                 && process
                     .read("cmdline")
                     .is_some_and(|command_line| command_line.contains("lxc-attach\0--lxcpath="))
@@ -104,9 +104,9 @@ impl AbandonedCommand {
 
 impl CommandProcesses {
     /// Sends these signals to the command's processes, and returns whether there are any.
-    fn signal(&mut self, signals: &[Signal]) -> bool {
+    fn signal_all(&mut self, signals: &[Signal]) -> bool {
         let mut is_any_left = false;
-        for (id, started_ticks) in self.search() {
+        for (id, started_ticks) in self.refresh() {
             let Some(process) = Process::open(id) else {
                 continue;
             };
@@ -127,7 +127,7 @@ impl CommandProcesses {
     }
 
     /// Adds the processes that have started since the last search, and forgets those that are gone.
-    fn search(&mut self) -> BTreeSet<(u32, u64)> {
+    fn refresh(&mut self) -> BTreeSet<(u32, u64)> {
         let mut processes: Vec<(u32, Stat)> = all_pids()
             .filter_map(|id| Some((id, Stat::of(id)?)))
             .collect();

@@ -34,7 +34,7 @@ pub(crate) struct Invocation {
 
 impl Invocation {
     pub(crate) fn new(exec: &Exec, launch: &Launch, files: &GuestFiles) -> Result<Self, Problem> {
-        check(exec)?;
+        validate_exec(exec)?;
         let accounts = Accounts::read(|path| files.read_text(path));
         let account = find_account(exec.user.as_deref().unwrap_or("0"), &accounts)?;
         let is_usable = !NO_LOGIN_SHELLS
@@ -158,7 +158,7 @@ fn to_strings(words: &[&str]) -> Vec<String> {
     words.iter().map(|word| (*word).to_owned()).collect()
 }
 
-fn check(exec: &Exec) -> Result<(), Problem> {
+fn validate_exec(exec: &Exec) -> Result<(), Problem> {
     let mut texts = exec.command.iter().chain(&exec.env);
     if texts.clone().map(|text| text.len() + 1).sum::<usize>() > MAX_BYTES {
         return Err(invalid(

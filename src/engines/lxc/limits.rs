@@ -121,12 +121,12 @@ fn io_settings(device: &str, rate: Option<u64>, is_v1: bool) -> Vec<Setting> {
 }
 
 /// The processes and threads of a running container, with their limit.
-pub(crate) fn processes(server_dir: &ServerDir) -> Option<LimitUsage> {
+pub(crate) fn process_usage(server_dir: &ServerDir) -> Option<LimitUsage> {
     let container = Container::find(server_dir)?;
     let pids = Cgroup::of(&container.cgroups()?, "pids").ok()?;
     Some(LimitUsage {
-        used: pids.number("pids.current")?,
-        limit: pids.number(PROCESS_FILE)?,
+        used: pids.read_number("pids.current")?,
+        limit: pids.read_number(PROCESS_FILE)?,
     })
 }
 
@@ -174,7 +174,7 @@ impl Cgroup {
         fs::read_to_string(self.folder.join(file)).unwrap_or_default()
     }
 
-    fn number(&self, file: &str) -> Option<u64> {
+    fn read_number(&self, file: &str) -> Option<u64> {
         self.read(file).trim().parse().ok()
     }
 
@@ -195,7 +195,7 @@ impl Cgroup {
     }
 
     fn memory_limit(&self) -> u64 {
-        self.number(self.memory_file()).unwrap_or(u64::MAX)
+        self.read_number(self.memory_file()).unwrap_or(u64::MAX)
     }
 
     /// The bytes of memory that are not page cache, and the bytes of swap.
@@ -214,12 +214,12 @@ impl Cgroup {
         };
         let (used, swap) = match self.is_v1 {
             true => (
-                self.number("memory.usage_in_bytes"),
+                self.read_number("memory.usage_in_bytes"),
                 Some(number_of("swap ")),
             ),
             false => (
-                self.number("memory.current"),
-                self.number("memory.swap.current"),
+                self.read_number("memory.current"),
+                self.read_number("memory.swap.current"),
             ),
         };
         let cache = number_of("active_file ") + number_of("inactive_file ");

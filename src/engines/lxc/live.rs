@@ -36,7 +36,7 @@ impl Container {
     /// Whether the container has rebooted since its settings were last changed.
     pub(super) fn is_outdated(&self) -> bool {
         self.last_change()
-            .is_some_and(|change| self.init().is_some_and(|init| init.id() != change.init))
+            .is_some_and(|change| self.init_process().is_some_and(|init| init.id() != change.init))
     }
 
     pub(super) fn needs_reconfiguration(&self, definition: &RunConfig) -> bool {
@@ -50,7 +50,7 @@ impl Container {
     /// Makes sure that the next reboot shows as [`Self::is_outdated`].
     pub(super) fn watch_for_reboot(&self) -> Result<(), Problem> {
         let (None, Some(init), Some(current)) =
-            (self.last_change(), self.init(), self.current_settings())
+            (self.last_change(), self.init_process(), self.current_settings())
         else {
             return Ok(());
         };
@@ -79,9 +79,9 @@ impl Container {
     }
 
     /// Applies `definition` to the running container. Safe to repeat after a failure at any point.
-    pub(super) fn change(&self, definition: &RunConfig) -> Result<(), Problem> {
+    pub(super) fn apply_definition(&self, definition: &RunConfig) -> Result<(), Problem> {
         let ended_error = || failed("the container has ended");
-        let init = self.init().ok_or_else(ended_error)?;
+        let init = self.init_process().ok_or_else(ended_error)?;
         let wanted = LiveSettings::from_definition(definition, &self.nic_names());
         let record_change = |settings: &LiveSettings, is_done| {
             let changed = AppliedChange {
@@ -121,7 +121,7 @@ impl Container {
     /// guest has set stays.
     pub(super) fn restore_addresses_and_routes(&self) -> Result<(), Problem> {
         let init = self
-            .init()
+            .init_process()
             .ok_or_else(|| failed("the container has ended"))?;
         let nics = self.current_settings().unwrap_or_default().nics;
         let addresses = Vec::from_iter(nics.iter().flat_map(|nic| nic.addresses.iter().copied()));

@@ -17,7 +17,7 @@ const SIGHUP: i32 = 1;
 const SIGINT: i32 = 2;
 
 fn read(folder: &Path) -> String {
-    let bytes = File::open(folder.join(FILE)).and_then(records::contents);
+    let bytes = File::open(folder.join(FILE)).and_then(records::read_limited);
     String::from_utf8_lossy(&bytes.unwrap_or_default()).into_owned()
 }
 
@@ -39,11 +39,11 @@ pub(super) fn first_error(folder: &Path) -> Option<String> {
 }
 
 /// The PID of the container's most recent init process that managed to start its program.
-pub(crate) fn first_process(folder: &Path) -> Option<u32> {
-    first_process_in(&read(folder))
+pub(crate) fn last_init_pid(folder: &Path) -> Option<u32> {
+    last_init_pid_in(&read(folder))
 }
 
-fn first_process_in(log: &str) -> Option<u32> {
+fn last_init_pid_in(log: &str) -> Option<u32> {
     messages(log).rev().find_map(|(_, message)| {
         message
             .strip_prefix("Started \"")?
@@ -56,7 +56,7 @@ fn first_process_in(log: &str) -> Option<u32> {
 }
 
 /// How the first process with this PID has ended. The monitor must have ended too.
-pub(crate) fn cause_of_end(folder: &Path, id: u32) -> ExitCause {
+pub(crate) fn exit_cause(folder: &Path, id: u32) -> ExitCause {
     // A monitor that exits normally removes its PID file.
     cause_in(&read(folder), id, !folder.join("pid").exists())
 }
@@ -68,7 +68,7 @@ fn cause_in(log: &str, id: u32, is_complete: bool) -> ExitCause {
         .find_map(|(_, message)| message.strip_prefix(&prefix));
     let Some(ending) = ending else {
         // LXC does not log the exit code 0.
-        let is_success = is_complete && first_process_in(log) == Some(id);
+        let is_success = is_complete && last_init_pid_in(log) == Some(id);
         return if is_success {
             ExitCause::Exit(0)
         } else {
@@ -88,7 +88,7 @@ fn cause_in(log: &str, id: u32, is_complete: bool) -> ExitCause {
 }
 
 /// Truncates a large log, so that a container in a reboot loop cannot fill the host's disk.
-pub(crate) fn limit(folder: &Path) {
+pub(crate) fn truncate_if_large(folder: &Path) {
     let path = folder.join(FILE);
     if fs::metadata(&path).is_ok_and(|metadata| metadata.len() > MAX_BYTES) {
         // A failure is retried at the next reboot.

@@ -67,7 +67,7 @@ pub(super) fn render(name: &str, machine: &Machine) -> String {
         // LXC looks for the bridge in /sys, which after `unshare --net` shows another network.
         format!("palisade {SYS} sysfs X-mount.mkdir"),
     ];
-    lines.extend(cgroups(machine));
+    lines.extend(cgroup_mount_lines(machine));
     if machine.has_apparmor {
         lines.push(format!(
             "palisade {SYS}/kernel/security securityfs defaults"
@@ -88,7 +88,7 @@ pub(super) fn render(name: &str, machine: &Machine) -> String {
     lines.iter().map(|line| format!("{line}\n")).collect()
 }
 
-fn cgroups(machine: &Machine) -> Vec<String> {
+fn cgroup_mount_lines(machine: &Machine) -> Vec<String> {
     let top = format!("{SYS}/fs/cgroup");
     if machine.shows_cgroups {
         return vec![format!("{} {top} none rbind", cgroups::MOUNT)];
@@ -130,7 +130,7 @@ mod tests {
     #[test]
     fn hidden_cgroups_are_mounted_as_the_machine_has_them() {
         let hidden = |membership: &str| {
-            cgroups(&Machine {
+            cgroup_mount_lines(&Machine {
                 init_mounts: UNIFIED.into(),
                 membership: membership.into(),
                 ..Machine::default()

@@ -114,7 +114,7 @@ impl NetworkRepairer {
     }
 
     /// Whether the losses persist after an attempt to repair them.
-    pub(crate) const fn has_tried(&self) -> bool {
+    pub(crate) const fn has_failed_to_repair(&self) -> bool {
         self.polls > FIRST_ATTEMPT_AT_POLL
     }
 }

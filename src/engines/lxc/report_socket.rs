@@ -34,7 +34,7 @@ impl ReportSocket {
     pub(crate) fn open(server_dir: &ServerDir) -> Option<Self> {
         let container = Container::find(server_dir)?;
         wants_reports(server_dir).then_some(())?;
-        let process = container.init()?;
+        let process = container.init_process()?;
         let init = pidfd_open(
             Pid::from_raw(process.id().try_into().ok()?)?,
             PidfdFlags::empty(),
@@ -68,7 +68,7 @@ pub(crate) fn wants_reports(server_dir: &ServerDir) -> bool {
 /// Binds the socket in this thread's network, which must not be the network of LXC's monitor.
 fn bind(monitor: &Process) -> io::Result<UdpSocket> {
     // For a moment after its start, a container's first process is still in the host's network.
-    if fs::metadata("/proc/thread-self/ns/net")?.ino() == monitor.network()?.metadata()?.ino() {
+    if fs::metadata("/proc/thread-self/ns/net")?.ino() == monitor.open_network_namespace()?.metadata()?.ino() {
         return Err(io::ErrorKind::NetworkDown.into());
     }
     let socket = UdpSocket::bind(SIP_REPORT_ADDRESS)?;

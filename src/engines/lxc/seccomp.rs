@@ -45,5 +45,5 @@ pub(super) fn write(server_dir: &ServerDir, volume: &Path) -> Result<(), Problem
         };
         filter.extend(SUBVOLUME_IOCTLS.map(rule));
     }
-    records::provide(&server_dir.folder.join(FILE), filter.as_bytes())
+    records::write_if_changed(&server_dir.folder.join(FILE), filter.as_bytes())
 }

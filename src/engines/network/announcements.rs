@@ -12,7 +12,7 @@ use std::time::Duration;
 use log_format::event::{Mac, Problem};
 use pcap::{Active, Capture};
 
-use super::neighbours::{ARP_START, BROADCAST, Question, SHORTEST_FRAME, await_budget};
+use super::neighbours::{ARP_START, BROADCAST, NeighbourRequest, SHORTEST_FRAME, await_budget};
 use super::{ip, netlink, nics};
 use crate::nic_names::NicNames;
 use crate::problem::{IoContext, failed};
@@ -77,7 +77,7 @@ pub(crate) fn announce_addresses(names: &NicNames) -> Result<(), Problem> {
             let IpAddr::V4(from) = prefix.net.addr() else {
                 continue;
             };
-            let question = Question {
+            let question = NeighbourRequest {
                 sender,
                 from,
                 address: from.into(),

@@ -88,7 +88,7 @@ impl AudioCounters {
     /// Adds to each server the streams of its ports, deletes idle streams, and renews each port's
     /// budget of map entries. `ports` maps a port to its server's index in `servers`.
     pub(crate) fn read(&mut self, ports: &BTreeMap<u32, usize>, servers: &mut [ServerAudio]) {
-        let now = self.now();
+        let now = self.now_micros();
         let mut entries_by_port = BTreeMap::<u32, u32>::new();
         for (map, is_budgeted) in self.maps.iter_mut().zip([true, false]) {
             let mut idle_keys = Vec::new();
@@ -112,7 +112,7 @@ impl AudioCounters {
                     Some(_) if last_packet_at == 0 => {}
                     Some(server) if now < last_packet_at + IDLE_MICROS => {
                         *entries_by_port.entry(port).or_default() += u32::from(is_budgeted);
-                        add(server, &key, &value);
+                        add_map_entry(server, &key, &value);
                     }
                     _ => idle_keys.push(key),
                 }
@@ -145,7 +145,7 @@ impl AudioCounters {
     }
 
     /// The kernel's monotonic clock, in microseconds.
-    fn now(&self) -> u64 {
+    fn now_micros(&self) -> u64 {
         let time = clock_gettime(ClockId::Monotonic);
         let nanos =
             i128::from(time.tv_sec) * 1_000_000_000 + i128::from(time.tv_nsec) - self.clock_offset;
@@ -155,11 +155,11 @@ impl AudioCounters {
 
 /// Decodes one map entry into a stream or an RTCP report of `server`. The offsets are those of the
 /// structs `key` and `stream` in `palisade_audio.c`.
-fn add(server: &mut ServerAudio, key: &[u8], value: &[u8]) {
-    let u16_at = |offset| u16::from_ne_bytes(bytes(key, offset));
+fn add_map_entry(server: &mut ServerAudio, key: &[u8], value: &[u8]) {
+    let u16_at = |offset| u16::from_ne_bytes(bytes_at(key, offset));
     let endpoint_at = |address, port| {
         SocketAddr::new(
-            Ipv6Addr::from(bytes::<16>(key, address)).to_canonical(),
+            Ipv6Addr::from(bytes_at::<16>(key, address)).to_canonical(),
             u16_at(port),
         )
     };
@@ -169,7 +169,7 @@ fn add(server: &mut ServerAudio, key: &[u8], value: &[u8]) {
         ssrc: u32_at(key, 36),
     };
     if u16_at(46) != 0 {
-        let words = std::array::from_fn(|index| u32::from_be_bytes(bytes(value, 16 + 4 * index)));
+        let words = std::array::from_fn(|index| u32::from_be_bytes(bytes_at(value, 16 + 4 * index)));
         return server.reports.push((
             id,
             ReportHead {
@@ -198,7 +198,7 @@ fn add(server: &mut ServerAudio, key: &[u8], value: &[u8]) {
     server.streams.push((id, counts));
 }
 
-fn bytes<const N: usize>(entry: &[u8], offset: usize) -> [u8; N] {
+fn bytes_at<const N: usize>(entry: &[u8], offset: usize) -> [u8; N] {
     entry
         .get(offset..)
         .and_then(<[u8]>::first_chunk)
@@ -207,9 +207,9 @@ fn bytes<const N: usize>(entry: &[u8], offset: usize) -> [u8; N] {
 }
 
 fn u32_at(entry: &[u8], offset: usize) -> u32 {
-    u32::from_ne_bytes(bytes(entry, offset))
+    u32::from_ne_bytes(bytes_at(entry, offset))
 }
 
 fn u64_at(entry: &[u8], offset: usize) -> u64 {
-    u64::from_ne_bytes(bytes(entry, offset))
+    u64::from_ne_bytes(bytes_at(entry, offset))
 }

@@ -15,9 +15,9 @@ use crate::problem::{IoContext, failed, invalid, missing, quoted};
 use crate::records::held;
 
 /// The alias of a bridge that Palisade made.
-const MARK: &str = "made-by-palisade";
+const OWN_BRIDGE_ALIAS: &str = "made-by-palisade";
 /// The temporary name of a new bridge until it is fully configured.
-const DRAFT: &str = "palisade-draft";
+const DRAFT_BRIDGE_NAME: &str = "palisade-draft";
 /// The prefix of a bridge's name if the administrator has not chosen a name.
 const DEFAULT_NAME_PREFIX: &str = "pal-";
 /// The first byte of the MAC address of a bridge that Palisade made.
@@ -43,7 +43,7 @@ pub struct BridgeView {
     pub interface: Interface,
     /// Whether the host has an address in the range, or a route that overlaps it. Default routes
     /// and Palisade's own bridges do not count.
-    pub is_range_reached: bool,
+    pub is_range_already_routed: bool,
     /// Whether the bridge leads to the network's gateway; `None` if the bridge does not exist.
     pub uplink: Option<Uplink>,
 }
@@ -64,7 +64,7 @@ pub fn inspect_bridge(bridge: &str, range: IpNet, gateway: IpAddr) -> io::Result
     let network = HostNetwork::read(bridge, range, gateway)?;
     Ok(BridgeView {
         interface: network.interface(),
-        is_range_reached: network.describe_route_to_range()?.is_some(),
+        is_range_already_routed: network.describe_route_to_range()?.is_some(),
         uplink: network.uplink(),
     })
 }
@@ -82,7 +82,7 @@ pub(super) fn is_marked_as_own(bridge: &Link, links: &[Link]) -> bool {
     let mut attached = links
         .iter()
         .filter(|link| link.master == Some(bridge.number));
-    bridge.alias == MARK && attached.all(ports::is_own)
+    bridge.alias == OWN_BRIDGE_ALIAS && attached.all(ports::is_added_by_palisade)
 }
 
 /// Fails as a start would if a server's bridges, NAT or filter cannot be set up. Changes nothing.
@@ -93,7 +93,7 @@ pub(crate) fn check_all(definition: &RunConfig) -> Result<(), Problem> {
         .try_for_each(|(bridge, nic)| HostNetwork::of(bridge, nic)?.required_action(nic).map(drop))
 }
 
-pub(crate) fn ensure_all<'a>(
+pub(crate) fn ensure_bridges<'a>(
     addresses: impl Iterator<Item = &'a NicConfig>,
 ) -> Result<(), Problem> {
     with_bridge_names(addresses).try_for_each(|(bridge, nic)| ensure_bridge(bridge, nic))
@@ -118,7 +118,7 @@ fn ensure_bridge(bridge: &str, nic: &NicConfig) -> Result<(), Problem> {
             .and_then(|()| network.create_bridge(nic)),
         BridgeAction::Repair(link) => {
             if link.alias.is_empty() {
-                ip(&format!("link set dev {bridge} alias {MARK}"))?;
+                ip(&format!("link set dev {bridge} alias {OWN_BRIDGE_ALIAS}"))?;
             }
             if !network.has_gateway(link) {
                 network
@@ -227,8 +227,8 @@ impl<'a> HostNetwork<'a> {
                     .eq([self.gateway])
         };
         link.kind == "bridge"
-            && (link.alias == MARK || link.name.starts_with(DEFAULT_NAME_PREFIX) || has_own_shape())
-            && self.ports(link).all(ports::is_own)
+            && (link.alias == OWN_BRIDGE_ALIAS || link.name.starts_with(DEFAULT_NAME_PREFIX) || has_own_shape())
+            && self.ports(link).all(ports::is_added_by_palisade)
     }
 
     fn interface(&self) -> Interface {
@@ -376,18 +376,18 @@ impl<'a> HostNetwork<'a> {
         address[0] = LOCAL_MAC_FIRST_BYTE;
         // A killed service may have left a half-made bridge, which is down and has no port.
         if self
-            .link_named(DRAFT)
+            .link_named(DRAFT_BRIDGE_NAME)
             .is_some_and(|draft| !draft.is_up && self.ports(draft).next().is_none())
         {
-            ip(&format!("link delete dev {DRAFT} type bridge"))?;
+            ip(&format!("link delete dev {DRAFT_BRIDGE_NAME} type bridge"))?;
         }
         ip(&format!(
-            "link add name {DRAFT} address {} type bridge forward_delay 0",
+            "link add name {DRAFT_BRIDGE_NAME} address {} type bridge forward_delay 0",
             Mac(address)
         ))?;
-        add_gateway_address(DRAFT, nic)?;
+        add_gateway_address(DRAFT_BRIDGE_NAME, nic)?;
         ip(&format!(
-            "link set dev {DRAFT} name {} alias {MARK} up",
+            "link set dev {DRAFT_BRIDGE_NAME} name {} alias {OWN_BRIDGE_ALIAS} up",
             self.bridge
         ))
         .map(drop)

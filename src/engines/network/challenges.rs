@@ -10,7 +10,7 @@ use ipnet::IpNet;
 use log_format::event::Problem;
 use pcap::{Active, Capture, Direction, Linktype};
 
-use self::segments::{Answers, PATH};
+use self::segments::{Answers, REQUEST_PREFIX};
 use super::netlink::{self, Link};
 use super::{nftables, ports};
 use crate::problem::{IoContext, failed, missing};
@@ -35,7 +35,7 @@ pub(crate) struct Responder {
 }
 
 impl Responder {
-    /// How often to call [`Self::answer`].
+    /// How often to call [`Self::answer_pending`].
     pub(crate) const TICK: Duration = Duration::from_millis(50);
     /// The timeout of the nftables rules, so that they expire if the service dies before it removes
     /// them.
@@ -68,7 +68,7 @@ impl Responder {
                 |error| failed(format!("cannot listen: {error}")),
             ));
         }
-        nftables::run(&(removal(table) + &script(table, &addresses, &answers)))?;
+        nftables::run(&(removal_script(table) + &script(table, &addresses, &answers)))?;
         let captures = captures.into_iter().flatten().collect();
         let answers = Answers::new(addresses, answers);
         Ok(Self {
@@ -79,7 +79,7 @@ impl Responder {
     }
 
     /// Answers the frames that have arrived, without blocking.
-    pub(crate) fn answer(&mut self) {
+    pub(crate) fn answer_pending(&mut self) {
         for capture in &mut self.captures {
             let has_ethernet = capture.get_datalink() == Linktype::ETHERNET;
             for _ in 0..MAX_FRAMES {
@@ -108,8 +108,8 @@ pub(crate) fn own_addresses() -> Result<Vec<IpAddr>, Problem> {
 }
 
 /// Removes the rules of an ACME order.
-pub(crate) fn end(table: &str) -> Result<(), Problem> {
-    nftables::run(&removal(table))
+pub(crate) fn remove_rules(table: &str) -> Result<(), Problem> {
+    nftables::run(&removal_script(table))
 }
 
 fn listen(device: &str, is_promiscuous: bool) -> Result<Capture<Active>, pcap::Error> {
@@ -127,7 +127,7 @@ fn listen(device: &str, is_promiscuous: bool) -> Result<Capture<Active>, pcap::E
         .map(|()| capture)
 }
 
-fn removal(table: &str) -> String {
+fn removal_script(table: &str) -> String {
     ["bridge", "inet"]
         .map(|family| format!("add table {family} {table}\ndelete table {family} {table}\n"))
         .concat()
@@ -145,7 +145,7 @@ fn script(table: &str, addresses: &[IpNet], answers: &[String]) -> String {
         let start =
             data_encoding::HEXLOWER.encode(&Vec::from_iter(token.bytes().take(COMPARED_BYTES)));
         requests.extend(HEADER_WORDS.map(|words| {
-            let offset = 32 * words + 8 * PATH.len();
+            let offset = 32 * words + 8 * REQUEST_PREFIX.len();
             let bits = 4 * start.len();
             format!("tcp doff {words} @th,{offset},{bits} 0x{start} drop\n")
         }));

@@ -58,7 +58,7 @@ impl Slot {
         programs: [&ProgramFd; 2],
         existing: Existing,
     ) -> io::Result<()> {
-        provide_clsact(port)?;
+        ensure_clsact(port)?;
         let flags = if existing == Existing::Keep {
             NLM_F_CREATE | NLM_F_EXCL
         } else {
@@ -74,11 +74,11 @@ impl Slot {
                     new_attribute(TCA_BPF_FLAGS, &TCA_BPF_FLAG_ACT_DIRECT.to_ne_bytes()),
                 ];
                 let body = [
-                    self.filter(port, direction),
+                    self.filter_message(port, direction),
                     new_attribute(TCA_OPTIONS, &options.concat()),
                 ]
                 .concat();
-                match change(RTM_NEWTFILTER, flags, &body) {
+                match send_change(RTM_NEWTFILTER, flags, &body) {
                     Err(error) if existing == Existing::Keep && has_errno(&error, Errno::EXIST) => {
                         Ok(())
                     }
@@ -90,7 +90,7 @@ impl Slot {
     /// Removes the programs from a port, whichever process has attached them.
     pub(super) fn detach(self, port: u32) -> io::Result<()> {
         INGRESS_AND_EGRESS.into_iter().try_for_each(|direction| {
-            match change(RTM_DELTFILTER, 0, &self.filter(port, direction)) {
+            match send_change(RTM_DELTFILTER, 0, &self.filter_message(port, direction)) {
                 Err(error)
                     if NOTHING_TO_DETACH
                         .iter()
@@ -103,8 +103,8 @@ impl Slot {
         })
     }
 
-    fn filter(self, port: u32, direction: u32) -> Vec<u8> {
-        message(
+    fn filter_message(self, port: u32, direction: u32) -> Vec<u8> {
+        tc_message(
             port,
             [
                 HANDLE,
@@ -140,7 +140,7 @@ pub(super) fn load_program(object: &mut Ebpf, name: &str) -> Result<ProgramFd, L
 }
 
 /// Whether a change has failed because its port no longer exists.
-pub(crate) fn has_gone(error: &io::Error) -> bool {
+pub(crate) fn is_port_gone(error: &io::Error) -> bool {
     has_errno(error, Errno::NODEV)
 }
 
@@ -148,24 +148,24 @@ fn has_errno(error: &io::Error, code: Errno) -> bool {
     Errno::from_io_error(error) == Some(code)
 }
 
-fn provide_clsact(port: u32) -> io::Result<()> {
-    let qdisc = |kind| message(port, [CLSACT_HANDLE, CLSACT_PARENT, 0], kind);
-    let provide = || change(RTM_NEWQDISC, NLM_F_CREATE, &qdisc("clsact"));
+fn ensure_clsact(port: u32) -> io::Result<()> {
+    let qdisc = |kind| tc_message(port, [CLSACT_HANDLE, CLSACT_PARENT, 0], kind);
+    let provide = || send_change(RTM_NEWQDISC, NLM_F_CREATE, &qdisc("clsact"));
     // The health checks of an earlier version have left the qdisc `ingress`, which has no egress
     // side.
     provide().or_else(|_| {
         // Fails if the port has no such qdisc.
-        let _ = change(RTM_DELQDISC, 0, &qdisc("ingress"));
+        let _ = send_change(RTM_DELQDISC, 0, &qdisc("ingress"));
         provide()
     })
 }
 
-fn change(kind: u16, flags: u16, body: &[u8]) -> io::Result<()> {
+fn send_change(kind: u16, flags: u16, body: &[u8]) -> io::Result<()> {
     netlink::query(None, kind, flags | NLM_F_ACK, body, |_| None::<()>).map(drop)
 }
 
 /// A `tcmsg`, followed by the kind of its qdisc or filter.
-fn message(port: u32, [handle, parent, info]: [u32; 3], kind: &str) -> Vec<u8> {
+fn tc_message(port: u32, [handle, parent, info]: [u32; 3], kind: &str) -> Vec<u8> {
     [
         [0, port, handle, parent, info]
             .map(u32::to_ne_bytes)

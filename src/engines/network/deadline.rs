@@ -76,7 +76,7 @@ fn object_hash() -> String {
     blake3::hash(OBJECT).to_hex().to_string()
 }
 
-fn map_with<K: Pod, V: Pod>(id: u32) -> Result<HashMap<MapData, K, V>, LoadError> {
+fn open_map<K: Pod, V: Pod>(id: u32) -> Result<HashMap<MapData, K, V>, LoadError> {
     Ok(Map::HashMap(MapData::from_id(id)?).try_into()?)
 }
 
@@ -108,7 +108,7 @@ impl Classifier {
                 };
                 *id = map.info()?.id();
             }
-            Self::with(ids, [lease?, probe?])
+            Self::from_ids(ids, [lease?, probe?])
         });
         loaded.map_err(|error| failed(format!("cannot load the classifier for leases: {error}")))
     }
@@ -130,19 +130,19 @@ impl Classifier {
         let lease = lease?;
         // Only a probe port keeps the second program in the kernel.
         let probe = probe.or_else(|| Self::load(1).ok()?.programs.into_iter().next_back())?;
-        Self::with(ids.clone(), [lease, probe]).ok()
+        Self::from_ids(ids.clone(), [lease, probe]).ok()
     }
 
-    fn with(ids: KernelIds, programs: [ProgramFd; 2]) -> Result<Self, LoadError> {
+    fn from_ids(ids: KernelIds, programs: [ProgramFd; 2]) -> Result<Self, LoadError> {
         let [deadlines, fences, gateways, kept, seen] = ids.maps;
         Ok(Self {
             ids,
             programs,
-            deadlines: map_with(deadlines)?,
-            fences: map_with(fences)?,
-            gateways: map_with(gateways)?,
-            kept: map_with(kept)?,
-            seen: map_with(seen)?,
+            deadlines: open_map(deadlines)?,
+            fences: open_map(fences)?,
+            gateways: open_map(gateways)?,
+            kept: open_map(kept)?,
+            seen: open_map(seen)?,
             clock_offset: classifier::clock_offset("boottime"),
         })
     }
@@ -152,7 +152,7 @@ impl Classifier {
     }
 
     /// Fails unless this kernel can attach the classifier. It is tried in a new network namespace.
-    pub(crate) fn check(&self) -> Result<(), Problem> {
+    pub(crate) fn check_attachable(&self) -> Result<(), Problem> {
         let network = private_link::new_namespace()?;
         let attach_in_namespace = || {
             move_into_link_name_space(network.as_fd(), Some(LinkNameSpaceType::Network))
@@ -174,7 +174,7 @@ impl Classifier {
     }
 
     /// Sets a port's deadline. After a failure the port passes nothing.
-    pub(crate) fn set(&mut self, port: u32, deadline: &Deadline) -> io::Result<()> {
+    pub(crate) fn set_deadline(&mut self, port: u32, deadline: &Deadline) -> io::Result<()> {
         // Write the end first, since it applies as soon as the entry for fencing is removed.
         let outcome = self
             .deadlines
@@ -187,12 +187,12 @@ impl Classifier {
             }
             None => Ok(()),
         });
-        outcome.inspect_err(|_| self.forget(port))
+        outcome.inspect_err(|_| self.remove_deadline(port))
     }
 
     /// Sets a port's deadline unless it has one. Processes other than the service use this, since a
     /// deadline that the service has set is newer.
-    pub(crate) fn set_first(&mut self, port: u32, deadline: &Deadline) -> io::Result<()> {
+    pub(crate) fn set_deadline_if_absent(&mut self, port: u32, deadline: &Deadline) -> io::Result<()> {
         match (
             self.deadlines
                 .insert(port, self.kernel_time(deadline.end), BPF_NOEXIST),
@@ -210,7 +210,7 @@ impl Classifier {
         }
     }
 
-    pub(crate) fn forget(&mut self, port: u32) {
+    pub(crate) fn remove_deadline(&mut self, port: u32) {
         // These fail only if the port has no such entry.
         let _ = (self.deadlines.remove(&port), self.fences.remove(&port));
     }
@@ -226,7 +226,7 @@ impl Classifier {
     }
 
     /// Keeps frames that guests have forged away from a probe port.
-    pub(crate) fn guard_probe(&self, port: u32) -> io::Result<()> {
+    pub(crate) fn attach_probe_filter(&self, port: u32) -> io::Result<()> {
         PROBE_SLOT.attach(port, [&self.programs[1]; 2], Existing::Replace)
     }
 }

@@ -26,7 +26,7 @@ const FOLDER: &str = "dhcp";
 const SETTINGS: &str = "dnsmasq.conf";
 const PID_FILE: &str = "dnsmasq.pid";
 /// The user ids of root, and of the unprivileged user that dnsmasq switches to.
-const OWNERS: [u32; 2] = [0, 65_534];
+const DNSMASQ_USER_IDS: [u32; 2] = [0, 65_534];
 const END_TIMEOUT: Duration = Duration::from_secs(10);
 const COMMON_SETTINGS: &str = "port=0\nbind-dynamic\nexcept-interface=lo\ndhcp-authoritative\nleasefile-ro\nno-ping\nquiet-dhcp\n";
 
@@ -73,7 +73,7 @@ pub(crate) fn check(definition: &RunConfig) -> Result<(), Problem> {
 
 /// Serves DHCP to exactly the machines that `running` returns. Like the machines, dnsmasq outlives
 /// the service.
-pub(crate) fn follow(
+pub(crate) fn reconcile(
     directory: &Path,
     running: impl FnOnce() -> Vec<RunConfig>,
 ) -> Result<(), Problem> {
@@ -94,7 +94,7 @@ pub(crate) fn follow(
     let outcomes = Vec::from_iter(
         hosts_by_bridge
             .iter()
-            .map(|(bridge, hosts)| serve(&dhcp_folder.join(bridge), bridge, hosts)),
+            .map(|(bridge, hosts)| reconcile_bridge(&dhcp_folder.join(bridge), bridge, hosts)),
     );
     outcomes.into_iter().collect()
 }
@@ -132,19 +132,19 @@ fn link_settings(bridge: &str, nic: &NicConfig) -> String {
     let mut lines = tunnels::mtu_of(bridge)
         .map(|mtu| format!("dhcp-option-force=tag:{tag},option:mtu,{mtu}\n"))
         .unwrap_or_default();
-    if nic.has_distant_gateway() {
+    if nic.has_gateway_outside_prefix() {
         lines += &format!("shared-network={bridge},{}\n", nic.address.addr());
     }
     lines
 }
 
 /// Starts, replaces or ends the dnsmasq of one bridge.
-fn serve(folder: &Path, bridge: &str, hosts: &str) -> Result<(), Problem> {
+fn reconcile_bridge(folder: &Path, bridge: &str, hosts: &str) -> Result<(), Problem> {
     let file = folder.join(SETTINGS);
     let text = format!("{COMMON_SETTINGS}interface={bridge}\n{hosts}");
     if let Some(server) =
-        Process::of_file(&folder.join(PID_FILE), &file.to_string_lossy(), |user| {
-            OWNERS.contains(&user)
+        Process::from_pid_file(&folder.join(PID_FILE), &file.to_string_lossy(), |user| {
+            DNSMASQ_USER_IDS.contains(&user)
         })
     {
         if fs::read_to_string(&file).is_ok_and(|current_text| current_text == text) {
@@ -158,7 +158,7 @@ fn serve(folder: &Path, bridge: &str, hosts: &str) -> Result<(), Problem> {
     }
     require_dnsmasq()?;
     fs::create_dir_all(folder).failed_to("make a folder for DHCP")?;
-    records::provide(&file, text.as_bytes())?;
+    records::write_if_changed(&file, text.as_bytes())?;
     let mut command = program::command("dnsmasq");
     command
         .arg(format!("--conf-file={}", file.display()))

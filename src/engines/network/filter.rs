@@ -99,8 +99,8 @@ impl PortFiles<'_> {
         !self.path(SETTINGS).exists() || self.path(FAILED).exists()
     }
 
-    pub(crate) fn note_failure(self, has_failed: bool) {
-        self.note(FAILED, has_failed);
+    pub(crate) fn set_failed(self, has_failed: bool) {
+        self.set_marker_file(FAILED, has_failed);
     }
 
     /// Whether the server has inbound rules that the kernel does not have.
@@ -108,11 +108,11 @@ impl PortFiles<'_> {
         self.path(UNGUARDED).exists()
     }
 
-    pub(crate) fn note_unguarded(self, is_unguarded: bool) {
-        self.note(UNGUARDED, is_unguarded);
+    pub(crate) fn set_unguarded(self, is_unguarded: bool) {
+        self.set_marker_file(UNGUARDED, is_unguarded);
     }
 
-    fn note(self, name: &str, is_true: bool) {
+    fn set_marker_file(self, name: &str, is_true: bool) {
         let path = self.path(name);
         // After a failure, the next repair records the state again.
         let _ = if is_true {
@@ -128,27 +128,27 @@ impl PortFiles<'_> {
             fs::create_dir(self.0.join(FOLDER))
                 .failed_to("make the folder of the server's ports")?;
         }
-        records::provide(&self.0.join(SCRIPT), SCRIPT_TEXT)?;
+        records::write_if_changed(&self.0.join(SCRIPT), SCRIPT_TEXT)?;
         for rules in nics {
-            records::provide(
+            records::write_if_changed(
                 &self.path(&format!("{}.sh", rules.nic.number)),
                 script(rules).as_bytes(),
             )?;
         }
-        for number in self.numbers("sh") {
+        for number in self.nic_numbers("sh") {
             if nics.iter().all(|rules| rules.nic.number != number) {
                 records::remove(&self.path(&format!("{number}.sh")))
                     .failed_to("remove a card's script")?;
             }
         }
         let json = serde_json::to_vec(settings).failed_to("describe the server's filter")?;
-        records::provide(&self.path(SETTINGS), &json)
+        records::write_if_changed(&self.path(SETTINGS), &json)
     }
 
     /// Replaces the script of an earlier version.
     pub(crate) fn update_script(self) -> Result<(), Problem> {
         if self.has_old_script() {
-            records::provide(&self.0.join(SCRIPT), SCRIPT_TEXT)
+            records::write_if_changed(&self.0.join(SCRIPT), SCRIPT_TEXT)
         } else {
             Ok(())
         }
@@ -163,7 +163,7 @@ impl PortFiles<'_> {
     }
 
     /// The numbers of the NICs that have a file with this extension.
-    fn numbers(self, extension: &str) -> Vec<u8> {
+    fn nic_numbers(self, extension: &str) -> Vec<u8> {
         let number = |entry: fs::DirEntry| {
             entry
                 .file_name()
@@ -183,7 +183,7 @@ impl PortFiles<'_> {
 
     /// The port that was last set up for a NIC, if it still exists.
     pub(crate) fn port(self, number: u8, links: &[Link]) -> Option<&Link> {
-        ports::named(
+        ports::find_by_name(
             links,
             fs::read_to_string(self.path(&format!("{number}.port")))
                 .ok()?
@@ -193,7 +193,7 @@ impl PortFiles<'_> {
 
     /// All ports of this run, wherever the guest has moved their other ends.
     pub(crate) fn ports(self, links: &[Link]) -> Vec<&Link> {
-        self.numbers("port")
+        self.nic_numbers("port")
             .into_iter()
             .filter_map(|number| self.port(number, links))
             .collect()
@@ -202,8 +202,8 @@ impl PortFiles<'_> {
     /// Forgets the ports of the last run. Their files stay, since their rules may still be loaded.
     pub(crate) fn forget_last_run(self) -> Result<(), Problem> {
         records::remove(&self.path(ERRORS)).failed_to("remove a file of the last run")?;
-        let forget = |number| records::provide(&self.path(&format!("{number}.port")), b"");
-        self.numbers("port").into_iter().try_for_each(forget)
+        let forget = |number| records::write_if_changed(&self.path(&format!("{number}.port")), b"");
+        self.nic_numbers("port").into_iter().try_for_each(forget)
     }
 
     /// Puts the port of a NIC into a bridge. The port is down until it has its VLAN and its rules.
@@ -219,19 +219,19 @@ impl PortFiles<'_> {
                 "the server's interface {number} has no filter; stop it and start it again"
             )));
         }
-        ports::join(links, port, bridge, "down")?;
+        ports::join_bridge(links, port, bridge, "down")?;
         let mut command = program::command("sh");
         command
             .arg(self.0.join(SCRIPT))
             .arg(number.to_string())
             .arg(&port.name);
         program::run(&mut command, &CallContext::default())
-            .map_err(|problem| self.explain(problem))?;
+            .map_err(|problem| self.with_script_error(problem))?;
         ip(&format!("link set dev {} up", port.name)).map(drop)
     }
 
     /// Adds the script's output to the problem of a failed start, since LXC does not log it.
-    pub(crate) fn explain(self, problem: Problem) -> Problem {
+    pub(crate) fn with_script_error(self, problem: Problem) -> Problem {
         let script_output = fs::read_to_string(self.path(ERRORS)).unwrap_or_default();
         match script_output.lines().next() {
             Some(cause) => Problem::new(
@@ -257,7 +257,7 @@ fn script(rules: &PortRules) -> String {
     // A deletion makes `nft` wait for the kernel, so it is skipped for a NIC's first port.
     lines.push(format!(
         "detach=; [ ! -e ports/$card.port ] || detach='{}'",
-        rules.detach()
+        rules.detach_commands()
     ));
     let ignore_failure = if rules.is_needed {
         ""
@@ -266,11 +266,11 @@ fn script(rules: &PortRules) -> String {
     };
     // A failure of the inbound rules must not cut the server off from its phones. The service
     // notices the failure later.
-    let load = rules.load("$port");
+    let load = rules.load_commands("$port");
     lines.push(format!(
         "nft --file - <<END 2>/dev/null && return\n$detach\n{load}END"
     ));
-    let load = rules.without_inbound().load("$port");
+    let load = rules.without_inbound().load_commands("$port");
     lines.push(format!(
         "nft --file - <<END{ignore_failure}\n$detach\n{load}END\n"
     ));

@@ -68,7 +68,7 @@ impl GuardTables {
     }
 
     /// Stores and applies a guard, and returns what it has dropped in the last hour.
-    pub(crate) fn follow(&self, guard: Guard) -> Result<Vec<FilterReport>, Problem> {
+    pub(crate) fn apply(&self, guard: Guard) -> Result<Vec<FilterReport>, Problem> {
         let mut state = held(&self.state);
         if guard.servers.is_empty() {
             *state = State::default();
@@ -80,7 +80,7 @@ impl GuardTables {
         } else {
             records::write(&self.record, &guard)
         };
-        state.has_stale_flows |= openings(&state.guard) != openings(&guard);
+        state.has_stale_flows |= opening_rules(&state.guard) != opening_rules(&guard);
         state.guard = guard;
         // Load the rules even if storing them has failed, for example on a full disk.
         self.load(&mut state).and(write_result)?;
@@ -184,7 +184,7 @@ pub(crate) fn services_in_use(guard: &Guard) -> Vec<(IpAddr, SocketAddr)> {
             .iter()
             .filter(|(_, outside)| outside.address == to.ip());
         let mut forwards = at_address.flat_map(|(_, outside)| &outside.forwards);
-        forwards.any(|forward| forward.protocol == Protocol::Tcp && forward.ports.has(to.port()))
+        forwards.any(|forward| forward.protocol == Protocol::Tcp && forward.ports.contains(to.port()))
     };
     // A kernel without connection tracking has no NAT either.
     let mut connections = flows::established().unwrap_or_default();
@@ -192,7 +192,7 @@ pub(crate) fn services_in_use(guard: &Guard) -> Vec<(IpAddr, SocketAddr)> {
     connections.extend(sockets::accepted_connections());
     let sip_ports = with_usual_sip_ports(guard.sip_ports.iter().copied());
     connections.retain(|(from, to)| {
-        let is_sip = sip_ports.iter().any(|ports| ports.has(to.port()));
+        let is_sip = sip_ports.iter().any(|ports| ports.contains(to.port()));
         guests.contains(from) && !is_sip && !guard.console_ports.contains(&to.port())
     });
     BTreeSet::from_iter(connections)
@@ -201,7 +201,7 @@ pub(crate) fn services_in_use(guard: &Guard) -> Vec<(IpAddr, SocketAddr)> {
         .collect()
 }
 
-fn openings(guard: &Guard) -> Vec<&[ReachRule]> {
+fn opening_rules(guard: &Guard) -> Vec<&[ReachRule]> {
     let per_network = guard
         .networks
         .iter()

@@ -68,7 +68,7 @@ impl HostInterface {
         addresses: &[Prefix],
         network: &ProbedNetwork,
     ) -> Option<Self> {
-        let bridge = ports::named(links, &network.bridge)?;
+        let bridge = ports::find_by_name(links, &network.bridge)?;
         let subnets_on = |link: &Link| {
             let number = link.number;
             addresses

@@ -11,7 +11,7 @@ use super::ports::{is_probe_port, is_server_port};
 
 /// Returns the MAC addresses in use, sorted. If there are too many, the gateways' addresses have
 /// priority.
-pub(crate) fn taken(gateways: &[IpAddr]) -> io::Result<Vec<Mac>> {
+pub(crate) fn in_use(gateways: &[IpAddr]) -> io::Result<Vec<Mac>> {
     let gateways: BTreeSet<_> = gateways.iter().collect();
     let neighbours = if gateways.is_empty() {
         Vec::new()

@@ -77,7 +77,7 @@ impl Nat {
     pub(crate) fn apply(&self, definition: &RunConfig) -> Result<(), Problem> {
         check(definition)?;
         let mut applied = held(&self.applied);
-        let old_networks = self.recorded();
+        let old_networks = self.recorded_networks();
         let mut networks = old_networks.clone();
         let mut has_nat = false;
         // Skip isolated NICs, as in a test boot: they do not carry their network's NAT setting.
@@ -122,7 +122,7 @@ impl Nat {
         if !self.directory.join(RECORD_FILE).exists() {
             return Ok(());
         }
-        self.write_table(&self.recorded(), &mut applied)
+        self.write_table(&self.recorded_networks(), &mut applied)
     }
 
     /// Removes the table. Forwarding stays on, since other programs may rely on it by now.
@@ -134,7 +134,7 @@ impl Nat {
     }
 
     /// The recorded networks. A record that a power cut has damaged counts as empty.
-    fn recorded(&self) -> Vec<Network> {
+    fn recorded_networks(&self) -> Vec<Network> {
         records::read(&self.directory.join(RECORD_FILE))
             .ok()
             .flatten()
@@ -163,7 +163,7 @@ impl Nat {
         let is_current =
             |last: &Applied| last.script == script && list().unwrap_or_default() == last.listing;
         if !applied.as_ref().is_some_and(is_current) {
-            records::provide(&path, script.as_bytes())?;
+            records::write_if_changed(&path, script.as_bytes())?;
             run(program::command("nft").arg("--file").arg(&path))?;
             *applied = Some(Applied {
                 script,
@@ -182,7 +182,7 @@ impl Nat {
 
 /// Turns forwarding on for the families of these ranges.
 pub(super) fn turn_on_forwarding(ranges: &[IpNet]) -> Result<(), Problem> {
-    if ranges.iter().any(|range| range.addr().is_ipv4()) && !is_set(IPV4_FORWARDING, "1") {
+    if ranges.iter().any(|range| range.addr().is_ipv4()) && !sysctl_equals(IPV4_FORWARDING, "1") {
         fs::write(IPV4_FORWARDING, "1").failed_to("turn on forwarding for IPv4")?;
     }
     if ranges.iter().any(|range| range.addr().is_ipv6()) {
@@ -241,7 +241,7 @@ fn script(table: &str, ranges: &[IpNet]) -> String {
     lines.join("\n") + "\n"
 }
 
-fn is_set(path: &str, value: &str) -> bool {
+fn sysctl_equals(path: &str, value: &str) -> bool {
     fs::read_to_string(path).is_ok_and(|text| text.trim() == value)
 }
 
@@ -250,7 +250,7 @@ fn is_set(path: &str, value: &str) -> bool {
 /// value first, except for those on which only servers could send one.
 fn forward_ipv6() -> Result<(), Problem> {
     let forwarding_path = format!("{IPV6_SETTINGS}/all/forwarding");
-    if is_set(&forwarding_path, "1") {
+    if sysctl_equals(&forwarding_path, "1") {
         return Ok(());
     }
     let links = netlink::links().failed_to("list the host's interfaces")?;
@@ -259,7 +259,7 @@ fn forward_ipv6() -> Result<(), Problem> {
         .filter(|link| !ports::is_server_port(link) && !bridges::is_marked_as_own(link, &links))
     {
         let setting = |name| format!("{IPV6_SETTINGS}/{}/{name}", link.name);
-        if is_set(&setting("accept_ra"), "1") && is_set(&setting("forwarding"), "0") {
+        if sysctl_equals(&setting("accept_ra"), "1") && sysctl_equals(&setting("forwarding"), "0") {
             fs::write(setting("accept_ra"), "2").failed_to("keep router advertisements")?;
         }
     }

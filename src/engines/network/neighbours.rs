@@ -57,7 +57,7 @@ struct Outcome {
 }
 
 /// An ARP request or a neighbour solicitation.
-pub(crate) struct Question {
+pub(crate) struct NeighbourRequest {
     pub(crate) sender: Mac,
     /// The sender's address for ARP. With 0.0.0.0 the request claims `address` (RFC 5227).
     pub(crate) from: Ipv4Addr,
@@ -69,7 +69,7 @@ pub(crate) struct Question {
     pub(crate) mark: [u8; 4],
 }
 
-impl Question {
+impl NeighbourRequest {
     pub(crate) fn frame(&self) -> Option<Vec<u8>> {
         match self.address {
             IpAddr::V4(address) => {
@@ -127,13 +127,13 @@ impl Question {
 
 /// Waits until the budget allows the engine service one more ARP frame.
 pub(crate) fn await_budget() {
-    let slot = held(&BUDGET).book(SERVICE_SHARE, since_boot());
+    let slot = held(&BUDGET).reserve(SERVICE_SHARE, since_boot());
     thread::sleep(slot.saturating_sub(since_boot()));
 }
 
 /// Parses an ARP reply or a neighbour advertisement into its IP and MAC address; `None` for any
 /// other frame.
-pub(crate) fn answer_in(frame: &[u8]) -> Option<(IpAddr, Mac)> {
+pub(crate) fn parse_answer(frame: &[u8]) -> Option<(IpAddr, Mac)> {
     let (source, rest) = frame.get(6..)?.split_first_chunk::<6>()?;
     let (kind, payload) = rest.split_first_chunk::<2>()?;
     match *kind {
@@ -154,13 +154,13 @@ pub(crate) fn answer_in(frame: &[u8]) -> Option<(IpAddr, Mac)> {
     }
 }
 
-fn with_tag(frame: Vec<u8>, vlan: Option<u16>) -> Option<Vec<u8>> {
+fn with_vlan_tag(frame: Vec<u8>, vlan: Option<u16>) -> Option<Vec<u8>> {
     let Some(vlan) = vlan else { return Some(frame) };
     let (macs, rest) = frame.split_at_checked(12)?;
     Some([macs, &VLAN_TYPE, &vlan.to_be_bytes(), rest].concat())
 }
 
-fn without_tag(frame: &[u8]) -> Option<Vec<u8>> {
+fn without_vlan_tag(frame: &[u8]) -> Option<Vec<u8>> {
     let (macs, rest) = frame.split_at_checked(12)?;
     let rest = if rest.starts_with(&VLAN_TYPE) {
         rest.get(4..)?
@@ -190,13 +190,13 @@ fn devices_for<'a>(links: &'a [Link], bridge: &'a Link, vlan: Option<u16>) -> Ve
         return vec![bridge];
     }
     let is_uplink = |link: &&Link| {
-        link.master == Some(bridge.number) && link.has_carrier && !ports::is_own(link)
+        link.master == Some(bridge.number) && link.has_carrier && !ports::is_added_by_palisade(link)
     };
     links.iter().filter(is_uplink).collect()
 }
 
 /// Returns the probed addresses that are in use, also by this host, each with its MAC address.
-pub(crate) fn ask(probe: &AddressProbe) -> Result<Vec<(IpAddr, Mac)>, Problem> {
+pub(crate) fn find_address_holders(probe: &AddressProbe) -> Result<Vec<(IpAddr, Mac)>, Problem> {
     let arrived_at = since_boot();
     let key = |address: &IpAddr| (probe.bridge.clone(), probe.vlan, *address);
     let mut results = held(&RESULTS);
@@ -238,7 +238,7 @@ pub(crate) fn ask(probe: &AddressProbe) -> Result<Vec<(IpAddr, Mac)>, Problem> {
 fn probe_network(probe: &AddressProbe) -> Result<BTreeSet<(IpAddr, Mac)>, Problem> {
     let links = netlink::links().failed_to("list the host's interfaces")?;
     let no_bridge = || missing(format!("this host has no bridge {}", probe.bridge));
-    let bridge = ports::named(&links, &probe.bridge).ok_or_else(no_bridge)?;
+    let bridge = ports::find_by_name(&links, &probe.bridge).ok_or_else(no_bridge)?;
     let sender = bridge.mac.ok_or_else(no_bridge)?;
     let probe_error =
         |error: pcap::Error| failed(format!("cannot probe on {}: {error}", probe.bridge));
@@ -257,8 +257,8 @@ fn probe_network(probe: &AddressProbe) -> Result<BTreeSet<(IpAddr, Mac)>, Proble
             Some(IpAddr::V4(from)) => from,
             Some(IpAddr::V6(_)) | None => Ipv4Addr::UNSPECIFIED,
         };
-        with_tag(
-            Question {
+        with_vlan_tag(
+            NeighbourRequest {
                 sender,
                 from,
                 address,
@@ -297,7 +297,7 @@ fn probe_network(probe: &AddressProbe) -> Result<BTreeSet<(IpAddr, Mac)>, Proble
                 let Ok(packet) = capture.next_packet() else {
                     break;
                 };
-                answers.extend(without_tag(packet.data).and_then(|frame| answer_in(&frame)));
+                answers.extend(without_vlan_tag(packet.data).and_then(|frame| parse_answer(&frame)));
             }
         }
     }
@@ -317,7 +317,7 @@ mod tests {
     fn a_question_has_its_mark_where_the_classifier_reads_it_and_is_no_answer() {
         let from = Ipv4Addr::new(192, 0, 2, 5);
         let frame = |address: &str| {
-            Question {
+            NeighbourRequest {
                 sender: SENDER,
                 from,
                 address: address.parse().unwrap(),
@@ -333,10 +333,10 @@ mod tests {
             request[28..42],
             [&from.octets()[..], b"mark\0\0", &[192, 0, 2, 20]].concat()
         );
-        assert_eq!(answer_in(&request), None);
+        assert_eq!(parse_answer(&request), None);
         let solicitation = frame("2001:db8::20");
         assert_eq!(solicitation[58..62], *b"mark");
-        assert_eq!(answer_in(&solicitation), None);
+        assert_eq!(parse_answer(&solicitation), None);
     }
 
     #[test]
@@ -353,9 +353,9 @@ mod tests {
         .concat();
         let address = IpAddr::from([192, 0, 2, 20]);
         for vlan in [None, Some(7)] {
-            let frame = with_tag(reply.clone(), vlan).unwrap();
+            let frame = with_vlan_tag(reply.clone(), vlan).unwrap();
             assert_eq!(
-                answer_in(&without_tag(&frame).unwrap()),
+                parse_answer(&without_vlan_tag(&frame).unwrap()),
                 Some((address, HOLDER))
             );
         }

@@ -62,12 +62,12 @@ pub(super) struct Chain {
     pub(super) device: String,
     /// The number of rules in the chain, plus the number of rules that lead to it.
     pub(super) rules: u32,
-    notes: String,
+    user_data: String,
 }
 
 impl Chain {
     pub(super) fn has_comment(&self, comment: &str) -> bool {
-        self.notes.contains(comment)
+        self.user_data.contains(comment)
     }
 }
 
@@ -101,7 +101,7 @@ pub(super) fn chains(table: &str) -> io::Result<BTreeMap<String, Chain>> {
                 chain_attribute(NFTA_CHAIN_HOOK).and_then(|hook| attribute(hook, NFTA_HOOK_DEV)),
             ),
             rules: u32::from_be_bytes(*chain_attribute(NFTA_CHAIN_USE)?.first_chunk()?),
-            notes: read_string(chain_attribute(NFTA_CHAIN_USERDATA)),
+            user_data: read_string(chain_attribute(NFTA_CHAIN_USERDATA)),
         };
         Some((read_string(chain_attribute(NFTA_CHAIN_NAME)), chain))
     };

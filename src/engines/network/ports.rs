@@ -81,11 +81,11 @@ pub(super) fn is_tunnel(link: &Link) -> bool {
 }
 
 /// Whether Palisade has put this port into its bridge.
-pub(super) fn is_own(link: &Link) -> bool {
+pub(super) fn is_added_by_palisade(link: &Link) -> bool {
     is_server_port(link) || is_tunnel(link) || is_probe_port(link)
 }
 
-pub(crate) fn named<'a>(links: &'a [Link], name: &str) -> Option<&'a Link> {
+pub(crate) fn find_by_name<'a>(links: &'a [Link], name: &str) -> Option<&'a Link> {
     links.iter().find(|link| link.name == name)
 }
 
@@ -110,7 +110,7 @@ pub(crate) fn mtu_of(links: &[Link], bridge: &str) -> Result<u32, Problem> {
             quoted(bridge)
         ))
     };
-    Ok(named(links, bridge).ok_or_else(bridge_missing)?.mtu)
+    Ok(find_by_name(links, bridge).ok_or_else(bridge_missing)?.mtu)
 }
 
 /// Whether a port is up and in a bridge that is up; `bridge` is that bridge's name, if it is known.
@@ -129,7 +129,7 @@ pub(crate) fn unplug(port: &Link) -> Result<(), Problem> {
 /// Puts a port into a bridge, and sets it `up` or `down`. A bridge takes the lowest MTU and the
 /// lowest MAC address of its ports, so the port first gets the bridge's MTU and an address above
 /// those of real NICs.
-pub(crate) fn join(links: &[Link], port: &Link, bridge: &str, state: &str) -> Result<(), Problem> {
+pub(crate) fn join_bridge(links: &[Link], port: &Link, bridge: &str, state: &str) -> Result<(), Problem> {
     let mut settings = format!("mtu {}", mtu_of(links, bridge)?);
     if let Some(Mac([first, _, _, d, e, f])) = port.mac
         && (first != HIGHEST_UNICAST_MAC_BYTE || port.master.is_none())

@@ -11,8 +11,8 @@ use pcap::{Active, Capture, Direction};
 use super::host_interface::HostInterface;
 use super::netlink::{self, Link};
 use super::sip::private_link::new_namespace;
-use super::wake::inside;
-use super::{batch, ip, ports};
+use super::wake::in_namespace;
+use super::{run_batch, ip, ports};
 use crate::problem::{IoContext, failed, missing};
 
 /// The capture length, which is enough for the largest fencing notice.
@@ -54,7 +54,7 @@ impl Interfaces {
 
     /// Whether a guest could get a port in a network.
     pub(crate) fn has_bridge(&self, network: &ProbedNetwork) -> bool {
-        ports::named(&self.links, &network.bridge).is_some_and(|link| {
+        ports::find_by_name(&self.links, &network.bridge).is_some_and(|link| {
             link.kind == "bridge" && link.is_up && (network.vlan.is_none() || link.filters_vlans)
         })
     }
@@ -82,7 +82,7 @@ impl Probes {
         // an address.
         let disable_ipv6 =
             || Ok(fs::write("/proc/sys/net/ipv6/conf/default/disable_ipv6", "1").ok());
-        inside(&probes.0, disable_ipv6).map(|_| probes)
+        in_namespace(&probes.0, disable_ipv6).map(|_| probes)
     }
 
     /// Creates a probe port. Returns its interface index, and a capture of the frames that pass
@@ -118,17 +118,17 @@ impl Probes {
     ) -> Result<(u32, Capture<Active>), Problem> {
         let links = netlink::links().failed_to("list the host's interfaces")?;
         let port =
-            ports::named(&links, name).ok_or_else(|| missing("a new probe port has gone"))?;
+            ports::find_by_name(&links, name).ok_or_else(|| missing("a new probe port has gone"))?;
         // Fails on a kernel without IPv6.
         let _ = fs::write(format!("/proc/sys/net/ipv6/conf/{name}/disable_ipv6"), "1");
-        ports::join(&links, port, &network.bridge, "down")?;
+        ports::join_bridge(&links, port, &network.bridge, "down")?;
         // With hairpin mode, the bridge forwards a packet back to this port as to any guest's.
         let mut lines = vec![format!("link set dev {name} hairpin on")];
         if let Some(vlan) = network.vlan {
             lines.push(format!("vlan delete dev {name} vid 1-4094"));
             lines.push(format!("vlan add dev {name} vid {vlan} pvid untagged"));
         }
-        batch("bridge", &lines)?;
+        run_batch("bridge", &lines)?;
         let set_up = || ip(&format!("link set dev {name} up"));
         set_up()?;
         let capture = || {
@@ -145,7 +145,7 @@ impl Probes {
             set_up()
                 .and_then(|_| capture().map_err(|error| failed(format!("cannot listen: {error}"))))
         };
-        inside(&self.0, open_capture).map(|capture| (port.number, capture))
+        in_namespace(&self.0, open_capture).map(|capture| (port.number, capture))
     }
 }
 

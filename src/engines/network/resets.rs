@@ -10,15 +10,15 @@ use crate::program;
 const TABLE: &str = "bridge palisade_resets";
 
 pub(crate) fn hide(resets: &HiddenResets) -> Result<(), Problem> {
-    nft(&script(resets))
+    run_nft(&script(resets))
 }
 
 /// Removes the table, if it exists.
 pub(crate) fn remove() -> Result<(), Problem> {
-    nft(&format!("add table {TABLE}; delete table {TABLE}"))
+    run_nft(&format!("add table {TABLE}; delete table {TABLE}"))
 }
 
-fn nft(script: &str) -> Result<(), Problem> {
+fn run_nft(script: &str) -> Result<(), Problem> {
     program::run(program::command("nft").arg(script), &CallContext::default()).map(drop)
 }
 

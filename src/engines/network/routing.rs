@@ -122,8 +122,8 @@ impl Kernel {
                 &underlay,
                 &inputs.links,
                 &inputs.taken_ports,
-            ) + &rules::of_key_slots(&self.table, &inputs.key_slots, &underlay);
-            self.load(script, recently_applied.is_none(), routing)?;
+            ) + &rules::key_slot_script(&self.table, &inputs.key_slots, &underlay);
+            self.load_rules(script, recently_applied.is_none(), routing)?;
         }
         let wireguard_result = wireguard::follow(&inputs.key_slots, &underlay, &inputs.links);
         self.encryption = wireguard_result.is_ok().then_some(encryption);
@@ -132,14 +132,14 @@ impl Kernel {
             outcome = outcome
                 .and(tunnels::follow(routing, &underlay, &inputs.links))
                 .and(nat::turn_on_forwarding(&routed));
-            outcome = outcome.and(self.routes.follow(
+            outcome = outcome.and(self.routes.apply(
                 is_needed.then_some(routing),
                 &underlay,
                 &links()?,
             ));
         }
         if !is_needed && has_tables && outcome.is_ok() {
-            self.load(rules::removal(&self.table), true, routing)?;
+            self.load_rules(rules::removal(&self.table), true, routing)?;
         }
         self.applied = outcome
             .is_ok()
@@ -147,7 +147,7 @@ impl Kernel {
         outcome
     }
 
-    fn load(
+    fn load_rules(
         &mut self,
         script: String,
         checks_listing: bool,
@@ -169,7 +169,7 @@ impl Kernel {
         nftables::run(&script)?;
         self.script = script;
         self.listing = list();
-        if let Err(error) = flows::end_outdated(routing) {
+        if let Err(error) = flows::delete_outdated(routing) {
             tracing::warn!(%error, "connections from before a forward keep their address and port");
         }
         Ok(())
@@ -200,7 +200,7 @@ pub(crate) fn taken_ports(routing: &Routing) -> Vec<(Protocol, u16)> {
         .filter(|(protocol, port)| {
             forwards
                 .iter()
-                .any(|forward| forward.protocol == *protocol && forward.ports.has(*port))
+                .any(|forward| forward.protocol == *protocol && forward.ports.contains(*port))
         })
         .take(MAX_TAKEN_PORTS)
         .collect()

@@ -10,7 +10,7 @@ const BGP_PORT: u16 = 179;
 
 /// The ports on which this machine's programs listen at an address other than loopback.
 pub fn listening_ports(protocol: Protocol) -> BTreeSet<u16> {
-    beyond_loopback(protocol)
+    non_loopback_sockets(protocol)
         .filter(|socket| socket.is_listening)
         .map(|socket| socket.local.port())
         .collect()
@@ -31,10 +31,10 @@ pub(super) fn accepted_connections() -> Vec<(IpAddr, SocketAddr)> {
 }
 
 fn connections() -> impl Iterator<Item = Socket> {
-    beyond_loopback(Protocol::Tcp).filter(|socket| socket.is_established)
+    non_loopback_sockets(Protocol::Tcp).filter(|socket| socket.is_established)
 }
 
-fn beyond_loopback(protocol: Protocol) -> impl Iterator<Item = Socket> {
+fn non_loopback_sockets(protocol: Protocol) -> impl Iterator<Item = Socket> {
     proc::sockets(protocol).filter(|socket| !socket.local.ip().is_loopback())
 }
 
@@ -48,6 +48,6 @@ mod tests {
     fn a_port_of_the_loopback_is_not_in_the_way() {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let end = listener.local_addr().unwrap();
-        assert!(beyond_loopback(Protocol::Tcp).all(|socket| socket.local != end));
+        assert!(non_loopback_sockets(Protocol::Tcp).all(|socket| socket.local != end));
     }
 }

@@ -34,12 +34,12 @@ const WINDOW: u16 = 1_024;
 pub(crate) type Packet = (Vec<u8>, IpAddr);
 
 /// Sends packets from the network namespace of a container's process.
-pub(crate) fn from_container(process: &OwnedFd, packets: &[Packet]) -> Result<(), Problem> {
-    inside(process, || send(packets))
+pub(crate) fn send_from_container(process: &OwnedFd, packets: &[Packet]) -> Result<(), Problem> {
+    in_namespace(process, || send(packets))
 }
 
 /// Sends packets through a VM's port, with the VM's addresses as their source.
-pub(crate) fn from_port(
+pub(crate) fn send_from_port(
     port: &str,
     nic: &NicConfig,
     mac: Mac,
@@ -79,7 +79,7 @@ pub(crate) fn as_guest<T: Send>(
         ]);
         program::run(&mut command, &CallContext::default()).map(drop)
     };
-    inside(&new_namespace()?.into(), || {
+    in_namespace(&new_namespace()?.into(), || {
         let outcome = script("connect").and_then(|()| work());
         let disconnected = script("disconnect");
         outcome.and_then(|value| disconnected.map(|()| value))
@@ -87,7 +87,7 @@ pub(crate) fn as_guest<T: Send>(
 }
 
 /// Runs `work` on a thread of its own in a network namespace, or in that of a process.
-pub(super) fn inside<T: Send>(
+pub(super) fn in_namespace<T: Send>(
     network: &OwnedFd,
     work: impl FnOnce() -> Result<T, Problem> + Send,
 ) -> Result<T, Problem> {
@@ -134,7 +134,7 @@ pub(crate) fn bare_ack(
         acknowledged,
     }: &DeadConnection,
 ) -> Option<Packet> {
-    let segment = header(local.ip(), peer.ip())?.tcp(local.port(), peer.port(), *sequence, WINDOW);
+    let segment = ip_header(local.ip(), peer.ip())?.tcp(local.port(), peer.port(), *sequence, WINDOW);
     let mut packet = Vec::new();
     segment.ack(*acknowledged).write(&mut packet, &[]).ok()?;
     Some((packet, peer.ip()))
@@ -142,14 +142,14 @@ pub(crate) fn bare_ack(
 
 pub(crate) fn datagram(from: SocketAddr, to: SocketAddr, text: &str) -> Option<Packet> {
     let mut packet = Vec::new();
-    header(from.ip(), to.ip())?
+    ip_header(from.ip(), to.ip())?
         .udp(from.port(), to.port())
         .write(&mut packet, text.as_bytes())
         .ok()?;
     Some((packet, to.ip()))
 }
 
-fn header(from: IpAddr, to: IpAddr) -> Option<PacketBuilderStep<IpHeaders>> {
+fn ip_header(from: IpAddr, to: IpAddr) -> Option<PacketBuilderStep<IpHeaders>> {
     match (from, to) {
         (IpAddr::V4(from), IpAddr::V4(to)) => {
             Some(PacketBuilder::ipv4(from.octets(), to.octets(), HOP_LIMIT))

@@ -138,7 +138,7 @@ impl AgentConnection {
         if machine.has_ended() {
             return Err(io::Error::other("the machine has ended"));
         }
-        let socket = qmp::open(&machine.server_dir.folder.join(SOCKET), timeout)?;
+        let socket = qmp::connect_socket(&machine.server_dir.folder.join(SOCKET), timeout)?;
         (&socket).write_all(&[DELIMITER])?;
         let mut connection = Self {
             stream: BufReader::new(DeadlineSocket(socket, Instant::now())),
@@ -292,7 +292,7 @@ pub(crate) fn thaw_at(server_dir: &ServerDir) -> Result<(), Problem> {
 }
 
 /// What went wrong with the last freeze: it did not happen, or has not ended yet.
-pub(crate) fn trouble(server_dir: &ServerDir) -> Option<SnapshotTrouble> {
+pub(crate) fn freeze_trouble(server_dir: &ServerDir) -> Option<SnapshotTrouble> {
     let markers = [
         (FROZEN_MARKER, SnapshotTrouble::StillFrozen),
         (NOT_FROZEN_MARKER, SnapshotTrouble::NotFrozen),
@@ -304,7 +304,7 @@ pub(crate) fn trouble(server_dir: &ServerDir) -> Option<SnapshotTrouble> {
 }
 
 /// Removes the freeze markers of an earlier run.
-pub(crate) fn forget(server_dir: &ServerDir) {
+pub(crate) fn remove_freeze_markers(server_dir: &ServerDir) {
     for name in [FROZEN_MARKER, NOT_FROZEN_MARKER] {
         // Fails if there is no such marker.
         let _ = fs::remove_file(server_dir.folder.join(name));

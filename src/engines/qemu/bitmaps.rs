@@ -22,8 +22,8 @@ const GRANULARITY: u64 = 64 << 10;
 
 /// Removes unusable bitmaps. Returns the newest of `snapshots` that has a bitmap, and the number of
 /// bytes written since that snapshot.
-pub(super) fn choose(qmp: &mut Qmp, snapshots: &[Guid]) -> Result<Option<(Guid, u64)>, Problem> {
-    let bitmaps = jobs::node(qmp, DISK_NODE)?
+pub(super) fn prune_and_choose_base(qmp: &mut Qmp, snapshots: &[Guid]) -> Result<Option<(Guid, u64)>, Problem> {
+    let bitmaps = jobs::find_node(qmp, DISK_NODE)?
         .and_then(|node| node.get("dirty-bitmaps").cloned())
         .unwrap_or_default();
     let written_since = |guid: &Guid| {
@@ -39,7 +39,7 @@ pub(super) fn choose(qmp: &mut Qmp, snapshots: &[Guid]) -> Result<Option<(Guid, 
     let usable = Vec::from_iter(snapshots.iter().filter_map(written_since).take(MAX_KEPT));
     for name in items(&bitmaps).filter_map(|bitmap| bitmap.get("name")?.as_str()) {
         if usable.iter().all(|(guid, _)| bitmap_name(*guid) != name) {
-            qmp.ask(
+            qmp.execute(
                 "block-dirty-bitmap-remove",
                 json!({"node": DISK_NODE, "name": name}),
             )?;
@@ -49,7 +49,7 @@ pub(super) fn choose(qmp: &mut Qmp, snapshots: &[Guid]) -> Result<Option<(Guid, 
 }
 
 /// The QMP transaction action that adds the bitmap of a new snapshot.
-pub(super) fn addition(guid: Guid, is_stored: bool) -> Value {
+pub(super) fn add_action(guid: Guid, is_stored: bool) -> Value {
     let data = json!({"node": DISK_NODE, "name": bitmap_name(guid), "granularity": GRANULARITY, "persistent": is_stored});
     json!({"type": "block-dirty-bitmap-add", "data": data})
 }

@@ -29,7 +29,7 @@ const CHAIN_LOADERS: [&[u8]; 2] = [
 
 /// Refuses a disk that boots only with UEFI. The caller has checked that the disk refers to no
 /// other file.
-pub(super) fn check(draft: &Path, context: &CallContext) -> Result<(), Problem> {
+pub(super) fn refuse_uefi_only(draft: &Path, context: &CallContext) -> Result<(), Problem> {
     let action = "read the disk's partitions";
     let file = "start";
     let mut dd = program::command("qemu-img");

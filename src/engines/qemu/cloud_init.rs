@@ -36,7 +36,7 @@ struct Record {
     user_data: String,
 }
 
-pub(super) fn record(
+pub(super) fn save_settings(
     draft: &Path,
     source: &VolumeSource<'_>,
     context: &CallContext,
@@ -90,7 +90,7 @@ pub(super) fn arguments(
         ),
         ("user-data", record.user_data),
     ] {
-        records::provide(&files.join(name), text.as_bytes())?;
+        records::write_if_changed(&files.join(name), text.as_bytes())?;
     }
     let fat = "driver=vvfat,dir=files,label=CIDATA,floppy=on,fat-type=12";
     let mut command = program::command("qemu-img");
@@ -175,7 +175,7 @@ fn default_route(nic: &NicConfig) -> Value {
     } else {
         "::/0"
     };
-    if nic.has_distant_gateway() {
+    if nic.has_gateway_outside_prefix() {
         json!({ "to": to, "via": nic.gateway, "on-link": true })
     } else {
         json!({ "to": to, "via": nic.gateway })

@@ -129,17 +129,17 @@ fn detect_format(file: &File) -> DiskFormat {
 }
 
 /// Makes the disk of a draft from a user's file.
-pub(super) fn disk(source_file: &File, draft: &Path, context: &CallContext) -> Result<(), Problem> {
+pub(super) fn import_disk(source_file: &File, draft: &Path, context: &CallContext) -> Result<(), Problem> {
     let action = "copy the machine's disk";
     let folder = draft.join(FOLDER);
     let detected = detect_format(source_file);
     if !matches!(detected, DiskFormat::Ova) {
-        format_of(detected)?;
+        require_disk_format(detected)?;
     }
     let allocated =
         std::os::unix::fs::MetadataExt::blocks(&source_file.metadata().failed_to(action)?)
             .saturating_mul(512);
-    Capacity::of(draft)?.admit("the machine's disk", allocated)?;
+    Capacity::of(draft)?.check_fits("the machine's disk", allocated)?;
     fs::create_dir(&folder).failed_to(action)?;
     let copy = File::create_new(folder.join(SOURCE)).failed_to(action)?;
     match detected {
@@ -148,7 +148,7 @@ pub(super) fn disk(source_file: &File, draft: &Path, context: &CallContext) -> R
             let mut written = 0;
             let write = |chunk: &[u8]| {
                 written += chunk.len() as u64;
-                pool.admit("the machine's disk", written)?;
+                pool.check_fits("the machine's disk", written)?;
                 (&copy).write_all(chunk).failed_to("unpack the OVA")
             };
             ova::unpack(source_file, write, context)?
@@ -158,16 +158,16 @@ pub(super) fn disk(source_file: &File, draft: &Path, context: &CallContext) -> R
         }
     }
     // The user's file may have changed meanwhile, so check the format of the copy.
-    let format = format_of(detect_format(&copy))?;
+    let format = require_disk_format(detect_format(&copy))?;
     if format == "raw" {
         length::check_raw(&copy)?;
     }
-    finish(draft, format, None, context)
+    check_and_convert(draft, format, None, context)
 }
 
 /// Converts the disk file that an archive or a backup has put into a draft, given its name and
 /// format. Refuses a disk that is larger than `disk_bytes`.
-pub(crate) fn in_draft(
+pub(crate) fn convert_in_draft(
     name: &str,
     format: &str,
     draft: &Path,
@@ -178,11 +178,11 @@ pub(crate) fn in_draft(
     let moved =
         fs::create_dir(&folder).and_then(|()| fs::rename(draft.join(name), folder.join(SOURCE)));
     moved.failed_to("move the machine's disk")?;
-    finish(draft, format, disk_bytes, context)
+    check_and_convert(draft, format, disk_bytes, context)
 }
 
 /// Checks and converts the file [`SOURCE`], and removes it.
-fn finish(
+fn check_and_convert(
     draft: &Path,
     format: &str,
     disk_bytes: Option<u64>,
@@ -216,31 +216,31 @@ fn finish(
     }
     if format != "raw" {
         check_tables(&folder, format, context)?;
-        length::check(&copy, "disk", end_of_data(&folder, format, context)?)?;
+        length::check_not_truncated(&copy, "disk", end_of_data(&folder, format, context)?)?;
     }
     let measured = query_qemu_img(&folder, &["measure", "-f", format, "-O", "qcow2"], context)?;
     let total = measured.get("required").and_then(Value::as_u64);
-    Capacity::of(draft)?.admit(
+    Capacity::of(draft)?.check_fits(
         "the machine's disk, which needs twice its room for a moment,",
         total.unwrap_or(0),
     )?;
     let mut convert = confined_qemu_img(&folder, &[]);
     convert.args(["convert", "-f", format, "-O", "qcow2", SOURCE, DISK]);
     let report = || {
-        context.report(
+        context.report_progress(
             output.metadata().map_or(0, |metadata| metadata.len()),
             total,
         )
     };
     program::run_watched(&mut convert, context, report)
-        .map_err(|problem| unreadable(problem, context))?;
+        .map_err(|problem| as_damaged_disk(problem, context))?;
     chown(folder.join(DISK), Some(0), Some(0)).failed_to(action)?;
     fs::rename(folder.join(DISK), draft.join(DISK))
         .and_then(|()| records::remove(&folder))
         .failed_to(action)
 }
 
-fn format_of(detected: DiskFormat) -> Result<&'static str, Problem> {
+fn require_disk_format(detected: DiskFormat) -> Result<&'static str, Problem> {
     match detected {
         DiskFormat::Disk(format) => Ok(format),
         DiskFormat::Ova => Err(invalid(format!("the OVA holds another archive; {FORMATS}"))),
@@ -274,12 +274,12 @@ fn check_is_one_file(response: &Value) -> Result<(), Problem> {
 fn check_tables(folder: &Path, format: &str, context: &CallContext) -> Result<(), Problem> {
     let mut command = confined_qemu_img(folder, &HEADER_LIMITS);
     match program::run(command.args(["check", "-q", "-f", format, SOURCE]), context) {
-        Err(problem) if context.check().is_ok() && !problem.detail.contains(ONLY_LEAKS) => {
+        Err(problem) if context.check_cancelled().is_ok() && !problem.detail.contains(ONLY_LEAKS) => {
             Err(invalid(
                 "the disk is cut short or damaged, as `qemu-img check` shows; copy or download it again",
             ))
         }
-        _ => context.check(),
+        _ => context.check_cancelled(),
     }
 }
 
@@ -310,7 +310,7 @@ fn end_of_data(folder: &Path, format: &str, context: &CallContext) -> Result<Opt
             })
         },
     );
-    result.map_err(|problem| unreadable(problem, context))
+    result.map_err(|problem| as_damaged_disk(problem, context))
 }
 
 /// Runs `qemu-img` on the disk, and returns its JSON output.
@@ -324,12 +324,12 @@ fn query_qemu_img(
         command.args(arguments).args(["--output=json", SOURCE]),
         context,
     );
-    serde_json::from_str(&output.map_err(|problem| unreadable(problem, context))?)
+    serde_json::from_str(&output.map_err(|problem| as_damaged_disk(problem, context))?)
         .failed_to("read what qemu-img says")
 }
 
-fn unreadable(problem: Problem, context: &CallContext) -> Problem {
-    if context.check().is_err() || problem.code == log_format::event::ProblemCode::NoSpace {
+fn as_damaged_disk(problem: Problem, context: &CallContext) -> Problem {
+    if context.check_cancelled().is_err() || problem.code == log_format::event::ProblemCode::NoSpace {
         return problem;
     }
     invalid(format!(

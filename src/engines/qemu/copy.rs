@@ -35,7 +35,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(50);
 const LOST_BITMAP: &str = "the whole disk was read, since it has no dirty bitmap for an earlier snapshot: \
     QEMU was killed, the machine has moved live, or that snapshot was removed or is of an earlier version";
 
-pub(super) fn disk(
+pub(super) fn copy_disk(
     server_dir: &ServerDir,
     disk: &Path,
     request: &DiskCopyRequest<'_>,
@@ -43,12 +43,12 @@ pub(super) fn disk(
 ) -> Result<Copied, Problem> {
     for _ in 0..MAX_ATTEMPTS {
         let machine = reader::find_or_start(server_dir, disk)?;
-        let copied = copy(&machine, disk, request, context);
+        let copied = copy_once(&machine, disk, request, context);
         // QEMU closes its socket a moment before it ends.
         let is_interrupted = copied.is_err()
-            && context.check().is_ok()
+            && context.check_cancelled().is_ok()
             && wait_for(super::SHORT_QMP_TIMEOUT, || machine.has_ended());
-        reader::end(server_dir)?;
+        reader::stop_and_lock(server_dir)?;
         if !is_interrupted {
             return copied;
         }
@@ -58,7 +58,7 @@ pub(super) fn disk(
     ))
 }
 
-fn copy(
+fn copy_once(
     machine: &Machine,
     disk: &Path,
     request: &DiskCopyRequest<'_>,
@@ -66,8 +66,8 @@ fn copy(
 ) -> Result<Copied, Problem> {
     let connect = || Qmp::connect(&machine.server_dir.folder, jobs::TIMEOUT);
     // Cancel any block job that a killed service has left behind.
-    jobs::end(&connect, JOB)?;
-    let base = bitmaps::choose(&mut connect()?, request.earlier)?;
+    jobs::cancel_and_close(&connect, JOB)?;
+    let base = bitmaps::prune_and_choose_base(&mut connect()?, request.earlier)?;
     (request.admit)(base.map(|(_, bytes)| bytes))?;
     let folder = request.target.parent().unwrap_or(request.target);
     let length = image::disk_bytes(disk)?;
@@ -96,15 +96,15 @@ fn copy(
         add_target(&mut connect()?, &index, &data)?;
         let is_stored =
             image::stores_bitmaps(disk)? && CephDisk::of(disk.parent().unwrap_or(disk))?.is_none();
-        let actions = actions(request.guid, base.map(|(guid, _)| guid), is_stored);
+        let actions = transaction_actions(request.guid, base.map(|(guid, _)| guid), is_stored);
         agent::while_frozen(machine, || {
             connect()?
-                .ask("transaction", json!({"actions": actions}))
+                .execute("transaction", json!({"actions": actions}))
                 .map(drop)
         })?;
         wait_for_job(&connect, context)
     };
-    run().and(jobs::end(&connect, JOB))?;
+    run().and(jobs::cancel_and_close(&connect, JOB))?;
     data.set_len(length)
         .and_then(|()| data.sync_all())
         .failed_to("write the copy")?;
@@ -131,11 +131,11 @@ fn add_target(qmp: &mut Qmp, index: &File, data: &File) -> Result<(), Problem> {
     if let Some(options) = options.as_object_mut() {
         options.extend(extra_options);
     }
-    qmp.ask("blockdev-add", options).map(drop)
+    qmp.execute("blockdev-add", options).map(drop)
 }
 
 /// The transaction that begins the job and the next bitmap at the same instant.
-fn actions(guid: Guid, base: Option<Guid>, is_stored: bool) -> Value {
+fn transaction_actions(guid: Guid, base: Option<Guid>, is_stored: bool) -> Value {
     let job = match base.map(bitmap_name) {
         Some(bitmap) => json!({
             "job-id": JOB, "device": DISK_NODE, "target": JOB, "auto-dismiss": false,
@@ -145,7 +145,7 @@ fn actions(guid: Guid, base: Option<Guid>, is_stored: bool) -> Value {
             json!({"job-id": JOB, "device": DISK_NODE, "target": JOB, "auto-dismiss": false, "sync": "full"})
         }
     };
-    json!([bitmaps::addition(guid, is_stored), {"type": "blockdev-backup", "data": job}])
+    json!([bitmaps::add_action(guid, is_stored), {"type": "blockdev-backup", "data": job}])
 }
 
 fn wait_for_job(
@@ -153,11 +153,11 @@ fn wait_for_job(
     context: &CallContext,
 ) -> Result<(), Problem> {
     loop {
-        context.check()?;
+        context.check_cancelled()?;
         let job = Job::require_healthy(&mut connect()?, JOB)?;
         let (done, total) = job.progress();
-        context.report(done, Some(total));
-        if job.is("concluded") {
+        context.report_progress(done, Some(total));
+        if job.has_status("concluded") {
             return Ok(());
         }
         thread::sleep(POLL_INTERVAL);

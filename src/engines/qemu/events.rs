@@ -45,7 +45,7 @@ pub(crate) struct Events {
 impl Events {
     pub(crate) fn connect(folder: &Path) -> Result<Self, Problem> {
         let stream = BufReader::new(
-            qmp::open(&folder.join(SOCKET), CONSOLE_INTERVAL).failed_to("reach QEMU")?,
+            qmp::connect_socket(&folder.join(SOCKET), CONSOLE_INTERVAL).failed_to("reach QEMU")?,
         );
         let events = Self {
             stream,

@@ -61,7 +61,7 @@ impl Build {
             cpu_model,
             hides_nesting,
         } = identity::choose_hardware(server_dir, volume, chosen, accelerator)?;
-        admit_model(cpu_model, accelerator)?;
+        check_model_available(cpu_model, accelerator)?;
         // Under KVM only the host's own model has these features.
         let hidden: &[&str] = if hides_nesting && cpu_model == CpuModel::Host {
             &NESTING_FEATURES
@@ -76,7 +76,7 @@ impl Build {
                 has_vhost: has_vhost(accelerator),
             },
             hidden_features: hidden.iter().map(ToString::to_string).collect(),
-            address_bits: processor::first_address_bits(
+            address_bits: processor::address_bits_for_start(
                 cpu_model,
                 definition.memory_bytes,
                 accelerator,
@@ -91,7 +91,7 @@ impl Build {
         accelerator: Accelerator,
     ) -> Result<Self, Problem> {
         let mut hidden_features = Vec::new();
-        if processor::resolved(hardware.devices.cpu_model, hardware.is_emulated) == CpuModel::Host {
+        if processor::resolve_model(hardware.devices.cpu_model, hardware.is_emulated) == CpuModel::Host {
             hidden_features = capabilities(accelerator, &CallContext::default())?
                 .processor
                 .features;
@@ -145,16 +145,16 @@ pub(super) fn newest_model() -> Result<CpuModel, Problem> {
     let host_processor = own_processor(Accelerator::Kvm)?;
     let offered = [CpuModel::V3, CpuModel::V2]
         .into_iter()
-        .find(|model| host_processor.lacking_for(*model).is_empty());
+        .find(|model| host_processor.missing_features_for(*model).is_empty());
     Ok(offered.unwrap_or(CpuModel::Qemu64))
 }
 
 /// Refuses a named model that this host cannot provide completely.
-pub(super) fn admit_model(model: CpuModel, accelerator: Accelerator) -> Result<(), Problem> {
+pub(super) fn check_model_available(model: CpuModel, accelerator: Accelerator) -> Result<(), Problem> {
     if !matches!(model, CpuModel::V2 | CpuModel::V3) {
         return Ok(());
     }
-    let lacking = own_processor(accelerator)?.lacking_for(model);
+    let lacking = own_processor(accelerator)?.missing_features_for(model);
     if lacking.is_empty() {
         return Ok(());
     }
@@ -165,7 +165,7 @@ pub(super) fn admit_model(model: CpuModel, accelerator: Accelerator) -> Result<(
     )))
 }
 
-pub(super) fn record(
+pub(super) fn save_start_settings(
     server_dir: &ServerDir,
     definition: &RunConfig,
     build: &Build,
@@ -199,14 +199,14 @@ pub(crate) fn describe(server_dir: &ServerDir, volume: &Path) -> Result<Hardware
     } = records::read(&server_dir.folder.join(BUILD_FILE))?.unwrap_or_default();
     let machine_type = machine_type(&mut qmp)?;
     let address_bits = address_bits(&mut qmp)?;
-    let is_emulated = qmp.ask("query-kvm", json!({}))?.get("enabled") != Some(&json!(true));
+    let is_emulated = qmp.execute("query-kvm", json!({}))?.get("enabled") != Some(&json!(true));
     let question = processor::expansion_arguments(devices.cpu_model, &hidden_features, is_emulated);
-    let mut processor = Processor::of(&qmp.ask("query-cpu-model-expansion", question)?);
+    let mut processor = Processor::of(&qmp.execute("query-cpu-model-expansion", question)?);
     processor
         .features
         .retain(|feature| !hidden_features.contains(feature));
-    let version = version_of(&qmp.ask("query-version", json!({}))?);
-    let memory = qmp.ask("query-memory-size-summary", json!({}))?;
+    let version = version_of(&qmp.execute("query-version", json!({}))?);
+    let memory = qmp.execute("query-memory-size-summary", json!({}))?;
     definition.memory_bytes = memory
         .get("base-memory")
         .and_then(Value::as_u64)
@@ -230,7 +230,7 @@ pub(crate) fn describe(server_dir: &ServerDir, volume: &Path) -> Result<Hardware
 }
 
 pub(super) fn machine_type(qmp: &mut Qmp) -> Result<String, Problem> {
-    let kind = qmp.ask("qom-get", json!({"path": "/machine", "property": "type"}))?;
+    let kind = qmp.execute("qom-get", json!({"path": "/machine", "property": "type"}))?;
     Ok(kind
         .as_str()
         .unwrap_or_default()
@@ -239,8 +239,8 @@ pub(super) fn machine_type(qmp: &mut Qmp) -> Result<String, Problem> {
 }
 
 fn address_bits(qmp: &mut Qmp) -> Result<Option<u8>, Problem> {
-    let processors = qmp.ask("query-cpus-fast", json!({}))?;
-    let bits = qmp.ask(
+    let processors = qmp.execute("query-cpus-fast", json!({}))?;
+    let bits = qmp.execute(
         "qom-get",
         json!({"path": processors.pointer("/0/qom-path"), "property": "phys-bits"}),
     )?;
@@ -262,7 +262,7 @@ struct Capabilities {
 }
 
 /// Refuses a running machine that could not continue on this host.
-pub(crate) fn admit(hardware: &Hardware, context: &CallContext) -> Result<(), Problem> {
+pub(crate) fn check_compatible(hardware: &Hardware, context: &CallContext) -> Result<(), Problem> {
     incompatibility(
         hardware,
         &capabilities(Accelerator::of(&hardware.definition)?, context)?,
@@ -341,7 +341,7 @@ fn incompatibility(hardware: &Hardware, capabilities: &Capabilities) -> Option<S
     let lacking = hardware
         .features
         .iter()
-        .filter(|name| capabilities.processor.lacks.contains(name));
+        .filter(|name| capabilities.processor.missing_features.contains(name));
     let lacking = Vec::from_iter(lacking.take(MAX_LISTED_FEATURES).map(String::as_str));
     Some(if capabilities.version < hardware.version {
         format!("its QEMU {own_major}.{own_minor} is older than the machine's, {major}.{minor}")

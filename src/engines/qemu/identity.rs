@@ -101,7 +101,7 @@ impl Identity {
 }
 
 /// Gives the draft of a new machine its hardware.
-pub(super) fn begin(draft: &Path) -> Result<(), Problem> {
+pub(super) fn assign_hardware(draft: &Path) -> Result<(), Problem> {
     let model = if virtualization::current().is_active() {
         CpuModel::Host
     } else {
@@ -127,7 +127,7 @@ pub(super) fn renew(draft: &Path) -> Result<(), Problem> {
 }
 
 /// Records a machine's present id and machine type, where its volume's record lacks them.
-pub(crate) fn note(server_dir: &ServerDir, volume: &Path) -> Result<(), Problem> {
+pub(crate) fn record_missing_values(server_dir: &ServerDir, volume: &Path) -> Result<(), Problem> {
     Record::edit(volume, |record| {
         record
             .id
@@ -168,7 +168,7 @@ pub(super) fn choose_hardware(
     let model = chosen_model
         .or_else(|| CpuModel::from_name(record.cpu_model.as_deref()?))
         .unwrap_or_default();
-    let model = processor::resolved(model, accelerator.is_emulated());
+    let model = processor::resolve_model(model, accelerator.is_emulated());
     let write_result = Record::edit(volume, |record| {
         record
             .id

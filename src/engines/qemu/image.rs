@@ -43,7 +43,7 @@ pub(super) fn fill(
     match source.contents {
         Contents::Point { .. } if setup.is_clone => identity::renew(draft)?,
         Contents::Point { of, .. } => identity::inherit(draft, setup.id_at_source.unwrap_or(*of))?,
-        Contents::Template(_) | Contents::Image(_) | Contents::Added(_) => identity::begin(draft)?,
+        Contents::Template(_) | Contents::Image(_) | Contents::Added(_) => identity::assign_hardware(draft)?,
     }
     match source.contents {
         Contents::Template(name) => {
@@ -60,7 +60,7 @@ pub(super) fn fill(
         Contents::Added(_) => return prepare_installation(draft, source, context),
         Contents::Point { .. } => {}
     }
-    let has_kernel = check(draft)?;
+    let has_kernel = validate_and_has_kernel(draft)?;
     // A snapshot must be restorable whatever it contains, so skip the remaining checks.
     if matches!(source.contents, Contents::Point { .. }) {
         return Ok(());
@@ -76,9 +76,9 @@ pub(super) fn fill(
         )));
     }
     if !has_kernel && ServerOption::uefi(&setup.options).is_none() {
-        boot::check(draft, context)?;
+        boot::refuse_uefi_only(draft, context)?;
     }
-    cloud_init::record(draft, source, context)
+    cloud_init::save_settings(draft, source, context)
 }
 
 /// Gives a draft that holds an ISO its empty disk.
@@ -94,7 +94,7 @@ fn prepare_installation(
     let is_wanted =
         source.password.is_some() || !setup.ssh_keys.is_empty() || !setup.user_data.is_empty();
     if is_wanted {
-        cloud_init::record(draft, source, context)
+        cloud_init::save_settings(draft, source, context)
     } else {
         Ok(())
     }
@@ -136,7 +136,7 @@ fn import(
             .is_err_and(|error| error.kind() == kind)
     };
     if is_absent(&path.join(KERNEL), io::ErrorKind::NotADirectory) {
-        return convert::disk(&source.reader.open_image(path)?, draft, context);
+        return convert::import_disk(&source.reader.open_image(path)?, draft, context);
     }
     for name in [KERNEL, INITRD] {
         copy(
@@ -148,7 +148,7 @@ fn import(
     if is_absent(&path.join(DISK), io::ErrorKind::NotFound) {
         return make_disk(&draft.join(DISK), empty_disk_bytes(source), context);
     }
-    convert::disk(&source.reader.open_image(&path.join(DISK))?, draft, context)
+    convert::import_disk(&source.reader.open_image(&path.join(DISK))?, draft, context)
 }
 
 pub(crate) fn make_disk(path: &Path, bytes: u64, context: &CallContext) -> Result<(), Problem> {
@@ -166,11 +166,11 @@ pub(crate) fn make_disk(path: &Path, bytes: u64, context: &CallContext) -> Resul
 pub(super) fn copy(source: File, target: &Path, context: &CallContext) -> Result<(), Problem> {
     let action = "copy the machine's files";
     let total = source.metadata().failed_to(action)?.len();
-    Capacity::of(target.parent().unwrap_or(target))?.admit("the machine's file", total)?;
+    Capacity::of(target.parent().unwrap_or(target))?.check_fits("the machine's file", total)?;
     let mut target = File::create_new(target).failed_to(action)?;
     let mut copied_bytes = 0;
     while copied_bytes < total {
-        context.check()?;
+        context.check_cancelled()?;
         match io::copy(
             &mut (&source).take(BYTES_BETWEEN_REPORTS.min(total - copied_bytes)),
             &mut target,
@@ -180,14 +180,14 @@ pub(super) fn copy(source: File, target: &Path, context: &CallContext) -> Result
             0 => break,
             bytes => copied_bytes += bytes,
         }
-        context.report(copied_bytes, Some(total));
+        context.report_progress(copied_bytes, Some(total));
     }
     Ok(())
 }
 
 /// Refuses a volume that would make QEMU open other files of the host. Returns whether it has a
 /// kernel.
-pub(super) fn check(volume: &Path) -> Result<bool, Problem> {
+pub(super) fn validate_and_has_kernel(volume: &Path) -> Result<bool, Problem> {
     disk_bytes(&volume.join(DISK))?;
     check_kernel(volume)
 }

@@ -46,7 +46,7 @@ pub(crate) fn receive(mut input: impl Read, draft: &Path) -> Result<(), Problem>
     let pool = Capacity::of(draft)?;
     let what = "receive the ISO";
     let mut file = File::create_new(draft.join(ISO)).failed_to(what)?;
-    pool.admit(
+    pool.check_fits(
         "the ISO",
         io::copy(&mut (&mut input).take(pool.spare_bytes()), &mut file).failed_to(what)?,
     )
@@ -85,17 +85,17 @@ pub(crate) fn remove_if_ejected(volume: &Path, definition: &RunConfig) -> Result
 pub(super) fn is_open(machine: &Machine) -> bool {
     machine
         .connect()
-        .and_then(|mut qmp| jobs::node(&mut qmp, NODE))
+        .and_then(|mut qmp| jobs::find_node(&mut qmp, NODE))
         .is_ok_and(|node| node.is_some())
 }
 
 /// Ejects the ISO, even if the guest has locked the drive.
 pub(super) fn eject(machine: &Machine) -> Result<(), Problem> {
     let mut qmp = machine.connect()?;
-    let drives = qmp.ask("query-block", json!({}))?;
+    let drives = qmp.execute("query-block", json!({}))?;
     if items(&drives).any(|drive| drive.pointer("/inserted/node-name") == Some(&json!(NODE))) {
-        qmp.ask("eject", json!({"id": DRIVE, "force": true}))?;
+        qmp.execute("eject", json!({"id": DRIVE, "force": true}))?;
     }
-    qmp.ask("blockdev-del", json!({"node-name": NODE}))
+    qmp.execute("blockdev-del", json!({"node-name": NODE}))
         .map(drop)
 }

@@ -31,7 +31,7 @@ const ROOT_FOLDER: &str = "root";
 const MAX_PIDS: &str = "2048";
 
 /// Whether one of Palisade's QEMUs may run as this user. That includes root, during the start.
-pub(super) fn is_owner(user: u32) -> bool {
+pub(super) fn is_qemu_user(user: u32) -> bool {
     [0, SHARED_USER].contains(&user) || (FIRST_USER..FIRST_USER + USERS).contains(&user)
 }
 
@@ -39,7 +39,7 @@ pub(super) fn is_owner(user: u32) -> bool {
 /// `-run-with` has replaced `-chroot` in version 9.0, and `-runas` in 10.0.
 pub(super) fn arguments(server_dir: &ServerDir, help: &str) -> Result<Vec<String>, Problem> {
     let root = server_dir.folder.join(ROOT_FOLDER);
-    let user = user_of(&server_dir.folder, &server_dir.name)?;
+    let user = assign_user(&server_dir.folder, &server_dir.name)?;
     // Let QEMU search its empty root: a library copes with a missing file, but not always with a
     // denied lookup.
     let result = fs::create_dir_all(&root)
@@ -68,7 +68,7 @@ pub(super) fn arguments(server_dir: &ServerDir, help: &str) -> Result<Vec<String
 
 /// The user of the machine with this folder. The search for a free one begins at a hash of the
 /// name, so that several services on one computer are unlikely to collide.
-fn user_of(folder: &Path, name: &str) -> Result<u32, Problem> {
+fn assign_user(folder: &Path, name: &str) -> Result<u32, Problem> {
     static CHOOSING: Mutex<()> = Mutex::new(());
     let read = |folder: &Path| {
         let user = records::read::<u32>(&folder.join(USER_FILE)).ok()??;
@@ -102,8 +102,8 @@ pub(super) fn cgroup(server_dir: &ServerDir) -> Cgroup {
 
 /// Creates the machine's cgroup for a start. It sets no memory limit: the guest's RAM size is the
 /// limit already, and underestimating QEMU's own overhead would get the machine killed.
-pub(super) fn provide_cgroup(server_dir: &ServerDir) -> Cgroup {
-    let cgroup = Cgroup::provide(&cgroup_name(server_dir));
+pub(super) fn create_cgroup(server_dir: &ServerDir) -> Cgroup {
+    let cgroup = Cgroup::create_if_missing(&cgroup_name(server_dir));
     cgroup.set("pids.max", MAX_PIDS);
     cgroup
 }
@@ -126,13 +126,13 @@ mod tests {
         let users = |name| {
             folders
                 .each_ref()
-                .map(|folder| user_of(folder, name).unwrap())
+                .map(|folder| assign_user(folder, name).unwrap())
         };
         let first = users("same");
         let again = users("renamed");
         fs::remove_dir_all(servers).unwrap();
         assert!(
-            first[0] != first[1] && first == again && first.into_iter().all(is_owner),
+            first[0] != first[1] && first == again && first.into_iter().all(is_qemu_user),
             "{first:?}"
         );
     }

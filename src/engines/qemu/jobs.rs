@@ -17,7 +17,7 @@ pub(super) struct Job(Value);
 
 impl Job {
     pub(super) fn find(qmp: &mut Qmp, name: &str) -> Result<Option<Self>, Problem> {
-        let jobs = qmp.ask("query-jobs", json!({}))?;
+        let jobs = qmp.execute("query-jobs", json!({}))?;
         Ok(items(&jobs)
             .find(|job| job.get("id") == Some(&json!(name)))
             .cloned()
@@ -34,7 +34,7 @@ impl Job {
         }
     }
 
-    pub(super) fn is(&self, status: &str) -> bool {
+    pub(super) fn has_status(&self, status: &str) -> bool {
         self.0.get("status").is_some_and(|actual| actual == status)
     }
 
@@ -46,8 +46,8 @@ impl Job {
 }
 
 /// Ends the job with this name if there is one, and closes its target.
-pub(super) fn end(connect: &impl Fn() -> Result<Qmp, Problem>, name: &str) -> Result<(), Problem> {
-    let ask = |command, arguments| connect()?.ask(command, arguments);
+pub(super) fn cancel_and_close(connect: &impl Fn() -> Result<Qmp, Problem>, name: &str) -> Result<(), Problem> {
+    let ask = |command, arguments| connect()?.execute(command, arguments);
     if Job::find(&mut connect()?, name)?.is_some() {
         // Fails if the job has already concluded.
         let _ = ask("job-cancel", json!({"id": name}));
@@ -57,17 +57,17 @@ pub(super) fn end(connect: &impl Fn() -> Result<Qmp, Problem>, name: &str) -> Re
                 .ok()
                 .flatten()
         };
-        wait_for(TIMEOUT, || find_job().is_none_or(|job| job.is("concluded")));
+        wait_for(TIMEOUT, || find_job().is_none_or(|job| job.has_status("concluded")));
         ask("job-dismiss", json!({"id": name}))?;
     }
-    if node(&mut connect()?, name)?.is_some() {
+    if find_node(&mut connect()?, name)?.is_some() {
         ask("blockdev-del", json!({"node-name": name}))?;
     }
     connect()?.close_passed_files()
 }
 
-pub(super) fn node(qmp: &mut Qmp, name: &str) -> Result<Option<Value>, Problem> {
-    let nodes = qmp.ask("query-named-block-nodes", json!({"flat": true}))?;
+pub(super) fn find_node(qmp: &mut Qmp, name: &str) -> Result<Option<Value>, Problem> {
+    let nodes = qmp.execute("query-named-block-nodes", json!({"flat": true}))?;
     Ok(items(&nodes)
         .find(|node| node.get("node-name") == Some(&json!(name)))
         .cloned())

@@ -17,7 +17,7 @@ const EXT4_SUPERBLOCK: u64 = 1_024;
 const ISO_DESCRIPTOR: u64 = 0x8000;
 
 pub(super) fn check_raw(file: &File) -> Result<(), Problem> {
-    check(
+    check_not_truncated(
         file,
         "disk",
         end_by_gpt(file)
@@ -35,11 +35,11 @@ pub(super) fn check_iso(file: &File) -> Result<(), Problem> {
                 * read_number(file, ISO_DESCRIPTOR + 128, 2)?,
         )
     };
-    check(file, "ISO", if is_primary { volume_bytes() } else { None })
+    check_not_truncated(file, "ISO", if is_primary { volume_bytes() } else { None })
 }
 
 /// Refuses a file that ends before `end`.
-pub(super) fn check(file: &File, what: &str, end: Option<u64>) -> Result<(), Problem> {
+pub(super) fn check_not_truncated(file: &File, what: &str, end: Option<u64>) -> Result<(), Problem> {
     let length = file
         .metadata()
         .failed_to(format_args!("measure the {what}"))?

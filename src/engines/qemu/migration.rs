@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use super::copy::DISK_NODE;
 use super::jobs::{self, Job};
 use super::qmp::Qmp;
-use super::{Machine, status};
+use super::{Machine, run_state};
 use crate::engine::{Guest, ServerDir};
 use crate::problem::{IoContext, failed, invalid};
 use crate::process::{millis, wait_for};
@@ -63,7 +63,7 @@ impl Mark {
 }
 
 /// Whether a paused machine must stay paused, since the other host of its move may be running it.
-pub(super) fn is_held(server_dir: &ServerDir) -> bool {
+pub(super) fn must_stay_paused(server_dir: &ServerDir) -> bool {
     [Mark::HandedOver, Mark::Arriving]
         .iter()
         .any(|mark| mark.path(server_dir).exists())
@@ -78,7 +78,7 @@ pub(crate) struct Side {
 }
 
 /// A callback that is called repeatedly while a side waits. An error aborts the move.
-pub(crate) type Check<'a> = &'a dyn Fn() -> Result<(), Problem>;
+pub(crate) type AbortCheck<'a> = &'a dyn Fn() -> Result<(), Problem>;
 
 impl Side {
     fn open(server_dir: &ServerDir, capabilities: &[&str]) -> Result<Self, Problem> {
@@ -90,7 +90,7 @@ impl Side {
                 .iter()
                 .map(|name| json!({"capability": name, "state": true})),
         );
-        qmp.ask("migrate-set-capabilities", json!({"capabilities": enabled}))?;
+        qmp.execute("migrate-set-capabilities", json!({"capabilities": enabled}))?;
         Ok(Self {
             machine,
             qmp,
@@ -99,11 +99,11 @@ impl Side {
     }
 
     pub(crate) fn source(server_dir: &ServerDir) -> Result<Self, Problem> {
-        if is_held(server_dir) {
+        if must_stay_paused(server_dir) {
             return Err(invalid("an earlier attempt has handed the machine over"));
         }
         let mut side = Self::open(server_dir, &["events", "pause-before-switchover"])?;
-        match status(&mut side.qmp)?.as_str() {
+        match run_state(&mut side.qmp)?.as_str() {
             "running" => Ok(side),
             other => Err(invalid(format!("the machine is paused ({other})"))),
         }
@@ -123,11 +123,11 @@ impl Side {
             .and_then(|()| UnixListener::bind(&path))
             .failed_to(what)?;
         self.qmp.pass_named_file(JOB, &listener)?;
-        self.qmp.ask(
+        self.qmp.execute(
             "nbd-server-start",
             json!({"addr": {"type": "fd", "data": {"str": JOB}}}),
         )?;
-        self.qmp.ask(
+        self.qmp.execute(
             "block-export-add",
             json!({"type": "nbd", "id": JOB, "node-name": DISK_NODE, "writable": true}),
         )?;
@@ -140,7 +140,7 @@ impl Side {
         self.qmp.pass_named_file("memory", &socket)?;
         drop(socket);
         self.qmp
-            .ask("migrate-incoming", json!({"uri": "fd:memory"}))
+            .execute("migrate-incoming", json!({"uri": "fd:memory"}))
             .map(drop)
     }
 
@@ -149,17 +149,17 @@ impl Side {
         &mut self,
         socket: UnixStream,
         disk_bytes: u64,
-        check: Check<'_>,
+        check: AbortCheck<'_>,
     ) -> Result<(), Problem> {
         self.qmp.pass_named_file(JOB, &socket)?;
         drop(socket);
         let server = json!({"type": "fd", "str": JOB});
-        self.qmp.ask(
+        self.qmp.execute(
             "blockdev-add",
             json!({"driver": "nbd", "node-name": JOB, "server": server, "export": DISK_NODE}),
         )?;
         let job = json!({"job-id": JOB, "device": DISK_NODE, "target": JOB, "sync": "full", "auto-dismiss": false});
-        self.qmp.ask("blockdev-mirror", job)?;
+        self.qmp.execute("blockdev-mirror", job)?;
         self.has_mirror = true;
         self.wait_until(check, |qmp| {
             let job = Job::require_healthy(qmp, JOB)?;
@@ -168,7 +168,7 @@ impl Side {
                     "the machine writes to its disk faster than that can be copied",
                 ));
             }
-            Ok(job.is("ready"))
+            Ok(job.has_status("ready"))
         })
     }
 
@@ -177,19 +177,19 @@ impl Side {
     pub(crate) fn send_memory(
         &mut self,
         socket: UnixStream,
-        check: Check<'_>,
+        check: AbortCheck<'_>,
     ) -> Result<Instant, Problem> {
         self.qmp.pass_named_file("memory", &socket)?;
         drop(socket);
         let mut downtime_limit = PAUSE_MILLIS.0;
         let has_mirror = self.has_mirror;
-        self.qmp.ask(
+        self.qmp.execute(
             "migrate-set-parameters",
             json!({"max-bandwidth": NO_LIMIT, "downtime-limit": downtime_limit}),
         )?;
-        self.qmp.ask("migrate", json!({"uri": "fd:memory"}))?;
+        self.qmp.execute("migrate", json!({"uri": "fd:memory"}))?;
         self.wait_until(check, |qmp| {
-            let response = progress(qmp)?;
+            let response = query_migration(qmp)?;
             let passes = response
                 .pointer("/ram/dirty-sync-count")
                 .and_then(Value::as_u64)
@@ -204,7 +204,7 @@ impl Side {
                     "the machine changes its memory faster than that can be copied",
                 ));
             } else if std::mem::replace(&mut downtime_limit, new_limit) != new_limit {
-                qmp.ask(
+                qmp.execute(
                     "migrate-set-parameters",
                     json!({"downtime-limit": downtime_limit}),
                 )?;
@@ -216,28 +216,28 @@ impl Side {
             }
         })?;
         let paused_at = Instant::now();
-        let check = || check().and(check_pause(paused_at));
+        let check = || check().and(check_pause_limit(paused_at));
         if has_mirror {
             // Cancelling a mirror that is ready completes it, with all writes at its target.
-            self.qmp.ask("block-job-cancel", json!({"device": JOB}))?;
+            self.qmp.execute("block-job-cancel", json!({"device": JOB}))?;
             self.wait_until(&check, |qmp| {
-                Ok(Job::require_healthy(qmp, JOB)?.is("concluded"))
+                Ok(Job::require_healthy(qmp, JOB)?.has_status("concluded"))
             })?;
         }
         self.qmp
-            .ask("migrate-continue", json!({"state": "pre-switchover"}))?;
-        self.wait_until(&check, |qmp| Ok(has_status(&progress(qmp)?, "completed")))
+            .execute("migrate-continue", json!({"state": "pre-switchover"}))?;
+        self.wait_until(&check, |qmp| Ok(has_status(&query_migration(qmp)?, "completed")))
             .map(|()| paused_at)
     }
 
     /// Waits until the target has the whole machine, which is paused.
-    pub(crate) fn await_machine(&mut self, check: Check<'_>) -> Result<(), Problem> {
-        self.wait_until(check, |qmp| Ok(has_status(&progress(qmp)?, "completed")))
+    pub(crate) fn await_machine(&mut self, check: AbortCheck<'_>) -> Result<(), Problem> {
+        self.wait_until(check, |qmp| Ok(has_status(&query_migration(qmp)?, "completed")))
     }
 
     pub(crate) fn close_mirror(&mut self) -> Result<(), Problem> {
         if self.has_mirror {
-            self.qmp.ask("nbd-server-stop", json!({})).map(drop)
+            self.qmp.execute("nbd-server-stop", json!({})).map(drop)
         } else {
             Ok(())
         }
@@ -245,7 +245,7 @@ impl Side {
 
     /// Resumes the machine on the target.
     pub(crate) fn resume(&mut self) -> Result<(), Problem> {
-        self.qmp.ask("cont", json!({}))?;
+        self.qmp.execute("cont", json!({}))?;
         // A failure is ignored: the start announces the machine again.
         let _ = self.machine.announce();
         Ok(())
@@ -253,7 +253,7 @@ impl Side {
 
     fn wait_until(
         &mut self,
-        check: Check<'_>,
+        check: AbortCheck<'_>,
         mut is_reached: impl FnMut(&mut Qmp) -> Result<bool, Problem>,
     ) -> Result<(), Problem> {
         // QEMU closes its socket a moment before it ends.
@@ -270,7 +270,7 @@ impl Side {
 }
 
 /// Fails once a machine has been paused for longer than [`MAX_PAUSE`].
-pub(crate) fn check_pause(since: Instant) -> Result<(), Problem> {
+pub(crate) fn check_pause_limit(since: Instant) -> Result<(), Problem> {
     let is_long = since.elapsed() > MAX_PAUSE;
     if is_long {
         Err(failed(format!(
@@ -283,8 +283,8 @@ pub(crate) fn check_pause(since: Instant) -> Result<(), Problem> {
 }
 
 /// Queries the status of the migration. Fails if the migration has failed.
-fn progress(qmp: &mut Qmp) -> Result<Value, Problem> {
-    let response = qmp.ask("query-migrate", json!({}))?;
+fn query_migration(qmp: &mut Qmp) -> Result<Value, Problem> {
+    let response = qmp.execute("query-migrate", json!({}))?;
     if has_status(&response, "failed") || has_status(&response, "cancelled") {
         let reason = response
             .get("error-desc")
@@ -306,7 +306,7 @@ pub(crate) fn has_run(server_dir: &ServerDir) -> Result<bool, Problem> {
     let Some(machine) = Machine::find(server_dir) else {
         return Ok(false);
     };
-    match Qmp::connect(&server_dir.folder, jobs::TIMEOUT).and_then(|mut qmp| status(&mut qmp)) {
+    match Qmp::connect(&server_dir.folder, jobs::TIMEOUT).and_then(|mut qmp| run_state(&mut qmp)) {
         Ok(status) => Ok(!matches!(
             status.as_str(),
             "inmigrate" | "paused" | "prelaunch"
@@ -318,22 +318,22 @@ pub(crate) fn has_run(server_dir: &ServerDir) -> Result<bool, Problem> {
 }
 
 /// Aborts and cleans up a move at its source. The machine continues unless it was handed over.
-pub(crate) fn give_up(server_dir: &ServerDir) -> Result<(), Problem> {
+pub(crate) fn abort_move(server_dir: &ServerDir) -> Result<(), Problem> {
     let Some(machine) = Machine::find(server_dir) else {
         return Ok(());
     };
     let connect = || Qmp::connect(&server_dir.folder, jobs::TIMEOUT);
-    connect()?.ask("migrate_cancel", json!({}))?;
-    let response = || connect().and_then(|mut qmp| qmp.ask("query-migrate", json!({})));
+    connect()?.execute("migrate_cancel", json!({}))?;
+    let response = || connect().and_then(|mut qmp| qmp.execute("query-migrate", json!({})));
     wait_for(jobs::TIMEOUT, || {
         !response().is_ok_and(|response| has_status(&response, "cancelling"))
     });
-    let job_result = jobs::end(&connect, JOB);
-    if !is_held(server_dir) {
+    let job_result = jobs::cancel_and_close(&connect, JOB);
+    if !must_stay_paused(server_dir) {
         // QEMU continues the machine by itself a moment later, unless all of it was sent.
         wait_for(MAX_PAUSE, || {
             !connect()
-                .and_then(|mut qmp| status(&mut qmp))
+                .and_then(|mut qmp| run_state(&mut qmp))
                 .is_ok_and(|state| state == "finish-migrate")
         });
         machine.resume()?;
@@ -344,13 +344,13 @@ pub(crate) fn give_up(server_dir: &ServerDir) -> Result<(), Problem> {
 
 /// Aborts a move that a killed service has left unfinished.
 pub(super) fn recover(machine: &Machine) -> Result<(), Problem> {
-    let has_mirror = jobs::node(&mut machine.connect()?, JOB)?.is_some();
+    let has_mirror = jobs::find_node(&mut machine.connect()?, JOB)?.is_some();
     let is_stuck = matches!(
-        status(&mut machine.connect()?)?.as_str(),
+        run_state(&mut machine.connect()?)?.as_str(),
         "postmigrate" | "finish-migrate"
-    ) && !is_held(&machine.server_dir);
+    ) && !must_stay_paused(&machine.server_dir);
     if has_mirror || is_stuck {
-        give_up(&machine.server_dir)
+        abort_move(&machine.server_dir)
     } else {
         Ok(())
     }

@@ -70,10 +70,10 @@ pub(crate) fn unpack(
     };
     ova.verify_checksums()?;
     let mut start = [0; 2];
-    ova.open(disk)?.read_exact(&mut start).map_err(unreadable)?;
+    ova.open_member(disk)?.read_exact(&mut start).map_err(unreadable)?;
     match start {
-        [0x1f, 0x8b] => for_each_chunk(MultiGzDecoder::new(ova.open(disk)?), write, context),
-        _ => for_each_chunk(ova.open(disk)?, write, context),
+        [0x1f, 0x8b] => for_each_chunk(MultiGzDecoder::new(ova.open_member(disk)?), write, context),
+        _ => for_each_chunk(ova.open_member(disk)?, write, context),
     }
 }
 
@@ -105,7 +105,7 @@ fn members_of(archive: &mut (impl Read + Seek)) -> io::Result<BTreeMap<String, R
 
 impl<R: Read + Seek> Ova<'_, R> {
     /// Opens a member, or its numbered pieces as one file.
-    fn open(&mut self, name: &str) -> Result<JoinedRanges<'_, R>, Problem> {
+    fn open_member(&mut self, name: &str) -> Result<JoinedRanges<'_, R>, Problem> {
         let prefix = format!("{name}.0");
         let chunks = self
             .members
@@ -131,7 +131,7 @@ impl<R: Read + Seek> Ova<'_, R> {
     }
 
     /// The name and the text of the member with this file extension.
-    fn text(&mut self, extension: &str) -> Result<Option<(String, String)>, Problem> {
+    fn read_text_member(&mut self, extension: &str) -> Result<Option<(String, String)>, Problem> {
         let Some(name) = self
             .members
             .keys()
@@ -140,7 +140,7 @@ impl<R: Read + Seek> Ova<'_, R> {
         else {
             return Ok(None);
         };
-        let bytes = records::contents(self.open(&name)?).map_err(unreadable)?;
+        let bytes = records::read_limited(self.open_member(&name)?).map_err(unreadable)?;
         // A descriptor may declare another encoding for its descriptions, which are not read.
         let decoded = user_text::decode(&bytes);
         let text = decoded.text.trim_end_matches(['\0', '\u{1a}']);
@@ -155,7 +155,7 @@ impl<R: Read + Seek> Ova<'_, R> {
     /// The names of the disk files in the descriptor. Fails unless every file that the descriptor
     /// lists is in the archive, with the listed size.
     fn described_disks(&mut self) -> Result<Vec<String>, Problem> {
-        let Some((descriptor_name, text)) = self.text(".ovf")? else {
+        let Some((descriptor_name, text)) = self.read_text_member(".ovf")? else {
             return Ok(Vec::new());
         };
         let damaged = |reason: &dyn std::fmt::Display| {
@@ -178,7 +178,7 @@ impl<R: Read + Seek> Ova<'_, R> {
                     .decode_utf8_lossy()
                     .into_owned()
             };
-            let bytes: u64 = self.open(&name)?.1.iter().map(|(_, length)| length).sum();
+            let bytes: u64 = self.open_member(&name)?.1.iter().map(|(_, length)| length).sum();
             // Some programs write 0 for a size that they do not know.
             let declared_bytes = file.get("size").and_then(|size| size.trim().parse().ok());
             if let Some(declared_bytes) =
@@ -205,7 +205,7 @@ impl<R: Read + Seek> Ova<'_, R> {
     }
 
     fn verify_checksums(&mut self) -> Result<(), Problem> {
-        let Some((manifest_name, text)) = self.text(".mf")? else {
+        let Some((manifest_name, text)) = self.read_text_member(".mf")? else {
             return Ok(());
         };
         let mut verified = BTreeSet::new();
@@ -231,7 +231,7 @@ impl<R: Read + Seek> Ova<'_, R> {
             }
             let mut hash = Context::new(algorithm);
             for_each_chunk(
-                self.open(name)?,
+                self.open_member(name)?,
                 |chunk| {
                     hash.update(chunk);
                     Ok(())
@@ -279,9 +279,9 @@ fn for_each_chunk(
         .map_err(unreadable)?
         != 0
     {
-        context.check().and_then(|()| consume(&chunk))?;
+        context.check_cancelled().and_then(|()| consume(&chunk))?;
         done += chunk.len() as u64;
-        context.report(done, None);
+        context.report_progress(done, None);
         chunk.clear();
     }
     Ok(())

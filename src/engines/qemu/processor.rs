@@ -29,7 +29,7 @@ pub(super) struct Processor {
     pub(super) vendor: String,
     pub(super) features: Vec<String>,
     /// The features that this QEMU knows, and that the processor lacks.
-    pub(super) lacks: Vec<String>,
+    pub(super) missing_features: Vec<String>,
 }
 
 impl Processor {
@@ -55,14 +55,14 @@ impl Processor {
         Self {
             vendor,
             features: features_with_value(true),
-            lacks: features_with_value(false),
+            missing_features: features_with_value(false),
         }
     }
 
     /// The features of a named model that this processor lacks. QEMU would only warn of them.
-    pub(super) fn lacking_for(&self, model: CpuModel) -> Vec<&'static str> {
+    pub(super) fn missing_features_for(&self, model: CpuModel) -> Vec<&'static str> {
         let (_, mut added) = base_and_features(model, false);
-        added.retain(|feature| self.lacks.iter().any(|name| name == feature));
+        added.retain(|feature| self.missing_features.iter().any(|name| name == feature));
         added
     }
 }
@@ -103,7 +103,7 @@ impl Accelerator {
 }
 
 /// Resolves the CPU model. A machine that names none gets the model that version 0.1.0 used.
-pub(super) fn resolved(model: CpuModel, is_emulated: bool) -> CpuModel {
+pub(super) fn resolve_model(model: CpuModel, is_emulated: bool) -> CpuModel {
     match (model, is_emulated) {
         (CpuModel::Kept, true) => CpuModel::Qemu64,
         (CpuModel::Kept, false) => CpuModel::Host,
@@ -113,7 +113,7 @@ pub(super) fn resolved(model: CpuModel, is_emulated: bool) -> CpuModel {
 
 /// QEMU's name for a model, and the features that are added to it.
 fn base_and_features(model: CpuModel, is_emulated: bool) -> (&'static str, Vec<&'static str>) {
-    match resolved(model, is_emulated) {
+    match resolve_model(model, is_emulated) {
         CpuModel::Host => (if is_emulated { "max" } else { "host" }, Vec::new()),
         CpuModel::Kept | CpuModel::Qemu64 => ("qemu64", Vec::new()),
         CpuModel::V2 => ("qemu64", V2_FEATURES.to_vec()),
@@ -161,7 +161,7 @@ pub(super) fn address_bits(accelerator: Accelerator) -> Option<u8> {
 
 /// The physical address width for a start; `None` leaves the choice to QEMU. A named model gets a
 /// width that fits every host.
-pub(super) fn first_address_bits(
+pub(super) fn address_bits_for_start(
     model: CpuModel,
     memory_bytes: u64,
     accelerator: Accelerator,
@@ -186,7 +186,7 @@ mod tests {
     fn a_named_model_needs_each_of_its_features() {
         let westmere =
             json!({"model": {"props": {"aes": true, "sse4.2": true, "avx": false, "avx2": false}}});
-        let lacking = |model| Processor::of(&westmere).lacking_for(model);
+        let lacking = |model| Processor::of(&westmere).missing_features_for(model);
         assert_eq!(lacking(CpuModel::V3), ["avx", "avx2"]);
         assert!(
             [CpuModel::V2, CpuModel::Qemu64, CpuModel::Host]

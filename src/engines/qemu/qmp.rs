@@ -38,7 +38,7 @@ pub(super) fn items(list: &Value) -> impl Iterator<Item = &Value> {
 }
 
 /// Connects to a socket of QEMU. `timeout` applies to each read and write.
-pub(super) fn open(path: &Path, timeout: Duration) -> io::Result<UnixStream> {
+pub(super) fn connect_socket(path: &Path, timeout: Duration) -> io::Result<UnixStream> {
     let socket = net::socket_with(
         AddressFamily::UNIX,
         SocketType::STREAM,
@@ -62,14 +62,14 @@ impl Qmp {
 
     pub(super) fn connect_to(socket: &Path, timeout: Duration) -> Result<Self, Problem> {
         let mut qmp = Self {
-            stream: BufReader::new(open(socket, timeout).failed_to("reach QEMU")?),
+            stream: BufReader::new(connect_socket(socket, timeout).failed_to("reach QEMU")?),
             has_skipped_event: false,
         };
-        qmp.ask("qmp_capabilities", json!({}))?;
+        qmp.execute("qmp_capabilities", json!({}))?;
         Ok(qmp)
     }
 
-    pub(super) fn ask(&mut self, command: &str, arguments: Value) -> Result<Value, Problem> {
+    pub(super) fn execute(&mut self, command: &str, arguments: Value) -> Result<Value, Problem> {
         self.exchange(command, arguments, None)
     }
 
@@ -104,9 +104,9 @@ impl Qmp {
     /// Closes all descriptors that were passed to QEMU. Since version 9.1 it keeps them until it
     /// exits, which keeps their disk space in use. A disk in use has its own descriptor.
     pub(super) fn close_passed_files(&mut self) -> Result<(), Problem> {
-        let sets = self.ask("query-fdsets", json!({}))?;
+        let sets = self.execute("query-fdsets", json!({}))?;
         for set in items(&sets).filter(|set| set.pointer("/fds/0").is_some()) {
-            self.ask("remove-fd", json!({"fdset-id": set.get("fdset-id")}))?;
+            self.execute("remove-fd", json!({"fdset-id": set.get("fdset-id")}))?;
         }
         Ok(())
     }

@@ -6,7 +6,7 @@ use std::path::Path;
 
 use log_format::event::Problem;
 
-use super::{Machine, PROGRAM, basic_arguments, disk_arguments, help, image, jail};
+use super::{Machine, PROGRAM, basic_arguments, disk_arguments, help_text, image, jail};
 use crate::context::CallContext;
 use crate::engine::{Guest, KILL_TIMEOUT, ServerDir};
 use crate::problem::{IoContext, failed};
@@ -15,7 +15,7 @@ use crate::program;
 const FOLDER: &str = "reader";
 const LOCK_FILE: &str = "disk.lock";
 
-fn server_dir_beside(machine: &ServerDir) -> ServerDir {
+fn reader_dir_of(machine: &ServerDir) -> ServerDir {
     ServerDir {
         server: machine.server,
         folder: machine.folder.join(FOLDER),
@@ -33,8 +33,8 @@ fn lock(server_dir: &ServerDir) -> Result<File, Problem> {
 
 /// Returns the QEMU that has the disk open: the running machine, or else a new reader.
 pub(super) fn find_or_start(server_dir: &ServerDir, disk: &Path) -> Result<Machine, Problem> {
-    let _lock = end(server_dir)?;
-    let reader_dir = server_dir_beside(server_dir);
+    let _lock = stop_and_lock(server_dir)?;
+    let reader_dir = reader_dir_of(server_dir);
     if let Some(machine) = Machine::find(server_dir) {
         return Ok(machine);
     }
@@ -45,15 +45,15 @@ pub(super) fn find_or_start(server_dir: &ServerDir, disk: &Path) -> Result<Machi
         .current_dir(&reader_dir.folder)
         .args(basic_arguments(&reader_dir))
         .args(["-machine", "none"]);
-    command.args(jail::arguments(server_dir, &help()?)?);
+    command.args(jail::arguments(server_dir, &help_text()?)?);
     program::run(command.args(disk_arguments(disk)?), &CallContext::default())?;
     Machine::find(&reader_dir).ok_or_else(|| failed("QEMU ended at once"))
 }
 
 /// Stops the reader if there is one. No new reader starts until the returned lock is dropped.
-pub(super) fn end(server_dir: &ServerDir) -> Result<File, Problem> {
+pub(super) fn stop_and_lock(server_dir: &ServerDir) -> Result<File, Problem> {
     let lock = lock(server_dir)?;
-    if let Some(reader) = Machine::find(&server_dir_beside(server_dir)) {
+    if let Some(reader) = Machine::find(&reader_dir_of(server_dir)) {
         reader.terminate(KILL_TIMEOUT);
         reader.kill()?;
     }
@@ -62,9 +62,9 @@ pub(super) fn end(server_dir: &ServerDir) -> Result<File, Problem> {
 
 /// Ends the reader that a killed service has left.
 pub(crate) fn recover(server_dir: &ServerDir) {
-    if Machine::find(&server_dir_beside(server_dir)).is_some() {
+    if Machine::find(&reader_dir_of(server_dir)).is_some() {
         // After a failure, the machine's next start ends the reader. The returned lock is dropped
         // with this block.
-        let _lock = end(server_dir);
+        let _lock = stop_and_lock(server_dir);
     }
 }

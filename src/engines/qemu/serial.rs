@@ -24,16 +24,16 @@ impl SerialSession {
     pub(crate) fn open(server_dir: &ServerDir) -> Result<Self, Problem> {
         let machine = Machine::find(server_dir)
             .ok_or_else(|| invalid("the server does not run; start it first"))?;
-        let lock = lock(server_dir).ok_or_else(|| {
+        let lock = try_lock_console(server_dir).ok_or_else(|| {
             invalid("another session has the serial console; leave that one first")
         })?;
         let (socket, qemu_end) = UnixStream::pair().failed_to("open the serial console")?;
         let mut qmp = machine.connect()?;
         qmp.pass_named_file("serial", &qemu_end)?;
         let address = json!({"type": "fd", "data": {"str": "serial"}});
-        qmp.ask(
+        qmp.execute(
             "chardev-change",
-            backend("socket", json!({"addr": address, "server": false})),
+            chardev_change_arguments("socket", json!({"addr": address, "server": false})),
         )?;
         Ok(Self {
             socket,
@@ -52,7 +52,7 @@ impl Drop for SerialSession {
 
 /// Switches the console back to its ring buffer, if a killed service has left a socket attached.
 pub(super) fn recover(machine: &Machine) {
-    let Some(_lock) = lock(&machine.server_dir) else {
+    let Some(_lock) = try_lock_console(&machine.server_dir) else {
         return;
     };
     let devices = machine.ask("query-chardev", json!({})).unwrap_or_default();
@@ -68,16 +68,16 @@ pub(super) fn recover(machine: &Machine) {
     }
 }
 
-fn lock(server_dir: &ServerDir) -> Option<File> {
+fn try_lock_console(server_dir: &ServerDir) -> Option<File> {
     File::create(server_dir.folder.join(LOCK_FILE))
         .ok()
         .filter(|file| file.try_lock().is_ok())
 }
 
 fn ring_buffer() -> Value {
-    backend("ringbuf", json!({"size": CONSOLE_BYTES}))
+    chardev_change_arguments("ringbuf", json!({"size": CONSOLE_BYTES}))
 }
 
-fn backend(kind: &str, data: Value) -> Value {
+fn chardev_change_arguments(kind: &str, data: Value) -> Value {
     json!({"id": "console", "backend": {"type": kind, "data": data}})
 }

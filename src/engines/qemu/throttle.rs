@@ -16,7 +16,7 @@ pub(crate) fn apply(server_dir: &ServerDir) -> Result<(), Problem> {
     };
     let mut qmp = machine.connect()?;
     let rate = limits.io_rate.unwrap_or(0);
-    let disks = qmp.ask("query-block", json!({}))?;
+    let disks = qmp.execute("query-block", json!({}))?;
     // Skip the drives of the firmware and of an ISO, which QEMU lists too.
     let is_virtio = |disk: &&Value| {
         disk.get("qdev")
@@ -37,5 +37,5 @@ pub(crate) fn apply(server_dir: &ServerDir) -> Result<(), Problem> {
     let throttle = json!({
         "id": disk.get("qdev"), "bps": 0, "bps_rd": rate, "bps_wr": rate, "iops": 0, "iops_rd": 0, "iops_wr": 0
     });
-    qmp.ask("block_set_io_throttle", throttle).map(drop)
+    qmp.execute("block_set_io_throttle", throttle).map(drop)
 }

@@ -13,11 +13,11 @@ use crate::records;
 use crate::volume::UEFI_VARIABLES;
 
 /// The firmware file. The stored variables fit only the 4 MB build, so no other build is tried.
-const CODE: &str = "/usr/share/OVMF/OVMF_CODE_4M.fd";
-const FIRST_VARIABLES: &str = "/usr/share/OVMF/OVMF_VARS_4M.fd";
+const FIRMWARE_FILE: &str = "/usr/share/OVMF/OVMF_CODE_4M.fd";
+const VARIABLES_TEMPLATE: &str = "/usr/share/OVMF/OVMF_VARS_4M.fd";
 
-pub(super) fn admit(definition: &RunConfig) -> Result<(), Problem> {
-    let is_installed = [CODE, FIRST_VARIABLES]
+pub(super) fn check_installed(definition: &RunConfig) -> Result<(), Problem> {
+    let is_installed = [FIRMWARE_FILE, VARIABLES_TEMPLATE]
         .iter()
         .all(|file| Path::new(file).is_file());
     if is_installed || ServerOption::uefi(&definition.options).is_none() {
@@ -33,19 +33,19 @@ pub(super) fn arguments(volume: &Path, definition: &RunConfig) -> Result<Vec<Str
     if ServerOption::uefi(&definition.options).is_none() {
         return Ok(Vec::new());
     }
-    admit(definition)?;
+    check_installed(definition)?;
     let variables = volume.join(UEFI_VARIABLES);
     if fs::symlink_metadata(&variables).is_err() {
         records::write_bytes(
             &variables,
-            &fs::read(FIRST_VARIABLES).failed_to("read the variables of OVMF")?,
+            &fs::read(VARIABLES_TEMPLATE).failed_to("read the variables of OVMF")?,
         )?;
     }
     records::open_regular_file(&variables)
         .failed_to("read the machine's UEFI variables")
         .map_err(invalid)?;
     Ok([
-        raw_file_arguments("uefi-code", Path::new(CODE), true)?,
+        raw_file_arguments("uefi-code", Path::new(FIRMWARE_FILE), true)?,
         raw_file_arguments(UEFI_VARIABLES, &variables, false)?,
         [
             "-machine".to_owned(),

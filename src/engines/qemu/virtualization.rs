@@ -108,7 +108,7 @@ pub(crate) fn current() -> Virtualization {
         if *held(&LAST_TEST_RESULT) == Some(Ok(())) {
             return Ok(());
         }
-        let result = run_guest("kvm");
+        let result = run_test_guest_with("kvm");
         *held(&LAST_TEST_RESULT) = Some(result);
         result
     })
@@ -136,7 +136,7 @@ pub(crate) fn for_capabilities() -> Virtualization {
 
 /// Runs a guest of three instructions with this QEMU accelerator; the error is an errno. QEMU is
 /// used because calling KVM directly needs unsafe code.
-pub fn run_guest(accelerator: &str) -> Result<(), i32> {
+pub fn run_test_guest_with(accelerator: &str) -> Result<(), i32> {
     // The firmware has 64 KiB, and an x86 processor starts at its offset 0xfff0.
     let mut firmware = vec![0; 0xfff0];
     firmware.extend(TEST_GUEST_CODE);
@@ -179,7 +179,7 @@ pub fn run_guest(accelerator: &str) -> Result<(), i32> {
     }
     let error_output = child
         .stderr
-        .and_then(|pipe| records::contents(pipe).ok())
+        .and_then(|pipe| records::read_limited(pipe).ok())
         .unwrap_or_default();
     let fallback = if is_in_time {
         Errno::IO

@@ -49,12 +49,12 @@ impl Repository<'_> {
                 "the manifest is larger than 64 KiB, or its server's name is not plain",
             ));
         }
-        holes::check(
+        holes::check_read_size(
             copy,
             ServerOption::disk_bytes(&manifest.options).copied(),
             self.context,
         )?;
-        prepare(copy, manifest)?;
+        add_manifest(copy, manifest)?;
         let mut call = Call {
             folder: Some(copy),
             ..Call::writing(&["backup", "--json", "."])
@@ -86,7 +86,7 @@ impl Repository<'_> {
                 bytes_done: Some(done),
                 total_bytes,
                 ..
-            }) => self.context.report(done, total_bytes),
+            }) => self.context.report_progress(done, total_bytes),
             Ok(
                 report @ Report {
                     snapshot_id: Some(_),
@@ -126,7 +126,7 @@ impl Repository<'_> {
 }
 
 /// Adds the manifest, and gives the service's own files the owner that restic records as root.
-fn prepare(copy: &Path, manifest: &Manifest) -> Result<(), Problem> {
+fn add_manifest(copy: &Path, manifest: &Manifest) -> Result<(), Problem> {
     let steps = || {
         records::remove(&copy.join(Manifest::FILE))?;
         fs::write(

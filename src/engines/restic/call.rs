@@ -51,9 +51,9 @@ pub(super) struct Call<'a> {
     /// Receives restic's standard input once restic runs.
     pub(super) input: Option<Sender<ChildStdin>>,
     /// Is called with the bytes that restic has written so far. An error ends the call.
-    pub(super) watch: Option<&'a dyn Fn(u64) -> Result<(), Problem>>,
+    pub(super) on_bytes_written: Option<&'a dyn Fn(u64) -> Result<(), Problem>>,
     /// Is called with each line of restic's error output.
-    pub(super) errors: Option<&'a dyn Fn(&str)>,
+    pub(super) on_error_line: Option<&'a dyn Fn(&str)>,
     /// For `unlock`: the host name under which restic runs, in a PID namespace of its own.
     pub(super) unlocks_as: Option<&'a str>,
 }
@@ -113,11 +113,11 @@ impl Repository<'_> {
         let mut checked_at = began;
         let mut is_released = false;
         loop {
-            self.context.check()?;
+            self.context.check_cancelled()?;
             // Check for the exit before the last read, so that no output is lost.
             let exit_status = running.0.try_wait().failed_to("wait for restic")?;
             for line in output
-                .take(exit_status.is_some())
+                .read_available(exit_status.is_some())
                 .failed_to("read from restic")?
             {
                 if is_released {
@@ -135,12 +135,12 @@ impl Repository<'_> {
                 }
             }
             for line in errors
-                .take(exit_status.is_some())
+                .read_available(exit_status.is_some())
                 .failed_to("read from restic")?
             {
                 let line = String::from_utf8_lossy(&line);
-                call.errors.inspect(|on_error| on_error(&line));
-                if messages.add(&line, began.elapsed()) {
+                call.on_error_line.inspect(|on_error| on_error(&line));
+                if messages.record_and_should_abort(&line, began.elapsed()) {
                     return Err(messages.failure(None, false));
                 }
             }
@@ -155,9 +155,9 @@ impl Repository<'_> {
                 checked_at = Instant::now();
                 let written =
                     progress.measure(running.0.id(), output.total_bytes + errors.total_bytes);
-                call.watch.map_or(Ok(()), |watch| watch(written))?;
+                call.on_bytes_written.map_or(Ok(()), |watch| watch(written))?;
                 if progress.at.elapsed() >= TIMEOUT {
-                    return Err(messages.stall(self.is_folder_full()));
+                    return Err(messages.stall_failure(self.is_folder_full()));
                 }
             }
             wait_for_output([&output, &errors], &mut running.0);
@@ -223,7 +223,7 @@ impl Lines {
 
     /// Returns the lines that have arrived. Once restic has exited, the last one needs no line
     /// break.
-    fn take(&mut self, has_ended: bool) -> io::Result<Vec<Vec<u8>>> {
+    fn read_available(&mut self, has_ended: bool) -> io::Result<Vec<Vec<u8>>> {
         let mut received = Vec::new();
         match self
             .pipe

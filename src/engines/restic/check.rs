@@ -27,7 +27,7 @@ use crate::records;
 const MAX_REPAIRS: usize = 3;
 /// The maximum number of corrupt files that one repair handles. restic keeps a copy of each pack in
 /// memory.
-const MAX_CHANGED_FILES: usize = 64;
+const MAX_CORRUPT_FILES: usize = 64;
 /// The subfolder of a repository for the corrupt files that restic cannot remove.
 const DAMAGED_FOLDER: &str = "damaged";
 /// The messages of a check about files that the index should no longer name.
@@ -49,13 +49,13 @@ enum CorruptFile {
 /// The damage that `restic check` has reported.
 #[derive(Default)]
 struct Damage {
-    changed: BTreeSet<CorruptFile>,
+    corrupt_files: BTreeSet<CorruptFile>,
     has_stale_index: bool,
     has_unreadable_tree: bool,
 }
 
 impl Damage {
-    fn note(&mut self, line: &str) {
+    fn record_line(&mut self, line: &str) {
         let id = |rest: &str| {
             rest.split(|character: char| !character.is_ascii_hexdigit())
                 .next()
@@ -71,8 +71,8 @@ impl Damage {
             .filter(|(_, rest)| rest.contains("invalid data"));
         let corrupt_file = (pack.and_then(id).map(CorruptFile::Pack))
             .or_else(|| id(snapshot?.1).map(CorruptFile::Snapshot));
-        if self.changed.len() < MAX_CHANGED_FILES {
-            self.changed.extend(corrupt_file);
+        if self.corrupt_files.len() < MAX_CORRUPT_FILES {
+            self.corrupt_files.extend(corrupt_file);
         }
         // Ignore indented lines, which may contain the name of a guest's file.
         self.has_stale_index |=
@@ -81,7 +81,7 @@ impl Damage {
     }
 
     fn can_corrupt_backups(&self) -> bool {
-        !self.changed.is_empty() || self.has_stale_index || self.has_unreadable_tree
+        !self.corrupt_files.is_empty() || self.has_stale_index || self.has_unreadable_tree
     }
 }
 
@@ -114,7 +114,7 @@ impl Repository<'_> {
                 return Ok(Integrity::Damaged(Problem::new(problem.code, detail)));
             }
             // Only reading the packs shows which of them holds the unreadable tree.
-            if damage.has_unreadable_tree && damage.changed.is_empty() {
+            if damage.has_unreadable_tree && damage.corrupt_files.is_empty() {
                 share = Some(DataShare::WHOLE);
             }
             *listing = self.list(TAG)?;
@@ -124,13 +124,13 @@ impl Repository<'_> {
 
     fn find_damage(&self, share: Option<DataShare>) -> Result<Option<(Damage, Problem)>, Failure> {
         let damage = RefCell::new(Damage::default());
-        let note = |line: &str| damage.borrow_mut().note(line);
+        let note = |line: &str| damage.borrow_mut().record_line(line);
         let scope_option = share.map_or("--with-cache".to_owned(), |share| {
             format!("--read-data-subset={share}")
         });
         // Without this option, version 0.14 puts its temporary cache into the sandbox's memory.
         let call = Call {
-            errors: Some(&note),
+            on_error_line: Some(&note),
             ..Call::reading(&["check", "--cache-dir=/cache", &scope_option])
         };
         match self.run(&call, &mut |_| {}) {
@@ -147,7 +147,7 @@ impl Repository<'_> {
         let can_salvage = self.help("repair").is_ok_and(|help| help.contains("packs"))
             && !self.help("repair packs")?.contains("experimental");
         let mut has_packs = false;
-        for file in &damage.changed {
+        for file in &damage.corrupt_files {
             match (file, &self.location.backend) {
                 (CorruptFile::Pack(id), _) if can_salvage => {
                     salvage.arguments.push(id.clone());

@@ -193,7 +193,7 @@ impl<'a> Messages<'a> {
     }
 
     /// Records a line of error output. Returns whether it is pointless to keep waiting for restic.
-    pub(super) fn add(&mut self, line: &str, now: Duration) -> bool {
+    pub(super) fn record_and_should_abort(&mut self, line: &str, now: Duration) -> bool {
         // Cut out the name of a guest's file, which a check quotes. It could be a word such as
         // "timeout".
         let around_name = if self.command == "check" {
@@ -275,27 +275,27 @@ impl<'a> Messages<'a> {
                 let first = self.lines.iter().find(|(other_cause, text)| {
                     *other_cause == Some(*cause) || text.starts_with("pack ")
                 });
-                self.explain(*cause, first.map_or(line, |(_, text)| text))
+                self.failure_for(*cause, first.map_or(line, |(_, text)| text))
             }
             _ if exit_code == Some(INCOMPLETE) && self.command == "backup" => {
-                self.explain(Cause::Incomplete, &self.last_lines())
+                self.failure_for(Cause::Incomplete, &self.main_message())
             }
-            Some((Some(cause), line)) => self.explain(*cause, line),
+            Some((Some(cause), line)) => self.failure_for(*cause, line),
             _ if exit_code == Some(CRASHED) && is_full => {
-                self.explain(Cause::Full, &self.last_lines())
+                self.failure_for(Cause::Full, &self.main_message())
             }
-            Some(_) | None => self.explain(Cause::Other, &self.last_lines()),
+            Some(_) | None => self.failure_for(Cause::Other, &self.main_message()),
         }
     }
 
-    pub(super) fn stall(&self, is_full: bool) -> Failure {
-        self.explain(
+    pub(super) fn stall_failure(&self, is_full: bool) -> Failure {
+        self.failure_for(
             if is_full { Cause::Full } else { Cause::Stalled },
-            &self.last_lines(),
+            &self.main_message(),
         )
     }
 
-    fn last_lines(&self) -> String {
+    fn main_message(&self) -> String {
         // A stack trace may follow the message that matters.
         let is_fatal = |(_, line): &&(_, String)| line.starts_with("Fatal:");
         let last = self
@@ -307,8 +307,8 @@ impl<'a> Messages<'a> {
         last.map_or_else(|| "no message".to_owned(), |(_, line)| line.clone())
     }
 
-    fn explain(&self, cause: Cause, message: &str) -> Failure {
-        let location = quoted(&self.location.shown);
+    fn failure_for(&self, cause: Cause, message: &str) -> Failure {
+        let location = quoted(&self.location.display_address);
         let (code, detail) = match cause {
             Cause::WrongPassword => (
                 ProblemCode::Invalid,
@@ -403,7 +403,7 @@ mod tests {
         };
         let location = Location::parse(&access).unwrap();
         let mut messages = Messages::new(&location, "backup");
-        messages.add(
+        messages.record_and_should_abort(
             "[signal SIGSEGV: segmentation violation code=0x1 addr=0x10]",
             Duration::ZERO,
         );

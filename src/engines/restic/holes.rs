@@ -18,7 +18,7 @@ const MAX_READ_FACTOR: u64 = 8;
 const SPARE_BYTES: u64 = 8 << 30;
 
 /// Checks the files of a container. `disk_bytes` is the size of its disk, if it has one.
-pub(super) fn check(
+pub(super) fn check_read_size(
     volume: &Path,
     disk_bytes: Option<u64>,
     context: &CallContext,
@@ -29,7 +29,7 @@ pub(super) fn check(
     let mut stored_size = 0_u64;
     let mut largest = (0, PathBuf::new());
     while let Some(folder) = folders.pop() {
-        context.check()?;
+        context.check_cancelled()?;
         // Errors are ignored here, since restic reports what cannot be read.
         for entry in fs::read_dir(folder).into_iter().flatten().flatten() {
             match entry.metadata() {

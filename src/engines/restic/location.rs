@@ -51,7 +51,7 @@ pub(super) enum Backend {
 /// A checked address with its secrets, in the form that restic takes.
 pub(super) struct Location {
     /// The address as the user gave it. It has no password.
-    pub(super) shown: String,
+    pub(super) display_address: String,
     pub(super) backend: Backend,
     pub(super) environment: Vec<(&'static str, String)>,
     /// Paths in the sandbox, with their contents.
@@ -87,7 +87,7 @@ impl Location {
             .map(|(_, value)| *value)
             .chain([password.as_str()]);
         let mut location = Self {
-            shown: text.to_owned(),
+            display_address: text.to_owned(),
             backend: Backend::Folder(text.into()),
             environment: vec![("RESTIC_PASSWORD", password.clone())],
             files: Vec::new(),
@@ -101,7 +101,7 @@ impl Location {
             Some(("s3", rest)) => location.use_s3(rest, &variables)?,
             Some(("rest", url)) => location.use_rest(url, &variables)?,
             Some(("sftp", rest)) => location.use_sftp(rest, &variables)?,
-            Some(_) | None => return Err(location.malformed()),
+            Some(_) | None => return Err(location.malformed_problem()),
         };
         location.environment.push(("RESTIC_REPOSITORY", address));
         if let Some(certificate) = variables.get(CERTIFICATE) {
@@ -115,7 +115,7 @@ impl Location {
     fn use_s3(&mut self, rest: &str, variables: &Variables<'_>) -> Result<String, Problem> {
         let (host, bucket) = self.split_url(without_web_scheme(rest).unwrap_or(rest))?;
         if bucket.is_empty() {
-            return Err(self.malformed());
+            return Err(self.malformed_problem());
         }
         check_variables(
             variables,
@@ -123,17 +123,17 @@ impl Location {
             &[S3_KEY, S3_SECRET, S3_TOKEN, S3_REGION, CERTIFICATE],
         )?;
         // Without keys, restic would ask the cloud's metadata service for those of the host.
-        require(variables, "S3", [S3_KEY, S3_SECRET])?;
+        require_variables(variables, "S3", [S3_KEY, S3_SECRET])?;
         for name in [S3_KEY, S3_SECRET, S3_TOKEN, S3_REGION] {
             self.environment
                 .extend(variables.get(name).map(|value| (name, (*value).to_owned())));
         }
         self.backend = Backend::Web(host);
-        Ok(self.shown.clone())
+        Ok(self.display_address.clone())
     }
 
     fn use_rest(&mut self, url: &str, variables: &Variables<'_>) -> Result<String, Problem> {
-        let rest = without_web_scheme(url).ok_or_else(|| self.malformed())?;
+        let rest = without_web_scheme(url).ok_or_else(|| self.malformed_problem())?;
         self.backend = Backend::Web(self.split_url(rest)?.0);
         check_variables(
             variables,
@@ -141,13 +141,13 @@ impl Location {
             &[REST_USER, REST_PASSWORD, CERTIFICATE],
         )?;
         if !variables.contains_key(REST_USER) && !variables.contains_key(REST_PASSWORD) {
-            return Ok(self.shown.clone());
+            return Ok(self.display_address.clone());
         }
         // restic reads these variables only from 0.16.1 on, but every version reads the URL.
         let [user, password] =
-            require(variables, "a REST server", [REST_USER, REST_PASSWORD])?.map(percent_encoded);
+            require_variables(variables, "a REST server", [REST_USER, REST_PASSWORD])?.map(percent_encoded);
         Ok(self
-            .shown
+            .display_address
             .replacen("://", &format!("://{user}:{password}@"), 1))
     }
 
@@ -155,34 +155,34 @@ impl Location {
         let parts = rest
             .strip_prefix("//")
             .map_or(rest.split_once(':'), |url| url.split_once('/'));
-        let (account, path) = parts.ok_or_else(|| self.malformed())?;
-        let (user, server) = account.split_once('@').ok_or_else(|| self.malformed())?;
+        let (account, path) = parts.ok_or_else(|| self.malformed_problem())?;
+        let (user, server) = account.split_once('@').ok_or_else(|| self.malformed_problem())?;
         if !is_plain_name(user) || path.is_empty() {
-            return Err(self.malformed());
+            return Err(self.malformed_problem());
         }
-        self.backend = Backend::Ssh(host_of(server).ok_or_else(|| self.malformed())?);
+        self.backend = Backend::Ssh(host_of(server).ok_or_else(|| self.malformed_problem())?);
         check_variables(variables, "SFTP", &[SFTP_KEY, SFTP_HOST_KEY])?;
-        let [key, host_key] = require(variables, "SFTP", [SFTP_KEY, SFTP_HOST_KEY])?;
+        let [key, host_key] = require_variables(variables, "SFTP", [SFTP_KEY, SFTP_HOST_KEY])?;
         self.files.extend([
             ("/etc/ssh/ssh_config", SSH_CONFIG.to_owned()),
             ("/etc/ssh/key", pem(SFTP_KEY, key)?),
             ("/etc/ssh/host_key", known_host(host_key)?),
         ]);
-        Ok(self.shown.clone())
+        Ok(self.display_address.clone())
     }
 
     /// The host and the path of a URL without its scheme.
     fn split_url<'a>(&self, url: &'a str) -> Result<(String, &'a str), Problem> {
         let (server, path) = url.split_once('/').unwrap_or((url, ""));
-        Ok((host_of(server).ok_or_else(|| self.malformed())?, path))
+        Ok((host_of(server).ok_or_else(|| self.malformed_problem())?, path))
     }
 
-    fn malformed(&self) -> Problem {
+    fn malformed_problem(&self) -> Problem {
         // Hide the text before an `@`, which may contain a password.
         let shown = self
-            .shown
+            .display_address
             .rsplit_once('@')
-            .map_or(self.shown.clone(), |(_, rest)| format!("…@{rest}"));
+            .map_or(self.display_address.clone(), |(_, rest)| format!("…@{rest}"));
         invalid(format!(
             "{} is no repository; use a full path, s3:https://HOST/BUCKET, sftp:USER@HOST:/PATH or \
              rest:https://HOST/PATH, without a password",
@@ -261,7 +261,7 @@ fn check_variables(variables: &Variables<'_>, kind: &str, allowed: &[&str]) -> R
     Ok(())
 }
 
-fn require<'a>(
+fn require_variables<'a>(
     variables: &Variables<'a>,
     kind: &str,
     names: [&str; 2],

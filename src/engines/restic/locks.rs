@@ -45,7 +45,7 @@ impl Locks {
         let host_name = match records::read(&file) {
             Ok(Some(name)) => name,
             Ok(None) | Err(_) => {
-                let random: [u8; 16] = files::random()?;
+                let random: [u8; 16] = files::random_bytes()?;
                 let name = format!("palisade-{:.12}", HEXLOWER.encode(&random));
                 records::write(&file, &name).map(|()| name)?
             }
@@ -92,7 +92,7 @@ impl Repository<'_> {
                     ..
                 }) if began.elapsed() < TIMEOUT => {
                     self.unlock()?;
-                    wait_for(RETRY_DELAY, || self.context.check().is_err());
+                    wait_for(RETRY_DELAY, || self.context.check_cancelled().is_err());
                 }
                 // This restic was killed during its retries, and its leftover lock would block the
                 // other hosts.

@@ -42,10 +42,10 @@ impl Repository<'_> {
         self.fetch(backup, draft, None)?;
         records::remove(&draft.join(Manifest::FILE)).failed_to("remove the manifest")?;
         let is_container = backup.stored.manifest.engine == EngineKind::Lxc;
-        take_top_files(draft, is_container)?;
+        chown_top_files(draft, is_container)?;
         if !is_container {
             identity::inherit(draft, backup.stored.manifest.id)?;
-            return convert::in_draft(DISK, "qcow2", draft, None, self.context);
+            return convert::convert_in_draft(DISK, "qcow2", draft, None, self.context);
         }
         // The only owner outside the container that the sandbox can give a file is the host's root.
         let mut find = program::command("find");
@@ -67,7 +67,7 @@ impl Repository<'_> {
     ) -> Result<(), Problem> {
         let top = Path::new("/").join(ROOTFS);
         fs::create_dir(draft.join(ROOTFS)).failed_to("make the root folder")?;
-        let mut wanted = resolved(Path::new(""), path);
+        let mut wanted = resolve_in_root(Path::new(""), path);
         for _ in 0..=MAX_LINKS {
             let Some(link) = self.first_link(backup, &top.join(&wanted))? else {
                 return self.fetch(backup, draft, Some(&top.join(&wanted)));
@@ -79,7 +79,7 @@ impl Repository<'_> {
                 .and_then(|resolved_link| fs::read_link(&resolved_link.path))
                 .failed_to("read a link in the backup")?;
             let rest = wanted.strip_prefix(link).unwrap_or(Path::new(""));
-            wanted = resolved(link.parent().unwrap_or(link), &target.join(rest));
+            wanted = resolve_in_root(link.parent().unwrap_or(link), &target.join(rest));
         }
         Err(invalid(format!(
             "{} leads through more than {MAX_LINKS} links",
@@ -122,17 +122,17 @@ impl Repository<'_> {
         };
         let watch = |written: u64| {
             self.context
-                .report(written.min(total.unwrap_or(written)), total);
-            Capacity::of(draft)?.admit("the backup", 0)
+                .report_progress(written.min(total.unwrap_or(written)), total);
+            Capacity::of(draft)?.check_fits("the backup", 0)
         };
         let arguments = ["restore", &backup.id, "--target", sandbox::SERVER];
         let mut call = Call {
             folder: Some(draft),
-            watch: Some(&watch),
+            on_bytes_written: Some(&watch),
             ..Call::reading(&arguments)
         };
         call.arguments
-            .extend(only_path.map(|path| format!("--include={}", pattern(path))));
+            .extend(only_path.map(|path| format!("--include={}", include_pattern(path))));
         if self.help("restore")?.contains("--sparse") {
             call.arguments.push("--sparse".to_owned());
         }
@@ -154,7 +154,7 @@ impl Repository<'_> {
 
 /// Makes the host the owner of the files beside the root folder. Refuses anything but plain files
 /// there, since a guest could change its own `launch.json` through a link.
-fn take_top_files(draft: &Path, is_container: bool) -> Result<(), Problem> {
+fn chown_top_files(draft: &Path, is_container: bool) -> Result<(), Problem> {
     let action = "read the restored files";
     for (count, entry) in fs::read_dir(draft).failed_to(action)?.enumerate() {
         let entry = entry.failed_to(action)?;
@@ -181,7 +181,7 @@ fn take_top_files(draft: &Path, is_container: bool) -> Result<(), Problem> {
 }
 
 /// Resolves `path` from `folder`. The result is relative to the container's root, and stays in it.
-fn resolved(folder: &Path, path: &Path) -> PathBuf {
+fn resolve_in_root(folder: &Path, path: &Path) -> PathBuf {
     let mut result = folder.to_owned();
     for part in path.components() {
         match part {
@@ -195,7 +195,7 @@ fn resolved(folder: &Path, path: &Path) -> PathBuf {
 }
 
 /// The pattern of restic that matches only this path.
-fn pattern(path: &Path) -> String {
+fn include_pattern(path: &Path) -> String {
     let text = path.to_string_lossy();
     let escaped = |letter| {
         r"\*?[]"

@@ -75,7 +75,7 @@ impl Snapshot {
     }
 
     /// The id of the snapshot that this one marks as incomplete.
-    fn voided(&self) -> Option<&str> {
+    fn voided_id(&self) -> Option<&str> {
         self.tags()
             .find_map(|tag| tag.strip_prefix(INCOMPLETE_TAG_PREFIX))
             .filter(|id| is_id(id))
@@ -108,13 +108,13 @@ impl Listing {
         let tagged = snapshots
             .iter()
             .filter(|snapshot| is_id(&snapshot.id) && snapshot.tags().any(|tag| tag == TAG));
-        let voided: Vec<_> = tagged.clone().filter_map(Snapshot::voided).collect();
+        let voided: Vec<_> = tagged.clone().filter_map(Snapshot::voided_id).collect();
         let mut listing = Self::default();
         let mut seen = BTreeSet::new();
         for snapshot in tagged {
             let id = snapshot.id.clone();
             if voided.iter().any(|id_prefix| id.starts_with(id_prefix))
-                || snapshot.voided().is_some()
+                || snapshot.voided_id().is_some()
             {
                 listing.garbage.push(id);
             } else if let Some(manifest) = snapshot.manifest() {

@@ -57,7 +57,7 @@ impl Repository<'_> {
         };
         let check_result = check_result.map(|integrity| findings.integrity = integrity);
         findings.problem = forget_result.and(check_result).and(prune_result).err().map(Problem::from);
-        self.context.check()?;
+        self.context.check_cancelled()?;
         Ok((
             listing
                 .backups

@@ -144,7 +144,7 @@ fn run(
         Err(reason) => return Err(refusal(&reason)),
     };
     loop {
-        if session.wait_for_cut(POLL_INTERVAL) {
+        if session.wait_for_disconnect(POLL_INTERVAL) {
             let kill = json!({"path": "sh", "arg": ["-c", format!("kill {pid}")]});
             return agent
                 .execute("guest-exec", kill)

@@ -18,7 +18,7 @@ use log_format::event::{Problem, ProblemCode};
 use log_format::ids::{HostId, ServerId};
 use serde::{Deserialize, Serialize};
 
-use super::{Service, guest};
+use super::{Service, find_guest};
 use crate::context::CallContext;
 use crate::problem::invalid;
 use crate::process::since_boot;
@@ -64,11 +64,11 @@ impl Alone {
 
     /// Records that the host is up. A host of any version asks for the capabilities once it follows
     /// its log.
-    pub(super) fn note_host(&self) {
+    pub(super) fn record_host_up(&self) {
         held(&self.host).get_or_insert_default();
     }
 
-    fn change(&self, change: impl FnOnce(&mut Saved)) -> Result<(), Problem> {
+    fn update_saved(&self, change: impl FnOnce(&mut Saved)) -> Result<(), Problem> {
         let mut saved = held(&self.saved);
         let mut new = saved.clone();
         change(&mut new);
@@ -87,7 +87,7 @@ impl Alone {
     }
 
     /// Refuses to wipe a volume that has the only copy of what a server wrote on a lone host.
-    pub(super) fn allow_wipe(&self, server: ServerId) -> Result<(), Problem> {
+    pub(super) fn check_wipe_allowed(&self, server: ServerId) -> Result<(), Problem> {
         match self.is_borrowed(server) {
             true => Err(invalid(format!(
                 "{server} was started here by `palisade host run-alone`, and its data stays"
@@ -110,7 +110,7 @@ impl Service {
                 settled,
             } => {
                 *held(&self.alone.host) = Some((since_boot(), reachable_hosts));
-                self.alone.change(|saved| {
+                self.alone.update_saved(|saved| {
                     let known = saved.startable.drain(..).chain(changed);
                     let mut by_id = BTreeMap::from_iter(
                         known.map(|startable| (startable.epoch_token.server, startable)),
@@ -155,7 +155,7 @@ impl Service {
 
     fn start_all(self: &Arc<Self>, servers: &[Startable], is_trial: bool) -> Vec<AloneResult> {
         let start = |server: &Startable| {
-            let result = self.check_holder(server).and_then(|()| {
+            let result = self.refuse_if_holder_answers(server).and_then(|()| {
                 if is_trial {
                     Ok(())
                 } else {
@@ -181,7 +181,7 @@ impl Service {
         })
     }
 
-    fn check_holder(&self, server: &Startable) -> Result<(), Problem> {
+    fn refuse_if_holder_answers(&self, server: &Startable) -> Result<(), Problem> {
         let Exclusivity::Standby(holder, _) = server.exclusivity else {
             return Ok(());
         };
@@ -228,7 +228,7 @@ impl Service {
                     setup,
                 })?;
             }
-            self.alone.change(|saved| {
+            self.alone.update_saved(|saved| {
                 saved
                     .borrowed
                     .retain(|startable| startable.epoch_token.server != epoch_token.server);
@@ -253,8 +253,8 @@ impl Service {
                      ..
                  }| {
                     let is_sole = *exclusivity == Exclusivity::Sole
-                        && self.leases.end(epoch_token.server).is_none();
-                    is_sole && guest(&self.server_dirs.of(epoch_token.server)).is_none()
+                        && self.leases.expires_at(epoch_token.server).is_none();
+                    is_sole && find_guest(&self.server_dirs.of(epoch_token.server)).is_none()
                 },
             );
             for AloneResult { name, problem, .. } in self.start_all(&due, false) {

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use log_format::ids::ServerId;
 
-use super::{Service, guest};
+use super::{Service, find_guest};
 use crate::engine::Guest;
 use crate::network::neighbours::await_budget;
 use crate::process::since_boot;
@@ -94,7 +94,7 @@ impl Service {
         loop {
             let (server, round) = self.announcer.await_round();
             let server_dir = self.server_dirs.of(server);
-            let Some(guest) = guest(&server_dir) else {
+            let Some(guest) = find_guest(&server_dir) else {
                 continue;
             };
             await_budget();

@@ -29,7 +29,7 @@ impl Service {
     ) -> Result<EngineResponse, Problem> {
         match request {
             ArchiveRequest::Describe(manifests) => {
-                self.describe(&manifests).map(|()| EngineResponse::Done)
+                self.write_manifests(&manifests).map(|()| EngineResponse::Done)
             }
             ArchiveRequest::AdoptPool { name, path } => self
                 .pools
@@ -83,7 +83,7 @@ impl Service {
         session: &Session,
     ) -> Result<(), Problem> {
         if manifest.engine == EngineKind::Lxc {
-            guest::withhold_keys(folder)?;
+            guest::strip_original_keys(folder)?;
         }
         session.accept()?;
         session.cancel_on_disconnect(|context| archive::write(folder, manifest, session, context))
@@ -91,7 +91,7 @@ impl Service {
 
     /// Writes the manifests, and continues after a failure, so that a lost pool blocks no other.
     /// Returns the first problem.
-    fn describe(&self, entries: &[(String, Manifest)]) -> Result<(), Problem> {
+    fn write_manifests(&self, entries: &[(String, Manifest)]) -> Result<(), Problem> {
         let mut stores = BTreeMap::new();
         let mut write = |(pool, manifest): &(String, Manifest)| {
             if self.pools.is_shared(pool) {

@@ -7,9 +7,9 @@ use engine_protocol::audio::ServerAudio;
 use log_format::event::Problem;
 use log_format::ids::ServerId;
 
-use super::{Service, guest};
+use super::{Service, find_guest};
 use crate::network::audio::AudioCounters;
-use crate::network::classifier::has_gone;
+use crate::network::classifier::is_port_gone;
 use crate::network::{netlink, ports};
 use crate::problem::IoContext;
 use crate::records::held;
@@ -28,8 +28,8 @@ struct State {
 }
 
 impl Service {
-    pub(super) fn audio(&self, wanted: &[ServerId]) -> Result<Vec<ServerAudio>, Problem> {
-        let runs = self.runs.live();
+    pub(super) fn read_audio_counters(&self, wanted: &[ServerId]) -> Result<Vec<ServerAudio>, Problem> {
+        let runs = self.runs.live_runs();
         let running = Vec::from_iter(
             wanted
                 .iter()
@@ -61,7 +61,7 @@ impl Service {
             let mut port_owners = BTreeMap::new();
             let mut has_all_ports = true;
             for (position, server_id) in current.0.iter().enumerate() {
-                let server_ports = guest(&self.server_dirs.of(*server_id))
+                let server_ports = find_guest(&self.server_dirs.of(*server_id))
                     .and_then(|guest| guest.ports(&links).ok());
                 has_all_ports &= server_ports.is_some();
                 port_owners.extend(
@@ -77,7 +77,7 @@ impl Service {
             {
                 let outcome = counters
                     .attach(*port)
-                    .or_else(|error| if has_gone(&error) { Ok(()) } else { Err(error) });
+                    .or_else(|error| if is_port_gone(&error) { Ok(()) } else { Err(error) });
                 outcome.failed_to("attach the classifier for audio")?;
             }
             for port in attached
@@ -100,7 +100,7 @@ impl Service {
             .filter(|server| !server.streams.is_empty())
         {
             server.pressure =
-                guest(&self.server_dirs.of(server.server)).and_then(|guest| guest.pressure());
+                find_guest(&self.server_dirs.of(server.server)).and_then(|guest| guest.pressure());
         }
         Ok(servers)
     }

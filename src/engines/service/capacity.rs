@@ -30,7 +30,7 @@ impl Service {
             memory_bytes: memory.total_bytes,
             processors: processors.get().try_into().unwrap_or(u32::MAX),
             pools: self.pools.space().into_iter().map(to_pool_room).collect(),
-            taken_macs: macs::taken(gateways).failed_to("list the host's MAC addresses")?,
+            taken_macs: macs::in_use(gateways).failed_to("list the host's MAC addresses")?,
         })
     }
 
@@ -43,7 +43,7 @@ impl Service {
         match change {
             PoolChange::Grow(bytes) => {
                 self.pools.grow(name, bytes, context)?;
-                self.share_space(name);
+                self.update_quotas(name);
                 Ok(())
             }
             PoolChange::Remove => {
@@ -51,7 +51,7 @@ impl Service {
                 if self.pools.get(name).is_ok() {
                     self.evict_cached_images(name, 0);
                 }
-                self.pools.end_maintenance();
+                self.pools.cancel_maintenance();
                 self.pools.remove(name)
             }
             PoolChange::Scrub => {

@@ -45,7 +45,7 @@ impl Service {
                 session.accept()?;
                 let hook_result = self.run_dns_hook(&hook, "present", &name, &value);
                 if hook_result.is_ok() && session.send(Frame::End).is_ok() {
-                    session.wait_for_cut(MAX_CHALLENGE_TIME);
+                    session.wait_for_disconnect(MAX_CHALLENGE_TIME);
                 }
                 // Clean up even after a failed hook, which may still have set the record.
                 if let Err(problem) = self.run_dns_hook(&hook, "cleanup", &name, &value)
@@ -67,7 +67,7 @@ impl Service {
         if answers.len() > MAX_ANSWERS
             || !answers
                 .iter()
-                .all(|answer| answer.len() <= MAX_ANSWER_BYTES && is_plain(answer))
+                .all(|answer| answer.len() <= MAX_ANSWER_BYTES && is_token_text(answer))
         {
             return Err(invalid(
                 "an order has up to 20 answers of letters, digits, dots, - and _",
@@ -94,7 +94,7 @@ impl Service {
                 let host_addresses = challenges::own_addresses()?.into_iter().map(IpNet::from);
                 (
                     host_addresses
-                        .chain(self.router.passed_addresses())
+                        .chain(self.router.transit_addresses())
                         .collect(),
                     Vec::new(),
                 )
@@ -114,22 +114,22 @@ impl Service {
         };
         let outcome = session.accept();
         while outcome.is_ok()
-            && !session.wait_for_cut(Responder::TICK)
+            && !session.wait_for_disconnect(Responder::TICK)
             && began.elapsed() < MAX_CHALLENGE_TIME
             && is_running()
         {
-            responder.answer();
+            responder.answer_pending();
         }
         let orders = held(&ORDERS);
         if orders.get(&table) == Some(&began) {
-            outcome.and(challenges::end(&table))
+            outcome.and(challenges::remove_rules(&table))
         } else {
             outcome
         }
     }
 
     fn run_dns_hook(&self, hook: &str, verb: &str, name: &str, value: &str) -> Result<(), Problem> {
-        if !(is_hook_name(hook) && is_plain(name) && is_plain(value)) {
+        if !(is_hook_name(hook) && is_token_text(name) && is_token_text(value)) {
             return Err(invalid(
                 "a hook for DNS takes only letters, digits, dots, - and _",
             ));
@@ -146,7 +146,7 @@ impl Service {
         };
         program::run_watched(&mut command, &context, watch)
             .map(drop)
-            .map_err(|problem| match context.check() {
+            .map_err(|problem| match context.check_cancelled() {
                 Ok(()) => failed(problem.detail.replacen("unshare", hook, 1)),
                 Err(_) => failed(format!(
                     "{hook} has not ended within {} s",
@@ -156,7 +156,7 @@ impl Service {
     }
 }
 
-fn is_plain(word: &str) -> bool {
+fn is_token_text(word: &str) -> bool {
     word.bytes()
         .all(|byte| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte))
 }

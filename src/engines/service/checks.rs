@@ -30,7 +30,7 @@ const MAX_GATEWAYS: usize = 16_384;
 /// The maximum size of the source of an image: the limit of Linux for a path.
 const MAX_SOURCE_BYTES: usize = 4_096;
 
-pub(super) fn request(request: &EngineRequest) -> Result<(), Problem> {
+pub(super) fn check_request(request: &EngineRequest) -> Result<(), Problem> {
     match request {
         EngineRequest::Start(_, value)
         | EngineRequest::Reconfigure(_, value)
@@ -49,7 +49,7 @@ pub(super) fn request(request: &EngineRequest) -> Result<(), Problem> {
             ports::check_guard(guard)
         }
         EngineRequest::Route(value) => routing::check(value),
-        EngineRequest::Watch(orders) => check_orders(orders),
+        EngineRequest::Watch(orders) => check_fence_orders(orders),
         EngineRequest::Alone(AloneRequest::Prepare { changed, .. }) => changed
             .iter()
             .try_for_each(|startable| check_definition(&startable.definition)),
@@ -65,7 +65,7 @@ pub(super) fn request(request: &EngineRequest) -> Result<(), Problem> {
         EngineRequest::MakeVolume { setup, .. } => setup::check(setup),
         EngineRequest::AddImage { source, .. } if ServerSource::parse(source).is_some() => Ok(()),
         EngineRequest::AddImage { source, .. } => check_image_source(source),
-        EngineRequest::LeaseFrom(LeaseGrant { renewed, .. }) => check_renewed(renewed),
+        EngineRequest::LeaseFrom(LeaseGrant { renewed, .. }) => check_grace_periods(renewed),
         EngineRequest::Counters(servers) if servers.len() > MAX_HEALTH_CHECKS => Err(invalid(
             format!("a host asks about at most {MAX_HEALTH_CHECKS} servers at once"),
         )),
@@ -104,7 +104,7 @@ pub(super) fn request(request: &EngineRequest) -> Result<(), Problem> {
     }
 }
 
-fn check_renewed<Server>(renewed: &[(Server, u32)]) -> Result<(), Problem> {
+fn check_grace_periods<Server>(renewed: &[(Server, u32)]) -> Result<(), Problem> {
     renewed
         .iter()
         .try_for_each(|(_, seconds)| check_grace_period(*seconds))
@@ -136,7 +136,7 @@ pub(super) fn check_definition(definition: &RunConfig) -> Result<(), Problem> {
 
 fn check_test_call(order: &TestCallOrder) -> Result<(), Problem> {
     let is_valid = |account: &EchoAccount| {
-        TestAccount::is_name(&account.name) && TestAccount::is_number(&account.echo_number)
+        TestAccount::is_valid_name(&account.name) && TestAccount::is_valid_number(&account.echo_number)
     };
     if order.port == 0 || !order.account.as_ref().is_none_or(is_valid) {
         return Err(invalid(
@@ -146,7 +146,7 @@ fn check_test_call(order: &TestCallOrder) -> Result<(), Problem> {
     Ok(())
 }
 
-fn check_orders(
+fn check_fence_orders(
     Orders {
         networks,
         watched,
@@ -275,7 +275,7 @@ fn check_name_servers(servers: &[IpAddr]) -> Result<(), Problem> {
 }
 
 fn check_time_zone(definition: &RunConfig) -> Result<(), Problem> {
-    match time_zone::of_options(&definition.options) {
+    match time_zone::from_options(&definition.options) {
         Some(zone) if !time_zone::is_valid_name(zone) => Err(invalid(format!(
             "{} is not a time zone; use a name such as Europe/Berlin",
             quoted(zone)

@@ -26,7 +26,7 @@ const CLIENT_TIMEOUT: Duration = Duration::from_secs(30);
 const REPORT_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Whether the client runs as root or as `user`, according to the socket's peer credentials.
-pub(super) fn is_from(stream: &UnixStream, user: User) -> bool {
+pub(super) fn is_from_user_or_root(stream: &UnixStream, user: User) -> bool {
     rustix::net::sockopt::socket_peercred(stream)
         .is_ok_and(|peer| [0, user.uid].contains(&peer.uid.as_raw()))
 }

@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use engine_protocol::Counters;
 use log_format::ids::ServerId;
 
-use super::{Service, guest, spawn_background};
+use super::{Service, find_guest, spawn_background};
 use crate::engine::{Guest, ServerDir};
 use crate::network::netlink::{self, Link};
 use crate::network::traffic::{self, Traffic};
@@ -22,7 +22,7 @@ const MAX_ROUND_TIME: Duration = Duration::from_secs(5);
 
 /// The lock that is held while volumes are measured.
 #[derive(Default)]
-pub(super) struct DiskCounts(Mutex<()>);
+pub(super) struct VolumeMeasuringLock(Mutex<()>);
 
 impl Service {
     pub(super) fn counters(self: &Arc<Self>, servers: Vec<ServerId>) -> Vec<(ServerId, Counters)> {
@@ -30,7 +30,7 @@ impl Service {
         let traffic = traffic::of_links().unwrap_or_default();
         let read = |server: &ServerId| {
             let server_dir = self.server_dirs.of(*server);
-            let running = guest(&server_dir)
+            let running = find_guest(&server_dir)
                 .map(|guest| self.guest_counters(&server_dir, guest.as_ref(), &links, &traffic));
             let volume = self
                 .meters
@@ -49,12 +49,12 @@ impl Service {
         };
         let counters = servers.iter().map(read).collect();
         // If no thread starts, the next request measures the volumes.
-        let _ = spawn_background(self, move |service| service.count_disks(&servers));
+        let _ = spawn_background(self, move |service| service.measure_due_volumes(&servers));
         counters
     }
 
     /// Measures the volumes that are due, starting with the least recently measured.
-    fn count_disks(&self, servers: &[ServerId]) {
+    fn measure_due_volumes(&self, servers: &[ServerId]) {
         let Ok(_guard) = self.disk_counts.0.try_lock() else {
             return;
         };
@@ -70,7 +70,7 @@ impl Service {
             if began.elapsed() >= MAX_ROUND_TIME {
                 break;
             }
-            self.count_size(server);
+            self.update_size(server);
         }
     }
 

@@ -19,9 +19,9 @@ use log_format::event::Problem;
 use log_format::ids::ServerId;
 
 use super::leases::{self, Expiry, Leases};
-use super::{ServerDirs, guest};
+use super::{ServerDirs, find_guest};
 use crate::engine::ServerDir;
-use crate::network::classifier::{Existing, has_gone};
+use crate::network::classifier::{Existing, is_port_gone};
 use crate::network::deadline::{self, Classifier, Deadline, KernelIds};
 use crate::network::filter::{self, PortFiles};
 use crate::network::netlink::{self, Link};
@@ -75,7 +75,7 @@ pub fn set_port_deadline(directory: &Path, server: &str, port: &str) -> Result<(
         return Ok(());
     };
     let links = netlink::links().failed_to("list the host's interfaces")?;
-    let found = ports::named(&links, port).filter(|link| ports::is_server_port(link));
+    let found = ports::find_by_name(&links, port).filter(|link| ports::is_server_port(link));
     let port = found
         .ok_or_else(|| missing(format!("{} is not a server's port", quoted(port))))?
         .number;
@@ -87,7 +87,7 @@ pub fn set_port_deadline(directory: &Path, server: &str, port: &str) -> Result<(
     let mut classifier = shared.map_or_else(|| Classifier::load(1), Ok)?;
     // A classifier that the service has attached meanwhile has the newer deadline.
     let attach_result = classifier
-        .set_first(port, &deadline)
+        .set_deadline_if_absent(port, &deadline)
         .and_then(|()| classifier.attach(port, Existing::Keep));
     attach_result.failed_to("give the port the deadline of its lease")?;
     // The service may have released the lease before the classifier was there.
@@ -132,7 +132,7 @@ impl Deadlines {
     pub(super) fn expiry(&self) -> Expiry {
         let mut state = held(&self.state);
         state.without_script.retain(runs_without_script);
-        if state.without_script.is_empty() && state.load() {
+        if state.without_script.is_empty() && state.ensure_classifier() {
             Expiry::Unplug
         } else {
             Expiry::Stop
@@ -142,7 +142,7 @@ impl Deadlines {
     /// The kernel ids by which the fence agent finds the classifier.
     pub(super) fn classifier_ids(&self) -> Option<KernelIds> {
         let mut state = held(&self.state);
-        state.load();
+        state.ensure_classifier();
         state
             .classifier
             .as_ref()
@@ -163,7 +163,7 @@ impl Deadlines {
         let Some(classifier) = &state.classifier else {
             return false;
         };
-        if !self.leases.is_fenced(server) {
+        if !self.leases.is_renewed_by_gateway(server) {
             return false;
         }
         // A new service attaches nothing before the first grant.
@@ -180,13 +180,13 @@ impl Deadlines {
     }
 
     /// Updates the deadlines in the kernel from the leases. It writes no file.
-    pub(super) fn follow(&self) -> Result<(), Problem> {
+    pub(super) fn sync_kernel(&self) -> Result<(), Problem> {
         let mut state = held(&self.state);
         let wanted = self.leases.deadlines();
         if wanted.is_empty() && state.attached.is_empty() {
             return Ok(());
         }
-        state.load();
+        state.ensure_classifier();
         let State {
             classifier: Some(classifier),
             attached,
@@ -199,7 +199,7 @@ impl Deadlines {
         attached.retain(|port, server| {
             wanted
                 .get(server)
-                .is_none_or(|deadline| classifier.set(*port, deadline).is_ok())
+                .is_none_or(|deadline| classifier.set_deadline(*port, deadline).is_ok())
         });
         // Read the known ports first, so that one which `port-up` adds meanwhile is not mistaken
         // for one that has gone.
@@ -211,15 +211,15 @@ impl Deadlines {
                 || (!wanted.contains_key(server) && deadline::detach(*port).is_ok())
         };
         for (port, _) in attached.extract_if(.., is_done) {
-            classifier.forget(port);
+            classifier.remove_deadline(port);
         }
         for port in known_ports
             .into_iter()
             .filter(|port| !present_ports.contains(port))
         {
-            classifier.forget(port);
+            classifier.remove_deadline(port);
         }
-        classifier.keep_fenced(|server| {
+        classifier.retain_fenced_servers(|server| {
             wanted
                 .get(&server)
                 .is_some_and(|deadline| deadline.fenced_server.is_some())
@@ -230,11 +230,11 @@ impl Deadlines {
                 if attached.contains_key(&port.number) {
                     continue;
                 }
-                let set_result = classifier.set(port.number, &deadline);
+                let set_result = classifier.set_deadline(port.number, &deadline);
                 match set_result.and_then(|()| classifier.attach(port.number, Existing::Replace)) {
                     Ok(()) => drop(attached.insert(port.number, server)),
                     Err(error) => {
-                        classifier.forget(port.number);
+                        classifier.remove_deadline(port.number);
                         outcome = outcome.and(fail_closed(server, port, &error));
                     }
                 }
@@ -258,7 +258,7 @@ impl Deadlines {
     }
 
     /// Makes `port-up` give a server's new ports their deadline, if its lease has one.
-    pub(super) fn prepare(&self, server_dir: &ServerDir) -> Result<(), Problem> {
+    pub(super) fn update_hook_file(&self, server_dir: &ServerDir) -> Result<(), Problem> {
         let _guard = held(&self.writing);
         let path = server_dir.folder.join(HOOK_FILE);
         // A server without a folder cannot run, and must not fail the renewal of all leases.
@@ -275,7 +275,7 @@ impl Deadlines {
             format!("\n{}\n", server_dir.server).into_bytes(),
         ]
         .concat();
-        let write_result = records::provide(&path, &text);
+        let write_result = records::write_if_changed(&path, &text);
         // The server may have been wiped meanwhile.
         write_result.or_else(|problem| {
             if server_dir.folder.exists() {
@@ -287,12 +287,12 @@ impl Deadlines {
     }
 
     /// Brings the files and ports of all servers in line with the saved leases.
-    pub(super) fn settle(&self) -> Result<(), Problem> {
+    pub(super) fn sync_files_and_ports(&self) -> Result<(), Problem> {
         let server_dirs = self.server_dirs.all();
         let prepared = server_dirs
             .iter()
-            .try_for_each(|server_dir| self.prepare(server_dir));
-        self.follow()
+            .try_for_each(|server_dir| self.update_hook_file(server_dir));
+        self.sync_kernel()
             .and(self.detach_released(&server_dirs))
             .and(prepared)
             .and(self.save_classifier())
@@ -306,7 +306,7 @@ impl Deadlines {
         let Some(ids) = ids else { return Ok(()) };
         let text =
             serde_json::to_vec(&(leases::boot_id()?, ids)).failed_to("note the classifier")?;
-        records::provide(&self.server_dirs.directory.join(CLASSIFIER_FILE), &text)
+        records::write_if_changed(&self.server_dirs.directory.join(CLASSIFIER_FILE), &text)
     }
 
     /// Removes the classifiers of `port-up` and of earlier services where no lease needs them.
@@ -321,7 +321,7 @@ impl Deadlines {
                 deadline::detach(port.number).failed_to("remove the deadline of a port")?;
                 state.attached.remove(&port.number);
                 if let Some(classifier) = &mut state.classifier {
-                    classifier.forget(port.number);
+                    classifier.remove_deadline(port.number);
                 }
             }
         }
@@ -331,10 +331,10 @@ impl Deadlines {
 
 impl State {
     /// Loads the classifier if necessary, and returns whether it is loaded.
-    fn load(&mut self) -> bool {
+    fn ensure_classifier(&mut self) -> bool {
         if self.classifier.is_none() && self.failed_at.is_none_or(|at| at.elapsed() >= RETRY_DELAY)
         {
-            match Classifier::load(MAX_PORTS).and_then(|loaded| loaded.check().map(|()| loaded)) {
+            match Classifier::load(MAX_PORTS).and_then(|loaded| loaded.check_attachable().map(|()| loaded)) {
                 Ok(classifier) => self.classifier = Some(classifier),
                 Err(problem) => {
                     if self.failed_at.replace(Instant::now()).is_none() {
@@ -351,7 +351,7 @@ impl State {
 
 /// Brings a port down because its deadline cannot be set.
 fn fail_closed(server: ServerId, port: &Link, error: &std::io::Error) -> Result<(), Problem> {
-    if has_gone(error) || !port.is_up {
+    if is_port_gone(error) || !port.is_up {
         return Ok(());
     }
     tracing::warn!("vps" = %server, "a port is set down, since it cannot get the deadline of its lease: {error}");
@@ -364,7 +364,7 @@ fn ports_of<'a>(server_dir: &ServerDir, links: &'a [Link]) -> Vec<&'a Link> {
         return recorded;
     }
     // Ask the engine, since earlier versions did not record the ports.
-    guest(server_dir)
+    find_guest(server_dir)
         .and_then(|guest| guest.ports(links).ok())
         .unwrap_or_default()
 }
@@ -372,5 +372,5 @@ fn ports_of<'a>(server_dir: &ServerDir, links: &'a [Link]) -> Vec<&'a Link> {
 fn runs_without_script(server_dir: &ServerDir) -> bool {
     let config = std::fs::read_to_string(server_dir.folder.join("config")).unwrap_or_default();
     (filter::lacks_script(&config) || PortFiles(&server_dir.folder).has_old_script())
-        && guest(server_dir).is_some()
+        && find_guest(server_dir).is_some()
 }

@@ -48,19 +48,19 @@ impl Epochs {
     /// Refuses a request of an earlier epoch, or of the epoch in which the server was wiped. A
     /// later epoch is on disk before this returns, so that a crash cannot let an old request in.
     pub(super) fn admit(&self, epoch_token: EpochToken) -> Result<Record, Problem> {
-        self.change(epoch_token, |record| record.refuse_if_wiped(epoch_token))
+        self.check_epoch_and_edit(epoch_token, |record| record.refuse_if_wiped(epoch_token))
     }
 
     /// Checks the epoch of a transfer. A wiped server is accepted, since snapshots outlive their
     /// volume.
     pub(super) fn admit_stream(&self, epoch_token: EpochToken) -> Result<(), Problem> {
-        self.change(epoch_token, |_| Ok(())).map(drop)
+        self.check_epoch_and_edit(epoch_token, |_| Ok(())).map(drop)
     }
 
     /// Checks the epoch of a wipe, and marks the server as wiped, so that a late request of the
     /// same epoch cannot create or start it again.
     pub(super) fn admit_wipe(&self, epoch_token: EpochToken) -> Result<Record, Problem> {
-        self.change(epoch_token, |record| {
+        self.check_epoch_and_edit(epoch_token, |record| {
             record.is_wiped = true;
             Ok(())
         })
@@ -74,15 +74,15 @@ impl Epochs {
     }
 
     pub(super) fn is_wiped(&self, server: ServerId) -> bool {
-        self.record(server).is_wiped
+        self.read_record(server).is_wiped
     }
 
     /// The pool in which this service has made or started a server's volume.
     pub(super) fn pool_of(&self, server: ServerId) -> Option<String> {
-        Some(self.record(server).volume?.0)
+        Some(self.read_record(server).volume?.0)
     }
 
-    pub(super) fn record(&self, server: ServerId) -> Record {
+    pub(super) fn read_record(&self, server: ServerId) -> Record {
         records::read(&self.path(server))
             .ok()
             .flatten()
@@ -95,7 +95,7 @@ impl Epochs {
         epoch_token: EpochToken,
         pool: Option<&str>,
     ) -> Result<(), Problem> {
-        let second = pool.and(self.record(epoch_token.server).second);
+        let second = pool.and(self.read_record(epoch_token.server).second);
         self.record_volumes(epoch_token, pool, second)
     }
 
@@ -110,7 +110,7 @@ impl Epochs {
             record.second = second;
             Ok(())
         };
-        self.change(epoch_token, edit).map(drop)
+        self.check_epoch_and_edit(epoch_token, edit).map(drop)
     }
 
     /// Records that a server uses its volume in this pool, if it had no volume on record or this
@@ -125,7 +125,7 @@ impl Epochs {
             }
             record.refuse_if_wiped(epoch_token)
         };
-        self.change(epoch_token, edit).map(drop)
+        self.check_epoch_and_edit(epoch_token, edit).map(drop)
     }
 
     /// Records a volume of an unknown epoch, which no task may mistake for one that it has made.
@@ -138,13 +138,13 @@ impl Epochs {
             record.volume.get_or_insert((pool, Epoch::default()));
             Ok(())
         };
-        self.change(epoch_token, edit).map(drop)
+        self.check_epoch_and_edit(epoch_token, edit).map(drop)
     }
 
     /// Checks the epoch before a move within this host drops its second volume, and refuses late
     /// requests. Returns `None` if that volume is already gone.
     pub(super) fn admit_drop(&self, epoch_token: EpochToken) -> Result<Option<Record>, Problem> {
-        let record = self.change(self.after(epoch_token)?, |_| Ok(()))?;
+        let record = self.check_epoch_and_edit(self.token_after_task(epoch_token)?, |_| Ok(()))?;
         Ok((record.dropped < Some(epoch_token.epoch)).then_some(record))
     }
 
@@ -157,11 +157,11 @@ impl Epochs {
             record.dropped = Some(epoch_token.epoch);
             Ok(())
         };
-        self.change(self.after(epoch_token)?, edit).map(drop)
+        self.check_epoch_and_edit(self.token_after_task(epoch_token)?, edit).map(drop)
     }
 
     /// The epoch token of a server once the task with this token has ended.
-    fn after(&self, epoch_token: EpochToken) -> Result<EpochToken, Problem> {
+    fn token_after_task(&self, epoch_token: EpochToken) -> Result<EpochToken, Problem> {
         Ok(EpochToken {
             epoch: self
                 .epoch(epoch_token.server)?
@@ -170,7 +170,7 @@ impl Epochs {
         })
     }
 
-    fn change(
+    fn check_epoch_and_edit(
         &self,
         epoch_token: EpochToken,
         edit: impl FnOnce(&mut Record) -> Result<(), Problem>,

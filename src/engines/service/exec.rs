@@ -37,7 +37,7 @@ impl Service {
     }
 
     /// The folder of a virtual machine that a user may enter.
-    pub(super) fn machine(&self, server: ServerId) -> Result<ServerDir, Problem> {
+    pub(super) fn machine_dir(&self, server: ServerId) -> Result<ServerDir, Problem> {
         match self.server_dirs.of(server) {
             _ if !self.is_machine(server)? => {
                 Err(invalid("the server is no virtual machine of this host"))
@@ -59,8 +59,8 @@ impl Service {
         let Some(container) = RunningContainer::find(&server_dir)? else {
             if self.is_machine(server)? {
                 return match exec.command.is_empty() {
-                    true => super::serial::serve(&self.machine(server)?, session).map(|()| 0),
-                    false => super::agent::exec(&self.machine(server)?, exec, session),
+                    true => super::serial::serve(&self.machine_dir(server)?, session).map(|()| 0),
+                    false => super::agent::exec(&self.machine_dir(server)?, exec, session),
                 };
             }
             self.container_volume(server)?;
@@ -105,7 +105,7 @@ fn run_with_pipes(
     invocation: &Invocation,
     session: &Session,
 ) -> Result<CommandExit, Problem> {
-    let pipe = || attach::pipe(invocation).failed_to("make a pipe");
+    let pipe = || attach::pipe_for_user(invocation).failed_to("make a pipe");
     let (command_input, input) = pipe()?;
     let (output, command_output) = pipe()?;
     let (errors, command_errors) = pipe()?;
@@ -115,13 +115,13 @@ fn run_with_pipes(
     )?;
     let outputs = [output.into(), errors.into()];
     let is_over = AtomicBool::new(false);
-    let pass_input = || input::to_pipe(session, input.into(), &is_over);
+    let pass_input = || input::forward_to_pipe(session, input.into(), &is_over);
     thread::scope(|scope| {
         thread::Builder::new()
             .spawn_scoped(scope, pass_input)
             .failed_to("start a thread")?;
         let relayed = relay::from_pipes(&command, &outputs, session);
-        end(command, relayed, session, &is_over)
+        finish_command(command, relayed, session, &is_over)
     })
 }
 
@@ -137,13 +137,13 @@ fn run_with_terminal(
     let command_end = relay::wait_for_start(&command, session);
     let is_over = AtomicBool::new(false);
     release_output(slave).failed_to("set up the terminal")?;
-    let pass_input = || input::to_terminal(session, &master, &is_over);
+    let pass_input = || input::forward_to_terminal(session, &master, &is_over);
     thread::scope(|scope| {
         thread::Builder::new()
             .spawn_scoped(scope, pass_input)
             .failed_to("start a thread")?;
         let relayed = relay::from_terminal(&command, command_end, &master, session);
-        end(command, relayed, session, &is_over)
+        finish_command(command, relayed, session, &is_over)
     })
 }
 
@@ -170,7 +170,7 @@ fn release_output(slave: OwnedFd) -> io::Result<()> {
 }
 
 /// Stops the input thread, and terminates the command if its output could not be relayed.
-fn end(
+fn finish_command(
     mut command: Attached,
     relay_result: io::Result<()>,
     session: &Session,
@@ -181,5 +181,5 @@ fn end(
     relay_result
         .inspect_err(|_| command.hang_up(HANG_UP_GRACE))
         .failed_to("relay the command's output")?;
-    command.finish()
+    command.wait_for_exit()
 }

@@ -80,20 +80,20 @@ impl FenceAgent {
 
 impl Service {
     /// Handles the request `Watch`: passes the orders to the agent, and returns its findings.
-    pub(super) fn watch(&self, orders: Orders) -> Result<Findings, Problem> {
+    pub(super) fn pass_fence_orders(&self, orders: Orders) -> Result<Findings, Problem> {
         *held(&self.fence_agent.orders) = Some((orders.clone(), since_boot()));
-        let mut findings = self.instruct(orders)?;
+        let mut findings = self.send_orders_or_restart_agent(orders)?;
         for filter in findings
             .paths
             .iter_mut()
             .filter_map(|(_, path)| path.filter.as_mut())
         {
-            *filter = bridge_filter();
+            *filter = guess_bridge_filter();
         }
         Ok(findings)
     }
 
-    fn instruct(&self, orders: Orders) -> Result<Findings, Problem> {
+    fn send_orders_or_restart_agent(&self, orders: Orders) -> Result<Findings, Problem> {
         let directory = &self.server_dirs.directory;
         let agent = &self.fence_agent;
         let instruction = Instruction {
@@ -101,7 +101,7 @@ impl Service {
             classifier: self.deadlines.classifier_ids(),
         };
         let mut timeouts = held(&agent.timeouts);
-        let mut answer = fence_agent::instruct(directory, &instruction);
+        let mut answer = fence_agent::send_instruction(directory, &instruction);
         let is_slow = answer
             .as_ref()
             .is_err_and(|error| error.kind() == io::ErrorKind::WouldBlock);
@@ -120,7 +120,7 @@ impl Service {
             *timeouts = 0;
             agent.start(directory)?;
             wait_for(START_TIMEOUT, || {
-                answer = fence_agent::instruct(directory, &instruction);
+                answer = fence_agent::send_instruction(directory, &instruction);
                 answer
                     .as_ref()
                     .is_ok_and(|answer| !is_outdated || answer.program == agent.program.1)
@@ -133,7 +133,7 @@ impl Service {
 
     /// Keeps the agent running. Servers need it most while their host is down, so the service
     /// restarts it by itself.
-    pub(super) fn keep_fence_agent(self: &Arc<Self>) {
+    pub(super) fn supervise_fence_agent(self: &Arc<Self>) {
         loop {
             thread::sleep(POLL_INTERVAL);
             let Some((mut orders, received_at)) = held(&self.fence_agent.orders).clone() else {
@@ -145,7 +145,7 @@ impl Service {
                 .retain(|watched| watched.mode == WatchMode::Replace);
             if received_at + REPEAT_AFTER <= since_boot()
                 && self.deadlines.has_fenced_ports()
-                && let Err(problem) = self.instruct(orders.clone())
+                && let Err(problem) = self.send_orders_or_restart_agent(orders.clone())
             {
                 tracing::warn!("{problem}");
             }
@@ -153,13 +153,13 @@ impl Service {
                 .and_then(|boot| serde_json::to_vec(&(boot, orders)).failed_to("note the orders"));
             // After a failure, the next pass saves the orders.
             let _ = text
-                .and_then(|text| records::provide(&self.server_dirs.directory.join(FILE), &text));
+                .and_then(|text| records::write_if_changed(&self.server_dirs.directory.join(FILE), &text));
         }
     }
 }
 
 /// Guesses which program owns the firewall rules that drop bridged traffic.
-fn bridge_filter() -> BridgeFilter {
+fn guess_bridge_filter() -> BridgeFilter {
     let has_ufw = fs::read_to_string("/etc/ufw/ufw.conf")
         .is_ok_and(|text| text.lines().any(|line| line == "ENABLED=yes"));
     match has_ufw {

@@ -58,7 +58,7 @@ impl Service {
             return download::send(&GuestFiles::of_volume(snapshot.path())?, file, session);
         }
         if self.is_machine(file.server)? {
-            return super::agent::files::download(&self.machine(file.server)?, file, session);
+            return super::agent::files::download(&self.machine_dir(file.server)?, file, session);
         }
         let server_dir = self.server_dirs.of(file.server);
         let files = self.guest_files(&server_dir)?;
@@ -69,7 +69,7 @@ impl Service {
             files
                 .find(Path::new("/"))
                 .ok()
-                .map(|identity_of_root| identity_of_root.identity())
+                .map(|identity_of_root| identity_of_root.device_and_inode())
         };
         if self
             .guest_files(&server_dir)
@@ -112,7 +112,7 @@ impl Service {
     ) -> Result<Option<Replaced>, Problem> {
         checked_path(&file.path)?;
         if self.is_machine(file.server)? {
-            return super::agent::files::upload(&self.machine(file.server)?, file, session)
+            return super::agent::files::upload(&self.machine_dir(file.server)?, file, session)
                 .map(|()| None);
         }
         let server_dir = self.server_dirs.of(file.server);
@@ -143,7 +143,7 @@ impl Service {
 
     /// The pool and the folder of a container's volume. Refuses a virtual machine.
     pub(super) fn container_volume(&self, server: ServerId) -> Result<(String, PathBuf), Problem> {
-        match self.find_pool(server)? {
+        match self.find_pool_and_volume(server)? {
             Some((pool, (store, folder))) if store.kind().engine() == EngineKind::Lxc => {
                 Ok((pool, folder))
             }

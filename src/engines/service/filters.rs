@@ -10,7 +10,7 @@ use engine_protocol::{FilterReport, Isolation, PortVisits, RunConfig};
 use log_format::event::{Mac, Problem};
 use log_format::ids::ServerId;
 
-use super::{ServerDirs, guest};
+use super::{ServerDirs, find_guest};
 use crate::context::CallContext;
 use crate::engine::{Guest, ServerDir};
 use crate::network::filter::access::Access;
@@ -92,7 +92,7 @@ impl Filters {
     }
 
     /// Gives a running server the filter of a definition; see [`Settings::updated_for`].
-    pub(super) fn follow(
+    pub(super) fn apply_definition(
         &self,
         server_dir: &ServerDir,
         definition: &RunConfig,
@@ -152,7 +152,7 @@ impl Filters {
             return Ok(());
         };
         for nic in &settings.nics {
-            let script = rules::sparing(
+            let script = rules::allow_invites_commands(
                 &self.table,
                 &NicId::of(&server_dir.folder, nic.number),
                 uris,
@@ -163,7 +163,7 @@ impl Filters {
     }
 
     /// Stores and applies an isolation, and returns the packets that the filters have caught.
-    pub(super) fn isolate(&self, isolation: &Isolation) -> Result<Vec<FilterReport>, Problem> {
+    pub(super) fn apply_isolation(&self, isolation: &Isolation) -> Result<Vec<FilterReport>, Problem> {
         let mut state = held(&self.state);
         if state.isolation != *isolation {
             records::write(&self.server_dirs.directory.join(ISOLATION_FILE), isolation)?;
@@ -190,7 +190,7 @@ impl Filters {
                 &settings,
                 &Access::of(isolation, server_dir.server, &settings),
             )?;
-            if !packets.is_empty() && guest(&server_dir).is_some() {
+            if !packets.is_empty() && find_guest(&server_dir).is_some() {
                 reports.push(FilterReport {
                     server: server_dir.server,
                     packets,
@@ -208,7 +208,7 @@ impl Filters {
         let Some(settings) = files.settings() else {
             return Ok(None);
         };
-        if guest(&server_dir).is_none() || files.is_unguarded() {
+        if find_guest(&server_dir).is_none() || files.is_unguarded() {
             return Ok(None);
         }
         let port_visits = visits::read(&self.table, &server_dir.folder, &settings)
@@ -231,7 +231,7 @@ impl Filters {
             let has_changed = current_state.as_ref().is_some_and(|current_state| {
                 last_state
                     .as_ref()
-                    .is_none_or(|last_state| !current_state.is_like(last_state))
+                    .is_none_or(|last_state| !current_state.is_unchanged_since(last_state))
             });
             if has_changed || repaired_at.elapsed() >= REPAIR_INTERVAL {
                 if let Err(problem) = self.repair(&held(&self.state)) {
@@ -262,7 +262,7 @@ impl Filters {
             let Some(settings) = PortFiles(&server_dir.folder).settings() else {
                 continue;
             };
-            if !state.starting.contains(&server_dir.server) && guest(&server_dir).is_none() {
+            if !state.starting.contains(&server_dir.server) && find_guest(&server_dir).is_none() {
                 ended_servers.push(server_dir);
                 continue;
             }
@@ -285,7 +285,7 @@ impl Filters {
             }
         }
         let kernel = Kernel::read(&self.table)?;
-        kernel.remove_others(&wanted_nics)?;
+        kernel.remove_stale_nics(&wanted_nics)?;
         let all_files = ended_servers
             .iter()
             .map(|server_dir| PortFiles(&server_dir.folder));
@@ -363,10 +363,10 @@ impl Filters {
         for server in servers {
             server
                 .files()
-                .note_failure(outcome.is_err() && server.settings.needs_rules());
+                .set_failed(outcome.is_err() && server.settings.needs_rules());
             server
                 .files()
-                .note_unguarded(!has_inbound && server.settings.has_port_rules());
+                .set_unguarded(!has_inbound && server.settings.has_port_rules());
         }
         outcome
     }

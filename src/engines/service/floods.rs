@@ -21,7 +21,7 @@ use crate::records::held;
 use crate::{console, lxc};
 
 /// A monitor's throttle is lifted when it has not filled a log file for this long.
-const CALM_AFTER: Duration = Duration::from_secs(5);
+const UNTHROTTLE_AFTER: Duration = Duration::from_secs(5);
 const CHECK_INTERVAL: Timespec = Timespec {
     tv_sec: 1,
     tv_nsec: 0,
@@ -52,7 +52,7 @@ impl Floods {
     }
 
     /// Waits briefly, and returns the servers that have filled a log file.
-    fn next(&self) -> Vec<ServerId> {
+    fn wait_for_flooding_servers(&self) -> Vec<ServerId> {
         // The events are read below, whatever has ended the wait.
         let _ = poll(
             &mut [PollFd::new(&self.renames, PollFlags::IN)],
@@ -84,19 +84,19 @@ impl Service {
         for server_dir in self.server_dirs.all() {
             self.floods.watch(&server_dir);
             // Lift any throttle, since an earlier service may have exited during a flood.
-            lxc::slow_down_monitor(&server_dir, false);
+            lxc::set_monitor_throttle(&server_dir, false);
         }
         let mut throttled = BTreeMap::new();
         loop {
-            for server in self.floods.next() {
+            for server in self.floods.wait_for_flooding_servers() {
                 if throttled.insert(server, Instant::now()).is_none() {
-                    lxc::slow_down_monitor(&self.server_dirs.of(server), true);
+                    lxc::set_monitor_throttle(&self.server_dirs.of(server), true);
                 }
             }
             for (server, _) in
-                throttled.extract_if(.., |_, flooded_at| flooded_at.elapsed() >= CALM_AFTER)
+                throttled.extract_if(.., |_, flooded_at| flooded_at.elapsed() >= UNTHROTTLE_AFTER)
             {
-                lxc::slow_down_monitor(&self.server_dirs.of(server), false);
+                lxc::set_monitor_throttle(&self.server_dirs.of(server), false);
             }
         }
     }

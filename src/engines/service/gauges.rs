@@ -11,7 +11,7 @@ use log_format::ids::ServerId;
 
 use super::locks::LockKind;
 use super::runs::LiveRun;
-use super::{Service, guest, health};
+use super::{Service, find_guest, health};
 use crate::engine::ServerDir;
 use crate::lxc::network_losses::{self, Losses, NetworkRepairer};
 use crate::network::filter::PortFiles;
@@ -33,13 +33,13 @@ struct Reading {
     gauges: Gauges,
     /// The connection state at the last poll. A fault is reported only after two polls have found
     /// it, since changes take a moment.
-    found: Option<Connection>,
+    last_connection: Option<Connection>,
     /// The length of the server's output when that was last read.
-    printed: u64,
+    output_length: u64,
 }
 
 impl Readings {
-    pub(super) fn note_disk(&self, server: ServerId, fill: Option<LimitUsage>) {
+    pub(super) fn set_disk_usage(&self, server: ServerId, fill: Option<LimitUsage>) {
         held(&self.0)
             .entry(server)
             .and_modify(|reading| reading.gauges.disk = fill);
@@ -59,7 +59,7 @@ impl Service {
             .map(|_| Connection::LeaseEnded);
         Gauges {
             connection: lease_ended.or(gauges.connection),
-            snapshot: self.pending_undos.of(server),
+            snapshot: self.pending_undos.trouble_of(server),
             ..gauges
         }
     }
@@ -67,7 +67,7 @@ impl Service {
     pub(super) fn watch_gauges(self: &Arc<Self>) {
         let mut repairers = BTreeMap::<(ServerId, u32), NetworkRepairer>::new();
         loop {
-            let runs = self.runs.live();
+            let runs = self.runs.live_runs();
             repairers.retain(|(server, id), _| runs.get(server).is_some_and(|run| run.id == *id));
             held(&self.readings.0)
                 .retain(|server, last_value| runs.get(server).is_some_and(|run| run.id == last_value.run));
@@ -81,10 +81,10 @@ impl Service {
                 let repairer = repairers.entry((server, run.id)).or_default();
                 let current_connection = links
                     .as_ref()
-                    .and_then(|links| connection(self, &server_dir, &run, links, repairer));
+                    .and_then(|links| check_and_repair_connection(self, &server_dir, &run, links, repairer));
                 let processes =
-                    (run.engine == EngineKind::Lxc).then(|| lxc::limits::processes(&server_dir));
-                let last_value = held(&self.readings.0).get(&server).map(|last_value| last_value.printed);
+                    (run.engine == EngineKind::Lxc).then(|| lxc::limits::process_usage(&server_dir));
+                let last_value = held(&self.readings.0).get(&server).map(|last_value| last_value.output_length);
                 let output_length = console::length(&server_dir.folder);
                 let is_in_emergency = (last_value != Some(output_length))
                     .then(|| console::is_in_emergency(&server_dir.folder));
@@ -92,19 +92,19 @@ impl Service {
                 let mut readings = held(&self.readings.0);
                 let reading = readings.entry(server).or_default();
                 if current_connection == Some(Connection::Connected)
-                    || current_connection == reading.found
+                    || current_connection == reading.last_connection
                 {
                     reading.gauges.connection = current_connection;
                 }
                 reading.run = run.id;
-                reading.found = current_connection;
+                reading.last_connection = current_connection;
                 reading.gauges.processes = processes.flatten();
                 reading.gauges.is_in_emergency = is_in_emergency
                     .flatten()
                     .or(reading.gauges.is_in_emergency)
                     .or(Some(false));
                 reading.gauges.lacks_port_rules = Some(lacks_port_rules);
-                reading.printed = output_length;
+                reading.output_length = output_length;
             }
             thread::sleep(MEASURE_INTERVAL);
         }
@@ -113,14 +113,14 @@ impl Service {
 
 /// Whether a server is on the network. It also restores the addresses and routes that a container
 /// has lost.
-fn connection(
+fn check_and_repair_connection(
     service: &Service,
     server_dir: &ServerDir,
     run: &LiveRun,
     links: &[Link],
     repairer: &mut NetworkRepairer,
 ) -> Option<Connection> {
-    let guest = guest(server_dir)?;
+    let guest = find_guest(server_dir)?;
     let has_carriers = guest.ports(links).ok()?.iter().all(|port| port.has_carrier);
     if !has_carriers || health::is_unplugged(server_dir, guest.as_ref(), links) {
         *repairer = NetworkRepairer::default();
@@ -155,7 +155,7 @@ fn connection(
     {
         network_losses::restore(server_dir, guest.as_ref());
     }
-    Some(if has_all_addresses || !repairer.has_tried() {
+    Some(if has_all_addresses || !repairer.has_failed_to_repair() {
         Connection::Connected
     } else {
         Connection::AddressMissing

@@ -8,7 +8,7 @@ use engine_protocol::{RunConfig, Running};
 use log_format::event::{EngineKind, Problem, ProblemCode};
 
 use super::test_boot::is_test_boot;
-use super::{Service, guest};
+use super::{Service, find_guest};
 use crate::engine::{Guest, Pause, ServerDir};
 use crate::network::filter::PortFiles;
 use crate::network::netlink::{self, Link};
@@ -28,7 +28,7 @@ pub(super) fn record_bridges(
     definition: Option<&RunConfig>,
 ) -> Result<(), Problem> {
     let bridges = definition.map(bridges_of).unwrap_or_default();
-    records::provide(
+    records::write_if_changed(
         &server_dir.folder.join(BRIDGES_FILE),
         bridges.join("\n").as_bytes(),
     )
@@ -43,7 +43,7 @@ fn bridges_of(definition: &RunConfig) -> Vec<String> {
 
 /// Removes an empty bridge file, since a killed service may have started the server without
 /// recording its bridge. The server is then treated like one that an earlier version started.
-pub(super) fn recover(server_dir: &ServerDir) {
+pub(super) fn remove_empty_bridge_record(server_dir: &ServerDir) {
     if recorded_bridges(server_dir).is_some_and(|names| names.is_empty()) {
         // If this fails, the server's bridges stay unwatched.
         let _ = fs::remove_file(server_dir.folder.join(BRIDGES_FILE));
@@ -100,9 +100,9 @@ pub(super) fn is_unplugged(server_dir: &ServerDir, guest: &dyn Guest, links: &[L
 impl Service {
     /// The state of all running servers. Machines are queried in parallel, so those that hang delay
     /// the list by one timeout at most.
-    pub(super) fn observe(&self) -> Vec<Running> {
+    pub(super) fn running_states(&self) -> Vec<Running> {
         let find_guest = |server_dir: ServerDir| {
-            let guest = guest(&server_dir)?;
+            let guest = find_guest(&server_dir)?;
             if is_test_boot(&server_dir) {
                 return None;
             }
@@ -122,7 +122,7 @@ impl Service {
         let running_state = |(guest, server_dir): &(Box<dyn Guest>, ServerDir)| {
             running_state_with_links(server_dir, guest.as_ref(), links.as_deref())
         };
-        let runs = self.runs.live();
+        let runs = self.runs.live_runs();
         let may_hang = |server_dir: &ServerDir| {
             runs.get(&server_dir.server)
                 .is_none_or(|run| run.engine == EngineKind::Qemu)
@@ -154,7 +154,7 @@ impl Service {
     ) -> Result<(), Problem> {
         let plug_result = self
             .apply_changes(server_dir, guest, definition)
-            .and_then(|()| plug_in(server_dir, guest, definition));
+            .and_then(|()| reattach_ports(server_dir, guest, definition));
         self.update_files(server_dir, definition);
         self.resume(guest, &definition.pool)
             .and(plug_result)
@@ -167,7 +167,7 @@ impl Service {
         guest: &dyn Guest,
         definition: &RunConfig,
     ) -> Result<(), Problem> {
-        self.filters.follow(server_dir, definition)?;
+        self.filters.apply_definition(server_dir, definition)?;
         if !guest.has_live_changes(definition) {
             return Ok(());
         }
@@ -176,14 +176,14 @@ impl Service {
             return guest.reconfigure(definition);
         }
         restore_mac(server_dir, guest)?;
-        bridges::ensure_all(definition.addresses())?;
+        bridges::ensure_bridges(definition.addresses())?;
         // The router reports a failure to the host.
-        let _ = self.router.follow();
+        let _ = self.router.reapply();
         guest.reconfigure(definition)?;
         tracing::info!("vps" = %server_dir.server, "gave a running server its addresses and options");
         record_bridges(server_dir, Some(definition))?;
         // Only now does the filter stop passing the addresses that the server has lost.
-        self.filters.follow(server_dir, definition)
+        self.filters.apply_definition(server_dir, definition)
     }
 
     fn update_files(&self, server_dir: &ServerDir, definition: &RunConfig) {
@@ -193,7 +193,7 @@ impl Service {
                 Ok(())
             }
             (Some(volume), EngineKind::Qemu) => {
-                iso::remove_if_ejected(&volume, definition).and(identity::note(server_dir, &volume))
+                iso::remove_if_ejected(&volume, definition).and(identity::record_missing_values(server_dir, &volume))
             }
             (None, _) => Ok(()),
         };
@@ -244,7 +244,7 @@ fn restore_mac(server_dir: &ServerDir, guest: &dyn Guest) -> Result<(), Problem>
 
 /// Reattaches a server's ports to their bridges. The recorded bridges are used, not those of
 /// `definition`, since a virtual machine keeps the NICs that it was started with.
-fn plug_in(
+fn reattach_ports(
     server_dir: &ServerDir,
     guest: &dyn Guest,
     definition: &RunConfig,
@@ -269,7 +269,7 @@ fn plug_in(
     }
     for ((port, bridge), nic) in guest_ports.into_iter().zip(&wanted_bridges).zip(nics) {
         if recorded.is_none() || !ports::is_plugged(&initial_links, port, Some(bridge)) {
-            bridges::ensure_all(
+            bridges::ensure_bridges(
                 definition
                     .addresses()
                     .filter(|config| config.bridge.as_ref() == Some(bridge)),

@@ -22,7 +22,7 @@ use rustix::io::retry_on_intr;
 pub(super) use self::links::PrivateLinks;
 pub(super) use self::traffic::CheckTraffic;
 use super::runs::LiveRun;
-use super::{Service, guest, spawn_background};
+use super::{Service, find_guest, spawn_background};
 use crate::engine::{Guest, ServerDir};
 use crate::lxc::attach::{Attached, RunningContainer, Streams};
 use crate::lxc::invocation::Invocation;
@@ -63,7 +63,7 @@ impl Service {
         health_checks: Vec<HealthCheck>,
     ) -> Vec<(ServerId, HealthCheckResult)> {
         let deadline = Instant::now() + REQUEST_TIMEOUT;
-        let runs = self.runs.live();
+        let runs = self.runs.live_runs();
         let mut replies = Vec::from_iter(
             health_checks
                 .iter()
@@ -90,26 +90,26 @@ impl Service {
                     },
                 ) if nic.bridge.is_some() => {
                     nics.insert(number, nic.clone());
-                    let target = self.target_or_ask_later(server, run, nic, port, number, sender);
+                    let target = self.target_or_spawn_check(server, run, nic, port, number, sender);
                     sip_targets.extend(target.map(|target| (number, target)));
                 }
                 (EngineKind::Lxc, HealthProbe::Sip { nic, port }) => {
                     sip_targets.push((number, target_without_port(&run.pidfd, nic.as_ref(), port)));
                 }
                 (EngineKind::Lxc, HealthProbe::Command(line)) => {
-                    self.ask_by_command(server, run, line, number, sender)
+                    self.spawn_command_check(server, run, line, number, sender)
                 }
                 (EngineKind::Lxc, HealthProbe::Gateway(nic)) => {
-                    self.ask_gateway(server, run, nic, number, sender)
+                    self.spawn_gateway_check(server, run, nic, number, sender)
                 }
                 (EngineKind::Qemu, HealthProbe::Gateway(nic)) => {
-                    self.ask_gateway_of_machine(server, nic, number, sender)
+                    self.spawn_machine_gateway_check(server, nic, number, sender)
                 }
                 (EngineKind::Qemu, HealthProbe::Sip { .. } | HealthProbe::Command(_)) => {}
             }
         }
         // If no thread starts, the results stay unknown.
-        let _ = spawn_background(self, move |_| ask_by_sip(sip_targets, &sender));
+        let _ = spawn_background(self, move |_| check_by_sip(sip_targets, &sender));
         while let Ok((number, Answer { reply, software })) =
             receiver.recv_timeout(deadline.saturating_duration_since(Instant::now()))
         {
@@ -127,9 +127,9 @@ impl Service {
                 && let Some(run) = runs.get(server).filter(|run| run.engine == EngineKind::Lxc)
             {
                 self.forget_link_if_outdated(*server);
-                if misses_gateway(&run.pidfd, &nic) {
+                if is_gateway_unresolved(&run.pidfd, &nic) {
                     *reply = HealthCheckResult::WithoutGateway;
-                    self.private_links.note_missing_gateway(*server);
+                    self.private_links.pause_outside_checks(*server);
                 }
             }
         }
@@ -138,7 +138,7 @@ impl Service {
 
     /// Returns the SIP target of a server whose private link is ready. Otherwise spawns a thread
     /// that waits for the link and then runs the check.
-    fn target_or_ask_later(
+    fn target_or_spawn_check(
         self: &Arc<Self>,
         server: ServerId,
         run: &LiveRun,
@@ -163,14 +163,14 @@ impl Service {
                     link.target(&process, &nic, port)
                         .map(|target| (number, target)),
                 );
-                ask_by_sip(targets, &replies);
+                check_by_sip(targets, &replies);
                 drop(replies);
             });
         });
         None
     }
 
-    fn ask_gateway(
+    fn spawn_gateway_check(
         self: &Arc<Self>,
         server: ServerId,
         run: &LiveRun,
@@ -183,7 +183,7 @@ impl Service {
         let _ = spawn_background(self, move |service| {
             let name = NicNames::read(&service.server_dirs.of(server).folder).name_of(nic.number);
             let reply = route
-                .enter(|| resolve_gateway(&nic, &name))
+                .run_in_namespace(|| resolve_gateway(&nic, &name))
                 .unwrap_or(HealthCheckResult::Unknown);
             // Fails if the request has stopped waiting.
             let _ = replies.send((number, reply.into()));
@@ -192,7 +192,7 @@ impl Service {
 
     /// Checks a machine's gateway. The machine's ARP cache survives a live move, so a stand-in
     /// sends the request in its name.
-    fn ask_gateway_of_machine(
+    fn spawn_machine_gateway_check(
         self: &Arc<Self>,
         server: ServerId,
         nic: NicConfig,
@@ -203,7 +203,7 @@ impl Service {
         let _ = spawn_background(self, move |service| {
             let server_dir = service.server_dirs.of(server);
             // A machine gets a new MAC address only at its next start.
-            let mac = guest(&server_dir)
+            let mac = find_guest(&server_dir)
                 .and_then(|guest| guest.state().mac)
                 .unwrap_or(nic.mac);
             let port = ports::tap_name(&server_dir.name, 0);
@@ -217,7 +217,7 @@ impl Service {
 
     /// Runs a health check on a server in a test boot. Fails if the host cannot set up a route to
     /// it.
-    pub(super) fn ask_isolated(
+    pub(super) fn check_isolated(
         &self,
         server_dir: &ServerDir,
         guest: &dyn Guest,
@@ -264,7 +264,7 @@ impl Service {
             | (_, HealthProbe::Gateway(_)) => None,
         };
         let round =
-            || round::ask_all(target.as_slice(), getrandom::u64().unwrap_or_default()).pop();
+            || round::check_all(target.as_slice(), getrandom::u64().unwrap_or_default()).pop();
         let answer = thread::scope(|scope| {
             thread::Builder::new()
                 .spawn_scoped(scope, round)
@@ -275,7 +275,7 @@ impl Service {
         Ok(answer.map_or(HealthCheckResult::Unknown, |answer| answer.reply))
     }
 
-    fn ask_by_command(
+    fn spawn_command_check(
         self: &Arc<Self>,
         server: ServerId,
         run: &LiveRun,
@@ -316,9 +316,9 @@ impl Service {
 
 /// Checks the targets by SIP. Each comes with the number of its health check. The calling thread is
 /// left in another network namespace, and must not be reused.
-fn ask_by_sip(targets: Vec<(usize, Target)>, replies: &Replies) {
+fn check_by_sip(targets: Vec<(usize, Target)>, replies: &Replies) {
     let (numbers, targets): (Vec<_>, Vec<_>) = targets.into_iter().unzip();
-    let answers = round::ask_all(&targets, getrandom::u64().unwrap_or_default());
+    let answers = round::check_all(&targets, getrandom::u64().unwrap_or_default());
     // Fails if the request has stopped waiting.
     let _ = numbers
         .into_iter()
@@ -350,8 +350,8 @@ pub(super) fn route_inside(process: &Arc<OwnedFd>, nic: Option<&NicConfig>) -> S
 }
 
 /// Whether a container has tried and failed to resolve the MAC address of a NIC's gateway.
-pub(super) fn misses_gateway(process: &Arc<OwnedFd>, nic: &NicConfig) -> bool {
-    let unanswered = route_inside(process, Some(nic)).enter(netlink::unanswered_neighbours);
+pub(super) fn is_gateway_unresolved(process: &Arc<OwnedFd>, nic: &NicConfig) -> bool {
+    let unanswered = route_inside(process, Some(nic)).run_in_namespace(netlink::unanswered_neighbours);
     unanswered.is_ok_and(|listed| listed.is_ok_and(|addresses| addresses.contains(&nic.gateway)))
 }
 
@@ -420,7 +420,7 @@ fn await_command(command: Attached) -> (HealthCheckResult, Option<Attached>) {
             Some(command),
         );
     }
-    match command.finish() {
+    match command.wait_for_exit() {
         Ok(exit) if exit.code == 0 => (HealthCheckResult::Answered, None),
         Ok(exit) if exit.error_message.is_none() => (HealthCheckResult::Silent, None),
         // LXC cannot enter the container, or the container has no shell.

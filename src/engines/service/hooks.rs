@@ -48,7 +48,7 @@ pub(super) struct Hook {
 
 impl Hook {
     /// The running container, if it has this hook.
-    pub(super) fn container(self, server_dir: &ServerDir) -> Option<RunningContainer> {
+    pub(super) fn find_container(self, server_dir: &ServerDir) -> Option<RunningContainer> {
         let container = RunningContainer::find(server_dir).ok()??;
         container
             .files()
@@ -87,13 +87,13 @@ impl Service {
             .as_ref()
             .map_err(Problem::clone)
             .and_then(|_| take_snapshot());
-        let after = self.run_due_hook(server_dir);
+        let after = self.run_pending_after_hook(server_dir);
         snapshot_result.and(after)
     }
 
     /// Runs the hook with `after`, if a run with `before` was started. This cannot be cancelled.
-    pub(super) fn run_due_hook(&self, server_dir: &ServerDir) -> Result<(), Problem> {
-        if !is_hook_due(server_dir) {
+    pub(super) fn run_pending_after_hook(&self, server_dir: &ServerDir) -> Result<(), Problem> {
+        if !is_after_hook_pending(server_dir) {
             return Ok(());
         }
         let run = |container| {
@@ -141,7 +141,7 @@ impl Service {
         let failure = |what: String, output: &HookOutput| {
             failed(format!(
                 "the {name} `{command_line}` {what}{}",
-                output.keep(server_dir, &command_line)
+                output.append_to_console(server_dir, &command_line)
             ))
         };
         // An early return drops `hook`, which kills its processes.
@@ -163,7 +163,7 @@ impl Service {
             if has_ended {
                 break;
             }
-            context.check()?;
+            context.check_cancelled()?;
             if start.elapsed() >= Duration::from_secs(limit_seconds.into()) {
                 return Err(failure(
                     format!("did not end within {limit_seconds} s, and was killed"),
@@ -172,7 +172,7 @@ impl Service {
             }
         }
         let exit = hook
-            .finish()
+            .wait_for_exit()
             .map_err(|problem| failure(format!("did not start: {}", problem.detail), &output))?;
         match (exit.code, exit.error_message) {
             (0, _) => Ok(output),
@@ -186,7 +186,7 @@ impl Service {
 }
 
 /// Whether the hook was started with `before`, and has not yet succeeded with `after`.
-pub(super) fn is_hook_due(server_dir: &ServerDir) -> bool {
+pub(super) fn is_after_hook_pending(server_dir: &ServerDir) -> bool {
     server_dir.folder.join(HOOK_STARTED_MARKER).exists()
 }
 
@@ -195,15 +195,15 @@ pub(super) fn has_hook_failed(server_dir: &ServerDir) -> bool {
 }
 
 pub(super) fn container_with_hook(server_dir: &ServerDir) -> Option<RunningContainer> {
-    HOOK.container(server_dir)
+    HOOK.find_container(server_dir)
 }
 
 impl HookOutput {
     /// Makes the pipe, and also returns the hook's streams: an empty input, and that pipe for both
     /// outputs.
     fn new(invocation: &Invocation) -> std::io::Result<(Self, Streams<'static>)> {
-        let (empty_input, _) = attach::pipe(invocation)?;
-        let (reader, writer) = attach::pipe(invocation)?;
+        let (empty_input, _) = attach::pipe_for_user(invocation)?;
+        let (reader, writer) = attach::pipe_for_user(invocation)?;
         rustix::io::ioctl_fionbio(&reader, true)?;
         let streams = Streams::Pipes([empty_input, writer.try_clone()?, writer]);
         Ok((
@@ -226,7 +226,7 @@ impl HookOutput {
     /// Appends the hook's output to its server's console log, and returns a phrase for the error
     /// message that says so. The output may contain passwords, so only users who may enter the
     /// server can read it.
-    fn keep(&self, server_dir: &ServerDir, command_line: &str) -> &'static str {
+    fn append_to_console(&self, server_dir: &ServerDir, command_line: &str) -> &'static str {
         let text = String::from_utf8_lossy(&self.tail);
         let lines = format!(
             "\n--- `{command_line}` has failed, and printed: ---\n{}\n",

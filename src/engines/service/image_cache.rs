@@ -45,7 +45,7 @@ impl Service {
                 .copied()
                 .unwrap_or_default(),
         );
-        let record = self.cache_records(pool).join(image.to_string());
+        let record = self.cache_records_folder(pool).join(image.to_string());
         let _lock = self
             .locks
             .take(image.snapshot().0, LockKind::Volume, context)?;
@@ -70,7 +70,7 @@ impl Service {
 
     /// Calls `create`. If the pool lacks space, empties the pool's cache and retries. After a
     /// failure, the space of the files that `create` has removed is free again.
-    pub(super) fn with_space<T>(
+    pub(super) fn retry_after_eviction<T>(
         &self,
         pool: &str,
         context: &CallContext,
@@ -121,7 +121,7 @@ impl Service {
     /// Evicts idle entries, and all but the `keep_count` most recently used ones. An entry that is
     /// in use right now stays. Returns whether any entry was evicted.
     pub(super) fn evict_cached_images(&self, pool: &str, keep_count: usize) -> bool {
-        let records = fs::read_dir(self.cache_records(pool))
+        let records = fs::read_dir(self.cache_records_folder(pool))
             .into_iter()
             .flatten()
             .flatten();
@@ -157,12 +157,12 @@ impl Service {
         // Fail if the pool is no longer mounted, since the snapshot would then seem to be gone.
         self.free_bytes(pool)?;
         self.pools.get(pool)?.remove_snapshot(id, point)?;
-        fs::remove_file(self.cache_records(pool).join(image.to_string()))
+        fs::remove_file(self.cache_records_folder(pool).join(image.to_string()))
             .failed_to("remove a record")?;
         Ok(true)
     }
 
-    fn cache_records(&self, pool: &str) -> PathBuf {
+    fn cache_records_folder(&self, pool: &str) -> PathBuf {
         self.server_dirs
             .directory
             .join(folder::CACHE)

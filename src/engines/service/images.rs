@@ -45,7 +45,7 @@ impl Service {
             && store.kind().engine() == EngineKind::Lxc
             && Launch::read(&volume)?.is_from_export
         {
-            return images::measure(&volume, context).map(EngineResponse::BytesOfExport);
+            return images::total_file_bytes(&volume, context).map(EngineResponse::BytesOfExport);
         }
         Ok(EngineResponse::Done)
     }
@@ -84,17 +84,17 @@ impl Service {
             } else {
                 EngineResponse::Bytes
             };
-            images::measure(volume, context).map(answer)
+            images::total_file_bytes(volume, context).map(answer)
         };
         if has_image(store.as_ref(), image)? {
             return measure(self.open_image(image, pool, context)?.path());
         }
-        self.with_space(pool, context, || {
+        self.retry_after_eviction(pool, context, || {
             if let Some(ServerSource(server_id)) = server {
                 return self.with_copy_of_volume(server_id, context, |volume| {
                     self.store_image(image, pool, context, |draft| {
                         images::copy_server(volume, draft, context)?;
-                        guest::withhold_keys(draft)?;
+                        guest::strip_original_keys(draft)?;
                         measure(draft)
                     })
                 });
@@ -182,7 +182,7 @@ impl Service {
             is_from_image: true,
         };
         if store.kind().engine() == EngineKind::Lxc {
-            images::check(source)?;
+            images::check_source(source)?;
         }
         if let Contents::Added(image) = source.contents {
             let folder = store.draft_from_image(server, image.snapshot(), context);
@@ -253,7 +253,7 @@ impl Service {
         let draft =
             self.temporary_draft(pool, Some(id), |store, id| store.draft(id, None, context))?;
         let filled = fill(draft.path())?;
-        context.check()?;
+        context.check_cancelled()?;
         store.finish(id)?;
         store.snapshot(id, point, None, context).map(|()| filled)
     }

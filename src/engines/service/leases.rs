@@ -262,7 +262,7 @@ impl Leases {
     }
 
     /// Expires every lease in memory, and refuses all requests that were made before this call.
-    pub(super) fn end_all(&self) {
+    pub(super) fn expire_all(&self) {
         let mut table = held(&self.current);
         let now = since_boot();
         for lease in table.leases.values_mut() {
@@ -330,7 +330,7 @@ impl Leases {
         Ok(())
     }
 
-    pub(super) fn allow_start(&self, server: ServerId) -> Result<(), Problem> {
+    pub(super) fn check_not_expired(&self, server: ServerId) -> Result<(), Problem> {
         if held(&self.current)
             .leases
             .get(&server)
@@ -355,7 +355,7 @@ impl Leases {
 
     /// The servers that the watchdog must stop, each with what is left of its grace period. That
     /// period counts from the expiry, so that a late stop does not overlap a start elsewhere.
-    pub(super) fn to_stop(&self) -> Vec<(ServerId, Duration)> {
+    pub(super) fn servers_to_stop(&self) -> Vec<(ServerId, Duration)> {
         let table = held(&self.current);
         let now = since_boot();
         let due = table
@@ -387,7 +387,7 @@ impl Leases {
     }
 
     /// Whether a server's gateway also renews its lease.
-    pub(super) fn is_fenced(&self, server: ServerId) -> bool {
+    pub(super) fn is_renewed_by_gateway(&self, server: ServerId) -> bool {
         held(&self.current).fenced.contains_key(&server)
     }
 
@@ -399,7 +399,7 @@ impl Leases {
     }
 
     /// When a server's lease ends, by the boot clock; `None` if it needs none.
-    pub(super) fn end(&self, server: ServerId) -> Option<Duration> {
+    pub(super) fn expires_at(&self, server: ServerId) -> Option<Duration> {
         held(&self.current)
             .leases
             .get(&server)
@@ -413,7 +413,7 @@ impl Leases {
             .map(|lease| lease.grace)
     }
 
-    pub(super) fn all(&self) -> Vec<ServerId> {
+    pub(super) fn leased_servers(&self) -> Vec<ServerId> {
         held(&self.current).leases.keys().copied().collect()
     }
 }

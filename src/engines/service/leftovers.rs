@@ -7,7 +7,7 @@ use std::thread;
 use log_format::event::Problem;
 
 use super::files::has_staged_files;
-use super::hooks::is_hook_due;
+use super::hooks::is_after_hook_pending;
 use super::locks::LockKind;
 use super::{Service, spawn_background};
 use crate::context::CallContext;
@@ -18,12 +18,12 @@ impl Service {
     /// Starts a thread for each server with leftovers, since a guest can make their removal slow.
     /// Call it before any request is served.
     pub(super) fn clean_up_leftovers(self: &Arc<Self>) -> Result<(), Problem> {
-        let mut all_commands = AbandonedCommand::all();
+        let mut all_commands = AbandonedCommand::find_all();
         for server_dir in self.server_dirs.all() {
             let commands: Vec<_> = all_commands
                 .extract_if(.., |command| command.runs_in(&server_dir))
                 .collect();
-            if commands.is_empty() && !is_hook_due(&server_dir) && !has_staged_files(&server_dir) {
+            if commands.is_empty() && !is_after_hook_pending(&server_dir) && !has_staged_files(&server_dir) {
                 continue;
             }
             spawn_background(self, move |service| {
@@ -49,7 +49,7 @@ impl Service {
     pub(super) fn finish_interrupted_work(&self, server_dir: &ServerDir) {
         for problem in [
             self.remove_staged_files(server_dir),
-            self.run_due_hook(server_dir),
+            self.run_pending_after_hook(server_dir),
         ]
         .into_iter()
         .filter_map(Result::err)

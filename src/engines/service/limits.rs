@@ -39,7 +39,7 @@ impl Service {
             }
         }
         limits.write(server_dir)?;
-        self.share_space(&definition.pool);
+        self.update_quotas(&definition.pool);
         Ok(())
     }
 
@@ -59,7 +59,7 @@ impl Service {
         let mut boots = BTreeMap::new();
         loop {
             let previous_boots = std::mem::take(&mut boots);
-            for (server, run) in self.runs.live() {
+            for (server, run) in self.runs.live_runs() {
                 if previous_boots.get(&server) != Some(&run.id) {
                     let Some(_lock) = self.locks.try_take(server, LockKind::Power) else {
                         continue;

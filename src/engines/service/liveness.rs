@@ -11,7 +11,7 @@ use log_format::ids::ServerId;
 
 use super::locks::LockKind;
 use super::runs::LiveRun;
-use super::{Service, guest, spawn_background};
+use super::{Service, find_guest, spawn_background};
 use crate::lxc;
 use crate::process::wait_for;
 use crate::records::held;
@@ -35,9 +35,9 @@ pub(super) struct PoolChecks(Mutex<BTreeMap<String, PoolCheck>>);
 #[derive(Default)]
 struct PoolCheck {
     fault: Option<PoolFault>,
-    next: Option<Instant>,
+    next_check_at: Option<Instant>,
     flaws: Option<Vec<PoolFlaw>>,
-    next_for_disks: Option<Instant>,
+    next_disk_check_at: Option<Instant>,
     is_running: bool,
 }
 
@@ -45,7 +45,7 @@ impl Service {
     pub(super) fn liveness(&self) -> Liveness {
         let mut servers = self.runs.liveness();
         let pools = self.pools.kinds();
-        let runs = self.runs.live();
+        let runs = self.runs.live_runs();
         for liveness in &mut servers {
             liveness.gauges = runs
                 .get(&liveness.server)
@@ -75,7 +75,7 @@ impl Service {
     }
 
     /// Finds the running servers and existing faults, so that the first answer includes them.
-    pub(super) fn take_first_liveness(self: &Arc<Self>) {
+    pub(super) fn initialize_liveness(self: &Arc<Self>) {
         self.check_pools();
         self.record_unwatched_runs();
         wait_for(CHECK_INTERVAL, || {
@@ -89,12 +89,12 @@ impl Service {
         let mut next_check = Instant::now();
         let mut next_search = Instant::now() + SEARCH_INTERVAL;
         loop {
-            for server in self.runs.due() {
+            for server in self.runs.servers_to_record() {
                 self.record_run(server);
             }
             let now = Instant::now();
             if next_check <= now {
-                let runs = self.runs.live();
+                let runs = self.runs.live_runs();
                 for (server, run) in runs.iter() {
                     self.check_freeze(*server, run);
                 }
@@ -106,7 +106,7 @@ impl Service {
                 self.record_unwatched_runs();
                 next_search = now + SEARCH_INTERVAL;
             }
-            let is_quiet = self.runs.due().is_empty();
+            let is_quiet = self.runs.servers_to_record().is_empty();
             self.runs.wait_for_ends(if is_quiet {
                 next_check - now
             } else {
@@ -122,7 +122,7 @@ impl Service {
     }
 
     fn record_unwatched_runs(&self) {
-        let live = self.runs.live();
+        let live = self.runs.live_runs();
         let unwatched = self
             .server_dirs
             .all()
@@ -159,12 +159,12 @@ impl Service {
         checks.retain(|name, _| pools.iter().any(|(pool, _)| pool == name));
         for (pool, kind) in pools {
             let check = checks.entry(pool.clone()).or_default();
-            if !check.is_running && check.next.is_none_or(|next| next <= now) {
-                check.next = matches!(kind, StoreKind::Zfs | StoreKind::Rbd)
+            if !check.is_running && check.next_check_at.is_none_or(|next| next <= now) {
+                check.next_check_at = matches!(kind, StoreKind::Zfs | StoreKind::Rbd)
                     .then(|| now + SLOW_CHECK_INTERVAL);
-                let with_disks = check.next_for_disks.is_none_or(|next| next <= now);
+                let with_disks = check.next_disk_check_at.is_none_or(|next| next <= now);
                 if with_disks {
-                    check.next_for_disks = Some(now + DISK_CHECK_INTERVAL);
+                    check.next_disk_check_at = Some(now + DISK_CHECK_INTERVAL);
                 }
                 check.is_running =
                     spawn_background(self, move |service| service.check_pool(&pool, with_disks))
@@ -176,8 +176,8 @@ impl Service {
     /// Schedules an immediate check of a pool's disks, after work on them.
     pub(super) fn check_disks_soon(&self, pool: &str) {
         if let Some(check) = held(&self.pool_checks.0).get_mut(pool) {
-            check.next = None;
-            check.next_for_disks = None;
+            check.next_check_at = None;
+            check.next_disk_check_at = None;
         }
     }
 
@@ -200,7 +200,7 @@ impl Service {
             check.is_running = false;
         }
         if let Some(maintenance_work) = maintenance_work
-            && self.shutdown.allow_start().is_ok()
+            && self.shutdown.check_not_begun().is_ok()
             && self.pools.do_maintenance(pool, maintenance_work)
         {
             self.check_disks_soon(pool);
@@ -212,7 +212,7 @@ impl Service {
     fn resume_machines(&self, pool: &str) {
         let paused = self
             .runs
-            .live()
+            .live_runs()
             .into_iter()
             .filter(|(_, run)| run.pause == Some(PauseReason::PoolFull));
         for (server, _) in
@@ -221,7 +221,7 @@ impl Service {
             let Some(_lock) = self.locks.try_take(server, LockKind::Power) else {
                 continue;
             };
-            let Some(guest) = guest(&self.server_dirs.of(server)) else {
+            let Some(guest) = find_guest(&self.server_dirs.of(server)) else {
                 continue;
             };
             match self

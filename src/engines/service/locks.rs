@@ -53,7 +53,7 @@ impl ServerLocks {
     ) -> Result<ServerLock<'_>, Problem> {
         let mut taken = held(&self.taken);
         loop {
-            context.check()?;
+            context.check_cancelled()?;
             if taken.insert((server, kind)) {
                 return Ok(ServerLock {
                     locks: self,

@@ -17,7 +17,7 @@ use engine_protocol::{EngineResponse, Hardware, MigrationRequest, MigrationSessi
 use log_format::event::Problem;
 use log_format::ids::ServerId;
 
-pub(super) use self::source::take_back;
+pub(super) use self::source::undo_handover;
 use super::Service;
 use super::session::Session;
 use crate::context::CallContext;
@@ -35,7 +35,7 @@ impl Service {
                 .admit_machine(&pool, *hardware, context)
                 .map(|_| EngineResponse::Done),
             MigrationRequest::Conclude(epoch_token) => self
-                .conclude(epoch_token, context)
+                .conclude_arrival(epoch_token, context)
                 .map(EngineResponse::Arrived),
         }
     }

@@ -7,7 +7,7 @@ use log_format::event::Problem;
 use log_format::ids::ServerId;
 
 use super::Service;
-use super::session::{CUT_CHECK_INTERVAL, Session};
+use super::session::{DISCONNECT_CHECK_INTERVAL, Session};
 use crate::console::ConsoleReader;
 use crate::problem::{IoContext, missing};
 
@@ -34,7 +34,7 @@ impl Service {
                 .copy_new(&mut out)
                 .and_then(|()| out.flush())
                 .failed_to("send the server's output")?;
-            if !follows || is_wiped || session.wait_for_cut(CUT_CHECK_INTERVAL) {
+            if !follows || is_wiped || session.wait_for_disconnect(DISCONNECT_CHECK_INTERVAL) {
                 return Ok(());
             }
         }

@@ -25,7 +25,7 @@ pub fn fetch_template(
     let cache = made
         .and_then(|()| fs::canonicalize(cache))
         .failed_to("make the folder for templates")?;
-    catalogue::archive(name, &cache, context)?;
+    catalogue::open_archive(name, &cache, context)?;
     for entry in fs::read_dir(&cache)
         .failed_to("list the templates' archives")?
         .flatten()

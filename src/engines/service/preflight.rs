@@ -8,14 +8,14 @@ use engine_protocol::{RunConfig, TargetRequirements, VOLUME_IN_THE_WAY};
 use log_format::event::{Problem, ProblemCode, StoreKind};
 use log_format::ids::{RecoveryPointId, ServerId};
 
-use super::{Service, engine, guest};
+use super::{Service, engine, find_guest};
 use crate::context::CallContext;
 use crate::network::bridges;
 use crate::problem::{IoContext, invalid, missing, quoted};
 use crate::stores::{PointKey, SPARE_BYTES, Snapshot, StreamHeader, VolumeStore, no_snapshot};
 
 impl Service {
-    pub(super) fn points(
+    pub(super) fn recovery_point_ids(
         &self,
         server: ServerId,
         pool: &str,
@@ -47,7 +47,7 @@ impl Service {
         self.pools.get(pool)?.estimate(&header, context)
     }
 
-    pub(super) fn check(
+    pub(super) fn check_requirements(
         &self,
         needs: &TargetRequirements,
         context: &CallContext,
@@ -68,7 +68,7 @@ impl Service {
         };
         bridges::check_all(definition)?;
         // A server that already runs here needs no further memory.
-        if *is_memory_checked && guest(&self.server_dirs.of(*server)).is_none() {
+        if *is_memory_checked && find_guest(&self.server_dirs.of(*server)).is_none() {
             check_memory(definition.memory_bytes)?;
         }
         point.map_or(Ok(()), |point| {
@@ -127,7 +127,7 @@ impl Service {
     ) -> Result<(), Problem> {
         let (server, point) = key;
         let name = quoted(pool);
-        if !self.points(server, pool)?.contains(&point) {
+        if !self.recovery_point_ids(server, pool)?.contains(&point) {
             return Err(missing(format!(
                 "the pool {name} has no recovery point {point}; choose another one"
             )));

@@ -10,7 +10,7 @@ use log_format::ids::ServerId;
 
 use super::leases::{Change, Expiry};
 use super::locks::LockKind;
-use super::{Service, guest, spawn_background};
+use super::{Service, find_guest, spawn_background};
 use crate::network::deadline::Deadline;
 use crate::problem::invalid;
 use crate::process::{millis, since_boot};
@@ -29,13 +29,13 @@ const MAX_ANNOUNCERS: usize = 16;
 #[derive(Default)]
 pub(super) struct Renewals {
     /// The lowest revision of the leases that may not yet be on disk and on every port.
-    unsettled: AtomicU64,
+    first_unsettled_revision: AtomicU64,
     settling: Mutex<()>,
     saves: AtomicUsize,
 }
 
 impl Service {
-    pub(super) fn lease_from(
+    pub(super) fn apply_lease_grant(
         self: &Arc<Self>,
         grant: &LeaseGrant,
     ) -> Result<EngineResponse, Problem> {
@@ -99,7 +99,7 @@ impl Service {
 
     /// Fails if a running server is off the network because its lease has expired.
     pub(super) fn require_lease(&self, server: ServerId) -> Result<(), Problem> {
-        self.leases.allow_start(server).or_else(|problem| {
+        self.leases.check_not_expired(server).or_else(|problem| {
             self.deadlines
                 .is_kept_by_gateway(server)
                 .then_some(())
@@ -110,12 +110,12 @@ impl Service {
     fn change_leases(self: &Arc<Self>, change: &Change<'_>) -> Result<(), Problem> {
         let old_deadlines = self.leases.deadlines();
         self.leases.apply(change)?;
-        let kernel_result = self.deadlines.follow();
+        let kernel_result = self.deadlines.sync_kernel();
         let now = since_boot();
         self.forget_leases_of_wiped_servers(change);
         let save_result = self.save_leases();
         let if_reconnected = |(server, old_deadlines): (ServerId, Deadline)| {
-            (old_deadlines.end <= now && self.leases.allow_start(server).is_ok()).then_some(server)
+            (old_deadlines.end <= now && self.leases.check_not_expired(server).is_ok()).then_some(server)
         };
         self.announce_all(&Vec::from_iter(
             old_deadlines.into_iter().filter_map(if_reconnected),
@@ -140,7 +140,7 @@ impl Service {
     }
 
     fn save_leases(self: &Arc<Self>) -> Result<(), Problem> {
-        if self.renewals.unsettled.load(Ordering::SeqCst) <= self.leases.revision() {
+        if self.renewals.first_unsettled_revision.load(Ordering::SeqCst) <= self.leases.revision() {
             return self.settle_leases();
         }
         let saves = &self.renewals.saves;
@@ -169,9 +169,9 @@ impl Service {
     pub(super) fn settle_leases(&self) -> Result<(), Problem> {
         let _guard = held(&self.renewals.settling);
         let revision = self.leases.revision();
-        self.leases.save().and(self.deadlines.settle())?;
+        self.leases.save().and(self.deadlines.sync_files_and_ports())?;
         self.renewals
-            .unsettled
+            .first_unsettled_revision
             .store(revision + 1, Ordering::SeqCst);
         Ok(())
     }
@@ -196,7 +196,7 @@ impl Service {
         let Some(_lock) = self.locks.try_take(server, LockKind::Power) else {
             return;
         };
-        let Some(guest) = guest(&self.server_dirs.of(server)) else {
+        let Some(guest) = find_guest(&self.server_dirs.of(server)) else {
             return;
         };
         tracing::info!("vps" = %server, "plugged in a server whose lease had run out");

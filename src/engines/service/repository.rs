@@ -19,7 +19,7 @@ use crate::restic::{Backup, Repository};
 use crate::stores::VolumeStore;
 
 impl Service {
-    pub(super) fn execute_in(
+    pub(super) fn execute_repository_request(
         &self,
         access: &RepositoryAccess,
         request: RepositoryRequest,
@@ -34,7 +34,7 @@ impl Service {
         );
         let pools = may_create.then(|| {
             self.pools
-                .survey()
+                .describe_all()
                 .into_iter()
                 .map(|pool| pool.location)
                 .collect()
@@ -76,14 +76,14 @@ impl Service {
                 Ok(EngineResponse::Done)
             }
             RepositoryRequest::Find { pool, point, .. } => self
-                .replacing_backup(&repository, point, &pool)
+                .find_replacement_backup(&repository, point, &pool)
                 .map(|_| EngineResponse::Done),
             RepositoryRequest::Replace {
                 epoch_token,
                 pool,
                 point,
             } => {
-                let find = || self.replacing_backup(&repository, point, &pool);
+                let find = || self.find_replacement_backup(&repository, point, &pool);
                 let fetch = |store: &dyn VolumeStore, backup: Backup| {
                     let draft = store.draft(epoch_token.server, None, context)?;
                     repository.restore(&backup, &draft).map(|()| draft)
@@ -106,7 +106,7 @@ impl Service {
                 self.download_fetched(&pool, &file, session, |draft, path, context| {
                     let repository = Repository::open(access, directory, None, context)?;
                     repository.restore_path(
-                        &self.backup_for(&repository, point, &pool)?,
+                        &self.find_backup_for_pool(&repository, point, &pool)?,
                         draft,
                         path,
                     )
@@ -118,7 +118,7 @@ impl Service {
                     .ok_or_else(|| invalid("the manifest names no backup"))?;
                 let draft = session.cancel_on_disconnect(|context| {
                     let repository = Repository::open(access, directory, None, context)?;
-                    let backup = self.backup_for(&repository, point, &pool)?;
+                    let backup = self.find_backup_for_pool(&repository, point, &pool)?;
                     let draft = self
                         .temporary_draft(&pool, None, |store, id| store.draft(id, None, context))?;
                     repository.restore(&backup, draft.path()).map(|()| draft)
@@ -148,7 +148,7 @@ impl Service {
         context: &CallContext,
     ) -> Result<(), Problem> {
         let draft = || {
-            let backup = self.backup_for(repository, point, pool)?;
+            let backup = self.find_backup_for_pool(repository, point, pool)?;
             let folder = self
                 .pools
                 .get(pool)?
@@ -174,13 +174,13 @@ impl Service {
 
     /// Finds a backup that is to replace a volume. It needs space beside the snapshot of the old
     /// data.
-    fn replacing_backup(
+    fn find_replacement_backup(
         &self,
         repository: &Repository<'_>,
         point: RecoveryPointId,
         pool: &str,
     ) -> Result<Backup, Problem> {
-        let backup = self.backup_for(repository, point, pool)?;
+        let backup = self.find_backup_for_pool(repository, point, pool)?;
         // The size of a machine's backup may count the holes in its disk.
         let needed_bytes = match backup.stored.manifest.engine {
             EngineKind::Lxc => backup.stored.bytes.unwrap_or(0),
@@ -189,12 +189,12 @@ impl Service {
         self.pools
             .get(pool)?
             .capacity()?
-            .admit("the backup", needed_bytes)?;
+            .check_fits("the backup", needed_bytes)?;
         Ok(backup)
     }
 
     /// Finds a backup, and refuses it if this pool cannot hold its kind of server.
-    fn backup_for(
+    fn find_backup_for_pool(
         &self,
         repository: &Repository<'_>,
         point: RecoveryPointId,

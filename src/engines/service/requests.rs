@@ -15,7 +15,7 @@ use super::images::Draft;
 use super::locks::{LockKind, ServerLock};
 use super::test_boot::{end_test_boot, is_test_boot};
 use super::{
-    ENGINES, Service, checks, clean_up, engine, folder, guest, health, hooks, limits, migration,
+    ENGINES, Service, checks, clean_up, engine, folder, find_guest, health, hooks, limits, migration,
     runs,
 };
 use crate::context::CallContext;
@@ -36,13 +36,13 @@ impl Service {
         mut request: EngineRequest,
         context: &CallContext,
     ) -> Result<EngineResponse, Problem> {
-        checks::request(&request)?;
+        checks::check_request(&request)?;
         if let EngineRequest::Wipe(epoch_token) = request {
-            self.alone.allow_wipe(epoch_token.server)?;
+            self.alone.check_wipe_allowed(epoch_token.server)?;
         } else if request == EngineRequest::Capabilities {
-            self.alone.note_host();
+            self.alone.record_host_up();
         }
-        self.name_image(&mut request);
+        self.rewrite_pool_name(&mut request);
         self.dispatch(request, context)
     }
 
@@ -59,16 +59,16 @@ impl Service {
         match request {
             EngineRequest::Version => Ok(EngineResponse::Version(VERSION)),
             EngineRequest::Capabilities => Ok(capabilities(())),
-            EngineRequest::Watch(orders) => self.watch(orders).map(EngineResponse::Findings),
+            EngineRequest::Watch(orders) => self.pass_fence_orders(orders).map(EngineResponse::Findings),
             EngineRequest::Alone(request) => self.execute_alone_request(request),
-            EngineRequest::Observe => Ok(EngineResponse::Running(self.observe())),
+            EngineRequest::Observe => Ok(EngineResponse::Running(self.running_states())),
             EngineRequest::Liveness => Ok(EngineResponse::Liveness(self.liveness())),
-            EngineRequest::Audio(servers) => Ok(EngineResponse::Audio(self.audio(&servers))),
+            EngineRequest::Audio(servers) => Ok(EngineResponse::Audio(self.read_audio_counters(&servers))),
             EngineRequest::CheckHealth(health_checks) => Ok(EngineResponse::HealthCheckResults(
                 self.check_health(health_checks),
             )),
             EngineRequest::Wake(server, definition, connections) => {
-                self.wake(server, &definition, &connections).map(done)
+                self.reset_dead_connections(server, &definition, &connections).map(done)
             }
             EngineRequest::TollFraud(server, definition, orders) => {
                 self.end_toll_calls(server, &definition, &orders).map(done)
@@ -77,7 +77,7 @@ impl Service {
                 self.test_call(server, &nic, order).map(called)
             }
             EngineRequest::HideResets(wanted) => resets::hide(&wanted).map(done),
-            EngineRequest::Probe(probe) => neighbours::ask(&probe).map(EngineResponse::Neighbours),
+            EngineRequest::Probe(probe) => neighbours::find_address_holders(&probe).map(EngineResponse::Neighbours),
             EngineRequest::Space => Ok(EngineResponse::Space(self.pools.space())),
             EngineRequest::Capacity(gateways) => {
                 self.capacity(&gateways).map(EngineResponse::Capacity)
@@ -85,7 +85,7 @@ impl Service {
             EngineRequest::ChangePool(name, change) => {
                 self.change_pool(&name, change, context).map(capabilities)
             }
-            EngineRequest::Inspect(server) => self.inspect(server).map(EngineResponse::Usage),
+            EngineRequest::Inspect(server) => self.resource_usage(server).map(EngineResponse::Usage),
             EngineRequest::Counters(servers) => {
                 Ok(EngineResponse::Counters(self.counters(servers)))
             }
@@ -93,7 +93,7 @@ impl Service {
                 .busiest_processes()
                 .map(EngineResponse::BusiestProcesses),
             EngineRequest::Points { server, pool } => {
-                self.points(server, &pool).map(EngineResponse::Points)
+                self.recovery_point_ids(server, &pool).map(EngineResponse::Points)
             }
             EngineRequest::Measure {
                 server,
@@ -101,7 +101,7 @@ impl Service {
                 point,
             } => self.measure_point(server, &pool, point, context),
             EngineRequest::MeasureVolume(server) => self.bytes_for_quota(server, context),
-            EngineRequest::CheckRequirements(needs) => self.check(&needs, context).map(done),
+            EngineRequest::CheckRequirements(needs) => self.check_requirements(&needs, context).map(done),
             EngineRequest::MakePool { name, kind, site } => {
                 make_pool(&name, kind, &site).map(capabilities)
             }
@@ -153,17 +153,17 @@ impl Service {
                 self.set_mac(epoch_token, mac, context).map(started)
             }
             EngineRequest::Isolate(rules) => {
-                self.filters.isolate(&rules).map(EngineResponse::Filtered)
+                self.filters.apply_isolation(&rules).map(EngineResponse::Filtered)
             }
             EngineRequest::Visits(server) => {
                 self.filters.visits(server).map(EngineResponse::Visits)
             }
-            EngineRequest::Guard(guard) => self.guard.follow(guard).map(EngineResponse::Filtered),
+            EngineRequest::Guard(guard) => self.guard.apply(guard).map(EngineResponse::Filtered),
             EngineRequest::ServicesInUse(guard) => {
                 Ok(EngineResponse::ServicesInUse(services_in_use(&guard)))
             }
             EngineRequest::Route(wanted) => {
-                Ok(EngineResponse::Routed(self.router.route(wanted)?.into()))
+                Ok(EngineResponse::Routed(self.router.set_routing(wanted)?.into()))
             }
             EngineRequest::Wipe(epoch_token) => self.wipe(epoch_token, context).map(done),
             EngineRequest::Snapshot(epoch_token, point) => {
@@ -177,11 +177,11 @@ impl Service {
                 pool,
                 point,
             } => self.drop_point(server, &pool, point).map(done),
-            EngineRequest::LeaseFrom(grant) => self.lease_from(&grant),
+            EngineRequest::LeaseFrom(grant) => self.apply_lease_grant(&grant),
             EngineRequest::ShutDown => self.shut_down(),
             EngineRequest::Archive(request) => self.execute_archive_request(request, context),
             EngineRequest::Repository(access, request) => {
-                self.execute_in(&access, request, context)
+                self.execute_repository_request(&access, request, context)
             }
             EngineRequest::Migration(request) => self.execute_migration_request(request, context),
             EngineRequest::Shared(request) => self.execute_shared_request(request, context),
@@ -217,12 +217,12 @@ impl Service {
                 .iter()
                 .map(|(kind, engine)| (*kind, engine.missing_prerequisite()))
                 .collect(),
-            stores: Pools::stores(),
+            stores: Pools::store_kinds(),
             virtualization: virtualization::for_capabilities(),
             templates: catalogue::templates(
                 engine(EngineKind::Lxc).missing_prerequisite().as_ref(),
             ),
-            pools: self.pools.survey(),
+            pools: self.pools.describe_all(),
         }
     }
 
@@ -253,7 +253,7 @@ impl Service {
         let store = self.pools.get(pool)?;
         let is_second_volume = source.setup.is_second_volume;
         let _lock = self.lock(epoch_token, LockKind::Volume, context)?;
-        let existing = self.find_pool(server)?;
+        let existing = self.find_pool_and_volume(server)?;
         let folder_in_other_pool = if is_second_volume {
             None
         } else {
@@ -272,7 +272,7 @@ impl Service {
         }
         self.epochs
             .record_volumes(epoch_token, Some(pool), existing.map(|(pool, _)| pool))?;
-        self.with_space(pool, context, || {
+        self.retry_after_eviction(pool, context, || {
             self.fill_and_finish_volume(epoch_token, pool, draft(), source, context)
         })
     }
@@ -293,7 +293,7 @@ impl Service {
         let may_wipe = draft.is_ok() || store.volume(server) == Ok(None);
         let result = draft.and_then(|draft| {
             engine(store.kind().engine()).fill(&draft.folder, source, context)?;
-            context.check()?;
+            context.check_cancelled()?;
             self.epochs.admit(epoch_token)?;
             if draft.is_from_image {
                 store.finish_from_image(server)
@@ -318,15 +318,15 @@ impl Service {
     ) -> Result<Running, Problem> {
         let _lock = self.lock(epoch_token, LockKind::Power, context)?;
         self.shutdown
-            .allow_start()
-            .and(self.leases.allow_start(epoch_token.server))?;
+            .check_not_begun()
+            .and(self.leases.check_not_expired(epoch_token.server))?;
         let server_dir = self.server_dirs.of(epoch_token.server);
-        migration::take_back(&server_dir, epoch_token)?;
+        migration::undo_handover(&server_dir, epoch_token)?;
         if is_test_boot(&server_dir) {
             end_test_boot(&server_dir)?;
         }
         self.attach_for_start(epoch_token, definition)?;
-        let guest = match guest(&server_dir) {
+        let guest = match find_guest(&server_dir) {
             Some(guest) => {
                 limits::warn_on_failure(&server_dir, self.change_limits(&server_dir, definition));
                 self.repair(&server_dir, guest.as_ref(), definition)
@@ -334,15 +334,15 @@ impl Service {
             }
             None => self.boot(epoch_token, definition)?,
         };
-        self.take_over_deadlines(epoch_token.server);
+        self.refresh_port_deadlines(epoch_token.server);
         Ok(self.announce_and_get_state(&server_dir, guest.as_ref(), definition))
     }
 
     /// Gives a server's new ports the deadline from memory, which may be later than the one on
     /// disk.
-    pub(super) fn take_over_deadlines(&self, server: ServerId) {
+    pub(super) fn refresh_port_deadlines(&self, server: ServerId) {
         if self.leases.has_deadline(server)
-            && let Err(problem) = self.deadlines.follow()
+            && let Err(problem) = self.deadlines.sync_kernel()
         {
             tracing::warn!("vps" = %server, "cannot update the deadlines of the ports: {problem}");
         }
@@ -358,15 +358,15 @@ impl Service {
     ) -> Result<Running, Problem> {
         let _lock = self.lock(epoch_token, LockKind::Power, context)?;
         let server_dir = self.server_dirs.of(epoch_token.server);
-        let guest = match guest(&server_dir) {
+        let guest = match find_guest(&server_dir) {
             Some(guest) if !is_test_boot(&server_dir) => guest,
             _ => return Err(missing(format!("{} does not run here", epoch_token.server))),
         };
-        migration::take_back(&server_dir, epoch_token)?;
+        migration::undo_handover(&server_dir, epoch_token)?;
         let limits_result = self.change_limits(&server_dir, definition);
         self.repair(&server_dir, guest.as_ref(), definition)
             .and(limits_result)?;
-        self.take_over_deadlines(epoch_token.server);
+        self.refresh_port_deadlines(epoch_token.server);
         Ok(self.announce_and_get_state(&server_dir, guest.as_ref(), definition))
     }
 
@@ -405,13 +405,13 @@ impl Service {
         start: impl FnOnce() -> Result<Box<dyn Guest>, Problem>,
     ) -> Result<Box<dyn Guest>, Problem> {
         let server_dir = self.server_dirs.of(epoch_token.server);
-        bridges::ensure_all(definition.addresses())?;
+        bridges::ensure_bridges(definition.addresses())?;
         // The router reports a failure to the host.
-        let _ = self.router.follow();
+        let _ = self.router.reapply();
         self.nat.apply(definition)?;
         fs::create_dir_all(&server_dir.folder).failed_to("make the server's folder")?;
-        self.shutdown.allow_start()?;
-        self.deadlines.prepare(&server_dir)?;
+        self.shutdown.check_not_begun()?;
+        self.deadlines.update_hook_file(&server_dir)?;
         self.floods.watch(&server_dir);
         self.record_limits(&server_dir, definition)?;
         health::record_bridges(&server_dir, None)?;
@@ -423,7 +423,7 @@ impl Service {
         if !is_test_boot(&server_dir) {
             self.runs.record_start(&server_dir, began);
         }
-        let guest = started.map_err(|problem| PortFiles(&server_dir.folder).explain(problem))?;
+        let guest = started.map_err(|problem| PortFiles(&server_dir.folder).with_script_error(problem))?;
         limits::warn_on_failure(&server_dir, limits::apply(&server_dir));
         self.server_dirs.update_dhcp(&server_dir);
         if let Err(problem) = health::record_bridges(&server_dir, Some(definition)) {
@@ -438,15 +438,15 @@ impl Service {
         self.epochs.admit(epoch_token)?;
         // An earlier stop with a longer grace period may have signalled the server, and hold the
         // lock.
-        let hastened_stop = match guest(&server_dir) {
+        let hastened_stop = match find_guest(&server_dir) {
             Some(guest) if self.runs.is_stopping(epoch_token.server) => {
                 Some(guest.kill_after(grace, &|| wait_for(grace, || guest.has_ended()))?)
             }
             _ => None,
         };
         let _lock = self.lock(epoch_token, LockKind::Power, &CallContext::default())?;
-        migration::take_back(&server_dir, epoch_token)?;
-        if guest(&server_dir).is_none() {
+        migration::undo_handover(&server_dir, epoch_token)?;
+        if find_guest(&server_dir).is_none() {
             self.record_found_volume(epoch_token)?;
         }
         self.stop_locked(&server_dir, grace)
@@ -461,7 +461,7 @@ impl Service {
     ) -> Result<Option<Stop>, Problem> {
         self.runs.expect_end(server_dir.server);
         runs::remove_record(server_dir);
-        let stop = guest(server_dir)
+        let stop = find_guest(server_dir)
             .map(|guest| self.stop_despite_full_ceph(server_dir, grace, || guest.stop(grace)));
         let stop = stop.transpose()?;
         self.runs.forget(server_dir);
@@ -479,7 +479,7 @@ impl Service {
     ) -> Result<Running, Problem> {
         let _lock = self.lock(epoch_token, LockKind::Power, context)?;
         let server_dir = self.server_dirs.of(epoch_token.server);
-        let guest = guest(&server_dir)
+        let guest = find_guest(&server_dir)
             .ok_or_else(|| missing(format!("{} does not run here", epoch_token.server)))?;
         self.filters.set_mac(&server_dir, guest.as_ref(), mac)?;
         self.announcer.enqueue(epoch_token.server);

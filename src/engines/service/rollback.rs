@@ -10,7 +10,7 @@ use log_format::event::Problem;
 use log_format::ids::RecoveryPointId;
 
 use super::locks::LockKind;
-use super::{Service, engine, folder, guest};
+use super::{Service, engine, folder, find_guest};
 use crate::context::CallContext;
 use crate::engine::VolumeSource;
 use crate::problem::{invalid, quoted};
@@ -81,13 +81,13 @@ impl Service {
                 }
             }
         }
-        if guest(&self.server_dirs.of(server)).is_some() {
+        if find_guest(&self.server_dirs.of(server)).is_some() {
             return Err(invalid(format!(
                 "{server} runs, so its volume cannot be replaced; stop it first"
             )));
         }
         let checked = check()?;
-        context.check()?;
+        context.check_cancelled()?;
         self.epochs.admit(epoch_token)?;
         store.wipe(server)?;
         self.epochs.record_volume(epoch_token, Some(pool))?;

@@ -63,7 +63,7 @@ impl Router {
 
     /// The server addresses whose packets may pass through this host: the routed ranges, and the
     /// addresses of servers whose forwards this host holds.
-    pub(super) fn passed_addresses(&self) -> Vec<ipnet::IpNet> {
+    pub(super) fn transit_addresses(&self) -> Vec<ipnet::IpNet> {
         let Some(routing) = self.wanted() else {
             return Vec::new();
         };
@@ -80,7 +80,7 @@ impl Router {
     }
 
     /// Stores and applies a routing, and returns a report of its state on this host.
-    pub(super) fn route(&self, routing: Routing) -> Result<RoutingReport, Problem> {
+    pub(super) fn set_routing(&self, routing: Routing) -> Result<RoutingReport, Problem> {
         let routing = Arc::new(routing);
         let mut outcome = Ok(());
         if self
@@ -91,7 +91,7 @@ impl Router {
             outcome = records::replace_without_sync(&self.path, &*routing);
         }
         let problem = outcome
-            .and(self.follow())
+            .and(self.reapply())
             .err()
             .or_else(|| held(&self.announce_problem).clone());
         let problem = problem.or_else(|| held(&self.kernel).problem_with_keys());
@@ -109,7 +109,7 @@ impl Router {
                 routing
                     .hooks
                     .iter()
-                    .filter_map(|name| Some((name.clone(), hooks.limit_of(name)?)))
+                    .filter_map(|name| Some((name.clone(), hooks.hourly_limit_of(name)?)))
                     .collect(),
             )
         };
@@ -128,7 +128,7 @@ impl Router {
 
     /// Applies the routing again after a bridge was made. A failure shows in the answer to the next
     /// `Route`.
-    pub(super) fn follow(&self) -> Result<(), Problem> {
+    pub(super) fn reapply(&self) -> Result<(), Problem> {
         let mut kernel = held(&self.kernel);
         self.wanted()
             .map_or(Ok(()), |routing| kernel.follow(&routing))
@@ -145,7 +145,7 @@ impl Router {
             ..Routing::clone(&last)
         };
         Announced::default()
-            .follow(BTreeMap::new())
+            .apply(BTreeMap::new())
             .and(held(&self.kernel).follow(&empty_routing))
     }
 }
@@ -154,7 +154,7 @@ impl Service {
     pub(super) fn watch_routing(self: &Arc<Self>) {
         loop {
             if self.router.wanted().is_some()
-                && let Err(problem) = self.router.follow().and(self.follow_mtus())
+                && let Err(problem) = self.router.reapply().and(self.apply_mtus())
             {
                 tracing::debug!("cannot restore tunnels, routes and forwards: {problem}");
             }
@@ -162,16 +162,16 @@ impl Service {
         }
     }
 
-    fn follow_mtus(&self) -> Result<(), Problem> {
+    fn apply_mtus(&self) -> Result<(), Problem> {
         let links = routing::links()?;
         if links
             .iter()
-            .all(|port| tunnels::missed_mtu(port, &links).is_none())
+            .all(|port| tunnels::required_mtu_change(port, &links).is_none())
         {
             return Ok(());
         }
-        self.runs.live().into_iter().try_for_each(|(server, run)| {
-            tunnels::follow_mtu(
+        self.runs.live_runs().into_iter().try_for_each(|(server, run)| {
+            tunnels::apply_bridge_mtu(
                 PortFiles(&self.server_dirs.of(server).folder),
                 &run.pidfd,
                 &links,
@@ -205,14 +205,14 @@ impl Service {
                     },
                 ))
             });
-            let problem = announced.follow(routes.collect()).err();
+            let problem = announced.apply(routes.collect()).err();
             let pause = if problem.is_some() {
                 WATCH_INTERVAL
             } else {
                 CLAIM_INTERVAL
             };
             *held(&self.router.announce_problem) = problem;
-            held(&self.router.hooks).follow(
+            held(&self.router.hooks).run_due_hooks(
                 &routing,
                 &Vec::from_iter(valid_claims.into_iter().map(|(claim, _)| claim)),
             );
@@ -228,7 +228,7 @@ impl Service {
             .iter()
             .filter(|server| self.runs.is_live(**server));
         running
-            .map(|server| self.leases.end(*server).unwrap_or(Duration::MAX))
+            .map(|server| self.leases.expires_at(*server).unwrap_or(Duration::MAX))
             .max()
             .filter(|end| since_boot() < *end)
     }

@@ -25,7 +25,7 @@ use self::history::{History, Run};
 use self::machines::Follower;
 use self::oom::OomKills;
 use super::test_boot::is_test_boot;
-use super::{ServerDirs, guest};
+use super::{ServerDirs, find_guest};
 use crate::engine::{Guest, MainProcess, ServerDir};
 use crate::problem::IoContext;
 use crate::process::{since_boot, wait_for};
@@ -44,7 +44,7 @@ pub(super) struct Runs {
     /// At most one entry for each server's folder.
     table: Mutex<BTreeMap<ServerId, Entry>>,
     /// An epoll instance with the descriptor of each run's process.
-    ends: OwnedFd,
+    exit_epoll: OwnedFd,
     oom_kills: Mutex<OomKills>,
 }
 
@@ -59,7 +59,7 @@ struct Entry {
     /// Whether the service itself is stopping the server.
     is_stopping: bool,
     /// Whether something has happened that [`Runs::record`] has yet to record.
-    is_due: bool,
+    needs_recording: bool,
     /// The software name in the PBX's last answer, with the PID of that run.
     pbx: Option<(u32, String)>,
 }
@@ -112,7 +112,7 @@ impl Runs {
         Ok(Self {
             boot,
             table,
-            ends,
+            exit_epoll: ends,
             oom_kills: Mutex::new(OomKills::open()),
         })
     }
@@ -137,7 +137,7 @@ impl Runs {
     }
 
     /// The servers whose main process is alive, except those in a test boot.
-    pub(super) fn live(&self) -> BTreeMap<ServerId, LiveRun> {
+    pub(super) fn live_runs(&self) -> BTreeMap<ServerId, LiveRun> {
         held(&self.table)
             .iter()
             .filter_map(|(server, entry)| Some((*server, entry.live.clone()?)))
@@ -151,10 +151,10 @@ impl Runs {
     }
 
     /// The servers for which [`Self::record`] has something to do.
-    pub(super) fn due(&self) -> Vec<ServerId> {
+    pub(super) fn servers_to_record(&self) -> Vec<ServerId> {
         held(&self.table)
             .iter()
-            .filter(|(_, entry)| entry.is_due)
+            .filter(|(_, entry)| entry.needs_recording)
             .map(|(server, _)| *server)
             .collect()
     }
@@ -184,7 +184,7 @@ impl Runs {
         run_millis: u64,
     ) -> Option<MemoryKills> {
         held(&self.oom_kills)
-            .last_in(&server_dir.name)
+            .last_kill_in(&server_dir.name)
             .filter(|kills| kills.ago_millis < run_millis)
     }
 
@@ -193,7 +193,7 @@ impl Runs {
         let mut events = Vec::with_capacity(MAX_EVENTS);
         let timeout = Timespec::try_from(timeout).unwrap_or_default();
         // An interrupted wait returns no events.
-        let _ = epoll::wait(&self.ends, spare_capacity(&mut events), Some(&timeout));
+        let _ = epoll::wait(&self.exit_epoll, spare_capacity(&mut events), Some(&timeout));
         for id in events.iter().map(|event| event.data.u64()) {
             for entry in held(&self.table).values_mut() {
                 if entry
@@ -202,7 +202,7 @@ impl Runs {
                     .is_some()
                 {
                     entry.ended = Some(since_boot());
-                    entry.is_due = true;
+                    entry.needs_recording = true;
                 }
             }
         }
@@ -232,7 +232,7 @@ impl Runs {
 
     /// Compares a server with the table, and records the end of a run and the start of another.
     pub(super) fn record(self: &Arc<Self>, server_dir: &ServerDir) {
-        let mut guest = guest(server_dir);
+        let mut guest = find_guest(server_dir);
         if guest.is_some() && is_test_boot(server_dir) {
             guest = None;
         }
@@ -245,7 +245,7 @@ impl Runs {
                 return;
             }
             let entry = table.entry(server_dir.server).or_default();
-            entry.is_due = is_changing;
+            entry.needs_recording = is_changing;
             (entry.history.run, entry.live.is_some())
         };
         match (guest.zip(main.flatten()), recorded_run) {
@@ -266,7 +266,7 @@ impl Runs {
             .get(&server_dir.server)
             .is_some_and(|entry| entry.history.run.is_some());
         if let Some(id) = (!has_run)
-            .then(|| lxc::log::first_process(&server_dir.folder))
+            .then(|| lxc::log::last_init_pid(&server_dir.folder))
             .flatten()
         {
             let run = Run {
@@ -302,7 +302,7 @@ impl Runs {
         // A start records the end of the last run first, so another process means a reboot.
         let has_rebooted = recorded_run.is_some_and(|recorded_run| recorded_run.process.0 != id);
         let last_output = has_rebooted.then(|| {
-            lxc::log::limit(&server_dir.folder);
+            lxc::log::truncate_if_large(&server_dir.folder);
             console::last_lines(&server_dir.folder)
         });
         let pidfd = Arc::new(pidfd);
@@ -315,7 +315,7 @@ impl Runs {
         };
         self.edit(server_dir.server, |entry| {
             match last_output {
-                Some(last_output) => entry.history.reboot(run, last_output),
+                Some(last_output) => entry.history.record_reboot(run, last_output),
                 None => {
                     entry.history.run = recorded_run
                         .filter(|recorded_run| recorded_run.process == run.process)
@@ -327,14 +327,14 @@ impl Runs {
         });
         let one_shot = epoll::EventFlags::IN | epoll::EventFlags::ONESHOT;
         let mut watch_result = epoll::add(
-            &self.ends,
+            &self.exit_epoll,
             &pidfd,
             epoll::EventData::new_u64(id.into()),
             one_shot,
         )
         .failed_to("watch a process");
         if watch_result.is_ok() && engine == EngineKind::Qemu {
-            let follower = machines::follow(Arc::clone(self), server_dir.clone(), guest, run);
+            let follower = machines::spawn_follower(Arc::clone(self), server_dir.clone(), guest, run);
             watch_result = follower.map(|follower| {
                 self.edit(server_dir.server, |entry| entry.follower = Some(follower))
             });
@@ -342,7 +342,7 @@ impl Runs {
         if let Err(problem) = watch_result {
             tracing::warn!("vps" = %server_dir.server, "cannot follow a server's run: {problem}");
             self.edit(server_dir.server, |entry| {
-                (entry.live, entry.is_due) = (None, true)
+                (entry.live, entry.needs_recording) = (None, true)
             });
         }
     }
@@ -354,7 +354,7 @@ impl Runs {
         });
         let (mut cause, last_output) = match run.engine {
             EngineKind::Lxc => (
-                lxc::log::cause_of_end(&server_dir.folder, id),
+                lxc::log::exit_cause(&server_dir.folder, id),
                 console::last_lines(&server_dir.folder),
             ),
             EngineKind::Qemu => follower
@@ -363,12 +363,12 @@ impl Runs {
                 .unwrap_or((ExitCause::Unknown, Vec::new())),
         };
         let ended_at = ended_at.unwrap_or_else(since_boot);
-        if held(&self.oom_kills).explains(id, &server_dir.name, cause, ended_at) {
+        if held(&self.oom_kills).caused_exit(id, &server_dir.name, cause, ended_at) {
             cause = ExitCause::OutOfMemory;
         }
         let was_requested = self.edit(server_dir.server, |entry| {
             if !entry.is_stopping {
-                entry.history.end(ended_at, cause, last_output);
+                entry.history.record_exit(ended_at, cause, last_output);
             }
             entry.history.run = None;
             entry.live = None;

@@ -20,7 +20,7 @@ use crate::records::held;
 use crate::wire::Reply;
 
 /// How often a session that waits for something else checks whether its connection is cut.
-pub(super) const CUT_CHECK_INTERVAL: Duration = Duration::from_millis(100);
+pub(super) const DISCONNECT_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The connection of one session. One thread may read while others send.
 pub(crate) struct Session {
@@ -46,7 +46,7 @@ pub(super) fn serve(service: &Arc<Service>, socket: UnixStream, request: Session
         .sessions
         .admit(&request)
         .and_then(|_slot| run(service, request, &session));
-    session.end(result);
+    session.send_result_and_close(result);
 }
 
 fn run(
@@ -54,7 +54,7 @@ fn run(
     mut request: SessionRequest,
     session: &Session,
 ) -> Result<u8, Problem> {
-    service.name_image_of_session(&mut request);
+    service.rewrite_pool_name_of_session(&mut request);
     let done = |()| 0;
     match request {
         SessionRequest::Exec(server, exec) => service.exec(server, &exec, session),
@@ -80,10 +80,10 @@ fn run(
         }
         SessionRequest::SipReports => service.relay_sip_reports(session).map(done),
         SessionRequest::Screen(server) => {
-            super::screen::serve(&service.machine(server)?, session).map(done)
+            super::screen::serve(&service.machine_dir(server)?, session).map(done)
         }
         SessionRequest::SetPassword(server, password) => {
-            super::agent::set_password(&service.machine(server)?, &password).map(done)
+            super::agent::set_password(&service.machine_dir(server)?, &password).map(done)
         }
         SessionRequest::Migration(request) => service.serve_migration(request, session).map(done),
         SessionRequest::Certificate(request) => {
@@ -148,12 +148,12 @@ impl Session {
             .and(self.socket.set_write_timeout(Some(limit)))
     }
 
-    pub(crate) fn is_cut(&self) -> bool {
+    pub(crate) fn is_disconnected(&self) -> bool {
         connection::has_hung_up(&self.socket)
     }
 
     /// Waits until the connection is cut, but no longer than `limit`. Returns whether it is cut.
-    pub(crate) fn wait_for_cut(&self, limit: Duration) -> bool {
+    pub(crate) fn wait_for_disconnect(&self, limit: Duration) -> bool {
         poll(
             &mut [self.disconnect_poll_entry()],
             Timespec::try_from(limit).ok().as_ref(),
@@ -179,8 +179,8 @@ impl Session {
         let context = &CallContext::default();
         let (done_sender, done_receiver) = mpsc::channel::<()>();
         let watch = move || {
-            while done_receiver.recv_timeout(CUT_CHECK_INTERVAL) == Err(RecvTimeoutError::Timeout) {
-                if self.is_cut() {
+            while done_receiver.recv_timeout(DISCONNECT_CHECK_INTERVAL) == Err(RecvTimeoutError::Timeout) {
+                if self.is_disconnected() {
                     context.cancel();
                 }
             }
@@ -194,7 +194,7 @@ impl Session {
         })
     }
 
-    fn end(&self, result: Result<u8, Problem>) {
+    fn send_result_and_close(&self, result: Result<u8, Problem>) {
         let is_accepted = *held(&self.is_accepted);
         // Fails if the client has gone.
         let _ = match result {

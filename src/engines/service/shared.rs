@@ -15,7 +15,7 @@ use log_format::event::{Problem, ServerOption};
 use log_format::ids::{RecoveryPointId, ServerId};
 
 use super::locks::LockKind;
-use super::{Service, guest};
+use super::{Service, find_guest};
 use crate::context::CallContext;
 use crate::engine::ServerDir;
 use crate::process::wait_for;
@@ -61,10 +61,10 @@ impl Service {
             SharedRequest::Examine(pool) => self
                 .pools
                 .shared(&pool)?
-                .examine()
+                .configuration_advice()
                 .map(EngineResponse::Advice),
             SharedRequest::Inherit(details) => self
-                .inherit(&details, context)
+                .clean_up_orphaned_image(&details, context)
                 .map(|()| EngineResponse::Done),
             SharedRequest::Fence(epoch_token, pool) => {
                 let _lock = self.lock(epoch_token, LockKind::Power, context)?;
@@ -79,7 +79,7 @@ impl Service {
             }
             SharedRequest::Detach(epoch_token, pool) => {
                 let pool = self.pools.shared(&pool)?;
-                self.vacate(epoch_token, context, |_| pool.detach(epoch_token.server))
+                self.kill_and_forget(epoch_token, context, |_| pool.detach(epoch_token.server))
                     .map(|()| EngineResponse::Done)
             }
         }
@@ -99,7 +99,7 @@ impl Service {
         let running = if attachment.is_new {
             None
         } else {
-            guest(&self.server_dirs.of(server))
+            find_guest(&self.server_dirs.of(server))
         };
         let kill_guest = running.map(|guest| move || guest.kill());
         pool.attach(
@@ -108,7 +108,7 @@ impl Service {
                 .as_ref()
                 .map(|kill_guest| kill_guest as EndGuest<'_>),
         )?;
-        self.keep_uefi_variables(&pool, server)
+        self.save_uefi_variables(&pool, server)
     }
 
     /// Claims and connects the image of a server that is to start, if it has one.
@@ -148,8 +148,8 @@ impl Service {
                 .filter(|(_, pool)| pool.is_mounted(server))
             {
                 scope.spawn(move || {
-                    wait_for(grace + EXIT_TIMEOUT, || guest(server_dir).is_none())
-                        || pool.drop_if_full(server)
+                    wait_for(grace + EXIT_TIMEOUT, || find_guest(server_dir).is_none())
+                        || pool.disconnect_if_full(server)
                 });
             }
             stop()
@@ -164,10 +164,10 @@ impl Service {
             .iter()
             .filter(|(_, pool)| pool.is_mounted(server))
         {
-            pool.notice_if_full();
+            pool.record_if_full();
             if let Err(problem) = pool
                 .store(server)
-                .and_then(|_| self.keep_uefi_variables(pool, server))
+                .and_then(|_| self.save_uefi_variables(pool, server))
                 .and_then(|()| pool.flush(server))
             {
                 tracing::warn!("vps" = %server, "a server's last writes may not be in Ceph: {problem}");
@@ -177,9 +177,9 @@ impl Service {
 
     /// Saves a machine's UEFI variables into its volume. After a live move, the machine writes them
     /// outside its volume until it exits.
-    fn keep_uefi_variables(&self, pool: &SharedPool, server: ServerId) -> Result<(), Problem> {
+    fn save_uefi_variables(&self, pool: &SharedPool, server: ServerId) -> Result<(), Problem> {
         let folder = pool.arrival_folder(server);
-        let has_ended = || guest(&self.server_dirs.of(server)).is_none();
+        let has_ended = || find_guest(&self.server_dirs.of(server)).is_none();
         if !folder.exists() {
             return Ok(());
         }
@@ -211,7 +211,7 @@ impl Service {
             return self.pools.get(pool)?.drop_snapshot(server, point);
         };
         shared.remove_if_empty(server, false)?;
-        if shared.has(server) {
+        if shared.has_image(server) {
             shared.store(server)?.drop_snapshot(server, point)?;
         }
         shared.remove_if_empty(server, false)
@@ -246,9 +246,9 @@ impl Service {
         let Some(lock) = self.locks.try_take(server, LockKind::Power) else {
             return Ok(());
         };
-        pool.drop_if_dead(server, &|| {
+        pool.disconnect_if_dead(server, &|| {
             tracing::warn!("vps" = %server, "a server's image takes no more writes: it was fenced, or its client has failed");
-            match guest(&self.server_dirs.of(server)) {
+            match find_guest(&self.server_dirs.of(server)) {
             Some(guest) if self.epochs.pool_of(server).as_deref() == Some(name) => guest.kill(),
             _ => Ok(()),
             }
@@ -256,7 +256,7 @@ impl Service {
         if !pool.is_mounted(server) {
             return Ok(());
         }
-        self.keep_uefi_variables(pool, server)?;
+        self.save_uefi_variables(pool, server)?;
         drop(lock);
         let home = pool.store(server)?.home();
         let due = Vec::from_iter(

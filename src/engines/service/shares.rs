@@ -49,7 +49,7 @@ impl Service {
     pub(super) fn watch_pools(&self, watches_images: bool) {
         loop {
             let pools = if watches_images {
-                self.pools.open_images()
+                self.pools.open_image_pool_names()
             } else {
                 self.pools.open_names()
             };
@@ -59,7 +59,7 @@ impl Service {
             for pool in pools {
                 let next = held(&self.shares.of(&pool)).next;
                 if next.is_none_or(|next| next <= Instant::now()) {
-                    self.share_space(&pool);
+                    self.update_quotas(&pool);
                 }
             }
             thread::sleep(BUSY_INTERVAL);
@@ -67,7 +67,7 @@ impl Service {
     }
 
     /// Brings the quotas of a pool up to date. A failure is logged, and tried again later.
-    pub(super) fn share_space(&self, pool: &str) {
+    pub(super) fn update_quotas(&self, pool: &str) {
         let Ok(store) = self.pools.get(pool) else {
             return;
         };
@@ -119,7 +119,7 @@ impl Service {
         let claims = Vec::from_iter(quotas.into_iter().map(claim));
         for Claim { quota, disk_bytes } in &claims {
             let limit = disk_bytes.iter().chain(&quota.limit_bytes).min();
-            self.readings.note_disk(
+            self.readings.set_disk_usage(
                 quota.server,
                 limit.map(|limit| LimitUsage {
                     used: quota.used_bytes,
@@ -129,7 +129,7 @@ impl Service {
         }
         let capacity = store.capacity()?;
         *promised_bytes = shares::promised_bytes(capacity, &claims);
-        let changes = shares::changes(capacity, &claims);
+        let changes = shares::quota_changes(capacity, &claims);
         // One volume's failure must not leave the others without their quotas.
         let results: Vec<_> = changes
             .iter()

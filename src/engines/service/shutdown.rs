@@ -10,7 +10,7 @@ use log_format::event::{Problem, ProblemCode};
 
 use super::leases::boot_id;
 use super::locks::LockKind;
-use super::{DEFAULT_GRACE_PERIOD, Service, guest};
+use super::{DEFAULT_GRACE_PERIOD, Service, find_guest};
 use crate::context::CallContext;
 use crate::engine::ServerDir;
 use crate::problem::IoContext;
@@ -41,7 +41,7 @@ impl Shutdown {
         })
     }
 
-    pub(super) fn allow_start(&self) -> Result<(), Problem> {
+    pub(super) fn check_not_begun(&self) -> Result<(), Problem> {
         if self.has_begun.load(Ordering::SeqCst) {
             return Err(Problem::new(
                 ProblemCode::Fenced,
@@ -53,7 +53,7 @@ impl Shutdown {
 
     fn begin(&self) -> Result<(), Problem> {
         self.has_begun.store(true, Ordering::SeqCst);
-        records::provide(&self.path, boot_id()?.as_bytes())
+        records::write_if_changed(&self.path, boot_id()?.as_bytes())
     }
 }
 
@@ -71,10 +71,10 @@ fn is_system_stopping() -> bool {
 impl Service {
     /// Stops all servers. Like the stop of one server, it cannot be cancelled.
     pub(super) fn shut_down(&self) -> Result<EngineResponse, Problem> {
-        if self.shutdown.allow_start().is_ok() && !is_system_stopping() {
+        if self.shutdown.check_not_begun().is_ok() && !is_system_stopping() {
             return Ok(EngineResponse::ShutDown { has_stopped: false });
         }
-        self.pools.end_maintenance();
+        self.pools.cancel_maintenance();
         let begin_result = self.shutdown.begin();
         // A start checks the flag after creating its folder, so it is either refused or listed
         // here.
@@ -89,12 +89,12 @@ impl Service {
                 }
             }
         });
-        self.leases.end_all();
+        self.leases.expire_all();
         self.settle_leases().and(begin_result)?;
         Ok(EngineResponse::ShutDown {
             has_stopped: server_dirs
                 .iter()
-                .all(|server_dir| guest(server_dir).is_none()),
+                .all(|server_dir| find_guest(server_dir).is_none()),
         })
     }
 

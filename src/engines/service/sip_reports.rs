@@ -42,7 +42,7 @@ const HEP_UDP_CHUNK: (usize, [u8; 7]) = (13, [0, 0, 0, 2, 0, 7, 17]);
 
 /// Receives the reports of one run of a container.
 struct Listener {
-    open: ReportSocket,
+    report_socket: ReportSocket,
     /// The bytes that are left of the container's budget.
     budget: usize,
     next_reminder: Instant,
@@ -87,7 +87,7 @@ impl Relay {
         loop {
             let now = Instant::now();
             if next_scan <= now {
-                if session.is_cut() {
+                if session.is_disconnected() {
                     return Ok(());
                 }
                 self.scan(service, now);
@@ -111,7 +111,7 @@ impl Relay {
 
     /// Listens in the containers that have no listener yet, and sends the reminders that are due.
     fn scan(&mut self, service: &Service, now: Instant) {
-        let runs = service.runs.live();
+        let runs = service.runs.live_runs();
         self.silent_runs.retain(|server, (id, until)| {
             now < *until && runs.get(server).is_some_and(|run| run.id == *id)
         });
@@ -132,7 +132,7 @@ impl Relay {
                 self.listeners.insert(
                     server_dir.server,
                     Listener {
-                        open: report_socket,
+                        report_socket,
                         budget: BUDGET_BYTES,
                         next_reminder: now,
                     },
@@ -164,7 +164,7 @@ impl Relay {
     fn relay_once(&mut self, timeout: Duration) -> Result<(), Problem> {
         let mut watched = Vec::with_capacity(2 * self.listeners.len());
         for Listener {
-            open: report_socket,
+            report_socket,
             budget,
             ..
         } in self.listeners.values()
@@ -208,7 +208,7 @@ impl Relay {
 impl Listener {
     /// Reads one datagram and charges it to the budget; `None` if there is nothing to relay.
     fn receive<'a>(&mut self, buffer: &'a mut [u8]) -> Option<&'a [u8]> {
-        let length = self.open.socket.recv(buffer).unwrap_or(0);
+        let length = self.report_socket.socket.recv(buffer).unwrap_or(0);
         let (offset, chunk) = HEP_UDP_CHUNK;
         // Skip reports of SIP over UDP: the sensors see it on the wire, and a flood of it must not
         // use up the budget for TLS.

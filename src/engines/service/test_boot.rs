@@ -8,7 +8,7 @@ use engine_protocol::{EngineResponse, EpochToken, HealthCheckResult, HealthProbe
 use log_format::event::{DEFAULT_SIP_PORT, EngineKind, HealthCheckSetting, Problem};
 
 use super::locks::LockKind;
-use super::{Service, engine, guest};
+use super::{Service, engine, find_guest};
 use crate::context::CallContext;
 use crate::engine::{Guest, ServerDir};
 use crate::lxc::network_losses::{self, Losses, NetworkRepairer};
@@ -43,7 +43,7 @@ pub(super) fn is_test_boot(server_dir: &ServerDir) -> bool {
 }
 
 pub(super) fn end_test_boot(server_dir: &ServerDir) -> Result<(), Problem> {
-    guest(server_dir).map_or(Ok(()), |guest| guest.kill())?;
+    find_guest(server_dir).map_or(Ok(()), |guest| guest.kill())?;
     records::remove(&server_dir.folder.join(TEST_BOOT_MARKER)).failed_to("end a trial")
 }
 
@@ -57,7 +57,7 @@ impl Service {
         let _volume_lock = self.lock(epoch_token, LockKind::Volume, context)?;
         let power_lock = self.lock(epoch_token, LockKind::Power, context)?;
         let server_dir = self.server_dirs.of(epoch_token.server);
-        if guest(&server_dir).is_some() {
+        if find_guest(&server_dir).is_some() {
             return Err(invalid(format!(
                 "{} runs here, so it cannot be tried",
                 epoch_token.server
@@ -80,7 +80,7 @@ impl Service {
             .and_then(|guest| self.wait_for_sip(&server_dir, guest.as_ref(), &definition, context));
         let call = match order {
             Some(order) if reply == Ok(HealthCheckResult::Answered) => {
-                self.call_copy(epoch_token.server, &definition, &order, context)
+                self.call_test_boot(epoch_token.server, &definition, &order, context)
             }
             _ => None,
         };
@@ -94,7 +94,7 @@ impl Service {
         }
         reply.map(|reply| {
             call.map_or(
-                EngineResponse::of_health_check(reply),
+                EngineResponse::from_health_check(reply),
                 EngineResponse::Called,
             )
         })
@@ -116,7 +116,7 @@ impl Service {
             .unwrap_or(HealthCheckSetting::Sip(DEFAULT_SIP_PORT));
         let can_be_asked = definition.engine == EngineKind::Lxc || definition.nic.is_some();
         let probe = if can_be_asked {
-            HealthProbe::of(check, definition.nic.clone())
+            HealthProbe::from_setting(check, definition.nic.clone())
         } else {
             None
         };
@@ -128,7 +128,7 @@ impl Service {
         let mut best_reply = HealthCheckResult::Silent;
         let mut alive_at = None;
         loop {
-            context.check()?;
+            context.check_cancelled()?;
             if guest.has_ended() {
                 let last_output = console::last_output(&server_dir.folder);
                 return Err(failed(format!("the server did not stay up. {last_output}")));
@@ -141,7 +141,7 @@ impl Service {
                 _ if best_reply == HealthCheckResult::Answered => waited >= MIN_TEST_BOOT_TIME,
                 (Some(at), _) => at + OUTSIDE_TIMEOUT <= waited,
                 (None, Some(deadline)) => {
-                    deadline.note(process.as_ref().is_some_and(Process::is_any_thread_active));
+                    deadline.record_poll(process.as_ref().is_some_and(Process::is_any_thread_active));
                     deadline.advance_and_check(waited, || guest.processor_time())?
                 }
                 (None, None) => boot_limit <= waited,
@@ -169,7 +169,7 @@ impl Service {
             if best_reply != HealthCheckResult::Answered
                 && let Some(probe) = &probe
             {
-                let reply = self.ask_isolated(server_dir, guest, probe)?;
+                let reply = self.check_isolated(server_dir, guest, probe)?;
                 if reply.is_alive() {
                     best_reply = reply;
                 }
@@ -193,7 +193,7 @@ struct BootDeadline {
     /// limit.
     starved_steps: u32,
     /// The guest's processor time at the end of the last step.
-    used: Duration,
+    cpu_time_used: Duration,
     /// The number of polls in this step, and of those that found the guest running or waiting for a
     /// CPU.
     polls: u32,
@@ -208,7 +208,7 @@ impl BootDeadline {
         }
     }
 
-    fn note(&mut self, is_active: bool) {
+    fn record_poll(&mut self, is_active: bool) {
         self.polls += 1;
         self.active_polls += u32::from(is_active);
     }
@@ -224,7 +224,7 @@ impl BootDeadline {
             return Ok(false);
         }
         let cpu_time = cpu_time();
-        let cpu_time_in_step = cpu_time.map(|cpu_time| cpu_time.saturating_sub(self.used));
+        let cpu_time_in_step = cpu_time.map(|cpu_time| cpu_time.saturating_sub(self.cpu_time_used));
         let is_mostly_runnable = self.polls <= 2 * self.active_polls;
         let is_idle =
             !is_mostly_runnable && cpu_time_in_step.is_some_and(|cpu_time_in_step| cpu_time_in_step <= self.step / IDLE_CPU_DIVISOR);
@@ -232,7 +232,7 @@ impl BootDeadline {
             is_mostly_runnable && cpu_time_in_step.is_some_and(|cpu_time_in_step| cpu_time_in_step <= self.step / STARVED_CPU_DIVISOR);
         self.steps += 1;
         self.starved_steps += u32::from(is_starved);
-        self.used = cpu_time.unwrap_or(self.used);
+        self.cpu_time_used = cpu_time.unwrap_or(self.cpu_time_used);
         self.polls = 0;
         self.active_polls = 0;
         if self.starved_steps >= MAX_STARVED_STEPS {
@@ -285,7 +285,7 @@ mod tests {
         let mut deadline = BootDeadline::new(Duration::from_secs(boot_limit));
         let poll = |second| {
             let (is_active, used) = guest(second);
-            deadline.note(is_active);
+            deadline.record_poll(is_active);
             match deadline.advance_and_check(Duration::from_secs(second), || {
                 Some(Duration::from_millis(used))
             }) {

@@ -11,8 +11,8 @@ use log_format::event::{EngineKind, Problem, TestCall, TestCallFault};
 use log_format::ids::ServerId;
 use traffic::test_call::{Caller, call};
 
-use super::health_checks::{misses_gateway, route_inside};
-use super::{Service, guest};
+use super::health_checks::{is_gateway_unresolved, route_inside};
+use super::{Service, find_guest};
 use crate::context::CallContext;
 use crate::images::catalogue::{TEST_ACCOUNT, TEST_PASSWORD_FILE};
 use crate::lxc::attach::RunningContainer;
@@ -71,16 +71,16 @@ impl Service {
     /// The route from a container to its own address, if its gateway does not answer ARP. Such a
     /// container can answer nothing outside its subnet, which is fine if all its phones are inside.
     fn route_without_gateway(&self, server: ServerId, nic: &NicConfig) -> Option<SipRoute> {
-        let main = guest(&self.server_dirs.of(server))?
+        let main = find_guest(&self.server_dirs.of(server))?
             .main_process()
             .filter(|main| main.engine == EngineKind::Lxc)?;
         let process = Arc::new(main.pidfd);
-        misses_gateway(&process, nic).then(|| route_inside(&process, Some(nic)))
+        is_gateway_unresolved(&process, nic).then(|| route_inside(&process, Some(nic)))
     }
 
     /// Calls a server in a test boot; `None` if no call can be made, which does not fail a restore
     /// test.
-    pub(super) fn call_copy(
+    pub(super) fn call_test_boot(
         &self,
         server: ServerId,
         definition: &RunConfig,
@@ -89,11 +89,11 @@ impl Service {
     ) -> Option<TestCall> {
         let nic = definition.nic.as_ref()?;
         let first = self.test_call(server, nic, order.clone()).ok()?;
-        if first.works() {
+        if first.has_succeeded() {
             return Some(first);
         }
         thread::sleep(BOOT_PAUSE);
-        context.check().ok()?;
+        context.check_cancelled().ok()?;
         self.test_call(server, nic, order.clone()).ok()
     }
 
@@ -125,6 +125,6 @@ fn call_echo(route: &SipRoute, port: u16, account: &EchoAccount) -> Result<TestC
         echo_number: &account.echo_number,
     };
     route
-        .enter(|| call(&caller))?
+        .run_in_namespace(|| call(&caller))?
         .failed_to("make the test call")
 }

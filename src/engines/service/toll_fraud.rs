@@ -48,7 +48,7 @@ impl Service {
         }
         let run = self
             .runs
-            .live()
+            .live_runs()
             .remove(&server)
             .ok_or_else(|| missing("the server does not run"))?;
         let server_dir = self.server_dirs.of(server);
@@ -65,7 +65,7 @@ impl Service {
             .filter_map(|request| wake::datagram(request.peer, request.own, &request.text));
         let packets_to_server = Vec::from_iter(packets_to_server);
         if run.engine == EngineKind::Lxc && !packets_to_server.is_empty() {
-            outcome = outcome.and(wake::from_container(&run.pidfd, &packets_to_server));
+            outcome = outcome.and(wake::send_from_container(&run.pidfd, &packets_to_server));
         }
         let call_arguments =
             |HookedCall {
@@ -81,7 +81,7 @@ impl Service {
             is_lifted.then(|| vec!["on".to_owned()]),
         ];
         for arguments in hook_runs.into_iter().flatten() {
-            let Some(container) = HOOK.container(&server_dir) else {
+            let Some(container) = HOOK.find_container(&server_dir) else {
                 break;
             };
             outcome = outcome.and(
@@ -127,7 +127,7 @@ fn notify_carriers(
             .iter()
             .find(|nic| nic.number == address.number && !packets.is_empty());
         if let Some((nic, port)) = nic.zip(files.port(address.number, &links)) {
-            wake::from_port(&port.name, address, nic.mac, &packets)?;
+            wake::send_from_port(&port.name, address, nic.mac, &packets)?;
         }
     }
     Ok(())

@@ -33,7 +33,7 @@ struct Entry {
 }
 
 impl PendingUndos {
-    pub(super) fn of(&self, server: ServerId) -> Option<SnapshotTrouble> {
+    pub(super) fn trouble_of(&self, server: ServerId) -> Option<SnapshotTrouble> {
         let is_shown = |entry: &&Entry| {
             entry.trouble != SnapshotTrouble::StillFrozen || entry.since.elapsed() >= USUAL_FREEZE
         };
@@ -45,15 +45,15 @@ impl PendingUndos {
 }
 
 impl Service {
-    pub(super) fn keep_undoing(self: &Arc<Self>) {
+    pub(super) fn retry_undos(self: &Arc<Self>) {
         loop {
             let trouble = |server| {
                 let server_dir = self.server_dirs.of(server);
                 let hook =
                     hooks::has_hook_failed(&server_dir).then_some(SnapshotTrouble::HookFails);
-                Some((server, hook.or_else(|| agent::trouble(&server_dir))?))
+                Some((server, hook.or_else(|| agent::freeze_trouble(&server_dir))?))
             };
-            let troubles = BTreeMap::from_iter(self.runs.live().into_keys().filter_map(trouble));
+            let troubles = BTreeMap::from_iter(self.runs.live_runs().into_keys().filter_map(trouble));
             let now = Instant::now();
             let mut pending = held(&self.pending_undos.0);
             pending.retain(|server, entry| troubles.get(server) == Some(&entry.trouble));
@@ -79,7 +79,7 @@ impl Service {
         let server_dir = self.server_dirs.of(server);
         // A snapshot in progress holds this lock.
         if let Some(_lock) = self.locks.try_take(server, LockKind::Volume)
-            && let Err(problem) = agent::thaw_at(&server_dir).and(self.run_due_hook(&server_dir))
+            && let Err(problem) = agent::thaw_at(&server_dir).and(self.run_pending_after_hook(&server_dir))
         {
             tracing::warn!("vps" = %server, "cannot undo what a snapshot has done: {problem}");
         }

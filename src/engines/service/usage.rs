@@ -10,7 +10,7 @@ use engine_protocol::Usage;
 use log_format::event::{EngineKind, Problem, ProblemCode};
 use log_format::ids::ServerId;
 
-use super::{Service, guest, spawn_background};
+use super::{Service, find_guest, spawn_background};
 use crate::context::CallContext;
 use crate::engine::Load;
 use crate::problem::missing;
@@ -77,19 +77,19 @@ impl Meters {
 }
 
 impl Service {
-    pub(super) fn inspect(self: &Arc<Self>, server: ServerId) -> Result<Usage, Problem> {
+    pub(super) fn resource_usage(self: &Arc<Self>, server: ServerId) -> Result<Usage, Problem> {
         let meter = self.meters.of(server);
         let start = Instant::now();
-        self.measure(
+        self.start_measurement(
             &meter,
             |meter| &meter.load,
             move |service| {
-                guest(&service.server_dirs.of(server))
+                find_guest(&service.server_dirs.of(server))
                     .map(|guest| guest.load())
                     .unwrap_or_default()
             },
         )?;
-        self.measure(
+        self.start_measurement(
             &meter,
             |meter| &meter.size,
             move |service| Some(service.measure_volume(server, &CallContext::default())),
@@ -121,7 +121,7 @@ impl Service {
 
     /// Measures a server's volume now. A volume that does not exist yet is skipped until the next
     /// time.
-    pub(super) fn count_size(&self, server: ServerId) {
+    pub(super) fn update_size(&self, server: ServerId) {
         let size = self.measure_volume(server, &CallContext::default());
         if !size
             .as_ref()
@@ -166,7 +166,7 @@ impl Service {
     }
 
     /// Starts a measurement in the background, unless one is already running.
-    fn measure<T: 'static>(
+    fn start_measurement<T: 'static>(
         self: &Arc<Self>,
         meter: &Arc<Meter>,
         gauge_of: fn(&Meter) -> &Mutex<Measurement<T>>,

@@ -9,7 +9,7 @@ use log_format::ids::ServerId;
 
 use super::epochs::Record;
 use super::locks::LockKind;
-use super::{Service, clean_up, guest};
+use super::{Service, clean_up, find_guest};
 use crate::context::CallContext;
 use crate::problem::IoContext;
 use crate::records;
@@ -20,15 +20,15 @@ type Volume = (Arc<dyn VolumeStore>, PathBuf);
 
 impl Service {
     pub(super) fn find_volume(&self, server: ServerId) -> Result<Option<Volume>, Problem> {
-        Ok(self.find_pool(server)?.map(|(_, volume)| volume))
+        Ok(self.find_pool_and_volume(server)?.map(|(_, volume)| volume))
     }
 
     /// Finds a server's volume, and returns it with the name of its pool. The volume that the
     /// server has last used is preferred.
-    pub(super) fn find_pool(&self, server: ServerId) -> Result<Option<(String, Volume)>, Problem> {
+    pub(super) fn find_pool_and_volume(&self, server: ServerId) -> Result<Option<(String, Volume)>, Problem> {
         let recorded = self
             .epochs
-            .record(server)
+            .read_record(server)
             .pools()
             .into_iter()
             .map(|pool| (self.pools.get(&pool), pool));
@@ -77,7 +77,7 @@ impl Service {
         context: &CallContext,
     ) -> Result<(), Problem> {
         let server = epoch_token.server;
-        self.vacate(epoch_token, context, |record| {
+        self.kill_and_forget(epoch_token, context, |record| {
             // Remove only the volume that this service has made or started: a pool from another
             // host may hold another volume of the same server.
             record.pools().iter().try_for_each(|pool| self.wipe_in(pool, server))?;
@@ -93,7 +93,7 @@ impl Service {
             let shared = self.pools.shared(shared)?;
             if shared
                 .remove_if_empty(server, true)
-                .map(|()| !shared.has(server))?
+                .map(|()| !shared.has_image(server))?
             {
                 return Ok(());
             }
@@ -117,7 +117,7 @@ impl Service {
         let _lock = self
             .locks
             .take(epoch_token.server, LockKind::Volume, context)?;
-        let pool_name = self.pools.name_for(pool, server);
+        let pool_name = self.pools.local_pool_name(pool, server);
         let Some(record) = self.epochs.admit_drop(epoch_token)? else {
             return Ok(());
         };
@@ -132,7 +132,7 @@ impl Service {
     }
 
     /// Kills a server and forgets it. The callback `dispose` disposes of its data.
-    pub(super) fn vacate(
+    pub(super) fn kill_and_forget(
         &self,
         epoch_token: EpochToken,
         context: &CallContext,
@@ -142,7 +142,7 @@ impl Service {
         let server_dir = self.server_dirs.of(epoch_token.server);
         let kill = || {
             self.runs.expect_end(server);
-            guest(&server_dir).map_or(Ok(()), |guest| guest.kill())
+            find_guest(&server_dir).map_or(Ok(()), |guest| guest.kill())
         };
         // Kill before locking, to end a stop or a test boot that holds the locks.
         self.epochs.admit_wipe(epoch_token).and_then(|_| kill())?;
@@ -160,7 +160,7 @@ impl Service {
         self.meters.forget(server);
         self.leases.forget_if_expired(server);
         // After a failure, the next renewal removes the deadline.
-        let _ = self.deadlines.follow();
+        let _ = self.deadlines.sync_kernel();
         self.epochs
             .record_volume(epoch_token, None)
             .and(self.leases.save())

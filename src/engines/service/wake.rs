@@ -5,12 +5,12 @@ use engine_protocol::{DeadConnection, RunConfig};
 use log_format::event::{EngineKind, Problem};
 use log_format::ids::ServerId;
 
-use super::{Service, guest};
+use super::{Service, find_guest};
 use crate::network::{ports, wake};
 use crate::problem::missing;
 
 impl Service {
-    pub(super) fn wake(
+    pub(super) fn reset_dead_connections(
         &self,
         server: ServerId,
         definition: &RunConfig,
@@ -18,18 +18,18 @@ impl Service {
     ) -> Result<(), Problem> {
         let run = self
             .runs
-            .live()
+            .live_runs()
             .remove(&server)
             .ok_or_else(|| missing("the server does not run"))?;
         if run.engine == EngineKind::Lxc {
-            return wake::from_container(
+            return wake::send_from_container(
                 &run.pidfd,
                 &Vec::from_iter(connections.iter().filter_map(wake::bare_ack)),
             );
         }
         let server_dir = self.server_dirs.of(server);
         // A machine gets a new MAC address only at its next start.
-        let first_mac = guest(&server_dir).and_then(|guest| guest.state().mac);
+        let first_mac = find_guest(&server_dir).and_then(|guest| guest.state().mac);
         for config in definition
             .addresses()
             .filter(|config| config.bridge.is_some())
@@ -50,7 +50,7 @@ impl Service {
                 } else {
                     config.mac
                 };
-                wake::from_port(
+                wake::send_from_port(
                     &ports::tap_name(&server_dir.name, nic_index),
                     config,
                     mac,

@@ -14,7 +14,7 @@ use log_format::ids::ServerId;
 
 use super::leases::Leases;
 use super::runs::Runs;
-use super::{ServerDirs, guest};
+use super::{ServerDirs, find_guest};
 use crate::problem::IoContext;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
@@ -34,11 +34,11 @@ fn watch(server_dirs: &ServerDirs, leases: &Leases, runs: &Runs) {
     let mut stopping: BTreeMap<ServerId, JoinHandle<()>> = BTreeMap::new();
     loop {
         stopping.retain(|_, stop| !stop.is_finished());
-        for (server, grace) in leases.to_stop() {
+        for (server, grace) in leases.servers_to_stop() {
             if stopping.contains_key(&server) {
                 continue;
             }
-            let Some(guest) = guest(&server_dirs.of(server)) else {
+            let Some(guest) = find_guest(&server_dirs.of(server)) else {
                 continue;
             };
             runs.expect_end(server);

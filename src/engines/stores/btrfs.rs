@@ -36,7 +36,7 @@ const MAGIC: u32 = 0x9123_683e;
 /// The script that runs `btrfs receive` confined to the subvolume `$1`, so that a stream can reach
 /// nothing else by a path, a link or a device.
 const CONFINED_RECEIVE_SCRIPT: &str = r#"mount --bind -o nosuid,nodev,noexec,nosymfollow "$1" "$1" && exec btrfs -q receive -e -C -m "$1" "$1""#;
-/// The script that lifts the limit of the subvolume `$1` by the folder `$0`: see [`Quotas::lift`].
+/// The script that lifts the limit of the subvolume `$1` by the folder `$0`: see [`Quotas::remove_limit`].
 const LIFT_LIMIT_SCRIPT: &str =
     r#"btrfs qgroup limit none "0/$(btrfs inspect-internal rootid "$1")" "$0""#;
 /// Actions of `find`: make a subvolume writable, and delete it.
@@ -78,11 +78,11 @@ impl Btrfs {
         send.args(["send", "-q"]).args(options);
         if let Some(base) = header.base {
             send.arg("-p")
-                .arg(self.tree.existing_point((header.server, base.point))?);
+                .arg(self.tree.existing_point_path((header.server, base.point))?);
         }
         send.arg(
             self.tree
-                .existing_point((header.server, header.snapshot.point))?,
+                .existing_point_path((header.server, header.snapshot.point))?,
         );
         Ok(send)
     }
@@ -95,10 +95,10 @@ impl Btrfs {
         };
         let copy = folder.join(stream::BASE_NAME);
         snapshot_read_only(
-            &self.tree.existing_point((header.server, base.point))?,
+            &self.tree.existing_point_path((header.server, base.point))?,
             &copy,
         )?;
-        self.quotas.lift(&copy);
+        self.quotas.remove_limit(&copy);
         Ok(Some(describe(&copy)?.uuid))
     }
 
@@ -131,7 +131,7 @@ impl VolumeStore for Btrfs {
 
     fn made_at(&self, server: ServerId, point: RecoveryPointId) -> Result<Timestamp, Problem> {
         Ok(Timestamp::from_seconds(
-            describe(&self.tree.existing_point((server, point))?)?.made_at,
+            describe(&self.tree.existing_point_path((server, point))?)?.made_at,
         ))
     }
 
@@ -168,8 +168,8 @@ impl VolumeStore for Btrfs {
     ) -> Result<PathBuf, Problem> {
         let draft = self.tree.clear_draft(server)?;
         if let Some(key) = from {
-            subvolumes::snapshot_writable(&self.tree.existing_point(key)?, &draft)?;
-            self.quotas.lift(&draft);
+            subvolumes::snapshot_writable(&self.tree.existing_point_path(key)?, &draft)?;
+            self.quotas.remove_limit(&draft);
         } else {
             subvolumes::create(&draft)?;
         }
@@ -188,9 +188,9 @@ impl VolumeStore for Btrfs {
         // pool.
         let key = (server, RecoveryPointId::default());
         let context = CallContext::default();
-        let _guard = self.inbox().locks().wait(key, &context)?;
+        let _guard = self.inbox().locks().acquire(key, &context)?;
         self.tree.with_staging_path(key, |path| {
-            snapshot_read_only(&self.tree.draft(server), path)
+            snapshot_read_only(&self.tree.draft_path(server), path)
         })?;
         self.tree.finish(server, |_| Ok(()))
     }
@@ -230,8 +230,8 @@ impl VolumeStore for Btrfs {
         pause: Pause<'_>,
         context: &CallContext,
     ) -> Result<(), Problem> {
-        let _guard = self.inbox().reserve(server, point, context)?;
-        let path = self.tree.point((server, point));
+        let _guard = self.inbox().lock_for_snapshot(server, point, context)?;
+        let path = self.tree.point_path((server, point));
         if path.exists() {
             return Ok(());
         }
@@ -248,7 +248,7 @@ impl VolumeStore for Btrfs {
             if parts.is_empty() {
                 return Ok(());
             }
-            self.quotas.lift(&folder.join(nested::VOLUME_SNAPSHOT_NAME));
+            self.quotas.remove_limit(&folder.join(nested::VOLUME_SNAPSHOT_NAME));
             self.quotas.with_slack(server, || {
                 nested::reserve_inode_numbers(&volume, folder, context)
             })?;
@@ -264,11 +264,11 @@ impl VolumeStore for Btrfs {
         round: Timestamp,
     ) -> Result<bool, Problem> {
         let volume = self.tree.volume(server).ok_or_else(|| no_volume(server))?;
-        let snapshot = describe(&self.tree.existing_point((server, point))?)?;
+        let snapshot = describe(&self.tree.existing_point_path((server, point))?)?;
         let is_same = || {
             describe(&volume).map(|current| {
-                (Some(current.uuid), current.changed_in)
-                    == (snapshot.parent_uuid, snapshot.changed_in)
+                (Some(current.uuid), current.last_change_transaction)
+                    == (snapshot.parent_uuid, snapshot.last_change_transaction)
             })
         };
         // Changes in the guest's own subvolumes do not show in the volume's change counter.
@@ -284,12 +284,12 @@ impl VolumeStore for Btrfs {
         point: RecoveryPointId,
         read: ReadFolder<'_>,
     ) -> Result<(), Problem> {
-        read(&self.tree.existing_point((server, point))?)
+        read(&self.tree.existing_point_path((server, point))?)
     }
 
     fn size(&self, server: ServerId, _: &CallContext) -> Result<VolumeSize, Problem> {
         let volume = self.tree.volume(server).ok_or_else(|| no_volume(server))?;
-        let (referenced_bytes, exclusive_bytes) = self.quotas.use_of(volume).unzip();
+        let (referenced_bytes, exclusive_bytes) = self.quotas.used_and_exclusive_bytes(volume).unzip();
         Ok(VolumeSize {
             provisioned_bytes: self.capacity()?.total_bytes,
             referenced_bytes,
@@ -300,7 +300,7 @@ impl VolumeStore for Btrfs {
     fn snapshots(&self, server: ServerId) -> Result<Vec<Snapshot>, Problem> {
         let mut snapshots = Vec::new();
         for point in self.tree.points(server)? {
-            let path = self.tree.point((server, point));
+            let path = self.tree.point_path((server, point));
             match describe(&path) {
                 Ok(subvolume) if subvolume.is_read_only => snapshots.push((
                     subvolume.id,
@@ -333,7 +333,7 @@ impl VolumeStore for Btrfs {
     fn rough_estimate(&self, header: &StreamHeader, context: &CallContext) -> Result<u64, Problem> {
         let point = self
             .tree
-            .existing_point((header.server, header.snapshot.point))?;
+            .existing_point_path((header.server, header.snapshot.point))?;
         let counted_bytes = header
             .base
             .is_none()
@@ -349,14 +349,14 @@ impl VolumeStore for Btrfs {
         context: &CallContext,
     ) -> Result<(), Problem> {
         let mut send = self.send_command(header, &[])?;
-        let point = File::open(self.tree.point((header.server, header.snapshot.point)));
+        let point = File::open(self.tree.point_path((header.server, header.snapshot.point)));
         let result = cache::with_advisor(
             &point.map_err(failed("open the snapshot"))?,
             ".",
             |advisor| {
                 program::copy_output(
                     &mut send,
-                    &mut stream::ChunkReporter::new(out, |chunk| advisor.note(chunk)),
+                    &mut stream::ChunkReporter::new(out, |chunk| advisor.record_chunk(chunk)),
                     context,
                 )
             },
@@ -390,7 +390,7 @@ impl VolumeStore for Btrfs {
             program::write_to("btrfs receive", &mut receive, context, |pipe| {
                 cache::with_advisor(&File::open(folder)?, stream::NAME, |advisor| {
                     stream::validate_and_forward(input, pipe, header, base_copy, |chunk| {
-                        advisor.note(chunk)
+                        advisor.record_chunk(chunk)
                     })
                 })
             })?;
@@ -401,7 +401,7 @@ impl VolumeStore for Btrfs {
             input.approve()?;
             // A read-only subvolume cannot be moved, so take a snapshot of it, which keeps its
             // received UUID.
-            snapshot_read_only(&arrived, &self.tree.point(key))?;
+            snapshot_read_only(&arrived, &self.tree.point_path(key))?;
             // Delete the subvolumes that are known to be there. After a failure, `delete` searches
             // for the rest.
             let parts = base_copy
@@ -479,6 +479,6 @@ fn find_subvolumes(path: &Path, options: &[&str]) -> Command {
 }
 
 /// The refusal of a stream as an IO error, so that it can pass through a reader or a writer.
-fn refuse(what: &str) -> io::Error {
+fn bad_stream_error(what: &str) -> io::Error {
     io::Error::other(bad_stream(what))
 }

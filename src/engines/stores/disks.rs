@@ -38,7 +38,7 @@ pub(super) struct Condition {
     /// Whether a mirror has parts that lie on one disk only.
     pub(super) is_unmirrored: bool,
     /// Whether metadata is running out of space that half-empty chunks of data occupy.
-    pub(super) lacks_metadata: bool,
+    pub(super) lacks_metadata_space: bool,
 }
 
 /// What a scrub has found.
@@ -91,7 +91,7 @@ pub(super) trait Disks: Sync {
 
 impl Disk {
     /// Whether a name that a user has typed refers to this disk.
-    pub(super) fn is(&self, given_name: &str) -> bool {
+    pub(super) fn matches_name(&self, given_name: &str) -> bool {
         let resolve = |name: &str| Path::new("/dev").join(name).canonicalize().ok();
         let is_same = |name: &str| {
             name == given_name
@@ -104,7 +104,7 @@ impl Disk {
 }
 
 impl Mirror {
-    pub(super) const fn has(&self, disks: usize) -> bool {
+    pub(super) const fn has_disk_count(&self, disks: usize) -> bool {
         self.disks == disks
     }
 }
@@ -121,7 +121,7 @@ impl Condition {
     }
 
     /// The disk that should be replaced first.
-    pub(super) fn worst(&self) -> Option<&Disk> {
+    pub(super) fn worst_disk(&self) -> Option<&Disk> {
         let failing = self
             .disks
             .iter()
@@ -167,11 +167,11 @@ pub(super) fn check_blank(path: &str) -> Result<(), Problem> {
 }
 
 /// Reports progress as the share of `bytes` that a text such as `12.5% done` gives.
-fn report_share(status: &str, bytes: u64, context: &CallContext) {
+fn report_percent_done(status: &str, bytes: u64, context: &CallContext) {
     let number = status
         .split_once("% done")
         .and_then(|(before, _)| before.split_whitespace().next_back());
     if let Some(percent) = number.and_then(|number| number.parse::<f64>().ok()) {
-        context.report((bytes as f64 * percent / 100.0) as u64, Some(bytes));
+        context.report_progress((bytes as f64 * percent / 100.0) as u64, Some(bytes));
     }
 }

@@ -63,7 +63,7 @@ impl Inbox {
     /// Takes the lock for receiving a snapshot. An earlier attempt, whose sender has given up, is
     /// cancelled. A dropped snapshot is refused, unless it returns for a rollback. It then stays on
     /// the list of dropped ones, so that a late ordinary transfer is still refused.
-    pub(crate) fn admit(
+    pub(crate) fn lock_for_receiving(
         &self,
         server: ServerId,
         point: RecoveryPointId,
@@ -82,13 +82,13 @@ impl Inbox {
 
     /// Takes the lock for making a snapshot. A dropped one is refused, so that a late request
     /// cannot bring it back.
-    pub(super) fn reserve(
+    pub(super) fn lock_for_snapshot(
         &self,
         server: ServerId,
         point: RecoveryPointId,
         context: &CallContext,
     ) -> Result<Guard<'_, PointKey>, Problem> {
-        let guard = self.locks.wait((server, point), context)?;
+        let guard = self.locks.acquire((server, point), context)?;
         self.refuse_dropped(server, point).map(|()| guard)
     }
 
@@ -117,17 +117,17 @@ impl Inbox {
     }
 
     /// The file with the bytes that have arrived of a snapshot.
-    pub(crate) fn spool(&self, server: ServerId, point: RecoveryPointId) -> PathBuf {
+    pub(crate) fn spool_path(&self, server: ServerId, point: RecoveryPointId) -> PathBuf {
         self.spools.join(name_of((server, point)))
     }
 
     /// Refuses a snapshot from now on, ends its transfer and removes its spool.
-    pub(super) fn close(&self, server: ServerId, point: RecoveryPointId) -> Result<(), Problem> {
+    pub(super) fn mark_dropped(&self, server: ServerId, point: RecoveryPointId) -> Result<(), Problem> {
         self.record_dropped(key_hash((server, point)))?;
         let _guard = self
             .locks
             .cancel_holder_and_acquire((server, point), &CallContext::default())?;
-        files::remove(&self.spool(server, point))
+        files::remove(&self.spool_path(server, point))
     }
 
     pub(super) const fn locks(&self) -> &Locks<PointKey> {
@@ -136,7 +136,7 @@ impl Inbox {
 
     /// Removes the spools that no attempt has touched for [`SPOOL_LIFETIME`].
     pub(super) fn sweep(&self) -> Result<(), Problem> {
-        for name in files::names(&self.spools)? {
+        for name in files::list_names(&self.spools)? {
             let Some(_guard) = key_of(&name).and_then(|key| self.locks.try_acquire(key)) else {
                 continue;
             };
@@ -161,7 +161,7 @@ impl Inbox {
 
     /// Removes all spools, and their folder.
     pub(super) fn clear(&self) -> Result<(), Problem> {
-        let mut spools = files::names(&self.spools)?
+        let mut spools = files::list_names(&self.spools)?
             .into_iter()
             .filter(|name| key_of(name).is_some());
         spools.try_for_each(|name| files::remove(&self.spools.join(name)))?;

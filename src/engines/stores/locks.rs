@@ -32,8 +32,8 @@ impl<K: Ord + Copy> Locks<K> {
     }
 
     /// Takes the lock, after waiting for its holder.
-    pub(super) fn wait(&self, key: K, context: &CallContext) -> Result<Guard<'_, K>, Problem> {
-        self.take(key, context, |_| {})
+    pub(super) fn acquire(&self, key: K, context: &CallContext) -> Result<Guard<'_, K>, Problem> {
+        self.acquire_with(key, context, |_| {})
     }
 
     /// Takes the lock, after cancelling its holder and waiting for it.
@@ -42,7 +42,7 @@ impl<K: Ord + Copy> Locks<K> {
         key: K,
         context: &CallContext,
     ) -> Result<Guard<'_, K>, Problem> {
-        self.take(key, context, CallContext::cancel)
+        self.acquire_with(key, context, CallContext::cancel)
     }
 
     /// Takes the lock if it is free.
@@ -54,7 +54,7 @@ impl<K: Ord + Copy> Locks<K> {
         })
     }
 
-    fn take(
+    fn acquire_with(
         &self,
         key: K,
         context: &CallContext,
@@ -62,7 +62,7 @@ impl<K: Ord + Copy> Locks<K> {
     ) -> Result<Guard<'_, K>, Problem> {
         let mut taken = self.lock();
         while let Some(holder) = taken.get(&key) {
-            context.check()?;
+            context.check_cancelled()?;
             notify_holder(holder);
             taken = self
                 .released

@@ -45,13 +45,13 @@ pub(crate) fn encode(manifest: &Manifest) -> Result<Vec<u8>, Problem> {
 }
 
 pub(crate) fn write(home: &Path, manifest: &Manifest) -> Result<(), Problem> {
-    write_with(home, manifest, records::provide)
+    write_with(home, manifest, records::write_if_changed)
 }
 
 /// Writes a manifest and syncs it. An image in Ceph needs that, since it outlives the hosts that
 /// would rewrite its manifests.
 pub(crate) fn write_synced(home: &Path, manifest: &Manifest) -> Result<(), Problem> {
-    write_with(home, manifest, records::provide_synced)
+    write_with(home, manifest, records::write_synced_if_changed)
 }
 
 fn write_with(
@@ -95,12 +95,12 @@ pub(super) fn sweep(store: &dyn VolumeStore) -> Result<(), Problem> {
         let modified = fs::metadata(file).and_then(|metadata| metadata.modified());
         modified.is_ok_and(|time| time.elapsed().is_ok_and(|age| age > MAX_IDLE_TIME))
     };
-    for server in files::names(&home.join(FOLDER))
+    for server in files::list_names(&home.join(FOLDER))
         .unwrap_or_default()
         .iter()
         .filter_map(|name| ServerId::parse(name))
     {
-        let mut old_names = files::names(&folder_of(&home, server))?;
+        let mut old_names = files::list_names(&folder_of(&home, server))?;
         old_names.retain(|name| is_old(&folder_of(&home, server).join(name)));
         let points = Vec::from_iter(
             old_names

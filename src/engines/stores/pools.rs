@@ -95,7 +95,7 @@ impl Pools {
     }
 
     /// Every kind of local store, with what the host is missing to use it.
-    pub fn stores() -> Vec<(StoreKind, Option<MissingPrerequisite>)> {
+    pub fn store_kinds() -> Vec<(StoreKind, Option<MissingPrerequisite>)> {
         [StoreKind::Btrfs, StoreKind::Zfs, StoreKind::Qcow2]
             .map(|kind| (kind, missing_prerequisite(kind)))
             .into()
@@ -163,7 +163,7 @@ impl Pools {
                     ]
                     .concat(),
                 )?;
-                backing.finish()
+                backing.remove_unfinished_marker()
             }
             // An existing folder or dataset may hold the pool's files by now, so the record stays.
             Err(problem) if matches!(record.backing, PoolSite::Existing(_)) => Err(problem),
@@ -189,7 +189,7 @@ impl Pools {
                 "this host has no pool {name:?}; run `palisade storage init`"
             ))
         })?;
-        self.store(&record)
+        self.open_store(&record)
             .map_err(|prerequisite| missing(prerequisite.to_string()))
     }
 
@@ -197,7 +197,7 @@ impl Pools {
     pub fn usable(&self) -> Vec<(String, Arc<dyn VolumeStore>)> {
         self.finished_records()
             .into_iter()
-            .filter_map(|record| Some((record.name.clone(), self.store(&record).ok()?)))
+            .filter_map(|record| Some((record.name.clone(), self.open_store(&record).ok()?)))
             .collect()
     }
 
@@ -221,13 +221,13 @@ impl Pools {
     }
 
     /// All pools, in the order of their creation.
-    pub fn survey(&self) -> Vec<Pool> {
+    pub fn describe_all(&self) -> Vec<Pool> {
         let describe = |record: Record| Pool {
             location: self.backing(&record).location(),
             missing_prerequisite: if record.kind == StoreKind::Rbd {
                 missing_prerequisite(record.kind)
             } else {
-                self.store(&record).err()
+                self.open_store(&record).err()
             },
             kind: record.kind,
             name: record.name,
@@ -259,7 +259,7 @@ impl Pools {
     /// Removes what killed transfers left. Call it every hour.
     pub fn sweep(&self) {
         let images = self
-            .open_images()
+            .open_image_pool_names()
             .into_iter()
             .filter_map(|name| self.get(&name).ok().map(|store| (name, store)));
         for (pool, store) in self.usable().into_iter().chain(images) {
@@ -283,11 +283,11 @@ impl Pools {
     fn backing<'a>(&self, record: &'a Record) -> Backing<'a> {
         Backing {
             record,
-            records: self.folder.join("pools").join(&record.name),
+            own_folder: self.folder.join("pools").join(&record.name),
         }
     }
 
-    fn store(&self, record: &Record) -> Result<Arc<dyn VolumeStore>, MissingPrerequisite> {
+    fn open_store(&self, record: &Record) -> Result<Arc<dyn VolumeStore>, MissingPrerequisite> {
         if record.kind == StoreKind::Rbd {
             let what = format!(
                 "the pool {} is shared and holds only servers, so this needs a local pool",

@@ -49,24 +49,24 @@ impl Qcow2 {
         })
     }
 
-    fn files(&self, server: ServerId, snapshot: Snapshot) -> Result<PathBuf, Problem> {
+    fn snapshot_files_dir(&self, server: ServerId, snapshot: Snapshot) -> Result<PathBuf, Problem> {
         Ok(self
             .tree
-            .existing_point((server, snapshot.point))?
+            .existing_point_path((server, snapshot.point))?
             .join(FILES_DIR))
     }
 
-    fn base(&self, header: &StreamHeader) -> Result<Option<PathBuf>, Problem> {
+    fn base_files_dir(&self, header: &StreamHeader) -> Result<Option<PathBuf>, Problem> {
         header
             .base
-            .map(|base| self.files(header.server, base))
+            .map(|base| self.snapshot_files_dir(header.server, base))
             .transpose()
     }
 
     fn numbered_snapshots(&self, server: ServerId) -> Result<Vec<(u128, Snapshot)>, Problem> {
         let mut snapshots = Vec::new();
         for point in self.tree.points(server)? {
-            let label = files::read_or_empty(&self.tree.point((server, point)).join(LABEL_FILE))?;
+            let label = files::read_or_empty(&self.tree.point_path((server, point)).join(LABEL_FILE))?;
             if let [guid, number] = *label.as_chunks().0 {
                 snapshots.push((u128::from_be_bytes(number), Snapshot { point, guid }));
             }
@@ -134,11 +134,11 @@ impl Qcow2 {
                 .iter()
                 .find(|snapshot| snapshot.guid == base_guid)
                 .map(|base| (server, base.point));
-            let base = self.tree.point(base.ok_or_else(|| no_volume(server))?);
+            let base = self.tree.point_path(base.ok_or_else(|| no_volume(server))?);
             let extend = || {
                 let length = fs::metadata(&target)?.len();
-                fs::rename(&target, layers::begin(&files)?)?;
-                Disk::open(&base.join(FILES_DIR))?.extend(&files, &changes, length, context)
+                fs::rename(&target, layers::create_layer_folder(&files)?)?;
+                Disk::open(&base.join(FILES_DIR))?.write_with_changes(&files, &changes, length, context)
             };
             match extend() {
                 Err(_) if !base.exists() => earlier.retain(|snapshot| snapshot.guid != base_guid),
@@ -149,7 +149,7 @@ impl Qcow2 {
     }
 
     fn commit(&self, folder: &Path, key: PointKey, guid: Guid) -> Result<(), Problem> {
-        sync(&folder.join(FILES_DIR))?;
+        sync_folder(&folder.join(FILES_DIR))?;
         let number = self
             .numbered_snapshots(key.0)?
             .last()
@@ -158,7 +158,7 @@ impl Qcow2 {
             &folder.join(LABEL_FILE),
             [guid, number.to_be_bytes()].as_flattened(),
         )?;
-        files::rename(folder, &self.tree.point(key))
+        files::rename(folder, &self.tree.point_path(key))
     }
 }
 
@@ -176,7 +176,7 @@ impl VolumeStore for Qcow2 {
     }
 
     fn made_at(&self, server: ServerId, point: RecoveryPointId) -> Result<Timestamp, Problem> {
-        files::modified_at(&self.tree.existing_point((server, point))?.join(LABEL_FILE))
+        files::modified_at(&self.tree.existing_point_path((server, point))?.join(LABEL_FILE))
     }
 
     fn capacity(&self) -> Result<Capacity, Problem> {
@@ -194,12 +194,12 @@ impl VolumeStore for Qcow2 {
         context: &CallContext,
     ) -> Result<PathBuf, Problem> {
         let draft = self.tree.clear_draft(server)?;
-        let point = from.map(|key| self.tree.existing_point(key)).transpose()?;
+        let point = from.map(|key| self.tree.existing_point_path(key)).transpose()?;
         files::make_folder(&draft)?;
         if let Some(source) = point.map(|point| point.join(FILES_DIR)) {
             copy_small_files(&source, &draft, context)?;
             if layers::is_layered(&source) {
-                nbd::write(
+                nbd::write_qcow2(
                     &Disk::open(&source).map_err(failed("read the snapshot"))?,
                     &draft,
                     context,
@@ -227,7 +227,7 @@ impl VolumeStore for Qcow2 {
             }
             // Check that the snapshot still exists: if it was dropped meanwhile, files may be
             // missing.
-            from.map(|key| self.tree.existing_point(key)).transpose()?;
+            from.map(|key| self.tree.existing_point_path(key)).transpose()?;
         }
         Ok(draft)
     }
@@ -240,13 +240,13 @@ impl VolumeStore for Qcow2 {
                     virtual_bytes(draft).map_err(failed("read the disk"))?,
                 )?;
             }
-            sync(draft)
+            sync_folder(draft)
         })
     }
 
     fn wipe(&self, server: ServerId) -> Result<(), Problem> {
         self.tree.wipe(server)?;
-        CephDisk::of(&self.tree.draft(server))?.map_or(Ok(()), |disk| disk.remove())
+        CephDisk::of(&self.tree.draft_path(server))?.map_or(Ok(()), |disk| disk.remove())
     }
 
     fn snapshot(
@@ -256,15 +256,15 @@ impl VolumeStore for Qcow2 {
         copy: Option<CopyDisk<'_>>,
         context: &CallContext,
     ) -> Result<(), Problem> {
-        let _guard = self.inbox().reserve(server, point, context)?;
-        if self.tree.point((server, point)).exists() {
+        let _guard = self.inbox().lock_for_snapshot(server, point, context)?;
+        if self.tree.point_path((server, point)).exists() {
             return Ok(());
         }
         let volume = self.tree.volume(server).ok_or_else(|| no_volume(server))?;
         self.tree.with_staging_path((server, point), |folder| {
             let target = folder.join(FILES_DIR);
             let disk = volume.join(DISK);
-            let guid = files::random()?;
+            let guid = files::random_bytes()?;
             files::make_folder(&target)?;
             // An ISO never changes, so it is shared and not copied.
             if fs::symlink_metadata(volume.join(ISO)).is_ok_and(|metadata| metadata.is_file()) {
@@ -285,7 +285,7 @@ impl VolumeStore for Qcow2 {
     }
 
     fn full_read_reason(&self, server: ServerId, point: RecoveryPointId) -> Option<String> {
-        fs::read_to_string(self.tree.point((server, point)).join(FULL_READ_REASON_FILE)).ok()
+        fs::read_to_string(self.tree.point_path((server, point)).join(FULL_READ_REASON_FILE)).ok()
     }
 
     fn read_snapshot(
@@ -294,12 +294,12 @@ impl VolumeStore for Qcow2 {
         point: RecoveryPointId,
         read: ReadFolder<'_>,
     ) -> Result<(), Problem> {
-        read(&self.tree.existing_point((server, point))?.join(FILES_DIR))
+        read(&self.tree.existing_point_path((server, point))?.join(FILES_DIR))
     }
 
     fn size(&self, server: ServerId, _: &CallContext) -> Result<VolumeSize, Problem> {
         let volume = self.tree.volume(server).ok_or_else(|| no_volume(server))?;
-        let used = allocated(&volume)?;
+        let used = allocated_bytes_in(&volume)?;
         let provisioned_bytes = virtual_bytes(&volume).unwrap_or(used);
         // Ceph would have to visit each object of the disk to count it.
         let used = CephDisk::of(&volume)?.is_none().then_some(used);
@@ -319,8 +319,8 @@ impl VolumeStore for Qcow2 {
     }
 
     fn estimate(&self, header: &StreamHeader, context: &CallContext) -> Result<u64, Problem> {
-        let folder = self.files(header.server, header.snapshot)?;
-        let base = self.base(header)?;
+        let folder = self.snapshot_files_dir(header.server, header.snapshot)?;
+        let base = self.base_files_dir(header)?;
         stream::estimate(&folder, base.as_deref(), context).map_err(failed("read the snapshot"))
     }
 
@@ -330,8 +330,8 @@ impl VolumeStore for Qcow2 {
         out: &mut dyn Write,
         context: &CallContext,
     ) -> Result<(), Problem> {
-        let folder = self.files(header.server, header.snapshot)?;
-        let base = self.base(header)?;
+        let folder = self.snapshot_files_dir(header.server, header.snapshot)?;
+        let base = self.base_files_dir(header)?;
         let mut out = BufWriter::with_capacity(CHUNK_BYTES, out);
         stream::write(&folder, base.as_deref(), &mut out, context)
             .map_err(failed("read the snapshot"))
@@ -344,7 +344,7 @@ impl VolumeStore for Qcow2 {
         context: &CallContext,
     ) -> Result<(), Problem> {
         let key = (header.server, header.snapshot.point);
-        let base = self.base(header)?;
+        let base = self.base_files_dir(header)?;
         self.tree.with_staging_path(key, |folder| {
             let target = folder.join(FILES_DIR);
             files::make_folder(&target)?;
@@ -395,13 +395,13 @@ pub(crate) fn data_bytes(disk: &Path, context: &CallContext) -> u64 {
     let required_bytes = output
         .lines()
         .find_map(|line| line.strip_prefix("required size: ")?.parse().ok());
-    required_bytes.unwrap_or_else(|| files::allocated(disk))
+    required_bytes.unwrap_or_else(|| files::allocated_bytes(disk))
 }
 
 /// Copies the folder of a snapshot into an empty one, with the disk as one raw file.
 pub(crate) fn flatten(from: &Path, to: &Path, context: &CallContext) -> Result<(), Problem> {
     let disk = Disk::open(from).map_err(failed("read the snapshot"))?;
-    Capacity::of(to)?.admit("a copy of the disk", extents::bytes(&disk.extents))?;
+    Capacity::of(to)?.check_fits("a copy of the disk", extents::total_bytes(&disk.extents))?;
     copy_small_files(from, to, context)?;
     let copied =
         File::create_new(to.join(RAW_DISK)).and_then(|file| disk.copy_to(&file, |_| true, context));
@@ -416,14 +416,14 @@ pub(crate) fn convert(
     to: &Path,
     context: &CallContext,
 ) -> Result<(), Problem> {
-    let total = files::allocated(from);
+    let total = files::allocated_bytes(from);
     let mut convert = command("qemu-img");
     convert
         .args(["convert", "-f", from_format, "-O", to_format])
         .arg(from)
         .arg(to);
     program::run_watched(&mut convert, context, || {
-        context.report(files::allocated(to).min(total), Some(total))
+        context.report_progress(files::allocated_bytes(to).min(total), Some(total))
     })
     .map(drop)
 }
@@ -432,9 +432,9 @@ pub(crate) fn convert(
 fn copy_small_files(from: &Path, to: &Path, context: &CallContext) -> Result<(), Problem> {
     let is_wanted =
         |name: &&String| ![DISK, RAW_DISK].contains(&name.as_str()) && !to.join(name).exists();
-    for name in files::names(from)?.iter().filter(is_wanted) {
+    for name in files::list_names(from)?.iter().filter(is_wanted) {
         let copy = || match fs::symlink_metadata(from.join(name))?.is_file() {
-            true => stream::copy(
+            true => stream::copy_sparse(
                 &File::open(from.join(name))?,
                 &File::create(to.join(name))?,
                 context,
@@ -454,8 +454,8 @@ fn virtual_bytes(volume: &Path) -> std::io::Result<u64> {
         .map(|()| u64::from_be_bytes(header[3]))
 }
 
-fn sync(folder: &Path) -> Result<(), Problem> {
-    let files = files::names(folder)?
+fn sync_folder(folder: &Path) -> Result<(), Problem> {
+    let files = files::list_names(folder)?
         .into_iter()
         .map(|name| folder.join(name))
         .filter(|path| path.is_file());
@@ -468,9 +468,9 @@ fn sync(folder: &Path) -> Result<(), Problem> {
     )))
 }
 
-fn allocated(folder: &Path) -> Result<u64, Problem> {
-    Ok(files::names(folder)?
+fn allocated_bytes_in(folder: &Path) -> Result<u64, Problem> {
+    Ok(files::list_names(folder)?
         .iter()
-        .map(|name| files::allocated(&folder.join(name)))
+        .map(|name| files::allocated_bytes(&folder.join(name)))
         .sum())
 }

@@ -97,8 +97,8 @@ impl SharedPool {
     ) -> Result<String, Problem> {
         let trial = folder.with_extension("trial");
         let verified = Ceph::set_up(&trial, access, key).and_then(|ceph| {
-            let to_refusal = |problem| ceph.refusal(key, "an image of ", problem);
-            device::try_image(&ceph)
+            let to_refusal = |problem| ceph.explain_failure(key, "an image of ", problem);
+            device::test_image_access(&ceph)
                 .map_err(to_refusal)
                 .map(|()| ceph.clone())
         });
@@ -122,7 +122,7 @@ impl SharedPool {
     }
 
     /// Whether a folder is that of a shared pool.
-    pub(super) fn is_in(folder: &Path) -> bool {
+    pub(super) fn exists_in(folder: &Path) -> bool {
         folder.join(ceph::SETTINGS_FILE).exists()
     }
 
@@ -156,10 +156,10 @@ impl SharedPool {
     }
 
     fn lock(&self, server: ServerId) -> Result<Guard<'_, ServerId>, Problem> {
-        self.locks.wait(server, &CallContext::default())
+        self.locks.acquire(server, &CallContext::default())
     }
 
-    fn record(&self, server: ServerId) -> Result<Option<Record>, Problem> {
+    fn read_record(&self, server: ServerId) -> Result<Option<Record>, Problem> {
         records::read(&self.folder(server).join(RECORD_FILE))
     }
 
@@ -169,13 +169,13 @@ impl SharedPool {
     }
 
     /// Whether a server's image is this host's.
-    pub fn has(&self, server: ServerId) -> bool {
+    pub fn has_image(&self, server: ServerId) -> bool {
         self.folder(server).join(RECORD_FILE).exists()
     }
 
     /// The servers of which this host has anything.
     pub(crate) fn servers(&self) -> Vec<ServerId> {
-        files::names(&self.ceph.folder)
+        files::list_names(&self.ceph.folder)
             .unwrap_or_default()
             .iter()
             .filter_map(|name| ServerId::parse(name))
@@ -235,7 +235,7 @@ impl SharedPool {
         self.finish_removal(server)?;
         let bytes = BASE_BYTES + 2 * disk_bytes.min(MAX_DISK_BYTES).next_multiple_of(1 << 30);
         let stage = if is_new { Stage::New } else { Stage::Used };
-        let opened_in = self.record(server)?.map_or(epoch, |old| old.opened_in);
+        let opened_in = self.read_record(server)?.map_or(epoch, |old| old.opened_in);
         let mut record = Record {
             epoch,
             opened_in,
@@ -250,7 +250,7 @@ impl SharedPool {
             // This host's own fencing removes the other host's claim, and an idle mount does not
             // notice that it was fenced.
             let is_fenced = !claims.has_client(&entries, &device.image);
-            if is_fenced || claims.is_taken(&entries, opened_in) || device.is_dead() {
+            if is_fenced || claims.is_claimed_by_other(&entries, opened_in) || device.is_dead() {
                 end_guest
                     .map_or(Ok(()), |end_guest| end_guest())
                     .and_then(|()| self.disconnect(server, Duration::ZERO))?;
@@ -276,13 +276,13 @@ impl SharedPool {
 
     /// Takes over an image from a removed host. Returns `None` if it had nothing to keep, and is
     /// gone.
-    pub fn inherit(&self, orphan: &OrphanedImage) -> Result<Option<Arc<dyn VolumeStore>>, Problem> {
+    pub fn take_over_orphan(&self, orphan: &OrphanedImage) -> Result<Option<Arc<dyn VolumeStore>>, Problem> {
         let server = orphan.epoch_token.server;
         let _lock = self.lock(orphan.epoch_token.server)?;
         if orphan.engine.is_none() && self.is_full() {
             return self.discard(orphan.epoch_token).map(|()| None);
         }
-        let epoch = self.claims(server).inherit(orphan.epoch_token.epoch)?;
+        let epoch = self.claims(server).take_over_claim(orphan.epoch_token.epoch)?;
         let kept = orphan
             .engine
             .zip(self.ceph.size(&self.device(server).image)?);
@@ -314,7 +314,7 @@ impl SharedPool {
         claims
             .newest_up_to(&claims.read()?, epoch)
             .and_then(|_| self.disconnect(server, Duration::ZERO))?;
-        for image in [disk::name_of(server), self.device(server).image] {
+        for image in [disk::disk_image_name(server), self.device(server).image] {
             // A client that was killed counts as a user of the image until it is fenced.
             let lockers = self
                 .ceph
@@ -339,7 +339,7 @@ impl SharedPool {
     fn connect(&self, server: ServerId) -> Result<Arc<dyn VolumeStore>, Problem> {
         let device = self.device(server);
         let record = self
-            .record(server)?
+            .read_record(server)?
             .filter(|record| record.stage != Stage::Removed);
         let mut record = record.ok_or_else(|| {
             failed(format!(
@@ -366,7 +366,7 @@ impl SharedPool {
             return Ok(Arc::clone(open_store));
         }
         // The quotas in an image are Palisade's, whichever host has switched them on.
-        records::provide(&device.folder.join(super::pools::QUOTA_MARKER), &[])?;
+        records::write_if_changed(&device.folder.join(super::pools::QUOTA_MARKER), &[])?;
         let home = device.mount_point().join("palisade");
         let store: Arc<dyn VolumeStore> = match record.engine {
             EngineKind::Lxc => Arc::new(Btrfs::open(&home, &device.folder)?),
@@ -402,14 +402,14 @@ impl SharedPool {
         }
         claims
             .fence_others(epoch, claims.claim(epoch)?)
-            .and_then(|_| claims.forget_own(image))?;
+            .and_then(|_| claims.forget_own_clients(image))?;
         match size {
             None => self.ceph.create(image, bytes)?,
             Some(size) if size < bytes => self.ceph.grow(image, bytes)?,
             Some(_) => {}
         }
         device.mount(
-            &claims.admit(image, epoch, || device.map())?,
+            &claims.open_and_register_client(image, epoch, || device.map())?,
             stage == Stage::New,
         )
     }
@@ -437,7 +437,7 @@ impl SharedPool {
     }
 
     /// Ends a guest whose image can never write again. Its next start connects the image again.
-    pub(crate) fn drop_if_dead(
+    pub(crate) fn disconnect_if_dead(
         &self,
         server: ServerId,
         end_guest: EndGuest<'_>,
@@ -454,7 +454,7 @@ impl SharedPool {
 
     /// Discards the writes that a full Ceph has not accepted, as a power cut would. Returns whether
     /// it did.
-    pub(crate) fn drop_if_full(&self, server: ServerId) -> bool {
+    pub(crate) fn disconnect_if_full(&self, server: ServerId) -> bool {
         self.is_full()
             && self
                 .lock(server)
@@ -475,8 +475,8 @@ impl SharedPool {
 
     fn release(&self, server: ServerId) -> Result<(), Problem> {
         let claims = self.claims(server);
-        let opened_in = self.record(server)?.map(|record| record.opened_in);
-        let is_taken = claims.is_taken(&claims.read()?, opened_in.unwrap_or_default());
+        let opened_in = self.read_record(server)?.map(|record| record.opened_in);
+        let is_taken = claims.is_claimed_by_other(&claims.read()?, opened_in.unwrap_or_default());
         self.disconnect(
             server,
             if is_taken {
@@ -485,9 +485,9 @@ impl SharedPool {
                 FLUSH_TIMEOUT
             },
         )?;
-        [self.device(server).image, disk::name_of(server)]
+        [self.device(server).image, disk::disk_image_name(server)]
             .iter()
-            .try_for_each(|image| claims.forget_own(image))?;
+            .try_for_each(|image| claims.forget_own_clients(image))?;
         claims.release()
     }
 
@@ -495,7 +495,7 @@ impl SharedPool {
     /// has left the pool now or before.
     pub fn remove_if_empty(&self, server: ServerId, has_left: bool) -> Result<(), Problem> {
         let _lock = self.lock(server)?;
-        if let Some(record) = self.record(server)?.filter(|record| {
+        if let Some(record) = self.read_record(server)?.filter(|record| {
             record.stage == Stage::Left || (has_left && record.stage != Stage::Removed)
         }) {
             let store = self
@@ -516,7 +516,7 @@ impl SharedPool {
                 server,
                 Record {
                     stage,
-                    ..self.record(server)?.unwrap_or(record)
+                    ..self.read_record(server)?.unwrap_or(record)
                 },
             )?;
         }
@@ -525,15 +525,15 @@ impl SharedPool {
 
     fn finish_removal(&self, server: ServerId) -> Result<(), Problem> {
         let Some(record) = self
-            .record(server)?
+            .read_record(server)?
             .filter(|record| record.stage == Stage::Removed)
         else {
             return Ok(());
         };
         let claims = self.claims(server);
         self.release(server)?;
-        if !claims.is_taken(&claims.read()?, record.opened_in) {
-            [disk::name_of(server), self.device(server).image]
+        if !claims.is_claimed_by_other(&claims.read()?, record.opened_in) {
+            [disk::disk_image_name(server), self.device(server).image]
                 .iter()
                 .try_for_each(|image| self.ceph.remove(image))?;
             claims.remove()?;

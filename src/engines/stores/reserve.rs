@@ -38,7 +38,7 @@ impl Capacity {
     }
 
     /// Fails if using `bytes` for `what` would cut into the reserve.
-    pub(crate) fn admit(self, what: &str, bytes: u64) -> Result<(), Problem> {
+    pub(crate) fn check_fits(self, what: &str, bytes: u64) -> Result<(), Problem> {
         if bytes < self.spare_bytes() {
             return Ok(());
         }
@@ -52,7 +52,7 @@ impl Capacity {
 
     /// Leaves out the free space that the disk under the pool's sparse file does not have.
     /// `records` is the pool's own folder. The capacity of a pool without such a file is unchanged.
-    pub(super) fn within_disk(self, records: &Path) -> Result<Self, Problem> {
+    pub(super) fn capped_by_underlying_disk(self, records: &Path) -> Result<Self, Problem> {
         let file = records.join(LOOP_FILE);
         if !file.exists() {
             return Ok(self);

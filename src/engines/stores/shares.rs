@@ -58,7 +58,7 @@ impl Claim {
 }
 
 /// The quotas that must change, each with its new limit. No limit is below the volume's use.
-pub fn changes(pool: Capacity, claims: &[Claim]) -> Vec<(ServerId, u64)> {
+pub fn quota_changes(pool: Capacity, claims: &[Claim]) -> Vec<(ServerId, u64)> {
     let margin =
         (pool.total_bytes / MARGINS_DIVISOR / claims.len().max(1) as u64).max(MIN_MARGIN_BYTES);
     let change = |(claim, headroom): (&Claim, u64)| {

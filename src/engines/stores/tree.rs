@@ -85,14 +85,14 @@ impl Tree {
     }
 
     pub(super) fn capacity(&self) -> Result<Capacity, Problem> {
-        Capacity::of(&self.home)?.within_disk(&self.records)
+        Capacity::of(&self.home)?.capped_by_underlying_disk(&self.records)
     }
 
     pub(super) fn volume(&self, server: ServerId) -> Option<PathBuf> {
         Some(self.volume_path(server)).filter(|path| path.exists())
     }
 
-    pub(super) fn draft(&self, server: ServerId) -> PathBuf {
+    pub(super) fn draft_path(&self, server: ServerId) -> PathBuf {
         self.home.join("drafts").join(server.to_string())
     }
 
@@ -101,13 +101,13 @@ impl Tree {
         if self.volume(server).is_some() {
             return Err(volume_exists_error(server));
         }
-        (self.remove)(&self.draft(server))?;
-        Ok(self.draft(server))
+        (self.remove)(&self.draft_path(server))?;
+        Ok(self.draft_path(server))
     }
 
     pub(super) fn finish(&self, server: ServerId, sync: Remove) -> Result<PathBuf, Problem> {
         if self.volume(server).is_none() {
-            let draft = Some(self.draft(server))
+            let draft = Some(self.draft_path(server))
                 .filter(|path| path.exists())
                 .ok_or_else(|| no_volume(server))?;
             sync(&draft)?;
@@ -119,25 +119,25 @@ impl Tree {
     /// Removes volume and draft. The volume is renamed to a draft first, so that a half-removed one
     /// never counts as a volume.
     pub(super) fn wipe(&self, server: ServerId) -> Result<(), Problem> {
-        (self.remove)(&self.draft(server))?;
+        (self.remove)(&self.draft_path(server))?;
         if let Some(volume) = self.volume(server) {
-            files::rename(&volume, &self.draft(server))?;
+            files::rename(&volume, &self.draft_path(server))?;
         }
-        (self.remove)(&self.draft(server))
+        (self.remove)(&self.draft_path(server))
     }
 
-    pub(super) fn point(&self, key: PointKey) -> PathBuf {
+    pub(super) fn point_path(&self, key: PointKey) -> PathBuf {
         self.home.join("points").join(name_of(key))
     }
 
-    pub(super) fn existing_point(&self, key: PointKey) -> Result<PathBuf, Problem> {
-        Some(self.point(key))
+    pub(super) fn existing_point_path(&self, key: PointKey) -> Result<PathBuf, Problem> {
+        Some(self.point_path(key))
             .filter(|path| path.exists())
             .ok_or_else(|| no_snapshot(key.1))
     }
 
     pub(super) fn points(&self, server: ServerId) -> Result<Vec<RecoveryPointId>, Problem> {
-        let names = files::names(&self.home.join("points"))?;
+        let names = files::list_names(&self.home.join("points"))?;
         let keys = names.iter().filter_map(|name| key_of(name));
         Ok(keys
             .filter(|key| key.0 == server)
@@ -147,7 +147,7 @@ impl Tree {
 
     pub(super) fn servers(&self) -> Result<BTreeSet<ServerId>, Problem> {
         let [volumes, points] =
-            ["volumes", "points"].map(|folder| files::names(&self.home.join(folder)));
+            ["volumes", "points"].map(|folder| files::list_names(&self.home.join(folder)));
         let with_points = points?
             .into_iter()
             .filter_map(|name| Some(key_of(&name)?.0));
@@ -178,8 +178,8 @@ impl Tree {
             .locks()
             .cancel_holder_and_acquire(key, &super::CallContext::default())?;
         (self.remove)(&self.home.join("incoming").join(name_of(key)))?;
-        let point = self.point(key);
-        let dropped_path = self.point(key).with_extension(DROPPED_EXTENSION);
+        let point = self.point_path(key);
+        let dropped_path = self.point_path(key).with_extension(DROPPED_EXTENSION);
         if point.exists() {
             (self.remove)(&dropped_path)?;
             files::rename(&point, &dropped_path)?;
@@ -191,7 +191,7 @@ impl Tree {
     /// Removes the dropped snapshots that were still in use when they were dropped.
     pub(super) fn remove_dropped_snapshots(&self) {
         let folder = self.home.join("points");
-        for name in files::names(&folder)
+        for name in files::list_names(&folder)
             .unwrap_or_default()
             .iter()
             .filter(|name| is_dropped(name))
@@ -203,7 +203,7 @@ impl Tree {
     pub(super) fn sweep(&self) -> Result<(), Problem> {
         self.remove_dropped_snapshots();
         let folder = self.home.join("incoming");
-        for name in files::names(&folder)? {
+        for name in files::list_names(&folder)? {
             if let Some(_guard) = key_of(&name).and_then(|key| self.inbox.locks().try_acquire(key))
             {
                 (self.remove)(&folder.join(name))?;
@@ -213,7 +213,7 @@ impl Tree {
     }
 
     pub(super) fn first_content(&self) -> Result<Option<Content>, Problem> {
-        let names = |folder| files::names(&self.home.join(folder));
+        let names = |folder| files::list_names(&self.home.join(folder));
         let volume = names("volumes")?
             .iter()
             .find_map(|name| ServerId::parse(name))
@@ -237,7 +237,7 @@ impl Tree {
     pub(super) fn clear(&self) -> Result<(), Problem> {
         for folder in FOLDERS {
             let path = self.home.join(folder);
-            let mut leftovers = files::names(&path)?
+            let mut leftovers = files::list_names(&path)?
                 .into_iter()
                 .filter(|name| is_leftover(folder, name));
             leftovers.try_for_each(|name| (self.remove)(&path.join(name)))?;

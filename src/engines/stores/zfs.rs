@@ -94,10 +94,10 @@ enum Origin {
 
 /// Whether a dataset exists.
 pub(super) fn exists(dataset: &str) -> Result<bool, Problem> {
-    Ok(if_exists(zfs(&["list", "-H", "-o", "name", dataset]))?.is_some())
+    Ok(none_if_missing(zfs(&["list", "-H", "-o", "name", dataset]))?.is_some())
 }
 
-fn if_exists(output: Result<String, Problem>) -> Result<Option<String>, Problem> {
+fn none_if_missing(output: Result<String, Problem>) -> Result<Option<String>, Problem> {
     match output {
         Err(problem) if problem.detail.contains("does not exist") => Ok(None),
         output => output.map(Some),
@@ -159,17 +159,17 @@ impl Zfs {
         self.sending().contains(&server)
     }
 
-    fn parent(&self, server: ServerId) -> String {
+    fn parent_dataset(&self, server: ServerId) -> String {
         format!("{}/{server}", self.root)
     }
 
-    fn folder(&self, server: ServerId) -> PathBuf {
+    fn mount_folder(&self, server: ServerId) -> PathBuf {
         self.mounts.join(server.to_string())
     }
 
     fn read_datasets(&self, server: ServerId) -> Result<ServerDatasets, Problem> {
-        let parent = self.parent(server);
-        let table = if_exists(zfs(&[
+        let parent = self.parent_dataset(server);
+        let table = none_if_missing(zfs(&[
             "get",
             "-Hpr",
             "-o",
@@ -188,7 +188,7 @@ impl Zfs {
         server: ServerId,
         change: impl FnOnce(&ServerDatasets) -> Result<T, Problem>,
     ) -> Result<T, Problem> {
-        let _guard = self.changing.wait(server, &CallContext::default())?;
+        let _guard = self.changing.acquire(server, &CallContext::default())?;
         change(&self.read_datasets(server)?)
     }
 
@@ -199,12 +199,12 @@ impl Zfs {
         datasets: &ServerDatasets,
     ) -> Result<String, Problem> {
         if datasets.parent.is_none() {
-            zfs(&["create", "-o", "mountpoint=none", &self.parent(server)])?;
+            zfs(&["create", "-o", "mountpoint=none", &self.parent_dataset(server)])?;
         }
         Ok(format!(
             "{}/{:08x}",
-            self.parent(server),
-            u128::from_be_bytes(files::random()?) as u32
+            self.parent_dataset(server),
+            u128::from_be_bytes(files::random_bytes()?) as u32
         ))
     }
 
@@ -216,12 +216,12 @@ impl Zfs {
         datasets: &ServerDatasets,
     ) -> Result<(), Problem> {
         for dataset in datasets
-            .lines
+            .datasets
             .iter()
             .filter(|dataset| dataset.is_writable())
         {
             zfs(&["set", &format!("{ROLE}=draft"), &dataset.name])?;
-            cleanup::unmount(&dataset.name, &self.folder(server))?;
+            cleanup::unmount(&dataset.name, &self.mount_folder(server))?;
             // Lift the quota, which would also block the rollback, and streams that arrive in this
             // dataset.
             zfs(&["set", "refquota=none", &dataset.name])?;
@@ -231,7 +231,7 @@ impl Zfs {
                 .last_snapshot_of(&dataset.name)
                 .map(|last| zfs(&["rollback", &last.name]))
             {
-                self.warn(server, problem.detail);
+                self.warn_once(server, problem.detail);
             }
             zfs(&["inherit", ROLE, &dataset.name])?;
         }
@@ -250,20 +250,20 @@ impl Zfs {
         if datasets.find_point(point).is_some() {
             return Err(problem);
         }
-        let Some(dataset) = datasets.lines.iter().find(|dataset| dataset.is_writable()) else {
+        let Some(dataset) = datasets.datasets.iter().find(|dataset| dataset.is_writable()) else {
             return Ok(());
         };
         for _ in 1..MAX_TRIES {
-            if mount(&dataset.name, &self.folder(server)).is_ok() {
+            if mount(&dataset.name, &self.mount_folder(server)).is_ok() {
                 return Ok(());
             }
             std::thread::sleep(BUSY_RETRY_DELAY);
         }
-        mount(&dataset.name, &self.folder(server))
+        mount(&dataset.name, &self.mount_folder(server))
     }
 
     /// The arguments of `zfs send` that name the snapshots.
-    fn names_of(&self, header: &StreamHeader) -> Result<Vec<String>, Problem> {
+    fn send_arguments(&self, header: &StreamHeader) -> Result<Vec<String>, Problem> {
         self.with_datasets(header.server, |datasets| {
             let name = |point| {
                 datasets
@@ -296,8 +296,8 @@ impl Zfs {
         let zfs_snapshot = datasets
             .find_point(base.point)
             .ok_or_else(|| no_snapshot(base.point))?;
-        if datasets.can_receive_after(zfs_snapshot) && refused_dataset != Some(&zfs_snapshot.line) {
-            return Ok(zfs_snapshot.line.clone());
+        if datasets.can_receive_after(zfs_snapshot) && refused_dataset != Some(&zfs_snapshot.dataset) {
+            return Ok(zfs_snapshot.dataset.clone());
         }
         if self.is_sending(header.server) {
             let detail = "the target is sending a recovery point of the same server; try again when it is done";
@@ -332,7 +332,7 @@ impl Zfs {
                         .take(START_BYTES)
                         .read_to_end(&mut start)
                         .map_err(files::failed("read the stream"))?;
-                    check_start(&start, header)?;
+                    check_stream_start(&start, header)?;
                 }
                 target_dataset = Some(dataset.clone());
                 let mut receive = command("zfs");
@@ -364,7 +364,7 @@ impl Zfs {
             } else if can_repeat && tries < MAX_TRIES && error_contains(&"is busy") {
                 // After a service was killed, ZFS stays busy with its stream for a moment.
                 std::thread::sleep(BUSY_RETRY_DELAY);
-                context.check()?;
+                context.check_cancelled()?;
             } else {
                 return result;
             }
@@ -391,7 +391,7 @@ impl Zfs {
     }
 
     /// Copies a snapshot of another server into a new dataset, and returns its name.
-    fn copy(
+    fn copy_into_new_dataset(
         &self,
         server: ServerId,
         key: PointKey,
@@ -409,7 +409,7 @@ impl Zfs {
         };
         let total = self.estimate(&header, context)?;
         self.capacity()?
-            .admit("a copy of the recovery point", total)?;
+            .check_fits("a copy of the recovery point", total)?;
         let dataset =
             self.with_datasets(server, |datasets| self.new_dataset_name(server, datasets))?;
         program::write_to(
@@ -449,7 +449,7 @@ impl Zfs {
         })?;
         let result = self.create_draft_dataset(server, origin, context);
         self.clean_up(server);
-        result.map(|()| self.folder(server))
+        result.map(|()| self.mount_folder(server))
     }
 
     fn create_draft_dataset(
@@ -459,22 +459,22 @@ impl Zfs {
         context: &CallContext,
     ) -> Result<(), Problem> {
         let role = format!("{ROLE}=draft");
-        let mountpoint = format!("mountpoint={}", self.folder(server).display());
+        let mountpoint = format!("mountpoint={}", self.mount_folder(server).display());
         let properties = [role.as_str(), "canmount=noauto", mountpoint.as_str()];
         let options = properties.map(|property| ["-o", property]);
         if let Origin::CopyOf(key) = origin {
-            let _guard = self.receiving.wait(server, context)?;
-            let dataset = self.copy(server, key, context)?;
+            let _guard = self.receiving.acquire(server, context)?;
+            let dataset = self.copy_into_new_dataset(server, key, context)?;
             for property in properties {
                 zfs(&["set", property, &dataset])?;
             }
-            return mount(&dataset, &self.folder(server));
+            return mount(&dataset, &self.mount_folder(server));
         }
         // An empty draft gets a limit, since `statfs` there does not show the size of the pool.
         let pool = matches!(origin, Origin::Empty)
             .then(|| self.capacity())
             .transpose()?;
-        pool.map_or(Ok(()), |pool| pool.admit("a new volume", MIN_DRAFT_BYTES))?;
+        pool.map_or(Ok(()), |pool| pool.check_fits("a new volume", MIN_DRAFT_BYTES))?;
         let limit = pool.map(|pool| format!("refquota={}", pool.spare_bytes()));
         self.with_datasets(server, |datasets| {
             let origin = match &origin {
@@ -498,7 +498,7 @@ impl Zfs {
                     .chain([dataset.as_str()]),
             );
             call("zfs", &arguments, context)?;
-            mount(&dataset, &self.folder(server))
+            mount(&dataset, &self.mount_folder(server))
         })
     }
 }
@@ -531,7 +531,7 @@ impl VolumeStore for Zfs {
             total_bytes: used + free_bytes,
             free_bytes,
         }
-        .within_disk(&self.records)
+        .capped_by_underlying_disk(&self.records)
     }
 
     fn quotas(&self, servers: &[ServerId]) -> Result<Vec<Quota>, Problem> {
@@ -547,7 +547,7 @@ impl VolumeStore for Zfs {
             let Some(dataset) = datasets.dataset_with_role(Role::Volume) else {
                 return Ok(None);
             };
-            mount(&dataset.name, &self.folder(server)).map(|()| Some(self.folder(server)))
+            mount(&dataset.name, &self.mount_folder(server)).map(|()| Some(self.mount_folder(server)))
         })
     }
 
@@ -582,7 +582,7 @@ impl VolumeStore for Zfs {
                 .ok_or_else(|| no_volume(server))?;
             // ZFS writes in order: when the property is on the disk, so are the files.
             zfs(&["set", &format!("{ROLE}=volume"), &dataset.name])?;
-            mount(&dataset.name, &self.folder(server)).map(|()| self.folder(server))
+            mount(&dataset.name, &self.mount_folder(server)).map(|()| self.mount_folder(server))
         })
     }
 
@@ -611,7 +611,7 @@ impl VolumeStore for Zfs {
         pause: Pause<'_>,
         context: &CallContext,
     ) -> Result<(), Problem> {
-        let _guard = self.inbox().reserve(server, point, context)?;
+        let _guard = self.inbox().lock_for_snapshot(server, point, context)?;
         self.with_datasets(server, |datasets| {
             if datasets.find_point(point).is_some() {
                 return Ok(());
@@ -707,14 +707,14 @@ impl VolumeStore for Zfs {
                 .skip_while(|zfs_snapshot| zfs_snapshot.name != wanted.name)
                 .skip(1);
             Ok(earlier
-                .filter(|zfs_snapshot| zfs_snapshot.line == wanted.line)
+                .filter(|zfs_snapshot| zfs_snapshot.dataset == wanted.dataset)
                 .filter_map(ZfsSnapshot::snapshot)
                 .collect())
         })
     }
 
     fn estimate(&self, header: &StreamHeader, context: &CallContext) -> Result<u64, Problem> {
-        let names = self.names_of(header)?;
+        let names = self.send_arguments(header)?;
         let arguments: Vec<_> = ["send", "-nvP"]
             .into_iter()
             .chain(names.iter().map(String::as_str))
@@ -744,7 +744,7 @@ impl VolumeStore for Zfs {
         context: &CallContext,
     ) -> Result<(), Problem> {
         self.sending().push(header.server);
-        let result = self.names_of(header).and_then(|names| {
+        let result = self.send_arguments(header).and_then(|names| {
             program::copy_output(command("zfs").arg("send").args(names), out, context)
         });
         let mut sending = self.sending();
@@ -762,7 +762,7 @@ impl VolumeStore for Zfs {
         input: &mut dyn Incoming,
         context: &CallContext,
     ) -> Result<(), Problem> {
-        let _guard = self.receiving.wait(header.server, context)?;
+        let _guard = self.receiving.acquire(header.server, context)?;
         let result = self.receive_locked(header, input, context);
         self.clean_up_locked(header.server);
         result
@@ -782,7 +782,7 @@ impl VolumeStore for Zfs {
             match zfs(&[
                 "rename",
                 &zfs_snapshot.name,
-                &format!("{}@{}", zfs_snapshot.line, dropped_label(zfs_snapshot.guid)),
+                &format!("{}@{}", zfs_snapshot.dataset, dropped_label(zfs_snapshot.guid)),
             ]) {
                 // zfs-fuse unmounts the snapshot's clones, renames it, and may mount them too soon.
                 Err(problem) if problem.detail.contains("cannot mount") => {
@@ -823,7 +823,7 @@ fn partial_snapshot_name(dataset: &str, header: &StreamHeader) -> String {
 
 /// Accepts only the plain stream of the announced file system. Other kinds carry properties, such
 /// as a mount point, or make several datasets.
-fn check_start(start: &[u8], header: &StreamHeader) -> Result<(), Problem> {
+fn check_stream_start(start: &[u8], header: &StreamHeader) -> Result<(), Problem> {
     // The first record of a stream is a `drr_begin`: its type, the magic number, the version, the
     // creation time, the dataset's type with the flags, and the guids of the snapshot and of its
     // base.
@@ -867,7 +867,7 @@ impl Write for ProgressWriter<'_> {
             .inspect_err(|error| self.is_broken = error.kind() == io::ErrorKind::BrokenPipe)?;
         self.done += count as u64;
         self.context
-            .report(self.done, Some(self.total.max(self.done)));
+            .report_progress(self.done, Some(self.total.max(self.done)));
         Ok(count)
     }
 

@@ -69,18 +69,18 @@ pub(super) enum Message {
 }
 
 /// An error that holds a [`Problem`] with the code `corrupt_stream`.
-pub(super) fn corrupt(detail: impl std::fmt::Display) -> io::Error {
+pub(super) fn corrupt_stream_error(detail: impl std::fmt::Display) -> io::Error {
     io::Error::other(Problem::new(ProblemCode::CorruptStream, detail))
 }
 
-pub(super) fn mismatch(offset: u64) -> io::Error {
-    corrupt(format_args!(
+pub(super) fn hash_mismatch_error(offset: u64) -> io::Error {
+    corrupt_stream_error(format_args!(
         "stream hash mismatch at {offset}; discarded, will restart"
     ))
 }
 
 pub(super) fn unexpected_message() -> io::Error {
-    corrupt("the other side sent a message out of turn")
+    corrupt_stream_error("the other side sent a message out of turn")
 }
 
 impl Head {
@@ -103,19 +103,19 @@ impl Head {
             .into_iter()
             .find(|known| is_valid && *known as u8 == kind);
         Ok(Self {
-            kind: kind.ok_or_else(damaged)?,
+            kind: kind.ok_or_else(damaged_frame_error)?,
             length: length as usize,
             hash,
         })
     }
 
     /// Verifies and parses the message in a frame's body; `None` for a data frame.
-    pub(super) fn message(self, body: &[u8]) -> io::Result<Option<Message>> {
+    pub(super) fn parse_message(self, body: &[u8]) -> io::Result<Option<Message>> {
         if self.kind == Kind::Data {
             return Ok(None);
         }
         if blake3::hash(body) != self.hash {
-            return Err(damaged());
+            return Err(damaged_frame_error());
         }
         match serde_json::from_slice(body) {
             // The text comes from another host, so it goes through the constructor that cleans it.
@@ -132,8 +132,8 @@ impl Head {
     }
 }
 
-fn damaged() -> io::Error {
-    corrupt("stream hash mismatch in a frame's head or a message; discarded, will restart")
+fn damaged_frame_error() -> io::Error {
+    corrupt_stream_error("stream hash mismatch in a frame's head or a message; discarded, will restart")
 }
 
 impl Message {
@@ -169,7 +169,7 @@ pub(super) async fn read(
             return Err(io::ErrorKind::UnexpectedEof.into());
         }
     }
-    head.message(bytes.split_at(HEAD_BYTES).1)
+    head.parse_message(bytes.split_at(HEAD_BYTES).1)
 }
 
 pub(super) async fn write(out: &mut (impl AsyncWrite + Unpin), bytes: &[u8]) -> io::Result<()> {

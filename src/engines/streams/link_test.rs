@@ -56,7 +56,7 @@ async fn read_acks(
     let mut bytes = Vec::new();
     loop {
         match frame::read(input, &mut bytes).await? {
-            Some(Message::Ack(offset)) => meter.ack(offset),
+            Some(Message::Ack(offset)) => meter.record_ack(offset),
             Some(Message::Failed(problem)) => return Err(io::Error::other(problem)),
             Some(_) | None => return Err(frame::unexpected_message()),
         }

@@ -9,10 +9,10 @@ use tokio::net::UnixStream;
 use tokio::sync::Notify;
 
 use super::timed_out;
-use crate::client::{Client, advise_restart};
+use crate::client::{Client, with_restart_advice};
 use crate::wire::{Request, Side};
 
-pub(super) fn unreachable(error: io::Error) -> Problem {
+pub(super) fn engines_unreachable(error: io::Error) -> Problem {
     error.downcast().unwrap_or_else(|error| {
         Problem::new(
             ProblemCode::EnginesUnreachable,
@@ -55,8 +55,8 @@ pub(super) async fn open(
     client
         .open_stream(&request)
         .await
-        .map_err(unreachable)?
-        .map_err(advise_restart)
+        .map_err(engines_unreachable)?
+        .map_err(with_restart_advice)
 }
 
 /// Notices a transfer that has stalled.
@@ -64,12 +64,12 @@ pub(super) async fn open(
 pub(super) struct Watchdog(Notify);
 
 impl Watchdog {
-    pub(super) fn progress(&self) {
+    pub(super) fn record_progress(&self) {
         self.0.notify_one();
     }
 
     /// Runs a transfer, and fails it if it makes no progress for `limit`.
-    pub(super) async fn guard<T>(
+    pub(super) async fn run_unless_stalled<T>(
         &self,
         limit: Duration,
         transfer: impl Future<Output = Result<T, Problem>>,

@@ -51,7 +51,7 @@ impl Meter {
     }
 
     /// Records an acknowledgement from the target. The rate is measured from the first one on.
-    pub(super) fn ack(&self, offset: u64) {
+    pub(super) fn record_ack(&self, offset: u64) {
         let mut state = self.lock();
         if state.start.is_none() {
             *state = State {
@@ -60,7 +60,7 @@ impl Meter {
             };
         }
         state.offset = offset;
-        state.at_last_ack = self.read(&state);
+        state.at_last_ack = self.take_reading(&state);
     }
 
     /// Awaits a future, and counts its time as this kind of wait.
@@ -83,7 +83,7 @@ impl Meter {
     pub(super) fn recent_rate(&self) -> Option<Rate> {
         let mut state = self.lock();
         state.start?;
-        let now = self.read(&state);
+        let now = self.take_reading(&state);
         state
             .window
             .retain(|reading| now.millis - reading.millis <= WINDOW_MILLIS);
@@ -95,15 +95,15 @@ impl Meter {
         if state.window.len() < MAX_READINGS {
             state.window.push_back(now);
         }
-        Some(now.since(earlier.unwrap_or_default()))
+        Some(now.rate_since(earlier.unwrap_or_default()))
     }
 
     /// The average rate from the first acknowledgement to the latest one.
     pub(super) fn overall_rate(&self) -> Rate {
-        self.lock().at_last_ack.since(Reading::default())
+        self.lock().at_last_ack.rate_since(Reading::default())
     }
 
-    fn read(&self, state: &State) -> Reading {
+    fn take_reading(&self, state: &State) -> Reading {
         let Some((started, offset, busy)) = state.start else {
             return Reading::default();
         };

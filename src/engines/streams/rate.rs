@@ -49,7 +49,7 @@ pub(super) struct Reading {
 impl Reading {
     /// The rate from an earlier reading to this one. Whether there is enough data to judge depends
     /// on the whole transfer, since a very slow link never carries enough within a few seconds.
-    pub(super) fn since(self, earlier: Self) -> Rate {
+    pub(super) fn rate_since(self, earlier: Self) -> Rate {
         let millis = self.millis.saturating_sub(earlier.millis);
         let busy = self.busy_millis.map(|busy| {
             busy.saturating_sub(earlier.busy_millis.unwrap_or(0))
@@ -188,7 +188,7 @@ mod tests {
             ),
         ] {
             assert_eq!(
-                reading(bytes, times).since(Reading::default()).limiter,
+                reading(bytes, times).rate_since(Reading::default()).limiter,
                 limiter,
                 "{case}"
             );
@@ -211,7 +211,7 @@ mod tests {
             .flat_map(|link| sizes.into_iter().zip(link))
         {
             let millis = bytes * 8 / mbps / 1_000;
-            let rate = reading(bytes, [millis, millis, 0, 0]).since(Reading::default());
+            let rate = reading(bytes, [millis, millis, 0, 0]).rate_since(Reading::default());
             assert!(
                 mbps >= 25 || rate.limiter == Limiter::TooLittleData,
                 "{bytes} at {mbps}"
@@ -222,7 +222,7 @@ mod tests {
     #[test]
     fn a_window_is_judged_by_its_own_times_and_by_all_bytes() {
         let earlier = reading(20 * MIB, [60_000, 1_000, 58_000, 0]);
-        let rate = reading(21 * MIB, [75_000, 15_900, 58_000, 0]).since(earlier);
+        let rate = reading(21 * MIB, [75_000, 15_900, 58_000, 0]).rate_since(earlier);
         assert_eq!(
             rate,
             Rate {
@@ -241,7 +241,7 @@ mod tests {
             (0, Limiter::Link),
             (40, Limiter::TooLittleData),
         ] {
-            let rate = reading(MIB, [4_000, busy, 0, 0]).since(Reading::default());
+            let rate = reading(MIB, [4_000, busy, 0, 0]).rate_since(Reading::default());
             assert_eq!(classify_link_test(rate).limiter, limiter);
         }
     }
@@ -259,7 +259,7 @@ mod tests {
                 ..reading(bytes, [millis, 0, starved, 0])
             };
             assert_eq!(
-                without_counters.since(Reading::default()).limiter,
+                without_counters.rate_since(Reading::default()).limiter,
                 limiter,
                 "{bytes} in {millis}"
             );

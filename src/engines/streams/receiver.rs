@@ -136,7 +136,7 @@ where
         };
         keep(arrival.clone()).await.map(|()| Some(arrival))
     };
-    let result = watchdog.guard(client.copy_timeout, transfer).await;
+    let result = watchdog.run_unless_stalled(client.copy_timeout, transfer).await;
     let close_connection = async {
         result
             .clone()
@@ -166,7 +166,7 @@ async fn forward_to_source(
     loop {
         let message = frame::read(&mut service, &mut bytes)
             .await
-            .map_err(local::unreachable)?;
+            .map_err(local::engines_unreachable)?;
         if let Some(Message::Ack(offset)) = message {
             length = offset;
         }
@@ -180,7 +180,7 @@ async fn forward_to_source(
                 .await
                 .map_err(connection_lost)?,
         }
-        watchdog.progress();
+        watchdog.record_progress();
     }
 }
 
@@ -203,7 +203,7 @@ async fn forward_to_service(
         if service.write_all(&chunk).await.is_err() {
             return pending().await;
         }
-        watchdog.progress();
+        watchdog.record_progress();
     }
     loop {
         chunk.clear();
@@ -226,6 +226,6 @@ async fn forward_to_service(
             // transfer.
             return pending().await;
         }
-        watchdog.progress();
+        watchdog.record_progress();
     }
 }

@@ -121,12 +121,12 @@ async fn send_once(
             biased;
             result = sender.read_target_messages(from_target, to_service) => result,
             problem = sender.forward_to_target(from_service, to_target) => Err(problem),
-            problem = sender.keep_reporting(&mut report) => Err(problem),
+            problem = sender.report_periodically(&mut report) => Err(problem),
         }
     };
     let transfer = sender
         .watchdog
-        .guard(client.copy_timeout, transfer)
+        .run_unless_stalled(client.copy_timeout, transfer)
         .await
         .map_err(|problem| Failure {
             problem,
@@ -162,7 +162,7 @@ impl Sender<'_> {
                 self.plan.get(),
             ) {
                 (Some(Message::Ack(offset)), _) => {
-                    self.meter.ack(offset);
+                    self.meter.record_ack(offset);
                     self.acked.notify_one();
                 }
                 (Some(Message::Busy), _) => {}
@@ -185,7 +185,7 @@ impl Sender<'_> {
                 (Some(Message::Failed(problem)), _) => return Err(problem),
                 _ => return Err(connection_lost(frame::unexpected_message())),
             }
-            self.watchdog.progress();
+            self.watchdog.record_progress();
         }
     }
 
@@ -205,7 +205,7 @@ impl Sender<'_> {
             {
                 Ok(Some(Message::Failed(problem))) => return problem,
                 Ok(message) => message,
-                Err(error) => return local::unreachable(error),
+                Err(error) => return local::engines_unreachable(error),
             };
             let mut is_last = matches!(message, Some(Message::End(..)));
             if let Some(Message::Plan(plan)) = &message {
@@ -215,7 +215,7 @@ impl Sender<'_> {
                     .base
                     .is_some_and(|(_, guid)| guid == plan.guid);
             }
-            if self.write(&mut target, &bytes, &mut due).await.is_err() || is_last {
+            if self.write_paced(&mut target, &bytes, &mut due).await.is_err() || is_last {
                 // The task that reads from the target ends the transfer, when the answer arrives or
                 // the connection is lost.
                 return pending().await;
@@ -224,13 +224,13 @@ impl Sender<'_> {
                 // The target first feeds its store the bytes saved from an earlier attempt. Wait,
                 // so that this time does not count against the link.
                 Some(Message::Start(_)) => self.acked.notified().await,
-                Some(_) => self.watchdog.progress(),
+                Some(_) => self.watchdog.record_progress(),
                 None => tokio::task::yield_now().await,
             }
         }
     }
 
-    async fn write(
+    async fn write_paced(
         &self,
         target: &mut (impl AsyncWrite + Unpin),
         bytes: &[u8],
@@ -264,7 +264,7 @@ impl Sender<'_> {
     }
 
     /// Reports progress at intervals. It never returns.
-    async fn keep_reporting(&self, report: &mut impl FnMut(Progress)) -> Problem {
+    async fn report_periodically(&self, report: &mut impl FnMut(Progress)) -> Problem {
         let mut ticks = tokio::time::interval(REPORT_INTERVAL);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {

@@ -50,9 +50,9 @@ pub(crate) struct TransferOptions<'a> {
 impl TransferContext<'_> {
     /// Fails if the transfer is cancelled, or the service has seen a later epoch by now. That keeps
     /// a transfer from being committed after the server has changed hosts.
-    pub(super) fn check(&self) -> Result<(), Problem> {
+    pub(super) fn check_still_valid(&self) -> Result<(), Problem> {
         self.context
-            .check()
+            .check_cancelled()
             .and_then(|()| (self.options.check_epoch)(self.request.epoch_token))
     }
 }
@@ -76,7 +76,7 @@ pub(crate) fn serve(
         &request.to_pool
     };
     let store = pools
-        .get(&pools.name_for(pool, request.epoch_token.server))
+        .get(&pools.local_pool_name(pool, request.epoch_token.server))
         .and_then(|store| (options.check_epoch)(request.epoch_token).map(|()| store));
     let verdict = store
         .as_ref()
@@ -161,14 +161,14 @@ impl HostConnection {
     }
 
     /// Reads the next frame other than `Busy`, with its body in `body`.
-    pub(super) fn read(&self, body: &mut Vec<u8>) -> io::Result<(Head, Option<Message>)> {
+    pub(super) fn read_frame(&self, body: &mut Vec<u8>) -> io::Result<(Head, Option<Message>)> {
         loop {
             let mut start = [0; HEAD_BYTES];
             (&self.socket).read_exact(&mut start)?;
             let head = Head::decode(start)?;
             body.resize(head.length, 0);
             (&self.socket).read_exact(body)?;
-            match head.message(body)? {
+            match head.parse_message(body)? {
                 Some(Message::Busy) => {}
                 message => return Ok((head, message)),
             }
@@ -176,7 +176,7 @@ impl HostConnection {
     }
 
     pub(super) fn read_message(&self) -> io::Result<Message> {
-        self.read(&mut Vec::new())?
+        self.read_frame(&mut Vec::new())?
             .1
             .ok_or_else(frame::unexpected_message)
     }
@@ -198,7 +198,7 @@ impl HostConnection {
 
     /// Cancels the call when the connection closes, and ends reading when the call is cancelled.
     fn watch(&self, context: &CallContext) {
-        while context.check().is_ok() {
+        while context.check_cancelled().is_ok() {
             if rustix::event::poll(
                 &mut [PollFd::new(&self.socket, PollFlags::RDHUP)],
                 Some(&CANCEL_CHECK_INTERVAL),

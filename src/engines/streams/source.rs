@@ -11,7 +11,7 @@ use super::{base, fallback};
 use crate::stores::{StreamHeader, no_snapshot};
 
 pub(super) fn run(transfer: &TransferContext<'_>) -> io::Result<()> {
-    let (header, plan) = plan(transfer)?;
+    let (header, plan) = make_plan(transfer)?;
     transfer.connection.send_message(&Message::Plan(plan))?;
     if header.base == Some(header.snapshot) {
         return Ok(());
@@ -26,7 +26,7 @@ pub(super) fn run(transfer: &TransferContext<'_>) -> io::Result<()> {
     Ok(())
 }
 
-fn plan(transfer: &TransferContext<'_>) -> io::Result<(StreamHeader, Plan)> {
+fn make_plan(transfer: &TransferContext<'_>) -> io::Result<(StreamHeader, Plan)> {
     let server = transfer.request.epoch_token.server;
     let point = transfer.request.point;
     let snapshot = transfer
@@ -112,14 +112,14 @@ fn send_stream(
         transfer,
         hasher: blake3::Hasher::new(),
         prefix,
-        differs: false,
+        has_prefix_mismatch: false,
     };
     let result = transfer.store.send(header, &mut out, transfer.context);
-    if out.differs || (result.is_ok() && out.prefix.is_some()) {
+    if out.has_prefix_mismatch || (result.is_ok() && out.prefix.is_some()) {
         return Ok(false);
     }
     result
-        .and_then(|()| transfer.check())
+        .and_then(|()| transfer.check_still_valid())
         .map_err(io::Error::other)?;
     transfer
         .connection
@@ -135,13 +135,13 @@ struct OutgoingStream<'a> {
     hasher: blake3::Hasher,
     /// The length and hash of the bytes that the target already has; `None` once they are skipped.
     prefix: Option<(u64, Hash)>,
-    differs: bool,
+    has_prefix_mismatch: bool,
 }
 
 impl Write for OutgoingStream<'_> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         let differs = || io::Error::other("the stream differs from that of the earlier attempt");
-        if self.differs {
+        if self.has_prefix_mismatch {
             return Err(differs());
         }
         let to_skip = self.prefix.map(|(length, _)| length - self.hasher.count());
@@ -155,7 +155,7 @@ impl Write for OutgoingStream<'_> {
                 .connection
                 .send_data(chunk, self.hasher.finalize().into())?,
             Some((length, _)) if self.hasher.count() < length => {
-                self.transfer.context.report(self.hasher.count(), None)
+                self.transfer.context.report_progress(self.hasher.count(), None)
             }
             Some((length, hash)) if self.hasher.finalize() == hash => {
                 self.prefix = None;
@@ -164,7 +164,7 @@ impl Write for OutgoingStream<'_> {
                     .send_message(&Message::Start(length))?;
             }
             Some(_) => {
-                self.differs = true;
+                self.has_prefix_mismatch = true;
                 return Err(differs());
             }
         }

@@ -38,7 +38,7 @@ pub(super) fn run(transfer: &TransferContext<'_>) -> io::Result<()> {
     let _guard = transfer
         .store
         .inbox()
-        .admit(server, point, transfer.request.is_return, transfer.context)
+        .lock_for_receiving(server, point, transfer.request.is_return, transfer.context)
         .map_err(io::Error::other)?;
     let mut present = transfer.store.snapshots(server).map_err(io::Error::other)?;
     if transfer.store.inbox().needs_full_stream(server, point) {
@@ -63,7 +63,7 @@ pub(super) fn run(transfer: &TransferContext<'_>) -> io::Result<()> {
         },
         base,
     };
-    let spool = transfer.store.inbox().spool(server, point);
+    let spool = transfer.store.inbox().spool_path(server, point);
     let mut result = Ok(());
     if !present.contains(&header.snapshot) {
         if base.is_some_and(|base| !present.contains(&base))
@@ -75,7 +75,7 @@ pub(super) fn run(transfer: &TransferContext<'_>) -> io::Result<()> {
     }
     match result {
         // Only an interrupted transfer keeps its spool for the next attempt.
-        Err(_) if transfer.context.check().is_err() => {
+        Err(_) if transfer.context.check_cancelled().is_err() => {
             let detail =
                 format!("{CANCELLED_BY_TARGET}: its recovery point was removed, or is sent again");
             Err(io::Error::other(Problem::new(
@@ -117,8 +117,8 @@ fn receive_stream(
     let mut chunk = vec![0; CHUNK_BYTES];
     while let count @ 1.. = spool.read(&mut chunk)? {
         hasher.update(chunk.split_at(count).0);
-        transfer.context.check().map_err(io::Error::other)?;
-        transfer.context.report(hasher.count(), None);
+        transfer.context.check_cancelled().map_err(io::Error::other)?;
+        transfer.context.report_progress(hasher.count(), None);
     }
     transfer
         .connection
@@ -141,9 +141,9 @@ fn receive_stream(
         transfer,
         spool,
         pool,
-        to_replay: hasher.count(),
+        bytes_to_replay: hasher.count(),
         // The spool gets half of the spare space; the rest stays for the running servers.
-        to_spool: if is_small_change { 0 } else { spare / 2 },
+        spool_budget: if is_small_change { 0 } else { spare / 2 },
         fetched: (0, Duration::ZERO),
         hasher,
         chunk: Vec::new(),
@@ -166,7 +166,7 @@ fn store_failure_error(
     problem: Problem,
 ) -> io::Error {
     if header.base.is_none()
-        || transfer.context.check().is_err()
+        || transfer.context.check_cancelled().is_err()
         || !fallback::is_store_failure(&problem)
     {
         return io::Error::other(problem);
@@ -223,10 +223,10 @@ struct IncomingStream<'a> {
     spool: File,
     /// The pool's capacity at the start. It bounds a stream that is longer than its estimate.
     pool: Capacity,
-    to_replay: u64,
+    bytes_to_replay: u64,
     /// How many more bytes may be spooled. After that, the spool holds only the start of the
     /// stream.
-    to_spool: u64,
+    spool_budget: u64,
     /// The bytes from the connection, and the time spent waiting for them.
     fetched: (u64, Duration),
     hasher: blake3::Hasher,
@@ -237,48 +237,48 @@ struct IncomingStream<'a> {
 }
 
 impl IncomingStream<'_> {
-    fn replay(&mut self) -> io::Result<()> {
+    fn read_from_spool(&mut self) -> io::Result<()> {
         self.chunk
-            .resize(self.to_replay.min(CHUNK_BYTES as u64) as usize, 0);
+            .resize(self.bytes_to_replay.min(CHUNK_BYTES as u64) as usize, 0);
         self.spool.read_exact(&mut self.chunk)?;
-        self.to_replay -= self.chunk.len() as u64;
+        self.bytes_to_replay -= self.chunk.len() as u64;
         self.transfer
             .context
-            .report(self.hasher.count() - self.to_replay, None);
+            .report_progress(self.hasher.count() - self.bytes_to_replay, None);
         Ok(())
     }
 
-    fn ack(&mut self) -> io::Result<()> {
+    fn send_ack(&mut self) -> io::Result<()> {
         self.acked = Some((self.hasher.count(), Instant::now()));
         self.transfer
             .connection
             .send_message(&Message::Ack(self.hasher.count()))
     }
 
-    fn fetch(&mut self) -> io::Result<()> {
+    fn read_from_connection(&mut self) -> io::Result<()> {
         let offset = self.hasher.count();
         self.pool
-            .admit("the stream", offset)
+            .check_fits("the stream", offset)
             .map_err(io::Error::other)?;
         if self
             .acked
             .is_none_or(|(acked, at)| acked + ACK_BYTES <= offset || at.elapsed() >= ACK_INTERVAL)
         {
-            self.ack()?;
+            self.send_ack()?;
         }
         let read_started = Instant::now();
-        let frame = self.transfer.connection.read(&mut self.chunk)?;
+        let frame = self.transfer.connection.read_frame(&mut self.chunk)?;
         self.fetched = (
             self.fetched.0 + self.chunk.len() as u64,
             self.fetched.1 + read_started.elapsed(),
         );
         if is_fast(self.fetched) {
-            self.to_spool = 0;
+            self.spool_budget = 0;
         }
         match frame {
             (head, None) if self.hasher.update(&self.chunk).finalize() == head.hash => {
-                let remaining = self.to_spool.checked_sub(self.chunk.len() as u64);
-                self.to_spool = match remaining {
+                let remaining = self.spool_budget.checked_sub(self.chunk.len() as u64);
+                self.spool_budget = match remaining {
                     Some(remaining) if self.spool.write_all(&self.chunk).is_ok() => remaining,
                     _ => 0,
                 };
@@ -289,9 +289,9 @@ impl IncomingStream<'_> {
             {
                 self.chunk.clear();
                 self.has_ended = true;
-                self.ack()
+                self.send_ack()
             }
-            (_, None | Some(Message::End(..))) => Err(frame::mismatch(offset)),
+            (_, None | Some(Message::End(..))) => Err(frame::hash_mismatch_error(offset)),
             (_, Some(_)) => Err(frame::unexpected_message()),
         }
     }
@@ -301,11 +301,11 @@ impl BufRead for IncomingStream<'_> {
     fn fill_buf(&mut self) -> io::Result<&[u8]> {
         while self.chunk.len() <= self.consumed && !self.has_ended {
             self.consumed = 0;
-            let result = match self.to_replay {
+            let result = match self.bytes_to_replay {
                 0 => self
-                    .fetch()
+                    .read_from_connection()
                     .inspect_err(|error| cancel_if_disconnected(self.transfer, error)),
-                _ => self.replay(),
+                _ => self.read_from_spool(),
             };
             // The error is wrapped in a `Problem`, so that no store mistakes it for the end of the
             // stream or for an error of its own pipe.
@@ -339,7 +339,7 @@ impl Incoming for IncomingStream<'_> {
         {
             return Err(bad_stream("it goes on after its snapshot"));
         }
-        self.transfer.check()
+        self.transfer.check_still_valid()
     }
 }
 

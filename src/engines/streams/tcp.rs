@@ -46,7 +46,7 @@ impl Probe {
             return Self::Local;
         };
         Self::Tcp {
-            request: request(local, peer),
+            request: sock_diag_request(local, peer),
         }
     }
 
@@ -75,7 +75,7 @@ impl Probe {
     }
 }
 
-fn request(local: SocketAddr, peer: SocketAddr) -> Vec<u8> {
+fn sock_diag_request(local: SocketAddr, peer: SocketAddr) -> Vec<u8> {
     let family = if local.is_ipv4() {
         AddressFamily::INET
     } else {

@@ -31,7 +31,7 @@ pub(crate) struct GuestFiles {
 }
 
 /// A file, a folder or a link that was found, but not yet opened for reading or writing.
-pub(crate) struct Found {
+pub(crate) struct FoundFile {
     pub(crate) handle: File,
     pub(crate) metadata: Metadata,
     pub(crate) storage: Storage,
@@ -65,12 +65,12 @@ impl GuestFiles {
     }
 
     /// Looks up a path, and follows a link at its end.
-    pub(crate) fn find(&self, path: &Path) -> io::Result<Found> {
+    pub(crate) fn find(&self, path: &Path) -> io::Result<FoundFile> {
         self.describe(self.root.find(path, OFlags::empty())?.into())
     }
 
     /// Describes a descriptor that was opened with `O_PATH` inside the container.
-    pub(crate) fn describe(&self, handle: File) -> io::Result<Found> {
+    pub(crate) fn describe(&self, handle: File) -> io::Result<FoundFile> {
         let kind = fstatfs(&handle)?.f_type as u32;
         let metadata = handle.metadata()?;
         let storage = if MEMORY_FILE_SYSTEMS.contains(&kind) {
@@ -80,7 +80,7 @@ impl GuestFiles {
         } else {
             Storage::Special
         };
-        Ok(Found {
+        Ok(FoundFile {
             handle,
             metadata,
             storage,
@@ -90,7 +90,7 @@ impl GuestFiles {
     /// The bytes of a small file; `None` if the file cannot be read.
     pub(crate) fn read(&self, path: &str) -> Option<Vec<u8>> {
         self.find(Path::new(path))
-            .and_then(|found| records::contents(found.open_file()?))
+            .and_then(|found| records::read_limited(found.open_file()?))
             .ok()
     }
 
@@ -109,12 +109,12 @@ impl GuestFiles {
     }
 
     pub(crate) fn is_same_file(&self, first: &Path, second: &Path) -> bool {
-        let identity = |path| self.find(path).ok().map(|found| found.identity());
+        let identity = |path| self.find(path).ok().map(|found| found.device_and_inode());
         identity(first).is_some_and(|first| Some(first) == identity(second))
     }
 }
 
-impl Found {
+impl FoundFile {
     /// Opens a regular file for reading.
     pub(crate) fn open_file(&self) -> io::Result<File> {
         if !self.metadata.is_file() || self.storage == Storage::Special {
@@ -145,7 +145,7 @@ impl Found {
     }
 
     /// The numbers of the file's device and inode.
-    pub(crate) fn identity(&self) -> (u64, u64) {
+    pub(crate) fn device_and_inode(&self) -> (u64, u64) {
         (self.metadata.dev(), self.metadata.ino())
     }
 }

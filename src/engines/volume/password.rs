@@ -33,7 +33,7 @@ pub(crate) fn check(Password(password): &Password) -> Result<(), Problem> {
 }
 
 /// Sets the root password of a server from an image. Refuses the image's own, public password.
-pub(crate) fn replace_public(
+pub(crate) fn replace_image_password(
     root: &Root,
     password: &Password,
     context: &CallContext,

@@ -1,7 +1,7 @@
 //! Reads and writes a container's files as the host's root, without escaping the container.
 //!
 //! The kernel resolves every path as if the container's root were `/`, so no link leads out. The
-//! last part of a path is never followed when writing. Only [`Root::find`] and [`Root::folder`] may
+//! last part of a path is never followed when writing. Only [`Root::find`] and [`Root::open_or_create_folder`] may
 //! be used while a container runs on these files.
 
 use std::fs::{self, File, Permissions};
@@ -92,7 +92,7 @@ impl Root {
 
     /// Opens a folder, and first makes it and its parents if they are missing. This is also safe
     /// while the container runs, since a new folder gets its owner through a descriptor.
-    pub(crate) fn folder(&self, path: &Path) -> io::Result<OwnedFd> {
+    pub(crate) fn open_or_create_folder(&self, path: &Path) -> io::Result<OwnedFd> {
         if let Ok(found) = self.find(path, OFlags::DIRECTORY) {
             return Ok(found);
         }
@@ -144,7 +144,7 @@ impl Root {
         let identity =
             |folder: &OwnedFd| rustix::fs::fstat(folder).map(|stat| (stat.st_dev, stat.st_ino));
         let top = identity(&self.0)?;
-        let mut folder = self.folder(path)?;
+        let mut folder = self.open_or_create_folder(path)?;
         for _ in 0..levels {
             if identity(&folder)? == top {
                 return Ok(false);
@@ -162,7 +162,7 @@ impl Root {
                 "it names no file",
             ));
         };
-        let folder = self.folder(parent)?;
+        let folder = self.open_or_create_folder(parent)?;
         Ok(ResolvedPath {
             path: records::path_of(&folder).join(name),
             _folder: folder,
@@ -189,7 +189,7 @@ impl Root {
         Ok(file)
     }
 
-    pub(crate) fn link(&self, path: &Path, access: Access, target: &Path) -> io::Result<()> {
+    pub(crate) fn create_symlink(&self, path: &Path, access: Access, target: &Path) -> io::Result<()> {
         let resolved = self.resolve_and_remove(path)?;
         symlink(target, &resolved.path)?;
         access.apply(&resolved.path)
@@ -215,7 +215,7 @@ impl Root {
                 mode: metadata.mode(),
             };
             io::Result::Ok((
-                String::from_utf8_lossy(&records::contents(file)?).into_owned(),
+                String::from_utf8_lossy(&records::read_limited(file)?).into_owned(),
                 access,
             ))
         };

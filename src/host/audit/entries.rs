@@ -8,7 +8,7 @@ use log_format::ids::{CommandId, HostId, LogIndex, Origin, Salt};
 use log_format::readers::{HIDDEN, TextLocation, rewrite_entry};
 use log_format::seal::hex;
 use log_format::time::Timestamp;
-use projections::audit::{Entry, Record, Values};
+use projections::audit::{Entry, Record, SettingHistory};
 use projections::read::HostsView;
 use serde_json::Value;
 
@@ -19,25 +19,25 @@ const MAX_KEYS: usize = 65_536;
 
 pub(super) struct Entries {
     /// The entry whose events are being read.
-    open: Option<Entry>,
+    open_entry: Option<Entry>,
     /// The entry before the open one.
-    closed: LogIndex,
-    values: Values,
+    last_closed_index: LogIndex,
+    values: SettingHistory,
     keys: BTreeMap<String, HostId>,
 }
 
 impl Entries {
-    pub(super) fn new(values: Values) -> Self {
+    pub(super) fn new(values: SettingHistory) -> Self {
         Self {
-            open: None,
-            closed: LogIndex::new(0),
+            open_entry: None,
+            last_closed_index: LogIndex::new(0),
             values,
             keys: BTreeMap::new(),
         }
     }
 
     /// Adds the next event to the open entry. `seals` are the hashes of the file's seals so far.
-    pub(super) fn take_event(
+    pub(super) fn add_event(
         &mut self,
         line: &EventLine,
         event: Event,
@@ -45,10 +45,10 @@ impl Entries {
     ) -> Result<(), &'static str> {
         let index = LogIndex::new(line.index);
         let accepted_at = Timestamp::from_nanos(line.accepted_nanos);
-        if self.open.as_ref().is_some_and(|(open, _)| *open != index) {
+        if self.open_entry.as_ref().is_some_and(|(open, _)| *open != index) {
             self.finish()?;
         }
-        if index <= self.closed {
+        if index <= self.last_closed_index {
             return Err("the event stands behind its record");
         }
         if let Event::Chapter(ChapterEvent::Sealed(agreed)) = &event {
@@ -66,7 +66,7 @@ impl Entries {
         {
             self.keys.insert(hex(&announced.key), announced.host);
         }
-        let (_, envelope) = self.open.get_or_insert_with(|| {
+        let (_, envelope) = self.open_entry.get_or_insert_with(|| {
             let (host, incarnation, sequence) = Default::default();
             let origin = Origin {
                 host,
@@ -93,13 +93,13 @@ impl Entries {
 
     /// Checks the open entry against its record, and closes the entry. No event names the host that
     /// received a request, so only the file's digest covers that column.
-    pub(super) fn take_record(
+    pub(super) fn check_record(
         &mut self,
         claimed: Value,
         sealed: LogIndex,
     ) -> Result<(), &'static str> {
         let record = self
-            .close()
+            .close_entry()
             .ok_or("the record has no events: some were removed")?;
         let text = |pointer| {
             claimed
@@ -115,7 +115,7 @@ impl Entries {
         };
         let claimed = Line::Record(claimed);
         if Line::record(&record, sealed) != claimed
-            && Line::record(&record.of_earlier_version(), sealed) != claimed
+            && Line::record(&record.into_legacy_form(), sealed) != claimed
         {
             return Err("the record does not say what its events say");
         }
@@ -124,7 +124,7 @@ impl Entries {
 
     /// Ends the open entry without a record.
     pub(super) fn finish(&mut self) -> Result<(), &'static str> {
-        self.close().map_or(Ok(()), |_| {
+        self.close_entry().map_or(Ok(()), |_| {
             Err("the record of the events before it is missing")
         })
     }
@@ -134,8 +134,8 @@ impl Entries {
         self.keys.get(key).map(|host| host.get())
     }
 
-    fn close(&mut self) -> Option<Record> {
-        let (index, mut envelope) = self.open.take()?;
+    fn close_entry(&mut self) -> Option<Record> {
+        let (index, mut envelope) = self.open_entry.take()?;
         rewrite_entry(
             envelope
                 .events
@@ -143,8 +143,8 @@ impl Entries {
                 .map(|recorded| &mut recorded.event),
             &url_in_record,
         );
-        self.closed = index;
-        self.values.note(index, &envelope);
+        self.last_closed_index = index;
+        self.values.record_entry(index, &envelope);
         Record::of(index, &envelope, &self.values, &HostsView::default())
     }
 }

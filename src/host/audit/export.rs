@@ -12,7 +12,7 @@ use log_format::merkle::Subtree;
 use log_format::readers::Audience;
 use log_format::seal::{Seal, hex};
 use log_format::verify::LogView;
-use projections::audit::{Log, Query, Record, Span, Values};
+use projections::audit::{Log, Query, Record, Span, SettingHistory};
 
 use super::line::{
     EventLine, ExportOptions, Line, LineDigest, ONE_CLASS, WITH_RECORDS, class_name,
@@ -42,36 +42,36 @@ pub fn export<D: Disk + Clone>(
     let log = StoredLog::written(disk, data, &view)?;
     let summary = LogSummary::of(&log)?;
     let mut file = ExportWriter::new(&log, &summary, options, Audience::Administrator, out);
-    file.chapters(ONE_CLASS, |file, seal| {
-        file.class(ChapterReader::open(disk, data, seal)?)
+    file.write_chapters(ONE_CLASS, |file, seal| {
+        file.write_class_events(ChapterReader::open(disk, data, seal)?)
     })?;
-    file.end()
+    file.finish()
 }
 
 /// Writes the audit log with its proof: the chapters that overlap the query's entries and times,
 /// and the entries that are not sealed yet.
-pub fn prove<D: Disk>(
+pub fn export_with_proof<D: Disk>(
     log: &StoredLog<'_, D>,
     summary: &LogSummary,
     query: &Query,
     out: &mut impl Write,
 ) -> anyhow::Result<Exported> {
-    let options = range(log, query);
+    let options = entry_range(log, query);
     let mut file = ExportWriter::new(log, summary, options, query.filter.audience, out);
     let mut values = options.first_values();
-    file.chapters(WITH_RECORDS, |file, seal| {
-        file.records(&Span::of(seal), &mut values)
+    file.write_chapters(WITH_RECORDS, |file, seal| {
+        file.write_records(&Span::of(seal), &mut values)
     })?;
     let sealed = file.totals.sealed;
-    file.line(&Line::Unsealed {
+    file.write_line(&Line::Unsealed {
         after: sealed.get(),
         committed: log.committed.get(),
         upto: log.last().get(),
     })?;
-    for span in Span::all(log, options.from.max(sealed.next()), options.until) {
-        file.records(&span, &mut values)?;
+    for span in Span::covering(log, options.from.max(sealed.next()), options.until) {
+        file.write_records(&span, &mut values)?;
     }
-    let key = log.key().filter(|key| {
+    let key = log.load_witness_key().filter(|key| {
         summary
             .keys
             .values()
@@ -81,16 +81,16 @@ pub fn prove<D: Disk>(
     let (key, signature) = key
         .map(|key| (hex(&key.public()), hex(&key.sign(&hash))))
         .unzip();
-    file.line(&Line::Digest {
+    file.write_line(&Line::Digest {
         sha256: hex(&hash),
         key,
         signature,
     })?;
-    file.end()
+    file.finish()
 }
 
 /// Converts a query's times to a range of entries, rounded to whole chapters.
-fn range(log: &impl Log, query: &Query) -> ExportOptions {
+fn entry_range(log: &impl Log, query: &Query) -> ExportOptions {
     let last_index_of = |seal: Option<&Seal>| seal.map(|seal| seal.last.index).unwrap_or_default();
     let seals = log.seals().iter();
     let last_before_range = last_index_of(
@@ -120,7 +120,7 @@ fn range(log: &impl Log, query: &Query) -> ExportOptions {
 struct ExportWriter<'a, D: Disk, W> {
     log: &'a StoredLog<'a, D>,
     summary: &'a LogSummary,
-    wanted: ExportOptions,
+    options: ExportOptions,
     audience: Audience,
     out: W,
     digest: LineDigest,
@@ -138,7 +138,7 @@ impl<'a, D: Disk, W: Write> ExportWriter<'a, D, W> {
         Self {
             log,
             summary,
-            wanted,
+            options: wanted,
             audience,
             out,
             digest: LineDigest::new(),
@@ -147,7 +147,7 @@ impl<'a, D: Disk, W: Write> ExportWriter<'a, D, W> {
     }
 
     /// Writes the first line and all seals; `fill` writes the contents of a wanted chapter.
-    fn chapters(
+    fn write_chapters(
         &mut self,
         format: u32,
         mut fill: impl FnMut(&mut Self, &Seal) -> anyhow::Result<()>,
@@ -155,12 +155,12 @@ impl<'a, D: Disk, W: Write> ExportWriter<'a, D, W> {
         let Self {
             log,
             summary,
-            wanted,
+            options: wanted,
             ..
         } = *self;
         let cluster = log.cluster.to_string();
         let class = class_name(wanted.class).to_owned();
-        self.line(&Line::Export {
+        self.write_line(&Line::Export {
             format,
             cluster,
             class,
@@ -170,14 +170,14 @@ impl<'a, D: Disk, W: Write> ExportWriter<'a, D, W> {
         for seal in log.seals() {
             let chapter = seal.chapter.get();
             let bytes = hex(&seal.encode());
-            self.line(&Line::Seal {
+            self.write_line(&Line::Seal {
                 chapter,
                 hash: hex(&seal.hash()),
                 bytes,
             })?;
             self.totals.chapters += 1;
             self.totals.sealed = seal.last.index;
-            if wanted.touches(seal) {
+            if wanted.overlaps_chapter(seal) {
                 fill(self, seal)?;
             }
             summary
@@ -185,31 +185,31 @@ impl<'a, D: Disk, W: Write> ExportWriter<'a, D, W> {
                 .get(&seal.chapter)
                 .into_iter()
                 .flatten()
-                .try_for_each(|line| self.line(line))?;
+                .try_for_each(|line| self.write_line(line))?;
         }
         Ok(())
     }
 
     /// Writes a chapter's events of the wanted class. Control events that expire are sealed with
     /// the attacks, and are listed without proof.
-    fn class(&mut self, mut reader: ChapterReader<D>) -> anyhow::Result<()> {
-        let class = self.wanted.class;
+    fn write_class_events(&mut self, mut reader: ChapterReader<D>) -> anyhow::Result<()> {
+        let class = self.options.class;
         while let Some(split) = reader.next_split()? {
             let events = Split::events(&split.record).unwrap_or_default();
-            let lines = EventLine::all(&split, self.audience, |event| {
+            let lines = EventLine::of_entry(&split, self.audience, |event| {
                 let is_of_kind = event.kind().is_some_and(|kind| kind.class() == class);
                 event.class == class || (is_of_kind && class == Class::Control)
             })?;
             for (event, line) in events.iter().zip(lines) {
                 match (line, event.class == class) {
-                    (Some(line), true) => self.event(line)?,
+                    (Some(line), true) => self.write_event(line)?,
                     (None, true) if class.is_erasable() => {
-                        return self.line(&Line::Erased {
+                        return self.write_line(&Line::Erased {
                             chapter: reader.seal().chapter.get(),
                         });
                     }
-                    (None, true) => self.expired(split.subtree_at(event.ordinal))?,
-                    (Some(line), false) => self.event(line.unproven())?,
+                    (None, true) => self.write_expired(split.subtree_at(event.ordinal))?,
+                    (Some(line), false) => self.write_event(line.into_unproven())?,
                     (None, false) => {}
                 }
             }
@@ -218,24 +218,24 @@ impl<'a, D: Disk, W: Write> ExportWriter<'a, D, W> {
     }
 
     /// Writes a span's events. Each entry's audit record follows its events.
-    fn records(&mut self, span: &Span<'_>, values: &mut Values) -> anyhow::Result<()> {
+    fn write_records(&mut self, span: &Span<'_>, values: &mut SettingHistory) -> anyhow::Result<()> {
         let log = self.log;
-        log.each(
+        log.for_each_entry(
             span,
             EventFilter::Permanent,
             |split, (index, mut envelope)| {
-                let lines = EventLine::all(split, self.audience, |_| true)?;
+                let lines = EventLine::of_entry(split, self.audience, |_| true)?;
                 for (event, line) in Split::events(&split.record).iter().flatten().zip(lines) {
                     match line {
-                        Some(line) => self.event(line)?,
-                        None => self.expired(split.subtree_at(event.ordinal))?,
+                        Some(line) => self.write_event(line)?,
+                        None => self.write_expired(split.subtree_at(event.ordinal))?,
                     }
                 }
                 self.audience.hide(&mut envelope);
-                values.note(index, &envelope);
+                values.record_entry(index, &envelope);
                 let record = Record::of(index, &envelope, values, &self.summary.hosts);
                 record.map_or(Ok(()), |record| {
-                    self.line(&Line::record(&record, self.totals.sealed))
+                    self.write_line(&Line::record(&record, self.totals.sealed))
                 })
             },
         )
@@ -243,34 +243,34 @@ impl<'a, D: Disk, W: Write> ExportWriter<'a, D, W> {
 
     /// Writes the hash that replaces a run of erased events of class `Control`, at the start of
     /// that run.
-    fn expired(&mut self, subtree: Option<Subtree>) -> anyhow::Result<()> {
+    fn write_expired(&mut self, subtree: Option<Subtree>) -> anyhow::Result<()> {
         subtree.map_or(Ok(()), |Subtree { height, root }| {
-            self.line(&Line::Expired {
+            self.write_line(&Line::Expired {
                 height,
                 root: hex(&root),
             })
         })
     }
 
-    fn event(&mut self, mut line: EventLine) -> anyhow::Result<()> {
+    fn write_event(&mut self, mut line: EventLine) -> anyhow::Result<()> {
         line.sealed = line
             .sealed
             .or((self.totals.sealed.get() < line.index).then_some(false));
         self.totals.events += 1;
-        self.line(&Line::Event(Box::new(line)))
+        self.write_line(&Line::Event(Box::new(line)))
     }
 
-    fn line(&mut self, line: &Line) -> anyhow::Result<()> {
+    fn write_line(&mut self, line: &Line) -> anyhow::Result<()> {
         let text = serde_json::to_string(line)?;
         self.digest.push(&text);
         Ok(writeln!(self.out, "{text}")?)
     }
 
-    fn end(mut self) -> anyhow::Result<Exported> {
+    fn finish(mut self) -> anyhow::Result<Exported> {
         let Exported {
             chapters, events, ..
         } = self.totals;
-        self.line(&Line::End { chapters, events })?;
+        self.write_line(&Line::End { chapters, events })?;
         self.out.flush()?;
         Ok(self.totals)
     }

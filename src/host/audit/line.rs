@@ -9,7 +9,7 @@ use log_format::readers::{Audience, may_have_secret};
 use log_format::seal::{Seal, hex};
 use log_format::time::Timestamp;
 use log_format::{codec, render};
-use projections::audit::{Record, Values};
+use projections::audit::{Record, SettingHistory};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use sha2::{Digest, Sha256};
@@ -137,16 +137,16 @@ pub struct ExportOptions {
 }
 
 impl ExportOptions {
-    pub(super) fn touches(&self, seal: &Seal) -> bool {
+    pub(super) fn overlaps_chapter(&self, seal: &Seal) -> bool {
         self.from <= seal.last.index && seal.first.index <= self.until
     }
 
     /// The values before the file's first record: only what the file itself proves.
-    pub(super) fn first_values(&self) -> Values {
+    pub(super) fn first_values(&self) -> SettingHistory {
         if self.from.get() <= 1 {
-            Values::of_new_cluster()
+            SettingHistory::of_new_cluster()
         } else {
-            Values::default()
+            SettingHistory::default()
         }
     }
 }
@@ -154,7 +154,7 @@ impl ExportOptions {
 impl EventLine {
     /// The lines of an entry's events, without the texts that are hidden from the audience. `None`
     /// stands for an event that is erased or not wanted.
-    pub(super) fn all(
+    pub(super) fn of_entry(
         split: &Split,
         audience: Audience,
         is_wanted: impl Fn(&EventPart<'_>) -> bool,
@@ -193,7 +193,7 @@ impl EventLine {
     }
 
     fn new(part: &EventPart<'_>, payload: &[u8]) -> anyhow::Result<(Self, Event)> {
-        let (line, event) = Self::of(part.header, part.accepted_at, payload)
+        let (line, event) = Self::decode(part.header, part.accepted_at, payload)
             .with_context(|| format!("decode event {}.{}", part.index, part.ordinal))?;
         Ok((
             Self {
@@ -239,7 +239,7 @@ impl EventLine {
 
     /// Marks the line of an expiring event as not sealed, and removes the salt from its payload, as
     /// if it were stored in the class of its kind.
-    pub(super) fn unproven(self) -> Self {
+    pub(super) fn into_unproven(self) -> Self {
         let unsalted = self
             .payload
             .get(2 * SALT_BYTES..)
@@ -253,7 +253,7 @@ impl EventLine {
     }
 
     /// Decodes a header and a payload. The caller sets index and ordinal.
-    fn of(header: &[u8], accepted_at: Timestamp, payload: &[u8]) -> Option<(Self, Event)> {
+    fn decode(header: &[u8], accepted_at: Timestamp, payload: &[u8]) -> Option<(Self, Event)> {
         // The header has the kind (2 bytes), the schema (2), the class (1) and the time of
         // observation (8).
         let [k0, k1, s0, s1, class, observed @ ..] = <[u8; 13]>::try_from(header).ok()?;
@@ -280,7 +280,7 @@ impl EventLine {
 
     /// Returns the event, its class and its leaf in the hash tree, if all columns agree with the
     /// payload. `is_erasable` says whether the exported class is erasable.
-    pub(super) fn checked(&self, is_erasable: bool) -> Option<(Event, Class, Hash)> {
+    pub(super) fn verify_and_decode(&self, is_erasable: bool) -> Option<(Event, Class, Hash)> {
         let kind = Kind::ALL
             .into_iter()
             .find(|kind| kind.name() == self.kind)?;
@@ -296,7 +296,7 @@ impl EventLine {
         header.push(class.code());
         header.extend(self.observed_nanos.to_le_bytes());
         let accepted_at = Timestamp::from_nanos(self.accepted_nanos);
-        let (decoded, event) = Self::of(&header, accepted_at, &payload)?;
+        let (decoded, event) = Self::decode(&header, accepted_at, &payload)?;
         let decoded = Self {
             index: self.index,
             ordinal: self.ordinal,
@@ -315,7 +315,7 @@ impl EventLine {
             return may_have_secret(&event).then_some((event, class, leaf));
         }
         let (before, observed_at) = header.split_at_checked(5)?;
-        let leaf = merkle::leaf([
+        let leaf = merkle::leaf_hash([
             self.index.to_le_bytes().as_slice(),
             &self.ordinal.to_le_bytes(),
             before,

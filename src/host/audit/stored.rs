@@ -37,13 +37,13 @@ impl EventFilter {
             (Self::Permanent, _) | (_, None) => is_permanent,
             (Self::Kinds(is_wanted), Some(kind)) => is_permanent && is_wanted(kind),
             (Self::Records, Some(kind)) => {
-                !kind.is_routine() && (is_permanent || is_of_block(kind))
+                !kind.is_routine() && (is_permanent || is_block_event(kind))
             }
         }
     }
 }
 
-const fn is_of_block(kind: Kind) -> bool {
+const fn is_block_event(kind: Kind) -> bool {
     matches!(
         kind,
         Kind::AddressBlocked | Kind::AddressReleased | Kind::AddressDenied | Kind::AddressDelisted
@@ -116,7 +116,7 @@ impl<'a, D: Disk + Clone> StoredLog<'a, D> {
 
 impl<D: Disk> StoredLog<'_, D> {
     /// Loads the host's key for signing seals. A copy of the data directory may lack the key.
-    pub(super) fn key(&self) -> Option<WitnessKey> {
+    pub(super) fn load_witness_key(&self) -> Option<WitnessKey> {
         let mut seed = [0; 32];
         self.disk
             .open(&self.data.join(WITNESS_KEY), Access::Read)
@@ -127,15 +127,15 @@ impl<D: Disk> StoredLog<'_, D> {
     }
 
     /// Visits every entry that has permanent events of the selected kinds.
-    pub fn each_of_kinds(
+    pub fn for_each_entry_of_kinds(
         &self,
         is_wanted: fn(Kind) -> bool,
         mut visit: impl FnMut(LogIndex, Envelope),
     ) -> anyhow::Result<()> {
-        Span::all(self, LogIndex::new(1), self.last)
+        Span::covering(self, LogIndex::new(1), self.last)
             .iter()
             .try_for_each(|span| {
-                self.each(
+                self.for_each_entry(
                     span,
                     EventFilter::Kinds(is_wanted),
                     |_, (index, envelope)| {
@@ -151,9 +151,9 @@ impl<D: Disk> StoredLog<'_, D> {
     }
 
     /// The entries of a span, with only their events that never expire.
-    pub fn permanent(&self, span: &Span<'_>) -> anyhow::Result<Vec<Entry>> {
+    pub fn permanent_entries(&self, span: &Span<'_>) -> anyhow::Result<Vec<Entry>> {
         let mut entries = Vec::new();
-        self.each(
+        self.for_each_entry(
             span,
             EventFilter::Kinds(|_| true),
             |_, (index, mut envelope)| {
@@ -168,7 +168,7 @@ impl<D: Disk> StoredLog<'_, D> {
     }
 
     /// Visits the entries of a span that have wanted events, both as bytes and decoded.
-    pub(super) fn each(
+    pub(super) fn for_each_entry(
         &self,
         span: &Span<'_>,
         event_filter: EventFilter,
@@ -187,7 +187,7 @@ impl<D: Disk> StoredLog<'_, D> {
             if split.payloads.iter().all(Option::is_none) && !proves_erased {
                 return Ok(());
             }
-            let entry = split.entry().context("join an entry with its events")?;
+            let entry = split.join().context("join an entry with its events")?;
             let envelope =
                 verify::decode(&entry).with_context(|| format!("decode entry {}", entry.index))?;
             envelope.map_or(Ok(()), |envelope| visit(&split, (entry.index, envelope)))
@@ -244,7 +244,7 @@ impl<D: Disk> Log for StoredLog<'_, D> {
 
     fn read(&self, span: &Span<'_>) -> anyhow::Result<Vec<Entry>> {
         let mut entries = Vec::new();
-        self.each(span, EventFilter::Records, |_, entry| {
+        self.for_each_entry(span, EventFilter::Records, |_, entry| {
             entries.push(entry);
             Ok(())
         })?;

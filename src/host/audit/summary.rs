@@ -18,7 +18,7 @@ pub struct LogSummary {
     /// The hosts' names.
     pub hosts: HostsView,
     /// How long audit records are kept; `None`: for ever.
-    pub days: Option<u32>,
+    pub retention_days: Option<u32>,
     /// When this cluster was recovered from the state of a lost cluster; zero if it never was.
     pub recovered_at: Timestamp,
     /// The hosts' newest keys.
@@ -41,9 +41,9 @@ impl LogSummary {
                     | Kind::StateRestored
             )
         };
-        log.each_of_kinds(is_needed, |index, mut envelope| {
+        log.for_each_entry_of_kinds(is_needed, |index, mut envelope| {
             for recorded in envelope.events.iter() {
-                summary.note(&recorded.event);
+                summary.record_event(&recorded.event);
             }
             if envelope
                 .events
@@ -65,7 +65,7 @@ impl LogSummary {
         })
     }
 
-    fn note(&mut self, event: &Event) {
+    fn record_event(&mut self, event: &Event) {
         if let Event::Host(HostEvent::KeyAnnounced(announced)) = event {
             self.keys.insert(announced.host, announced.key);
         }
@@ -85,7 +85,7 @@ impl LogSummary {
         if let Event::Account(event) = event
             && let AccountEvent::AuditRetentionSet(set) = &**event
         {
-            self.days = set.days;
+            self.retention_days = set.days;
         }
     }
 }

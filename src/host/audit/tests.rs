@@ -28,7 +28,7 @@ use super::*;
 
 const DATA: &str = "/data";
 const HOST: HostId = HostId::new(1);
-const OURS: ClusterId = ClusterId::new([7; 16]);
+const OUR_CLUSTER: ClusterId = ClusterId::new([7; 16]);
 
 #[test]
 fn an_export_is_valid_and_each_changed_byte_is_detected() {
@@ -112,7 +112,7 @@ fn the_control_export_lists_automatic_blocks_without_proof_until_they_are_erased
         source: [192, 0, 2, 7].into(),
         cause: ReleaseCause::Expired,
     };
-    let disk = disk_of([OURS, OURS], ended.into());
+    let disk = disk_of([OUR_CLUSTER, OUR_CLUSTER], ended.into());
     let file = String::from_utf8(exported(&disk, Class::Control, 1)).unwrap();
     let verified = verify(file.as_bytes(), &witness::is_signed).unwrap();
     assert_eq!((verified.events, verified.unproven), (0, 1));
@@ -148,23 +148,23 @@ fn another_cluster_continues_only_after_a_forced_recovery() {
             by,
         }))
     };
-    let sound = disk_of([OURS, other], forced_recovery(OURS));
+    let sound = disk_of([OUR_CLUSTER, other], forced_recovery(OUR_CLUSTER));
     let verified = verify(
         exported(&sound, Class::Audit, 1).as_slice(),
         &witness::is_signed,
     )
     .unwrap();
     assert_eq!(
-        (verified.cluster, verified.earlier),
-        (other.to_string(), vec![OURS.to_string()])
+        (verified.cluster, verified.earlier_clusters),
+        (other.to_string(), vec![OUR_CLUSTER.to_string()])
     );
     assert!(
         log::verify(&sound, Path::new(DATA), &witness::is_signed)
             .unwrap()
             .is_sound()
     );
-    for event in [changed(), forced_recovery(other)] {
-        let disk = disk_of([OURS, other], event);
+    for event in [settings_changed(), forced_recovery(other)] {
+        let disk = disk_of([OUR_CLUSTER, other], event);
         let error = verify(
             exported(&disk, Class::Audit, 1).as_slice(),
             &witness::is_signed,
@@ -196,7 +196,7 @@ fn exported(disk: &MemoryDisk, class: Class, from: u64) -> Vec<u8> {
 
 /// Two chapters of six entries, a host's signature of the first, and two unsealed changes.
 fn disk() -> MemoryDisk {
-    disk_of([OURS, OURS], changed())
+    disk_of([OUR_CLUSTER, OUR_CLUSTER], settings_changed())
 }
 
 /// Builds the same log as [`disk`], but with a cluster id for each chapter's seal, and with
@@ -230,7 +230,7 @@ fn disk_of(clusters: [ClusterId; 2], second: Event) -> MemoryDisk {
     let event = |index| match index {
         7 => second.clone(),
         _ if index % 2 == 0 => auth_failures(),
-        _ => changed(),
+        _ => settings_changed(),
     };
     let entries: Vec<LogEntry> = (1..=12).map(|index| entry(index, event(index))).collect();
     let mut seals: Vec<Seal> = Vec::new();
@@ -262,7 +262,7 @@ fn disk_of(clusters: [ClusterId; 2], second: Event) -> MemoryDisk {
             signature: key.sign(&seal),
         })),
         unblocked("eve"),
-        changed(),
+        settings_changed(),
     ];
     let unsealed: Vec<LogEntry> = (13..)
         .zip(unsealed)
@@ -318,7 +318,7 @@ fn entry(index: u64, event: Event) -> LogEntry {
     }
 }
 
-fn changed() -> Event {
+fn settings_changed() -> Event {
     let by = Actor::Administrator(Text::new(b"admin"));
     let changes = vec![SettingChange::Mode(EnforcementMode::Watch)];
     Event::Settings(SettingsEvent::Changed(SettingsChanged { by, changes }))

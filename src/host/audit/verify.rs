@@ -33,7 +33,7 @@ pub struct Verified {
     pub cluster: String,
     /// The ids of earlier clusters, each of which continued as the next one after a forced
     /// recovery.
-    pub earlier: Vec<String>,
+    pub earlier_clusters: Vec<String>,
     pub class: String,
     /// The number of seals, which form an unbroken chain from the first chapter.
     pub chapters: u64,
@@ -147,26 +147,26 @@ pub fn verify(file: impl BufRead, check: CheckSignature<'_>) -> Result<Verified,
             column => line_error(format!("column {column} is not in the format of an export")),
         };
         let text = text_file::decode(&bytes)
-            .whole()
+            .into_valid_text()
             .map_err(|line| line_error(line.advice.to_owned()))?;
         let text = text.trim_ascii();
         // Editors add empty lines; they prove nothing and hide nothing.
         if text.is_empty() {
             continue;
         }
-        if reader.wanted.is_none() && text.starts_with("{\"seq\":") {
+        if reader.export_options.is_none() && text.starts_with("{\"seq\":") {
             return Err(line_error(NO_PROOF.to_owned()));
         }
         let line = serde_json::from_str(text).map_err(format_error)?;
         reader
-            .take_text(line, text)
+            .check_and_hash_line(line, text)
             .map_err(|reason| line_error(reason.to_owned()))?;
     }
 }
 
 struct Reader<'a> {
     check: CheckSignature<'a>,
-    wanted: Option<ExportOptions>,
+    export_options: Option<ExportOptions>,
     seal: Option<Seal>,
     /// The chapter's hash tree of each class that the file has.
     trees: BTreeMap<Class, Tree>,
@@ -174,7 +174,7 @@ struct Reader<'a> {
     entries: Option<Entries>,
     /// The hash of the lines so far; `None` after the file's digest line.
     digest: Option<LineDigest>,
-    last: Option<(u64, u16)>,
+    last_event_position: Option<(u64, u16)>,
     /// A cluster that ended before this chapter, until the chapter's event of that recovery is
     /// found.
     previous_cluster: Option<ClusterId>,
@@ -187,12 +187,12 @@ impl<'a> Reader<'a> {
     fn new(check: CheckSignature<'a>) -> Self {
         Self {
             check,
-            wanted: None,
+            export_options: None,
             seal: None,
             trees: BTreeMap::new(),
             entries: None,
             digest: Some(LineDigest::new()),
-            last: None,
+            last_event_position: None,
             previous_cluster: None,
             is_erased: false,
             is_ended: false,
@@ -200,21 +200,21 @@ impl<'a> Reader<'a> {
         }
     }
 
-    fn take_text(&mut self, line: Line, text: &str) -> Result<(), &'static str> {
+    fn check_and_hash_line(&mut self, line: Line, text: &str) -> Result<(), &'static str> {
         // A duplicate JSON key would show one value to this reader and another to the next.
         if matches!(line, Line::Record(_))
             && !serde_json::to_string(&line).is_ok_and(|reserialized| reserialized == text)
         {
             return Err("the record is not written as an export writes it");
         }
-        self.take(line)?;
+        self.check_line(line)?;
         if let Some(digest) = &mut self.digest {
             digest.push(text);
         }
         Ok(())
     }
 
-    fn take(&mut self, line: Line) -> Result<(), &'static str> {
+    fn check_line(&mut self, line: Line) -> Result<(), &'static str> {
         let continues_entry = matches!(
             line,
             Line::Event(_) | Line::Record(_) | Line::Expired { .. }
@@ -224,7 +224,7 @@ impl<'a> Reader<'a> {
         }
         match line {
             _ if self.is_ended => Err("a line follows the last line"),
-            Line::End { chapters, events } => self.take_end(chapters, events),
+            Line::End { chapters, events } => self.check_end(chapters, events),
             _ if self.digest.is_none() => Err("a line follows the digest"),
             Line::Export {
                 format,
@@ -232,20 +232,20 @@ impl<'a> Reader<'a> {
                 class,
                 from,
                 until,
-            } => self.begin(
+            } => self.check_first_line(
                 format,
                 cluster,
                 class,
                 LogIndex::new(from),
                 LogIndex::new(until),
             ),
-            Line::Event(event) => self.take_event(&event),
+            Line::Event(event) => self.check_event(&event),
             Line::Record(record) => self.take_record(record),
             Line::Digest {
                 sha256,
                 key,
                 signature,
-            } => self.take_digest(&sha256, key, signature),
+            } => self.check_digest(&sha256, key, signature),
             _ if self.verified.recent.is_some() => {
                 Err("only events and records can follow the last seal")
             }
@@ -253,15 +253,15 @@ impl<'a> Reader<'a> {
                 chapter,
                 hash,
                 bytes,
-            } => self.take_seal(chapter, &hash, &bytes),
-            Line::Erased { chapter } => self.take_erased(chapter),
-            Line::Expired { height, root } => self.take_expired(height, &root),
+            } => self.check_seal(chapter, &hash, &bytes),
+            Line::Erased { chapter } => self.check_erased(chapter),
+            Line::Expired { height, root } => self.check_expired(height, &root),
             Line::Witness {
                 chapter,
                 host,
                 key,
                 signature,
-            } => self.take_witness(chapter, host, &key, &signature),
+            } => self.check_witness(chapter, host, &key, &signature),
             Line::Unsealed { after, .. }
                 if self.entries.is_none() || after != self.verified.sealed =>
             {
@@ -281,7 +281,7 @@ impl<'a> Reader<'a> {
         }
     }
 
-    fn begin(
+    fn check_first_line(
         &mut self,
         format: u32,
         cluster: String,
@@ -289,7 +289,7 @@ impl<'a> Reader<'a> {
         from: LogIndex,
         until: LogIndex,
     ) -> Result<(), &'static str> {
-        if self.wanted.is_some() {
+        if self.export_options.is_some() {
             return Err("the first line is repeated");
         }
         let parsed_class = [Class::Audit, Class::Control, Class::Attack]
@@ -310,14 +310,14 @@ impl<'a> Reader<'a> {
             }
             _ => return Err("a newer version of Palisade wrote it; verify it with that version"),
         }
-        self.wanted = Some(options);
+        self.export_options = Some(options);
         self.verified.range = (from.get(), until.get());
         self.verified.cluster = cluster;
         self.verified.class = class;
         Ok(())
     }
 
-    fn take_seal(&mut self, chapter: u64, hash: &str, bytes: &str) -> Result<(), &'static str> {
+    fn check_seal(&mut self, chapter: u64, hash: &str, bytes: &str) -> Result<(), &'static str> {
         self.finish_chapter()?;
         let seal = unhex(bytes)
             .and_then(|bytes| Seal::decode(&bytes).ok())
@@ -333,7 +333,7 @@ impl<'a> Reader<'a> {
         let before = self.seal.as_ref().map(|before| before.cluster);
         self.previous_cluster = before.filter(|before| *before != seal.cluster);
         self.verified
-            .earlier
+            .earlier_clusters
             .extend(self.previous_cluster.iter().map(ToString::to_string));
         self.verified.chapters += 1;
         self.verified.seals.push(hash.to_owned());
@@ -341,7 +341,7 @@ impl<'a> Reader<'a> {
         self.verified.sealed_at = seal.last_accepted;
         self.seal = Some(seal);
         self.is_erased = false;
-        self.last = None;
+        self.last_event_position = None;
         for tree in self.trees.values_mut() {
             *tree = Tree::default();
         }
@@ -350,8 +350,8 @@ impl<'a> Reader<'a> {
 
     /// Checks that the file has exactly the events that the chapter's seal covers.
     fn finish_chapter(&self) -> Result<(), &'static str> {
-        let options = self.wanted.ok_or("the first line is missing")?;
-        let Some(seal) = self.seal.as_ref().filter(|seal| options.touches(seal)) else {
+        let options = self.export_options.ok_or("the first line is missing")?;
+        let Some(seal) = self.seal.as_ref().filter(|seal| options.overlaps_chapter(seal)) else {
             return if self.trees.values().all(|tree| tree.leaves() == 0) {
                 Ok(())
             } else {
@@ -364,7 +364,7 @@ impl<'a> Reader<'a> {
         let is_sealed = |(class, tree): (&Class, &Tree)| {
             let sealed = seal
                 .parts
-                .get(Part::Class(*class).place())
+                .get(Part::Class(*class).index())
                 .copied()
                 .unwrap_or_default();
             (tree.leaves(), tree.root()) == (sealed.leaves, sealed.root)
@@ -375,7 +375,7 @@ impl<'a> Reader<'a> {
         Err("the events before it are not the sealed ones: some were changed, removed or added")
     }
 
-    fn take_event(&mut self, line: &EventLine) -> Result<(), &'static str> {
+    fn check_event(&mut self, line: &EventLine) -> Result<(), &'static str> {
         let (range, expected_sealed) = match (self.verified.recent, &self.seal) {
             (Some(recent), _) => (
                 self.verified.sealed.saturating_add(1)..=recent.upto,
@@ -383,7 +383,7 @@ impl<'a> Reader<'a> {
             ),
             (None, Some(seal)) => {
                 let lists_unproven = self
-                    .wanted
+                    .export_options
                     .is_some_and(|wanted| wanted.class == Class::Control);
                 let expected_sealed = line.sealed.filter(|is_sealed| lists_unproven && !is_sealed);
                 (
@@ -395,13 +395,13 @@ impl<'a> Reader<'a> {
         };
         let position = (line.index, line.ordinal);
         let is_inside = range.contains(&line.index) && line.sealed == expected_sealed;
-        if !is_inside || self.last.is_some_and(|last| position <= last) || self.is_erased {
+        if !is_inside || self.last_event_position.is_some_and(|last| position <= last) || self.is_erased {
             return Err("the event is out of place");
         }
         // An event that expires is stored with the attacks, whatever its kind.
-        let is_erasable = self.wanted.is_some_and(|wanted| wanted.class.is_erasable());
+        let is_erasable = self.export_options.is_some_and(|wanted| wanted.class.is_erasable());
         let (event, class, leaf) = line
-            .checked(is_erasable)
+            .verify_and_decode(is_erasable)
             .ok_or("the event's columns do not match its payload")?;
         let tree = self
             .trees
@@ -429,9 +429,9 @@ impl<'a> Reader<'a> {
             self.previous_cluster
                 .take_if(|previous| *previous == forced.previous);
         }
-        self.last = Some(position);
+        self.last_event_position = Some(position);
         self.entries.as_mut().map_or(Ok(()), |entries| {
-            entries.take_event(line, event, &self.verified.seals)
+            entries.add_event(line, event, &self.verified.seals)
         })
     }
 
@@ -440,7 +440,7 @@ impl<'a> Reader<'a> {
             .entries
             .as_mut()
             .ok_or("an export of one class has no records")?;
-        entries.take_record(record, LogIndex::new(self.verified.sealed))?;
+        entries.check_record(record, LogIndex::new(self.verified.sealed))?;
         self.verified.records += 1;
         if let Some(recent) = &mut self.verified.recent {
             recent.records += 1;
@@ -448,13 +448,13 @@ impl<'a> Reader<'a> {
         Ok(())
     }
 
-    fn take_erased(&mut self, chapter: u64) -> Result<(), &'static str> {
+    fn check_erased(&mut self, chapter: u64) -> Result<(), &'static str> {
         let is_here = self
             .seal
             .as_ref()
             .is_some_and(|seal| seal.chapter.get() == chapter);
-        let is_erasable = self.wanted.is_some_and(|wanted| wanted.class.is_erasable());
-        if !is_here || !is_erasable || self.last.is_some() {
+        let is_erasable = self.export_options.is_some_and(|wanted| wanted.class.is_erasable());
+        if !is_here || !is_erasable || self.last_event_position.is_some() {
             return Err("events of this class cannot be erased, or not here");
         }
         self.is_erased = true;
@@ -462,7 +462,7 @@ impl<'a> Reader<'a> {
         Ok(())
     }
 
-    fn take_expired(&mut self, height: u8, root: &str) -> Result<(), &'static str> {
+    fn check_expired(&mut self, height: u8, root: &str) -> Result<(), &'static str> {
         let root = unhex(root)
             .and_then(|root| root.try_into().ok())
             .ok_or("the hash is damaged")?;
@@ -478,7 +478,7 @@ impl<'a> Reader<'a> {
         Ok(())
     }
 
-    fn take_witness(
+    fn check_witness(
         &mut self,
         chapter: u64,
         host: u64,
@@ -499,7 +499,7 @@ impl<'a> Reader<'a> {
         Ok(())
     }
 
-    fn take_digest(
+    fn check_digest(
         &mut self,
         sha256: &str,
         key: Option<String>,
@@ -536,7 +536,7 @@ impl<'a> Reader<'a> {
         Ok(())
     }
 
-    fn take_end(&mut self, chapters: u64, events: u64) -> Result<(), &'static str> {
+    fn check_end(&mut self, chapters: u64, events: u64) -> Result<(), &'static str> {
         self.finish_chapter()?;
         if self
             .seal

@@ -12,7 +12,7 @@ use std::{fs, io};
 
 use projections::projection::{Part, PartName, Projection};
 
-use super::{CheckpointsError, tree_of};
+use super::{CheckpointsError, tree_name};
 
 /// The subdirectory of the database's directory that holds the parts.
 const DIRECTORY: &str = "parts";
@@ -26,7 +26,7 @@ pub(super) struct Parts(PathBuf);
 impl Parts {
     /// The parts of a projection in this database's directory.
     pub(super) fn of<P: Projection>(database: &Path) -> Self {
-        Self(database.join(DIRECTORY).join(tree_of(P::NAME, P::VERSION)))
+        Self(database.join(DIRECTORY).join(tree_name(P::NAME, P::VERSION)))
     }
 
     /// Writes the parts that are missing.
@@ -60,7 +60,7 @@ impl Parts {
     }
 
     /// Hard-links the parts that another directory has. `put` writes those that cannot be linked.
-    pub(super) fn link(&self, other: &Self, parts: &[Part]) {
+    pub(super) fn link_from(&self, other: &Self, parts: &[Part]) {
         if fs::create_dir_all(&self.0).is_ok() {
             for name in parts.iter().map(Part::name) {
                 let _ = fs::hard_link(other.path(name), self.path(name)); // Missing, or no hard links here.

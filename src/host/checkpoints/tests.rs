@@ -14,7 +14,7 @@ use projections::decide::{Caller, Command, CommandBody, Decision, decide};
 use super::*;
 
 /// Builds projections with this many blocked addresses.
-fn folded(blocks: u32) -> Folded {
+fn state_with_blocks(blocks: u32) -> Folded {
     let mut folded = Folded::default();
     for number in 1..=blocks {
         let source = IpAddr::from((0x5000_0000 + number).to_be_bytes());
@@ -56,8 +56,8 @@ fn have_same_state(one: &Folded, other: &Folded) -> bool {
 #[test]
 fn a_saved_state_is_restored_and_a_shorter_one_replaces_a_longer_one() {
     let data = Scratch::new("replaced");
-    let long = folded(20_000);
-    let short = folded(3);
+    let long = state_with_blocks(20_000);
+    let short = state_with_blocks(3);
     for state in [&long, &short] {
         let (mut checkpoints, _) = Checkpoints::open(&data.0);
         checkpoints.save(state).expect("it is written");
@@ -70,7 +70,7 @@ fn a_saved_state_is_restored_and_a_shorter_one_replaces_a_longer_one() {
 #[test]
 fn a_lock_that_is_held_for_a_moment_is_retried() {
     let data = Scratch::new("locked");
-    let state = folded(3);
+    let state = state_with_blocks(3);
     let (mut open_checkpoints, _) = Checkpoints::open(&data.0);
     open_checkpoints.save(&state).expect("it is written");
     let (closing, opening) = std::sync::mpsc::channel();
@@ -87,7 +87,7 @@ fn a_lock_that_is_held_for_a_moment_is_retried() {
 fn a_missing_or_damaged_directory_is_replaced_by_an_empty_one() {
     let data = Scratch::new("damaged");
     let path = data.0.join(DIRECTORY);
-    let state = folded(3);
+    let state = state_with_blocks(3);
     let save = || {
         Checkpoints::open(&data.0)
             .0
@@ -122,7 +122,7 @@ fn a_missing_or_damaged_directory_is_replaced_by_an_empty_one() {
 #[test]
 fn a_start_that_died_while_opening_is_not_repeated() {
     let data = Scratch::new("died");
-    let state = folded(3);
+    let state = state_with_blocks(3);
     Checkpoints::open(&data.0)
         .0
         .save(&state)
@@ -139,22 +139,22 @@ fn a_start_that_died_while_opening_is_not_repeated() {
 fn a_new_directory_holds_nothing_of_the_old_one() {
     let data = Scratch::new("renewed");
     let (mut checkpoints, _) = Checkpoints::open(&data.0);
-    checkpoints.save(&folded(2_000)).expect("it is written");
+    checkpoints.save(&state_with_blocks(2_000)).expect("it is written");
     assert!(contains_block(&data.0, 1_500));
     // Simulate the leftover of an interrupted attempt.
     fs::create_dir(data.0.join(NEW_DIRECTORY)).expect("a directory");
     fs::write(data.0.join(NEW_DIRECTORY).join("db"), b"half").expect("a file");
-    checkpoints.save(&folded(3)).expect("it is written");
-    assert!(have_same_state(&checkpoints.read(&[]), &folded(3)));
+    checkpoints.save(&state_with_blocks(3)).expect("it is written");
+    assert!(have_same_state(&checkpoints.read(&[]), &state_with_blocks(3)));
     assert!(!contains_block(&data.0, 1_500));
     assert!(!data.0.join(DISCARDED_DIRECTORY).exists() && !data.0.join(NEW_DIRECTORY).exists());
-    checkpoints.save(&folded(4)).expect("the new one is open");
+    checkpoints.save(&state_with_blocks(4)).expect("the new one is open");
     drop(checkpoints);
-    assert!(have_same_state(&Checkpoints::open(&data.0).1, &folded(4)));
+    assert!(have_same_state(&Checkpoints::open(&data.0).1, &state_with_blocks(4)));
 }
 
 /// Folds entries of a thousand attacks each. Each attack's line contains the number of its entry.
-fn see_attacks(folded: &mut Folded, entries: u32) {
+fn fold_attacks(folded: &mut Folded, entries: u32) {
     for _ in 0..entries {
         let index = folded.views.applied().next();
         let attack = AttackObserved {
@@ -206,7 +206,7 @@ fn part_files(data: &Path) -> Vec<PathBuf> {
     let parts = data
         .join(DIRECTORY)
         .join("parts")
-        .join(tree_of(ReadModels::NAME, ReadModels::VERSION));
+        .join(tree_name(ReadModels::NAME, ReadModels::VERSION));
     let mut files: Vec<PathBuf> = fs::read_dir(parts)
         .expect("parts")
         .map(|file| file.expect("a file").path())
@@ -219,7 +219,7 @@ fn part_files(data: &Path) -> Vec<PathBuf> {
 fn most_attacks_are_written_once_and_read_again() {
     let data = Scratch::new("parts");
     let (mut checkpoints, mut folded) = Checkpoints::open(&data.0);
-    see_attacks(&mut folded, 66);
+    fold_attacks(&mut folded, 66);
     checkpoints.save(&folded).expect("it is written");
     let files = part_files(&data.0);
     let modified_at = |file: &PathBuf| {
@@ -229,7 +229,7 @@ fn most_attacks_are_written_once_and_read_again() {
     };
     let first = files.first().expect("a part");
     let at = files.first().map(modified_at);
-    see_attacks(&mut folded, 66);
+    fold_attacks(&mut folded, 66);
     checkpoints.save(&folded).expect("it is written");
     assert_eq!(
         (part_files(&data.0).len(), Some(modified_at(first))),
@@ -260,7 +260,7 @@ fn most_attacks_are_written_once_and_read_again() {
 fn erased_attacks_are_in_no_file() {
     let data = Scratch::new("erased");
     let (mut checkpoints, mut folded) = Checkpoints::open(&data.0);
-    see_attacks(&mut folded, 70);
+    fold_attacks(&mut folded, 70);
     checkpoints.save(&folded).expect("it is written");
     assert!(contains_text(&data.0, "canary 20;") && contains_text(&data.0, "canary 60;"));
     let cut = RetentionCut {

@@ -19,7 +19,7 @@ const ANSWER_LIFETIME: Duration = Duration::from_secs(24 * 3_600);
 
 /// The last good answer for each name that has one.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub(crate) struct Names(BTreeMap<String, Answer>);
+pub(crate) struct DnsAnswerCache(BTreeMap<String, Answer>);
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct Answer {
@@ -27,7 +27,7 @@ struct Answer {
     at: Timestamp,
 }
 
-impl Names {
+impl DnsAnswerCache {
     /// Parses the answers that an earlier run saved for these names. Each line has a name, the Unix
     /// time of the answer, and the addresses. Unreadable lines are skipped.
     pub(crate) fn read(text: &str, names: &BTreeSet<String>) -> Self {
@@ -115,7 +115,7 @@ mod tests {
         addresses.into_iter()
     }
 
-    fn valid_addresses(names: &Names, now: Timestamp) -> Vec<String> {
+    fn valid_addresses(names: &DnsAnswerCache, now: Timestamp) -> Vec<String> {
         names
             .addresses(now)
             .map(|(address, name)| format!("{name} {address}"))
@@ -124,7 +124,7 @@ mod tests {
 
     #[test]
     fn the_last_good_answer_holds_for_a_day() {
-        let mut names = Names::default();
+        let mut names = DnsAnswerCache::default();
         assert!(names.record_answer(NAME, addresses(&["192.0.2.1", "2001:db8::1"]), at(0)));
         assert!(names.record_answer(NAME, addresses(&["192.0.2.2"]), at(60)));
         for no_answer in [&[][..], &["0.0.0.0", "::"], &["127.0.0.1"], &["224.0.0.1"]] {
@@ -144,7 +144,7 @@ mod tests {
 
     #[test]
     fn what_was_known_outlives_a_restart_for_names_that_are_still_named() {
-        let mut names = Names::default();
+        let mut names = DnsAnswerCache::default();
         names.record_answer(
             NAME,
             addresses(&["192.0.2.1", "::ffff:192.0.2.7", "2001:db8::1"]),
@@ -155,7 +155,7 @@ mod tests {
             "{}{NAME}\nnonsense\n{NAME} x 192.0.2.8\n{NAME} 7 nobody\n",
             names.write()
         );
-        let read = Names::read(&written, &BTreeSet::from([NAME.to_owned()]));
+        let read = DnsAnswerCache::read(&written, &BTreeSet::from([NAME.to_owned()]));
         assert_eq!(
             valid_addresses(&read, at(10)),
             ["192.0.2.1", "192.0.2.7", "2001:db8::1"].map(|text| format!("{NAME} {text}"))
@@ -165,7 +165,7 @@ mod tests {
 
     #[test]
     fn no_more_addresses_are_taken_than_a_pool_has() {
-        let mut names = Names::default();
+        let mut names = DnsAnswerCache::default();
         let many = (0..1_000_u32).map(|number| IpAddr::V4((0xc633_6400 + number).into()));
         assert!(names.record_answer(NAME, many, at(0)));
         assert_eq!(valid_addresses(&names, at(0)).len(), MAX_ADDRESSES);

@@ -31,7 +31,7 @@ use config::{Config, rewrite};
 use consensus::core::members_after;
 use consensus::core::membership::Change;
 use log_format::chapter;
-use log_format::disk::{Disk, NO_LINK, StdDisk, leave_to_owner};
+use log_format::disk::{Disk, NO_LINK, StdDisk, chown_to_directory_owner};
 use log_format::event::{ClusterForced, Event, HostEvent, HostRemoved, MembershipEvent};
 use log_format::history::History;
 use log_format::ids::{ChapterNumber, ClusterId, HostId, LogIndex, OriginSequence, Term};
@@ -102,7 +102,7 @@ pub fn force_new_cluster(configuration: &Path) -> Result<Forced, RecoverError> {
     let config = config::parse(configuration, &text).map_err(anyhow::Error::from)?;
     let cluster = ClusterId::new(system::random()?);
     let id_tag: String = cluster.to_string().chars().take(ID_TAG_DIGITS).collect();
-    let new_text = text_for(&config, &text, cluster, &id_tag)?;
+    let new_text = new_config_text(&config, &text, cluster, &id_tag)?;
     let new_config = config::parse(configuration, &new_text).map_err(anyhow::Error::from)?;
     // The data is kept, so the host keeps the incarnation that the log has recorded.
     let incarnation = DataDirectory::open(&config.data)
@@ -117,7 +117,7 @@ pub fn force_new_cluster(configuration: &Path) -> Result<Forced, RecoverError> {
     let (wal, recovered) = Wal::open(
         Arc::new(StdDisk),
         &config.data,
-        replayed::setup(identity(&config)),
+        replayed::wal_setup(identity(&config)),
     )?;
     let replayed = ReplayedLog::fold(&config.data, &wal.reader())?;
     let unfinished = with_suffix(&config.data, UNFINISHED_SUFFIX);
@@ -138,7 +138,7 @@ pub fn force_new_cluster(configuration: &Path) -> Result<Forced, RecoverError> {
     sync_parent(&new_config.data)?;
     make_identity(&new_config)?;
     let old_configuration = with_suffix(configuration, &format!(".before-{id_tag}"));
-    replace(configuration, &new_text, &old_configuration)?;
+    replace_configuration(configuration, &new_text, &old_configuration)?;
     Ok(Forced {
         previous: config.cluster.id,
         cluster,
@@ -157,7 +157,7 @@ pub fn force_new_cluster(configuration: &Path) -> Result<Forced, RecoverError> {
 
 /// Builds the text of the new cluster's configuration. The host keeps its engine service and its
 /// pools, although its data directory gets another name.
-fn text_for(old: &Config, text: &str, cluster: ClusterId, id_tag: &str) -> anyhow::Result<String> {
+fn new_config_text(old: &Config, text: &str, cluster: ClusterId, id_tag: &str) -> anyhow::Result<String> {
     let text = rewrite::for_another_cluster(text, cluster, id_tag)?;
     if !old.engines.exists() || config::parse(&old.file, &text)?.engines == old.engines {
         return Ok(text);
@@ -191,11 +191,11 @@ impl NewDataDirectory<'_> {
         self.link_chapters(recovered.last.index)?;
         self.link_states(recovered.last.index)?;
         let (_, founders) =
-            wal::beginning(&StdDisk, self.old)?.context("the log has no beginning")?;
+            wal::oldest_base_and_members(&StdDisk, self.old)?.context("the log has no beginning")?;
         let mut wal = Wal::create(
             Arc::new(StdDisk),
             self.data,
-            replayed::setup(self.identity.1),
+            replayed::wal_setup(self.identity.1),
             founders,
         )?;
         self.start_log_after_chapters(&mut wal, recovered)?;
@@ -207,7 +207,7 @@ impl NewDataDirectory<'_> {
             .last_cut()
             .map_or(LogIndex::default(), |(_, last)| last);
         copy_entries(old, &mut wal, recovered, cut)?;
-        self.seal_what_is_cut(&wal)?;
+        self.seal_cut_chapters(&wal)?;
         self.start_log_after_chapters(&mut wal, recovered)?;
         copy_entries(old, &mut wal, recovered, recovered.last.index)?;
         let recovery_index = self.append_recovery(&mut wal, recovered)?;
@@ -215,15 +215,15 @@ impl NewDataDirectory<'_> {
         drop(wal);
         self.copy_spool()?;
         for name in OWN_FILES {
-            self.copy_own(name)?;
+            self.copy_own_file(name)?;
         }
         self.link_folder(shared_files::FOLDER)?;
         self.link_folder(SECRET_KEYS)?;
-        Ok((recovery_index, self.others()))
+        Ok((recovery_index, self.other_hosts()))
     }
 
     /// The hosts that are removed.
-    fn others(&self) -> Vec<HostId> {
+    fn other_hosts(&self) -> Vec<HostId> {
         let host = self.identity.0.host;
         let ConfState { voters, learners } = &self.replayed.members;
         let members = self.replayed.model.members().map(|member| member.host);
@@ -245,7 +245,7 @@ impl NewDataDirectory<'_> {
     fn link_chapters(&self, last: LogIndex) -> anyhow::Result<()> {
         let chapters = chapter::directory(self.data);
         StdDisk.create_dir(&chapters)?;
-        for seal in chapter::seals(&StdDisk, self.old)?
+        for seal in chapter::read_seals(&StdDisk, self.old)?
             .iter()
             .take_while(|seal| seal.last.index <= last)
         {
@@ -281,7 +281,7 @@ impl NewDataDirectory<'_> {
             return Ok(());
         };
         let history = History::new(Arc::new(StdDisk), self.data, wal.reader());
-        let older = node::state::newest_of_the_past(&history, upto);
+        let older = node::state::newest_past_state(&history, upto);
         let (header, replayed) = older.context("the state of the past cannot be read again")?;
         node::state::promote_past_state(&history, &header, &replayed)
     }
@@ -301,7 +301,7 @@ impl NewDataDirectory<'_> {
 
     /// Seals the chapters that were cut but not sealed. The seals name the old cluster, which may
     /// have published them already.
-    fn seal_what_is_cut(&self, wal: &Wal<StdDisk>) -> anyhow::Result<()> {
+    fn seal_cut_chapters(&self, wal: &Wal<StdDisk>) -> anyhow::Result<()> {
         let history = History::new(Arc::new(StdDisk), self.data, wal.reader());
         let mut seals = history.seals()?;
         loop {
@@ -338,7 +338,7 @@ impl NewDataDirectory<'_> {
         wal: &mut Wal<StdDisk>,
         recovered: &Recovered,
     ) -> anyhow::Result<()> {
-        let seals = chapter::seals(&StdDisk, self.data)?;
+        let seals = chapter::read_seals(&StdDisk, self.data)?;
         if let Some(seal) = seals
             .last()
             .filter(|seal| wal.reader().base().index < seal.last.index)
@@ -346,7 +346,7 @@ impl NewDataDirectory<'_> {
             wal.reset(
                 seal.last,
                 &seal.members,
-                committed(recovered, seal.last.index),
+                hard_state_with_commit(recovered, seal.last.index),
             )?;
         }
         Ok(())
@@ -369,7 +369,7 @@ impl NewDataDirectory<'_> {
                 .get()
                 .saturating_add(1),
         );
-        let others = self.others();
+        let others = self.other_hosts();
         let mut members: Vec<HostId> = others.iter().copied().chain([host]).collect();
         members.sort_unstable();
         let by = replayed::operator();
@@ -398,14 +398,14 @@ impl NewDataDirectory<'_> {
             term,
             index: last.next(),
         };
-        let mut entries = vec![replayed::entry(
+        let mut entries = vec![replayed::new_entry(
             first,
             host,
             self.replayed.model.last_accepted_at(),
             events,
         )?];
         let conf_state = self.change_members(host, term, &mut entries)?;
-        replayed::commit(wal, host, term, &entries, Some(&conf_state))
+        replayed::append_committed(wal, host, term, &entries, Some(&conf_state))
     }
 
     fn change_members(
@@ -470,7 +470,7 @@ impl NewDataDirectory<'_> {
         let acknowledged = self
             .replayed
             .model
-            .acknowledged(old_identity.host, old_identity.incarnation);
+            .acknowledged_sequence(old_identity.host, old_identity.incarnation);
         let mut records: Vec<SpoolRecord> = Vec::new();
         for item in old.pending(acknowledged.next()) {
             match item? {
@@ -487,7 +487,7 @@ impl NewDataDirectory<'_> {
         Ok(())
     }
 
-    fn copy_own(&self, name: &str) -> anyhow::Result<()> {
+    fn copy_own_file(&self, name: &str) -> anyhow::Result<()> {
         let from = self.old.join(name);
         let to = self.data.join(name);
         if !from.exists() {
@@ -518,7 +518,7 @@ fn copy_entries(
             .ok_or_else(|| anyhow!("entry {next} is not in the log"))?
             .index;
         new.append(&Batch {
-            hard_state: committed(recovered, upto),
+            hard_state: hard_state_with_commit(recovered, upto),
             entries: &entries,
             conf_state: None,
             durability: Durability::Sync,
@@ -529,7 +529,7 @@ fn copy_entries(
 }
 
 /// Builds the Raft state in which all copied entries count as committed.
-fn committed(recovered: &Recovered, commit: LogIndex) -> HardState {
+fn hard_state_with_commit(recovered: &Recovered, commit: LogIndex) -> HardState {
     HardState {
         term: recovered.hard_state.term,
         vote: None,
@@ -572,15 +572,15 @@ pub(super) fn chown_to_host_user(path: &Path) -> anyhow::Result<()> {
         .read(true)
         .custom_flags(NO_LINK)
         .open(path)?;
-    leave_to_owner(&file, path)
+    chown_to_directory_owner(&file, path)
         .with_context(|| format!("change the owner of {}", path.display()))?;
     Ok(file.sync_all()?)
 }
 
 /// Replaces the configuration in one step. The old one stays under another name.
-fn replace(configuration: &Path, text: &str, old: &Path) -> anyhow::Result<()> {
+fn replace_configuration(configuration: &Path, text: &str, old: &Path) -> anyhow::Result<()> {
     let not_replaced = || format!("replace {}", configuration.display());
-    let draft = Draft::beside(configuration, whole_file::PRIVATE).with_context(not_replaced)?;
+    let draft = Draft::beside(configuration, whole_file::PRIVATE_MODE).with_context(not_replaced)?;
     let old_metadata = fs::metadata(configuration)?;
     draft.file().set_permissions(old_metadata.permissions())?;
     if rustix::process::geteuid().is_root() {

@@ -44,7 +44,7 @@ impl ReplayedLog {
         let (sealed, mut members) = match seals.last() {
             Some(seal) => (seal.last.index, seal.members.clone()),
             None => {
-                let founders = wal::beginning(&StdDisk, data)?;
+                let founders = wal::oldest_base_and_members(&StdDisk, data)?;
                 (
                     LogIndex::default(),
                     founders.map(|(_, founders)| founders).unwrap_or_default(),
@@ -55,11 +55,11 @@ impl ReplayedLog {
         let advice =
             "read the log; if another host has the damaged part, start this host to repair it";
         let mut folded =
-            state::ahead_of(&history, &Folded::default(), last, &[]).unwrap_or_default();
+            state::load_newer_than(&history, &Folded::default(), last, &[]).unwrap_or_default();
         let mut result = state::fold(&history, &mut folded, last, &mut |_| {});
         let mut attacks_lost_upto = None;
         if result.as_ref().err().and_then(state::expired_at).is_some()
-            && let Some((header, replayed)) = state::newest_of_the_past(&history, last)
+            && let Some((header, replayed)) = state::newest_past_state(&history, last)
         {
             folded = replayed;
             attacks_lost_upto = Some(header.last);
@@ -82,7 +82,7 @@ pub(super) fn last_accepted(
     data: &std::path::Path,
     log: &WalReader<StdDisk>,
 ) -> anyhow::Result<Timestamp> {
-    let mut last = chapter::seals(&StdDisk, data)?
+    let mut last = chapter::read_seals(&StdDisk, data)?
         .last()
         .map_or(Timestamp::ZERO, |seal| seal.last_accepted);
     for entry in log.iter(log.first_index(), log.last().index.next()) {
@@ -94,7 +94,7 @@ pub(super) fn last_accepted(
 }
 
 /// Builds a log entry with these events. Its time is later than that of all accepted commands.
-pub(super) fn entry(
+pub(super) fn new_entry(
     position: LogPosition,
     host: HostId,
     after: Timestamp,
@@ -140,7 +140,7 @@ pub(super) fn entry_of(position: LogPosition, envelope: &Envelope) -> anyhow::Re
 }
 
 /// Appends entries as committed, because this host is alone. `conf_state` sets new members.
-pub(super) fn commit(
+pub(super) fn append_committed(
     wal: &mut Wal<StdDisk>,
     host: HostId,
     term: Term,
@@ -169,7 +169,7 @@ pub(super) fn operator() -> Actor {
     Actor::Administrator(Text::new(OPERATOR))
 }
 
-pub(super) fn setup(identity: WalIdentity) -> WalSetup {
+pub(super) fn wal_setup(identity: WalIdentity) -> WalSetup {
     WalSetup {
         identity,
         options: WalOptions::default(),

@@ -66,11 +66,11 @@ pub fn from_state(config: &Config, bytes: &[u8]) -> Result<Restored, RecoverErro
         incarnation,
     };
     let (mut wal, recovered) =
-        Wal::open(Arc::new(StdDisk), &config.data, replayed::setup(identity))?;
+        Wal::open(Arc::new(StdDisk), &config.data, replayed::wal_setup(identity))?;
     let ReplayedLog {
         mut model, members, ..
     } = ReplayedLog::fold(&config.data, &wal.reader())?;
-    check_is_new(&model, members == ConfState::new([host], [])).map_err(refused)?;
+    check_cluster_is_unused(&model, members == ConfState::new([host], [])).map_err(refused)?;
     let left_out = adapt_to_host(&mut state.events, config, &model).map_err(refused)?;
     store_beside_log(config, &state)?;
 
@@ -89,10 +89,10 @@ pub fn from_state(config: &Config, bytes: &[u8]) -> Result<Restored, RecoverErro
         .max(recovered.last.term)
         .max(Term::new(1));
     for events in [audit_records, denylist_events] {
-        let entries = state::entries(events, model.next_accepted_at(system::now()));
+        let entries = state::split_into_entries(events, model.next_accepted_at(system::now()));
         append(&mut wal, &mut model, host, term, entries)?;
     }
-    let mut entries = state::entries(others, model.next_accepted_at(system::now()));
+    let mut entries = state::split_into_entries(others, model.next_accepted_at(system::now()));
     let event = StateRestored {
         previous,
         saved_at,
@@ -153,7 +153,7 @@ fn append(
         bytes += entry.data.len();
         batch.push(entry);
         if bytes >= BYTES_AT_ONCE || entries.peek().is_none() {
-            replayed::commit(wal, host, term, &batch, None)?;
+            replayed::append_committed(wal, host, term, &batch, None)?;
             batch.clear();
             bytes = 0;
         }
@@ -170,7 +170,7 @@ fn with_salts(events: &[Recorded], level: Level) -> anyhow::Result<Vec<Recorded>
     } in events
     {
         let salt = Salt::new(system::random()?);
-        stored.extend(Recorded::all(
+        stored.extend(Recorded::from_events(
             vec![event.clone()],
             level,
             *observed_at,
@@ -180,7 +180,7 @@ fn with_salts(events: &[Recorded], level: Level) -> anyhow::Result<Vec<Recorded>
     Ok(stored)
 }
 
-fn check_is_new(model: &Model, is_alone: bool) -> Result<(), String> {
+fn check_cluster_is_unused(model: &Model, is_alone: bool) -> Result<(), String> {
     let compute = model.compute();
     let obstacles = [
         (!is_alone, "other hosts"),
@@ -194,7 +194,7 @@ fn check_is_new(model: &Model, is_alone: bool) -> Result<(), String> {
             "this cluster has {what} already; a state goes into a new cluster of one host"
         ));
     }
-    if !Feature::WholeState.is_in(model.level()) {
+    if !Feature::WholeState.is_enabled_at(model.level()) {
         return Err(
             "this host has not run with this version yet: start it once, and stop it again"
                 .to_owned(),
@@ -216,7 +216,7 @@ fn adapt_to_host(
     let mut left_out = Vec::new();
     let mut dataset_without_pool = None;
     events.retain_mut(
-        |recorded| match state::fit(&mut recorded.event, config.host, pools) {
+        |recorded| match state::adapt_to_new_host(&mut recorded.event, config.host, pools) {
             Ok(()) => true,
             Err(unfit) => {
                 match unfit {

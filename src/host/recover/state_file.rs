@@ -108,13 +108,13 @@ impl State {
                 after.split_at_checked(usize::try_from(u32::from_le_bytes(*length)).ok()?)
             });
             let (body, after) = record.context("a record is longer than the file")?;
-            state.add(*kind, body)?;
+            state.add_record(*kind, body)?;
             rest = after;
         }
         Ok(state)
     }
 
-    fn add(&mut self, kind: u8, body: &[u8]) -> anyhow::Result<()> {
+    fn add_record(&mut self, kind: u8, body: &[u8]) -> anyhow::Result<()> {
         match kind {
             EVENTS => {
                 let envelope = Envelope::decode(body)

@@ -34,7 +34,7 @@ const CUT_SUFFIX: &str = ".cut";
 
 /// The result of a cut.
 #[derive(Debug)]
-pub struct Accepted {
+pub struct AcceptedTailLoss {
     /// The owner of the log.
     pub identity: WalIdentity,
     /// What was lost; `None` if an earlier attempt had already cut off the damaged end.
@@ -55,13 +55,13 @@ pub enum Others {
 }
 
 /// Whether an interrupted recovery must be finished before the host may start.
-pub fn must_finish(data: &Path) -> bool {
+pub fn has_unfinished_recovery(data: &Path) -> bool {
     data.join(RECOVERY_MARKER).exists()
 }
 
 /// Cuts off a stopped host's log from the first damaged entry on. Refuses if the log is sound, or
 /// if other hosts may have the damaged entries.
-pub fn accept_tail_loss(data: &Path, others: Others) -> Result<Accepted, RecoverError> {
+pub fn accept_tail_loss(data: &Path, others: Others) -> Result<AcceptedTailLoss, RecoverError> {
     let view = LogView::open(&StdDisk, data)?;
     let identity = view.identity();
     let members = view.conf_state().clone();
@@ -71,12 +71,12 @@ pub fn accept_tail_loss(data: &Path, others: Others) -> Result<Accepted, Recover
         return Err(Refusal::NotAlone { members }.into());
     }
     refuse_running(data)?;
-    if !must_finish(data)
-        && repair::find(&StdDisk, data, &identity).is_ok_and(|order| order.is_none())
+    if !has_unfinished_recovery(data)
+        && repair::next_repair(&StdDisk, data, &identity).is_ok_and(|order| order.is_none())
     {
         return Err(Refusal::NotDamaged.into());
     }
-    set_mark(data)?;
+    write_recovery_marker(data)?;
     checkpoints::remove(data).context("remove the checkpoints, which may hold what is cut off")?;
     let loss = match repair::accept_tail_loss(&StdDisk, data, &identity) {
         Ok(loss) => Some(loss),
@@ -87,7 +87,7 @@ pub fn accept_tail_loss(data: &Path, others: Others) -> Result<Accepted, Recover
         Some(loss) => loss.bytes,
         None => previously_cut_bytes(data)?,
     };
-    let (mut wal, recovered) = Wal::open(Arc::new(StdDisk), data, replayed::setup(identity))?;
+    let (mut wal, recovered) = Wal::open(Arc::new(StdDisk), data, replayed::wal_setup(identity))?;
     let kept = recovered.last.index;
     let host = identity.host;
     for header in node::state::headers((&StdDisk, data))
@@ -112,7 +112,7 @@ pub fn accept_tail_loss(data: &Path, others: Others) -> Result<Accepted, Recover
     drop(wal);
     fs::remove_file(data.join(RECOVERY_MARKER)).context("remove the mark of the recovery")?;
     StdDisk.sync_dir(data)?;
-    Ok(Accepted {
+    Ok(AcceptedTailLoss {
         identity,
         loss,
         kept,
@@ -135,8 +135,8 @@ fn append_recovery(
         index: event.last.next(),
     };
     let events = vec![Event::Membership(MembershipEvent::TailLossAccepted(event))];
-    let entry = replayed::entry(position, host, after, events)?;
-    replayed::commit(wal, host, term, &[entry], None)
+    let entry = replayed::new_entry(position, host, after, events)?;
+    replayed::append_committed(wal, host, term, &[entry], None)
 }
 
 /// Fails if a running host has locked the log. This is tested before anything is changed, and each
@@ -150,7 +150,7 @@ fn refuse_running(data: &Path) -> Result<(), RecoverError> {
     }
 }
 
-fn set_mark(data: &Path) -> anyhow::Result<()> {
+fn write_recovery_marker(data: &Path) -> anyhow::Result<()> {
     let path = data.join(RECOVERY_MARKER);
     fs::write(&path, b"").with_context(|| format!("write {}", path.display()))?;
     Ok(StdDisk.sync_dir(data)?)

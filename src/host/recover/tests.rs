@@ -15,9 +15,9 @@ use node::{SealOrder, seal, witness};
 
 use super::*;
 
-const OLD: ClusterId = ClusterId::new([7; 16]);
+const OLD_CLUSTER: ClusterId = ClusterId::new([7; 16]);
 /// The number of entries in each test log. The last entry is uncommitted.
-const LAST: u64 = 9;
+const LAST_INDEX: u64 = 9;
 
 #[test]
 fn a_learner_with_chapters_continues_alone_with_all_its_data() {
@@ -32,11 +32,11 @@ fn a_learner_with_chapters_continues_alone_with_all_its_data() {
     let forced = force_new_cluster(&host.configuration).unwrap();
     assert_eq!(
         (forced.host, forced.kept.get(), forced.committed.get()),
-        (HostId::new(2), LAST, LAST - 1)
+        (HostId::new(2), LAST_INDEX, LAST_INDEX - 1)
     );
     assert_eq!(
         (forced.previous, forced.removed),
-        (OLD, vec![HostId::new(1)])
+        (OLD_CLUSTER, vec![HostId::new(1)])
     );
     assert!(!host.folder.join("data.recovering").exists());
 
@@ -68,10 +68,10 @@ fn a_learner_with_chapters_continues_alone_with_all_its_data() {
     assert!(report.is_sound(), "{:?}", report.problems);
     assert_eq!(report.chapters, 2, "the one that was cut is sealed too");
     assert!(
-        chapter::seals(&StdDisk, &new.data)
+        chapter::read_seals(&StdDisk, &new.data)
             .unwrap()
             .iter()
-            .all(|seal| seal.cluster == OLD)
+            .all(|seal| seal.cluster == OLD_CLUSTER)
     );
     let after = log_lines(&new.data);
     assert_eq!(after[..before.len()], before);
@@ -83,7 +83,7 @@ fn a_learner_with_chapters_continues_alone_with_all_its_data() {
     let (wal, opened) = Wal::open(
         Arc::new(StdDisk),
         &new.data,
-        replayed::setup(identity(&new)),
+        replayed::wal_setup(identity(&new)),
     )
     .unwrap();
     assert_eq!(opened.conf_state, ConfState::new([HostId::new(2)], []));
@@ -112,7 +112,7 @@ fn a_running_host_is_never_recovered() {
             "{error}"
         );
     }
-    assert!(!must_finish(&host.config.data));
+    assert!(!has_unfinished_recovery(&host.config.data));
 }
 
 #[test]
@@ -135,9 +135,9 @@ fn a_damaged_end_is_cut_off_only_if_no_other_host_may_have_it() {
     let accepted = accept_tail_loss(&host.config.data, Others::GivenUp).unwrap();
     assert_eq!(
         (accepted.kept.get(), accepted.written.get()),
-        (LAST - 2, LAST - 1)
+        (LAST_INDEX - 2, LAST_INDEX - 1)
     );
-    assert_eq!(accepted.loss.unwrap().lost_upto, LogIndex::new(LAST));
+    assert_eq!(accepted.loss.unwrap().lost_upto, LogIndex::new(LAST_INDEX));
     let forced = force_new_cluster(&host.configuration).unwrap();
     assert_eq!(forced.removed, [2, 3].map(HostId::new));
 }
@@ -153,9 +153,9 @@ fn the_next_attempt_records_an_interrupted_cut() {
     );
     fs::write(data.join("recovering"), b"").unwrap();
     fs::write(data.join("wal/0000000000000001.wal.1.cut"), [1; 4_096]).unwrap();
-    assert!(must_finish(data));
+    assert!(has_unfinished_recovery(data));
     let accepted = accept_tail_loss(data, Others::Count).unwrap();
-    assert!(accepted.loss.is_none() && !must_finish(data));
+    assert!(accepted.loss.is_none() && !has_unfinished_recovery(data));
     let last = host.log_lines().pop().unwrap();
     assert!(
         last.contains("TailLossAccepted") && last.contains("4096"),
@@ -177,7 +177,7 @@ impl StoppedHost {
             std::env::temp_dir().join(format!("palisade-recover-{}-{name}", std::process::id()));
         let _ = fs::remove_dir_all(&folder); // It is mostly not there.
         let cluster = NewCluster {
-            id: OLD,
+            id: OLD_CLUSTER,
             hosts: (1..=hosts).map(new_host).collect(),
         };
         let configuration = provision(&cluster, &folder)
@@ -185,7 +185,7 @@ impl StoppedHost {
             .swap_remove(host_number - 1)
             .configuration;
         let config = config::load(&configuration).unwrap();
-        fill(&config);
+        write_log(&config);
         Self {
             folder: configuration.parent().unwrap().to_owned(),
             configuration,
@@ -218,10 +218,10 @@ impl Drop for StoppedHost {
     }
 }
 
-fn fill(config: &Config) {
+fn write_log(config: &Config) {
     let host = config.host;
     let data = &config.data;
-    let setup = replayed::setup(identity(config));
+    let setup = replayed::wal_setup(identity(config));
     let mut wal = Wal::create(
         Arc::new(StdDisk),
         data,
@@ -230,7 +230,7 @@ fn fill(config: &Config) {
     )
     .unwrap();
     let mut after = log_format::time::Timestamp::ZERO;
-    for index in 1..=LAST {
+    for index in 1..=LAST_INDEX {
         let cut = |chapter, last| {
             let chapter = ChapterNumber::new(chapter);
             let last = LogIndex::new(last);
@@ -245,7 +245,7 @@ fn fill(config: &Config) {
             term: Term::new(1),
             index: LogIndex::new(index),
         };
-        let entry = replayed::entry(at, host, after, vec![event]).unwrap();
+        let entry = replayed::new_entry(at, host, after, vec![event]).unwrap();
         after = verify::decode(&entry).unwrap().unwrap().accepted_at;
         append(&mut wal, entry, index);
         if index == 2 {
@@ -259,8 +259,8 @@ fn fill(config: &Config) {
                 last,
                 previous: None,
             };
-            seal::seal(&StdDisk, data, OLD, &history, &order, &mut || {}).unwrap();
-            wal.leave_behind(LogIndex::new(2)).unwrap();
+            seal::seal(&StdDisk, data, OLD_CLUSTER, &history, &order, &mut || {}).unwrap();
+            wal.start_new_file_after(LogIndex::new(2)).unwrap();
         }
     }
     wal.retire(LogIndex::new(3)).unwrap();
@@ -268,7 +268,7 @@ fn fill(config: &Config) {
 
 fn append(wal: &mut Wal<StdDisk>, entry: log_format::wal::LogEntry, index: u64) {
     use log_format::wal::{Batch, Durability, HardState};
-    let commit = LogIndex::new(index.min(LAST - 1));
+    let commit = LogIndex::new(index.min(LAST_INDEX - 1));
     let hard_state = HardState {
         term: Term::new(1),
         vote: None,

@@ -99,11 +99,11 @@ impl Submit for ApiBackend {
         async move {
             match (host == self.host.identity.host, step) {
                 (true, TestStep::Start) => self.selftest.start(),
-                (true, TestStep::Show) => Ok(self.selftest.show()),
+                (true, TestStep::Show) => Ok(self.selftest.current_report()),
                 (false, TestStep::Start) => {
-                    self.selftest.elsewhere(host, &TestRequest::Start).await
+                    self.selftest.request_from_host(host, &TestRequest::Start).await
                 }
-                (false, TestStep::Show) => self.selftest.elsewhere(host, &TestRequest::Show).await,
+                (false, TestStep::Show) => self.selftest.request_from_host(host, &TestRequest::Show).await,
             }
         }
         .boxed()
@@ -128,7 +128,7 @@ impl Submit for ApiBackend {
                 return self.enrolment.rotate(caller).await.map_err(refused);
             }
             let address = self.host.address_of(leader).ok_or(SubmitError::Busy)?;
-            let result = bulk::ask_for_authority(&self.host, leader, address, &caller).await;
+            let result = bulk::request_new_authority(&self.host, leader, address, &caller).await;
             result.map_err(|error| refused(format!("{error:#}")))
         }
         .boxed()
@@ -170,7 +170,7 @@ impl Reads for ApiBackend {
     ) -> Option<u16> {
         engines::listening_ports(protocol)
             .into_iter()
-            .find(|port| ports.has(*port))
+            .find(|port| ports.contains(*port))
     }
 
     fn is_own_address(&self, address: IpAddr) -> bool {
@@ -196,7 +196,7 @@ impl Reads for ApiBackend {
     }
 
     fn panic_opened(&self) -> Option<PanicOpened> {
-        self.host.opened()
+        self.host.active_panic_open()
     }
 
     fn feeds_listing(&self, address: IpAddr) -> Vec<FeedListing> {
@@ -227,7 +227,7 @@ impl Reads for ApiBackend {
         async move {
             let (ticket, hash) = self.host.state.expect_hash();
             if self.host.inbox.offer(Input::StateHash { ticket }).is_err() {
-                self.host.state.forget(ticket);
+                self.host.state.cancel_ticket(ticket);
                 return None;
             }
             let (index, hash) = tokio::time::timeout(DRIVER_ANSWER_TIMEOUT, hash)
@@ -243,7 +243,7 @@ impl Reads for ApiBackend {
         async move {
             let (ticket, progress) = self.host.state.expect_progress();
             if self.host.inbox.offer(Input::Progress { ticket }).is_err() {
-                self.host.state.forget(ticket);
+                self.host.state.cancel_ticket(ticket);
                 return None;
             }
             let progress = tokio::time::timeout(DRIVER_ANSWER_TIMEOUT, progress)
@@ -279,7 +279,7 @@ impl Reads for ApiBackend {
     }
 
     fn confirm(&self) -> BoxFuture<'_, Option<LogIndex>> {
-        self.host.confirm().boxed()
+        self.host.catch_up_with_leader().boxed()
     }
 
     fn monitoring_counters(&self) -> MonitoringCounters {

@@ -78,7 +78,7 @@ pub(crate) fn transport(config: &Config) -> anyhow::Result<Transport> {
             .map(String::into_bytes)
             .with_context(|| format!("read {}", path.display()))
     };
-    let Some((certificate, key)) = console_certificate::files(config) else {
+    let Some((certificate, key)) = console_certificate::certificate_and_key(config) else {
         return Ok(Transport::PlainOnLoopback);
     };
     if console_certificate::is_outdated(config) {
@@ -96,7 +96,7 @@ pub(crate) fn transport(config: &Config) -> anyhow::Result<Transport> {
 /// Loads the token for `/metrics`, or generates it at the first start. A damaged token is replaced,
 /// since a problem with monitoring must not keep a host from starting its protection.
 fn metrics_token(data: &DataDirectory, random: &Random) -> anyhow::Result<LocalToken> {
-    let stored = data.text(METRICS_TOKEN).ok();
+    let stored = data.read_text(METRICS_TOKEN).ok();
     if let Some(token) = stored
         .as_deref()
         .and_then(|text| LocalToken::from_text(&text_file::decode(text.as_bytes()).text).ok())

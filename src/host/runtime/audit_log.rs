@@ -50,7 +50,7 @@ impl AuditReader {
         }
     }
 
-    fn log(&self) -> anyhow::Result<StoredLog<'_, StdDisk>> {
+    fn applied_log(&self) -> anyhow::Result<StoredLog<'_, StdDisk>> {
         let applied = *self.host.state.applied.borrow();
         StoredLog::applied(
             &StdDisk,
@@ -68,7 +68,7 @@ impl AuditLog for AuditReader {
             let reader = self.clone();
             let mut searches = Arc::clone(&self.searches).lock_owned().await;
             let found = spawn_blocking(move || {
-                let log = reader.log()?;
+                let log = reader.applied_log()?;
                 let hosts = reader.host.views().hosts.clone();
                 log.bookmark.set(searches.bookmark.take());
                 let found = searches.index.find(&log, &query, &hosts);
@@ -93,8 +93,8 @@ impl AuditLog for AuditReader {
         spawn_blocking(move || {
             let mut out = BufWriter::with_capacity(CHUNK_BYTES, Sink(&sender));
             let written = reader
-                .log()
-                .and_then(|log| audit::prove(&log, &LogSummary::of(&log)?, &query, &mut out));
+                .applied_log()
+                .and_then(|log| audit::export_with_proof(&log, &LogSummary::of(&log)?, &query, &mut out));
             drop((out, permit));
             if let Err(error) = written
                 && !sender.is_closed()

@@ -63,7 +63,7 @@ impl Clocks {
 
     /// Reads the wall clock and the system's clock, and returns the earlier time first. Either may
     /// be wrong, so a new certificate must be valid at both.
-    pub(crate) fn between(&self) -> (Timestamp, Timestamp) {
+    pub(crate) fn earlier_and_later_now(&self) -> (Timestamp, Timestamp) {
         let system = self.system();
         let followed = self.now().wall;
         (system.min(followed), system.max(followed))

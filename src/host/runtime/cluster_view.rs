@@ -26,7 +26,7 @@ pub(crate) fn cluster_view(
     ClusterView {
         is_from_log: false,
         cluster: overview.cluster,
-        this: overview.host,
+        this_host: overview.host,
         leader: overview.leader,
         term: overview.term,
         commit: overview.commit,
@@ -68,7 +68,7 @@ fn host_view(overview: &HostOverview, views: &ReadModels, addresses: &Addresses)
         id: overview.host,
         name,
         address,
-        role: overview.role.map_or(Role::Unknown, role),
+        role: overview.role.map_or(Role::Unknown, api_role),
         presence: overview.presence,
         last_heard: overview.last_heard,
         unknown_since: overview.unknown_since,
@@ -81,7 +81,7 @@ fn host_view(overview: &HostOverview, views: &ReadModels, addresses: &Addresses)
     }
 }
 
-fn role(role: consensus::core::Role) -> Role {
+fn api_role(role: consensus::core::Role) -> Role {
     match role {
         consensus::core::Role::Leader => Role::Leader,
         consensus::core::Role::Follower => Role::Follower,

@@ -17,7 +17,7 @@ pub(crate) use self::files::Files;
 
 /// The limit of open files that the host requests. Connections to the API alone may use up the
 /// usual 1,024.
-const OPEN_FILES: u64 = 8_192;
+const WANTED_OPEN_FILES: u64 = 8_192;
 
 /// The privileges that a process keeps.
 pub(crate) struct Rights {
@@ -28,7 +28,7 @@ pub(crate) struct Rights {
 
 /// Makes new files private, and forbids core dumps and new privileges. Every process starts with
 /// this.
-pub(crate) fn prepare() -> anyhow::Result<()> {
+pub(crate) fn harden_process() -> anyhow::Result<()> {
     process::umask(Mode::RWXG | Mode::RWXO);
     process::setrlimit(
         Resource::Core,
@@ -41,7 +41,7 @@ pub(crate) fn prepare() -> anyhow::Result<()> {
     // The limit does not apply where `core_pattern` names a program.
     process::set_dumpable_behavior(DumpableBehavior::NotDumpable).context("forbid core dumps")?;
     let Rlimit { current, maximum } = process::getrlimit(Resource::Nofile);
-    let current = current.map(|current| current.max(OPEN_FILES).min(maximum.unwrap_or(u64::MAX)));
+    let current = current.map(|current| current.max(WANTED_OPEN_FILES).min(maximum.unwrap_or(u64::MAX)));
     if let Err(error) = process::setrlimit(Resource::Nofile, Rlimit { current, maximum }) {
         tracing::warn!(%error, "cannot raise the limit of open files");
     }
@@ -52,7 +52,7 @@ pub(crate) fn prepare() -> anyhow::Result<()> {
 /// kernel without seccomp or Landlock is no error.
 pub(crate) fn confine(name: String, rights: &Rights) -> anyhow::Result<ProcessView> {
     let landlock = files::restrict(&rights.files).context("restrict access to files (Landlock)")?;
-    let kept_capabilities = keep_only(rights.capabilities).context("drop capabilities")?;
+    let kept_capabilities = keep_only_capabilities(rights.capabilities).context("drop capabilities")?;
     let seccomp = calls::restrict(rights.calls).context("restrict system calls (seccomp)")?;
     let capabilities = kept_capabilities
         .iter_names()
@@ -79,7 +79,7 @@ pub fn available_sandboxes() -> [SandboxState; 2] {
 
 /// Drops all capabilities except `needed`. With `no_new_privs`, a program that the process runs,
 /// such as `nft`, gets no others either.
-fn keep_only(mut needed: CapabilitySet) -> rustix::io::Result<CapabilitySet> {
+fn keep_only_capabilities(mut needed: CapabilitySet) -> rustix::io::Result<CapabilitySet> {
     let CapabilitySets {
         effective,
         permitted,

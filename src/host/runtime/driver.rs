@@ -48,12 +48,12 @@ struct Driver {
     tick: Duration,
     next_tick: Duration,
     persisted: u64,
-    held: HeldCommit,
+    held_commit: HeldCommit,
     /// The outcomes of commands that this iteration has yet to deliver.
     replies: Vec<(Ticket, Outcome)>,
     /// Until this time, commands wait in the inbox, so that the leader can handle them as one
     /// group.
-    gathers_until: Option<Duration>,
+    batch_commands_until: Option<Duration>,
     /// The last applied entry.
     applied: LogIndex,
     /// Peers for which Raft messages were lost in the last iteration.
@@ -76,9 +76,9 @@ pub(crate) fn start(
         tick,
         next_tick,
         persisted: 0,
-        held: HeldCommit::default(),
+        held_commit: HeldCommit::default(),
         replies: Vec::new(),
-        gathers_until: None,
+        batch_commands_until: None,
         applied,
         unreachable: BTreeSet::new(),
     };
@@ -90,7 +90,7 @@ pub(crate) fn start(
 impl Driver {
     fn run(mut self) -> Result<(), HaltReason> {
         loop {
-            let (mut inputs, must_stop) = self.wait();
+            let (mut inputs, must_stop) = self.wait_for_inputs();
             // Give the node the WAL writer's progress before the peers' answers to those entries
             // (`consensus::rt`).
             let persisted = self.sinks.writer.persisted();
@@ -114,8 +114,8 @@ impl Driver {
             outputs
                 .drain(..)
                 .try_for_each(|output| self.execute(output, now))?;
-            self.gathers_until = self.node.gathers_until(now);
-            if let Some(request) = self.held.take_due(if must_stop {
+            self.batch_commands_until = self.node.batch_deadline(now);
+            if let Some(request) = self.held_commit.take_due(if must_stop {
                 Duration::MAX
             } else {
                 now.monotonic
@@ -128,7 +128,7 @@ impl Driver {
             let publish_if_changed =
                 |published: &mut LogIndex| std::mem::replace(published, applied) != applied;
             self.sinks.host.state.applied.send_if_modified(publish_if_changed);
-            self.reply();
+            self.deliver_replies();
             self.sinks
                 .host
                 .state
@@ -142,7 +142,7 @@ impl Driver {
 
     /// Delivers the iteration's outcomes. Several outcomes go through one Tokio task: if this
     /// thread sent them, each would wake a Tokio worker for just one request.
-    fn reply(&mut self) {
+    fn deliver_replies(&mut self) {
         let replies = std::mem::take(&mut self.replies);
         let host = Arc::clone(&self.sinks.host);
         let is_group = replies.len() > 1;
@@ -160,13 +160,13 @@ impl Driver {
 
     /// Waits for a message or the next timer, then collects the queued messages. It does not wait
     /// while the node folds a snapshot.
-    fn wait(&mut self) -> (Vec<Input>, bool) {
+    fn wait_for_inputs(&mut self) -> (Vec<Input>, bool) {
         let due = self
-            .gathers_until
+            .batch_commands_until
             .into_iter()
-            .chain(self.held.due())
+            .chain(self.held_commit.due())
             .fold(self.next_tick, Duration::min);
-        let commands = if self.gathers_until.is_some() {
+        let commands = if self.batch_commands_until.is_some() {
             Commands::Wait
         } else {
             Commands::Wake
@@ -179,7 +179,7 @@ impl Driver {
         for message in self.inbox.take(timeout, commands, MAX_INPUTS_PER_ITERATION) {
             match message {
                 Message::Input(input) => inputs.push(input),
-                Message::Peer(event) => inputs.extend(from_peer(event, &self.sinks.host)),
+                Message::Peer(event) => inputs.extend(peer_event_to_input(event, &self.sinks.host)),
                 Message::Stop => return (inputs, true),
             }
         }
@@ -204,21 +204,21 @@ impl Driver {
         match output {
             Output::Send { to, message } => self.send(to, message),
             Output::Spool(record) => self.sinks.spool.append(record),
-            Output::SpoolTaken { upto } => self.sinks.spool.taken(upto),
+            Output::SpoolTaken { upto } => self.sinks.spool.remove_upto(upto),
             Output::ReadSpool {
                 from,
                 most: max_records,
             } => self.sinks.spool.read(from, max_records),
             Output::Persist(request) => {
-                if let Some(request) = self.held.pass(request, now.monotonic) {
+                if let Some(request) = self.held_commit.pass_or_hold(request, now.monotonic) {
                     self.sinks.writer.submit(request);
                 }
             }
             Output::Reply { ticket, outcome } => self.replies.push((ticket, outcome)),
             Output::Applied { index } => self.applied = index,
-            Output::Firewall { changes, upto } => self.sinks.actuator.change(changes, upto),
+            Output::Firewall { changes, upto } => self.sinks.actuator.apply_change(changes, upto),
             Output::LiftProvisional { source } => self.sinks.actuator.lift(source),
-            Output::Plan { plan, upto } => self.sinks.actuator.plan(plan, upto),
+            Output::Plan { plan, upto } => self.sinks.actuator.apply_plan(plan, upto),
             Output::Cluster(overview) => {
                 *shared
                     .cluster
@@ -237,7 +237,7 @@ impl Driver {
             Output::ReadReady { ticket, index } => {
                 SharedState::deliver(&shared.reads, ticket, index)
             }
-            Output::ReadRefused { ticket } => shared.forget(ticket),
+            Output::ReadRefused { ticket } => shared.cancel_ticket(ticket),
             Output::Members(members) => {
                 self.sinks
                     .peers
@@ -252,7 +252,7 @@ impl Driver {
             Output::Count(order) => self.sinks.chapters.submit(ChapterRequest::Count(order)),
             Output::Erase(order) => {
                 shared.erased.send_replace(self.applied);
-                self.sinks.spool.leave_behind();
+                self.sinks.spool.purge_logged_records();
                 self.sinks.chapters.submit(ChapterRequest::Erase(order));
             }
             Output::Fetch(order) => self.sinks.chapters.submit(ChapterRequest::Fetch(order)),
@@ -260,7 +260,7 @@ impl Driver {
                 .sinks
                 .chapters
                 .submit(ChapterRequest::Housekeeping(housekeeping)),
-            Output::Disputed(chapter) => shared.note_dispute(chapter),
+            Output::Disputed(chapter) => shared.set_disputed_chapter(chapter),
             Output::Retire { below, erased } => {
                 self.sinks.writer.leave_behind(erased);
                 self.sinks.writer.retire_below(below);
@@ -279,7 +279,7 @@ impl Driver {
     }
 }
 
-fn from_peer(event: PeerEvent, host: &HostHandle) -> Option<Input> {
+fn peer_event_to_input(event: PeerEvent, host: &HostHandle) -> Option<Input> {
     let from = event.from;
     match event.input {
         PeerInput::Message(message) => Some(Input::Peer { from, message }),
@@ -293,7 +293,7 @@ fn from_peer(event: PeerEvent, host: &HostHandle) -> Option<Input> {
         PeerInput::TwinRefused { source } => {
             let sighting = (source, host.clocks.now().monotonic);
             host.state
-                .twins
+                .refused_clones
                 .lock()
                 .unwrap_or_else(PoisonError::into_inner)
                 .insert(from, sighting);

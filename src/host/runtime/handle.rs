@@ -48,7 +48,7 @@ pub(crate) struct HostHandle {
 
 impl HostHandle {
     /// The state of `palisade panic-open`, if it is in force on this host.
-    pub(crate) fn opened(&self) -> Option<PanicOpened> {
+    pub(crate) fn active_panic_open(&self) -> Option<PanicOpened> {
         let overview = self.overview();
         let switch = overview
             .as_ref()?
@@ -99,7 +99,7 @@ impl HostHandle {
             None => ClusterView {
                 is_from_log: false,
                 cluster: self.identity.cluster,
-                this: self.identity.host,
+                this_host: self.identity.host,
                 leader: None,
                 term: Term::new(0),
                 commit: LogIndex::new(0),
@@ -147,7 +147,7 @@ impl HostHandle {
             })
             .is_err()
         {
-            self.state.forget(ticket);
+            self.state.cancel_ticket(ticket);
             return Err(SubmitError::Busy);
         }
         match outcome.await {
@@ -189,10 +189,10 @@ impl HostHandle {
 
     /// Waits until the read models contain everything that the cluster had committed at the time of
     /// the call. Returns `None` if no majority confirmed that in time.
-    pub(crate) async fn confirm(&self) -> Option<LogIndex> {
+    pub(crate) async fn catch_up_with_leader(&self) -> Option<LogIndex> {
         let (ticket, confirmed) = self.state.expect_read();
         if self.inbox.offer(Input::Read { ticket }).is_err() {
-            self.state.forget(ticket);
+            self.state.cancel_ticket(ticket);
             return None;
         }
         confirmed.await.ok()
@@ -227,7 +227,7 @@ impl HostHandle {
 
     /// The other members and their addresses.
     pub(crate) fn peers(&self) -> BTreeMap<HostId, SocketAddr> {
-        self.addresses.resolve(&self.state.members.borrow())
+        self.addresses.peer_addresses(&self.state.members.borrow())
     }
 
     /// The addresses of all hosts in the log, also of those that joined since the start.
@@ -259,6 +259,6 @@ impl HostHandle {
         address: SocketAddr,
     ) -> anyhow::Result<BulkClient> {
         let tls = self.certificate.tls()?;
-        Ok(BulkClient::connect(&tls, self.identity, host, self.paths.route(host, address)).await?)
+        Ok(BulkClient::connect(&tls, self.identity, host, self.paths.address_for(host, address)).await?)
     }
 }

@@ -46,7 +46,7 @@ impl Addresses {
     }
 
     /// The other members with their addresses.
-    pub(crate) fn resolve(&self, members: &Members) -> BTreeMap<HostId, SocketAddr> {
+    pub(crate) fn peer_addresses(&self, members: &Members) -> BTreeMap<HostId, SocketAddr> {
         let others = members.iter().filter(|(host, _)| **host != self.this_host);
         others
             .filter_map(|(host, member)| Some((*host, self.of(*host, member.peer)?)))
@@ -56,7 +56,7 @@ impl Addresses {
     /// The other members with their addresses and incarnations, for the transport.
     pub(crate) fn peers(&self, members: &Members) -> Peers {
         let incarnation = |host| members.get(&host).and_then(|member| member.incarnation);
-        let addresses = self.resolve(members).into_iter();
+        let addresses = self.peer_addresses(members).into_iter();
         addresses
             .map(|(host, address)| {
                 (
@@ -72,7 +72,7 @@ impl Addresses {
 
     /// Hosts to ask when the log cannot be read: the last known members, then those of the
     /// configuration.
-    pub(crate) fn with(
+    pub(crate) fn hosts_to_ask(
         &self,
         remembered: &BTreeMap<HostId, SocketAddr>,
     ) -> Vec<(HostId, SocketAddr)> {
@@ -132,7 +132,7 @@ impl CertificateFiles {
     /// Replaces only the file of trusted CAs.
     pub(crate) fn replace_authorities(&self, ca_pem: &[u8]) -> anyhow::Result<()> {
         write_staged(&self.ca, ca_pem)?;
-        rename(&staging_path(&self.ca), &self.ca)
+        rename_durably(&staging_path(&self.ca), &self.ca)
     }
 
     /// Completes or undoes a replacement that a crash interrupted.
@@ -142,11 +142,11 @@ impl CertificateFiles {
         if new_key.exists() {
             // Remove the new certificate first. Without the new key beside it, it would look like a
             // replacement whose key was already renamed.
-            remove(&new_certificate)?;
-            return remove(&new_key);
+            remove_if_exists(&new_certificate)?;
+            return remove_if_exists(&new_key);
         }
         if new_certificate.exists() {
-            rename(&new_certificate, &self.certificate)
+            rename_durably(&new_certificate, &self.certificate)
         } else {
             Ok(())
         }
@@ -159,7 +159,7 @@ impl CertificateFiles {
             cert_pem,
             key_pem,
         } = tls;
-        remove(&staging_path(&self.certificate))?;
+        remove_if_exists(&staging_path(&self.certificate))?;
         let files = [
             (&self.ca, ca_pem),
             (&self.key, key_pem),
@@ -169,14 +169,14 @@ impl CertificateFiles {
             write_staged(path, pem)?;
         }
         for path in [&self.ca, &self.key, &self.certificate] {
-            rename(&staging_path(path), path)?;
+            rename_durably(&staging_path(path), path)?;
         }
         Ok(())
     }
 }
 
 fn write_staged(path: &Path, pem: &[u8]) -> anyhow::Result<()> {
-    remove(&staging_path(path))?; // A failed attempt may have left one.
+    remove_if_exists(&staging_path(path))?; // A failed attempt may have left one.
     Ok(config::provision::write_new(
         &staging_path(path),
         std::str::from_utf8(pem)?,
@@ -184,7 +184,7 @@ fn write_staged(path: &Path, pem: &[u8]) -> anyhow::Result<()> {
 }
 
 /// Removes a file, if there is one.
-pub(crate) fn remove(path: &Path) -> anyhow::Result<()> {
+pub(crate) fn remove_if_exists(path: &Path) -> anyhow::Result<()> {
     match std::fs::remove_file(path) {
         Err(error) if error.kind() != std::io::ErrorKind::NotFound => {
             Err(error).with_context(|| format!("remove {}", path.display()))
@@ -200,7 +200,7 @@ fn staging_path(path: &Path) -> PathBuf {
     PathBuf::from(name)
 }
 
-pub(crate) fn rename(from: &Path, to: &Path) -> anyhow::Result<()> {
+pub(crate) fn rename_durably(from: &Path, to: &Path) -> anyhow::Result<()> {
     std::fs::rename(from, to).with_context(|| format!("replace {}", to.display()))?;
     let folder = to
         .parent()
@@ -227,7 +227,7 @@ mod tests {
         // Host 2 moved, 3 was replaced by 4 and 5.
         let remembered = hosts([(2, 22), (4, 4), (5, 5)]).into();
         let asked: Vec<_> = addresses
-            .with(&remembered)
+            .hosts_to_ask(&remembered)
             .into_iter()
             .map(|(host, at)| (host.get(), at.port()))
             .collect();

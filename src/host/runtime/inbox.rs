@@ -58,8 +58,8 @@ pub(crate) struct Receiver(Arc<Shared>);
 #[derive(Default)]
 struct Shared {
     queue: Mutex<Queue>,
-    filled: Condvar,
-    room: Notify,
+    message_arrived: Condvar,
+    space_freed: Notify,
 }
 
 #[derive(Default)]
@@ -94,16 +94,16 @@ impl Inbox {
         if capacity <= queue.messages.len() {
             return Err(InboxError::Full);
         }
-        self.0.put(queue, Message::Input(input));
+        self.0.push_and_wake(queue, Message::Input(input));
         Ok(())
     }
 
     /// Delivers the result of work that the driver has requested. Even a full inbox accepts it,
     /// since few such requests are open.
-    pub(crate) fn answer(&self, input: Input) {
+    pub(crate) fn deliver_result(&self, input: Input) {
         let queue = self.0.lock();
         if !queue.is_closed {
-            self.0.put(queue, Message::Input(input));
+            self.0.push_and_wake(queue, Message::Input(input));
         }
     }
 
@@ -117,7 +117,7 @@ impl Inbox {
     /// Ends the driver after all earlier messages.
     pub(crate) fn stop(&self) {
         let queue = self.0.lock();
-        self.0.put(queue, Message::Stop); // May exceed the capacity by one.
+        self.0.push_and_wake(queue, Message::Stop); // May exceed the capacity by one.
     }
 }
 
@@ -126,14 +126,14 @@ impl transport::Inbox for Inbox {
         Box::pin(async move {
             loop {
                 // Register for the notification before checking for space, so that none is missed.
-                let space_freed = self.0.room.notified();
+                let space_freed = self.0.space_freed.notified();
                 {
                     let queue = self.0.lock();
                     if queue.is_closed {
                         return; // The process is stopping.
                     }
                     if queue.messages.len() < CAPACITY {
-                        return self.0.put(queue, Message::Peer(event));
+                        return self.0.push_and_wake(queue, Message::Peer(event));
                     }
                 }
                 space_freed.await;
@@ -155,7 +155,7 @@ impl Receiver {
             queue.is_driver_asleep = true;
             queue.commands = commands;
             let is_asleep = |queue: &mut Queue| queue.is_driver_asleep;
-            let woken = self.0.filled.wait_timeout_while(queue, timeout, is_asleep);
+            let woken = self.0.message_arrived.wait_timeout_while(queue, timeout, is_asleep);
             queue = woken.unwrap_or_else(PoisonError::into_inner).0;
             queue.is_driver_asleep = false;
         }
@@ -165,7 +165,7 @@ impl Receiver {
         let taken = queue.messages.drain(..count).collect();
         drop(queue);
         if was_full {
-            self.0.room.notify_waiters();
+            self.0.space_freed.notify_waiters();
         }
         taken
     }
@@ -174,7 +174,7 @@ impl Receiver {
 impl Drop for Receiver {
     fn drop(&mut self) {
         self.0.lock().is_closed = true;
-        self.0.room.notify_waiters();
+        self.0.space_freed.notify_waiters();
     }
 }
 
@@ -184,7 +184,7 @@ impl Shared {
         self.queue.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn put(&self, mut queue: MutexGuard<'_, Queue>, message: Message) {
+    fn push_and_wake(&self, mut queue: MutexGuard<'_, Queue>, message: Message) {
         let skips_wakeup = queue.commands == Commands::Wait
             && matches!(message, Message::Input(Input::Submit { .. }));
         queue.messages.push_back(message);
@@ -197,7 +197,7 @@ impl Shared {
         let was_asleep = std::mem::take(&mut queue.is_driver_asleep);
         drop(queue);
         if was_asleep {
-            self.filled.notify_one();
+            self.message_arrived.notify_one();
         }
     }
 }

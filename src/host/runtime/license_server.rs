@@ -37,7 +37,7 @@ impl LicenseServer {
             url: &url,
             max_bytes: MAX_FILE_BYTES,
             within: DOWNLOAD_TIMEOUT,
-            known: None,
+            known_version: None,
         };
         match self
             .fetcher

@@ -51,7 +51,7 @@ fn await_address(key: &'static str, address: SocketAddr, timeout: Duration) -> a
     let ip = address.ip();
     tracing::warn!(address = %ip, key,
         "this machine does not have the address yet; waiting for it. Bring it up, or correct the key");
-    supervisor::status(&format!("waiting for the address {ip} ({key})"));
+    supervisor::report_status(&format!("waiting for the address {ip} ({key})"));
     while !has_address(address) {
         ensure!(
             started.elapsed() < timeout,

@@ -20,7 +20,7 @@ use plumbing::proc;
 
 use super::workers::Workers;
 use super::workers::role::WorkerRole;
-use super::workers::worker::Starting;
+use super::workers::worker::UnconfinedWorker;
 
 /// Where telephone systems usually listen.
 const USUAL_PORTS: PortRange = PortRange {
@@ -166,8 +166,8 @@ impl Survey {
 }
 
 /// The worker process of [`Survey`].
-pub(crate) fn survey() -> anyhow::Result<()> {
-    let (starting, sockets) = Starting::begin(&WorkerRole::Survey)?;
+pub(crate) fn run_survey_worker() -> anyhow::Result<()> {
+    let (starting, sockets) = UnconfinedWorker::begin(&WorkerRole::Survey)?;
     Ok(starting.confine()?.reports.send(&programs(sockets))?)
 }
 

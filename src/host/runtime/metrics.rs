@@ -45,7 +45,7 @@ pub(crate) struct FirewallCounters {
 
 impl MonitoringCounters {
     /// Counts a triggered rule.
-    pub(crate) fn note_verdict(&self, rule: Rule, now: Now) {
+    pub(crate) fn count_verdict(&self, rule: Rule, now: Now) {
         let mut rules = lock(&self.rules);
         let (count, last) = rules.entry(rule).or_default();
         *count = count.saturating_add(1);
@@ -64,8 +64,8 @@ impl MonitoringCounters {
     }
 
     /// Adds the time from the packet that triggered a rule until the kernel dropped its source.
-    pub(crate) fn note_delay(&self, delay: Duration) {
-        lock(&self.delays).note(delay);
+    pub(crate) fn record_drop_delay(&self, delay: Duration) {
+        lock(&self.delays).record(delay);
     }
 
     /// Locks the firewall's counters for an update.
@@ -95,7 +95,7 @@ impl MonitoringCounters {
             started: now.wall.before(now.monotonic),
             rules: Rule::ALL
                 .into_iter()
-                .map(|rule| snapshot(rule, rules.get(&rule), now))
+                .map(|rule| rule_counters(rule, rules.get(&rule), now))
                 .collect(),
             evicted: self.evicted.load(Ordering::Relaxed),
             panics: self.panics.load(Ordering::Relaxed),
@@ -108,7 +108,7 @@ impl MonitoringCounters {
     }
 }
 
-fn snapshot(rule: Rule, counted: Option<&(u64, Duration)>, now: Now) -> RuleCounters {
+fn rule_counters(rule: Rule, counted: Option<&(u64, Duration)>, now: Now) -> RuleCounters {
     let (verdicts, idle) = match counted {
         Some((verdicts, last)) => (*verdicts, Some(now.monotonic.saturating_sub(*last))),
         None => (0, None),
@@ -139,7 +139,7 @@ fn sum_by_name(sensors: impl Iterator<Item = Tables>) -> Vec<TableCounters> {
     let sums = sums.into_iter();
     sums.map(|(name, (used, capacity))| TableCounters {
         name,
-        held: count(used),
+        entries: count(used),
         capacity: count(capacity),
     })
     .collect()
@@ -154,7 +154,7 @@ struct Delays {
 }
 
 impl Delays {
-    fn note(&mut self, delay: Duration) {
+    fn record(&mut self, delay: Duration) {
         let index = BOUNDS_US
             .iter()
             .position(|bound| delay <= Duration::from_micros(*bound));
@@ -189,7 +189,7 @@ impl Delays {
         let bounds = BOUNDS_US.into_iter().map(Duration::from_micros);
         DropDelays {
             buckets: bounds.zip(self.counts).collect(),
-            longer: self.counts.last().copied().unwrap_or_default(),
+            overflow_count: self.counts.last().copied().unwrap_or_default(),
             sum: self.sum,
         }
     }
@@ -204,7 +204,7 @@ mod tests {
         let mut delays = Delays::default();
         assert_eq!(delays.percentile(50), None);
         for micros in [90, 100, 101, 900, 9_000_000] {
-            delays.note(Duration::from_micros(micros));
+            delays.record(Duration::from_micros(micros));
         }
         for (percent, expected) in [(1, 100), (40, 100), (50, 250), (80, 1_000), (99, 2_500_000)] {
             assert_eq!(
@@ -215,7 +215,7 @@ mod tests {
         }
         let read = delays.read();
         assert_eq!(
-            (read.buckets[0].1, read.buckets[1].1, read.longer),
+            (read.buckets[0].1, read.buckets[1].1, read.overflow_count),
             (2, 1, 1)
         );
     }
@@ -228,7 +228,7 @@ mod tests {
             sum,
             [TableCounters {
                 name: "sources".to_owned(),
-                held: 3,
+                entries: 3,
                 capacity: 20
             }]
         );

@@ -13,7 +13,7 @@ use log_format::time::Timestamp;
 
 /// How long an address is remembered: a day, plus an hour since sensors report a source once an
 /// hour.
-pub(crate) const LASTS: Duration = Duration::from_secs(25 * 3_600);
+pub(crate) const RETENTION: Duration = Duration::from_secs(25 * 3_600);
 /// The maximum number of addresses, which is as many as a sensor remembers.
 const MAX_SOURCES: usize = 65_536;
 
@@ -22,11 +22,11 @@ pub(crate) struct RecentRegistrations(Arc<Mutex<BTreeMap<IpAddr, Timestamp>>>);
 
 impl RecentRegistrations {
     /// Adds addresses, or extends their expiry.
-    pub(crate) fn note(&self, sources: &[IpAddr], now: Timestamp) {
+    pub(crate) fn record(&self, sources: &[IpAddr], now: Timestamp) {
         let mut expiries = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         for source in sources {
             if expiries.len() < MAX_SOURCES || expiries.contains_key(source) {
-                expiries.insert(*source, now.after(LASTS));
+                expiries.insert(*source, now.after(RETENTION));
             }
         }
     }

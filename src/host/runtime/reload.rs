@@ -17,8 +17,8 @@ const RELOADABLE_KEYS: [&str; 2] = ["console.names", "firewall.never_block"];
 
 /// Reloads the configuration, and compares it with the one that the host started with.
 pub(crate) struct Reloader<'a> {
-    started: &'a Config,
-    text: String,
+    startup_config: &'a Config,
+    startup_text: String,
 }
 
 impl<'a> Reloader<'a> {
@@ -31,8 +31,8 @@ impl<'a> Reloader<'a> {
             None
         };
         Self {
-            started,
-            text: text.unwrap_or_default(),
+            startup_config: started,
+            startup_text: text.unwrap_or_default(),
         }
     }
 
@@ -61,14 +61,14 @@ impl<'a> Reloader<'a> {
     /// Reloads the console's certificate. The host's own certificate is replaced only by its
     /// renewal.
     fn reload_certificate(&self, host: &Host) -> anyhow::Result<Transport> {
-        let transport = api_server::transport(self.started)?;
+        let transport = api_server::transport(self.startup_config)?;
         if let (
             ConsoleSecurity::Files { .. },
             Transport::Tls {
                 certificates_pem,
                 key_pem,
             },
-        ) = (&self.started.console.security, &transport)
+        ) = (&self.startup_config.console.security, &transport)
         {
             let result = host
                 .http_server
@@ -84,7 +84,7 @@ impl<'a> Reloader<'a> {
         host: &Host,
         transport: Option<&Transport>,
     ) -> anyhow::Result<()> {
-        let file = &self.started.file;
+        let file = &self.startup_config.file;
         anyhow::ensure!(file.is_file(), "{} is not a file", file.display());
         let text =
             text_file::read_toml(file).with_context(|| format!("read {}", file.display()))?;
@@ -93,11 +93,11 @@ impl<'a> Reloader<'a> {
             host.http_server
                 .set_names(api_server::names(&config), transport);
         }
-        if let Some(resolve) = host.exemptions.reload(&config.firewall, &self.started.data) {
+        if let Some(resolve) = host.exemptions.reload(&config.firewall, &self.startup_config.data) {
             tokio::spawn(super::runner::run(resolve, host.handle.clone()));
         }
         host.handle.wake_background_tasks();
-        for key in keys_needing_restart(&self.text, &text) {
+        for key in keys_needing_restart(&self.startup_text, &text) {
             tracing::warn!(
                 key,
                 "a changed key needs a restart: run `systemctl restart palisade`"
@@ -110,7 +110,7 @@ impl<'a> Reloader<'a> {
 /// Lists the changed keys that a reload does not apply. Their values are left out, since they may
 /// be secret.
 fn keys_needing_restart(before: &str, after: &str) -> BTreeSet<String> {
-    let [before, after] = [before, after].map(keys);
+    let [before, after] = [before, after].map(flatten_keys);
     let changed = before
         .keys()
         .chain(after.keys())
@@ -122,7 +122,7 @@ fn keys_needing_restart(before: &str, after: &str) -> BTreeSet<String> {
 }
 
 /// Flattens a configuration into values named `section.key`.
-fn keys(text: &str) -> Table {
+fn flatten_keys(text: &str) -> Table {
     let mut keys = Table::new();
     for (section, values) in toml::from_str::<Table>(text).unwrap_or_default() {
         let Value::Table(values) = values else {

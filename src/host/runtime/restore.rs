@@ -59,7 +59,7 @@ impl RestoredHost {
     pub(crate) fn open(config: &Config, clocks: &Clocks, tokio: &Runtime) -> anyhow::Result<Self> {
         let (wal, restored) = open_log(config, clocks, tokio).context("open the log")?;
         let data = DataDirectory::open(&config.data);
-        let identity = identity(config, &data)?;
+        let identity = wal_identity(config, &data)?;
         let start = data.count_start().context("count this start")?;
         let (spool, spooled) =
             open_spool(config, identity, start, clocks).context("open the spool")?;
@@ -107,7 +107,7 @@ fn open_log(
     clocks: &Clocks,
     tokio: &Runtime,
 ) -> anyhow::Result<(Wal<StdDisk>, Restored)> {
-    if crate::recover::must_finish(&config.data) {
+    if crate::recover::has_unfinished_recovery(&config.data) {
         bail!(
             "`palisade recover --accept-tail-loss` did not finish in {}: run it again",
             config.data.display()
@@ -123,7 +123,7 @@ fn open_log(
         stamps: stamps(clocks),
     };
     // A host without a log gets its incarnation later, and needs no repair sources.
-    let identity = identity(config, &DataDirectory::open(&config.data))?;
+    let identity = wal_identity(config, &DataDirectory::open(&config.data))?;
     let mut repair_sources = PeerRepairSources::new(config, identity, tokio);
     let opened = log::open(
         &config.data,
@@ -143,7 +143,7 @@ fn open_log(
 
 /// Builds the log's identity from the host's id in the configuration and the incarnation in the
 /// data directory.
-fn identity(config: &Config, data: &DataDirectory) -> anyhow::Result<WalIdentity> {
+fn wal_identity(config: &Config, data: &DataDirectory) -> anyhow::Result<WalIdentity> {
     let incarnation = data.incarnation().context("read the incarnation")?;
     Ok(WalIdentity {
         cluster: config.cluster.id,
@@ -204,7 +204,7 @@ fn build_node(
     )
     .context("restore consensus from the log")?;
     let node = Node::new(identity, core, random()?, clocks.now());
-    Ok(node.with_chapters(config.log, seals, base, witness_key(&config.data)?))
+    Ok(node.with_chapters(config.log, seals, base, load_or_create_witness_key(&config.data)?))
 }
 
 fn history(data: &Path, log: &WalReader<StdDisk>) -> History<StdDisk> {
@@ -212,7 +212,7 @@ fn history(data: &Path, log: &WalReader<StdDisk>) -> History<StdDisk> {
 }
 
 /// The key with which this host signs seals, made at the first start.
-fn witness_key(data: &Path) -> anyhow::Result<WitnessKey> {
+fn load_or_create_witness_key(data: &Path) -> anyhow::Result<WitnessKey> {
     let directory = data.join("tls");
     StdDisk.create_dir(&directory)?;
     let path = directory.join(WITNESS_KEY);
@@ -250,7 +250,7 @@ fn restore_state(
     let (mut checkpoints, mut folded) = Checkpoints::open(&config.data);
     let checkpoint_index = folded.farthest();
     let commit = node.consensus().commit;
-    refuse_lost_end(&config.data, checkpoint_index, log.last().index)?;
+    refuse_truncated_log(&config.data, checkpoint_index, log.last().index)?;
     if commit < checkpoint_index {
         tracing::warn!(ahead = %checkpoint_index, %commit, "checkpoints are ahead of the committed log; starting without them");
         checkpoints = checkpoints.cleared();
@@ -285,7 +285,7 @@ fn fold_and_save(
     let mut save_at = now() + SAVE_AFTER.0;
     let mut report_progress = |index: LogIndex| {
         let percent = 100 * (index.get() - from.get()) / (commit.get() - from.get());
-        progress.note(
+        progress.report(
             now(),
             format_args!("reading the log: entry {index} of {commit}, {percent} %"),
         );
@@ -296,7 +296,7 @@ fn fold_and_save(
     };
     loop {
         let may_stop = || origin == Origin::Log && save_at <= now();
-        let summary = fold::at_start(history, folded, commit, &may_stop, &mut report_progress)?;
+        let summary = fold::fold_in_parallel(history, folded, commit, &may_stop, &mut report_progress)?;
         let Some((chapter, last)) = summary.stopped_at else {
             return Ok(summary);
         };
@@ -310,7 +310,7 @@ fn fold_and_save(
             },
             last,
         )
-        .and_then(|_| state::tidy(history, chapter, &folded.views.forgotten(), Rewrite::Whole));
+        .and_then(|_| state::tidy(history, chapter, &folded.views.erased_data(), Rewrite::Whole));
         if let Err(error) = saved {
             tracing::warn!(%chapter, error = format!("{error:#}"), "cannot save the state on the way");
         }
@@ -321,7 +321,7 @@ fn fold_and_save(
 /// Refuses a log that ends before its checkpoint. A checkpoint covers only durable entries, so such
 /// a log has lost its end. A host that continued with it would forget entries that it has
 /// acknowledged.
-fn refuse_lost_end(data: &Path, checkpoint_index: LogIndex, last: LogIndex) -> anyhow::Result<()> {
+fn refuse_truncated_log(data: &Path, checkpoint_index: LogIndex, last: LogIndex) -> anyhow::Result<()> {
     if checkpoint_index <= last {
         return Ok(());
     }

@@ -17,7 +17,7 @@ use super::handle::HostHandle;
 const LEADER_POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// Waits of a second or more end at multiples of this, so that an idle host wakes once for many
 /// tasks. Waking up costs more than most runs of a task.
-const GRID: Duration = Duration::from_millis(100);
+const WAKEUP_GRID: Duration = Duration::from_millis(100);
 static GRID_START: LazyLock<Instant> = LazyLock::new(Instant::now);
 
 /// When a task runs again.
@@ -32,7 +32,7 @@ pub(crate) enum Next {
 }
 
 impl Next {
-    fn after(self) -> Option<Duration> {
+    fn timeout(self) -> Option<Duration> {
         match self {
             Self::OnLog => None,
             Self::After(after) | Self::OnLogOrAfter(after) => Some(after),
@@ -51,7 +51,7 @@ impl Next {
                 sleep_until(now + pause).await;
             }
         };
-        match self.after() {
+        match self.timeout() {
             Some(after) => drop(timeout_at(end_of_wait(*GRID_START, now, after), advanced).await),
             None => advanced.await,
         }
@@ -64,8 +64,8 @@ fn end_of_wait(grid_start: Instant, now: Instant, after: Duration) -> Instant {
     if after < Duration::from_secs(1) {
         return end;
     }
-    let beyond_grid = end.duration_since(grid_start).as_nanos() % GRID.as_nanos();
-    end + (GRID - Duration::from_nanos_u128(beyond_grid))
+    let beyond_grid = end.duration_since(grid_start).as_nanos() % WAKEUP_GRID.as_nanos();
+    end + (WAKEUP_GRID - Duration::from_nanos_u128(beyond_grid))
 }
 
 /// How a run of a task ended.

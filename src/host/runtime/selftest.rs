@@ -9,7 +9,7 @@
 //!  CommandBody::RecordTest ──> the log
 //! ```
 //!
-//! If the host crashes in between, the drop in the kernel ends by itself ([`DROPPED_FOR`]).
+//! If the host crashes in between, the drop in the kernel ends by itself ([`MAX_DROP_DURATION`]).
 
 #![expect(
     clippy::disallowed_methods,
@@ -41,10 +41,10 @@ use projections::decide::{Caller, CommandBody, Refusal, RefusalText};
 use projections::host_status::{Presence, ProtectionTest, TestedSystem};
 use tokio::time::Instant;
 
-use self::candidates::{Candidate, Known};
+use self::candidates::{Candidate, CandidateSources};
 use self::options_sender::OptionsSender;
 use self::rounds::TestActions;
-use self::watch::Watch;
+use self::watch::RequestCapture;
 use super::firewall::commands::FirewallHandle;
 use super::handle::HostHandle;
 use super::runner::{BackgroundTask, BackgroundTaskOutcome, Next};
@@ -56,7 +56,7 @@ use crate::exemptions;
 /// The prefix that marks another host's request as one about protection tests.
 const REQUEST_PREFIX: &[u8] = b"self-test:";
 /// The longest time for which the tester's port is dropped. It is longer than one round.
-const DROPPED_FOR: Duration = Duration::from_secs(20);
+const MAX_DROP_DURATION: Duration = Duration::from_secs(20);
 /// How long after the answer the capture may still deliver the request.
 const CAPTURE_TIMEOUT: Duration = Duration::from_secs(1);
 /// How often to check whether the capture has delivered the request.
@@ -105,7 +105,7 @@ impl SelfTest {
     }
 
     /// Sets the sensors, so that tests include the systems that the sensors see.
-    pub(crate) fn use_sensors(&self, sensors: Arc<sensor::SensorState>) {
+    pub(crate) fn set_sensors(&self, sensors: Arc<sensor::SensorState>) {
         self.sensors.get_or_init(|| sensors);
     }
 
@@ -126,16 +126,16 @@ impl SelfTest {
             };
         }
         tokio::spawn(Arc::clone(self).run(testers));
-        Ok(self.show())
+        Ok(self.current_report())
     }
 
     /// The state of the current test or of the last one.
-    pub(crate) fn show(&self) -> ProtectionTest {
+    pub(crate) fn current_report(&self) -> ProtectionTest {
         self.report().clone()
     }
 
     /// Starts a test on another host, or shows its state.
-    pub(crate) async fn elsewhere(
+    pub(crate) async fn request_from_host(
         &self,
         host: HostId,
         request: &TestRequest,
@@ -169,11 +169,11 @@ impl SelfTest {
         Some(match request {
             None => Err("this version does not know the request".to_owned()),
             Some(TestRequest::Start) => Ok(encode_report(&self.start()).into()),
-            Some(TestRequest::Show) => Ok(encode_report(&Ok(self.show())).into()),
+            Some(TestRequest::Show) => Ok(encode_report(&Ok(self.current_report())).into()),
             Some(TestRequest::Ask(question)) => {
                 let answers = self
                     .options_sender
-                    .ask(from, &question, &self.sip_ports())
+                    .send_requests(from, &question, &self.sip_ports())
                     .await;
                 answers.map(|answers| encode_answers(&answers).into())
             }
@@ -229,7 +229,7 @@ impl SelfTest {
         let ports = ports_to_capture(&sip_ports, &candidates);
         let workers = Arc::clone(&self.workers);
         let watch =
-            tokio::task::spawn_blocking(move || Watch::open(&workers, &devices, ports, token))
+            tokio::task::spawn_blocking(move || RequestCapture::open(&workers, &devices, ports, token))
                 .await?;
         let mut actions = LiveActions {
             client,
@@ -245,12 +245,12 @@ impl SelfTest {
             .chunks(MAX_SYSTEMS_PER_QUESTION)
             .zip(candidates.chunks(MAX_SYSTEMS_PER_QUESTION))
         {
-            for tested in rounds::test(&mut actions, systems).await? {
+            for tested in rounds::run_rounds(&mut actions, systems).await? {
                 let is_expected = chunk
                     .iter()
                     .any(|candidate| candidate.system == tested.system && candidate.is_expected);
                 if is_expected || tested.outcome != Some(TestOutcome::Unanswered) {
-                    self.record(tester, tested).await;
+                    self.record_result(tester, tested).await;
                 }
             }
         }
@@ -273,7 +273,7 @@ impl SelfTest {
     }
 
     /// Records a system's result in the log and in the report.
-    async fn record(&self, tester: HostId, tested: TestedSystem) {
+    async fn record_result(&self, tester: HostId, tested: TestedSystem) {
         if let Some(outcome) = tested.outcome {
             let host = self.host.identity.host;
             let system = tested.system;
@@ -318,9 +318,9 @@ impl SelfTest {
             .map(|sensors| sensors.systems().into_iter().collect());
         let own_addresses = self.own_addresses.clone();
         let seen = seen.unwrap_or_default();
-        let connected = exemptions::connected();
+        let connected = exemptions::connected_networks();
         let passed = passed.collect();
-        Known {
+        CandidateSources {
             config: &self.config,
             own_addresses,
             connected,
@@ -404,7 +404,7 @@ fn encode_request(request: &TestRequest) -> Bytes {
 struct LiveActions {
     client: BulkClient,
     token: [u8; 16],
-    watch: Watch,
+    watch: RequestCapture,
     firewall_handle: FirewallHandle,
 }
 
@@ -426,7 +426,7 @@ impl TestActions for LiveActions {
         decode_answers(&answer).context("what the other host heard does not make sense")
     }
 
-    async fn passed(&mut self, answered: &[&SystemAnswer]) -> BTreeMap<u32, BTreeSet<SocketAddr>> {
+    async fn captured_sources(&mut self, answered: &[&SystemAnswer]) -> BTreeMap<u32, BTreeSet<SocketAddr>> {
         if !self.watch.is_open() {
             // Without a capture only the tester knows its source address.
             let reported_sources = answered
@@ -452,14 +452,14 @@ impl TestActions for LiveActions {
         }
     }
 
-    async fn drop(&mut self, source: SocketAddr) -> Result<(), String> {
+    async fn drop_source(&mut self, source: SocketAddr) -> Result<(), String> {
         let firewall_handle = self.firewall_handle.clone();
         flatten_join_result(
-            tokio::task::spawn_blocking(move || firewall_handle.probe(source, DROPPED_FOR)).await,
+            tokio::task::spawn_blocking(move || firewall_handle.probe(source, MAX_DROP_DURATION)).await,
         )
     }
 
-    async fn lift(&mut self, source: SocketAddr) -> Result<(), String> {
+    async fn end_drop(&mut self, source: SocketAddr) -> Result<(), String> {
         let firewall_handle = self.firewall_handle.clone();
         flatten_join_result(
             tokio::task::spawn_blocking(move || firewall_handle.end_probe(source)).await,

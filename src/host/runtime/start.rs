@@ -211,16 +211,16 @@ impl Host {
         checkpoints::start(checkpoint_handle, checkpoint_setup)?;
         let driver = driver::start(node, messages, sinks)?;
         let backend = startup.api_backend(&services, checkpoint_commands)?;
-        startup.start_outside(&services, &firewall_handle);
+        startup.start_external_tasks(&services, &firewall_handle);
         startup.start_compute(&services);
         let (stop, stopped) = watch::channel(false);
         let signals = StopSignals::listen(tokio).context("listen for signals")?;
         let http_server =
             startup.inside_tokio(|| api_server::start(config, console, files, backend, stopped))?;
-        startup.start_renewal(&services, &transport, &http_server)?;
+        startup.start_certificate_renewal(&services, &transport, &http_server)?;
         let warnings = Warnings::start(tokio, transport.sender());
         let sensors = startup.start_sensors(&firewall, &services.geo, warnings, reports)?;
-        let engines = startup.start_watching(&services, &sensors);
+        let engines = startup.start_server_monitoring(&services, &sensors);
         startup.start_reports(firewall, services, &sensors, &http_server)?;
         Ok(Self {
             handle: host,
@@ -282,7 +282,7 @@ impl Startup<'_> {
             .state
             .exempt_networks
             .write()
-            .unwrap_or_else(PoisonError::into_inner) = exemptions.now([]);
+            .unwrap_or_else(PoisonError::into_inner) = exemptions.current([]);
         if let Some(resolve) = exemptions.resolve(&self.config.data) {
             self.start_background_task(resolve);
         }
@@ -290,7 +290,7 @@ impl Startup<'_> {
             workers: Arc::clone(self.workers),
             layout,
             connection_ports: connection_ports(&self.config.network_hints),
-            never_block: networks(&exemptions.now([])),
+            never_block: networks(&exemptions.current([])),
         };
         let block_feed = BlockFeed::default();
         let started = worker::start(
@@ -359,7 +359,7 @@ impl Startup<'_> {
     ) -> anyhow::Result<Transport> {
         let host = || Arc::clone(self.host);
         let ca_key = KeyFile(self.config.cluster.ca_key.clone());
-        let source = bulk::Source {
+        let source = bulk::BulkService {
             history: self.host.history(),
             ca_key: self.config.cluster.ca_key.clone(),
             host: host(),
@@ -402,7 +402,7 @@ impl Startup<'_> {
         let paths = PathTracker::start(&self.config.cluster, host());
         self.start_background_task(MemberList {
             host: host(),
-            written: None,
+            last_saved: None,
             paths,
         });
         self.start_background_task(CaKeyTask {
@@ -455,7 +455,7 @@ impl Startup<'_> {
     }
 
     /// Starts the background tasks that connect to servers outside the cluster.
-    fn start_outside(&self, services: &HostServices, firewall_handle: &FirewallHandle) {
+    fn start_external_tasks(&self, services: &HostServices, firewall_handle: &FirewallHandle) {
         let host = || Arc::clone(self.host);
         self.start_background_task(FeedTask {
             host: host(),
@@ -495,7 +495,7 @@ impl Startup<'_> {
         let engines = || Arc::clone(&services.engines);
         self.start_background_task(CapabilityReportTask {
             engines: engines(),
-            misses: 0,
+            failed_queries: 0,
         });
         self.start_background_task(LeaseTask(engines()));
         self.start_background_task(ReconcilerTask::new(engines()));
@@ -528,7 +528,7 @@ impl Startup<'_> {
 
     /// Starts the tasks that watch servers, which need the sensors. Returns the client of
     /// the engine service, which counts calls from now on.
-    fn start_watching(
+    fn start_server_monitoring(
         &self,
         services: &HostServices,
         sensors: &Arc<sensor::SensorState>,
@@ -590,7 +590,7 @@ impl Startup<'_> {
             .collect()
     }
 
-    fn start_renewal(
+    fn start_certificate_renewal(
         &self,
         services: &HostServices,
         transport: &Transport,
@@ -604,7 +604,7 @@ impl Startup<'_> {
                 .then(|| http_server.certificate_setter()),
             ca_key: KeyFile(self.config.cluster.ca_key.clone()),
             trust: self.host.state.trust.subscribe(),
-            next: self.host.clocks.now().monotonic + POLL_INTERVAL_URGENT,
+            next_check_at: self.host.clocks.now().monotonic + POLL_INTERVAL_URGENT,
             address: None,
         };
         // Update the trusted CAs now: the log may have other CAs than the files, and browsers and
@@ -629,11 +629,11 @@ impl Startup<'_> {
         reports: Option<UdpSocket>,
     ) -> anyhow::Result<Arc<sensor::SensorState>> {
         let decided = firewall.decided;
-        if !firewall.status.wait_for(decided, KERNEL_TIMEOUT) {
+        if !firewall.status.wait_until_enforced(decided, KERNEL_TIMEOUT) {
             tracing::warn!(%decided, "the kernel does not hold all blocks yet; starting the sensors anyway");
         }
         let settings = self.host.views().settings.current().clone();
-        let never_block = networks(&firewall.exemptions.now([]));
+        let never_block = networks(&firewall.exemptions.current([]));
         let network_hints = &self.config.network_hints;
         let policy = policy_of(
             &settings,
@@ -642,13 +642,13 @@ impl Startup<'_> {
             network_hints,
         );
         let policy =
-            SensorServers::of(&self.host.views().compute, &self.hosts_addresses()).added_to(policy);
+            SensorServers::of(&self.host.views().compute, &self.hosts_addresses()).add_to_policy(policy);
         let sensors = Arc::new(sensor::SensorState::new(policy));
         let tools = relay::SensorTools {
             workers: Arc::clone(self.workers),
             shared: Arc::clone(&sensors),
             host: Arc::clone(self.host),
-            actuator: firewall.firewall_handle.clone(),
+            firewall: firewall.firewall_handle.clone(),
             warnings,
             block_feed: firewall.block_feed.clone(),
             geo: geo.clone(),
@@ -699,7 +699,7 @@ impl Startup<'_> {
             sensors: Arc::clone(sensors),
             firewall: status,
             firewall_handle,
-            source: sensor::source(self.config),
+            source: sensor::describe_packet_source(self.config),
             kernel: kernel_release(),
             space: disk_space::watch(&self.config.data)
                 .context("start the thread that watches the disk")?,
@@ -730,7 +730,7 @@ impl Startup<'_> {
             fetcher: self.fetcher(),
             logged: BTreeSet::new(),
         });
-        selftest.use_sensors(Arc::clone(sensors));
+        selftest.set_sensors(Arc::clone(sensors));
         if self.config.selftest.is_daily {
             self.start_background_task(DailySelfTest {
                 selftest,

@@ -56,11 +56,11 @@ pub(crate) struct SharedState {
     /// When this host begins to miss the renewals of its leases, by the boot clock.
     pub(crate) misses_renewals_from: Mutex<Option<Duration>>,
     /// For each member, the address and time at which a clone of it was last refused.
-    pub(crate) twins: Mutex<BTreeMap<HostId, (IpAddr, Duration)>>,
-    pub(crate) replies: Expected<Outcome>,
-    pub(crate) hashes: Expected<(LogIndex, [u8; 32])>,
-    pub(crate) progress: Expected<[Progress; 2]>,
-    pub(crate) reads: Expected<LogIndex>,
+    pub(crate) refused_clones: Mutex<BTreeMap<HostId, (IpAddr, Duration)>>,
+    pub(crate) replies: PendingAnswers<Outcome>,
+    pub(crate) hashes: PendingAnswers<(LogIndex, [u8; 32])>,
+    pub(crate) progress: PendingAnswers<[Progress; 2]>,
+    pub(crate) reads: PendingAnswers<LogIndex>,
     next_ticket: Mutex<u64>,
 }
 
@@ -86,7 +86,7 @@ impl SharedState {
             background_tasks: Mutex::default(),
             dangers: watch::Sender::default(),
             misses_renewals_from: Mutex::default(),
-            twins: Mutex::default(),
+            refused_clones: Mutex::default(),
             replies: Mutex::default(),
             hashes: Mutex::default(),
             progress: Mutex::default(),
@@ -97,28 +97,28 @@ impl SharedState {
 
     /// Creates a ticket for a command, with the receiver of the command's outcome.
     pub(crate) fn expect_reply(&self) -> (Ticket, oneshot::Receiver<Outcome>) {
-        self.expect(&self.replies)
+        self.issue_ticket(&self.replies)
     }
 
     /// Creates a ticket for a request to the driver, with the receiver of the state's hash.
     pub(crate) fn expect_hash(&self) -> (Ticket, oneshot::Receiver<(LogIndex, [u8; 32])>) {
-        self.expect(&self.hashes)
+        self.issue_ticket(&self.hashes)
     }
 
     /// Creates a ticket for a request to the driver, with the receiver of the projections'
     /// positions.
     pub(crate) fn expect_progress(&self) -> (Ticket, oneshot::Receiver<[Progress; 2]>) {
-        self.expect(&self.progress)
+        self.issue_ticket(&self.progress)
     }
 
     /// Creates a ticket for a read, with a receiver that signals when the read may continue. If the
     /// read is refused, the sender is dropped.
     pub(crate) fn expect_read(&self) -> (Ticket, oneshot::Receiver<LogIndex>) {
-        self.expect(&self.reads)
+        self.issue_ticket(&self.reads)
     }
 
     /// Drops the sender of a ticket that gets no answer.
-    pub(crate) fn forget(&self, ticket: Ticket) {
+    pub(crate) fn cancel_ticket(&self, ticket: Ticket) {
         self.replies
             .lock()
             .unwrap_or_else(PoisonError::into_inner)
@@ -137,7 +137,7 @@ impl SharedState {
             .remove(&ticket);
     }
 
-    fn expect<T>(&self, table: &Expected<T>) -> (Ticket, oneshot::Receiver<T>) {
+    fn issue_ticket<T>(&self, table: &PendingAnswers<T>) -> (Ticket, oneshot::Receiver<T>) {
         let (sender, receiver) = oneshot::channel();
         let mut next = self
             .next_ticket
@@ -153,7 +153,7 @@ impl SharedState {
     }
 
     /// Hands a ticket's answer to its receiver.
-    pub(crate) fn deliver<T>(table: &Expected<T>, ticket: Ticket, value: T) {
+    pub(crate) fn deliver<T>(table: &PendingAnswers<T>, ticket: Ticket, value: T) {
         let sender = table
             .lock()
             .unwrap_or_else(PoisonError::into_inner)
@@ -165,7 +165,7 @@ impl SharedState {
 }
 
 /// The channels on which answers are awaited, by ticket.
-pub(crate) type Expected<T> = Mutex<BTreeMap<Ticket, oneshot::Sender<T>>>;
+pub(crate) type PendingAnswers<T> = Mutex<BTreeMap<Ticket, oneshot::Sender<T>>>;
 
 /// The CAs of this host, each named by the hash of its key.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]

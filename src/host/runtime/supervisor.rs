@@ -17,7 +17,7 @@ pub(crate) struct Progress {
 
 impl Progress {
     /// Reports that the start has advanced. `now` is monotonic.
-    pub(crate) fn note(&mut self, now: Duration, status: std::fmt::Arguments<'_>) {
+    pub(crate) fn report(&mut self, now: Duration, status: std::fmt::Arguments<'_>) {
         if self.next <= now {
             self.next = now + PROGRESS_INTERVAL;
             notify(&format!(
@@ -29,15 +29,15 @@ impl Progress {
 }
 
 /// Reports what the host is doing, for `systemctl status`.
-pub(crate) fn status(text: &str) {
+pub(crate) fn report_status(text: &str) {
     notify(&format!("STATUS={text}"));
 }
 
 /// Reports that the start is complete: the kernel enforces the log's blocks, and the sensors run.
-pub(crate) fn ready(console: &str) {
+pub(crate) fn report_ready(console: &str) {
     notify(&format!("READY=1\nSTATUS=console: {console}"));
 }
 
-pub(crate) fn stopping() {
+pub(crate) fn report_stopping() {
     notify("STOPPING=1\nSTATUS=stopping");
 }

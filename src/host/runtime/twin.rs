@@ -13,10 +13,10 @@ use node::HaltReason;
 use super::storage::data_dir::DataDirectory;
 
 /// The file with the address at which this directory first ran.
-const HOME: &str = "home";
+const FIRST_ADDRESS_FILE: &str = "home";
 /// A file that marks this directory as the copy, once the host was found running twice. Without it,
 /// this copy, with its older log and vote, would be admitted at the original's next restart.
-const TWIN: &str = "twin";
+const CLONE_MARKER_FILE: &str = "twin";
 const ADVICE_FOR_COPY: &str =
     "Nothing is lost. If this machine is the copy, empty its folder and let it join as a new host";
 
@@ -24,14 +24,14 @@ const ADVICE_FOR_COPY: &str =
 /// directory.
 pub(crate) fn instance(config: &Config) -> anyhow::Result<Instance> {
     let data = DataDirectory::open(&config.data);
-    let twin_reason = data.text(TWIN)?;
+    let twin_reason = data.read_text(CLONE_MARKER_FILE)?;
     if !twin_reason.is_empty() {
-        bail!("{}", running_twice(twin_reason.trim(), &config.data));
+        bail!("{}", running_twice_text(twin_reason.trim(), &config.data));
     }
     let address = own_address(config);
-    let first_address = data.text(HOME)?.trim().parse::<SocketAddr>().ok();
+    let first_address = data.read_text(FIRST_ADDRESS_FILE)?.trim().parse::<SocketAddr>().ok();
     match first_address {
-        None => data.replace(HOME, &format!("{address}\n"))?,
+        None => data.replace(FIRST_ADDRESS_FILE, &format!("{address}\n"))?,
         Some(first_address) if first_address != address => {
             tracing::info!(home = %first_address, "this data directory first ran at another address")
         }
@@ -45,28 +45,28 @@ pub(crate) fn instance(config: &Config) -> anyhow::Result<Instance> {
 }
 
 /// Builds the error with which the process ends. For a clone it includes the remedy.
-pub(crate) fn halted(reason: HaltReason, data: &Path) -> anyhow::Error {
+pub(crate) fn halt_error(reason: HaltReason, data: &Path) -> anyhow::Error {
     let HaltReason::Twin { sign, .. } = reason else {
         return reason.into();
     };
     match sign {
         TwinSign::KnownAt(_) => anyhow!(
             "{reason}. {ADVICE_FOR_COPY}. If it is the host itself, at a new address, delete {} and start it again",
-            data.join(HOME).display()
+            data.join(FIRST_ADDRESS_FILE).display()
         ),
         TwinSign::ConnectedFrom(_) => {
-            if let Err(error) = DataDirectory::open(data).replace(TWIN, &format!("{reason}\n")) {
+            if let Err(error) = DataDirectory::open(data).replace(CLONE_MARKER_FILE, &format!("{reason}\n")) {
                 tracing::error!(%error, "cannot mark this data directory as a copy; do not start it again");
             }
-            anyhow!("{}", running_twice(&reason.to_string(), data))
+            anyhow!("{}", running_twice_text(&reason.to_string(), data))
         }
     }
 }
 
-fn running_twice(reason: &str, data: &Path) -> String {
+fn running_twice_text(reason: &str, data: &Path) -> String {
     format!(
         "{reason}. {ADVICE_FOR_COPY}. If it is the original, stop the copy for good and delete {}",
-        data.join(TWIN).display()
+        data.join(CLONE_MARKER_FILE).display()
     )
 }
 

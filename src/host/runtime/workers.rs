@@ -48,7 +48,7 @@ pub(crate) struct Workers {
 pub(crate) struct Worker {
     pub(crate) commands: Sender,
     pub(crate) reports: Receiver,
-    pub(crate) listed: ProcessListEntry,
+    pub(crate) list_entry: ProcessListEntry,
 }
 
 /// Keeps a worker in the list of processes.
@@ -60,7 +60,7 @@ pub(crate) struct ProcessListEntry {
 impl Workers {
     /// Starts the launcher, which inherits this process's privileges.
     pub(crate) fn launch(config: &Config) -> anyhow::Result<Arc<Self>> {
-        let roles = WorkerRole::all_of(config);
+        let roles = WorkerRole::all_needed_by(config);
         let (requests, launcher_socket) = UnixStream::pair()?;
         let mut command = worker::command(launcher_socket.into());
         command
@@ -70,7 +70,7 @@ impl Workers {
         // the host, which still needs its firewall while it stops.
         let launcher = command.process_group(0).spawn()?;
         drop(command);
-        let process = hello(&mut Receiver::of_worker(requests.try_clone()?))?;
+        let process = await_hello(&mut Receiver::of_worker(requests.try_clone()?))?;
         let running = Mutex::new(BTreeMap::from([(process.id, process)]));
         Ok(Arc::new(Self {
             roles,
@@ -107,23 +107,23 @@ impl Workers {
         // If the worker has ended, its last message says why.
         let process = ProcessView {
             name: role.to_string(),
-            ..hello(&mut reports)?
+            ..await_hello(&mut reports)?
         };
         sent?;
         let listed = ProcessListEntry {
             workers: Arc::clone(self),
             id: process.id,
         };
-        self.note(process);
+        self.register_process(process);
         Ok(Worker {
             commands,
             reports,
-            listed,
+            list_entry: listed,
         })
     }
 
     /// Adds a process to the list.
-    pub(crate) fn note(&self, process: ProcessView) {
+    pub(crate) fn register_process(&self, process: ProcessView) {
         lock(&self.running).insert(process.id, process);
     }
 
@@ -151,7 +151,7 @@ impl Drop for ProcessListEntry {
     }
 }
 
-fn hello(reports: &mut Receiver) -> anyhow::Result<ProcessView> {
+fn await_hello(reports: &mut Receiver) -> anyhow::Result<ProcessView> {
     reports.set_timeout(Some(START_TIMEOUT))?;
     let hello: Hello = reports.receive().context("wait for the new process")?;
     reports.set_timeout(None)?;

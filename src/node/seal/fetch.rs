@@ -20,7 +20,7 @@ use log_format::state::{Name, list};
 use thiserror::Error;
 
 pub use self::snapshot::{FetchOrder, Fetcher};
-pub(crate) use self::states::{past_states, state, state_of_a_voter, voters};
+pub(crate) use self::states::{fetch_past_states, state, fetch_state_from_a_voter, voters};
 
 /// The bytes by which a compressed file may exceed its contents, in addition to a sixty-fourth of
 /// their size.
@@ -79,7 +79,7 @@ pub enum FetchError {
 
 /// Fetches the chapter whose seal has `hash`, if it is missing. The previous chapter must be on
 /// this host. If `may_wait` allows it, only the seal is fetched now.
-fn chapter<D: Disk>(
+fn fetch_chapter<D: Disk>(
     place: DataPlace<'_, D>,
     repair_source: &mut dyn RepairSource,
     hash: Hash,
@@ -90,25 +90,25 @@ fn chapter<D: Disk>(
     let local_seal = chapter::next_seal(disk, data, before)?;
     let number = ChapterNumber::new(before.map_or(0, |before| before.chapter.get()) + 1);
     let seal = match local_seal.filter(|seal| seal.hash() == hash) {
-        Some(seal) if may_wait(&seal) || !chapter::is_awaited(disk, data, number)? => {
+        Some(seal) if may_wait(&seal) || !chapter::has_only_seal(disk, data, number)? => {
             return Ok(seal);
         }
         Some(seal) => seal,
-        None => seal(repair_source, number, hash)?,
+        None => fetch_seal(repair_source, number, hash)?,
     };
     if may_wait(&seal) && seal.follows(before) {
-        chapter::await_files(disk, data, &seal)?;
+        chapter::store_seal_only(disk, data, &seal)?;
         return Ok(seal);
     }
     for file in Part::ALL {
-        part(disk, data, repair_source, &seal, file)?;
+        fetch_part(disk, data, repair_source, &seal, file)?;
     }
     chapter::install(disk, data, &seal, before)?;
     Ok(seal)
 }
 
 /// Fetches the seal of a chapter, which must have this hash.
-pub fn seal(
+pub fn fetch_seal(
     repair_source: &mut dyn RepairSource,
     chapter: ChapterNumber,
     hash: Hash,
@@ -126,7 +126,7 @@ pub fn seal(
 
 /// Fetches one file of a chapter into a staging file, where it is verified, unless the other host
 /// has erased it.
-pub fn part<D: Disk>(
+pub fn fetch_part<D: Disk>(
     disk: &D,
     data: &Path,
     repair_source: &mut dyn RepairSource,
@@ -135,7 +135,7 @@ pub fn part<D: Disk>(
 ) -> Result<(), FetchError> {
     let raw = seal
         .parts
-        .get(part.place())
+        .get(part.index())
         .map_or(0, |summary| summary.raw);
     let chapter = seal.chapter;
     let file = part.file_name();
@@ -179,7 +179,7 @@ fn is_erased(repair_source: &mut dyn RepairSource, chapter: ChapterNumber, part:
 
 /// Reads a part of a chapter's file for another host. That host chooses the name, so only the names
 /// of a chapter's files and the extensions of its saved states are accepted.
-pub fn file_part<D: Disk>(
+pub fn read_file_part<D: Disk>(
     disk: &D,
     data: &Path,
     chapter: ChapterNumber,

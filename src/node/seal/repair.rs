@@ -151,7 +151,7 @@ fn mend_all<D: Disk>(
     repair_sources: &mut dyn RepairSources,
     mended: &mut Mended,
 ) -> anyhow::Result<()> {
-    let (disk, data) = history.place();
+    let (disk, data) = history.disk_and_data_dir();
     let seals = history.seals()?;
     let mut states_to_check = state::list(disk, data)?;
     if only.is_some() {
@@ -170,7 +170,7 @@ fn mend_all<D: Disk>(
     let predecessors = std::iter::once(None).chain(seals.iter().map(Some));
     for (seal, before) in seals.iter().zip(predecessors) {
         if only.is_none_or(|only| only.binary_search(&seal.chapter).is_ok())
-            && let Some(damage) = chapter::damage(disk, data, seal)?
+            && let Some(damage) = chapter::find_damage(disk, data, seal)?
         {
             let is_list_rebuilt = concerns_checksum_list(&damage.why)
                 && chapter::rebuild_sidecar(disk, data, seal, before)?;
@@ -188,13 +188,13 @@ fn mend_all<D: Disk>(
     while !damaged.is_empty()
         && let Some(mut repair_source) = others.next()
     {
-        fetch::past_states(history, &mut *repair_source);
+        fetch::fetch_past_states(history, &mut *repair_source);
         let before = damaged.len();
         damaged.retain(|(seal, before, damage)| {
             let fetched = damage
                 .parts
                 .iter()
-                .try_for_each(|part| fetch::part(disk, data, &mut *repair_source, seal, *part));
+                .try_for_each(|part| fetch::fetch_part(disk, data, &mut *repair_source, seal, *part));
             fetched.is_err() || chapter::install(disk, data, seal, *before).is_err()
         });
         mended.has_changed |= damaged.len() < before;
@@ -213,7 +213,7 @@ impl<D: Disk> Repair<'_, D> {
     /// Continues from the last sound chapter to the next damaged one.
     fn next_damaged(&mut self) -> Result<Option<Damaged>, ChapterError> {
         loop {
-            let chapter = self.due();
+            let chapter = self.next_chapter();
             let unusable = |why| {
                 Some(Damaged {
                     chapter,
@@ -224,15 +224,15 @@ impl<D: Disk> Repair<'_, D> {
             };
             match chapter::next_seal(self.disk, self.data, self.before.as_ref()) {
                 // The entries after the last chapter are in the log.
-                Ok(None) if self.log.base().index <= self.sealed() => return Ok(None),
+                Ok(None) if self.log.base().index <= self.last_sealed_index() => return Ok(None),
                 Ok(None) => {
                     return Ok(unusable(ChapterError::Missing {
                         chapter,
                         file: chapter::SEAL,
                     }));
                 }
-                Ok(Some(seal)) if self.may_wait(&seal)? => self.before = Some(seal),
-                Ok(Some(seal)) => match chapter::damage(self.disk, self.data, &seal)? {
+                Ok(Some(seal)) if self.can_be_skipped(&seal)? => self.before = Some(seal),
+                Ok(Some(seal)) => match chapter::find_damage(self.disk, self.data, &seal)? {
                     None => self.before = Some(seal),
                     Some(damage) => {
                         let why = damage.why;
@@ -253,20 +253,20 @@ impl<D: Disk> Repair<'_, D> {
 
     /// Whether the host can start without reading this chapter: a saved state covers it, or it
     /// belongs to a snapshot that was never installed.
-    fn may_wait(&self, seal: &Seal) -> Result<bool, ChapterError> {
+    fn can_be_skipped(&self, seal: &Seal) -> Result<bool, ChapterError> {
         let is_ahead = self.log.last().index < seal.first.index;
         Ok(
             (seal.chapter < self.first && seal.last.index <= self.log.base().index)
-                || (is_ahead && chapter::is_awaited(self.disk, self.data, seal.chapter)?),
+                || (is_ahead && chapter::has_only_seal(self.disk, self.data, seal.chapter)?),
         )
     }
 
-    fn due(&self) -> ChapterNumber {
+    fn next_chapter(&self) -> ChapterNumber {
         ChapterNumber::new(self.before.as_ref().map_or(0, |seal| seal.chapter.get()) + 1)
     }
 
     /// The last entry of the last sound chapter.
-    fn sealed(&self) -> LogIndex {
+    fn last_sealed_index(&self) -> LogIndex {
         self.before
             .as_ref()
             .map_or(LogIndex::default(), |seal| seal.last.index)
@@ -285,7 +285,7 @@ impl<D: Disk> Repair<'_, D> {
             tracing::warn!(%chapter, "the chapter's checksums are noted again; nothing was lost");
             return Ok(());
         }
-        if self.log.base().index <= self.sealed() {
+        if self.log.base().index <= self.last_sealed_index() {
             chapter::unseal(self.disk, self.data, chapter)?;
             tracing::warn!(%chapter, "the log still has the chapter's entries; it is sealed again");
             return Ok(());
@@ -316,14 +316,14 @@ impl<D: Disk> Repair<'_, D> {
         let (seal, parts) = match &damaged.seal {
             Some(seal) => (seal.clone(), damaged.parts.clone()),
             None => {
-                let hash = self.hash_of(repair_source, damaged.chapter)?;
-                let seal = fetch::seal(repair_source, damaged.chapter, hash)?;
-                let damage = chapter::damage(self.disk, self.data, &seal)?;
+                let hash = self.expected_seal_hash(repair_source, damaged.chapter)?;
+                let seal = fetch::fetch_seal(repair_source, damaged.chapter, hash)?;
+                let damage = chapter::find_damage(self.disk, self.data, &seal)?;
                 (seal, damage.map(|damage| damage.parts).unwrap_or_default())
             }
         };
         for part in parts {
-            fetch::part(self.disk, self.data, repair_source, &seal, part)?;
+            fetch::fetch_part(self.disk, self.data, repair_source, &seal, part)?;
         }
         Ok(chapter::install(
             self.disk,
@@ -335,12 +335,12 @@ impl<D: Disk> Repair<'_, D> {
 
     /// The hash that the chapter's seal must have. The log names it, or it follows from the nearest
     /// later seal that is here: each seal names its predecessor.
-    fn hash_of(
+    fn expected_seal_hash(
         &mut self,
         repair_source: &mut dyn RepairSource,
         chapter: ChapterNumber,
     ) -> anyhow::Result<Hash> {
-        let logged_seals = self.named()?;
+        let logged_seals = self.logged_seals()?;
         let newest = logged_seals
             .keys()
             .next_back()
@@ -354,7 +354,7 @@ impl<D: Disk> Repair<'_, D> {
             }
             // The chapter's own seal is damaged, so it is not read from the disk.
             let local_seal =
-                (chapter < at).then(|| chapter::seal(self.disk, self.data, at).unwrap_or_default());
+                (chapter < at).then(|| chapter::read_seal(self.disk, self.data, at).unwrap_or_default());
             if let Some(seal) = local_seal.flatten() {
                 at = previous(at);
                 break seal.previous;
@@ -365,14 +365,14 @@ impl<D: Disk> Repair<'_, D> {
             at = next(at);
         };
         while chapter < at {
-            hash = fetch::seal(repair_source, at, hash)?.previous;
+            hash = fetch::fetch_seal(repair_source, at, hash)?.previous;
             at = previous(at);
         }
         Ok(hash)
     }
 
     /// The seals that the log names.
-    fn named(&mut self) -> anyhow::Result<BTreeMap<ChapterNumber, Hash>> {
+    fn logged_seals(&mut self) -> anyhow::Result<BTreeMap<ChapterNumber, Hash>> {
         if let Some(logged_seals) = &self.named {
             return Ok(logged_seals.clone());
         }

@@ -14,7 +14,7 @@ use log_format::ids::{ChapterNumber, LogIndex};
 use log_format::state::{Header, Name};
 use projections::projection::Folded;
 
-use super::{ahead_of, expired_at, newest, write};
+use super::{load_newer_than, expired_at, load_newest, write};
 use crate::HaltReason;
 use crate::seal::fetch;
 use crate::seal::repair::{RepairSources, repair};
@@ -38,8 +38,8 @@ pub fn restore<D: Disk, T>(
 ) -> anyhow::Result<(Folded, T)> {
     let mut fold_from =
         |mut folded: Folded, origin| fold(&mut folded, origin).map(|summary| (folded, summary));
-    let newest_local = || ahead_of(history, &Folded::default(), commit, &[]).unwrap_or_default();
-    let first_attempt = match ahead_of(history, &checkpoint, commit, &[]) {
+    let newest_local = || load_newer_than(history, &Folded::default(), commit, &[]).unwrap_or_default();
+    let first_attempt = match load_newer_than(history, &checkpoint, commit, &[]) {
         Some(saved) => fold_from(saved, Origin::Log),
         None if checkpoint.farthest() == LogIndex::default() => fold_from(checkpoint, Origin::Log),
         None => fold_from(checkpoint, Origin::Checkpoint),
@@ -54,12 +54,12 @@ pub fn restore<D: Disk, T>(
         error = format!("{error:#}"),
         "asking the other hosts for a saved state"
     );
-    fetch::state_of_a_voter(history, repair_sources, commit);
+    fetch::fetch_state_from_a_voter(history, repair_sources, commit);
     if let Ok(restored) = fold_from(newest_local(), Origin::Log) {
         return Ok(restored);
     }
     repair(
-        history.place(),
+        history.disk_and_data_dir(),
         history.wal(),
         ChapterNumber::default(),
         repair_sources,
@@ -70,7 +70,7 @@ pub fn restore<D: Disk, T>(
     }
     let is_alone = fetch::voters(history).len() <= 1;
     let past = if is_alone {
-        newest_of_the_past(history, commit)
+        newest_past_state(history, commit)
     } else {
         None
     };
@@ -87,11 +87,11 @@ pub fn restore<D: Disk, T>(
 }
 
 /// The last resort of a host whose newer states are lost, and that has no other voter to ask.
-pub fn newest_of_the_past<D: Disk>(
+pub fn newest_past_state<D: Disk>(
     history: &History<D>,
     upto: LogIndex,
 ) -> Option<(Header, Folded)> {
-    newest(history, &[], |header| {
+    load_newest(history, &[], |header| {
         header.name.is_past && header.last <= upto
     })
 }

@@ -30,7 +30,7 @@ pub fn tidy<D: Disk>(
     forgotten: &Forgotten,
     rewrite: Rewrite,
 ) -> anyhow::Result<()> {
-    let (disk, data) = history.place();
+    let (disk, data) = history.disk_and_data_dir();
     let older = Vec::from_iter(
         state::list(disk, data)?
             .into_iter()
@@ -45,11 +45,11 @@ pub fn tidy<D: Disk>(
             .map_err(anyhow::Error::new)
             .and_then(|header| {
                 // A fold from that state could not get past the expired events.
-                let may_lack = forgotten.covers_old_events || Feature::Expiry.is_in(header.level);
+                let may_lack = forgotten.covers_old_events || Feature::Expiry.is_enabled_at(header.level);
                 if may_lack && header.last < forgotten.upto() {
                     Ok(state::remove(disk, data, name)?)
                 } else if needs_rewrite(&header) || !(name.is_past || Some(name) == spare) {
-                    make_past(history, name, forgotten)
+                    convert_to_past_state(history, name, forgotten)
                 } else {
                     Ok(())
                 }
@@ -63,7 +63,7 @@ pub fn tidy<D: Disk>(
         }
     }
     let mut past = Vec::new();
-    for header in super::headers(history.place())
+    for header in super::headers(history.disk_and_data_dir())
         .into_iter()
         .filter(|header| header.name.is_past)
     {
@@ -73,17 +73,17 @@ pub fn tidy<D: Disk>(
             header.name,
         ));
     }
-    Ok(surplus(past)
+    Ok(surplus_files(past)
         .into_iter()
         .try_for_each(|name| state::remove(disk, data, name))?)
 }
 
-fn make_past<D: Disk>(
+fn convert_to_past_state<D: Disk>(
     history: &History<D>,
     name: Name,
     forgotten: &Forgotten,
 ) -> anyhow::Result<()> {
-    let (disk, data) = history.place();
+    let (disk, data) = history.disk_and_data_dir();
     let (header, mut folded) = load(Reader::open(disk, data, name)?, &[])?;
     folded.forget(forgotten);
     write_as(
@@ -104,7 +104,7 @@ fn make_past<D: Disk>(
 
 /// The files to remove so that the rest fits. Each step picks the one that leaves the shortest gap.
 /// `kept` has the last entry and the size of each file. The oldest and the newest stay.
-fn surplus<T>(mut kept: Vec<(LogIndex, u64, T)>) -> Vec<T> {
+fn surplus_files<T>(mut kept: Vec<(LogIndex, u64, T)>) -> Vec<T> {
     let mut removed = Vec::new();
     while kept.len() > MAX_FILES || kept.iter().map(|(_, bytes, _)| bytes).sum::<u64>() > MAX_BYTES
     {
@@ -129,7 +129,7 @@ mod tests {
         let mut kept = Vec::new();
         for number in 1..=2_000 {
             kept.push((LogIndex::new(number), 16 << 20, number));
-            let removed = surplus(kept.clone());
+            let removed = surplus_files(kept.clone());
             kept.retain(|(_, _, number)| !removed.contains(number));
         }
         let longest = kept.windows(2).map(|pair| pair[1].2 - pair[0].2).max();

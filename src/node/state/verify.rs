@@ -23,7 +23,7 @@ pub struct Verified {
 
 /// Reads every saved state up to the committed entry, and folds from each to the next.
 pub fn verify<D: Disk>(history: &History<D>, commit: LogIndex) -> anyhow::Result<Verified> {
-    let (disk, data) = history.place();
+    let (disk, data) = history.disk_and_data_dir();
     let mut verified = Verified::default();
     let mut whole_headers = Vec::new();
     let mut folded = Folded::default();
@@ -80,7 +80,7 @@ pub fn verify<D: Disk>(history: &History<D>, commit: LogIndex) -> anyhow::Result
             .model
             .chapters()
             .states
-            .agreed(name.chapter, form, 1)
+            .agreed_hash(name.chapter, form, 1)
             .is_some_and(|agreed| agreed != hash)
         {
             verified.problems.push(format!(
@@ -94,7 +94,7 @@ pub fn verify<D: Disk>(history: &History<D>, commit: LogIndex) -> anyhow::Result
 /// Whether a state has all attack data that the log had not erased by then. Before hosts agreed on
 /// states, one may have been folded from chapters that were erased later.
 fn has_all_attacks(header: &Header) -> bool {
-    !header.name.is_past && Feature::Expiry.is_in(header.level)
+    !header.name.is_past && Feature::Expiry.is_enabled_at(header.level)
 }
 
 fn is_same(folded: Folded, saved: &Folded, with_attacks: bool) -> bool {

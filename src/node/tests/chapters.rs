@@ -12,7 +12,7 @@ fn a_leader_has_old_attacks_counted_elsewhere_and_asks_once() {
     // Runs until long after the host has become leader.
     for _ in 0..50 {
         now += TICK;
-        asked += iteration(&mut host, Input::Tick, now)
+        asked += run_iteration(&mut host, Input::Tick, now)
             .iter()
             .filter(|output| is_count(output))
             .count();
@@ -20,7 +20,7 @@ fn a_leader_has_old_attacks_counted_elsewhere_and_asks_once() {
     assert_eq!(asked, 1);
     assert_eq!(rolled_up(&host), Some(false));
     // A chapter that could not be read is requested again later.
-    iteration(
+    run_iteration(
         &mut host,
         Input::Counted {
             chapter: CHAPTER,
@@ -33,7 +33,7 @@ fn a_leader_has_old_attacks_counted_elsewhere_and_asks_once() {
         let mut asked = 0;
         while now < end {
             now += TICK;
-            asked += iteration(&mut host, Input::Tick, now)
+            asked += run_iteration(&mut host, Input::Tick, now)
                 .iter()
                 .filter(|output| is_count(output))
                 .count();
@@ -41,7 +41,7 @@ fn a_leader_has_old_attacks_counted_elsewhere_and_asks_once() {
         asked
     };
     assert_eq!((again(5), again(10)), (0, 1));
-    iteration(
+    run_iteration(
         &mut host,
         Input::Counted {
             chapter: CHAPTER,
@@ -49,7 +49,7 @@ fn a_leader_has_old_attacks_counted_elsewhere_and_asks_once() {
         },
         now,
     );
-    iteration(&mut host, Input::Tick, now + TICK);
+    run_iteration(&mut host, Input::Tick, now + TICK);
     let erased = host.node.model().chapters().erased_upto();
     assert!(rolled_up(&host) == Some(true) || erased.is_some());
 }
@@ -88,7 +88,7 @@ fn a_snapshots_entries_are_folded_one_piece_per_iteration() {
         index: LogIndex::new(ENTRIES),
         term: Term::new(1),
     };
-    node.begin_after(at_end);
+    node.continue_after_snapshot(at_end);
     let mut iterations = 0;
     while node.applied() < at_end.index {
         let before = node.applied();
@@ -124,7 +124,7 @@ fn rolled_up(host: &Host) -> Option<bool> {
 }
 
 /// Handles an input and the writer's answers to it, and returns the outputs that remain.
-fn iteration(host: &mut Host, input: Input, now: Duration) -> Vec<Output> {
+fn run_iteration(host: &mut Host, input: Input, now: Duration) -> Vec<Output> {
     let mut inputs = std::collections::VecDeque::from([input]);
     let mut remaining = Vec::new();
     while let Some(input) = inputs.pop_front() {

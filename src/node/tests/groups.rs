@@ -14,7 +14,7 @@ fn a_busy_leader_proposes_its_next_group_with_the_commit_of_the_last() {
             [0; 0]
         );
     }
-    let answers = iteration(
+    let answers = run_iteration(
         &mut cluster,
         follower,
         vec![Input::Peer {
@@ -27,14 +27,14 @@ fn a_busy_leader_proposes_its_next_group_with_the_commit_of_the_last() {
         from: follower,
         message,
     });
-    let sent = iteration(&mut cluster, leader, answers.collect(), now);
+    let sent = run_iteration(&mut cluster, leader, answers.collect(), now);
     assert_eq!(entries(&sent), [2, 2], "one message for each follower");
     assert_eq!(cluster.host(leader).replies.len(), 4);
     let (_, message) = sent
         .into_iter()
         .find(|(to, _)| *to == follower)
         .expect("it gets the group");
-    iteration(
+    run_iteration(
         &mut cluster,
         follower,
         vec![Input::Peer {
@@ -58,11 +58,11 @@ fn a_group_waits_for_distant_hosts_only_briefly() {
     assert_eq!(entries(&propose(&mut cluster, 5..=5, now)), [0; 0]);
     let until = cluster
         .node(leader)
-        .gathers_until(at(now))
+        .batch_deadline(at(now))
         .expect("it is busy");
     assert!(until < now + TICK);
     assert_eq!(
-        entries(&iteration(&mut cluster, leader, Vec::new(), until)),
+        entries(&run_iteration(&mut cluster, leader, Vec::new(), until)),
         [1, 1]
     );
 }
@@ -91,7 +91,7 @@ fn propose(cluster: &mut Cluster, numbers: std::ops::RangeInclusive<u8>, now: Du
             body,
         }
     };
-    iteration(
+    run_iteration(
         cluster,
         cluster.leader(),
         numbers.map(submit).collect(),
@@ -100,7 +100,7 @@ fn propose(cluster: &mut Cluster, numbers: std::ops::RangeInclusive<u8>, now: Du
 }
 
 /// Gives a host inputs and the reports of its writer; delivers nothing that it sends.
-fn iteration(cluster: &mut Cluster, id: HostId, mut inputs: Vec<Input>, now: Duration) -> Sent {
+fn run_iteration(cluster: &mut Cluster, id: HostId, mut inputs: Vec<Input>, now: Duration) -> Sent {
     let host = cluster.hosts.get_mut(&id).expect("the host exists");
     let mut sent = Vec::new();
     loop {

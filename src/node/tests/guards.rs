@@ -10,21 +10,21 @@ use super::*;
 
 const SESSION: CredentialId = CredentialId::new([4; 16]);
 /// The level of a later release.
-const NEXT: Level = Level::new(LEVEL.get() + 1);
+const NEXT_LEVEL: Level = Level::new(LEVEL.get() + 1);
 
 #[test]
 fn new_events_wait_until_every_host_reads_them() {
     let mut cluster = Cluster::with_leader([ONE, TWO, THREE]);
     let answer = |cluster: &Cluster| {
         let leader = cluster.node(cluster.leader());
-        leader.lacks_level(leader.model(), NEXT)
+        leader.refuse_if_level_lacking(leader.model(), NEXT_LEVEL)
     };
     assert_eq!(
         answer(&cluster),
         Some(Outcome::Busy),
         "no host has reported its version yet"
     );
-    cluster.report_levels([(ONE, NEXT), (TWO, NEXT), (THREE, LEVEL)]);
+    cluster.report_levels([(ONE, NEXT_LEVEL), (TWO, NEXT_LEVEL), (THREE, LEVEL)]);
     let Some(Outcome::Rejected(refusal)) = answer(&cluster) else {
         panic!("{:?}", answer(&cluster))
     };
@@ -37,10 +37,10 @@ fn new_events_wait_until_every_host_reads_them() {
         "committed"
     );
     assert_eq!(cluster.node(THREE).model().level(), LEVEL);
-    cluster.report_levels([(THREE, NEXT)]);
+    cluster.report_levels([(THREE, NEXT_LEVEL)]);
     assert_eq!(
         (cluster.node(THREE).model().level(), answer(&cluster)),
-        (NEXT, None)
+        (NEXT_LEVEL, None)
     );
 }
 
@@ -50,14 +50,14 @@ fn the_first_decision_of_a_new_cluster_raises_its_level() {
     cluster.cut.insert(THREE);
     cluster.give(ONE, Input::Observe(attack("192.0.2.1")));
     cluster.pass(Duration::from_secs(5));
-    assert_eq!(cluster.events(TWO).first(), Some(&raised(OLDEST_LEVEL)));
+    assert_eq!(cluster.events(TWO).first(), Some(&level_raised(OLDEST_LEVEL)));
     assert!(cluster.verdict(TWO, "192.0.2.1").drops());
 }
 
 #[test]
 fn an_old_log_is_raised_first_though_a_member_is_down_and_has_reported_no_level() {
     let all = [ONE, TWO, THREE];
-    let old = raised(Level::new(4));
+    let old = level_raised(Level::new(4));
     let mut cluster = Cluster::new(all);
     for host in all {
         let index = LogIndex::new(1);
@@ -82,14 +82,14 @@ fn an_old_log_is_raised_first_though_a_member_is_down_and_has_reported_no_level(
     cluster.cut.insert(THREE);
     cluster.ask(ONE, id(1), block("192.0.2.1"));
     cluster.pass(Duration::from_secs(5));
-    assert_eq!(cluster.events(TWO)[..2], [old, raised(OLDEST_LEVEL)]);
+    assert_eq!(cluster.events(TWO)[..2], [old, level_raised(OLDEST_LEVEL)]);
     assert_eq!(
         code(cluster.submit(TWO, id(2), block("192.0.2.2"))),
         "committed"
     );
 }
 
-fn raised(level: Level) -> Event {
+fn level_raised(level: Level) -> Event {
     LevelRaised { level }.into()
 }
 

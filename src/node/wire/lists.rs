@@ -6,7 +6,7 @@ use log_format::time::Timestamp;
 use projections::decide::{CommandBody, Expiry, ListItem};
 
 use super::proto::ListedNetwork_oneof_time as Time;
-use super::{WireError, actor_bytes, address_bytes, network, proto};
+use super::{WireError, actor_bytes, address_bytes, decode_network, proto};
 
 pub(super) fn list_message(
     list: AddressList,
@@ -36,14 +36,14 @@ pub(super) fn list_message(
     message
 }
 
-pub(super) fn list(message: &proto::ListNetworks) -> Result<CommandBody, WireError> {
+pub(super) fn decode_list(message: &proto::ListNetworks) -> Result<CommandBody, WireError> {
     let item = |listed: &proto::ListedNetwork| {
         let expiry = match listed.time {
             None => Expiry::Never,
             Some(Time::seconds(seconds)) => Expiry::After(seconds),
             Some(Time::until(until)) => Expiry::At(Timestamp::from_nanos(until)),
         };
-        let network = network(listed.get_network(), listed.get_prefix_length())?;
+        let network = decode_network(listed.get_network(), listed.get_prefix_length())?;
         Ok(ListItem {
             network,
             expiry,
@@ -88,23 +88,23 @@ pub(super) fn unblock_all_message(networks: &[IpNet]) -> proto::UnblockAddresses
     message
 }
 
-pub(super) fn unblock_all(message: &proto::UnblockAddresses) -> Result<CommandBody, WireError> {
+pub(super) fn decode_unblock_all(message: &proto::UnblockAddresses) -> Result<CommandBody, WireError> {
     Ok(CommandBody::UnblockAddresses {
-        networks: networks(message.get_networks())?,
+        networks: decode_networks(message.get_networks())?,
     })
 }
 
-pub(super) fn delist(message: &proto::DelistNetworks) -> Result<CommandBody, WireError> {
+pub(super) fn decode_delist(message: &proto::DelistNetworks) -> Result<CommandBody, WireError> {
     Ok(CommandBody::DelistNetworks {
         list: list_of(message.get_list())?,
-        networks: networks(message.get_networks())?,
+        networks: decode_networks(message.get_networks())?,
     })
 }
 
-fn networks(listed: &[proto::ListedNetwork]) -> Result<Vec<IpNet>, WireError> {
+fn decode_networks(listed: &[proto::ListedNetwork]) -> Result<Vec<IpNet>, WireError> {
     listed
         .iter()
-        .map(|listed| network(listed.get_network(), listed.get_prefix_length()))
+        .map(|listed| decode_network(listed.get_network(), listed.get_prefix_length()))
         .collect()
 }
 

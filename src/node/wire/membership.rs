@@ -7,7 +7,7 @@ use log_format::ids::{ChapterNumber, HostId, JoinTokenId};
 use projections::decide::CommandBody;
 use protobuf::RepeatedField;
 
-use super::{WireError, actor_bytes, address, address_bytes, proto};
+use super::{WireError, actor_bytes, decode_address, address_bytes, proto};
 
 pub(super) fn issue_token_message(
     token: JoinTokenId,
@@ -31,7 +31,7 @@ pub(super) fn issue_token_message(
     issue
 }
 
-pub(super) fn issue_token(issue: &proto::IssueJoinToken) -> Result<CommandBody, WireError> {
+pub(super) fn decode_issue_token(issue: &proto::IssueJoinToken) -> Result<CommandBody, WireError> {
     Ok(CommandBody::IssueJoinToken {
         token: token_of(issue.get_token())?,
         verifier: issue
@@ -55,7 +55,7 @@ pub(super) fn revoke_token_message(token: JoinTokenId, by: &Actor) -> proto::Rev
     revoke
 }
 
-pub(super) fn revoke_token(revoke: &proto::RevokeJoinToken) -> Result<CommandBody, WireError> {
+pub(super) fn decode_revoke_token(revoke: &proto::RevokeJoinToken) -> Result<CommandBody, WireError> {
     Ok(CommandBody::RevokeJoinToken {
         token: token_of(revoke.get_token())?,
     })
@@ -82,12 +82,12 @@ pub(super) fn join_message(
     join
 }
 
-pub(super) fn join(join: &proto::JoinHost) -> Result<CommandBody, WireError> {
+pub(super) fn decode_join(join: &proto::JoinHost) -> Result<CommandBody, WireError> {
     let port = u16::try_from(join.get_peer_port()).map_err(|_| WireError::Field("peer port"))?;
     let addresses: Result<_, _> = join
         .get_addresses()
         .iter()
-        .map(|bytes| address(bytes))
+        .map(|bytes| decode_address(bytes))
         .collect();
     let is_witness = !join.get_witness_name().is_empty();
     Ok(CommandBody::JoinHost {
@@ -98,7 +98,7 @@ pub(super) fn join(join: &proto::JoinHost) -> Result<CommandBody, WireError> {
             join.get_name()
         }),
         addresses: addresses?,
-        peer: SocketAddr::new(address(join.get_peer_address())?, port),
+        peer: SocketAddr::new(decode_address(join.get_peer_address())?, port),
         is_witness,
     })
 }
@@ -131,7 +131,7 @@ pub(super) fn retire_authority_message(key_hash: &[u8; 32], by: &Actor) -> proto
     retire
 }
 
-pub(super) fn retire_authority(retire: &proto::RetireAuthority) -> Result<CommandBody, WireError> {
+pub(super) fn decode_retire_authority(retire: &proto::RetireAuthority) -> Result<CommandBody, WireError> {
     let key_hash = retire
         .get_key_hash()
         .try_into()

@@ -150,9 +150,9 @@ impl Ping {
                 malformed: message.get_malformed(),
                 dropped: message.get_dropped(),
             },
-            reports: reports(&message),
-            drop_delay: drop_delay(&message),
-            geo: geo(&mut message),
+            reports: decode_reports(&message),
+            drop_delay: decode_drop_delay(&message),
+            geo: decode_geo(&mut message),
             disk: if message.get_is_disk_low() {
                 DiskState::Low
             } else {
@@ -166,7 +166,7 @@ impl Ping {
                 .take_alerts()
                 .into_iter()
                 .take(Danger::MAX_PER_HOST)
-                .filter_map(danger)
+                .filter_map(decode_danger)
                 .collect(),
         };
         let applied = LogIndex::new(message.get_applied());
@@ -198,12 +198,12 @@ fn danger_message(danger: Danger) -> proto::Alert {
 
 /// Decodes an alert; `None` if this version does not know its kind. Another host's text reaches
 /// terminals and logs, so it is truncated and cleared of control characters.
-fn danger(message: proto::Alert) -> Option<Danger> {
-    const LONGEST: usize = 1_000;
+fn decode_danger(message: proto::Alert) -> Option<Danger> {
+    const MAX_TEXT_CHARACTERS: usize = 1_000;
     let sanitise = |text: &str| {
         text.chars()
             .filter(|character| !character.is_control())
-            .take(LONGEST)
+            .take(MAX_TEXT_CHARACTERS)
             .collect()
     };
     // A host of 0.3.0 appends the remedy to the description of the problem.
@@ -228,7 +228,7 @@ fn octets(address: IpAddr) -> Vec<u8> {
     }
 }
 
-fn reports(message: &proto::HostStatus) -> Option<ReportsStatus> {
+fn decode_reports(message: &proto::HostStatus) -> Option<ReportsStatus> {
     let address = |bytes: &Vec<u8>| {
         let v4 = <[u8; 4]>::try_from(bytes.as_slice()).map(IpAddr::from);
         v4.or_else(|_| <[u8; 16]>::try_from(bytes.as_slice()).map(IpAddr::from))
@@ -248,7 +248,7 @@ fn reports(message: &proto::HostStatus) -> Option<ReportsStatus> {
     })
 }
 
-fn drop_delay(message: &proto::HostStatus) -> Option<DropDelay> {
+fn decode_drop_delay(message: &proto::HostStatus) -> Option<DropDelay> {
     let [p50, p99] = [message.get_drop_delay_p50(), message.get_drop_delay_p99()];
     let is_known = (p50, p99) != (0, 0);
     is_known.then(|| DropDelay {
@@ -257,7 +257,7 @@ fn drop_delay(message: &proto::HostStatus) -> Option<DropDelay> {
     })
 }
 
-fn geo(message: &mut proto::HostStatus) -> GeoStatus {
+fn decode_geo(message: &mut proto::HostStatus) -> GeoStatus {
     let digest: Option<[u8; 32]> = message.get_geo_database().try_into().ok();
     let built_at = Timestamp::from_nanos(message.get_geo_built_at());
     let registered = message.take_registered().into_iter();
@@ -351,6 +351,6 @@ mod tests {
             trouble: "why. Do".to_owned(),
             ..danger_message(expected.clone())
         };
-        assert_eq!(danger(message), Some(expected));
+        assert_eq!(decode_danger(message), Some(expected));
     }
 }

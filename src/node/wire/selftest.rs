@@ -9,7 +9,7 @@ use projections::decide::Refusal;
 use projections::host_status::{ProtectionTest, TestedSystem};
 use protobuf::Message;
 
-use super::{address, address_bytes, bytes_of, proto};
+use super::{decode_address, address_bytes, bytes_of, proto};
 
 /// The maximum number of systems in one [`Question`].
 pub const MAX_SYSTEMS_PER_QUESTION: usize = 32;
@@ -86,7 +86,7 @@ impl TestRequest {
             Body::show(_) => Some(Self::Show),
             Body::ask(ask) => {
                 let system = |asked: &proto::AskedSystem| {
-                    Some((asked.number, socket(&asked.address, asked.port)?))
+                    Some((asked.number, decode_socket_address(&asked.address, asked.port)?))
                 };
                 let systems = ask.systems.iter().map(system).collect::<Option<Vec<_>>>()?;
                 let token = ask.token.as_slice().try_into().ok()?;
@@ -128,7 +128,7 @@ pub fn decode_answers(bytes: &[u8]) -> Option<Vec<SystemAnswer>> {
     let to_answer = |entry: &proto::AskedSystem| SystemAnswer {
         number: entry.number,
         has_answered: entry.has_answered,
-        source: socket(&entry.address, entry.port),
+        source: decode_socket_address(&entry.address, entry.port),
         refusal: entry.refusal.clone(),
     };
     (message.systems.len() <= MAX_SYSTEMS_PER_QUESTION)
@@ -191,7 +191,7 @@ pub fn decode_report(bytes: &[u8]) -> Option<Result<ProtectionTest, Refusal>> {
             .systems
             .iter()
             .take(MAX_REPORTED)
-            .map(tested)
+            .map(decode_tested_system)
             .collect::<Option<_>>()?,
     }))
 }
@@ -211,9 +211,9 @@ fn tested_message(
     tested
 }
 
-fn tested(message: &proto::TestedSystem) -> Option<TestedSystem> {
+fn decode_tested_system(message: &proto::TestedSystem) -> Option<TestedSystem> {
     Some(TestedSystem {
-        system: socket(&message.address, message.port)?,
+        system: decode_socket_address(&message.address, message.port)?,
         outcome: TestOutcome::ALL
             .into_iter()
             .find(|outcome| outcome.name() == message.outcome),
@@ -221,9 +221,9 @@ fn tested(message: &proto::TestedSystem) -> Option<TestedSystem> {
     })
 }
 
-fn socket(bytes: &[u8], port: u32) -> Option<SocketAddr> {
+fn decode_socket_address(bytes: &[u8], port: u32) -> Option<SocketAddr> {
     Some(SocketAddr::new(
-        address(bytes).ok()?,
+        decode_address(bytes).ok()?,
         u16::try_from(port).ok()?,
     ))
 }

@@ -4,13 +4,13 @@ use log_format::event::Actor;
 use projections::decide::{CommandBody, Part};
 use protobuf::Message;
 
-use super::{WireError, bytes_of, decode_body, fill, proto};
+use super::{WireError, bytes_of, decode_body, fill_command, proto};
 
-pub(super) fn message(parts: &[Part], by: &Actor) -> proto::Together {
+pub(super) fn encode(parts: &[Part], by: &Actor) -> proto::Together {
     let mut together = proto::Together::new();
     for Part { member, body } in parts {
         let mut command = proto::Command::new();
-        fill(&mut command, body, by);
+        fill_command(&mut command, body, by);
         let mut part = proto::Part::new();
         part.set_member(member.clone());
         part.set_command(bytes_of(&command));
@@ -19,16 +19,16 @@ pub(super) fn message(parts: &[Part], by: &Actor) -> proto::Together {
     together
 }
 
-pub(super) fn command(together: &proto::Together) -> Result<CommandBody, WireError> {
+pub(super) fn decode(together: &proto::Together) -> Result<CommandBody, WireError> {
     let parts = together
         .get_parts()
         .iter()
-        .map(part)
+        .map(decode_part)
         .collect::<Result<_, _>>()?;
     Ok(CommandBody::Together(parts))
 }
 
-fn part(message: &proto::Part) -> Result<Part, WireError> {
+fn decode_part(message: &proto::Part) -> Result<Part, WireError> {
     let command = proto::Command::parse_from_bytes(message.get_command())?;
     // Nested parts are refused, since they would let a peer choose how deep this recursion goes.
     if command.has_together() {
@@ -65,8 +65,8 @@ mod tests {
             body: overbooking,
         };
         let parts = vec![Part::from(created), server, Part::from(settings)];
-        let arrived = command(&message(&parts, &Actor::System)).unwrap();
+        let arrived = decode(&encode(&parts, &Actor::System)).unwrap();
         assert_eq!(arrived, CommandBody::Together(parts));
-        assert!(command(&message(&[Part::from(arrived)], &Actor::System)).is_err());
+        assert!(decode(&encode(&[Part::from(arrived)], &Actor::System)).is_err());
     }
 }

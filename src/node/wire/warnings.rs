@@ -6,7 +6,7 @@ use std::time::Duration;
 use log_format::event::Sanction;
 use protobuf::Message;
 
-use super::{address, address_bytes, bytes_of, proto};
+use super::{decode_address, address_bytes, bytes_of, proto};
 
 /// A source that a host blocks provisionally, until the log has decided on it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -46,7 +46,7 @@ pub fn decode_warnings(bytes: &[u8]) -> Vec<Warning> {
         let port = u16::try_from(item.get_port()).ok()?;
         Some(Warning {
             source: (
-                address(item.get_source()).ok()?,
+                decode_address(item.get_source()).ok()?,
                 Some(port).filter(|port| *port != 0),
             ),
             sanction: if item.get_is_proven() {

@@ -129,7 +129,7 @@ impl<'a> Attributes<'a> {
     }
 
     /// The attributes inside the first attribute of a type; none if it is not there.
-    pub fn inside(self, kind: u16) -> Self {
+    pub fn nested(self, kind: u16) -> Self {
         Self(self.value(kind).unwrap_or_default())
     }
 
@@ -141,17 +141,17 @@ impl<'a> Attributes<'a> {
     }
 
     /// The value of a big-endian `u32` attribute.
-    pub fn number(self, kind: u16) -> Option<u32> {
+    pub fn be_u32(self, kind: u16) -> Option<u32> {
         Some(u32::from_be_bytes(*self.value(kind)?.first_chunk()?))
     }
 
     /// The value of a `u32` attribute in native byte order.
-    pub fn native(self, kind: u16) -> Option<u32> {
+    pub fn ne_u32(self, kind: u16) -> Option<u32> {
         native_u32(self.value(kind)?)
     }
 
     /// The value of a big-endian `u64` attribute.
-    pub fn long(self, kind: u16) -> Option<u64> {
+    pub fn be_u64(self, kind: u16) -> Option<u64> {
         Some(u64::from_be_bytes(*self.value(kind)?.first_chunk()?))
     }
 

@@ -105,18 +105,18 @@ pub struct Prefix {
 }
 
 /// The interfaces of the calling thread's network namespace.
-// In `ifinfomsg`, the hardware type is at byte 2, the index at 4 and the flags at 8.
+/// In `ifinfomsg`, the hardware type is at byte 2, the index at 4 and the flags at 8.
 pub fn links() -> io::Result<Vec<Link>> {
-    let request = request(LINK_BYTES, IFLA_EXT_MASK, RTEXT_FILTER_SKIP_STATS);
+    let request = request_body(LINK_BYTES, IFLA_EXT_MASK, RTEXT_FILTER_SKIP_STATS);
     query_kernel(RTM_GETLINK, NLM_F_DUMP, &request, |body| {
         let attributes = body.get(LINK_BYTES..)?;
         let link_attribute = |kind| attribute(attributes, kind);
         let info = attribute(attributes, IFLA_LINKINFO);
         let info_attribute = |kind| attribute(info?, kind);
         let bridge_attribute = |kind| attribute(info_attribute(IFLA_INFO_DATA)?, kind);
-        let families = Attributes::of(attributes).inside(IFLA_AF_SPEC);
+        let families = Attributes::of(attributes).nested(IFLA_AF_SPEC);
         let forwarding =
-            FAMILY_SETTINGS.map(|(family, settings)| families.inside(family).native(settings));
+            FAMILY_SETTINGS.map(|(family, settings)| families.nested(family).ne_u32(settings));
         Some(Link {
             number: read_u32(body.get(4..))?,
             name: read_string(link_attribute(IFLA_IFNAME)),
@@ -142,20 +142,20 @@ pub fn links() -> io::Result<Vec<Link>> {
 
 /// The addresses of all interfaces.
 pub fn addresses() -> io::Result<Vec<Prefix>> {
-    query_kernel(RTM_GETADDR, NLM_F_DUMP, &[0; ADDRESS_BYTES], own_address)
+    query_kernel(RTM_GETADDR, NLM_F_DUMP, &[0; ADDRESS_BYTES], parse_local_address)
 }
 
 /// The addresses whose scope is wider than their own link, each with the index of its interface.
 pub fn addresses_beyond_links() -> io::Result<Vec<(u32, IpAddr)>> {
     query_kernel(RTM_GETADDR, NLM_F_DUMP, &[0; ADDRESS_BYTES], |body| {
-        let Prefix { net, link } = own_address(body)?;
+        let Prefix { net, link } = parse_local_address(body)?;
         (*body.get(3)? < RT_SCOPE_LINK).then_some((link?, net.addr()))
     })
 }
 
 /// Parses an interface's local address. On a point-to-point interface, `IFA_ADDRESS` is the other
 /// end's.
-fn own_address(body: &[u8]) -> Option<Prefix> {
+fn parse_local_address(body: &[u8]) -> Option<Prefix> {
     let attributes = body.get(ADDRESS_BYTES..)?;
     let local = attribute(attributes, IFA_LOCAL).or_else(|| attribute(attributes, IFA_ADDRESS))?;
     Some(Prefix {
@@ -233,7 +233,7 @@ pub fn neighbours_on(link: u32) -> io::Result<Vec<(IpAddr, bool)>> {
 
 /// The id (nsid) that this network namespace has for another one; `None` if none is assigned.
 pub fn namespace_number(namespace: &File) -> io::Result<Option<u32>> {
-    let request = request(
+    let request = request_body(
         FAMILY_BYTES,
         NETNSA_FD,
         namespace.as_raw_fd().cast_unsigned(),
@@ -245,7 +245,7 @@ pub fn namespace_number(namespace: &File) -> io::Result<Option<u32>> {
 }
 
 /// Builds a request body: a zeroed structure of `bytes` bytes, followed by one `u32` attribute.
-fn request(bytes: usize, name: u16, value: u32) -> Vec<u8> {
+fn request_body(bytes: usize, name: u16, value: u32) -> Vec<u8> {
     [vec![0; bytes], new_attribute(name, &value.to_ne_bytes())].concat()
 }
 

@@ -29,7 +29,7 @@ impl Writer {
     }
 
     /// Begins a message by writing its `nlmsghdr`. [`Self::end_message`] fills in the length.
-    pub fn begin(&mut self, kind: u16, flags: u16, sequence: u32) -> StartOffset {
+    pub fn begin_message(&mut self, kind: u16, flags: u16, sequence: u32) -> StartOffset {
         let start = StartOffset(self.bytes.len());
         self.bytes.extend_from_slice(&0_u32.to_ne_bytes());
         self.bytes.extend_from_slice(&kind.to_ne_bytes());

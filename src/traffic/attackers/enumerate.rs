@@ -63,7 +63,7 @@ struct Search {
     asked: BTreeMap<String, String>,
     order: VecDeque<String>,
     /// The status with which the server answers for an account that cannot exist.
-    unknown: Option<u16>,
+    unknown_account_status: Option<u16>,
 }
 
 impl Search {
@@ -74,8 +74,8 @@ impl Search {
         options: &EnumerateOptions,
         unknown_account: String,
     ) -> Result<Ended, AttackError> {
-        self.ask(exchange, ends, unknown_account);
-        while self.unknown.is_none() {
+        self.send_register(exchange, ends, unknown_account);
+        while self.unknown_account_status.is_none() {
             if let Some(ended) = exchange.end_reason() {
                 return Ok(ended);
             }
@@ -83,7 +83,7 @@ impl Search {
                 self.receive(exchange, answer)
             })?;
         }
-        if self.unknown == Some(401) && options.persistence == Persistence::Stop {
+        if self.unknown_account_status == Some(401) && options.persistence == Persistence::Stop {
             return Ok(Ended::Hopeless);
         }
         let mut number = options.first;
@@ -91,13 +91,13 @@ impl Search {
             if let Some(ended) = exchange.end_reason() {
                 return Ok(ended);
             }
-            self.ask(exchange, ends, number.to_string());
+            self.send_register(exchange, ends, number.to_string());
             number = number.wrapping_add(1);
             exchange.listen(|exchange, answer, _| self.receive(exchange, answer))?;
         }
     }
 
-    fn ask(&mut self, exchange: &mut Exchange, ends: Ends, extension: String) {
+    fn send_register(&mut self, exchange: &mut Exchange, ends: Ends, extension: String) {
         let attempt = layout::svwar(ends, &extension, &mut exchange.prng);
         self.asked.insert(attempt.branch.clone(), extension);
         self.order.push_back(attempt.branch.clone());
@@ -114,9 +114,9 @@ impl Search {
         let (Some(status), Some(extension)) = (answer.status(), self.asked.remove(&branch)) else {
             return;
         };
-        match self.unknown {
-            None => self.unknown = Some(status),
-            Some(unknown) if unknown != status => exchange.note(extension),
+        match self.unknown_account_status {
+            None => self.unknown_account_status = Some(status),
+            Some(unknown) if unknown != status => exchange.record_finding(extension),
             Some(_) => {}
         }
     }

@@ -35,7 +35,7 @@ pub(super) struct Exchange {
     started: Instant,
     next_send: Instant,
     last_heard: Instant,
-    open: BTreeSet<String>,
+    open_branches: BTreeSet<String>,
     order: VecDeque<String>,
     sent: u64,
     answered: u64,
@@ -52,7 +52,7 @@ pub(super) struct Attempt {
 impl Exchange {
     pub(super) fn start(options: &AttackOptions, stop: &Stop) -> Result<Self, AttackError> {
         let bind = |error| AttackError::Bind(options.source, error);
-        let socket = clock::udp(options.source).map_err(bind)?;
+        let socket = clock::bind_udp(options.source).map_err(bind)?;
         let now = Instant::now();
         Ok(Self {
             source: socket.local_addr().map_err(bind)?,
@@ -63,7 +63,7 @@ impl Exchange {
             started: now,
             next_send: now,
             last_heard: now,
-            open: BTreeSet::new(),
+            open_branches: BTreeSet::new(),
             order: VecDeque::new(),
             sent: 0,
             answered: 0,
@@ -74,7 +74,7 @@ impl Exchange {
 
     /// Why the attack is over, if it is.
     pub(super) fn end_reason(&self) -> Option<Ended> {
-        if self.stop.ended() {
+        if self.stop.is_requested() {
             Some(Ended::Stopped)
         } else if self.options.requests <= self.sent {
             Some(Ended::Done)
@@ -86,19 +86,19 @@ impl Exchange {
     }
 
     fn has_given_up(&self) -> bool {
-        self.options.give_up < self.last_heard.elapsed()
+        self.options.give_up_after < self.last_heard.elapsed()
     }
 
     /// Sends one request, and schedules the next one a pace later.
     pub(super) fn send(&mut self, attempt: Attempt, target: SocketAddr) {
         self.sent += 1;
         self.next_send = (self.next_send + self.options.pace).max(Instant::now());
-        self.open.insert(attempt.branch.clone());
+        self.open_branches.insert(attempt.branch.clone());
         self.order.push_back(attempt.branch);
         if self.order.len() > OPEN_REQUESTS
             && let Some(oldest) = self.order.pop_front()
         {
-            self.open.remove(&oldest);
+            self.open_branches.remove(&oldest);
         }
         // A request that the local kernel refuses correctly counts as unanswered.
         let _ = self.socket.send_to(&attempt.datagram, target);
@@ -112,7 +112,7 @@ impl Exchange {
     ) -> Result<(), AttackError> {
         loop {
             self.receive_one(self.next_send, &mut receive)?;
-            if self.stop.ended() || self.next_send <= Instant::now() {
+            if self.stop.is_requested() || self.next_send <= Instant::now() {
                 return Ok(());
             }
         }
@@ -131,7 +131,7 @@ impl Exchange {
         self.rejected += 1;
     }
 
-    pub(super) fn note(&mut self, finding: String) {
+    pub(super) fn record_finding(&mut self, finding: String) {
         if self.found.len() < MAX_FINDINGS && !self.found.contains(&finding) {
             self.found.push(finding);
         }
@@ -144,8 +144,8 @@ impl Exchange {
         mut receive: impl FnMut(&mut Self, &Message<'_>, SocketAddr),
     ) -> Result<AttackStats, AttackError> {
         let linger_until = Instant::now() + LINGER;
-        while !self.open.is_empty()
-            && (Instant::now() < linger_until || !(self.stop.ended() || self.has_given_up()))
+        while !self.open_branches.is_empty()
+            && (Instant::now() < linger_until || !(self.stop.is_requested() || self.has_given_up()))
         {
             self.wait_for_answer(clock::STOP_CHECK_INTERVAL, &mut receive)?;
         }
@@ -170,7 +170,7 @@ impl Exchange {
         let wait = until
             .saturating_duration_since(Instant::now())
             .min(clock::STOP_CHECK_INTERVAL);
-        if !clock::readable(&self.socket, wait).map_err(AttackError::Receive)? {
+        if !clock::wait_readable(&self.socket, wait).map_err(AttackError::Receive)? {
             return Ok(());
         }
         let (length, from) = match self.socket.recv_from(&mut buffer) {
@@ -179,19 +179,19 @@ impl Exchange {
             Err(error) => return Err(AttackError::Receive(error)),
         };
         if let Ok(message) = sip::parse(buffer.get(..length).unwrap_or_default()) {
-            self.receive(&message);
+            self.count_answer(&message);
             receive(self, &message, from);
         }
         Ok(())
     }
 
-    fn receive(&mut self, message: &Message<'_>) {
+    fn count_answer(&mut self, message: &Message<'_>) {
         self.last_heard = Instant::now();
         let branch = message
             .via()
             .and_then(|via| via.branch)
             .map(String::from_utf8_lossy);
-        if branch.is_some_and(|branch| self.open.remove(&*branch)) {
+        if branch.is_some_and(|branch| self.open_branches.remove(&*branch)) {
             self.answered += 1;
         }
     }

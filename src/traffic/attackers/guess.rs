@@ -15,7 +15,7 @@ use super::{AttackError, AttackOptions, AttackStats, Ended};
 /// has more than a few.
 const MAX_SAVED: usize = 64;
 /// How long the guesser waits for a challenge before it asks for another: svcrack's own time.
-const IDLE: Duration = Duration::from_millis(5);
+const CHALLENGE_WAIT: Duration = Duration::from_millis(5);
 
 /// The tool whose behaviour is imitated.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -79,8 +79,8 @@ pub fn run(options: &GuessOptions, stop: &Stop) -> Result<AttackStats, AttackErr
         call_id,
         guesses: 0,
         serial: 0,
-        kept: Vec::new(),
-        recent: VecDeque::new(),
+        challenges: Vec::new(),
+        recent_guesses: VecDeque::new(),
         found: None,
     };
     let ended = loop {
@@ -90,13 +90,13 @@ pub fn run(options: &GuessOptions, stop: &Stop) -> Result<AttackStats, AttackErr
         if let Some(ended) = exchange.end_reason() {
             break ended;
         }
-        let Some(attempt) = guesser.next(&mut exchange) else {
+        let Some(attempt) = guesser.next_request(&mut exchange) else {
             break Ended::Done;
         };
         exchange.send(attempt, options.target);
         exchange.listen(|exchange, answer, _| guesser.receive(exchange, answer))?;
-        if guesser.kept.is_empty() {
-            exchange.wait_for_answer(IDLE, |exchange, answer, _| {
+        if guesser.challenges.is_empty() {
+            exchange.wait_for_answer(CHALLENGE_WAIT, |exchange, answer, _| {
                 guesser.receive(exchange, answer)
             })?;
         }
@@ -124,21 +124,21 @@ struct Guesser<'a> {
     /// The number of transactions so far.
     serial: u32,
     /// Challenges to be answered with guesses, the newest last.
-    kept: Vec<SavedChallenge>,
+    challenges: Vec<SavedChallenge>,
     /// Branches of the newest guesses, and the word that each tried.
-    recent: VecDeque<(String, u32)>,
+    recent_guesses: VecDeque<(String, u32)>,
     found: Option<String>,
 }
 
 impl Guesser<'_> {
     /// The next request; `None` when the words are used up. Without a challenge at hand it asks for
     /// one.
-    fn next(&mut self, exchange: &mut Exchange) -> Option<Attempt> {
+    fn next_request(&mut self, exchange: &mut Exchange) -> Option<Attempt> {
         let account = &self.options.account;
         let prng = &mut exchange.prng;
         let challenge = match self.options.tool {
-            Tool::Svcrack | Tool::Fpbx => self.kept.pop(),
-            Tool::SvcrackOneNonce => self.kept.last().cloned(),
+            Tool::Svcrack | Tool::Fpbx => self.challenges.pop(),
+            Tool::SvcrackOneNonce => self.challenges.last().cloned(),
         };
         let Some(challenge) = challenge else {
             self.serial = self.serial.wrapping_add(1);
@@ -151,7 +151,7 @@ impl Guesser<'_> {
         };
         let password = self.options.wordlist.word(self.guesses)?;
         let guess = Guess {
-            kept: &challenge,
+            challenge: &challenge,
             password: &password,
             count: self.guesses + 1,
         };
@@ -161,10 +161,10 @@ impl Guesser<'_> {
             }
             Tool::Fpbx => layout::fpbx(self.ends, account, self.serial, Some(guess), prng),
         };
-        self.recent
+        self.recent_guesses
             .push_back((attempt.branch.clone(), self.guesses));
-        if self.recent.len() > MAX_SAVED {
-            self.recent.pop_front();
+        if self.recent_guesses.len() > MAX_SAVED {
+            self.recent_guesses.pop_front();
         }
         self.guesses += 1;
         Some(attempt)
@@ -180,25 +180,25 @@ impl Guesser<'_> {
             200..=299 if is_guess => {
                 let branch = answer.via().and_then(|via| via.branch).unwrap_or_default();
                 let guess = self
-                    .recent
+                    .recent_guesses
                     .iter()
                     .find(|(sent, _)| sent.as_bytes() == branch);
                 let password = guess.and_then(|(_, index)| self.options.wordlist.word(*index));
                 let finding = format!("{}:{}", self.options.account, password.unwrap_or_default());
-                exchange.note(finding.clone());
+                exchange.record_finding(finding.clone());
                 self.found = Some(finding);
             }
             401 | 403 | 404 | 407 if is_guess => exchange.count_rejection(),
             _ => {}
         }
         let wants_challenge = match self.options.tool {
-            Tool::Svcrack => self.kept.len() < MAX_SAVED,
-            Tool::SvcrackOneNonce => self.kept.is_empty(),
+            Tool::Svcrack => self.challenges.len() < MAX_SAVED,
+            Tool::SvcrackOneNonce => self.challenges.is_empty(),
             // One transaction at a time: a challenge belongs to the newest one.
-            Tool::Fpbx => !is_guess && self.kept.is_empty(),
+            Tool::Fpbx => !is_guess && self.challenges.is_empty(),
         };
         if wants_challenge && let Some(challenge) = answer.challenge() {
-            self.kept.push(SavedChallenge::of(&challenge));
+            self.challenges.push(SavedChallenge::of(&challenge));
         }
     }
 }

@@ -43,7 +43,7 @@ impl SavedChallenge {
 
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Guess<'a> {
-    pub(super) kept: &'a SavedChallenge,
+    pub(super) challenge: &'a SavedChallenge,
     pub(super) password: &'a str,
     /// The number of this guess within the run, from 1.
     pub(super) count: u32,
@@ -59,7 +59,7 @@ pub(super) struct Ends {
 /// SIPVicious' REGISTER without credentials, of svcrack (one Call-ID for a run) or svwar (a new one
 /// each time).
 pub(super) fn svcrack_first(ends: Ends, account: &str, call_id: &str, prng: &mut Prng) -> Attempt {
-    let name_addr = named_with_blank(account, ends);
+    let name_addr = name_addr_with_blank(account, ends);
     sipvicious(
         ends,
         "REGISTER",
@@ -69,7 +69,7 @@ pub(super) fn svcrack_first(ends: Ends, account: &str, call_id: &str, prng: &mut
             ("From", format!("{name_addr};tag={FIRST_TAG}")),
             ("User-Agent", FRIENDLY_SCANNER.to_owned()),
             ("Call-ID", call_id.to_owned()),
-            ("Contact", address(account, ends)),
+            ("Contact", account_uri(account, ends)),
             ("CSeq", "1 REGISTER".to_owned()),
             ("Accept", "application/sdp".to_owned()),
         ],
@@ -85,7 +85,7 @@ pub(super) fn svcrack_guess(
     guess: Guess<'_>,
     prng: &mut Prng,
 ) -> Attempt {
-    let name_addr = named_with_blank(account, ends);
+    let name_addr = name_addr_with_blank(account, ends);
     let tag = hex_tag(&format!("{account}:{}", guess.password), prng);
     let credentials = svcrack_credentials(ends, account, guess, prng);
     sipvicious(
@@ -97,7 +97,7 @@ pub(super) fn svcrack_guess(
             ("From", format!("{name_addr};tag={tag}")),
             ("User-Agent", FRIENDLY_SCANNER.to_owned()),
             ("Call-ID", call_id.to_owned()),
-            ("Contact", address(account, ends)),
+            ("Contact", account_uri(account, ends)),
             ("CSeq", "2 REGISTER".to_owned()),
             ("Accept", "application/sdp".to_owned()),
             ("Authorization", credentials),
@@ -107,7 +107,7 @@ pub(super) fn svcrack_guess(
 
 /// svwar's REGISTER: one per extension, no blank between name and address.
 pub(super) fn svwar(ends: Ends, extension: &str, prng: &mut Prng) -> Attempt {
-    let name_addr = format!("\"{extension}\"<{}>", address(extension, ends));
+    let name_addr = format!("\"{extension}\"<{}>", account_uri(extension, ends));
     let tag = hex_tag(extension, prng);
     let call_id = prng.next_u32().to_string();
     sipvicious(
@@ -119,7 +119,7 @@ pub(super) fn svwar(ends: Ends, extension: &str, prng: &mut Prng) -> Attempt {
             ("From", format!("{name_addr};tag={tag}")),
             ("User-Agent", FRIENDLY_SCANNER.to_owned()),
             ("Call-ID", call_id),
-            ("Contact", address(extension, ends)),
+            ("Contact", account_uri(extension, ends)),
             ("CSeq", "1 REGISTER".to_owned()),
             ("Accept", "application/sdp".to_owned()),
         ],
@@ -168,8 +168,8 @@ pub(super) fn fpbx(
 ) -> Attempt {
     let Ends { source, target } = ends;
     let cseq = if guess.is_some() { 2 } else { 1 };
-    let uri = format!("sip:{}", host(target.ip()));
-    let address = address(account, ends);
+    let uri = format!("sip:{}", uri_host(target.ip()));
+    let address = account_uri(account, ends);
     let branch = format!("z9hG4bK-{:08x}-{serial}-{cseq}", prng.next_u32());
     let mut request = Request::new("REGISTER", &uri)
         .header("Via", format!("SIP/2.0/UDP {source};branch={branch};rport"))
@@ -188,7 +188,7 @@ pub(super) fn fpbx(
         .header("User-Agent", "FPBX")
         .header("Expires", "60");
     if let Some(Guess {
-        kept,
+        challenge: kept,
         password,
         count: _,
     }) = guess
@@ -216,7 +216,7 @@ pub(super) fn fpbx(
 /// What all requests of SIPVicious share: a Via that names loopback, a decimal branch,
 /// Content-Length before the credentials.
 fn sipvicious(ends: Ends, method: &str, prng: &mut Prng, headers: &[(&str, String)]) -> Attempt {
-    let host = host(ends.target.ip());
+    let host = uri_host(ends.target.ip());
     let uri = if method == "REGISTER" {
         format!("sip:{host}")
     } else {
@@ -245,9 +245,9 @@ fn sipvicious(ends: Ends, method: &str, prng: &mut Prng, headers: &[(&str, Strin
 }
 
 fn svcrack_credentials(ends: Ends, account: &str, guess: Guess<'_>, prng: &mut Prng) -> String {
-    let uri = format!("sip:{}", host(ends.target.ip()));
+    let uri = format!("sip:{}", uri_host(ends.target.ip()));
     let cnonce = prng.hex_32();
-    let challenge = guess.kept.challenge();
+    let challenge = guess.challenge.challenge();
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
     let realm = text(challenge.realm);
     let nonce = text(challenge.nonce);
@@ -277,15 +277,15 @@ fn hex_tag(remembered: &str, prng: &mut Prng) -> String {
     data.bytes().map(|byte| format!("{byte:02x}")).collect()
 }
 
-fn named_with_blank(account: &str, ends: Ends) -> String {
-    format!("\"{account}\" <{}>", address(account, ends))
+fn name_addr_with_blank(account: &str, ends: Ends) -> String {
+    format!("\"{account}\" <{}>", account_uri(account, ends))
 }
 
-fn address(account: &str, ends: Ends) -> String {
-    format!("sip:{account}@{}", host(ends.target.ip()))
+fn account_uri(account: &str, ends: Ends) -> String {
+    format!("sip:{account}@{}", uri_host(ends.target.ip()))
 }
 
-fn host(address: IpAddr) -> String {
+fn uri_host(address: IpAddr) -> String {
     match address {
         IpAddr::V4(address) => address.to_string(),
         IpAddr::V6(address) => format!("[{address}]"),

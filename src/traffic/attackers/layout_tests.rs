@@ -1,7 +1,7 @@
 use super::super::super::wire::text;
 use super::*;
 
-fn ends() -> Ends {
+fn endpoints() -> Ends {
     Ends {
         source: "192.0.2.66:5071".parse().unwrap(),
         target: "198.51.100.10:5060".parse().unwrap(),
@@ -23,15 +23,15 @@ fn lines(attempt: &Attempt) -> Vec<String> {
         .collect()
 }
 
-fn line(attempt: &Attempt, name: &str) -> String {
+fn line_starting_with(attempt: &Attempt, name: &str) -> String {
     lines(attempt)
         .into_iter()
         .find(|line| line.starts_with(name))
         .unwrap_or_default()
 }
 
-fn unhex(attempt: &Attempt) -> String {
-    let from = line(attempt, "From: ");
+fn decoded_from_tag(attempt: &Attempt) -> String {
+    let from = line_starting_with(attempt, "From: ");
     let digits = from.split("tag=").nth(1).unwrap().as_bytes().chunks(2);
     digits
         .map(|pair| u8::from_str_radix(std::str::from_utf8(pair).unwrap(), 16).unwrap() as char)
@@ -40,7 +40,7 @@ fn unhex(attempt: &Attempt) -> String {
 
 fn guess<'a>(challenge: &'a SavedChallenge, password: &'a str, count: u32) -> Guess<'a> {
     Guess {
-        kept: challenge,
+        challenge,
         password,
         count,
     }
@@ -49,24 +49,24 @@ fn guess<'a>(challenge: &'a SavedChallenge, password: &'a str, count: u32) -> Gu
 #[test]
 fn svcrack_keeps_its_call_id_and_counts_in_decimal_across_nonces() {
     let challenge = saved_challenge();
-    let first = svcrack_first(ends(), "1002", "585362028", &mut Prng::new(1));
-    assert_eq!(line(&first, "CSeq"), "CSeq: 1 REGISTER");
+    let first = svcrack_first(endpoints(), "1002", "585362028", &mut Prng::new(1));
+    assert_eq!(line_starting_with(&first, "CSeq"), "CSeq: 1 REGISTER");
     assert_eq!(
-        line(&first, "From"),
+        line_starting_with(&first, "From"),
         "From: \"1002\" <sip:1002@198.51.100.10>;tag=3206210844"
     );
     let twelfth = svcrack_guess(
-        ends(),
+        endpoints(),
         "1002",
         "585362028",
         guess(&challenge, "123456", 12),
         &mut Prng::new(2),
     );
-    assert_eq!(line(&twelfth, "CSeq"), "CSeq: 2 REGISTER");
-    assert_eq!(line(&first, "Call-ID"), line(&twelfth, "Call-ID"));
-    assert!(unhex(&twelfth).starts_with("1002:123456\u{1}"));
+    assert_eq!(line_starting_with(&twelfth, "CSeq"), "CSeq: 2 REGISTER");
+    assert_eq!(line_starting_with(&first, "Call-ID"), line_starting_with(&twelfth, "Call-ID"));
+    assert!(decoded_from_tag(&twelfth).starts_with("1002:123456\u{1}"));
     assert!(
-        line(&twelfth, "Authorization").contains(",nc=00000012,algorithm=MD5,qop=auth,response=")
+        line_starting_with(&twelfth, "Authorization").contains(",nc=00000012,algorithm=MD5,qop=auth,response=")
     );
     assert_ne!(first.branch, twelfth.branch);
 }
@@ -75,7 +75,7 @@ fn svcrack_keeps_its_call_id_and_counts_in_decimal_across_nonces() {
 fn svcracks_headers_stand_in_its_order() {
     let challenge = saved_challenge();
     let attempt = svcrack_guess(
-        ends(),
+        endpoints(),
         "1002",
         "5",
         guess(&challenge, "x", 1),
@@ -107,14 +107,14 @@ fn every_guess_is_right_if_its_password_is() {
     for count in [1, 9, 10, 118] {
         let attempts = [
             svcrack_guess(
-                ends(),
+                endpoints(),
                 "1002",
                 "5",
                 guess(&challenge, "x7", count),
                 &mut Prng::new(2),
             ),
             fpbx(
-                ends(),
+                endpoints(),
                 "1002",
                 count,
                 Some(guess(&challenge, "x7", count)),
@@ -137,25 +137,25 @@ fn every_guess_is_right_if_its_password_is() {
 
 #[test]
 fn svwar_asks_for_a_user_per_call_without_a_blank() {
-    let first = svwar(ends(), "100", &mut Prng::new(1));
-    let second = svwar(ends(), "101", &mut Prng::new(2));
-    assert_eq!(line(&first, "To"), "To: \"100\"<sip:100@198.51.100.10>");
-    assert!(unhex(&first).starts_with("100\u{1}"));
-    assert_ne!(line(&first, "Call-ID"), line(&second, "Call-ID"));
-    assert_eq!(line(&second, "CSeq"), "CSeq: 1 REGISTER");
+    let first = svwar(endpoints(), "100", &mut Prng::new(1));
+    let second = svwar(endpoints(), "101", &mut Prng::new(2));
+    assert_eq!(line_starting_with(&first, "To"), "To: \"100\"<sip:100@198.51.100.10>");
+    assert!(decoded_from_tag(&first).starts_with("100\u{1}"));
+    assert_ne!(line_starting_with(&first, "Call-ID"), line_starting_with(&second, "Call-ID"));
+    assert_eq!(line_starting_with(&second, "CSeq"), "CSeq: 1 REGISTER");
 }
 
 #[test]
 fn svmaps_tag_is_the_targets_address() {
-    let attempt = svmap(ends(), &mut Prng::new(1));
+    let attempt = svmap(endpoints(), &mut Prng::new(1));
     assert_eq!(lines(&attempt)[0], "OPTIONS sip:100@198.51.100.10 SIP/2.0");
-    assert_eq!(line(&attempt, "User-Agent"), "User-Agent: friendly-scanner");
+    assert_eq!(line_starting_with(&attempt, "User-Agent"), "User-Agent: friendly-scanner");
     assert!(
-        unhex(&attempt).starts_with("c633640a13c4\u{1}"),
+        decoded_from_tag(&attempt).starts_with("c633640a13c4\u{1}"),
         "{}",
-        unhex(&attempt)
+        decoded_from_tag(&attempt)
     );
-    let call_id = line(&attempt, "Call-ID: ")["Call-ID: ".len()..].to_owned();
+    let call_id = line_starting_with(&attempt, "Call-ID: ")["Call-ID: ".len()..].to_owned();
     assert!(call_id.len() <= 25 && call_id.bytes().all(|byte| byte.is_ascii_digit()));
     let ipv6_ends = Ends {
         source: "[2001:db8::66]:5060".parse().unwrap(),
@@ -164,29 +164,29 @@ fn svmaps_tag_is_the_targets_address() {
     let attempt = svmap(ipv6_ends, &mut Prng::new(1));
     assert_eq!(lines(&attempt)[0], "OPTIONS sip:100@[2001:db8::10] SIP/2.0");
     assert!(
-        unhex(&attempt).starts_with("2001db81013c4\u{1}"),
+        decoded_from_tag(&attempt).starts_with("2001db81013c4\u{1}"),
         "{}",
-        unhex(&attempt)
+        decoded_from_tag(&attempt)
     );
 }
 
 #[test]
 fn the_fpbx_agent_keeps_the_rules_of_transactions() {
     let challenge = saved_challenge();
-    let first = fpbx(ends(), "1001", 4, None, &mut Prng::new(1));
+    let first = fpbx(endpoints(), "1001", 4, None, &mut Prng::new(1));
     let second = fpbx(
-        ends(),
+        endpoints(),
         "1001",
         4,
         Some(guess(&challenge, "x", 9)),
         &mut Prng::new(1),
     );
     assert_eq!(
-        (line(&first, "CSeq"), line(&second, "CSeq")),
+        (line_starting_with(&first, "CSeq"), line_starting_with(&second, "CSeq")),
         ("CSeq: 1 REGISTER".into(), "CSeq: 2 REGISTER".into())
     );
-    assert_eq!(line(&first, "Call-ID"), line(&second, "Call-ID"));
-    assert_eq!(line(&first, "User-Agent"), "User-Agent: FPBX");
-    assert!(line(&second, "Authorization").contains("nc=00000001"));
+    assert_eq!(line_starting_with(&first, "Call-ID"), line_starting_with(&second, "Call-ID"));
+    assert_eq!(line_starting_with(&first, "User-Agent"), "User-Agent: FPBX");
+    assert!(line_starting_with(&second, "Authorization").contains("nc=00000001"));
     assert_ne!(first.branch, second.branch);
 }

@@ -31,7 +31,7 @@ pub struct AttackOptions {
     /// The maximum number of requests.
     pub requests: u64,
     /// Silence after which the attacker gives up; svcrack waits for 10 s.
-    pub give_up: Duration,
+    pub give_up_after: Duration,
 }
 
 /// Why an attack ended.

@@ -25,7 +25,7 @@ pub struct ScanOptions {
 pub fn run(options: &ScanOptions, stop: &Stop) -> Result<AttackStats, AttackError> {
     let mut exchange = Exchange::start(&options.attack, stop)?;
     let receive = |exchange: &mut Exchange, _: &sip::Message<'_>, from: SocketAddr| {
-        exchange.note(from.to_string())
+        exchange.record_finding(from.to_string())
     };
     let targets = (0..options.rounds).flat_map(|_| options.targets.iter().copied());
     let mut ended = Ended::Done;

@@ -16,7 +16,7 @@ use sip::builder::{Request, Response};
 use super::super::prng::Prng;
 use super::super::rtp::{self, PACKET_TIME};
 use super::super::sdp;
-use super::super::wire::{text, values};
+use super::super::wire::{text, header_values};
 use super::{FIRST_WAIT, MAX_TRANSMISSIONS, Nonce, PhoneOptions, USER_AGENT};
 
 /// How much longer than planned a callee talks if no BYE comes.
@@ -52,7 +52,7 @@ pub(super) struct Line {
     prng: Prng,
     dialog: Dialog,
     pending: Option<PendingRequest>,
-    voice: Option<Voice>,
+    audio_stream: Option<AudioStream>,
     /// The number of calls that have reached the phone.
     pub(super) rings: u64,
 }
@@ -77,7 +77,7 @@ struct PendingRequest {
 }
 
 #[derive(Debug)]
-struct Voice {
+struct AudioStream {
     port: u16,
     source: u32,
     packets: u16,
@@ -96,25 +96,25 @@ impl Line {
             prng,
             dialog: Dialog::default(),
             pending: None,
-            voice: None,
+            audio_stream: None,
             rings: 0,
         }
     }
 
     /// Makes the phone call these numbers in turn, beginning a pause after `from`.
-    pub(super) fn call(&mut self, numbers: Range<u32>, from: Timestamp) {
+    pub(super) fn start_calling(&mut self, numbers: Range<u32>, from: Timestamp) {
         self.numbers = numbers.cycle();
         self.next_call = from.after(self.plan.pause);
     }
 
     /// When the next packet of audio is due. All else can wait for the phone's next poll.
     pub(super) fn next_packet(&self) -> Option<Timestamp> {
-        self.voice.as_ref().map(|voice| voice.next)
+        self.audio_stream.as_ref().map(|voice| voice.next)
     }
 
     /// Does the next thing that is due.
     pub(super) fn poll(&mut self, now: Timestamp) -> Option<Outgoing> {
-        if self.pending.is_none() && self.voice.is_none() {
+        if self.pending.is_none() && self.audio_stream.is_none() {
             return if self.next_call <= now {
                 self.dial(now)
             } else {
@@ -132,15 +132,15 @@ impl Line {
                 .map(|pending| Outgoing::Sip(pending.datagram.clone()));
         }
         if self
-            .voice
+            .audio_stream
             .take_if(|voice| voice.until <= voice.next)
             .is_some()
         {
             let is_caller = self.dialog.cseq > 0;
-            return is_caller.then(|| self.ask("BYE", None, now));
+            return is_caller.then(|| self.start_request("BYE", None, now));
         }
         let packet = self
-            .voice
+            .audio_stream
             .as_mut()
             .filter(|voice| voice.next <= now)?
             .next_audio_packet();
@@ -157,7 +157,7 @@ impl Line {
         Some(match (message.status(), cseq.method) {
             (None, b"INVITE") => self.answer(&message, now),
             (None, b"BYE") => {
-                self.voice.take_if(|_| is_own);
+                self.audio_stream.take_if(|_| is_own);
                 vec![Outgoing::Sip(Response::to(&message, 200, "OK").build())]
             }
             (Some(200..), method) if is_own && cseq.number == self.dialog.cseq => {
@@ -180,7 +180,7 @@ impl Line {
             target,
             ..Dialog::default()
         };
-        Some(self.ask("INVITE", None, now))
+        Some(self.start_request("INVITE", None, now))
     }
 
     fn answer(&mut self, invite: &Message<'_>, now: Timestamp) -> Vec<Outgoing> {
@@ -192,11 +192,11 @@ impl Line {
             };
             self.pending = None;
             self.rings += 1;
-            self.talk(invite, now, self.plan.talk + OVERTIME);
+            self.start_audio(invite, now, self.plan.talk + OVERTIME);
         }
         let respond = |status, reason| {
             let response = Response::to(invite, status, reason).header("Contact", self.contact());
-            values(invite, "Record-Route").iter().fold(
+            header_values(invite, "Record-Route").iter().fold(
                 response.header("User-Agent", USER_AGENT),
                 |response, route| response.header("Record-Route", route),
             )
@@ -210,13 +210,13 @@ impl Line {
     }
 
     fn acknowledge(&mut self, response: &Message<'_>, now: Timestamp) -> Vec<Outgoing> {
-        self.dialog.to = values(response, "To").concat();
-        if response.status() == Some(200) && self.voice.is_none() {
+        self.dialog.to = header_values(response, "To").concat();
+        if response.status() == Some(200) && self.audio_stream.is_none() {
             self.dialog.target = text(response.contact().map(|contact| contact.uri));
-            self.dialog.routes = values(response, "Record-Route").into_iter().rev().collect();
+            self.dialog.routes = header_values(response, "Record-Route").into_iter().rev().collect();
             // Only the ACK of a refusal belongs to the transaction of its INVITE.
             self.dialog.branch = self.prng.next_u64();
-            self.talk(response, now, self.plan.talk);
+            self.start_audio(response, now, self.plan.talk);
         }
         let mut outgoing = vec![Outgoing::Sip(self.request("ACK").build())];
         if self.dialog.cseq == 1
@@ -227,23 +227,23 @@ impl Line {
             } else {
                 "Authorization"
             };
-            let authorization = Nonce::of(&challenge).answer(
+            let authorization = Nonce::of(&challenge).authorization_header(
                 &self.phone,
                 "INVITE",
                 &self.dialog.target,
                 &mut self.prng,
             );
             self.dialog.to = format!("<{}>", self.dialog.target);
-            outgoing.push(self.ask("INVITE", Some((name, authorization)), now));
+            outgoing.push(self.start_request("INVITE", Some((name, authorization)), now));
         }
         outgoing
     }
 
-    fn talk(&mut self, peer_message: &Message<'_>, now: Timestamp, duration: Duration) {
+    fn start_audio(&mut self, peer_message: &Message<'_>, now: Timestamp, duration: Duration) {
         let source = self.prng.next_u32();
         let until = now.after(duration);
         let next = now.after(PACKET_TIME);
-        self.voice = sdp::audio_port(peer_message).map(|port| Voice {
+        self.audio_stream = sdp::audio_port(peer_message).map(|port| AudioStream {
             port,
             source,
             packets: 0,
@@ -252,7 +252,7 @@ impl Line {
         });
     }
 
-    fn ask(
+    fn start_request(
         &mut self,
         method: &str,
         credentials: Option<(&str, String)>,
@@ -315,7 +315,7 @@ impl Line {
     }
 }
 
-impl Voice {
+impl AudioStream {
     fn next_audio_packet(&mut self) -> Outgoing {
         self.packets = self.packets.wrapping_add(1);
         self.next = self.next.after(PACKET_TIME);

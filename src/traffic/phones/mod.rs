@@ -158,7 +158,7 @@ impl Phone {
             datagrams.push(b"\r\n\r\n".to_vec());
         }
         match &mut self.state {
-            State::Waiting { until } if *until <= now => datagrams.push(self.ask(Proof::None, now)),
+            State::Waiting { until } if *until <= now => datagrams.push(self.start_register(Proof::None, now)),
             State::Asking(pending)
                 if pending.again_at <= now && pending.sent < MAX_TRANSMISSIONS =>
             {
@@ -189,11 +189,11 @@ impl Phone {
                 )
             }
             Some(_) => Some(Response::to(&message, 405, "Method Not Allowed").build()),
-            None => self.take_answer(&message, now),
+            None => self.handle_response(&message, now),
         }
     }
 
-    fn take_answer(&mut self, message: &Message<'_>, now: Timestamp) -> Option<Vec<u8>> {
+    fn handle_response(&mut self, message: &Message<'_>, now: Timestamp) -> Option<Vec<u8>> {
         let State::Asking(pending) = &self.state else {
             return None;
         };
@@ -212,7 +212,7 @@ impl Phone {
                 self.stats.challenges += 1;
                 self.stats.stale += u64::from(challenge.stale);
                 self.nonce = Some(Nonce::of(&challenge));
-                Some(self.ask(Proof::Fresh, now))
+                Some(self.start_register(Proof::Fresh, now))
             }
             _ => {
                 self.stats.refusals += 1;
@@ -230,7 +230,7 @@ impl Phone {
         };
     }
 
-    fn ask(&mut self, proof: Proof, now: Timestamp) -> Vec<u8> {
+    fn start_register(&mut self, proof: Proof, now: Timestamp) -> Vec<u8> {
         self.cseq += 1;
         let PhoneOptions {
             account,
@@ -259,7 +259,7 @@ impl Phone {
         if let Some(nonce) = &mut self.nonce {
             request = request.header(
                 "Authorization",
-                nonce.answer(&self.options, "REGISTER", &uri, &mut self.prng),
+                nonce.authorization_header(&self.options, "REGISTER", &uri, &mut self.prng),
             );
         }
         let datagram = request.build();
@@ -285,7 +285,7 @@ impl Nonce {
         }
     }
 
-    fn answer(
+    fn authorization_header(
         &mut self,
         options: &PhoneOptions,
         method: &str,

@@ -242,7 +242,7 @@ fn phone_sockets(
             let number = |index| options.first_account.saturating_add(index);
             handset
                 .line
-                .call(number(1)..number(options.phones), now.after(options.spread));
+                .start_calling(number(1)..number(options.phones), now.after(options.spread));
         }
         let phone = Mutex::new(Phone::new(settings, prng.fork(), first));
         Ok(PhoneSocket {
@@ -282,16 +282,16 @@ impl PhoneSocket {
             .set_read_timeout(Some(STOP_CHECK_INTERVAL))
             .map_err(socket_error)?;
         let mut buffer = vec![0; DATAGRAM_BYTES];
-        while !stop.ended() {
+        while !stop.is_requested() {
             let now = clock::now();
             let (out, wake) = self.with_phone(|phone| (phone.poll(now), phone.next_wake()));
             for datagram in out.iter() {
                 self.send(datagram, registrar);
             }
             let wake = self
-                .talk(registrar, now)
+                .exchange_audio(registrar, now)
                 .map_or(wake, |packet| packet.min(wake));
-            if !clock::readable(&self.socket, sleep_time(now, wake)).map_err(socket_error)? {
+            if !clock::wait_readable(&self.socket, sleep_time(now, wake)).map_err(socket_error)? {
                 continue;
             }
             let received = match self.socket.recv_from(&mut buffer) {
@@ -317,7 +317,7 @@ impl PhoneSocket {
 
     /// Sends the line's due packets, and reads the received audio. Returns when the next audio
     /// packet is due.
-    fn talk(&self, registrar: SocketAddr, now: Timestamp) -> Option<Timestamp> {
+    fn exchange_audio(&self, registrar: SocketAddr, now: Timestamp) -> Option<Timestamp> {
         let mut handset = self.handset()?;
         if let Some(outgoing) = handset.line.poll(now) {
             handset.send(outgoing, &self.socket, registrar);

@@ -22,7 +22,7 @@ pub const MAX_PROBES: u32 = 1_500_000;
 pub const PACE: Duration = Duration::from_micros(200);
 /// A sender that was delayed for longer than this does not catch up, because a burst would be
 /// dropped at the sink.
-const CATCH_UP: Duration = Duration::from_millis(10);
+const MAX_CATCH_UP: Duration = Duration::from_millis(10);
 
 /// What to probe.
 #[derive(Debug, Clone)]
@@ -55,7 +55,7 @@ pub enum ProberError {
 /// When the source address cannot be used.
 pub fn run(options: &ProberOptions, stop: &Stop) -> Result<Vec<SentTimes>, ProberError> {
     let socket =
-        clock::udp(options.source).map_err(|error| ProberError::Bind(options.source, error))?;
+        clock::bind_udp(options.source).map_err(|error| ProberError::Bind(options.source, error))?;
     let source = socket
         .local_addr()
         .map_err(|error| ProberError::Bind(options.source, error))?;
@@ -68,7 +68,7 @@ pub fn run(options: &ProberOptions, stop: &Stop) -> Result<Vec<SentTimes>, Probe
     for number in (0..options.numbers.min(MAX_PROBES)).map(ProbeNumber) {
         // One more number is sent after the stop, and so meets every block that the caller has
         // waited for.
-        let is_last = stop.ended();
+        let is_last = stop.is_requested();
         for times in &mut sent {
             let text = datagram(options.run, number, source, times.target);
             times.at.push(clock::now());
@@ -90,7 +90,7 @@ fn wait_until(next_send: Instant) -> Instant {
             thread::sleep(early);
             next_send
         }
-        None if now.duration_since(next_send) < CATCH_UP => next_send,
+        None if now.duration_since(next_send) < MAX_CATCH_UP => next_send,
         None => now,
     }
 }

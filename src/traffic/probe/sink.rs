@@ -60,7 +60,7 @@ impl Arrivals {
 
     /// Drains the socket when the sink stops. On a busy machine the last probes are still queued
     /// there, and would look dropped.
-    pub(crate) fn observe_waiting(&mut self, socket: &UdpSocket) -> io::Result<()> {
+    pub(crate) fn drain_socket(&mut self, socket: &UdpSocket) -> io::Result<()> {
         socket.set_nonblocking(true)?;
         let mut buffer = [0; DATAGRAM_BYTES];
         for _ in 0..MAX_DRAINED {
@@ -114,14 +114,14 @@ pub fn run(
     stop: &Stop,
     mut report: impl FnMut(&[Arrived]),
 ) -> Result<(), SinkError> {
-    let socket = clock::udp(listen).map_err(|error| SinkError::Listen(listen, error))?;
+    let socket = clock::bind_udp(listen).map_err(|error| SinkError::Listen(listen, error))?;
     let address = socket
         .local_addr()
         .map_err(|error| SinkError::Listen(listen, error))?;
     let mut arrivals = Arrivals::default();
     let mut buffer = vec![0; DATAGRAM_BYTES];
     report(&arrivals.report(address));
-    while !stop.ended() {
+    while !stop.is_requested() {
         match socket.recv_from(&mut buffer) {
             Ok((length, _from)) => {
                 arrivals.observe(buffer.get(..length).unwrap_or_default());
@@ -134,7 +134,7 @@ pub fn run(
         }
     }
     arrivals
-        .observe_waiting(&socket)
+        .drain_socket(&socket)
         .map_err(SinkError::Receive)?;
     report(&arrivals.report(address));
     Ok(())

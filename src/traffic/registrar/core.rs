@@ -91,7 +91,7 @@ pub struct Arrival {
 }
 
 /// The result of authenticating a request.
-enum Verdict {
+enum AuthResult {
     Right(String),
     Stale,
     Wrong { account: String },
@@ -121,7 +121,7 @@ impl Registrar {
     }
 
     /// How many contacts are bound at this time.
-    pub fn bound(&self, now: Timestamp) -> usize {
+    pub fn bound_contact_count(&self, now: Timestamp) -> usize {
         self.bindings
             .values()
             .flat_map(BTreeMap::values)
@@ -168,7 +168,7 @@ impl Registrar {
     }
 
     /// The requests of the registrar's own that are due.
-    pub fn due(&mut self, now: Timestamp) -> Vec<OwnRequest> {
+    pub fn due_requests(&mut self, now: Timestamp) -> Vec<OwnRequest> {
         for contacts in self.bindings.values_mut() {
             contacts.retain(|_, binding| now < binding.until);
         }
@@ -197,24 +197,24 @@ impl Registrar {
     }
 
     fn register(&mut self, arrival: Arrival, message: &Message<'_>) -> Handled {
-        let account = wire::text(message.to().map(|to| to.parts().user));
+        let account = wire::text(message.to().map(|to| to.parsed_uri().user));
         if !self.exists(&account) && self.options.unknown_user == UnknownUser::NotFound {
             return self.not_found(arrival, message, account);
         }
         match self.authenticate(message, arrival.at) {
             // Another account's password is not valid for this one.
-            Verdict::Right(user) if user != account => self.reject(arrival, message, user),
-            Verdict::Right(_) => self.bind(arrival, message, account),
-            Verdict::Stale => self.stale(arrival, message),
-            Verdict::Wrong { account } => self.reject(arrival, message, account),
-            Verdict::NoCredentials => self.first_challenge(arrival, message),
+            AuthResult::Right(user) if user != account => self.reject(arrival, message, user),
+            AuthResult::Right(_) => self.bind(arrival, message, account),
+            AuthResult::Stale => self.challenge_stale_nonce(arrival, message),
+            AuthResult::Wrong { account } => self.reject(arrival, message, account),
+            AuthResult::NoCredentials => self.first_challenge(arrival, message),
         }
     }
 
     fn invite(&mut self, arrival: Arrival, message: &Message<'_>) -> Handled {
-        let callee = wire::text(message.to().map(|to| to.parts().user));
+        let callee = wire::text(message.to().map(|to| to.parsed_uri().user));
         match self.authenticate(message, arrival.at) {
-            Verdict::Right(_) if self.bindings.contains_key(&callee) => {
+            AuthResult::Right(_) if self.bindings.contains_key(&callee) => {
                 let phones = self
                     .bindings
                     .get(&callee)
@@ -231,18 +231,18 @@ impl Registrar {
                     ..plain_response(message, 480, "Temporarily Unavailable")
                 }
             }
-            Verdict::Right(_) => {
+            AuthResult::Right(_) => {
                 self.stats.not_found += 1;
                 plain_response(message, 404, "Not Found")
             }
-            Verdict::Stale => self.stale(arrival, message),
-            Verdict::Wrong { account } => self.reject(arrival, message, account),
-            Verdict::NoCredentials
+            AuthResult::Stale => self.challenge_stale_nonce(arrival, message),
+            AuthResult::Wrong { account } => self.reject(arrival, message, account),
+            AuthResult::NoCredentials
                 if !self.exists(&callee) && self.options.unknown_user == UnknownUser::NotFound =>
             {
                 self.not_found(arrival, message, callee)
             }
-            Verdict::NoCredentials => self.first_challenge(arrival, message),
+            AuthResult::NoCredentials => self.first_challenge(arrival, message),
         }
     }
 
@@ -250,21 +250,21 @@ impl Registrar {
         self.options.accounts.contains_key(account)
     }
 
-    fn authenticate(&self, message: &Message<'_>, now: Timestamp) -> Verdict {
+    fn authenticate(&self, message: &Message<'_>, now: Timestamp) -> AuthResult {
         let Some(credentials) = message.credentials() else {
-            return Verdict::NoCredentials;
+            return AuthResult::NoCredentials;
         };
         let account = wire::text(credentials.username);
-        if !self.is_right(&credentials, &account, message.method()) {
-            return Verdict::Wrong { account };
+        if !self.has_right_password(&credentials, &account, message.method()) {
+            return AuthResult::Wrong { account };
         }
         match self.nonces.state_of(&wire::text(credentials.nonce), now) {
-            NonceState::Fresh => Verdict::Right(account),
-            NonceState::Stale => Verdict::Stale,
+            NonceState::Fresh => AuthResult::Right(account),
+            NonceState::Stale => AuthResult::Stale,
         }
     }
 
-    fn is_right(
+    fn has_right_password(
         &self,
         credentials: &Credentials<'_>,
         account: &str,
@@ -282,7 +282,7 @@ impl Registrar {
         self.stats.registered += 1;
         let contacts = self.bindings.entry(account.clone()).or_default();
         contacts.retain(|_, binding| arrival.at < binding.until);
-        let expiry = wire::validity(message).min(LONGEST_BINDING);
+        let expiry = wire::requested_expiry(message).min(LONGEST_BINDING);
         let contact = message
             .contact()
             .map(|contact| wire::text(Some(contact.uri)));
@@ -324,7 +324,7 @@ impl Registrar {
         Handled::answer(self.challenge(message, "", arrival.at))
     }
 
-    fn stale(&mut self, arrival: Arrival, message: &Message<'_>) -> Handled {
+    fn challenge_stale_nonce(&mut self, arrival: Arrival, message: &Message<'_>) -> Handled {
         self.stats.stale += 1;
         Handled::answer(self.challenge(message, ", stale=true", arrival.at))
     }

@@ -64,14 +64,14 @@ impl Fixture {
         (answer.unwrap(), incident)
     }
 
-    fn nonce(&mut self) -> String {
+    fn fetch_nonce(&mut self) -> String {
         let (answer, _) = self.request("REGISTER", "1001", &[]);
         wire::text(Some(
             sip::parse(&answer).unwrap().challenge().unwrap().nonce,
         ))
     }
 
-    fn with_credentials(&mut self, login: Login<'_>, nonce: &str) -> (Vec<u8>, Option<Incident>) {
+    fn register_with_credentials(&mut self, login: Login<'_>, nonce: &str) -> (Vec<u8>, Option<Incident>) {
         let (account, password) = login;
         let value = authorization("REGISTER", (account, password), nonce);
         self.request(
@@ -117,8 +117,8 @@ fn a_challenge_is_answered_and_the_phone_is_bound_until_its_time_is_over() {
     let (challenge, incident) = fixture.request("REGISTER", "1001", &[]);
     assert_eq!((status(&challenge), incident), (401, None));
     assert!(!sip::parse(&challenge).unwrap().challenge().unwrap().stale);
-    let nonce = fixture.nonce();
-    let (answer, incident) = fixture.with_credentials(CORRECT_LOGIN, &nonce);
+    let nonce = fixture.fetch_nonce();
+    let (answer, incident) = fixture.register_with_credentials(CORRECT_LOGIN, &nonce);
     assert_eq!(status(&answer), 200);
     assert!(matches!(incident, Some(Incident::Registered { account, .. }) if account == "1001"));
     assert!(
@@ -126,11 +126,11 @@ fn a_challenge_is_answered_and_the_phone_is_bound_until_its_time_is_over() {
             .unwrap()
             .contains("Contact: <sip:1001@192.0.2.50:40001>;expires=60\r\n")
     );
-    assert_eq!(fixture.registrar.bound(fixture.now), 1);
+    assert_eq!(fixture.registrar.bound_contact_count(fixture.now), 1);
     assert_eq!(
         fixture
             .registrar
-            .bound(fixture.now.after(Duration::from_secs(60))),
+            .bound_contact_count(fixture.now.after(Duration::from_secs(60))),
         0
     );
 }
@@ -139,8 +139,8 @@ fn a_challenge_is_answered_and_the_phone_is_bound_until_its_time_is_over() {
 fn a_wrong_password_is_rejected_counted_and_challenged_again() {
     let mut fixture = Fixture::new(|_| {});
     for count in 1..=3 {
-        let nonce = fixture.nonce();
-        let (answer, incident) = fixture.with_credentials(("1001", "secret"), &nonce);
+        let nonce = fixture.fetch_nonce();
+        let (answer, incident) = fixture.register_with_credentials(("1001", "secret"), &nonce);
         let answer = sip::parse(&answer).unwrap();
         assert_eq!(
             (answer.status(), answer.challenge().unwrap().stale),
@@ -166,10 +166,10 @@ fn a_wrong_password_is_rejected_counted_and_challenged_again() {
 #[test]
 fn an_old_nonce_is_stale_only_if_the_password_was_right() {
     let mut fixture = Fixture::new(|_| {});
-    let nonce = fixture.nonce();
+    let nonce = fixture.fetch_nonce();
     fixture.now = fixture.now.after(Duration::from_secs(300));
     for (login, stale) in [(CORRECT_LOGIN, true), (("1001", "secret"), false)] {
-        let (answer, incident) = fixture.with_credentials(login, &nonce);
+        let (answer, incident) = fixture.register_with_credentials(login, &nonce);
         assert_eq!(
             sip::parse(&answer).unwrap().challenge().unwrap().stale,
             stale
@@ -182,7 +182,7 @@ fn an_old_nonce_is_stale_only_if_the_password_was_right() {
 #[test]
 fn the_password_of_another_account_is_rejected() {
     let mut fixture = Fixture::new(|_| {});
-    let nonce = fixture.nonce();
+    let nonce = fixture.fetch_nonce();
     let value = authorization("REGISTER", ("1002", "Kx7-1002-vQ"), &nonce);
     let (answer, incident) = fixture.request("REGISTER", "1001", &[("Authorization", &value)]);
     assert_eq!(status(&answer), 401);
@@ -195,8 +195,8 @@ fn the_policy_chooses_what_wrong_passwords_and_unknown_users_get() {
         options.wrong_password = WrongPassword::Forbid;
         options.unknown_user = UnknownUser::NotFound;
     });
-    let nonce = fixture.nonce();
-    let (answer, incident) = fixture.with_credentials(("1001", "secret"), &nonce);
+    let nonce = fixture.fetch_nonce();
+    let (answer, incident) = fixture.register_with_credentials(("1001", "secret"), &nonce);
     assert_eq!(status(&answer), 403);
     assert!(matches!(
         incident,
@@ -204,7 +204,7 @@ fn the_policy_chooses_what_wrong_passwords_and_unknown_users_get() {
     ));
     let (answer, incident) = fixture.request("REGISTER", "2000", &[]);
     assert_eq!((status(&answer), incident), (404, None));
-    let (answer, incident) = fixture.with_credentials(("2000", "secret"), &nonce);
+    let (answer, incident) = fixture.register_with_credentials(("2000", "secret"), &nonce);
     assert_eq!(status(&answer), 404);
     assert!(matches!(
         incident,
@@ -223,7 +223,7 @@ fn the_policy_chooses_what_wrong_passwords_and_unknown_users_get() {
 fn a_contact_can_be_taken_back_alone_or_with_all_others() {
     let mut fixture = Fixture::new(|_| {});
     let mut register = |contact: &str| {
-        let nonce = fixture.nonce();
+        let nonce = fixture.fetch_nonce();
         let value = authorization("REGISTER", CORRECT_LOGIN, &nonce);
         let (answer, _) = fixture.request(
             "REGISTER",
@@ -235,7 +235,7 @@ fn a_contact_can_be_taken_back_alone_or_with_all_others() {
             ],
         );
         assert_eq!(status(&answer), 200);
-        fixture.registrar.bound(fixture.now)
+        fixture.registrar.bound_contact_count(fixture.now)
     };
     assert_eq!(register("<sip:1001@192.0.2.50:1>;expires=60"), 1);
     assert_eq!(register("<sip:1001@192.0.2.50:2>;expires=60"), 2);
@@ -263,8 +263,8 @@ fn other_methods_get_their_answers() {
 #[test]
 fn a_call_without_audio_is_not_connected() {
     let mut fixture = Fixture::new(|_| {});
-    let nonce = fixture.nonce();
-    fixture.with_credentials(CORRECT_LOGIN, &nonce);
+    let nonce = fixture.fetch_nonce();
+    fixture.register_with_credentials(CORRECT_LOGIN, &nonce);
     let value = authorization("INVITE", CORRECT_LOGIN, &nonce);
     for (callee, expected) in [("1001", 480), ("1002", 404)] {
         let (answer, incident) =
@@ -306,9 +306,9 @@ fn keep_alives_and_junk_are_counted_and_never_answered() {
 #[test]
 fn bound_phones_are_asked_whether_they_are_alive() {
     let mut fixture = Fixture::new(|options| options.qualify = Some(Duration::from_secs(30)));
-    let nonce = fixture.nonce();
-    fixture.with_credentials(CORRECT_LOGIN, &nonce);
-    let due_requests = fixture.registrar.due(fixture.now);
+    let nonce = fixture.fetch_nonce();
+    fixture.register_with_credentials(CORRECT_LOGIN, &nonce);
+    let due_requests = fixture.registrar.due_requests(fixture.now);
     let [request] = &due_requests[..] else {
         panic!("{due_requests:?}")
     };
@@ -324,20 +324,20 @@ fn bound_phones_are_asked_whether_they_are_alive() {
     assert!(
         fixture
             .registrar
-            .due(fixture.now.after(Duration::from_secs(29)))
+            .due_requests(fixture.now.after(Duration::from_secs(29)))
             .is_empty()
     );
     assert_eq!(
         fixture
             .registrar
-            .due(fixture.now.after(Duration::from_secs(30)))
+            .due_requests(fixture.now.after(Duration::from_secs(30)))
             .len(),
         1
     );
     assert!(
         fixture
             .registrar
-            .due(fixture.now.after(Duration::from_secs(90)))
+            .due_requests(fixture.now.after(Duration::from_secs(90)))
             .is_empty(),
         "its time is over"
     );

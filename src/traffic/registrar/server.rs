@@ -23,7 +23,7 @@ const MAX_SOCKETS: usize = 8;
 /// The size of the receive buffer, far more than any SIP message of the demo needs.
 const DATAGRAM_BYTES: usize = 16 << 10;
 /// How often the bindings are checked for due work.
-const HOUSEKEEPING: Duration = Duration::from_millis(50);
+const HOUSEKEEPING_INTERVAL: Duration = Duration::from_millis(50);
 
 /// What a running registrar reports, as one JSON line each.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -148,7 +148,7 @@ impl RegistrarServer {
                     })
                 })
                 .collect();
-            while !stop.wait(HOUSEKEEPING) {
+            while !stop.wait(HOUSEKEEPING_INTERVAL) {
                 self.send_due();
                 if stop.take_report_request() {
                     self.report(&on_report);
@@ -167,7 +167,7 @@ impl RegistrarServer {
 
     /// How many phones are registered.
     pub fn bound(&self) -> usize {
-        lock_ignoring_poison(&self.registrar).bound(clock::now())
+        lock_ignoring_poison(&self.registrar).bound_contact_count(clock::now())
     }
 
     /// Statistics since the start.
@@ -182,7 +182,7 @@ impl RegistrarServer {
         on_report: &(impl Fn(Report) + Sync),
     ) -> Result<(), ServerError> {
         let mut buffer = vec![0; DATAGRAM_BYTES];
-        while !stop.ended() {
+        while !stop.is_requested() {
             let (length, source) = match port.socket.recv_from(&mut buffer) {
                 Ok(received) => received,
                 Err(error) if clock::is_transient(&error) => continue,
@@ -196,20 +196,20 @@ impl RegistrarServer {
             };
             self.record(arrival.at, (source, port.local), datagram);
             if !lock_ignoring_poison(&port.probes).observe(datagram)
-                && !self.pass(port, arrival, datagram)
+                && !self.forward_in_call(port, arrival, datagram)
             {
                 self.answer(port, arrival, datagram, on_report);
             }
         }
         lock_ignoring_poison(&port.probes)
-            .observe_waiting(&port.socket)
+            .drain_socket(&port.socket)
             .map_err(|error| ServerError::Receive(port.local, error))
     }
 
     /// Forwards a message of a call to the call's other phone. Returns false if it belongs to no
     /// call.
-    fn pass(&self, port: &Port, arrival: Arrival, datagram: &[u8]) -> bool {
-        let Some((message, phone)) = lock_ignoring_poison(&port.calls).pass(arrival, datagram)
+    fn forward_in_call(&self, port: &Port, arrival: Arrival, datagram: &[u8]) -> bool {
+        let Some((message, phone)) = lock_ignoring_poison(&port.calls).route_message(arrival, datagram)
         else {
             return false;
         };
@@ -228,7 +228,7 @@ impl RegistrarServer {
         let handled = lock_ignoring_poison(&self.registrar).handle(arrival, datagram);
         let connect =
             |callee| lock_ignoring_poison(&port.calls).connect(datagram, arrival.source, callee);
-        if handled.callee.and_then(connect).is_some() && self.pass(port, arrival, datagram) {
+        if handled.callee.and_then(connect).is_some() && self.forward_in_call(port, arrival, datagram) {
             return;
         }
         let mut sent_at = arrival.at;
@@ -245,7 +245,7 @@ impl RegistrarServer {
 
     fn send_due(&self) {
         let now = clock::now();
-        for request in lock_ignoring_poison(&self.registrar).due(now) {
+        for request in lock_ignoring_poison(&self.registrar).due_requests(now) {
             let Some(port) = self.ports.iter().find(|port| port.local == request.local) else {
                 continue;
             };
@@ -274,7 +274,7 @@ impl RegistrarServer {
 
 impl Port {
     fn bind(address: SocketAddr) -> Result<Self, ServerError> {
-        let socket = clock::udp(address).map_err(|error| ServerError::Listen(address, error))?;
+        let socket = clock::bind_udp(address).map_err(|error| ServerError::Listen(address, error))?;
         let local = socket
             .local_addr()
             .map_err(|error| ServerError::Listen(address, error))?;

@@ -34,7 +34,7 @@ pub(super) struct Switchboard(BTreeMap<Vec<u8>, Call>);
 struct Call {
     /// The caller's leg is the first.
     legs: [Leg; 2],
-    carriers: [JoinHandle<()>; 2],
+    relay_threads: [JoinHandle<()>; 2],
     stop: Stop,
 }
 
@@ -45,7 +45,7 @@ struct Leg {
 }
 
 impl Switchboard {
-    /// Sets up the call of an INVITE, which [`Self::pass`] then forwards. Returns `None` if that
+    /// Sets up the call of an INVITE, which [`Self::route_message`] then forwards. Returns `None` if that
     /// fails, for example because there are too many calls or the call already exists.
     pub(super) fn connect(
         &mut self,
@@ -54,7 +54,7 @@ impl Switchboard {
         callee: SocketAddr,
     ) -> Option<()> {
         self.0.retain(|_, call| {
-            !call.stop.ended() && !call.carriers.iter().all(JoinHandle::is_finished)
+            !call.stop.is_requested() && !call.relay_threads.iter().all(JoinHandle::is_finished)
         });
         let id = sip::parse(invite).ok()?.call_id()?;
         if self.0.len() >= MAX_CALLS || self.0.contains_key(id) {
@@ -65,7 +65,7 @@ impl Switchboard {
     }
 
     /// The message to forward and its destination, if the datagram is from a phone in a call.
-    pub(super) fn pass(&self, arrival: Arrival, datagram: &[u8]) -> Option<(Vec<u8>, SocketAddr)> {
+    pub(super) fn route_message(&self, arrival: Arrival, datagram: &[u8]) -> Option<(Vec<u8>, SocketAddr)> {
         if self.0.is_empty() {
             return None;
         }
@@ -103,7 +103,7 @@ impl Call {
         let relay_threads = [start(&caller, &callee)?, start(&callee, &caller)?];
         Ok(Self {
             legs: [caller, callee],
-            carriers: relay_threads,
+            relay_threads,
             stop,
         })
     }
@@ -127,7 +127,7 @@ impl Leg {
         route.connect(phone)?;
         Ok(Self {
             phone,
-            audio: Arc::new(clock::udp((route.local_addr()?.ip(), 0).into())?),
+            audio: Arc::new(clock::bind_udp((route.local_addr()?.ip(), 0).into())?),
         })
     }
 
@@ -187,7 +187,7 @@ impl Leg {
 fn relay_audio(from: &UdpSocket, to: &UdpSocket, stop: &Stop) {
     let mut packet = [0; PACKET_BYTES];
     let mut silent_waits = 0;
-    while !stop.ended() && silent_waits < MAX_SILENT_WAITS {
+    while !stop.is_requested() && silent_waits < MAX_SILENT_WAITS {
         silent_waits += 1;
         if let Ok(length) = from.recv(&mut packet) {
             silent_waits = 0;

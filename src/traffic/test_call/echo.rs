@@ -38,15 +38,15 @@ impl Echo {
         self.has_begun() && self.sent >= COUNTED_PACKETS
     }
 
-    pub(super) fn is_whole(&self) -> bool {
+    pub(super) fn is_fully_echoed(&self) -> bool {
         self.is_all_sent() && self.echoed() == self.sent
     }
 
-    pub(super) const fn note_sent(&mut self) {
+    pub(super) const fn record_sent(&mut self) {
         self.sent += 1;
     }
 
-    pub(super) fn note_received(&mut self, packet: &Packet<'_>, arrival: Duration) {
+    pub(super) fn record_received(&mut self, packet: &Packet<'_>, arrival: Duration) {
         self.received = self.received.saturating_add(1);
         if !packet.has_tone() {
             return;
@@ -107,10 +107,10 @@ mod tests {
             if echo.is_all_sent() {
                 break;
             }
-            echo.note_sent();
+            echo.record_sent();
             if let Some(millis) = delay(number) {
                 let arrival = PACKET_TIME * number.into() + Duration::from_millis(millis);
-                echo.note_received(&Packet::read(&tone(PCMU, number, 1)).unwrap(), arrival);
+                echo.record_received(&Packet::read(&tone(PCMU, number, 1)).unwrap(), arrival);
             }
         }
         echo.result()
@@ -142,8 +142,8 @@ mod tests {
     #[test]
     fn audio_of_the_server_alone_is_no_echo() {
         let mut echo = Echo::default();
-        echo.note_sent();
-        echo.note_received(
+        echo.record_sent();
+        echo.record_received(
             &Packet {
                 timestamp: 0,
                 samples: &[0xff; 160],

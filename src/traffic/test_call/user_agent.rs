@@ -9,7 +9,7 @@ use sip::{Message, digest};
 
 use super::{Caller, receive, send};
 use crate::prng::Prng;
-use crate::wire::{text, values};
+use crate::wire::{text, header_values};
 use crate::{clock, sdp};
 
 /// The first wait for a response (RFC 3261, T1). It doubles with each repetition.
@@ -60,7 +60,7 @@ impl Answer {
 
 impl<'a> UserAgent<'a> {
     pub(super) fn new(caller: &'a Caller<'a>, audio: SocketAddr) -> io::Result<Self> {
-        let socket = clock::udp(SocketAddr::new(caller.from, 0))?;
+        let socket = clock::bind_udp(SocketAddr::new(caller.from, 0))?;
         let own_address = socket.local_addr()?;
         let mut prng = clock::prng()?;
         let (user, domain) = match caller.account.split_once('@') {
@@ -98,7 +98,7 @@ impl<'a> UserAgent<'a> {
                 .header("Contact", &contact)
                 .header("Expires", seconds.to_string())
         };
-        let answer = self.ask(&mut dialog, "REGISTER", &complete, limit)?;
+        let answer = self.request_with_authentication(&mut dialog, "REGISTER", &complete, limit)?;
         self.registration = dialog;
         Ok(answer.map(|answer| answer.status))
     }
@@ -130,7 +130,7 @@ impl<'a> UserAgent<'a> {
                 .header("Content-Type", "application/sdp")
                 .body(&offer)
         };
-        let answer = self.ask(dialog, "INVITE", &complete, limit)?;
+        let answer = self.request_with_authentication(dialog, "INVITE", &complete, limit)?;
         if answer.is_none() {
             // A number that is no echo must not go on ringing.
             self.send(&self.request(dialog, "CANCEL").build())?;
@@ -140,13 +140,13 @@ impl<'a> UserAgent<'a> {
 
     pub(super) fn hang_up(&mut self, dialog: &mut Dialog, limit: Duration) -> io::Result<()> {
         if !dialog.has_ended {
-            self.ask(dialog, "BYE", &|request| request, limit)?;
+            self.request_with_authentication(dialog, "BYE", &|request| request, limit)?;
         }
         Ok(())
     }
 
     /// Answers a message that has come during the call. It does not wait for one.
-    pub(super) fn serve(&self, dialog: &mut Dialog) -> io::Result<()> {
+    pub(super) fn answer_pending_message(&self, dialog: &mut Dialog) -> io::Result<()> {
         let mut buffer = [0; MAX_MESSAGE_BYTES];
         let datagram = receive(
             &self.socket,
@@ -159,7 +159,7 @@ impl<'a> UserAgent<'a> {
     }
 
     /// Sends a request, and once more with credentials if it is challenged.
-    fn ask(
+    fn request_with_authentication(
         &mut self,
         dialog: &mut Dialog,
         method: &str,
@@ -244,7 +244,7 @@ impl<'a> UserAgent<'a> {
         response: &Message<'_>,
         is_success: bool,
     ) -> io::Result<()> {
-        let to = [values(response, "To"), values(response, "t")]
+        let to = [header_values(response, "To"), header_values(response, "t")]
             .concat()
             .concat();
         if !is_success {
@@ -264,7 +264,7 @@ impl<'a> UserAgent<'a> {
         if let Some(contact) = response.contact() {
             dialog.target = text(Some(contact.uri));
         }
-        dialog.routes = values(response, "Record-Route").into_iter().rev().collect();
+        dialog.routes = header_values(response, "Record-Route").into_iter().rev().collect();
         dialog.branch = self.prng.next_u64();
         let ack = self.request(dialog, "ACK").build();
         self.send(dialog.ack.insert(ack))

@@ -20,8 +20,8 @@ fn every_record_arrives_in_order_through_failures_and_a_restart() {
     let folder = Scratch::new("syslog");
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     listener.set_nonblocking(true).unwrap();
-    let untrusted_tls = certify(folder.path());
-    let tls = certify(folder.path());
+    let untrusted_tls = new_tls_server_config(folder.path());
+    let tls = new_tls_server_config(folder.path());
     let address = listener.local_addr().unwrap();
     let pem = folder.path().join("both.pem");
     let mut cluster = Cluster::make(1);
@@ -30,9 +30,9 @@ fn every_record_arrives_in_order_through_failures_and_a_restart() {
     );
     cluster.configure(0, |text| text + &section);
     cluster.restart(0);
-    cluster.wait_until_whole();
+    cluster.wait_until_all_active();
     assert!(
-        batch(&mut accept(&listener, &untrusted_tls)).is_err(),
+        read_batch(&mut accept(&listener, &untrusted_tls)).is_err(),
         "an unknown server gets nothing"
     );
     wait_until("the host says why", || {
@@ -45,7 +45,7 @@ fn every_record_arrives_in_order_through_failures_and_a_restart() {
             .iter()
             .any(|record: &Value| record["targets"][0]["name"] == address)
         {
-            received.extend(batch(&mut accept(&listener, &tls)).unwrap());
+            received.extend(read_batch(&mut accept(&listener, &tls)).unwrap());
         }
     };
     cluster.block(0, 1);
@@ -64,10 +64,10 @@ fn every_record_arrives_in_order_through_failures_and_a_restart() {
     // The host dies before the server has confirmed a batch.
     cluster.block(0, 3);
     let mut unconfirmed = accept(&listener, &tls);
-    batch(&mut unconfirmed).unwrap();
+    read_batch(&mut unconfirmed).unwrap();
     cluster.kill9(0);
     cluster.restart(0);
-    cluster.wait_until_whole();
+    cluster.wait_until_all_active();
     cluster.block(0, 4);
     receive("203.0.113.4");
 
@@ -86,7 +86,7 @@ fn every_record_arrives_in_order_through_failures_and_a_restart() {
 }
 
 /// Makes one certificate for both sides, and a server that asks clients for it.
-fn certify(folder: &Path) -> Arc<ServerConfig> {
+fn new_tls_server_config(folder: &Path) -> Arc<ServerConfig> {
     let certified = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).unwrap();
     fs::write(
         folder.join("both.pem"),
@@ -120,7 +120,7 @@ fn accept(
 }
 
 /// Reads the records of one connection.
-fn batch(stream: &mut impl Read) -> io::Result<Vec<Value>> {
+fn read_batch(stream: &mut impl Read) -> io::Result<Vec<Value>> {
     let text = io::read_to_string(stream)?;
     let mut rest = text.as_str();
     let mut records = Vec::new();

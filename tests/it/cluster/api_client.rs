@@ -67,14 +67,14 @@ impl ApiClient {
         let token = std::fs::read_to_string(&self.token)?;
         let mut stream = TcpStream::connect_timeout(&self.address, TIMEOUT)?;
         stream.set_read_timeout(Some(TIMEOUT))?;
-        stream.write_all(self.text(request, token.trim()).as_bytes())?;
+        stream.write_all(self.request_text(request, token.trim()).as_bytes())?;
         let mut response = Vec::new();
         stream.read_to_end(&mut response)?;
         parse(&response)
             .ok_or_else(|| io::Error::new(ErrorKind::UnexpectedEof, "incomplete response"))
     }
 
-    fn text(&self, request: &Request<'_>, token: &str) -> String {
+    fn request_text(&self, request: &Request<'_>, token: &str) -> String {
         let Request {
             method,
             path,

@@ -97,7 +97,7 @@ fn the_authority_is_replaced_and_certificates_of_the_old_one_are_refused() {
                 .is_some_and(|status| status["authorities"] == serde_json::json!([second]))
         })
     });
-    cluster.wait_until_whole();
+    cluster.wait_until_all_active();
 
     // A host with a certificate of the old CA is refused.
     cluster.kill9(offline);
@@ -157,7 +157,7 @@ fn old_certificates_are_renewed_without_a_restart() {
             cluster.log(host)
         );
     }
-    cluster.wait_until_whole();
+    cluster.wait_until_all_active();
 }
 
 /// The second CA that a host trusts.

@@ -19,15 +19,15 @@ fn a_new_host_takes_at_most_64_mb_with_its_spares_and_its_reserve() {
     wait_until("the host has its spare files and its reserve", || {
         ["wal", "spool"]
             .iter()
-            .all(|folder| spares(&data.join(folder)) == SPARES)
+            .all(|folder| spare_file_count(&data.join(folder)) == SPARES)
             && data.join("reserve").exists()
     });
-    assert!(cluster.term(0).success());
+    assert!(cluster.sigterm(0).success());
     let bytes = bytes_of(&data);
     assert!(bytes <= MAX_BYTES, "the data directory takes {bytes} bytes");
 }
 
-fn spares(folder: &Path) -> usize {
+fn spare_file_count(folder: &Path) -> usize {
     let paths = fs::read_dir(folder)
         .unwrap()
         .map(|entry| entry.unwrap().path());

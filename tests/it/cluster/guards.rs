@@ -81,7 +81,7 @@ fn a_witness_is_the_third_vote_and_never_has_the_authoritys_key() {
             .output()
             .unwrap();
         assert!(joined.status.success(), "{joined:?}");
-        cluster.adopt(name);
+        cluster.add_stopped_host(name);
         cluster.configure(host, |text| {
             text.replace("[console]\n", "[console]\nplain = true\n")
         });
@@ -173,7 +173,7 @@ fn a_joiner_gets_only_the_addresses_that_it_shows() {
 fn a_service_prints_no_password_keeps_its_files_private_and_names_open_ones() {
     let mut cluster = Cluster::start(1);
     cluster.wait_for_own_key(0);
-    assert!(cluster.term(0).success());
+    assert!(cluster.sigterm(0).success());
     cluster.configure(0, |text| {
         text + "\n[outside]\nwebhook_key = \"0123456789abcdef0123456789abcdef\"\n"
     });

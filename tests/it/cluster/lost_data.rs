@@ -10,7 +10,7 @@ use palisade::checkpoints::Checkpoints;
 use projections::projection::Folded;
 
 use super::Cluster;
-use super::membership::{issue_token, remove};
+use super::membership::{issue_token, remove_host};
 use crate::support::wait_until;
 
 #[test]
@@ -18,7 +18,7 @@ fn a_voter_that_lost_its_data_does_not_vote_and_can_be_replaced() {
     let mut cluster = Cluster::start(3);
     assert_eq!(cluster.block(0, 1), 201);
     wait_until("every host has announced its incarnation", || {
-        (0..3).all(|host| announced(&cluster, host) == 3)
+        (0..3).all(|host| announced_key_count(&cluster, host) == 3)
     });
     // A dump also shows entries that the host has not applied yet.
     for host in 0..3 {
@@ -71,7 +71,7 @@ fn a_voter_that_lost_its_data_does_not_vote_and_can_be_replaced() {
     assert_eq!(cluster.block(other, 2), 201);
 
     // The remedy that the message names: remove the host and join again.
-    let removed = remove(&cluster, other, lost);
+    let removed = remove_host(&cluster, other, lost);
     assert!(removed.status.success(), "{removed:?}");
     let token = issue_token(&cluster, other);
     // Only one of the two hosts has a vote. A join fails while leadership moves to it.
@@ -87,7 +87,7 @@ fn a_voter_that_lost_its_data_does_not_vote_and_can_be_replaced() {
 }
 
 /// The number of hosts whose key is announced in this host's log.
-fn announced(cluster: &Cluster, host: usize) -> usize {
+fn announced_key_count(cluster: &Cluster, host: usize) -> usize {
     cluster.dump(host).matches("HostKeyAnnounced").count()
 }
 
@@ -95,7 +95,7 @@ fn announced(cluster: &Cluster, host: usize) -> usize {
 fn a_host_with_a_truncated_log_refuses_to_start() {
     let mut cluster = Cluster::start(1);
     assert_eq!(cluster.block(0, 1), 201);
-    assert!(cluster.term(0).success());
+    assert!(cluster.sigterm(0).success());
     let data = cluster.data(0).to_owned();
     let last = save_checkpoint_ahead_of_log(&data);
 
@@ -122,7 +122,7 @@ fn a_host_with_a_truncated_log_refuses_to_start() {
     // The remedy that the message names: continue without the missing entries.
     fs::remove_dir_all(data.join("projections.sled")).unwrap();
     cluster.restart(0);
-    cluster.wait_until_whole();
+    cluster.wait_until_all_active();
     assert_eq!(cluster.block(0, 2), 201);
 }
 

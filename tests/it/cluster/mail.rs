@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 use self::server::{PASSWORD, SmtpServer};
 use super::Cluster;
 use super::people::ADA;
-use super::secrets::{files_with, keys};
+use super::secrets::{files_with, secret_key_files};
 use super::sessions::send;
 use crate::clocks::FAKETIME;
 use crate::support::wait_until;
@@ -30,16 +30,16 @@ fn assert_has(text: &str, parts: &[&str]) {
 #[test]
 fn attacks_and_their_days_are_mailed() {
     let server = SmtpServer::start();
-    let mut cluster = server.with_cluster(1);
+    let mut cluster = server.start_cluster(1);
     cluster.run(
         0,
         &format!("notifications set --recipients {NOC} --daily 00:00 --time-zone asia/kathmandu"),
     );
     cluster.add_user(0, ADA);
     cluster.run(0, &format!("token create backup --user {ADA} --for 5d"));
-    capture::record(&server.file("attacks.pcap"));
+    capture::write_attack_pcap(&server.file("attacks.pcap"));
     let playback = format!("playback = {:?}", server.file("attacks.pcap"));
-    cluster.term(0);
+    cluster.sigterm(0);
     cluster.configure(0, |text| text.replace("devices = []", &playback));
     cluster.restart(0);
 
@@ -82,7 +82,7 @@ fn attacks_and_their_days_are_mailed() {
     );
 
     // The host is down for three days, and then catches up on those days' summaries.
-    cluster.term(0);
+    cluster.sigterm(0);
     cluster.configure(0, |text| text.replace(&playback, "devices = []"));
     let mut serve = cluster.serve(0);
     serve.env("LD_PRELOAD", FAKETIME).env("FAKETIME", "+3d");
@@ -134,7 +134,7 @@ fn attacks_and_their_days_are_mailed() {
 #[test]
 fn a_customer_is_mailed_the_attacks_and_the_day_of_the_own_system() {
     let server = SmtpServer::start();
-    let mut cluster = server.with_cluster(1);
+    let mut cluster = server.start_cluster(1);
     for customer in ["bank", "shop"] {
         cluster.run(
             0,
@@ -163,9 +163,9 @@ fn a_customer_is_mailed_the_attacks_and_the_day_of_the_own_system() {
     );
     let now = || std::time::UNIX_EPOCH.elapsed().unwrap().as_secs();
     let day = now() / 86_400;
-    capture::record(&server.file("attacks.pcap"));
+    capture::write_attack_pcap(&server.file("attacks.pcap"));
     let playback = format!("playback = {:?}", server.file("attacks.pcap"));
-    cluster.term(0);
+    cluster.sigterm(0);
     cluster.configure(0, |text| text.replace("devices = []", &playback));
     cluster.restart(0);
     let attack = server.wait_for("it@bank.example", "SIP Attack Notification: 203.0.113.66");
@@ -178,7 +178,7 @@ fn a_customer_is_mailed_the_attacks_and_the_day_of_the_own_system() {
         ],
     );
 
-    cluster.term(0);
+    cluster.sigterm(0);
     cluster.configure(0, |text| text.replace(&playback, "devices = []"));
     // A summary covers the previous day, and is due at an hour that may already have passed today.
     let mut serve = cluster.serve(0);
@@ -211,7 +211,7 @@ fn a_customer_is_mailed_the_attacks_and_the_day_of_the_own_system() {
 #[test]
 fn users_get_mails_about_their_accounts_and_no_file_has_a_secret() {
     let server = SmtpServer::start();
-    let cluster = server.with_cluster(1);
+    let cluster = server.start_cluster(1);
     cluster.run(
         0,
         "notifications set --enabled off --console-url https://pbx.example.net/",
@@ -234,7 +234,7 @@ fn users_get_mails_about_their_accounts_and_no_file_has_a_secret() {
         &["Subject: Your Log-in Details", "/set-password#hidden"],
     );
     wait_until("the link's key is erased, and the server's stays", || {
-        keys(&cluster, 0).len() == 1
+        secret_key_files(&cluster, 0).len() == 1
     });
     let body = json!({ "link": secret, "password": "four plain words here" }).to_string();
     assert!(send(&cluster, 0, "POST /api/v1/password", "", &body).starts_with("HTTP/1.1 200"));
@@ -257,7 +257,7 @@ fn users_get_mails_about_their_accounts_and_no_file_has_a_secret() {
         ],
     );
     assert!(!created.contains(&token[14..]), "{created}");
-    cluster.sign_in(0, ADA, None).unwrap().enrol(&cluster);
+    cluster.sign_in(0, ADA, None).unwrap().enrol_second_factor(&cluster);
     assert_has(&server.wait_for(ADA, "a second factor was set up"), &[ADA]);
     cluster.run(0, &format!("user edit {ADA} --email ada@example.org"));
     assert_has(
@@ -290,7 +290,7 @@ fn users_get_mails_about_their_accounts_and_no_file_has_a_secret() {
 #[test]
 fn a_test_mail_shows_the_dialogue_and_what_to_change() {
     let server = SmtpServer::start();
-    let cluster = server.with_cluster(1);
+    let cluster = server.start_cluster(1);
     let [tls, starttls, plain] = server.ports;
     for (port, encryption, password, code, expected_text) in [
         (
@@ -389,7 +389,7 @@ fn a_test_mail_shows_the_dialogue_and_what_to_change() {
 #[test]
 fn mails_wait_for_their_server_and_their_mailbox() {
     let server = SmtpServer::start();
-    let cluster = server.with_cluster(1);
+    let cluster = server.start_cluster(1);
     let [full, gone] = ["full@example.net", "gone@example.net"];
     fs::write(server.file("full"), "").unwrap();
     assert!(
@@ -442,7 +442,7 @@ fn mails_wait_for_their_server_and_their_mailbox() {
 fn no_mail_is_lost_or_renamed_when_its_host_is_killed() {
     let rounds = std::env::var("PALISADE_KILL_ROUNDS").map_or(1, |rounds| rounds.parse().unwrap());
     let server = SmtpServer::start();
-    let mut cluster = server.with_cluster(3);
+    let mut cluster = server.start_cluster(3);
     for (moment, min_copies) in [("hold-before", 1), ("hold-after", 2)] {
         let mut copies = Vec::new();
         for round in 0..rounds {
@@ -518,5 +518,5 @@ fn kill_the_sender(
     if stays_down {
         cluster.restart(sender);
     }
-    cluster.wait_until_whole();
+    cluster.wait_until_all_active();
 }

@@ -38,7 +38,7 @@ fn a_host_joins_a_dead_one_is_replaced_and_the_leader_is_removed() {
 
     // A dead host is removed, and the learner gets its vote.
     cluster.kill9(dead);
-    let removed = remove(&cluster, other, dead);
+    let removed = remove_host(&cluster, other, dead);
     assert!(removed.status.success(), "{removed:?}");
     wait_until("the new host has its vote", || {
         cluster.status_of(leader, 3)["role"] == "follower"
@@ -48,19 +48,19 @@ fn a_host_joins_a_dead_one_is_replaced_and_the_leader_is_removed() {
     assert_eq!(cluster.block(other, 2), 201);
 
     // The old leader transfers leadership to the new host and is removed.
-    let transfer = transfer(&cluster, other, "host4");
+    let transfer = transfer_leadership(&cluster, other, "host4");
     assert!(transfer.status.success(), "{transfer:?}");
     wait_until("the new host leads", || cluster.leader(other) == Some(new));
     // A new leader may not have the key yet. It must fetch it from any other voter.
     std::fs::remove_file(&key).unwrap();
-    let removed = remove(&cluster, other, leader);
+    let removed = remove_host(&cluster, other, leader);
     assert!(removed.status.success(), "{removed:?}");
     wait_until("the old leader learns of its removal", || {
         reports_its_removal(&cluster, leader)
     });
     let refused = cluster.palisade(leader, &["unblock", "203.0.113.1"]);
     assert_eq!(refused.status.code(), Some(4), "{refused:?}");
-    assert!(cluster.term(leader).success());
+    assert!(cluster.sigterm(leader).success());
     assert_eq!(cluster.block(other, 3), 201);
     wait_until("two hosts are left", || {
         cluster
@@ -114,7 +114,7 @@ fn leadership_is_transferred_from_any_host_or_refused_with_a_reason() {
     let leader = cluster.wait_for_leader(0);
     let [first, other] = [1, 2].map(|step| (leader + step) % 3);
     for (via, to) in [(first, other), (leader, first), (first, first)] {
-        let output = transfer(&cluster, via, &(to + 1).to_string());
+        let output = transfer_leadership(&cluster, via, &(to + 1).to_string());
         assert!(output.status.success(), "{output:?}");
         wait_until("the host leads", || {
             (0..4).all(|host| cluster.leader(host) == Some(to))
@@ -131,7 +131,7 @@ fn leadership_is_transferred_from_any_host_or_refused_with_a_reason() {
         ("x", "not the id or name"),
         (&silent, "has not answered"),
     ] {
-        let refused = transfer(&cluster, other, to);
+        let refused = transfer_leadership(&cluster, other, to);
         assert_ne!(refused.status.code(), Some(0), "{refused:?}");
         assert!(
             String::from_utf8_lossy(&refused.stderr).contains(expected_text),
@@ -200,13 +200,13 @@ impl Cluster {
         let folder = self._folder.path().join(name);
         let output = self.join_in(token, via, name, folder);
         if output.status.success() {
-            self.adopt(name);
+            self.add_stopped_host(name);
         }
         output
     }
 
     /// Adds the stopped host in the folder of this name.
-    pub(super) fn adopt(&mut self, name: &str) {
+    pub(super) fn add_stopped_host(&mut self, name: &str) {
         let configuration = self._folder.path().join(name).join("palisade.toml");
         let config = config::load(&configuration).unwrap();
         let log = self._folder.path().join(format!("{name}.log"));
@@ -272,7 +272,7 @@ pub(crate) fn issue_token(cluster: &Cluster, host: usize) -> String {
     String::from_utf8(issued.stdout).unwrap().trim().to_owned()
 }
 
-pub(super) fn remove(cluster: &Cluster, host: usize, removed_host: usize) -> Output {
+pub(super) fn remove_host(cluster: &Cluster, host: usize, removed_host: usize) -> Output {
     cluster.palisade(host, &["host", "remove", &(removed_host + 1).to_string()])
 }
 
@@ -282,6 +282,6 @@ fn reports_its_removal(cluster: &Cluster, host: usize) -> bool {
         && String::from_utf8_lossy(&status.stderr).contains("was removed")
 }
 
-fn transfer(cluster: &Cluster, host: usize, to: &str) -> Output {
+fn transfer_leadership(cluster: &Cluster, host: usize, to: &str) -> Output {
     cluster.palisade(host, &["cluster", "transfer", "--to", to])
 }

@@ -19,7 +19,7 @@ fn sigterm_stops_a_host_cleanly_and_a_restart_keeps_its_state() {
     let before = cluster.wait_for_one_state();
     let leader = cluster.wait_for_leader(0);
     for host in (0..3).map(|step| (leader + step) % 3) {
-        let status = cluster.term(host);
+        let status = cluster.sigterm(host);
         assert!(
             status.success(),
             "host {host}: {status}\n{}",
@@ -41,7 +41,7 @@ fn sigterm_stops_a_host_cleanly_and_a_restart_keeps_its_state() {
     for host in 0..3 {
         cluster.restart(host);
     }
-    cluster.wait_until_whole();
+    cluster.wait_until_all_active();
     // The new leader begins its term with an empty entry: the same blocks at a later index.
     assert!(before.applied < cluster.wait_for_one_state().applied);
     for host in 0..3 {
@@ -134,7 +134,7 @@ fn without_a_majority_writes_fail_and_reads_work() {
     });
     assert_eq!(indices[0], indices[1]);
     cluster.restart((leader + 2) % 3);
-    cluster.wait_until_whole();
+    cluster.wait_until_all_active();
     cluster.wait_for_one_state();
 }
 

@@ -97,12 +97,12 @@ impl Caller {
         ))
     }
 
-    pub(super) fn is_known(&self, cluster: &Cluster) -> bool {
+    pub(super) fn is_authenticated(&self, cluster: &Cluster) -> bool {
         self.ask(cluster, "GET /me", &Value::Null).is_ok()
     }
 
     /// Turns the second factor on.
-    pub(super) fn enrol(&self, cluster: &Cluster) -> Authenticator {
+    pub(super) fn enrol_second_factor(&self, cluster: &Cluster) -> Authenticator {
         let offer = self.ask(cluster, "POST /me/totp", &Value::Null).unwrap();
         let secret = offer["secret"].as_str().unwrap().to_owned();
         let mut authenticator = Authenticator {

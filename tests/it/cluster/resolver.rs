@@ -50,7 +50,7 @@ fn a_server_is_found_without_the_name_server_and_a_reload_asks_again() {
     });
     let serve = with_resolver(scratch.path(), &cluster.serve(0));
     cluster.restart_as(0, serve);
-    cluster.wait_until_whole();
+    cluster.wait_until_all_active();
     let check = |expected: &str| {
         let printed = cluster.output_text(0, &["geo", "update"]);
         assert!(printed.contains(expected), "{expected}: {printed}");

@@ -24,7 +24,7 @@ fn no_byte_of_any_host_holds_a_secret() {
         serve.args(["--log", "trace"]);
         cluster.restart_as(host, serve);
     }
-    cluster.wait_until_whole();
+    cluster.wait_until_all_active();
     let secrets = use_secrets(&cluster);
     let mut number = 1;
     let before = cluster.sealed_chapters(0);
@@ -43,7 +43,7 @@ fn no_byte_of_any_host_holds_a_secret() {
     }
     fs::write(root.join("proof"), cluster.run(0, "audit export")).unwrap();
     for host in 0..3 {
-        assert!(cluster.term(host).success());
+        assert!(cluster.sigterm(host).success());
         fs::write(root.join(format!("dump{host}")), cluster.dump(host)).unwrap();
     }
     let mut packed = Vec::new();
@@ -70,7 +70,7 @@ fn keys_reach_the_hosts_that_may_vote_and_leave_with_their_user() {
     wait_until("all have the key", || {
         (0..3).all(|host| has_one_key(&cluster, host))
     });
-    let of_ada = keys(&cluster, leader);
+    let of_ada = secret_key_files(&cluster, leader);
     let mode = cluster
         .folder(down)
         .join("secrets.key")
@@ -92,12 +92,12 @@ fn keys_reach_the_hosts_that_may_vote_and_leave_with_their_user() {
     wait_until("those that may vote have only the other key", || {
         [0, 1, 2, 4]
             .into_iter()
-            .all(|host| has_one_key(&cluster, host) && keys(&cluster, host) != of_ada)
+            .all(|host| has_one_key(&cluster, host) && secret_key_files(&cluster, host) != of_ada)
     });
     wait_until("the sensor knows the user", || {
         cluster.output_text(3, &["user", "list"]).contains("bob@")
     });
-    assert!(keys(&cluster, 3).is_empty() && !cluster.folder(3).join("secrets.key").exists());
+    assert!(secret_key_files(&cluster, 3).is_empty() && !cluster.folder(3).join("secrets.key").exists());
     cluster.sign_in(down, "bob@example.com", None).unwrap();
 }
 
@@ -127,12 +127,12 @@ fn password_second_factor_and_token_of_format_4_still_work() {
     let folder = cluster._folder.path().join("stored");
     fs::create_dir(&folder).unwrap();
     unpack("format-4.tar.gz", &folder);
-    cluster.adopt("stored");
+    cluster.add_stopped_host("stored");
     cluster.configure(0, |text| {
         text.replace("[console]", "[console]\nplain = true")
     });
     cluster.restart(0);
-    cluster.wait_until_whole();
+    cluster.wait_until_all_active();
     let [code, token] = ["ada.recovery-code", "ada.token"]
         .map(|name| fs::read_to_string(folder.join(name)).unwrap());
     assert_eq!(
@@ -141,7 +141,7 @@ fn password_second_factor_and_token_of_format_4_still_work() {
         "the seed opens"
     );
     cluster.sign_in(0, ADA, Some(code.trim())).unwrap();
-    assert!(Caller::with_token(0, token.trim()).is_known(&cluster));
+    assert!(Caller::with_token(0, token.trim()).is_authenticated(&cluster));
 }
 
 /// Makes and uses a secret of each kind, also in wrong places, and returns them.
@@ -155,7 +155,7 @@ fn use_secrets(cluster: &Cluster) -> Vec<Vec<u8>> {
             &json!({ "link": link, "password": PASSWORD }),
         )
         .unwrap();
-    let authenticator = cluster.sign_in(1, ADA, None).unwrap().enrol(cluster);
+    let authenticator = cluster.sign_in(1, ADA, None).unwrap().enrol_second_factor(cluster);
     let session = cluster
         .sign_in(2, ADA, Some(&authenticator.recovery_codes[0]))
         .unwrap();
@@ -212,10 +212,10 @@ pub(super) fn files_with(folder: &Path, secrets: &[Vec<u8>]) -> String {
 }
 
 fn has_one_key(cluster: &Cluster, host: usize) -> bool {
-    matches!(keys(cluster, host).as_slice(), [only] if only.ends_with(".key"))
+    matches!(secret_key_files(cluster, host).as_slice(), [only] if only.ends_with(".key"))
 }
 
-pub(super) fn keys(cluster: &Cluster, host: usize) -> Vec<String> {
+pub(super) fn secret_key_files(cluster: &Cluster, host: usize) -> Vec<String> {
     let files = fs::read_dir(cluster.data(host).join("secrets"))
         .into_iter()
         .flatten();

@@ -16,19 +16,19 @@ impl Cluster {
         self.hosts[host].process.as_ref().unwrap().id().to_string()
     }
 
-    pub(super) fn hang_up(&self, host: usize) {
+    pub(super) fn send_sighup(&self, host: usize) {
         output_of(Command::new("/usr/bin/kill").args(["-HUP", &self.pid(host)]));
     }
 
     /// Sends SIGHUP and waits until the log has `outcome` once more.
     pub(super) fn reload(&self, host: usize, outcome: &str) {
         let before = self.log(host).matches(outcome).count();
-        self.hang_up(host);
+        self.send_sighup(host);
         wait_until(outcome, || before < self.log(host).matches(outcome).count());
     }
 
     /// The status line of the answer to a request for this name.
-    fn answer_as(&self, name: &str) -> String {
+    fn status_line_for_host_name(&self, name: &str) -> String {
         let mut stream = TcpStream::connect(self.hosts[0].config.console.listen).unwrap();
         write!(
             stream,
@@ -48,7 +48,7 @@ impl Cluster {
 #[test]
 fn a_reload_applies_names_and_exemptions_and_names_the_keys_that_need_a_restart() {
     let mut cluster = Cluster::start(1);
-    assert!(!cluster.answer_as("console.example.net").contains("200"));
+    assert!(!cluster.status_line_for_host_name("console.example.net").contains("200"));
     cluster.configure(0, |text| {
         text.replace("[console]", "[console]\nnames = ['console.example.net']")
             .replace(
@@ -57,7 +57,7 @@ fn a_reload_applies_names_and_exemptions_and_names_the_keys_that_need_a_restart(
             )
     });
     cluster.reload(0, "reloaded");
-    assert_eq!(cluster.answer_as("console.example.net"), "HTTP/1.1 200 OK");
+    assert_eq!(cluster.status_line_for_host_name("console.example.net"), "HTTP/1.1 200 OK");
     let is_exempt = || {
         cluster
             .output_text(0, &["explain", "198.51.100.7", "--format", "json"])
@@ -76,8 +76,8 @@ fn a_reload_applies_names_and_exemptions_and_names_the_keys_that_need_a_restart(
 
     fs::write(&cluster.hosts[0].configuration, "[console\n").unwrap();
     cluster.reload(0, "the host keeps its configuration");
-    assert_eq!(cluster.answer_as("console.example.net"), "HTTP/1.1 200 OK");
-    assert!(cluster.term(0).success());
+    assert_eq!(cluster.status_line_for_host_name("console.example.net"), "HTTP/1.1 200 OK");
+    assert!(cluster.sigterm(0).success());
 }
 
 #[test]
@@ -131,7 +131,7 @@ fn a_host_starts_although_it_has_renewed_the_key_of_the_consoles_certificate() {
         cluster.log(0).contains("certificate renewed")
     });
     assert!(cluster.palisade(0, &["cluster", "status"]).status.success());
-    assert!(cluster.term(0).success());
+    assert!(cluster.sigterm(0).success());
     cluster.restart(0);
     wait_until("the host leads", || {
         cluster.palisade(0, &["cluster", "status"]).status.success()
@@ -154,9 +154,9 @@ fn a_rotated_log_file_is_continued_under_its_name() {
     let log_contains = |text| fs::read_to_string(&file).is_ok_and(|log| log.contains(text));
     wait_until("the host serves", || log_contains("serves"));
     fs::rename(&file, &rotated).unwrap();
-    cluster.hang_up(0);
+    cluster.send_sighup(0);
     wait_until("the new file has the reload", || log_contains("reloaded"));
-    assert!(cluster.term(0).success());
+    assert!(cluster.sigterm(0).success());
     assert!(log_contains("stops") && !log_contains("serves"));
     assert_eq!(cluster.log(0), "", "standard error stays empty");
 }
@@ -251,7 +251,7 @@ fn a_late_address_is_awaited_and_a_missing_optional_one_is_named() {
         ]
     );
     // SIGHUP must not end a host that is still starting.
-    cluster.hang_up(0);
+    cluster.send_sighup(0);
     let add = ["ip", "address", "add", "192.0.2.1/32", "dev", "lo"];
     output_of(
         Command::new("nsenter")
@@ -263,7 +263,7 @@ fn a_late_address_is_awaited_and_a_missing_optional_one_is_named() {
     wait_until("the host names what is off", || {
         cluster.log(0).contains(reason)
     });
-    assert!(cluster.term(0).success());
+    assert!(cluster.sigterm(0).success());
     assert!(next().starts_with("STOPPING=1\n"));
 }
 
@@ -272,9 +272,9 @@ fn a_start_that_folds_the_log_asks_systemd_for_more_time() {
     const ALIVE: &str = "WATCHDOG=1";
     let mut cluster = Cluster::make(1);
     cluster.restart(0);
-    cluster.wait_until_whole();
+    cluster.wait_until_all_active();
     assert!(cluster.palisade(0, &["deny", "192.0.2.7"]).status.success());
-    assert!(cluster.term(0).success());
+    assert!(cluster.sigterm(0).success());
     std::fs::remove_dir_all(cluster.data(0).join("projections.sled")).unwrap();
     let socket = cluster.folder(0).join("notify");
     let supervisor = UnixDatagram::bind(&socket).unwrap();
@@ -348,7 +348,7 @@ fn a_feature_without_its_address_is_off_and_says_why() {
     let mut cluster = Cluster::make(1);
     cluster.configure(0, |text| text + "[geo]\nurl = ''\n");
     cluster.restart(0);
-    cluster.wait_until_whole();
+    cluster.wait_until_all_active();
     assert!(
         cluster
             .output_text(0, &["geo", "update"])

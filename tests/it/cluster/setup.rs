@@ -23,24 +23,24 @@ impl Machine {
         self.0.path().join(below)
     }
 
-    fn ask(&self, answers: &str) -> (Option<i32>, String) {
+    fn run_with_answers(&self, answers: &str) -> (Option<i32>, String) {
         let port = free_address().port().to_string();
-        self.setup(
+        self.run_setup(
             &self.path("etc/palisade.toml"),
             &["--console-port", &port],
             answers,
         )
     }
 
-    fn with(&self, options: &[&str]) -> (Option<i32>, String) {
-        self.setup(
+    fn run_with_options(&self, options: &[&str]) -> (Option<i32>, String) {
+        self.run_setup(
             &self.path("etc/palisade.toml"),
             &[options, &["--format", "json"]].concat(),
             "",
         )
     }
 
-    fn setup(&self, config: &Path, arguments: &[&str], answers: &str) -> (Option<i32>, String) {
+    fn run_setup(&self, config: &Path, arguments: &[&str], answers: &str) -> (Option<i32>, String) {
         let mut setup = Command::new(binary());
         setup
             .arg("setup")
@@ -80,7 +80,7 @@ impl Machine {
                 .replace("[firewall]", "[firewall]\nenabled = false")
         });
         cluster.restart(host);
-        cluster.wait_until_whole();
+        cluster.wait_until_all_active();
     }
 }
 
@@ -97,18 +97,18 @@ fn names_in(folder: &Path) -> Vec<String> {
 fn wrong_answers_are_asked_again_and_the_new_cluster_runs() {
     let machine = Machine::new();
     let address = free_address();
-    let (code, printed) = machine.ask("new\nproc1\n");
+    let (code, printed) = machine.run_with_answers("new\nproc1\n");
     assert!(
         code == Some(2) && printed.contains("the input ended"),
         "{printed}"
     );
-    let (code, printed) = machine.ask(&"maybe\n".repeat(20));
+    let (code, printed) = machine.run_with_answers(&"maybe\n".repeat(20));
     assert!(
         code == Some(2) && printed.contains("10 wrong answers"),
         "{printed}"
     );
 
-    let (code, printed) = machine.ask(&format!(
+    let (code, printed) = machine.run_with_answers(&format!(
         "maybe\n\nProc 1\nproc1\nhere\n{address}\neth99\n\noffice\n192.0.2.0/24\n"
     ));
     assert_eq!(code, Some(0), "{printed}");
@@ -122,7 +122,7 @@ fn wrong_answers_are_asked_again_and_the_new_cluster_runs() {
         assert!(printed.contains(wrong), "{wrong}: {printed}");
     }
     assert_eq!(names_in(&machine.path("etc")), ["palisade.toml"]);
-    let (code, printed) = machine.ask("");
+    let (code, printed) = machine.run_with_answers("");
     assert!(
         code == Some(3) && printed.contains("palisade.toml exists already"),
         "{printed}"
@@ -154,7 +154,7 @@ fn a_host_joins_after_a_wrong_address_and_a_wrong_token() {
     let via = cluster.hosts[0].config.cluster.listen;
     let address = free_address();
     let dead_address = free_address();
-    let (code, printed) = machine.ask(&format!(
+    let (code, printed) = machine.run_with_answers(&format!(
         "join\nhost2\n{address}\n\n\n{dead_address}\n{token}\n\n{via}\nJ1.x\n{token}\n"
     ));
     assert!(code == Some(0) && printed.contains("host 2: "), "{printed}");
@@ -173,7 +173,7 @@ fn one_line_admits_two_hosts_and_a_second_run_changes_nothing() {
     let join = |machine: &Machine, name: &str| {
         let address = free_address().to_string();
         let port = free_address().port().to_string();
-        machine.with(&[
+        machine.run_with_options(&[
             "--join",
             line,
             "--name",
@@ -192,12 +192,12 @@ fn one_line_admits_two_hosts_and_a_second_run_changes_nothing() {
             "{printed}"
         );
         machine.start_in(&mut cluster);
-        let (code, printed) = machine.with(&["--join", line, "--name", name]);
+        let (code, printed) = machine.run_with_options(&["--join", line, "--name", name]);
         assert!(
             code == Some(0) && printed.contains(r#""changed": false"#),
             "{printed}"
         );
-        assert_eq!(machine.with(&["--name", "another"]).0, Some(3));
+        assert_eq!(machine.run_with_options(&["--name", "another"]).0, Some(3));
     }
     let late = Machine::new();
     let (code, printed) = join(&late, "host4");
@@ -206,11 +206,11 @@ fn one_line_admits_two_hosts_and_a_second_run_changes_nothing() {
         "{printed}"
     );
     assert_eq!(
-        late.with(&["--new", "--name", "host4", "--address", "127.0.0.1"])
+        late.run_with_options(&["--new", "--name", "host4", "--address", "127.0.0.1"])
             .0,
         Some(0)
     );
-    let (code, printed) = late.with(&["--join", line]);
+    let (code, printed) = late.run_with_options(&["--join", line]);
     assert!(
         code == Some(3) && printed.contains("not from its cluster"),
         "{printed}"
@@ -227,10 +227,10 @@ fn a_move_that_was_interrupted_is_finished_and_foreign_keys_stay() {
     fs::rename(cluster.folder(0), machine.path("etc/new-host")).unwrap();
     let key = machine.path("var/keys/host.key");
     fs::write(&key, "of another host").unwrap();
-    assert_eq!(machine.with(&["--new"]).0, Some(3));
+    assert_eq!(machine.run_with_options(&["--new"]).0, Some(3));
     assert_eq!(fs::read_to_string(&key).unwrap(), "of another host");
     fs::copy(machine.path("etc/new-host/host.key"), key).unwrap();
-    let (code, printed) = machine.with(&["--new"]);
+    let (code, printed) = machine.run_with_options(&["--new"]);
     assert_eq!(code, Some(0), "{printed}");
     assert_eq!(names_in(&machine.path("etc")), ["palisade.toml"]);
 }
@@ -243,14 +243,14 @@ fn a_host_that_has_run_moves_with_its_blocks_and_passwords() {
     assert_eq!(cluster.block(0, 7), 201);
     let folder = cluster.folder(0);
     let config = cluster.hosts[0].configuration.clone();
-    let adopt = || machine.setup(&config, &["--from", folder.to_str().unwrap()], "");
+    let adopt = || machine.run_setup(&config, &["--from", folder.to_str().unwrap()], "");
     let (code, printed) = adopt();
     assert!(
         code == Some(3) && printed.contains("stop the host first"),
         "{printed}"
     );
 
-    assert!(cluster.term(0).success());
+    assert!(cluster.sigterm(0).success());
     let (code, printed) = adopt();
     assert_eq!(code, Some(0), "{printed}");
     assert_eq!(names_in(&folder), ["palisade.toml"]);
@@ -272,7 +272,7 @@ fn a_copied_folder_brings_the_files_that_it_names_and_leaves_others() {
     for name in ["company.pem", "notes.txt"] {
         fs::copy(folder.join("ca.pem"), folder.join(name)).unwrap();
     }
-    let (code, printed) = machine.setup(
+    let (code, printed) = machine.run_setup(
         &machine.path("etc/palisade.toml"),
         &["--from", folder.to_str().unwrap()],
         "",

@@ -19,7 +19,7 @@ fn of_200_concurrent_creates_10_succeed_also_when_the_leader_dies() {
     for leader_dies in [false, true] {
         cluster.wait_for_one_state();
         let victim = leader_dies.then(|| cluster.wait_for_leader(0));
-        let answers = race(&mut cluster, victim);
+        let answers = create_concurrently(&mut cluster, victim);
         if let Some(host) = victim {
             cluster.restart(host);
         }
@@ -29,7 +29,7 @@ fn of_200_concurrent_creates_10_succeed_also_when_the_leader_dies() {
             match answer["code"].as_str() {
                 None => {
                     assert!(
-                        Caller::with_token(1, answer["token"].as_str().unwrap()).is_known(&cluster)
+                        Caller::with_token(1, answer["token"].as_str().unwrap()).is_authenticated(&cluster)
                     );
                     assert!(created.insert(answer["id"].to_string()));
                 }
@@ -76,7 +76,7 @@ fn a_host_that_is_cut_off_cannot_write_with_a_revoked_token() {
     script
         .ask(&cluster, "POST /blocks", &block_body(1))
         .unwrap();
-    assert!(cluster.term(stale).success());
+    assert!(cluster.sigterm(stale).success());
     cluster.run(leader, &format!("token remove {}", &token[5..13]));
     for host in [leader, other] {
         cluster.kill9(host);
@@ -84,7 +84,7 @@ fn a_host_that_is_cut_off_cannot_write_with_a_revoked_token() {
 
     cluster.restart(stale);
     wait_until("the host still believes in the token", || {
-        cluster.status(stale).is_some() && script.is_known(&cluster)
+        cluster.status(stale).is_some() && script.is_authenticated(&cluster)
     });
     let write = |cluster: &Cluster| {
         script
@@ -107,7 +107,7 @@ fn a_host_that_is_cut_off_cannot_write_with_a_revoked_token() {
 }
 
 /// Creates tokens at all hosts at once, and kills the victim after the first answer.
-fn race(cluster: &mut Cluster, victim: Option<usize>) -> Vec<Value> {
+fn create_concurrently(cluster: &mut Cluster, victim: Option<usize>) -> Vec<Value> {
     let hosts = &[0, 1, 2].map(|host| cluster.api(host));
     let start = &Barrier::new(CREATES);
     let (answered, answers) = mpsc::channel();
@@ -116,7 +116,7 @@ fn race(cluster: &mut Cluster, victim: Option<usize>) -> Vec<Value> {
             scope.spawn(move || {
                 start.wait();
                 answered
-                    .send(create(
+                    .send(create_token(
                         hosts,
                         number,
                         &format!("{}-{number}", victim.is_some()),
@@ -133,7 +133,7 @@ fn race(cluster: &mut Cluster, victim: Option<usize>) -> Vec<Value> {
 }
 
 /// Repeats the request under one key, at one host after the other, until it has an outcome.
-fn create(hosts: &[ApiClient; 3], mut turn: usize, key: &str) -> Value {
+fn create_token(hosts: &[ApiClient; 3], mut turn: usize, key: &str) -> Value {
     let path = &format!("/users/{ADA}/tokens");
     let body = &json!({ "name": key });
     let mut outcome = None;

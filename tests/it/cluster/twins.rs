@@ -46,7 +46,7 @@ fn a_host_moves_to_an_address_that_the_others_are_given() {
         cluster.configure(host, |text| text.replace(&old, &new));
         cluster.restart(host);
     }
-    cluster.wait_until_whole();
+    cluster.wait_until_all_active();
     block(&cluster, 2, 1);
 }
 
@@ -54,14 +54,14 @@ fn a_host_moves_to_an_address_that_the_others_are_given() {
 fn with_a_copy_of(original: usize) -> Cluster {
     let mut cluster = Cluster::start(3);
     block(&cluster, original, 1);
-    assert!(cluster.term(original).success());
+    assert!(cluster.sigterm(original).success());
     output_of(
         Command::new("cp")
             .arg("-a")
             .arg(cluster.folder(original))
             .arg(cluster._folder.path().join("copy")),
     );
-    cluster.adopt("copy");
+    cluster.add_stopped_host("copy");
     let config = cluster.hosts[COPY].config.clone();
     for old in [config.cluster.listen, config.console.listen] {
         cluster.configure(COPY, |text| {

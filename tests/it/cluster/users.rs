@@ -28,17 +28,17 @@ fn a_new_user_signs_in_at_any_host_until_suspended() {
         caller
             .ask(&cluster, "POST /blocks", &block_body(2))
             .unwrap_err();
-        wait_until("reads end, too", || !caller.is_known(&cluster));
+        wait_until("reads end, too", || !caller.is_authenticated(&cluster));
     }
     assert_eq!(
         cluster.sign_in(other, ADA, None).unwrap_err(),
         "wrong_password"
     );
-    assert!(bob.is_known(&cluster));
+    assert!(bob.is_authenticated(&cluster));
 
     cluster.run(leader, &format!("user activate {ADA}"));
     cluster.sign_in(other, ADA, None).unwrap();
-    assert!(!session.is_known(&cluster) && !token.is_known(&cluster));
+    assert!(!session.is_authenticated(&cluster) && !token.is_authenticated(&cluster));
     assert_eq!(
         cluster.run(leader, "blocks --format jsonl").lines().count(),
         1
@@ -51,7 +51,7 @@ fn a_code_that_is_sent_to_all_hosts_at_once_works_once() {
     // Two users and one round each: more failures would start the back-off.
     for (email, is_recovery) in [(ADA, false), ("bob@example.com", true)] {
         cluster.add_user(0, email);
-        let authenticator = cluster.sign_in(0, email, None).unwrap().enrol(cluster);
+        let authenticator = cluster.sign_in(0, email, None).unwrap().enrol_second_factor(cluster);
         let code = &if is_recovery {
             authenticator.recovery_codes[0].clone()
         } else {

@@ -11,7 +11,7 @@ use projections::spans::AddressRange;
 use super::world::{LOCAL_ADDRESSES, WIRE, isolated, nft, on_devices};
 use super::{HOUR, NOW, ip, open, open_with};
 
-const fn only(address: IpAddr) -> AddressRange {
+const fn single_address(address: IpAddr) -> AddressRange {
     AddressRange {
         first: address,
         last: address,
@@ -21,7 +21,7 @@ const fn only(address: IpAddr) -> AddressRange {
 fn rules(customer: &str, systems: &[&str]) -> CustomerRules {
     CustomerRules {
         customer: customer.to_owned(),
-        systems: systems.iter().map(|system| only(ip(system))).collect(),
+        systems: systems.iter().map(|system| single_address(ip(system))).collect(),
         allowed: Vec::new(),
         unblocked: Vec::new(),
         denied: Vec::new(),
@@ -31,7 +31,7 @@ fn rules(customer: &str, systems: &[&str]) -> CustomerRules {
 
 fn load(firewall: &mut Firewall, desired: &Desired) {
     firewall.converge(desired, NOW).unwrap();
-    while firewall.step_countries().unwrap() != 0 {}
+    while firewall.load_more_countries().unwrap() != 0 {}
 }
 
 #[test]
@@ -47,7 +47,7 @@ fn own_lists_hold_at_own_systems_only_and_yield_to_the_provider() {
                 blocked: [(ip(blocked), NOW.after(HOUR))].into(),
                 customers: vec![CustomerRules {
                     unblocked: vec![ip(blocked)],
-                    denied: vec![only(ip(denied))],
+                    denied: vec![single_address(ip(denied))],
                     ..rules("city-bank", systems)
                 }],
                 ..Desired::default()
@@ -102,7 +102,7 @@ fn own_countries_spare_the_own_allowlist_and_unknown_addresses() {
     isolated(TEST, |world| {
         world.connect_peer(TEST);
         let mut firewall = open();
-        let home = projections::read_country("DE").unwrap();
+        let home = projections::parse_country("DE").unwrap();
         let networks = [(Some(home), "10.77.0.2"), (None, "10.77.0.4")];
         let networks = networks.map(|(country, last)| (country, vec![(ip("10.77.0.2"), ip(last))]));
         firewall.set_customer_countries(networks.into()).unwrap();
@@ -117,7 +117,7 @@ fn own_countries_spare_the_own_allowlist_and_unknown_addresses() {
             };
             let acme = CustomerRules {
                 geo,
-                allowed: vec![only(ip("10.77.0.4"))],
+                allowed: vec![single_address(ip("10.77.0.4"))],
                 ..rules("acme", &LOCAL_ADDRESSES)
             };
             load(
@@ -145,10 +145,10 @@ fn a_thousand_customers_are_loaded_and_then_left_alone() {
         let address = |first: u32, number: u32| IpAddr::from(Ipv4Addr::from_bits(first + number));
         let sources = |number| address(0xac10_0000, number);
         let ten = |first, number: u32| {
-            Vec::from_iter((0..10).map(|index| only(address(first, 20 * number + 2 * index))))
+            Vec::from_iter((0..10).map(|index| single_address(address(first, 20 * number + 2 * index))))
         };
         let thousand = Vec::from_iter((0..1_000).map(|number| CustomerRules {
-            systems: vec![only(address(0x0a00_0001, 2 * number))],
+            systems: vec![single_address(address(0x0a00_0001, 2 * number))],
             allowed: ten(0xc612_0000, number),
             denied: ten(0xc613_0000, number),
             ..rules(&format!("customer-{number}"), &[])

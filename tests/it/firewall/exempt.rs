@@ -83,7 +83,7 @@ fn exempt_addresses_get_through_after_any_changes() {
                     NOW,
                 )
                 .unwrap();
-            while firewall.step_countries().unwrap() != 0 {}
+            while firewall.load_more_countries().unwrap() != 0 {}
             let changes: Vec<Change> = (0..CHANGES).map(|_| random_change(&mut prng)).collect();
             for batch in changes.chunks(1 + prng.next_u64() as usize % CHANGES) {
                 firewall.apply(batch, NOW).unwrap();

@@ -20,7 +20,7 @@ use super::{HOUR, NOW, Prng, block, ip, open_with};
 use crate::support::{not_run, output_of, wait_until};
 
 /// Whether the binary contains the XDP program and this kernel loads it; prints the reason if not.
-fn is_possible(test: &str) -> bool {
+fn can_load_xdp(test: &str) -> bool {
     match FastPath::open().state() {
         FastPathState::Loaded { .. } => true,
         state @ (FastPathState::Off | FastPathState::Unavailable { .. }) => {
@@ -32,7 +32,7 @@ fn is_possible(test: &str) -> bool {
 
 /// Runs a test in its own namespace if the XDP program can be loaded.
 fn with_wire(test: &'static str, body: fn(&mut World)) {
-    if is_possible(test) {
+    if can_load_xdp(test) {
         isolated(test, body);
     }
 }
@@ -157,12 +157,12 @@ fn nets(text: &str) -> BTreeSet<IpNet> {
 
 /// The program's verdict on a frame.
 fn verdict(fast_path: &mut FastPath, frame: &[u8]) -> Verdict {
-    fast_path.try_frame(frame, 1).unwrap().0
+    fast_path.test_run(frame, 1).unwrap().0
 }
 
 #[test]
 fn xdp_reads_vlan_tags_fragments_and_extension_headers() {
-    if !is_possible("firewall::fast_path::xdp_reads_vlan_tags_fragments_and_extension_headers") {
+    if !can_load_xdp("firewall::fast_path::xdp_reads_vlan_tags_fragments_and_extension_headers") {
         return;
     }
     let mut fast_path = FastPath::open();
@@ -315,7 +315,7 @@ fn xdp_reads_vlan_tags_fragments_and_extension_headers() {
 
 #[test]
 fn each_reason_closes_its_own_ports() {
-    if !is_possible("firewall::fast_path::each_reason_closes_its_own_ports") {
+    if !can_load_xdp("firewall::fast_path::each_reason_closes_its_own_ports") {
         return;
     }
     let mut fast_path = FastPath::open();
@@ -352,11 +352,11 @@ fn each_reason_closes_its_own_ports() {
 /// The verdicts on a source's packets to ports 5060 to 5063: `x` is dropped, `-` passes.
 fn verdicts(fast_path: &mut FastPath, source: &str) -> String {
     (5060..5064)
-        .map(|port| letter(fast_path, &Packet::new(source, port).frame()))
+        .map(|port| verdict_letter(fast_path, &Packet::new(source, port).frame()))
         .collect()
 }
 
-fn letter(fast_path: &mut FastPath, frame: &[u8]) -> char {
+fn verdict_letter(fast_path: &mut FastPath, frame: &[u8]) -> char {
     match verdict(fast_path, frame) {
         Verdict::Drop => 'x',
         Verdict::Pass => '-',
@@ -365,7 +365,7 @@ fn letter(fast_path: &mut FastPath, frame: &[u8]) -> char {
 
 #[test]
 fn allowed_networks_override_every_drop() {
-    if !is_possible("firewall::fast_path::allowed_networks_override_every_drop") {
+    if !can_load_xdp("firewall::fast_path::allowed_networks_override_every_drop") {
         return;
     }
     let mut fast_path = FastPath::open();
@@ -385,7 +385,7 @@ fn allowed_networks_override_every_drop() {
         fast_path.set_networks(Networks::Denied, nets(denied));
         let verdicts: String = frames
             .iter()
-            .map(|frame| letter(&mut fast_path, frame))
+            .map(|frame| verdict_letter(&mut fast_path, frame))
             .collect();
         assert_eq!(verdicts, expected, "{allowed} | {denied}");
     };
@@ -423,7 +423,7 @@ fn allowed_networks_override_every_drop() {
 
 #[test]
 fn each_reason_for_a_block_expires_on_its_own() {
-    if !is_possible("firewall::fast_path::each_reason_for_a_block_expires_on_its_own") {
+    if !can_load_xdp("firewall::fast_path::each_reason_for_a_block_expires_on_its_own") {
         return;
     }
     let mut fast_path = FastPath::open();
@@ -453,21 +453,21 @@ fn each_reason_for_a_block_expires_on_its_own() {
     assert_eq!(verdict(&mut fast_path, &long), Verdict::Drop);
     assert_eq!(
         fast_path
-            .dropped(ip("0.0.0.0"), Some(Reason::Blocked))
+            .drop_counts(ip("0.0.0.0"), Some(Reason::Blocked))
             .packets,
         1
     );
     fast_path.release(ip("192.0.2.2"), Reason::Blocked);
     assert_eq!(verdict(&mut fast_path, &long), Verdict::Pass);
     assert_eq!(
-        fast_path.dropped(ip("::"), Some(Reason::Blocked)),
+        fast_path.drop_counts(ip("::"), Some(Reason::Blocked)),
         Dropped::default()
     );
 }
 
 #[test]
 fn sensors_still_see_samples_of_a_soft_blocked_source() {
-    if !is_possible("firewall::fast_path::sensors_still_see_samples_of_a_soft_blocked_source") {
+    if !can_load_xdp("firewall::fast_path::sensors_still_see_samples_of_a_soft_blocked_source") {
         return;
     }
     let mut fast_path = FastPath::open();
@@ -495,7 +495,7 @@ fn sensors_still_see_samples_of_a_soft_blocked_source() {
 
 #[test]
 fn a_full_map_is_reported_and_keeps_its_entries() {
-    if !is_possible("firewall::fast_path::a_full_map_is_reported_and_keeps_its_entries") {
+    if !can_load_xdp("firewall::fast_path::a_full_map_is_reported_and_keeps_its_entries") {
         return;
     }
     let mut fast_path = FastPath::open();
@@ -532,7 +532,7 @@ fn a_full_map_is_reported_and_keeps_its_entries() {
 }
 
 /// What `ip` reports about the protected device.
-fn link() -> String {
+fn link_details() -> String {
     output_of(Command::new("ip").args(["-details", "link", "show", WIRE]))
 }
 
@@ -556,7 +556,7 @@ fn the_xdp_program_follows_its_device_and_goes_with_the_table() {
             world.connect_peer(TEST);
             firewall.converge(&Desired::default(), NOW).unwrap();
             assert_eq!(firewall.fast_path(), on(&[WIRE]));
-            assert!(link().contains("xdp"), "{}", link());
+            assert!(link_details().contains("xdp"), "{}", link_details());
             firewall.apply(&[block("10.77.0.2")], NOW).unwrap();
             world.assert_dropped(&mut firewall, "10.77.0.2", 5060, "blocked4");
             if firewall.fast_path_drops() == 1 {
@@ -565,7 +565,7 @@ fn the_xdp_program_follows_its_device_and_goes_with_the_table() {
         }
         assert_eq!(firewall.fast_path_drops(), 2);
         firewall.remove().unwrap();
-        assert!(!link().contains("xdp"), "{}", link());
+        assert!(!link_details().contains("xdp"), "{}", link_details());
         world.assert_passes("10.77.0.2", 5060);
     });
 }
@@ -607,7 +607,7 @@ const NETWORKS: [&str; 6] = [
 ];
 
 /// A pseudo-random change, which is also made to the desired state.
-fn change(prng: &mut Prng, desired: &mut Desired) -> Change {
+fn random_change(prng: &mut Prng, desired: &mut Desired) -> Change {
     let address = ip(SOURCES[prng.below(4) as usize]);
     let net: IpNet = NETWORKS[prng.below(6) as usize].parse().unwrap();
     let until = NOW.after(HOUR);
@@ -674,7 +674,7 @@ fn arrivals(world: &mut World, firewall: &mut Firewall) -> Vec<bool> {
 }
 
 /// The layout of a cluster whose blocks close ports only.
-fn closing_ports() -> Layout {
+fn port_blocking_layout() -> Layout {
     let layout = on_devices(&[WIRE]);
     let traffic = layout.traffic().clone();
     layout
@@ -698,13 +698,13 @@ fn nftables_and_xdp_drop_the_same_packets_after_random_changes() {
             let layout = if round % 3 == 0 {
                 on_devices(&[WIRE])
             } else {
-                closing_ports()
+                port_blocking_layout()
             };
             let mut firewall =
                 Firewall::open(layout.clone().with_fast_path(UseFastPath::Auto)).unwrap();
             firewall.converge(&desired, NOW).unwrap();
             let changes: Vec<Change> = (0..=prng.below(4))
-                .map(|_| change(&mut prng, &mut desired))
+                .map(|_| random_change(&mut prng, &mut desired))
                 .collect();
             firewall.apply(&changes, NOW).unwrap();
             let block_sets = [

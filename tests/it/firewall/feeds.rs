@@ -6,10 +6,10 @@ use actuators::firewall::{Desired, Firewall, Traffic};
 use log_format::event::PortRange;
 use projections::feeds::{Dropped, read, union};
 
-use super::world::{WIRE, elements, isolated, nft, on_devices};
-use super::{NOW, everything, open, until};
+use super::world::{WIRE, set_elements, isolated, nft, on_devices};
+use super::{NOW, full_desired_state, open, expiring_at};
 
-fn dropped(files: &[&str], quorum: usize) -> Option<Arc<Dropped>> {
+fn dropped_by_feeds(files: &[&str], quorum: usize) -> Option<Arc<Dropped>> {
     let feeds: Vec<_> = files
         .iter()
         .map(|file| read(file.as_bytes(), &[]).unwrap().named)
@@ -43,7 +43,7 @@ fn feed_addresses_are_dropped_on_blocked_ports_unless_allowed() {
         let mut firewall = Firewall::open(layout.with_traffic(traffic).unwrap()).unwrap();
         let v4 = |last: u32| 0x0a4d_0000 + last;
         let named = |singles: Vec<u32>| {
-            let spans = dropped(&["198.51.100.0/24"], 1)
+            let spans = dropped_by_feeds(&["198.51.100.0/24"], 1)
                 .map(|other| other.spans_v4.clone())
                 .unwrap();
             Some(Arc::new(Dropped {
@@ -62,12 +62,12 @@ fn feed_addresses_are_dropped_on_blocked_ports_unless_allowed() {
         world.assert_passes("10.77.0.2", 5060);
         world.assert_dropped(&mut firewall, "10.77.0.3", 5060, "feeds4");
         world.assert_passes("10.77.0.3", 5090);
-        assert_eq!(elements("feed_nets4").len(), 1);
+        assert_eq!(set_elements("feed_nets4").len(), 1);
         desired.feeds = named(vec![v4(4)]);
         converge(&mut firewall, &desired);
         world.assert_passes("10.77.0.3", 5060);
         world.assert_dropped(&mut firewall, "10.77.0.4", 5060, "feeds4");
-        desired.blocked = until(&["10.77.0.4"], NOW.after(super::HOUR));
+        desired.blocked = expiring_at(&["10.77.0.4"], NOW.after(super::HOUR));
         converge(&mut firewall, &desired);
         world.assert_dropped(&mut firewall, "10.77.0.4", 5060, "blocked4");
     });
@@ -79,16 +79,16 @@ fn foreign_changes_to_the_feed_sets_are_repaired() {
     isolated(TEST, |world| {
         world.connect_peer(TEST);
         let mut firewall = open();
-        let feeds = dropped(
+        let feeds = dropped_by_feeds(
             &["198.51.100.7\n198.51.100.9\n2001:db8::7\n203.0.113.0/25\n2001:db8:1::/48"],
             1,
         );
         let desired = Desired {
             feeds,
-            ..everything()
+            ..full_desired_state()
         };
         let sets = ["feeds4", "feeds6", "feed_nets4", "feed_nets6"];
-        let all = || sets.map(|set| elements(set).len());
+        let all = || sets.map(|set| set_elements(set).len());
         converge(&mut firewall, &desired);
         assert_eq!(all(), [2, 1, 1, 1]);
         for disturb in [
@@ -103,7 +103,7 @@ fn foreign_changes_to_the_feed_sets_are_repaired() {
         }
         drop(firewall);
         let mut firewall = Firewall::open(on_devices(&[WIRE])).unwrap();
-        converge(&mut firewall, &everything());
+        converge(&mut firewall, &full_desired_state());
         assert_eq!(
             all(),
             [2, 1, 1, 1],
@@ -112,12 +112,12 @@ fn foreign_changes_to_the_feed_sets_are_repaired() {
         converge(
             &mut firewall,
             &Desired {
-                feeds: dropped(&["198.51.100.8"], 1),
-                ..everything()
+                feeds: dropped_by_feeds(&["198.51.100.8"], 1),
+                ..full_desired_state()
             },
         );
         assert_eq!(
-            (elements("feeds4"), elements("feeds6").len()),
+            (set_elements("feeds4"), set_elements("feeds6").len()),
             (vec!["198.51.100.8".to_owned()], 0)
         );
     });
@@ -143,7 +143,7 @@ fn a_million_feed_addresses_are_loaded_in_batches() {
         };
         let mut desired = Desired {
             feeds: feeds(million(1)),
-            ..everything()
+            ..full_desired_state()
         };
         let mut pieces = 0;
         firewall.converge(&desired, NOW).unwrap();

@@ -19,12 +19,12 @@ const GUESTS: [(&str, &str, &str); 2] = [
     ("fd77::2", "[fd77::9]:5060", "blocked6"),
 ];
 
-fn ip(words: &str) {
+fn run_ip(words: &str) {
     output_of(Command::new("ip").args(words.split(' ')));
 }
 
 /// Packets from a source that arrived at the guest's end of its wire.
-fn received(source: &str) -> u64 {
+fn received_count(source: &str) -> u64 {
     let rules = nft(&["list", "chain", "netdev", "guest", "arrivals"]);
     let line = rules
         .lines()
@@ -43,11 +43,11 @@ fn received(source: &str) -> u64 {
 /// Connects a guest and counts what arrives there. The guest's end is in the same namespace, so its
 /// packets are dropped after counting.
 fn connect_guest() {
-    ip(&format!(
+    run_ip(&format!(
         "link add vps0 type veth peer name vps1 address {GUEST_MAC}"
     ));
-    ip("link set vps0 up");
-    ip("link set vps1 up");
+    run_ip("link set vps0 up");
+    run_ip("link set vps1 up");
     nft(&["add", "table", "netdev", "guest"]);
     nft(&[
         "add",
@@ -74,7 +74,7 @@ fn check_protection(world: &mut World, mac: &str, mut firewall: Firewall) {
             world.send(source, guest, mac);
             wait_until(
                 &format!("the guest has {expected} packets of {source}"),
-                || received(source) == expected,
+                || received_count(source) == expected,
             );
         };
         arrives(world, 1);
@@ -102,10 +102,10 @@ fn a_guest_is_protected_when_a_bridge_port_is_configured() {
 fn create_bridge(world: &mut World, test: &str, ports: &[&str]) {
     world.connect_peer(test);
     connect_guest();
-    ip("link add br0 type bridge");
-    ip("link set br0 up");
+    run_ip("link add br0 type bridge");
+    run_ip("link set br0 up");
     for port in ports.iter() {
-        ip(&format!("link set {port} master br0"));
+        run_ip(&format!("link set {port} master br0"));
     }
 }
 
@@ -144,14 +144,14 @@ fn a_port_added_to_the_bridge_later_is_protected() {
     isolated(TEST, |world| {
         create_bridge(world, TEST, &["vps0"]);
         let mut firewall = open_with(on_devices(&["br0"]));
-        assert!(!firewall.follow_devices().unwrap());
-        ip(&format!("link set {WIRE} master br0"));
-        assert!(firewall.follow_devices().unwrap() && !firewall.follow_devices().unwrap());
+        assert!(!firewall.hook_new_devices().unwrap());
+        run_ip(&format!("link set {WIRE} master br0"));
+        assert!(firewall.hook_new_devices().unwrap() && !firewall.hook_new_devices().unwrap());
         check_protection(world, GUEST_MAC, firewall);
         // A port that leaves the bridge is no longer filtered.
         let mut firewall = open_with(on_devices(&["br0"]));
-        ip("link set vps0 nomaster");
-        assert!(firewall.follow_devices().unwrap());
+        run_ip("link set vps0 nomaster");
+        assert!(firewall.hook_new_devices().unwrap());
         assert!(!nft(&["list", "chain", "netdev", "palisade", "ingress"]).contains("vps0"));
     });
 }
@@ -187,14 +187,14 @@ fn a_guest_in_a_vlan_is_protected() {
         let mut firewall = open_with(on_devices(&["br0"]));
         let source = "10.77.0.2";
         world.send_tagged(source);
-        wait_until("the packet reaches the guest", || received(source) == 1);
+        wait_until("the packet reaches the guest", || received_count(source) == 1);
         firewall.apply(&[block(source)], NOW).unwrap();
         let before = super::drops(&mut firewall, "blocked4");
         world.send_tagged(source);
         wait_until("the host drops the packet", || {
             before < super::drops(&mut firewall, "blocked4")
         });
-        assert_eq!(received(source), 1);
+        assert_eq!(received_count(source), 1);
     });
 }
 
@@ -208,8 +208,8 @@ fn a_routed_guest_is_protected() {
             std::fs::write(format!("/proc/sys/net/{key}"), value).unwrap();
         }
         for (family, guest) in [("-4", "10.77.0.9"), ("-6", "fd77::9")] {
-            ip(&format!("{family} route add {guest} dev vps0"));
-            ip(&format!(
+            run_ip(&format!("{family} route add {guest} dev vps0"));
+            run_ip(&format!(
                 "neighbour replace {guest} lladdr {GUEST_MAC} dev vps0 nud permanent"
             ));
         }
@@ -224,8 +224,8 @@ fn route_to_inner_bridge(world: &mut World, test: &str) {
         std::fs::write(format!("/proc/sys/net/{key}"), "1").unwrap();
     }
     for (family, guest) in [("-4", "10.77.0.9"), ("-6", "fd77::9")] {
-        ip(&format!("{family} route add {guest} dev br0"));
-        ip(&format!(
+        run_ip(&format!("{family} route add {guest} dev br0"));
+        run_ip(&format!(
             "neighbour replace {guest} lladdr {GUEST_MAC} dev br0 nud permanent"
         ));
     }
@@ -280,7 +280,7 @@ fn a_guest_behind_an_inner_bridge_and_nat_is_protected() {
             super::drops(&mut firewall, "around_phones4") == 1
         });
         world.send("10.77.0.2:6001", outer, MAC);
-        wait_until("the phone passes", || received("10.77.0.2") == 3);
+        wait_until("the phone passes", || received_count("10.77.0.2") == 3);
 
         firewall.converge(&Desired::default(), NOW).unwrap();
         assert!(
@@ -288,6 +288,6 @@ fn a_guest_behind_an_inner_bridge_and_nat_is_protected() {
             "without such a block it costs nothing"
         );
         world.send("10.77.0.2:6002", outer, MAC);
-        wait_until("the released port passes", || received("10.77.0.2") == 4);
+        wait_until("the released port passes", || received_count("10.77.0.2") == 4);
     });
 }

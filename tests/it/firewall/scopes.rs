@@ -10,7 +10,7 @@ use log_format::event::{PortRange, Scope};
 use projections::decide::{Closed, Pair};
 use projections::plan::firewall::{AtSystem, Sparing};
 
-use super::world::{LOCAL_ADDRESSES, WIRE, World, drops, elements, isolated, nft, on_devices};
+use super::world::{LOCAL_ADDRESSES, WIRE, World, drops, set_elements, isolated, nft, on_devices};
 use super::{HOUR, NOW, allow, block, ip, open, open_with, provisional};
 
 /// A port of the voice stream.
@@ -24,7 +24,7 @@ fn layout_with(traffic: impl FnOnce(Traffic) -> Traffic) -> Layout {
 
 fn all_drops(firewall: &mut Firewall) -> u64 {
     firewall
-        .drops()
+        .drop_counts()
         .unwrap()
         .into_iter()
         .map(|count| count.packets)
@@ -372,7 +372,7 @@ fn tftp_and_dns_are_rate_limited_per_source() {
 }
 
 fn load_countries(firewall: &mut Firewall) {
-    while firewall.step_countries().unwrap() != 0 {}
+    while firewall.load_more_countries().unwrap() != 0 {}
 }
 
 fn check_country_block(world: &mut World, firewall: &mut Firewall) {
@@ -422,7 +422,7 @@ fn a_country_block_spares_registered_and_allowed_addresses() {
         firewall.set_countries(std::iter::empty());
         load_countries(&mut firewall);
         world.assert_passes("10.77.1.2", 5060);
-        assert!(elements("countries4").is_empty() && elements("countries6").is_empty());
+        assert!(set_elements("countries4").is_empty() && set_elements("countries6").is_empty());
     });
 }
 
@@ -464,7 +464,7 @@ fn fifty_thousand_country_ranges_are_loaded_and_replaced() {
             let mut longest = Duration::ZERO;
             loop {
                 let step = std::time::Instant::now();
-                let remaining = firewall.step_countries().unwrap();
+                let remaining = firewall.load_more_countries().unwrap();
                 longest = longest.max(step.elapsed());
                 if remaining == 0 {
                     break;

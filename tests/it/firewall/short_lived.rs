@@ -3,9 +3,9 @@
 
 use std::time::Duration;
 
-use actuators::firewall::{Change, Desired, Firewall, PROBE_LONGEST, TableState};
+use actuators::firewall::{Change, Desired, Firewall, MAX_PROBE_DURATION, TableState};
 
-use super::world::{LOCAL_ADDRESSES, WIRE, World, drops, elements, isolated, nft, on_devices};
+use super::world::{LOCAL_ADDRESSES, WIRE, World, drops, set_elements, isolated, nft, on_devices};
 use super::{HOUR, NOW, allow, ip, open};
 
 #[test]
@@ -41,10 +41,10 @@ fn a_probe_drops_one_port_even_if_allowed_and_leaves_no_trace() {
                 )
                 .unwrap();
             for target in [5060, 12_000] {
-                world.drops_uncounted(probe, neighbour, target);
+                world.assert_dropped_uncounted(probe, neighbour, target);
             }
             let listed = nft(&["-j", "list", "set", "netdev", "palisade", set]);
-            let timeout = format!("\"timeout\": {}", PROBE_LONGEST.as_secs());
+            let timeout = format!("\"timeout\": {}", MAX_PROBE_DURATION.as_secs());
             assert!(
                 listed.contains(&timeout),
                 "limited to the longest probe: {listed}"
@@ -53,12 +53,12 @@ fn a_probe_drops_one_port_even_if_allowed_and_leaves_no_trace() {
                 firewall.converge(&desired, NOW).unwrap().is_none(),
                 "a probe is not drift"
             );
-            world.drops_uncounted(probe, neighbour, 5060);
+            world.assert_dropped_uncounted(probe, neighbour, 5060);
             firewall
                 .apply(&[Change::EndProbe { address, port }], NOW)
                 .unwrap();
             world.assert_passes(probe, 5060);
-            assert!(elements(set).is_empty());
+            assert!(set_elements(set).is_empty());
         }
         let has_probe_rule =
             || nft(&["list", "chain", "netdev", "palisade", "ingress"]).contains("@probe");
@@ -70,7 +70,7 @@ fn a_probe_drops_one_port_even_if_allowed_and_leaves_no_trace() {
         );
         assert!(
             firewall
-                .fills(NOW)
+                .fill_levels(NOW)
                 .iter()
                 .all(|fill| !fill.set.starts_with("probe")),
             "not counted as a block"
@@ -80,7 +80,7 @@ fn a_probe_drops_one_port_even_if_allowed_and_leaves_no_trace() {
 
 /// Sends packets until the rate limit drops one. The limit admits packets all the time, but fewer
 /// than are sent.
-fn reaches_rate_limit(world: &mut World, firewall: &mut Firewall, source: &str, set: &str) {
+fn assert_hits_rate_limit(world: &mut World, firewall: &mut Firewall, source: &str, set: &str) {
     let before = drops(firewall, set);
     let is_dropped = (0..10_000).any(|_| !world.receives(firewall, source, 5060));
     assert!(is_dropped && before < drops(firewall, set));
@@ -114,7 +114,7 @@ fn a_flooded_system_limits_unknown_sources_and_admits_known_phones() {
                 allow(&carrier_net),
             ];
             firewall.apply(&changes, NOW).unwrap();
-            reaches_rate_limit(world, &mut firewall, stranger, set);
+            assert_hits_rate_limit(world, &mut firewall, stranger, set);
             let before = drops(&mut firewall, set);
             for _ in 0..150 {
                 world.assert_passes(phone, 5060);
@@ -172,6 +172,6 @@ fn an_upgrade_rebuilds_the_table_and_keeps_its_blocks() {
             firewall.apply(&[probe], NOW).unwrap().table,
             TableState::Intact
         );
-        world.drops_uncounted("10.77.0.4:6001", "10.77.0.4:6002", 5060);
+        world.assert_dropped_uncounted("10.77.0.4:6001", "10.77.0.4:6002", 5060);
     });
 }

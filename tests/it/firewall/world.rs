@@ -46,7 +46,7 @@ pub(crate) const PEER_ADDRESSES: [&str; 8] = [
 ];
 
 /// Sends a UDP packet in a tagged frame: device, source address.
-const TAGGED: &str = "
+const SEND_TAGGED_SCRIPT: &str = "
 import socket, struct, sys
 source, target = socket.inet_aton(sys.argv[2]), bytes([10, 77, 0, 9])
 head = struct.pack('!BBHHHBBH4s4s', 0x45, 0, 32, 0, 0, 64, 17, 0, source, target)
@@ -74,14 +74,14 @@ pub(crate) fn isolated_with(test: &str, wrapper: &[&str], body: fn(&mut World)) 
         Ok("peer") => peer(test),
         Ok(_) | Err(_) => {
             if may_make_namespaces(test) {
-                outer(test, wrapper);
+                run_outer(test, wrapper);
             }
         }
     }
 }
 
 /// Starts the inner run and checks its result.
-fn outer(test: &str, wrapper: &[&str]) {
+fn run_outer(test: &str, wrapper: &[&str]) {
     let mut command = Command::new("unshare");
     command.args(["--net", "--"]).args(wrapper);
     let output = test_command(&mut command, test, "inner").output().unwrap();
@@ -133,7 +133,7 @@ fn peer(test: &str) {
                 ]);
             }
             ["tagged", source] => {
-                output_of(Command::new("python3").args(["-c", TAGGED, PEER_WIRE, source]));
+                output_of(Command::new("python3").args(["-c", SEND_TAGGED_SCRIPT, PEER_WIRE, source]));
             }
             ["tcp", target] => {
                 let target: SocketAddr = target.parse().unwrap();
@@ -259,7 +259,7 @@ impl World {
 
     /// Checks that a packet from the first address to this port is lost uncounted, and the next
     /// one, from the second address, arrives.
-    pub(crate) fn drops_uncounted(&mut self, lost: &str, next: &str, port: u16) {
+    pub(crate) fn assert_dropped_uncounted(&mut self, lost: &str, next: &str, port: u16) {
         let receiver = receiver(lost, port);
         receiver.set_read_timeout(Some(ARRIVAL_TIMEOUT)).unwrap();
         for source in [lost, next] {
@@ -276,7 +276,7 @@ impl World {
         receiver.set_nonblocking(true).unwrap();
         let mut dropped = || {
             firewall
-                .drops()
+                .drop_counts()
                 .unwrap()
                 .into_iter()
                 .map(|count| count.packets)
@@ -392,7 +392,7 @@ pub(crate) fn on_ports(layout: &Layout, sip_ports: &[PortRange]) -> Result<Layou
 
 /// Packets that a set's rule has dropped.
 pub(crate) fn drops(firewall: &mut Firewall, set: &str) -> u64 {
-    let counts = firewall.drops().unwrap();
+    let counts = firewall.drop_counts().unwrap();
     let count = counts.iter().find(|count| count.set == set);
     count.unwrap_or_else(|| panic!("no counter {set}")).packets
 }
@@ -403,7 +403,7 @@ pub(crate) fn nft(arguments: &[&str]) -> String {
 }
 
 /// The elements of a set, as nft prints them.
-pub(crate) fn elements(set: &str) -> Vec<String> {
+pub(crate) fn set_elements(set: &str) -> Vec<String> {
     let listed = nft(&["list", "set", "netdev", "palisade", set]);
     let Some((_, elements)) = listed.split_once("elements = {") else {
         return Vec::new();

@@ -27,7 +27,7 @@ const OPERATOR: (DemoNamespace, &str) = (Attacker, "10.77.0.66");
 const ALLOW_OPERATOR: &str = "allow = [\"10.77.0.66\"]\n";
 const RECIPIENT: &str = "noc@example.net";
 /// How long an alert may take, as a multiple of the usual deadline of a wait.
-const DEADLINES: u32 = 3;
+const DEADLINE_FACTOR: u32 = 3;
 
 /// An alert's kind, and the name of its subject. An empty name matches any subject.
 type Expected<'a> = (&'a str, &'a str);
@@ -43,11 +43,11 @@ struct AlertFixture {
 impl AlertFixture {
     /// Hosts without an engine service; `None` without root.
     fn bare(test: &str) -> Option<Self> {
-        Self::with_patience(test, 2)
+        Self::with_alert_delay(test, 2)
     }
 
     /// Like [`Self::bare`], with the seconds after which an alert about the set-up is mailed.
-    fn with_patience(test: &str, seconds: u32) -> Option<Self> {
+    fn with_alert_delay(test: &str, seconds: u32) -> Option<Self> {
         let folder = Scratch::new("alerts");
         // Any country database on this machine is ignored.
         let geo = format!("[geo]\ndatabase = {:?}\n", set_up::write_countries(&folder));
@@ -103,7 +103,7 @@ impl AlertFixture {
             self.lab
                 .cluster
                 .network
-                .run_in(place, "/bin/sh")
+                .command_in(place, "/bin/sh")
                 .args(["-c", line]),
         )
     }
@@ -124,13 +124,13 @@ impl AlertFixture {
     }
 
     fn wait_for_state(&self, name: &str, state: &str) {
-        wait_for(DEADLINES, &format!("{name} is {state}"), || {
+        wait_for(DEADLINE_FACTOR, &format!("{name} is {state}"), || {
             self.lab.server(name)["state"] == state
         });
     }
 
     /// The alert as the webhook received it, at its beginning or its end.
-    fn posted(&self, expected: Expected<'_>, has_ended: bool) -> Option<Value> {
+    fn posted_alert(&self, expected: Expected<'_>, has_ended: bool) -> Option<Value> {
         let (kind, name) = expected;
         let is_expected = |alert: &Value| {
             alert["kind"] == kind
@@ -180,7 +180,7 @@ impl AlertFixture {
     }
 
     /// Whether the list, the metrics and `status` all have an alert, or all lack it.
-    fn all_show(&self, alert: &Value, is_open: bool) -> bool {
+    fn all_channels_agree(&self, alert: &Value, is_open: bool) -> bool {
         let listed = self
             .lab
             .cluster
@@ -198,7 +198,7 @@ impl AlertFixture {
         };
         let series = format!("palisade_alert{{id={}", alert["id"]);
         listed.is_some() == is_open
-            && metrics::of_first_host(&self.lab.cluster).contains(&series) == is_open
+            && metrics::scrape_first_host(&self.lab.cluster).contains(&series) == is_open
             && self.lab.attempt(Host1, "status").1.lines().any(is_its_line) == is_open
     }
 
@@ -212,7 +212,7 @@ impl AlertFixture {
     }
 
     /// Waits until all channels show that each alert has ended.
-    fn ends(&self, expected: &[Expected<'_>]) {
+    fn wait_for_alerts_to_end(&self, expected: &[Expected<'_>]) {
         for expected in expected {
             let alert = self.wait_for_all_channels(*expected, true);
             let alerts = self.lab.rows("alerts --all");
@@ -234,15 +234,15 @@ impl AlertFixture {
         };
         let wait = |channel: &str, reached: &dyn Fn() -> bool| {
             wait_for(
-                DEADLINES,
+                DEADLINE_FACTOR,
                 &format!("{what} of {expected:?} reaches {channel}"),
                 reached,
             );
         };
         wait("the webhook", &|| {
-            self.posted(expected, has_ended).is_some()
+            self.posted_alert(expected, has_ended).is_some()
         });
-        let alert = self.posted(expected, has_ended).unwrap();
+        let alert = self.posted_alert(expected, has_ended).unwrap();
         wait("mail", &|| self.mails_about(&alert, has_ended) > 0);
         println!(
             "{:6.1} s to the mail about {what}: {}",
@@ -250,7 +250,7 @@ impl AlertFixture {
             alert["text"]
         );
         wait("the list, status and the metrics", &|| {
-            self.all_show(&alert, !has_ended)
+            self.all_channels_agree(&alert, !has_ended)
         });
         alert
     }

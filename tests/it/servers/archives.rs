@@ -25,11 +25,11 @@ impl Lab {
     /// Moves the file of a pool out of a host that is off, as a technician moves a disk.
     pub(super) fn rescue_pool(&self, place: DemoNamespace, pool: &str) -> PathBuf {
         let old = self
-            .directory(place)
+            .engine_directory(place)
             .join("pools")
             .join(pool)
             .join("pool.img");
-        let new = self.directory(place).with_file_name(format!("{pool}.img"));
+        let new = self.engine_directory(place).with_file_name(format!("{pool}.img"));
         fs::rename(old, &new).unwrap();
         wait_until("the pool's loop device is free", || {
             output_of(Command::new("losetup").arg("-j").arg(&new)).is_empty()
@@ -128,7 +128,7 @@ fn a_root_moves_in_takes_a_second_pass_and_becomes_the_image_of_a_customer() {
           head -c 120M /dev/zero >large; tar --zstd -cf ../large.tar.zst .",
     );
     let too_large = "more than its disk of 100 MiB";
-    lab.refused(
+    lab.assert_refused(
         &format!("server import {path}/large.tar.zst --as large --disk 100M --isolated"),
         2,
         too_large,
@@ -140,7 +140,7 @@ fn a_root_moves_in_takes_a_second_pass_and_becomes_the_image_of_a_customer() {
         output.contains("keeps its name ens18") && output.contains("/gone: its owner 70000:"),
         "{output}"
     );
-    lab.refused(
+    lab.assert_refused(
         &format!("server import {path}/large.tar.zst --as moved --update"),
         2,
         too_large,
@@ -149,7 +149,7 @@ fn a_root_moves_in_takes_a_second_pass_and_becomes_the_image_of_a_customer() {
         output.contains("set aside the mount of /boot/efi") && output.contains("stays stopped"),
         "{output}"
     );
-    lab.refused(
+    lab.assert_refused(
         &format!("server import {path}/cut.tar --as moved --update"),
         2,
         "cut short",
@@ -209,7 +209,7 @@ fn a_virtual_machine_is_exported_and_imported_with_its_disk() {
     );
     let create =
         format!("server add vm --engine qemu --allow-emulation --grace 0 --image {path}/old.qcow2");
-    lab.refused(
+    lab.assert_refused(
         &format!("{create} --user-data {path}/bare"),
         2,
         "#cloud-config",
@@ -223,7 +223,7 @@ fn a_virtual_machine_is_exported_and_imported_with_its_disk() {
     );
     assert!(lab.run("server logs vm").contains("the server starts at"));
     assert!(lab.run("log dump").contains("access=console"));
-    lab.refused("server set vm --disk 32M", 2, "would shrink the disk");
+    lab.assert_refused("server set vm --disk 32M", 2, "would shrink the disk");
     lab.run(&format!("server export vm --out {path}/vm.tar.zst"));
     shell(r"tar -xf vm.tar.zst; cmp old.raw disk.raw; test -s uefi-variables");
     shell(r##"grep -F '"#cloud-config\nlocale: C\n"' cloud-init.json"##);
@@ -231,7 +231,7 @@ fn a_virtual_machine_is_exported_and_imported_with_its_disk() {
     assert_eq!(lab.server("twin")["firmware"], "uefi");
     let id = lab.server("twin")["id"].as_str().unwrap().to_owned();
     let disk = lab
-        .directory(Host1)
+        .engine_directory(Host1)
         .join(format!("pools/qcow2/palisade/volumes/{id}/disk.qcow2"));
     shell(&format!("qemu-img compare -U old.raw {}", disk.display()));
     for name in ["vm", "twin"] {

@@ -11,7 +11,7 @@ use crate::support::{output_of, wait_for, wait_until};
 
 const ADDRESS: &str = "10.77.0.20";
 
-fn mark(lab: &Lab, name: &str) -> String {
+fn read_mark(lab: &Lab, name: &str) -> String {
     fs::read_to_string(lab.file(name, "mark")).unwrap()
 }
 
@@ -19,7 +19,7 @@ fn set_mark(lab: &Lab, text: &str) {
     fs::write(lab.file("pbx1", "mark"), text).unwrap();
 }
 
-fn kinds(lab: &Lab) -> Vec<String> {
+fn point_kinds(lab: &Lab) -> Vec<String> {
     let kind = |point: &Value| {
         format!(
             "{} {}",
@@ -49,19 +49,19 @@ fn a_server_is_replicated_taken_over_and_brought_back() {
         "pbx1 has fd78::2 on eth1\n"
     );
     let reaches_second_nic = |place| {
-        let mut ping = lab.cluster.network.run_in(place, "/usr/bin/env");
+        let mut ping = lab.cluster.network.command_in(place, "/usr/bin/env");
         ping.args(["busybox", "ping", "-c", "1", "-W", "1", "fd78::2"]);
         wait_until("the second card answers", || {
             ping.output().unwrap().status.success()
         });
     };
     reaches_second_nic(Host1);
-    lab.refused(
+    lab.assert_refused(
         "replication add offsite --to host2 --every 1h --at 23:15",
         2,
         "needs an interval of two hours or more",
     );
-    lab.refused(
+    lab.assert_refused(
         "server takeover pbx1 --to host2",
         3,
         "host host2 has no recovery point of pbx1",
@@ -87,7 +87,7 @@ fn a_server_is_replicated_taken_over_and_brought_back() {
         "{output}"
     );
     assert_eq!(
-        kinds(&lab),
+        point_kinds(&lab),
         ["host1 base", "host1 base", "host2 replica", "host2 replica"]
     );
     assert!(
@@ -113,23 +113,23 @@ fn a_server_is_replicated_taken_over_and_brought_back() {
     );
     lab.register_at(ADDRESS);
     assert_eq!(
-        (mark(&lab, "pbx1"), &lab.server("pbx1")["running_mac"]),
+        (read_mark(&lab, "pbx1"), &lab.server("pbx1")["running_mac"]),
         ("three".to_owned(), &mac)
     );
-    assert_eq!([Host1, Host2].map(|place| lab.containers(place)), [0, 1]);
+    assert_eq!([Host1, Host2].map(|place| lab.container_count(place)), [0, 1]);
     reaches_second_nic(Host2);
     assert_eq!(lab.server("pbx1")["cpus"], 1.5);
     wait_until("the attacker stays out", || {
-        lab.cluster.kernel_holds(Host2, [10, 77, 0, 66].into())
+        lab.cluster.kernel_blocks(Host2, [10, 77, 0, 66].into())
     });
-    lab.settle();
-    assert!(kinds(&lab).contains(&"host1 diverged".to_owned()));
+    lab.wait_until_tasks_end();
+    assert!(point_kinds(&lab).contains(&"host1 diverged".to_owned()));
 
     set_mark(&lab, "written at host2");
     assert!(lab.run("server failback pbx1").contains("incremental"));
     lab.register_at(ADDRESS);
-    assert_eq!(mark(&lab, "pbx1"), "written at host2");
-    assert_eq!([Host1, Host2].map(|place| lab.containers(place)), [1, 0]);
+    assert_eq!(read_mark(&lab, "pbx1"), "written at host2");
+    assert_eq!([Host1, Host2].map(|place| lab.container_count(place)), [1, 0]);
     let run = lab.rows("replication run offsite").remove(0);
     assert!(
         run["ended_run"]["state"] == "completed" && run["tasks"][0]["sync"] == "incremental",
@@ -141,7 +141,7 @@ fn a_server_is_replicated_taken_over_and_brought_back() {
 
 fn only_the_data_left_behind_outlasts_the_deletion(lab: &Lab) {
     lab.run("server remove pbx1 --purge");
-    lab.settle();
+    lab.wait_until_tasks_end();
     assert_eq!(
         [Host1, Host2].map(|place| lab.subvolumes(place).len()),
         [1, 0]
@@ -165,7 +165,7 @@ fn a_host_that_is_cut_off_unplugs_its_server_before_another_takes_it_over() {
     };
     lab.without_default_copies("The test runs a job of its own while the host is cut off.");
     // The server keeps its lease and waits for a user, since a failover finds no memory for it.
-    let memory = || lab.cluster.answer(Host1, "/capacity")["hosts"][1]["memory_bytes"].as_u64();
+    let memory = || lab.cluster.wait_for_answer(Host1, "/capacity")["hosts"][1]["memory_bytes"].as_u64();
     wait_until("the second host has reported its memory", || {
         memory().is_some()
     });
@@ -177,7 +177,7 @@ fn a_host_that_is_cut_off_unplugs_its_server_before_another_takes_it_over() {
     lab.run("replication add offsite --to host2 --every 24h --no-measure");
     lab.run("replication run offsite");
     let answers_its_host = || {
-        let mut ping = lab.cluster.network.run_in(Host1, "/usr/bin/env");
+        let mut ping = lab.cluster.network.command_in(Host1, "/usr/bin/env");
         ping.args(["busybox", "ping", "-c", "1", "-W", "1", ADDRESS])
             .output()
             .unwrap()
@@ -195,17 +195,17 @@ fn a_host_that_is_cut_off_unplugs_its_server_before_another_takes_it_over() {
         "{failed}"
     );
     lab.run_at(Host3, "server takeover pbx1 --to host2 --no-wait");
-    wait_until("the second host runs it", || lab.containers(Host2) == 1);
+    wait_until("the second host runs it", || lab.container_count(Host2) == 1);
     assert!(!answers_its_host(), "its lease has run out");
     assert_eq!(
-        lab.containers(Host1),
+        lab.container_count(Host1),
         1,
         "it runs on until its host learns of the takeover"
     );
     lab.register_at(ADDRESS);
     lab.set_cable(Host1, "up");
-    lab.settle();
-    assert_eq!([Host1, Host2].map(|place| lab.containers(place)), [0, 1]);
+    lab.wait_until_tasks_end();
+    assert_eq!([Host1, Host2].map(|place| lab.container_count(place)), [0, 1]);
 }
 
 #[test]
@@ -216,7 +216,7 @@ fn in_a_cluster_of_two_the_loss_of_the_target_does_not_keep_the_source_from_runn
     lab.run(&format!(
         "server add pbx1 --template registrar --address {ADDRESS}"
     ));
-    lab.wait_until_it_is_safe("pbx1");
+    lab.wait_until_it_can_fail_over("pbx1");
     lab.run("host remove host3");
     let dump = || output_of(&mut lab.command(Host1, "log dump"));
     let is_given_up =
@@ -236,7 +236,7 @@ fn in_a_cluster_of_two_the_loss_of_the_target_does_not_keep_the_source_from_runn
     assert!(lab.shut_down(Host1));
     lab.revive(Host1);
     wait_for(2, "it starts its server without a majority", || {
-        lab.containers(Host1) == 1
+        lab.container_count(Host1) == 1
     });
     lab.register_at(ADDRESS);
 }
@@ -273,7 +273,7 @@ fn a_backup_job_runs_on_its_schedule_and_its_restore_answers_a_phone() {
     // end.
     wait_until("the run has ended", || last_run()["state"] != "running");
     assert!(last_run()["scheduled_at"].is_string());
-    lab.settle();
+    lab.wait_until_tasks_end();
     let backups = lab.rows("backup list --dataset vault");
     assert!(
         !backups.is_empty() && backups.iter().all(|backup| backup["vps"]["name"] == "pbx1"),
@@ -291,7 +291,7 @@ fn a_backup_job_runs_on_its_schedule_and_its_restore_answers_a_phone() {
     lab.run("backup restore pbx1");
     lab.register_at(ADDRESS);
     assert_eq!(
-        (mark(&lab, "pbx1"), &lab.server("pbx1")["running_mac"]),
+        (read_mark(&lab, "pbx1"), &lab.server("pbx1")["running_mac"]),
         ("backed up".to_owned(), &mac)
     );
     the_list_keeps_its_servers_during_a_move(&lab);
@@ -313,7 +313,7 @@ fn a_backup_job_with_a_bad_value_is_refused_with_advice(lab: &Lab) {
             "vps: 'pbx9' is no virtual server",
         ),
     ] {
-        lab.refused(&format!("backup job add nightly {options}"), 2, message);
+        lab.assert_refused(&format!("backup job add nightly {options}"), 2, message);
     }
 }
 
@@ -326,5 +326,5 @@ fn the_list_keeps_its_servers_during_a_move(lab: &Lab) {
         assert_eq!(ids(&rows), before);
         rows[0]["host"]["name"] == "host1" && rows[0]["state"] == "running"
     });
-    assert_eq!(mark(lab, "pbx1"), "backed up");
+    assert_eq!(read_mark(lab, "pbx1"), "backed up");
 }

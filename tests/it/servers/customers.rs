@@ -23,10 +23,10 @@ fn office() -> String {
 
 /// Whether a server answers the office. Without an answer, the first host's kernel has counted a
 /// drop.
-fn answers(lab: &Lab, server: &'static str) -> bool {
+fn answers_office(lab: &Lab, server: &'static str) -> bool {
     let mut answered = false;
     wait_until("the request is answered or dropped", || {
-        let before = lab.cluster.dropped(Host1);
+        let before = lab.cluster.dropped_packets(Host1);
         let ask = move || {
             let socket = UdpSocket::bind("0.0.0.0:0").unwrap();
             let from = office();
@@ -43,19 +43,19 @@ fn answers(lab: &Lab, server: &'static str) -> bool {
             socket.recv(&mut [0; 1_500]).is_ok()
         };
         answered = thread_in(&lab.cluster.network, Office, ask).join().unwrap();
-        answered || before < lab.cluster.dropped(Host1)
+        answered || before < lab.cluster.dropped_packets(Host1)
     });
     answered
 }
 
 /// The office guesses passwords of an account at the own server.
-fn guess(lab: &Lab, account: u32) {
+fn guess_passwords(lab: &Lab, account: u32) {
     let source = (Office.ipv4().unwrap(), 0).into();
     let attack = AttackOptions {
         source,
         pace: Duration::from_millis(10),
         requests: 60,
-        give_up: Duration::from_secs(1),
+        give_up_after: Duration::from_secs(1),
     };
     let target = format!("{OWN}:5060").parse().unwrap();
     let wordlist = Wordlist::Numbers {
@@ -88,11 +88,11 @@ fn own_countries_and_lists_hold_at_the_own_server(lab: &Lab) {
     ] {
         lab.run(&line);
         wait_until(&line, || {
-            answers(lab, OWN) == is_open && answers(lab, NEIGHBOUR)
+            answers_office(lab, OWN) == is_open && answers_office(lab, NEIGHBOUR)
         });
     }
-    guess(lab, 199);
-    assert!(answers(lab, OWN) && answers(lab, NEIGHBOUR) && lab.cluster.blocks(Host1).is_empty());
+    guess_passwords(lab, 199);
+    assert!(answers_office(lab, OWN) && answers_office(lab, NEIGHBOUR) && lab.cluster.blocks(Host1).is_empty());
     lab.run(&format!("allow remove {} --customer bank", office()));
 }
 
@@ -100,7 +100,7 @@ fn own_countries_and_lists_hold_at_the_own_server(lab: &Lab) {
 fn guess_until_blocked(lab: &Lab) {
     let mut accounts = 200..;
     wait_until("the office is blocked", || {
-        guess(lab, accounts.next().unwrap());
+        guess_passwords(lab, accounts.next().unwrap());
         let ruling = lab.run(&format!(
             "explain {} --customer bank --format json",
             office()
@@ -108,7 +108,7 @@ fn guess_until_blocked(lab: &Lab) {
         serde_json::from_str::<Value>(&ruling).unwrap()["outcome"] == "blocked"
     });
     wait_until("both servers are closed to it", || {
-        !answers(lab, OWN) && !answers(lab, NEIGHBOUR)
+        !answers_office(lab, OWN) && !answers_office(lab, NEIGHBOUR)
     });
 }
 
@@ -132,33 +132,33 @@ fn an_unblock_holds_at_one_customer_of_a_bridge_until_the_next_guesses() {
         ));
     }
     wait_until("both answer", || {
-        answers(&lab, OWN) && answers(&lab, NEIGHBOUR)
+        answers_office(&lab, OWN) && answers_office(&lab, NEIGHBOUR)
     });
     own_countries_and_lists_hold_at_the_own_server(&lab);
     guess_until_blocked(&lab);
     for has_xdp in [true, false] {
         let dropped_by_xdp = |lab: &Lab| {
             lab.cluster
-                .dropped(Host1)
+                .dropped_packets(Host1)
                 .saturating_sub(dropped_by_rules(&lab.cluster.rules(Host1)))
         };
         if has_xdp {
             wait_until("XDP drops the office", || {
-                !answers(&lab, OWN) && dropped_by_xdp(&lab) > 0
+                !answers_office(&lab, OWN) && dropped_by_xdp(&lab) > 0
             });
         } else {
             let without_fast_path =
                 |text: String| text.replace("[firewall]\n", "[firewall]\nfast_path = \"off\"\n");
             lab.cluster.reboot(Host1, without_fast_path);
             wait_until("the host is back", || {
-                lab.cluster.is_whole() && !answers(&lab, OWN)
+                lab.cluster.is_whole() && !answers_office(&lab, OWN)
             });
             assert_eq!(dropped_by_xdp(&lab), 0);
         }
         lab.run_at(Host2, &format!("unblock {} --customer bank", office()));
-        wait_until("the own server answers", || answers(&lab, OWN));
+        wait_until("the own server answers", || answers_office(&lab, OWN));
         lab.register_at(OWN);
-        assert!(!answers(&lab, NEIGHBOUR));
+        assert!(!answers_office(&lab, NEIGHBOUR));
         let explained = lab.run(&format!("explain {}", office()));
         assert!(
             explained.contains("is blocked") && explained.contains("bank"),
@@ -186,7 +186,7 @@ fn the_page_about_billing_runs_as_it_is_written() {
     lab.run("user add ana@example.net --role administrator");
     let token = output_of(&mut lab.command(Host1, "token create billing"));
     let folder = Scratch::new("billing");
-    let mut shell = lab.cluster.network.run_in(Host2, "/bin/bash");
+    let mut shell = lab.cluster.network.command_in(Host2, "/bin/bash");
     shell
         .args(["-euxo", "pipefail", "-c", &script])
         .current_dir(folder.path());
@@ -211,12 +211,12 @@ fn the_page_about_billing_runs_as_it_is_written() {
         month.starts_with("month,closed,partition,server,") && month.contains("acme-pbx"),
         "{month}"
     );
-    lab.settle();
+    lab.wait_until_tasks_end();
     assert_eq!(
         (
             lab.rows("server list").len(),
-            lab.containers(Host1),
-            lab.containers(Host2)
+            lab.container_count(Host1),
+            lab.container_count(Host2)
         ),
         (0, 0, 0)
     );

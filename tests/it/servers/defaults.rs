@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use traffic::namespaces::DemoNamespace::{Host1, Host2, Host3};
 
 use super::Lab;
-use super::lab::READY;
+use super::lab::ENGINE_HOSTS;
 use crate::support::wait_until;
 
 #[test]
@@ -15,7 +15,7 @@ fn a_new_customer_is_copied_at_once_and_fails_over_as_readiness_says() {
     let Some(mut lab) = Lab::bare(test) else {
         return;
     };
-    lab.add_pools_at(&READY, "--loop 1G", false);
+    lab.add_pools_at(&ENGINE_HOSTS, "--loop 1G", false);
     lab.run("server add own --host host2 --memory 64M --grace 1");
     assert!(
         lab.run("customer add acme --template registrar")
@@ -28,7 +28,7 @@ fn a_new_customer_is_copied_at_once_and_fails_over_as_readiness_says() {
     let printed: Value =
         serde_json::from_str(&lab.attempt(Host3, "readiness --format json").1).unwrap();
     assert_eq!(printed["hosts"][1]["fail_over"], json!(["own"]));
-    lab.refused("readiness", 1, "acme-pbx, own: not backed up");
+    lab.assert_refused("readiness", 1, "acme-pbx, own: not backed up");
 
     let points = || {
         lab.rows("server points own")
@@ -59,7 +59,7 @@ fn a_new_customer_is_copied_at_once_and_fails_over_as_readiness_says() {
     lab.cut_power(Host1);
     lab.wait_until_it_runs("acme-pbx", Host2);
     lab.register_at(&address);
-    let mark = lab.directory(Host2).with_extension("mark");
+    let mark = lab.engine_directory(Host2).with_extension("mark");
     lab.run_at(
         Host2,
         &format!("server cp acme-pbx:/mark {}", mark.display()),

@@ -50,7 +50,7 @@ impl Lab {
     /// is connected some moments before the log says that it is back, so one copy may be too early.
     fn copy_until_the_target_is(&self, place: DemoNamespace) {
         wait_until(&format!("a copy goes to {place}"), || {
-            self.settle();
+            self.wait_until_tasks_end();
             self.run("server copy pbx1");
             self.newest_task("replicate")["to"]["name"] == place.name()
         });
@@ -104,7 +104,7 @@ fn create_marked(lab: &Lab, template: &str) {
 fn fail_over_and_back(lab: &mut Lab, reach: fn(&Lab, &str), cause_copies: fn(&Lab, DemoNamespace)) {
     lab.start_engine_service(Host3, false);
     lab.run_at(Host3, "storage init --loop 1G");
-    lab.wait_until_it_is_safe("pbx1");
+    lab.wait_until_it_can_fail_over("pbx1");
     lab.cut_power(Host1);
     lab.wait_until_it_runs("pbx1", Host2);
     reach(lab, ADDRESS);
@@ -116,10 +116,10 @@ fn fail_over_and_back(lab: &mut Lab, reach: fn(&Lab, &str), cause_copies: fn(&La
     wait_until("the host is back", || lab.cluster.is_whole());
     cause_copies(lab, Host1);
     lab.wait_until_copied_to(Host1);
-    lab.settle();
+    lab.wait_until_tasks_end();
     assert_eq!(lab.newest_task("replicate")["sync"], "incremental");
     assert_eq!(
-        DemoNamespace::HOSTS.map(|place| lab.containers(place)),
+        DemoNamespace::HOSTS.map(|place| lab.container_count(place)),
         [0, 1, 0]
     );
 
@@ -146,7 +146,7 @@ fn stop_palisade_for_longer_than_the_lease(lab: &mut Lab) {
     wait_until("the others miss the host", || {
         lab.listed("pbx1")["state"] == "unknown"
     });
-    let mut ping = lab.cluster.network.run_in(Office, "busybox");
+    let mut ping = lab.cluster.network.command_in(Office, "busybox");
     let pinged = output_of(ping.args(["ping", "-c", "6", ADDRESS]));
     assert!(pinged.contains("6 packets received"), "{pinged}");
     lab.register_at(ADDRESS);
@@ -179,34 +179,34 @@ fn a_drain_waits_for_the_end_of_a_call_and_an_undrain_brings_the_server_back() {
         scope.spawn(|| {
             office.enter().unwrap();
             let call = Call::to_the_echo(100);
-            call.hears_its_echo();
+            call.wait_for_echo();
             lab.run("host drain host1 --no-wait");
             wait_for(3, "the move waits for the call", || {
                 lab.items("/vps-tasks")
                     .iter()
                     .any(|task| task["idle"]["calls"] == 1)
             });
-            lab.refused(
+            lab.assert_refused(
                 "server add other --host host1",
                 3,
                 "palisade host undrain host1",
             );
             // This takes longer than the gap between calls for which a move waits.
             for _ in 0..8 {
-                call.hears_its_echo();
+                call.wait_for_echo();
             }
             assert!(lab.newest_task("move")["idle"].is_object());
             call.hang_up();
         });
     });
     lab.wait_until_it_runs("pbx", Host2);
-    assert_eq!(lab.containers(Host1), 0);
+    assert_eq!(lab.container_count(Host1), 0);
 
     let output = lab.run("host undrain host1");
     assert!(output.contains("pbx has moved to host1\n"), "{output}");
     lab.wait_until_it_runs("pbx", Host1);
     let talk = thread_in(&lab.cluster.network, Office, || {
-        Call::to_the_echo(100).hears_its_echo()
+        Call::to_the_echo(100).wait_for_echo()
     });
     talk.join().unwrap();
 }

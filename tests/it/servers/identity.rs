@@ -5,7 +5,7 @@ use std::fs;
 use traffic::namespaces::DemoNamespace::{self, Host1};
 
 use super::Lab;
-use super::lab::{ELSEWHERE, EMULATION_STARVES_HOSTS, READY};
+use super::lab::{ELSEWHERE, EMULATION_STARVES_HOSTS, ENGINE_HOSTS};
 use crate::support::wait_for;
 
 const DISK: &str = concat!(
@@ -59,7 +59,7 @@ fn a_machine_comes_back_as_the_same_system_and_only_its_clone_is_new() {
     lab.without_default_copies(
         "Each of the machines that come back would be copied in full, and is deleted at once.",
     );
-    lab.add_pools_at(&READY, "--kind qcow2", false);
+    lab.add_pools_at(&ENGINE_HOSTS, "--kind qcow2", false);
     lab.add_other_cluster(false);
     lab.run_at(ELSEWHERE, "storage init --kind qcow2");
     let [user_data, repository, export] = ["user-data", "repository", "pbx.tar.zst"].map(|name| {

@@ -23,7 +23,7 @@ impl Lab {
     }
 
     /// What a line of shell prints in a server.
-    pub(super) fn inside(&self, name: &str, line: &str) -> String {
+    pub(super) fn shell_output(&self, name: &str, line: &str) -> String {
         output_of(&mut self.shell_line(name, line))
             .trim_end()
             .to_owned()
@@ -63,13 +63,13 @@ fn a_server_from_an_image_is_entered_copied_from_and_rolled_back_through_any_hos
     let scratch = Scratch::new("inside");
     let archive = pack_image(scratch.path());
     let folder = scratch.path().display().to_string();
-    lab.refused(
+    lab.assert_refused(
         &format!("image add pbx {folder}/cut.tar.gz"),
         2,
         "cut short",
     );
     lab.run(&format!("image add pbx {archive}"));
-    lab.refused("server add pbx1 --image pbx", 2, "--ssh-key");
+    lab.assert_refused("server add pbx1 --image pbx", 2, "--ssh-key");
     fs::write(scratch.path().join("key"), format!("\u{feff}{KEY}\r\n")).unwrap();
     lab.run(&format!(
         "server add pbx1 --image pbx --on host2 --ssh-key {folder}/key --env GREETING=hello --grace 2"
@@ -83,7 +83,7 @@ fn a_server_from_an_image_is_entered_copied_from_and_rolled_back_through_any_hos
         "the second host has fetched it"
     );
     lab.run("image remove pbx");
-    assert_eq!(lab.inside("pbx1", "cat /root/.ssh/authorized_keys"), KEY);
+    assert_eq!(lab.shell_output("pbx1", "cat /root/.ssh/authorized_keys"), KEY);
 
     a_command_passes_its_input_its_output_and_its_exit_code(&lab);
     a_new_password_reaches_root_and_no_record(&lab);
@@ -142,7 +142,7 @@ fn a_command_passes_its_input_its_output_and_its_exit_code(lab: &Lab) {
     cut.kill().unwrap();
     cut.wait().unwrap();
     wait_until("the command ends with its session", || {
-        lab.inside("pbx1", "pgrep -f 'sleep 7[7]7' || true")
+        lab.shell_output("pbx1", "pgrep -f 'sleep 7[7]7' || true")
             .is_empty()
     });
 }
@@ -153,10 +153,10 @@ fn a_new_password_reaches_root_and_no_record(lab: &Lab) {
         b"Vb7-kq2-Lm9x\r\n",
     );
     assert!(output.status.success(), "{output:?}");
-    let hash = lab.inside("pbx1", "grep ^root: /etc/shadow | cut -d: -f2");
+    let hash = lab.shell_output("pbx1", "grep ^root: /etc/shadow | cut -d: -f2");
     let salt = hash.split('$').nth(2).unwrap();
     assert_eq!(
-        lab.inside(
+        lab.shell_output(
             "pbx1",
             &format!("mkpasswd -m sha512 -S '{salt}' Vb7-kq2-Lm9x")
         ),
@@ -188,7 +188,7 @@ fn folders_travel_in_both_directions_and_links_stay_in_the_guest(lab: &Lab, fold
         "`/.` means what the folder holds"
     );
 
-    lab.inside(
+    lab.shell_output(
         "pbx1",
         &format!(
             "ln -s /etc/passwd /tmp/own; ln -s {} /tmp/hosts",
@@ -200,7 +200,7 @@ fn folders_travel_in_both_directions_and_links_stay_in_the_guest(lab: &Lab, fold
         "root:x:0:0::/root:/bin/sh\n"
     );
     let before = fs::read_dir(folder).unwrap().count();
-    lab.refused(
+    lab.assert_refused(
         &format!("server cp pbx1:/tmp/hosts {}/got", folder.display()),
         3,
         "/tmp/hosts",
@@ -213,18 +213,18 @@ fn a_snapshot_and_a_backup_bring_a_file_and_the_whole_server_back(lab: &Lab) {
     lab.run("backup job add nightly --dataset vault");
     lab.run("backup job pause nightly");
     for text in ["first", "second", "third"] {
-        lab.inside("pbx1", &format!("echo {text} >/mark"));
+        lab.shell_output("pbx1", &format!("echo {text} >/mark"));
         lab.run("backup job run nightly");
     }
     let before = lab.server("pbx1");
     lab.run("server snapshot pbx1 monday");
-    lab.inside("pbx1", "echo broken >/mark");
+    lab.shell_output("pbx1", "echo broken >/mark");
     assert_eq!(lab.run("server cp pbx1:/mark - --from monday"), "third\n");
     assert!(
         lab.run("server rollback pbx1 monday --yes")
             .contains("before-rollback-1")
     );
-    assert_eq!(lab.inside("pbx1", "cat /mark"), "third");
+    assert_eq!(lab.shell_output("pbx1", "cat /mark"), "third");
     assert_eq!(
         lab.run("server cp pbx1:/mark - --from before-rollback-1"),
         "broken\n"
@@ -240,7 +240,7 @@ fn a_snapshot_and_a_backup_bring_a_file_and_the_whole_server_back(lab: &Lab) {
         "first\n"
     );
     lab.run(&format!("backup restore {oldest} --replace"));
-    assert_eq!(lab.inside("pbx1", "cat /mark; echo fourth >/mark"), "first");
+    assert_eq!(lab.shell_output("pbx1", "cat /mark; echo fourth >/mark"), "first");
     let after = lab.server("pbx1");
     assert!(
         ["id", "address", "mac", "backup_jobs"]

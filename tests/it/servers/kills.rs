@@ -7,7 +7,7 @@ use serde_json::Value;
 use traffic::namespaces::DemoNamespace::{self, Host1, Host2, Host3};
 
 use super::Lab;
-use super::lab::READY;
+use super::lab::ENGINE_HOSTS;
 use crate::support::wait_until;
 
 /// Each task, and the step before whose end a host is killed. `OTHER` is the host without `pbx1`.
@@ -63,13 +63,13 @@ fn a_task_whose_host_is_killed_ends_done_or_undone() {
     fs::write(lab.file("pbx1", "mark"), "kept").unwrap();
     lab.run("server copy pbx1");
     for (task_name, step, victim) in KILLS.into_iter().cycle().take(rounds) {
-        let owner = READY
+        let owner = ENGINE_HOSTS
             .into_iter()
             .find(|place| lab.server("pbx1")["host"]["name"] == place.name())
             .unwrap();
         let other = if owner == Host1 { Host2 } else { Host1 };
-        let line = prepare(&lab, task_name, owner, other);
-        lab.settle();
+        let line = prepare_command(&lab, task_name, owner, other);
+        lab.wait_until_tasks_end();
         let earlier_tasks = Vec::from_iter(tasks(&lab).iter().map(|task| task["id"].clone()));
         lab.run_at(Host3, &format!("{line} --no-wait"));
         // The defaults copy a server that is new or has moved, with a task of their own.
@@ -78,7 +78,7 @@ fn a_task_whose_host_is_killed_ends_done_or_undone() {
                 && (task["kind"] == "replicate") == task_name.starts_with("server copy")
         };
         let task = |lab: &Lab| tasks(lab).into_iter().find(is_wanted);
-        let steps_done = watch(&lab, is_wanted, step);
+        let steps_done = wait_for_task_steps(&lab, is_wanted, step);
         let victim = if matches!(victim, Victim::Owner) {
             owner
         } else {
@@ -88,7 +88,7 @@ fn a_task_whose_host_is_killed_ends_done_or_undone() {
         lab.revive(victim);
         wait_until("the job ends", || {
             // A server that switches leaves its owner first, so that host is checked last.
-            let running = [other, owner].map(|place| lab.containers(place));
+            let running = [other, owner].map(|place| lab.container_count(place));
             assert!(
                 task_name.contains("new") || running != [1, 1],
                 "pbx1 runs twice"
@@ -99,7 +99,7 @@ fn a_task_whose_host_is_killed_ends_done_or_undone() {
             "{line}: {victim} killed after {steps_done} steps: {}",
             task(&lab).unwrap()["state"]
         );
-        check(&lab);
+        assert_consistent(&lab);
     }
 }
 
@@ -109,13 +109,13 @@ fn a_host_that_is_killed_inside_a_routine_copy_loses_nothing_and_leaves_nothing(
         return;
     };
     lab.run("server add pbx1 --host host1 --grace 1");
-    lab.inside("pbx1", "printf kept >/mark; echo first >/noise");
+    lab.shell_output("pbx1", "printf kept >/mark; echo first >/noise");
     lab.run("server copy pbx1");
     for victim in [Host2, Host1] {
         let (_, written) = inject_fault_in_routine_copy(&mut lab, |lab| lab.kill(victim));
         lab.revive(victim);
         wait_until("the run ends by itself", || !is_copying(&lab));
-        check(&lab);
+        assert_consistent(&lab);
         assert!(
             newest_copy_of_noise(&lab) == written,
             "the copy lacks data after {victim} was killed"
@@ -128,8 +128,8 @@ fn a_host_that_is_killed_inside_a_routine_copy_loses_nothing_and_leaves_nothing(
     lab.wait_until_it_runs("pbx1", Host2);
     lab.set_cable(Host1, "up");
     lab.revive(Host1);
-    lab.wait_until_it_is_safe("pbx1");
-    check(&lab);
+    lab.wait_until_it_can_fail_over("pbx1");
+    assert_consistent(&lab);
     assert!(fs::read(lab.file("pbx1", "noise")).unwrap() == copied);
     assert!(
         noise_in(&lab, Host1, "diverged") == written,
@@ -146,7 +146,7 @@ fn inject_fault_in_routine_copy(
     // A scheduled round would copy half of the data.
     lab.run("replication pause default_copies");
     wait_until("no copy is at work", || !is_copying(lab));
-    lab.inside(
+    lab.shell_output(
         "pbx1",
         &format!("head -c {NOISE_MIB}m /dev/urandom >/noise; sync -f /noise"),
     );
@@ -156,11 +156,11 @@ fn inject_fault_in_routine_copy(
     );
     let task_count = tasks(lab).len();
     let points = point_ids(lab);
-    lab.cluster.network.shape(Host2, SLOW_MBPS).unwrap();
+    lab.cluster.network.limit_bandwidth(Host2, SLOW_MBPS).unwrap();
     lab.run("replication run default_copies --no-wait");
     lab.run("replication resume default_copies");
     wait_until("a part of the copy is at the target", || {
-        spools(lab, Host2).any(|bytes| bytes > ARRIVED_BYTES)
+        spool_sizes(lab, Host2).any(|bytes| bytes > ARRIVED_BYTES)
     });
     assert_eq!(
         tasks(lab).len(),
@@ -169,7 +169,7 @@ fn inject_fault_in_routine_copy(
     );
     inject_fault(lab);
     assert_eq!(point_ids(lab), points, "the copy has ended before the kill");
-    lab.cluster.network.shape(Host2, FAST_MBPS).unwrap();
+    lab.cluster.network.limit_bandwidth(Host2, FAST_MBPS).unwrap();
     data
 }
 
@@ -211,7 +211,7 @@ fn noise_in(lab: &Lab, place: DemoNamespace, kind: &str) -> Vec<u8> {
 }
 
 /// The sizes of the unfinished streams in a host's pool.
-fn spools(lab: &Lab, place: DemoNamespace) -> impl Iterator<Item = u64> {
+fn spool_sizes(lab: &Lab, place: DemoNamespace) -> impl Iterator<Item = u64> {
     let files = fs::read_dir(lab.pool(place).join("palisade/spools"))
         .unwrap()
         .flatten();
@@ -228,7 +228,7 @@ fn tasks(lab: &Lab) -> Vec<Value> {
 }
 
 /// Makes what a task needs, and returns its command.
-fn prepare(lab: &Lab, task: &str, owner: DemoNamespace, other: DemoNamespace) -> String {
+fn prepare_command(lab: &Lab, task: &str, owner: DemoNamespace, other: DemoNamespace) -> String {
     if servers(lab).iter().any(|server| server["name"] == "new") {
         lab.run("server remove new --purge");
     }
@@ -249,7 +249,7 @@ fn prepare(lab: &Lab, task: &str, owner: DemoNamespace, other: DemoNamespace) ->
 }
 
 /// Waits until a task has done this many steps, and returns how many it has.
-pub(super) fn watch(lab: &Lab, is_wanted: impl Fn(&Value) -> bool, steps: u64) -> u64 {
+pub(super) fn wait_for_task_steps(lab: &Lab, is_wanted: impl Fn(&Value) -> bool, steps: u64) -> u64 {
     let mut reached_task = None;
     wait_until("the job reaches its step", || {
         let tasks = lab.cluster.get(Host3, "/vps-tasks?per=5");
@@ -268,21 +268,21 @@ pub(super) fn watch(lab: &Lab, is_wanted: impl Fn(&Value) -> bool, steps: u64) -
 
 /// Checks that every server runs once, on its host, and that the pools hold exactly what the log
 /// names.
-fn check(lab: &Lab) {
-    lab.settle();
+fn assert_consistent(lab: &Lab) {
+    lab.wait_until_tasks_end();
     wait_until("all hosts answer", || lab.cluster.is_whole());
     wait_until("every server runs", || {
         servers(lab)
             .iter()
             .all(|server| server["state"] == "running" && server["settled"] == true)
     });
-    for place in READY {
+    for place in ENGINE_HOSTS {
         let is_here = |row: &&Value| row["host"]["name"] == place.name();
         let servers = servers(lab);
         wait_until("each container runs on its host alone", || {
-            lab.containers(place) == servers.iter().filter(is_here).count()
+            lab.container_count(place) == servers.iter().filter(is_here).count()
         });
-        wait_until("no spool is left", || spools(lab, place).next().is_none());
+        wait_until("no spool is left", || spool_sizes(lab, place).next().is_none());
     }
     for deleted in lab.items("/deleted-vps") {
         lab.run(&format!(

@@ -25,7 +25,7 @@ const WITH_ZFS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../scripts/with-zfs
 /// Makes a read wait until its host has caught up with the cluster.
 const UP_TO_DATE: &str = "consistency=linearizable";
 /// The hosts with an engine service.
-pub(super) const READY: [DemoNamespace; 2] = [Host1, Host2];
+pub(super) const ENGINE_HOSTS: [DemoNamespace; 2] = [Host1, Host2];
 /// The namespace of the host `spare`, which is a cluster of its own.
 pub(crate) const ELSEWHERE: DemoNamespace = DemoNamespace::Attacker;
 /// The reason for a long lease in the tests that boot Linux under emulation.
@@ -58,14 +58,14 @@ impl Lab {
 
     /// Like [`Self::bare_with`], with a lease of an hour.
     pub(super) fn bare_with_long_lease(test: &str, sections: &str, why: &str) -> Option<Self> {
-        leave_default("lease", why);
+        explain_deviation("lease", why);
         Self::configured(test, &format!("[vps]\nlease_seconds = 3600\n{sections}"))
     }
 
     /// Switches the default copies off. A server is then copied, and fails over, only if the test
     /// adds a job for it.
     pub(crate) fn without_default_copies(&self, why: &str) {
-        leave_default("copies", why);
+        explain_deviation("copies", why);
         self.run("readiness defaults --copy-every off");
     }
 
@@ -94,7 +94,7 @@ impl Lab {
 
     /// Gives two hosts an engine service and a pool of this size, and adds the network `LAN`.
     pub(super) fn add_pools(&mut self, size: &str) {
-        self.add_pools_at(&READY, &format!("--loop {size}"), false);
+        self.add_pools_at(&ENGINE_HOSTS, &format!("--loop {size}"), false);
     }
 
     /// Like [`Self::add_pools`], for any hosts, with these options of `storage init`.
@@ -124,8 +124,8 @@ impl Lab {
     /// Gives both engine services the archive of a template.
     pub(super) fn fetch_template(&self, name: &str) {
         let cache = concat!(env!("CARGO_MANIFEST_DIR"), "/../target/tools/templates").as_ref();
-        for place in READY {
-            engines::fetch_template(name, cache, &self.directory(place), &Default::default())
+        for place in ENGINE_HOSTS {
+            engines::fetch_template(name, cache, &self.engine_directory(place), &Default::default())
                 .unwrap();
         }
     }
@@ -145,7 +145,7 @@ impl Lab {
         let mut ip = self
             .cluster
             .network
-            .run_in(DemoNamespace::Wire, "/usr/sbin/ip");
+            .command_in(DemoNamespace::Wire, "/usr/sbin/ip");
         output_of(ip.args(["link", "set", &format!("to-{place}"), state]));
     }
 
@@ -156,7 +156,7 @@ impl Lab {
         }
         for place in DemoNamespace::HOSTS {
             self.kill(place);
-            assert!(!self.directory(place).exists() || self.shut_down(place));
+            assert!(!self.engine_directory(place).exists() || self.shut_down(place));
         }
     }
 
@@ -164,20 +164,20 @@ impl Lab {
     pub(super) fn lose_disks(&self, places: &[DemoNamespace]) {
         let folders = places
             .iter()
-            .flat_map(|place| [self.cluster.data(*place), self.directory(*place)]);
+            .flat_map(|place| [self.cluster.data(*place), self.engine_directory(*place)]);
         for folder in folders.filter(|folder| folder.exists()) {
             fs::remove_dir_all(folder).unwrap();
         }
     }
 
     /// The folder of a host's engine service.
-    pub(super) fn directory(&self, place: DemoNamespace) -> PathBuf {
+    pub(super) fn engine_directory(&self, place: DemoNamespace) -> PathBuf {
         self.cluster.data(place).with_file_name("data-engines")
     }
 
     /// Starts a host's engine service, as its unit would.
     pub(super) fn start_engine_service(&mut self, place: DemoNamespace, with_zfs: bool) {
-        let directory = self.directory(place);
+        let directory = self.engine_directory(place);
         let log = File::options()
             .create(true)
             .append(true)
@@ -186,7 +186,7 @@ impl Lab {
         let mut command = self
             .cluster
             .network
-            .run_in(place, if with_zfs { WITH_ZFS } else { "/usr/bin/env" });
+            .command_in(place, if with_zfs { WITH_ZFS } else { "/usr/bin/env" });
         command
             .arg(binary())
             .args(["engines", "--user", "0", "--directory"])
@@ -216,9 +216,9 @@ impl Lab {
     /// Stops a host's servers, as its machine does before it goes down; returns whether that
     /// worked.
     pub(super) fn shut_down(&self, place: DemoNamespace) -> bool {
-        let mut stop = self.cluster.network.run_in(place, binary());
+        let mut stop = self.cluster.network.command_in(place, binary());
         stop.args(["engines", "--stop-servers", "--directory"])
-            .arg(self.directory(place));
+            .arg(self.engine_directory(place));
         stop.output().is_ok_and(|output| output.status.success())
     }
 
@@ -260,7 +260,7 @@ impl Lab {
     }
 
     /// Runs a command that must end with this code and print this message.
-    pub(super) fn refused(&self, line: &str, code: i32, message: &str) {
+    pub(super) fn assert_refused(&self, line: &str, code: i32, message: &str) {
         let result = self.attempt(Host1, line);
         assert!(
             result.0 == code && result.1.contains(message),
@@ -289,17 +289,17 @@ impl Lab {
     /// A server with its metrics.
     pub(super) fn server(&self, name: &str) -> Value {
         self.cluster
-            .answer(Host1, &format!("/vps/{name}?{UP_TO_DATE}"))
+            .wait_for_answer(Host1, &format!("/vps/{name}?{UP_TO_DATE}"))
     }
 
     /// Waits until a server has a copy from which it would fail over.
-    pub(super) fn wait_until_it_is_safe(&self, name: &str) {
+    pub(super) fn wait_until_it_can_fail_over(&self, name: &str) {
         wait_for(2, &format!("{name} would fail over"), || {
             self.server(name)["survival"]["fate"] == "fails_over"
         });
         // A death before any other host has begun its leases looks like a cold start, which waits.
         wait_until("two hosts have leases", || {
-            let cluster = self.cluster.answer(Host1, "/cluster");
+            let cluster = self.cluster.wait_for_answer(Host1, "/cluster");
             cluster["hosts"]
                 .as_array()
                 .unwrap()
@@ -324,7 +324,7 @@ impl Lab {
         let mut ping = self
             .cluster
             .network
-            .run_in(DemoNamespace::Office, "busybox");
+            .command_in(DemoNamespace::Office, "busybox");
         ping.args(["ping", "-c", "1", "-W", "1", address]);
         wait_until("the server answers a ping", || {
             ping.output().unwrap().status.success()
@@ -384,7 +384,7 @@ impl Lab {
     }
 
     /// The number of containers that are attached to a host's bridge, beside its uplink and probes.
-    pub(super) fn containers(&self, place: DemoNamespace) -> usize {
+    pub(super) fn container_count(&self, place: DemoNamespace) -> usize {
         let list = || {
             output_of(Command::new("/usr/sbin/ip").args(["-o", "link", "show", "master", "br0"]))
         };
@@ -422,7 +422,7 @@ impl Lab {
         format!(
             "/proc/{}/root{}/pools/{name}/mount",
             service.id(),
-            self.directory(place).display()
+            self.engine_directory(place).display()
         )
         .into()
     }
@@ -455,7 +455,7 @@ impl Lab {
     /// A file in the volume of a server, on its present host.
     pub(super) fn file(&self, name: &str, file: &str) -> PathBuf {
         let server = self.server(name);
-        let place = READY
+        let place = ENGINE_HOSTS
             .into_iter()
             .find(|place| server["host"]["name"] == place.name())
             .unwrap();
@@ -470,7 +470,7 @@ impl Lab {
 
     /// Waits until both pools hold the volumes and snapshots that the log names, and nothing else.
     pub(super) fn wait_until_nothing_is_left_over(&self) {
-        self.settle();
+        self.wait_until_tasks_end();
         let mut last_description = String::new();
         let mut is_tidy = |place: DemoNamespace| {
             let servers = self.items("/vps");
@@ -497,12 +497,12 @@ impl Lab {
         };
         // Routine copies make and remove snapshots without a task.
         wait_until("the pools hold what the log names", || {
-            READY.into_iter().all(&mut is_tidy)
+            ENGINE_HOSTS.into_iter().all(&mut is_tidy)
         });
     }
 
     /// Waits until no task is running, and hosts have removed all leftovers of tasks.
-    pub(super) fn settle(&self) {
+    pub(super) fn wait_until_tasks_end(&self) {
         let is_over = |task: &Value| task["state"] != "running" && task["cleaning_up"] == false;
         // Commands go to either of these hosts, and the other one may not know of them yet.
         for place in [DemoNamespace::Host3, Host1] {
@@ -534,11 +534,11 @@ impl Drop for Lab {
             .cluster
             .places()
             .into_iter()
-            .filter(|place| self.directory(*place).exists())
+            .filter(|place| self.engine_directory(*place).exists())
         {
             self.shut_down(place);
             if std::thread::panicking() {
-                print_last_lines(&self.directory(place).with_extension("log"));
+                print_last_lines(&self.engine_directory(place).with_extension("log"));
             }
         }
         for (_, service) in &mut self.services {
@@ -549,7 +549,7 @@ impl Drop for Lab {
 }
 
 /// Prints why the test deviates from the defaults of a user's cluster.
-fn leave_default(what: &str, why: &str) {
+fn explain_deviation(what: &str, why: &str) {
     assert!(
         why.starts_with(char::is_uppercase) && why.ends_with('.'),
         "'{why}' is no sentence"

@@ -21,7 +21,7 @@ pub(super) fn guess_at(lab: &Lab, source: &str, victim: &str) {
         source,
         pace: Duration::from_millis(10),
         requests: 200,
-        give_up: Duration::from_secs(1),
+        give_up_after: Duration::from_secs(1),
     };
     let wordlist = Wordlist::Numbers {
         first: 1_000,
@@ -49,13 +49,13 @@ fn a_server_lives_its_whole_life_on_btrfs_and_on_zfs() {
     let Some(mut lab) = Lab::bare("a_server_lives_its_whole_life_on_btrfs_and_on_zfs") else {
         return;
     };
-    lab.refused(
+    lab.assert_refused(
         "server add pbx1",
         3,
         "does not run; run `sudo palisade setup`",
     );
     lab.start_engine_service(Host1, false);
-    lab.refused(
+    lab.assert_refused(
         "server add pbx1",
         3,
         "it has no pool of btrfs; run `sudo palisade storage init --path FOLDER_ON_BTRFS`",
@@ -81,7 +81,7 @@ fn a_server_lives_its_whole_life_on_btrfs_and_on_zfs() {
         clones_get_addresses_of_their_own(&lab, address);
         a_new_mac_address_applies_live_or_at_the_next_start(&lab, address);
         one_command_acts_on_several_servers(&lab, place);
-        assert_eq!(lab.containers(place), 2);
+        assert_eq!(lab.container_count(place), 2);
         for name in ["main", "copy"] {
             assert_eq!(
                 lab.rows(&format!("server remove {name}"))[0]["state"],
@@ -89,12 +89,12 @@ fn a_server_lives_its_whole_life_on_btrfs_and_on_zfs() {
             );
         }
         assert_eq!(
-            (lab.rows("server list").len(), lab.containers(place)),
+            (lab.rows("server list").len(), lab.container_count(place)),
             (0, 0)
         );
         a_deleted_server_comes_back_or_is_erased(&lab, address);
     }
-    lab.settle();
+    lab.wait_until_tasks_end();
     assert_eq!(lab.subvolumes(Host1).len(), 0);
     lab.run("network remove LAN");
 }
@@ -106,7 +106,7 @@ fn a_deleted_server_comes_back_or_is_erased(lab: &Lab, address: &str) {
     for name in ["back", "copy"] {
         lab.run(&format!("server remove {name} --purge"));
     }
-    lab.refused("server undelete copy", 3, "deleted server");
+    lab.assert_refused("server undelete copy", 3, "deleted server");
 }
 
 fn a_result_has_the_task_and_the_server(lab: &Lab, result: &Value, address: &str) {
@@ -155,7 +155,7 @@ fn a_rename_changes_only_the_name_in_the_list(lab: &Lab) {
 }
 
 fn clones_get_addresses_of_their_own(lab: &Lab, address: &str) {
-    lab.refused(
+    lab.assert_refused(
         &format!("server clone main copy --address {address}"),
         3,
         "in use by the virtual server main",
@@ -176,12 +176,12 @@ fn clones_get_addresses_of_their_own(lab: &Lab, address: &str) {
 
 fn a_new_mac_address_applies_live_or_at_the_next_start(lab: &Lab, address: &str) {
     let taken = lab.server("copy")["mac"].as_str().unwrap().to_owned();
-    lab.refused(
+    lab.assert_refused(
         &format!("server mac main {taken}"),
         3,
         "in use by the virtual server copy",
     );
-    lab.refused(
+    lab.assert_refused(
         "server mac main 01:00:5e:00:00:01",
         2,
         "is a multicast address",
@@ -192,7 +192,7 @@ fn a_new_mac_address_applies_live_or_at_the_next_start(lab: &Lab, address: &str)
         let mut neighbours = lab
             .cluster
             .network
-            .run_in(DemoNamespace::Office, "/usr/sbin/ip");
+            .command_in(DemoNamespace::Office, "/usr/sbin/ip");
         output_of(neighbours.args(["neighbour", "show", address])).contains("02:aa:00:00:00:01")
     });
     assert!(
@@ -213,7 +213,7 @@ fn a_new_mac_address_applies_live_or_at_the_next_start(lab: &Lab, address: &str)
 
 fn one_command_acts_on_several_servers(lab: &Lab, place: DemoNamespace) {
     let names = |line: &str| Vec::from_iter(lab.rows(line).iter().map(|row| row["name"].clone()));
-    lab.refused("server stop main typo", 3, "typo");
+    lab.assert_refused("server stop main typo", 3, "typo");
     assert_eq!(lab.server("main")["wanted"], "running");
     assert_eq!(names("server stop main copy main"), ["main", "copy"]);
     assert_eq!(
@@ -227,7 +227,7 @@ fn one_command_acts_on_several_servers(lab: &Lab, place: DemoNamespace) {
         lab.run("server list --host host3"),
         "no virtual servers match\n"
     );
-    lab.refused("server copy main copy", 3, "failed for 2 of 2: main copy");
+    lab.assert_refused("server copy main copy", 3, "failed for 2 of 2: main copy");
     lab.run("server start main copy");
 }
 
@@ -248,7 +248,7 @@ fn protection_knows_a_server_and_a_host_that_restarts_brings_it_back() {
         lab.run("attacks").contains("pbx1")
     });
     wait_until("its host drops the attacker", || {
-        lab.cluster.kernel_holds(Host1, [10, 77, 0, 66].into())
+        lab.cluster.kernel_blocks(Host1, [10, 77, 0, 66].into())
     });
     lab.run("server set pbx1 --rule sweep=observe --bad-registrations-per-minute 30");
     assert!(
@@ -259,7 +259,7 @@ fn protection_knows_a_server_and_a_host_that_restarts_brings_it_back() {
     fs::write(lab.file("pbx1", "mark"), "kept").unwrap();
     lab.kill(Host1);
     assert!(lab.shut_down(Host1));
-    assert_eq!(lab.containers(Host1), 0);
+    assert_eq!(lab.container_count(Host1), 0);
     lab.revive(Host1);
     lab.register_at("10.77.0.20");
     assert_eq!(

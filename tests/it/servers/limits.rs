@@ -31,7 +31,7 @@ impl Lab {
              ping -c 3 -i 0.2 -W 1 -I {address} {office} >/dev/null && echo answered
              ip address del {address}/32 dev eth0"
         );
-        self.inside(name, &line) == "answered"
+        self.shell_output(name, &line) == "answered"
     }
 
     /// Asserts that the server has a disk of 32 MiB, 64 processes, and a filter that allows the
@@ -44,7 +44,7 @@ impl Lab {
         let line =
             "dd if=/dev/zero of=/root/big bs=1M count=48 conv=fsync 2>/dev/null || echo disk; rm /root/big
                     sh -c 'for n in $(seq 80); do sleep 1 & done' >/dev/null 2>&1 || echo processes";
-        assert_eq!(self.inside(name, line), "disk\nprocesses", "{name}");
+        assert_eq!(self.shell_output(name, line), "disk\nprocesses", "{name}");
         wait_until("the floating address works", || {
             self.succeeds_inside(name, "true & true & true & true & wait")
                 && self.is_answered_as(name, FLOATING)
@@ -149,9 +149,9 @@ fn a_quota_is_exact_under_200_requests_at_once_at_three_hosts() {
         .iter()
         .filter(|(_, body)| body.contains("quota of acme for servers is 7"));
     assert_eq!(refused.count(), 193, "{results:?}");
-    lab.settle();
+    lab.wait_until_tasks_end();
     assert_eq!(lab.rows("server list").len(), 7);
-    lab.refused(
+    lab.assert_refused(
         "server add more --customer acme --memory 16M",
         3,
         "quota of acme for servers is 7",
@@ -171,18 +171,18 @@ fn a_host_refuses_what_cannot_fit_and_its_pools_grow_and_go() {
         return;
     };
     lab.without_default_copies("The second pool must be empty, so that it can be removed.");
-    lab.refused(
+    lab.assert_refused(
         "server add huge --memory 15T",
         3,
         "15 TiB of memory do not fit",
     );
     lab.run("server add pbx --memory 64M --grace 1");
-    lab.refused("server set pbx --disk 2G", 3, "less than a disk of 2 GiB");
+    lab.assert_refused("server set pbx --disk 2G", 3, "less than a disk of 2 GiB");
     lab.run("storage grow btrfs --to 3G");
     lab.run("server set pbx --disk 2G");
     assert!(lab.run("capacity show").contains("64 MiB"));
 
-    lab.refused("storage remove btrfs", 3, "still has virtual servers");
+    lab.assert_refused("storage remove btrfs", 3, "still has virtual servers");
     lab.run("storage remove btrfs --host host2");
     assert_eq!(lab.rows("storage list").len(), 1);
     lab.run_at(Host2, "storage init --loop 300M");

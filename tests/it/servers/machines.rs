@@ -7,8 +7,8 @@ use serde_json::Value;
 use traffic::namespaces::DemoNamespace::{self, Host1, Host2, Host3};
 
 use super::Lab;
-use super::kills::watch;
-use super::lab::{ELSEWHERE, READY};
+use super::kills::wait_for_task_steps;
+use super::lab::{ELSEWHERE, ENGINE_HOSTS};
 use super::small_machine::{count, has_counted, is_running, make_counter, monitor};
 use crate::support::{Scratch, output_of, wait_for, wait_until};
 
@@ -38,7 +38,7 @@ impl Machines {
         lab.without_default_copies(
             "A failover from a host that is cut off would boot the machine a second time.",
         );
-        for place in READY {
+        for place in ENGINE_HOSTS {
             lab.start_engine_service(place, false);
             lab.run_at(place, "storage init --kind qcow2");
         }
@@ -46,7 +46,7 @@ impl Machines {
         let [disk, iso] = make_counter(folder.path());
         let not_an_iso = disk.with_file_name("wrong.ISO");
         std::fs::rename(disk, &not_an_iso).unwrap();
-        lab.refused(
+        lab.assert_refused(
             &format!("image add wrong {}", not_an_iso.display()),
             2,
             "is no ISO",
@@ -56,7 +56,7 @@ impl Machines {
                 .contains("--iso counter")
         );
         let create = "server add vm --engine qemu --allow-emulation --iso counter --memory 64M --grace 0 --host host1";
-        lab.refused(create, 2, "--disk 20G");
+        lab.assert_refused(create, 2, "--disk 20G");
         lab.run(&format!("{create} --disk 64M"));
         let mut machines = Self {
             id: lab.server("vm")["id"].as_str().unwrap().to_owned(),
@@ -78,26 +78,26 @@ impl Machines {
 
     fn folder(&self, place: DemoNamespace) -> PathBuf {
         self.lab
-            .directory(place)
+            .engine_directory(place)
             .join("servers")
             .join(self.id(place))
     }
 
     fn volume(&self, place: DemoNamespace) -> PathBuf {
         self.lab
-            .directory(place)
+            .engine_directory(place)
             .join("pools/qcow2/palisade/volumes")
             .join(self.id(place))
     }
 
     /// Fills a block of the disk with this byte, as the guest would.
-    fn write(&self, place: DemoNamespace, byte: u8) {
+    fn write_disk_block(&self, place: DemoNamespace, byte: u8) {
         let drive = "/machine/peripheral-anon/device[0]/virtio-backend";
         let line = format!("qemu-io -d {drive} \"write -P {byte} 1M 64k\"");
         assert_eq!(monitor(&self.folder(place), &line).unwrap(), "");
     }
 
-    fn runs_with(&self, place: DemoNamespace, byte: u8) {
+    fn assert_runs_with(&self, place: DemoNamespace, byte: u8) {
         self.wait_until_it_counts(place);
         let read = ["-r", "-U", "-c", &format!("read -P {byte} 1M 64k")];
         output_of(
@@ -117,13 +117,13 @@ impl Machines {
 
     /// The VM's host and the other host, once everything has settled. Checks that the VM has not
     /// rebooted.
-    fn hosts(&self) -> [DemoNamespace; 2] {
-        self.lab.settle();
+    fn settled_hosts(&self) -> [DemoNamespace; 2] {
+        self.lab.wait_until_tasks_end();
         wait_until("the machine is shown as running", || {
             self.lab.server("vm")["state"] == "running"
         });
         let hosts = if self.lab.server("vm")["host"]["name"] == "host1" {
-            READY
+            ENGINE_HOSTS
         } else {
             [Host2, Host1]
         };
@@ -139,7 +139,7 @@ impl Machines {
 
     /// Disrupts the source or the target once a live move has done this many steps.
     fn disrupt_live_move(&mut self, steps: u64, side: usize, disruption: Disruption) {
-        let hosts = self.hosts();
+        let hosts = self.settled_hosts();
         let earlier_tasks = Vec::from_iter(
             self.lab
                 .cluster
@@ -151,7 +151,7 @@ impl Machines {
         wait_until("the host that was struck last is back", || {
             self.lab.attempt(Host3, &line).0 == 0
         });
-        let steps_done = watch(
+        let steps_done = wait_for_task_steps(
             &self.lab,
             |task| !earlier_tasks.contains(&task["id"]),
             steps,
@@ -188,13 +188,13 @@ impl Machines {
             task["problem"]["detail"]
         );
         assert_eq!(
-            self.hosts()[0],
+            self.settled_hosts()[0],
             hosts[usize::from(task["state"] == "completed")]
         );
     }
 
     fn newest_task(&self) -> Value {
-        self.lab.cluster.answer(Host3, "/vps-tasks?per=1")["items"][0].take()
+        self.lab.cluster.wait_for_answer(Host3, "/vps-tasks?per=1")["items"][0].take()
     }
 }
 
@@ -218,12 +218,12 @@ fn a_machine_boots_from_an_iso_moves_live_and_is_drained() {
         return;
     };
     let lab = &machines.lab;
-    lab.refused("server cp vm:/etc/hosts -", 2, "qemu-guest-agent");
+    lab.assert_refused("server cp vm:/etc/hosts -", 2, "qemu-guest-agent");
     assert!(
         lab.run("server move vm --to host2 --live")
             .contains("it ran on")
     );
-    assert_eq!(machines.hosts()[0], Host2);
+    assert_eq!(machines.settled_hosts()[0], Host2);
     let drive = |place| monitor(&machines.folder(place), "info block").unwrap();
     assert!(drive(Host2).contains("installer.iso") && lab.server("vm")["iso"] == "counter");
     assert_eq!(lab.run("server eject vm"), "ejected counter from vm\n");
@@ -233,7 +233,7 @@ fn a_machine_boots_from_an_iso_moves_live_and_is_drained() {
 
     lab.run("host drain host2");
     assert_eq!(
-        (machines.hosts()[0], &machines.newest_task()["live"]),
+        (machines.settled_hosts()[0], &machines.newest_task()["live"]),
         (Host1, &Value::Bool(true))
     );
     lab.run("host undrain host2");
@@ -244,7 +244,7 @@ fn a_machine_boots_from_an_iso_moves_live_and_is_drained() {
     } else {
         Host1
     };
-    machines.lab.refused(
+    machines.lab.assert_refused(
         &format!("server move vm --to {other} --live"),
         3,
         "without --live",
@@ -281,7 +281,7 @@ fn a_machine_is_billed_taken_over_by_a_site_and_fails_over() {
     lab.run("replication add geo --to-site offsite --every 24h --no-measure");
     lab.run("replication pause geo");
     for (byte, sync) in [(1, "FULL"), (2, "INCR")] {
-        machines.write(Host1, byte);
+        machines.write_disk_block(Host1, byte);
         assert!(lab.run("replication run geo").contains(sync));
     }
     lab.run_at(ELSEWHERE, "site map main LAN --to SPARE");
@@ -294,14 +294,14 @@ fn a_machine_is_billed_taken_over_by_a_site_and_fails_over() {
         .as_str()
         .unwrap()
         .to_owned();
-    machines.runs_with(ELSEWHERE, 2);
-    machines.write(ELSEWHERE, 3);
+    machines.assert_runs_with(ELSEWHERE, 2);
+    machines.write_disk_block(ELSEWHERE, 3);
     lab.set_cable(ELSEWHERE, "up");
     wait_for(2, "the source stops its own copy", || {
         count(&machines.folder(Host1)).is_none()
     });
     lab.run("site failback offsite --all");
-    machines.runs_with(Host1, 3);
+    machines.assert_runs_with(Host1, 3);
 
     let is_billed = |row: &Value| {
         ["running_hours", "cpu_seconds"]
@@ -311,10 +311,10 @@ fn a_machine_is_billed_taken_over_by_a_site_and_fails_over() {
     wait_for(3, "the machine has usage", || {
         lab.rows("usage").iter().any(is_billed)
     });
-    machines.write(Host1, 4);
+    machines.write_disk_block(Host1, 4);
     lab.run("readiness defaults --copy-every 5m");
-    lab.wait_until_it_is_safe("vm");
+    lab.wait_until_it_can_fail_over("vm");
     lab.set_cable(Host1, "down");
     lab.wait_until_it_runs("vm", Host2);
-    machines.runs_with(Host2, 4);
+    machines.assert_runs_with(Host2, 4);
 }

@@ -26,7 +26,7 @@ fn history(lab: &Lab) -> Vec<Value> {
         .unwrap_or_default()
 }
 
-fn files(lab: &Lab, place: DemoNamespace) -> usize {
+fn history_file_count(lab: &Lab, place: DemoNamespace) -> usize {
     let files = fs::read_dir(lab.cluster.data(place).join("figures"))
         .into_iter()
         .flatten()
@@ -61,7 +61,7 @@ fn a_history_fills_survives_a_restart_and_follows_its_server() {
             .any(is_full)
     );
     assert!(lab.run("server history pbx").contains("bps"));
-    let metrics = crate::metrics::checked(&lab.cluster);
+    let metrics = crate::metrics::scrape_and_check(&lab.cluster);
     for series in [
         r#"palisade_vps_memory_bytes{server="pbx","#,
         "\npalisade_host_memory_used_bytes ",
@@ -106,11 +106,11 @@ fn a_history_fills_survives_a_restart_and_follows_its_server() {
 
     lab.run("server move pbx --to host2");
     wait_until("the history has moved", || {
-        [files(&lab, Host1), files(&lab, Host2)] == [0, 1]
+        [history_file_count(&lab, Host1), history_file_count(&lab, Host2)] == [0, 1]
     });
     wait_until("the new host shows it", || cpu_history(&lab) == before);
     lab.run("server remove pbx --purge");
-    wait_until("the history is removed", || files(&lab, Host2) == 0);
+    wait_until("the history is removed", || history_file_count(&lab, Host2) == 0);
 }
 
 fn a_busy_process_is_shown_with_its_server(lab: &Lab) {

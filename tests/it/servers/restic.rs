@@ -127,10 +127,10 @@ fn a_new_cluster_gets_its_state_and_its_servers_from_a_repository() {
     assert!(lab.rows_at(ELSEWHERE, "backup dataset list").is_empty());
 
     lab.run_manual_section("disaster-recovery.md", "Everything is lost", &variables);
-    recover(&mut lab, &by_hand.join("state"));
+    recover_from_state(&mut lab, &by_hand.join("state"));
 }
 
-fn recover(lab: &mut Lab, state: &Path) {
+fn recover_from_state(lab: &mut Lab, state: &Path) {
     let line = format!("recover --from-state {}", state.display());
     assert!(
         lab.attempt(ELSEWHERE, &line)
@@ -161,7 +161,7 @@ fn recover(lab: &mut Lab, state: &Path) {
         "ada@example.net"
     );
     wait_for(2, "the attacker stays out", || {
-        lab.cluster.kernel_holds(ELSEWHERE, [203, 0, 113, 9].into())
+        lab.cluster.kernel_blocks(ELSEWHERE, [203, 0, 113, 9].into())
     });
     let restored = lab.run_at(ELSEWHERE, "backup restore pbx1");
     assert!(
@@ -221,7 +221,7 @@ fn a_state_and_an_export_of_format_1_open_completely() {
     let code = fs::read_to_string(old.path().join("ada.recovery-code")).unwrap();
     let sign_in = |code: &str| {
         let body = json!({ "email": ADA, "password": PASSWORD, "code": code }).to_string();
-        let mut curl = lab.cluster.network.run_in(ELSEWHERE, "/usr/bin/curl");
+        let mut curl = lab.cluster.network.command_in(ELSEWHERE, "/usr/bin/curl");
         output_of(curl.args([
             "-s",
             "--json",

@@ -14,13 +14,13 @@ fn ip(lab: &Lab, place: DemoNamespace, line: &str) -> String {
     output_of(
         lab.cluster
             .network
-            .run_in(place, "/usr/sbin/ip")
+            .command_in(place, "/usr/sbin/ip")
             .args(line.split(' ')),
     )
 }
 
 /// The items that `palisade status` lists as needing attention. Its exit code is about the cluster.
-fn attention(lab: &Lab) -> String {
+fn attention_items(lab: &Lab) -> String {
     lab.attempt(Host1, "status")
         .1
         .split("Needs attention")
@@ -42,7 +42,7 @@ fn a_bridge_of_the_administrator_is_waited_for_and_never_made() {
         "{added}"
     );
     lab.run("server add pbx1 --network VOICE --grace 1");
-    lab.refused(
+    lab.assert_refused(
         "server move pbx1 --to host2",
         3,
         "host host2 has no bridge br1 for the network VOICE",
@@ -51,7 +51,7 @@ fn a_bridge_of_the_administrator_is_waited_for_and_never_made() {
     lab.run("server move pbx1 --to host2");
 
     ip(&lab, Host2, "link delete br1");
-    wait_until("the server is reported", || attention(&lab).contains("br1"));
+    wait_until("the server is reported", || attention_items(&lab).contains("br1"));
     assert!(!ip(&lab, Host2, "-o link").contains("br1"));
     add_bridge(Host2);
     wait_until("it is plugged in again", || {
@@ -74,7 +74,7 @@ fn a_bridge_of_the_administrator_is_waited_for_and_never_made() {
         lab.run("network add TYPO 10.89.1.0/24 --bridge vmbr0")
             .contains("reaches 10.89.1.0/24 already")
     );
-    lab.refused(
+    lab.assert_refused(
         "server add pbx2 --network TYPO --host host2",
         3,
         "has no bridge vmbr0",
@@ -106,7 +106,7 @@ fn a_server_stays_at_its_source_if_the_target_cannot_run_it() {
     );
     assert_eq!(lab.server("pbx1")["since"], since);
     lab.run("server set pbx1 --memory 64M");
-    lab.settle();
+    lab.wait_until_tasks_end();
 
     // No check sees that a file is in the way of the server's folder.
     let folder = lab
@@ -115,7 +115,7 @@ fn a_server_stays_at_its_source_if_the_target_cannot_run_it() {
         .with_file_name("data-engines/servers");
     fs::create_dir_all(&folder).unwrap();
     fs::write(folder.join(lab.server("pbx1")["id"].as_str().unwrap()), "").unwrap();
-    lab.refused(
+    lab.assert_refused(
         "server move pbx1 --to host2",
         1,
         "pbx1 does not start on host2, so it goes on at host1",
@@ -123,7 +123,7 @@ fn a_server_stays_at_its_source_if_the_target_cannot_run_it() {
     wait_until("it runs at its source", || {
         lab.server("pbx1")["state"] == "running"
     });
-    assert_eq!([Host1, Host2].map(|place| lab.containers(place)), [1, 0]);
+    assert_eq!([Host1, Host2].map(|place| lab.container_count(place)), [1, 0]);
     assert_eq!(
         fs::read_to_string(lab.file("pbx1", "mark")).unwrap(),
         "kept"
@@ -170,7 +170,7 @@ fn a_move_turns_back_from_a_host_on_which_its_server_is_not_reached() {
     wait_until("it runs at its source", || runs_on("host1"));
 
     // This time the server has dropped unknown sources before the move, too.
-    lab.settle();
+    lab.wait_until_tasks_end();
     lab.run("server move pbx1 --to host2 --now");
     wait_until("it runs at its target", || runs_on("host2"));
 }
@@ -230,11 +230,11 @@ fn a_point_that_was_deleted_by_hand_is_struck_before_it_is_needed() {
         output.contains("it has no recovery point until the job offsite runs"),
         "{output}"
     );
-    let needs = attention(&lab);
+    let needs = attention_items(&lab);
     assert!(needs.contains("pbx1: it has no recovery point"), "{needs}");
     lab.run("replication run offsite");
     wait_until("it is protected again", || {
-        !attention(&lab).contains("recovery point")
+        !attention_items(&lab).contains("recovery point")
     });
 }
 
@@ -252,7 +252,7 @@ fn a_backup_without_its_telephone_system_fails_its_check_and_the_good_one_stays(
             .contains("pbx1: its restore test passed")
     );
     fs::remove_file(lab.file("pbx1", "usr/bin/palisade")).unwrap();
-    lab.refused(
+    lab.assert_refused(
         "backup job run nightly",
         1,
         "answered no SIP on port 5060, which pbx1 did when it was copied",
@@ -268,7 +268,7 @@ fn a_backup_without_its_telephone_system_fails_its_check_and_the_good_one_stays(
             .iter()
             .all(|backup| Some(1 << 20) < backup["size_bytes"].as_u64())
     });
-    assert!(attention(&lab).contains("failed its restore test"));
+    assert!(attention_items(&lab).contains("failed its restore test"));
 
     lab.run("server remove pbx1");
     let restored = lab.run(&format!(

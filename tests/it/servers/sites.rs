@@ -97,15 +97,15 @@ fn a_site_is_paired_drills_takes_over_and_gives_the_server_back() {
     assert_eq!(lab.server_at(ELSEWHERE)["mac"], mac);
     lab.set_cable(ELSEWHERE, "up");
     wait_for(2, "the source stops its own copy", || {
-        lab.containers(Host1) == 0
+        lab.container_count(Host1) == 0
     });
-    lab.refused(
+    lab.assert_refused(
         "server start pbx1",
         3,
         "palisade site failback offsite pbx1",
     );
     lab.register_at(ADDRESS);
-    come_back(&lab);
+    fail_back(&lab);
 }
 
 fn take_over(lab: &Lab) {
@@ -124,9 +124,9 @@ fn take_over(lab: &Lab) {
     );
 }
 
-fn come_back(lab: &Lab) {
+fn fail_back(lab: &Lab) {
     wait_for(2, "the source's attackers stay out", || {
-        lab.cluster.kernel_holds(ELSEWHERE, [203, 0, 113, 9].into())
+        lab.cluster.kernel_blocks(ELSEWHERE, [203, 0, 113, 9].into())
     });
     lab.run("site failback offsite --all");
     let failback = lab

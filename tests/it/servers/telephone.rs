@@ -36,7 +36,7 @@ use crate::support::{may_make_namespaces, output_of, wait_for};
 const TOOLS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../target/tools");
 const PBX: IpAddr = IpAddr::V4(Ipv4Addr::new(10, 77, 0, 20));
 
-fn patience() -> u32 {
+fn timeout_factor() -> u32 {
     env::var("PALISADE_PATIENCE").map_or(1, |text| {
         text.parse().expect("PALISADE_PATIENCE is a number")
     })
@@ -44,12 +44,12 @@ fn patience() -> u32 {
 
 /// Waits as long as the guest may need to boot on a busy machine.
 fn wait(what: &str, reached: impl FnMut() -> bool) {
-    wait_for(3 * patience(), what, reached);
+    wait_for(3 * timeout_factor(), what, reached);
 }
 
 /// Hosts with these sections in their configuration. Only emulation gets them a long lease.
 fn bare_lab(test: &str, sections: &str) -> Option<Lab> {
-    if patience() > 1 || Store::chosen().is_machine {
+    if timeout_factor() > 1 || Store::chosen().is_machine {
         Lab::bare_with_long_lease(test, sections, EMULATION_STARVES_HOSTS)
     } else {
         Lab::bare_with(test, sections)
@@ -131,7 +131,7 @@ fn a_telephone_system_is_copied_moved_and_restored_and_loses_nothing() {
     thread::scope(|scope| {
         scope.spawn(|| {
             office.enter().unwrap();
-            let mut customer = CustomerWorkload::arrive();
+            let mut customer = CustomerWorkload::start();
             replicate(&lab, &mut customer);
             let backup = back_up(&lab, &mut customer);
             relocate(
@@ -149,7 +149,7 @@ fn a_telephone_system_is_copied_moved_and_restored_and_loses_nothing() {
             );
             run_and_check_tasks(&lab, "server remove pbx");
             run_and_check_tasks(&lab, "backup restore pbx");
-            customer.continues_from(backup);
+            customer.continue_from(backup);
         });
     });
 }
@@ -160,7 +160,7 @@ fn create(lab: &Lab, store: &Store) {
     } else {
         "--root-password-stdin"
     };
-    let grace = (120 * patience()).min(600);
+    let grace = (120 * timeout_factor()).min(600);
     let mut command = lab.command(
         Host1,
         &format!("server add pbx --address {PBX} --memory 512M --grace {grace} {options}"),
@@ -195,7 +195,7 @@ fn run_and_check_tasks(lab: &Lab, line: &str) -> Vec<Value> {
 }
 
 /// Runs a command that copies the server once, and returns that task.
-fn copy(lab: &Lab, line: &str) -> Value {
+fn run_copy(lab: &Lab, line: &str) -> Value {
     let mut copies = run_and_check_tasks(lab, line);
     copies.retain(|task| task["sync"].is_string());
     assert_eq!(copies.len(), 1, "`palisade {line}`: {copies:?}");
@@ -213,8 +213,8 @@ fn replicate(lab: &Lab, customer: &mut CustomerWorkload) {
         "incremental",
         "incremental",
     ] {
-        assert_eq!(copy(lab, "replication run offsite")["sync"], sync);
-        customer.has_noticed_nothing();
+        assert_eq!(run_copy(lab, "replication run offsite")["sync"], sync);
+        customer.assert_undisturbed();
     }
 }
 
@@ -224,10 +224,10 @@ fn back_up(lab: &Lab, customer: &mut CustomerWorkload) -> ExpectedRows {
     lab.run("backup dataset add vault --host host2 --keep-last 1");
     lab.run("backup job add nightly --dataset vault --every 24h --servers pbx");
     lab.run("backup job pause nightly");
-    copy(lab, "backup job run nightly");
-    customer.has_noticed_nothing();
+    run_copy(lab, "backup job run nightly");
+    customer.assert_undisturbed();
     let point = customer
-        .works_during(|| assert_eq!(copy(lab, "backup job run nightly")["sync"], "incremental"));
+        .rows_around_copy(|| assert_eq!(run_copy(lab, "backup job run nightly")["sync"], "incremental"));
     let backups = lab.rows("backup list --dataset vault");
     let newest = backups
         .iter()
@@ -241,14 +241,14 @@ fn back_up(lab: &Lab, customer: &mut CustomerWorkload) -> ExpectedRows {
         checks.iter().any(|task| task["answers_sip"] == true),
         "{checks:?}"
     );
-    customer.has_noticed_nothing();
+    customer.assert_undisturbed();
     point
 }
 
 /// Brings the server to the third host.
 fn relocate(lab: &Lab, customer: &mut CustomerWorkload, line: &str, sync: &str) {
-    customer.loses_no_row_in(|| {
-        let task = copy(lab, line);
+    customer.assert_no_row_lost_in(|| {
+        let task = run_copy(lab, line);
         assert!(
             task["sync"] == sync && task["stop"]["graceful"] == true,
             "`palisade {line}`: {task}"
@@ -258,7 +258,7 @@ fn relocate(lab: &Lab, customer: &mut CustomerWorkload, line: &str, sync: &str) 
 }
 
 fn take_over(lab: &Lab, customer: &mut CustomerWorkload) {
-    let point = customer.works_during(|| drop(copy(lab, "replication run offsite")));
+    let point = customer.rows_around_copy(|| drop(run_copy(lab, "replication run offsite")));
     let newest = lab
         .rows("server points pbx")
         .into_iter()
@@ -271,7 +271,7 @@ fn take_over(lab: &Lab, customer: &mut CustomerWorkload) {
             newest["id"].as_str().unwrap()
         ),
     );
-    customer.continues_from(point);
+    customer.continue_from(point);
     assert_eq!(lab.server("pbx")["host"]["name"], "host2");
 }
 
@@ -281,7 +281,7 @@ fn the_phone_rings_after_each_operation_and_every_voicemail_is_found() {
     if may_make_namespaces("the_phone_rings_after_each_operation_and_every_voicemail_is_found") {
         let folder = env::temp_dir();
         let steps = "copy kill-host bring-back";
-        real_systems::run(&[&format!(
+        real_systems::run_programs(&[&format!(
             "../faults/month.py --customers 1 --dir {} {steps}",
             folder.display()
         )]);

@@ -23,8 +23,8 @@ use crate::clocks::FAKETIME;
 use crate::support::{not_run, output_of, thread_in, wait_for, wait_until};
 
 const TEST: &str = "usage_follows_the_kernel_through_a_move_a_failover_and_a_new_month";
-const COUNTED: [&str; 3] = ["cpu_seconds", "received_bytes", "sent_bytes"];
-const TIMED: [&str; 2] = ["running_hours", "memory_gib_hours"];
+const COUNTER_FIELDS: [&str; 3] = ["cpu_seconds", "received_bytes", "sent_bytes"];
+const TIME_FIELDS: [&str; 2] = ["running_hours", "memory_gib_hours"];
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 type UsageValues = BTreeMap<&'static str, f64>;
@@ -84,7 +84,7 @@ fn find_init(id: &str) -> Option<PathBuf> {
 }
 
 /// Adds up all runs of a server until the channel closes.
-fn watch(id: &str, until: &mpsc::Receiver<()>) -> UsageValues {
+fn sum_kernel_usage(id: &str, until: &mpsc::Receiver<()>) -> UsageValues {
     let mut runs = BTreeMap::new();
     let mut times = [0.0; 2];
     let mut init = None;
@@ -104,11 +104,11 @@ fn watch(id: &str, until: &mpsc::Receiver<()>) -> UsageValues {
             Some(process)
         });
     }
-    let sums = (0..COUNTED.len()).map(|index| runs.values().map(|run| run[index]).sum());
-    COUNTED
+    let sums = (0..COUNTER_FIELDS.len()).map(|index| runs.values().map(|run| run[index]).sum());
+    COUNTER_FIELDS
         .into_iter()
         .zip(sums)
-        .chain(TIMED.into_iter().zip(times))
+        .chain(TIME_FIELDS.into_iter().zip(times))
         .collect()
 }
 
@@ -130,7 +130,7 @@ fn billed(lab: &Lab, month: Month, field: &str) -> f64 {
 }
 
 /// The server computes, talks with the office, and then idles until the cluster has counted that.
-fn work(lab: &Lab, month: Month, minutes: u32) {
+fn generate_usage(lab: &Lab, month: Month, minutes: u32) {
     let listener = thread_in(&lab.cluster.network, Office, || {
         TcpListener::bind("0.0.0.0:0")
     })
@@ -208,17 +208,17 @@ fn usage_follows_the_kernel_through_a_move_a_failover_and_a_new_month() {
     );
     let id = lab.server("pbx")["id"].as_str().unwrap().to_owned();
     let (watching, ended) = mpsc::channel();
-    let kernel = thread::spawn(move || watch(&id, &ended));
+    let kernel = thread::spawn(move || sum_kernel_usage(&id, &ended));
     lab.run("server start pbx");
-    work(&lab, month, minutes);
+    generate_usage(&lab, month, minutes);
 
     lab.run("server move pbx --to host1 --now");
-    lab.wait_until_it_is_safe("pbx");
-    work(&lab, month, minutes);
+    lab.wait_until_it_can_fail_over("pbx");
+    generate_usage(&lab, month, minutes);
     lab.cut_power(Host1);
     lab.wait_until_it_runs("pbx", Host2);
 
-    work(&lab, month, minutes);
+    generate_usage(&lab, month, minutes);
     let has_run = |month| usage(&lab, month)["servers"][0]["running_hours"].as_f64() > Some(0.0);
     wait_for(2 + minutes, "the new month has begun", || {
         has_run(month.next())
@@ -236,7 +236,7 @@ fn usage_follows_the_kernel_through_a_move_a_failover_and_a_new_month() {
     lab.start_engine_service(Host1, false);
     restart_ahead(&mut lab, &[Host1], ahead + 660);
     wait_until("the host is back", || lab.cluster.is_whole());
-    lab.settle();
+    lab.wait_until_tasks_end();
     assert_eq!(usage(&lab, month)["servers"], closed);
     let ratios = UsageValues::from_iter(
         kernel
@@ -251,7 +251,7 @@ fn usage_follows_the_kernel_through_a_move_a_failover_and_a_new_month() {
     );
     for (field, ratio) in ratios
         .iter()
-        .filter(|(field, _)| COUNTED.contains(field) || minutes > 0)
+        .filter(|(field, _)| COUNTER_FIELDS.contains(field) || minutes > 0)
     {
         assert!((0.98..=1.02).contains(ratio), "{field}: {ratios:?}");
     }

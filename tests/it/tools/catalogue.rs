@@ -60,7 +60,7 @@ pub(super) struct Row {
     pub(super) tool: Tool,
     /// The arguments. `{v4}` and `{v6}` stand for the tool's own addresses.
     pub(super) line: &'static str,
-    pub(super) over: &'static str,
+    pub(super) transport: &'static str,
     pub(super) expected: Expected,
 }
 
@@ -70,7 +70,7 @@ pub(super) enum Expected {
     /// The first verdict, and the strongest sanction of all.
     Attack {
         first: (Rule, Evidence),
-        most: Sanction,
+        strongest: Sanction,
     },
     /// The rule of the first verdict; the strongest sanction is a soft block or a block.
     Guess { first: Rule },
@@ -87,11 +87,11 @@ const fn row(
 ) -> Row {
     Row {
         tool,
-        over: transport,
+        transport,
         line,
         expected: Expected::Attack {
             first,
-            most: strongest,
+            strongest,
         },
     }
 }
@@ -101,7 +101,7 @@ const fn row(
 const fn guess(tool: Tool, transport: &'static str, line: &'static str, first: Rule) -> Row {
     Row {
         tool,
-        over: transport,
+        transport,
         line,
         expected: Expected::Guess { first },
     }
@@ -110,7 +110,7 @@ const fn guess(tool: Tool, transport: &'static str, line: &'static str, first: R
 const fn honest(tool: Tool, transport: &'static str, line: &'static str) -> Row {
     Row {
         tool,
-        over: transport,
+        transport,
         line,
         expected: Expected::Honest,
     }

@@ -36,10 +36,10 @@ const OFFICE_DIGITS: u8 = 100;
 /// The folder of the project's SIPp scenarios.
 const SCENARIOS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tools/sipp");
 /// The script that changes the User-Agent of SIPVicious.
-const RENAMED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tools/renamed.py");
+const RENAME_SCRIPT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tools/renamed.py");
 /// Debian's path of nmap's scripts.
 const NMAP_DATA: &str = "/usr/share/nmap";
-const LAST: &[u8] = b"last packet of the recording";
+const LAST_PACKET: &[u8] = b"last packet of the recording";
 
 #[test]
 fn every_attack_tool_is_detected_and_the_office_is_not() {
@@ -76,16 +76,16 @@ fn every_attack_tool_is_detected_and_the_office_is_not() {
     let send_last_packet = || {
         UdpSocket::bind("10.77.0.13:0")
             .unwrap()
-            .send_to(LAST, "10.77.0.12:9")
+            .send_to(LAST_PACKET, "10.77.0.12:9")
             .unwrap()
     };
     assert_eq!(
         thread_in(&network, DemoNamespace::Host3, send_last_packet)
             .join()
             .unwrap(),
-        LAST.len()
+        LAST_PACKET.len()
     );
-    let recording = recorder.finish(LAST);
+    let recording = recorder.finish(LAST_PACKET);
 
     let verdicts = Verdicts::of(&recording);
     let mut failures = Vec::new();
@@ -154,7 +154,7 @@ impl Toolbox {
             sipvicious,
             found,
         };
-        toolbox.fill();
+        toolbox.write_input_files();
         toolbox
     }
 
@@ -213,9 +213,9 @@ impl Toolbox {
             }
         };
         if row.tool == Tool::TftpClient {
-            finish(&mut command, row);
+            run_to_end(&mut command, row);
         } else {
-            finish(command.args(rest.split(' ')).stdin(Stdio::null()), row);
+            run_to_end(command.args(rest.split(' ')).stdin(Stdio::null()), row);
         }
     }
 
@@ -229,7 +229,7 @@ impl Toolbox {
             )
         } else {
             let mut python = guest.run(installed.folder.join("python"), folder);
-            python.args([RENAMED, program]);
+            python.args([RENAME_SCRIPT, program]);
             python
         };
         command.env("HOME", folder);
@@ -237,7 +237,7 @@ impl Toolbox {
     }
 
     /// Writes the input files of the tools.
-    fn fill(&self) {
+    fn write_input_files(&self) {
         let write = |name: &str, lines: Vec<String>| {
             fs::write(self.folder.path().join(name), lines.join("\n") + "\n").unwrap();
         };
@@ -371,7 +371,7 @@ fn nmap(guest: &Guest, tool: Tool, script: &str, folder: &Path) -> Command {
 
 /// Runs a tool to its end. The exit codes of some tools depend on the findings, those of others
 /// show failure.
-fn finish(command: &mut Command, row: &Row) {
+fn run_to_end(command: &mut Command, row: &Row) {
     let Output {
         status,
         stdout,
@@ -420,7 +420,7 @@ fn start_dns_and_tftp(network: &Namespaces, place: DemoNamespace, folder: &Path)
     );
     arguments.push(format!("--tftp-root={}", folder.join("files").display()));
     start_dnsmasq(
-        network.run_in(place, "dnsmasq"),
+        network.command_in(place, "dnsmasq"),
         folder,
         &arguments,
         "TFTP root is",
@@ -469,7 +469,7 @@ impl Verdicts {
         let mut line = format!(
             "| {} | {} | `{}` | {sent} |",
             row.tool.name(),
-            row.over,
+            row.transport,
             row.line
         );
         for Verdict {
@@ -491,7 +491,7 @@ fn disagreement(row: &Row, found: &[&Verdict]) -> Option<String> {
     let (rule, evidence, most) = match row.expected {
         Expected::Attack {
             first: (rule, evidence),
-            most,
+            strongest: most,
         } => (rule, Some(evidence), vec![most]),
         Expected::Guess { first } => (first, None, vec![Sanction::SoftBlock, Sanction::Block]),
         Expected::Honest => return None,

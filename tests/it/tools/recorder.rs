@@ -32,7 +32,7 @@ impl Recorder {
     pub(super) fn start(network: &Namespaces) -> Self {
         let folder = Scratch::new("recorder");
         let log = File::create(folder.path().join("log")).unwrap();
-        let mut command = network.run_in(DemoNamespace::Wire, "tcpdump");
+        let mut command = network.command_in(DemoNamespace::Wire, "tcpdump");
         // Written immediately and as root, with a buffer (in KiB) for the floods.
         command.args([
             "-i", "br0", "-n", "-s", "0", "-U", "-B", "32768", "-Z", "root", "-w",

@@ -281,7 +281,7 @@ fn paths(tokens: &[String], place: &ModulePath) -> Vec<ModulePath> {
                     path.push(next.clone());
                     at += 2;
                 }
-                found.extend(absolute(&path, &here, &children).filter(|_| path.len() > 1));
+                if path.len() > 1 { found.extend(absolute(&path, &here, &children)); }
             }
             _ => {}
         }

@@ -1,6 +1,6 @@
 use super::*;
 
-const THIS: HostId = HostId::new(1);
+const THIS_HOST: HostId = HostId::new(1);
 const START_TIME: Timestamp = Timestamp::ZERO;
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -8,7 +8,7 @@ fn id(number: usize) -> CredentialId {
     SessionKey::of(&number.to_string()).id
 }
 
-fn record(number: usize, host: HostId) -> SignedIn {
+fn sign_in_record(number: usize, host: HostId) -> SignedIn {
     SignedIn {
         session: id(number),
         host,
@@ -19,7 +19,7 @@ fn record(number: usize, host: HostId) -> SignedIn {
 }
 
 fn session(number: usize, now: Instant) -> LoginSession {
-    LoginSession::new(CredentialKind::Session, record(number, THIS), now)
+    LoginSession::new(CredentialKind::Session, sign_in_record(number, THIS_HOST), now)
 }
 
 fn with_one_session() -> (Sessions, Instant) {
@@ -42,22 +42,22 @@ fn a_session_has_a_source_as_long_as_it_lives() {
     sessions.used_from(id(0), Some(one));
     sessions.used_from(id(0), Some(two));
     assert_eq!(sessions.sources(start), BTreeSet::from([two]));
-    assert_eq!(sessions.sources(start + LONGEST_IDLE), BTreeSet::new());
+    assert_eq!(sessions.sources(start + MAX_IDLE_TIME), BTreeSet::new());
 }
 
 #[test]
 fn a_session_ends_after_an_hour_without_use() {
     let (mut sessions, start) = with_one_session();
-    let used = start + LONGEST_IDLE - SECOND;
+    let used = start + MAX_IDLE_TIME - SECOND;
     assert!(sessions.touch(id(0), START_TIME, used).is_some());
     assert!(
         sessions
-            .touch(id(0), START_TIME, used + LONGEST_IDLE - SECOND)
+            .touch(id(0), START_TIME, used + MAX_IDLE_TIME - SECOND)
             .is_some()
     );
     assert!(
         sessions
-            .touch(id(0), START_TIME, used + LONGEST_IDLE * 2)
+            .touch(id(0), START_TIME, used + MAX_IDLE_TIME * 2)
             .is_none()
     );
 }
@@ -77,7 +77,7 @@ fn a_session_ends_after_twelve_hours_of_use_which_is_reported_every_five_minutes
     }
     assert!(
         sessions
-            .touch(id(0), START_TIME.after(LONGEST), start + LONGEST)
+            .touch(id(0), START_TIME.after(MAX_SESSION_AGE), start + MAX_SESSION_AGE)
             .is_none()
     );
     assert_eq!(reports, 143);
@@ -89,14 +89,14 @@ fn a_session_of_the_log_has_the_time_that_is_left_of_it_and_stays_ended() {
     let resumes = |sessions: &mut Sessions, [used, elapsed]: [u32; 2]| {
         let [used_at, clock] =
             [used, elapsed].map(|minutes| START_TIME.after(SECOND * 60 * minutes));
-        let logged = LoginSession::of_log(
+        let logged = LoginSession::from_log(
             CredentialKind::Session,
-            record(0, HostId::new(2)),
+            sign_in_record(0, HostId::new(2)),
             used_at,
             clock,
             now,
         );
-        sessions.resume(logged, &[], THIS, now);
+        sessions.resume(logged, &[], THIS_HOST, now);
         sessions.is_live(id(0), now)
     };
     for (minutes, is_live) in [
@@ -128,7 +128,7 @@ fn the_session_unused_for_longest_makes_room() {
         now += SECOND;
         sessions.open(session(number, now), &[], now);
     }
-    sessions.resume(session(0, now), &[], THIS, now);
+    sessions.resume(session(0, now), &[], THIS_HOST, now);
     assert_eq!(sessions.by_id.len(), MAX_PROVIDER_SESSIONS);
     assert!(!sessions.is_live(id(0), now) && sessions.is_live(id(1), now));
 }

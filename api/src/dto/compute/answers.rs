@@ -39,7 +39,7 @@ impl ComputeView<'_> {
             .map(|(network, _)| network)
             .collect::<Vec<_>>();
         external_networks.retain(|network| {
-            rights.has(Privilege::SipRead) && self.compute.sender_of(network.addr()).is_none()
+            rights.has(Privilege::SipRead) && self.compute.server_sending_from(network.addr()).is_none()
         });
         let unreported = Service::default();
         let systems = external_networks.iter().map(|network| {
@@ -68,20 +68,20 @@ impl ComputeView<'_> {
             });
         let cut_off = BTreeSet::from_iter(open.map(|alert| &alert.subject.id)).len();
         OverviewAnswers {
-            phones: phones(&overview.health, &Vec::from_iter(systems), cut_off),
-            hosts: hosts(overview),
-            backups: backups(overview),
-            alerts: alerts(overview),
+            phones: rate_phones(&overview.health, &Vec::from_iter(systems), cut_off),
+            hosts: rate_hosts(overview),
+            backups: rate_backups(overview),
+            alerts: rate_alerts(overview),
         }
     }
 }
 
-const fn exceeds(part: u64, percent: u64, whole: u64) -> bool {
+const fn exceeds_percentage(part: u64, percent: u64, whole: u64) -> bool {
     whole * percent < part * 100
 }
 
 /// Rates whether phones work. `Yes` needs evidence: registered phones, or calls they have made.
-fn phones(health: &Health, external: &[&Service], cut_off: usize) -> Answer {
+fn rate_phones(health: &Health, external: &[&Service], cut_off: usize) -> Answer {
     let count = |state: ServiceState| {
         external
             .iter()
@@ -102,9 +102,9 @@ fn phones(health: &Health, external: &[&Service], cut_off: usize) -> Answer {
     let refused = health.failing_accounts + sum(|service| service.failing_accounts);
     let answering = health.answering + count(ServiceState::Answering);
     let unchecked = systems.saturating_sub(answering + down + failing);
-    let is_troubled = exceeds((failing + cut_off) as u64, TROUBLED_PERCENT, systems as u64)
-        || exceeds(health.bad_calls, BAD_CALLS_PERCENT, health.recent_calls)
-        || exceeds(refused, REFUSED_PERCENT, registered);
+    let is_troubled = exceeds_percentage((failing + cut_off) as u64, TROUBLED_PERCENT, systems as u64)
+        || exceeds_percentage(health.bad_calls, BAD_CALLS_PERCENT, health.recent_calls)
+        || exceeds_percentage(refused, REFUSED_PERCENT, registered);
     if systems == 0 {
         Answer::Nothing
     } else if (down + failing > 0 && answering + unchecked == 0) || (refused > 0 && registered == 0)
@@ -119,7 +119,7 @@ fn phones(health: &Health, external: &[&Service], cut_off: usize) -> Answer {
     }
 }
 
-fn hosts(
+fn rate_hosts(
     Overview {
         health,
         hosts,
@@ -138,7 +138,7 @@ fn hosts(
     }
 }
 
-fn backups(Overview { backups, gaps, .. }: &Overview) -> Answer {
+fn rate_backups(Overview { backups, gaps, .. }: &Overview) -> Answer {
     let has_failed = gaps.iter().any(|gap| gap.kind == Gap::ProofFailed);
     if backups.ok && backups.fresh == 0 {
         Answer::Nothing
@@ -155,7 +155,7 @@ fn backups(Overview { backups, gaps, .. }: &Overview) -> Answer {
     }
 }
 
-fn alerts(Overview { alerts, gaps, .. }: &Overview) -> Answer {
+fn rate_alerts(Overview { alerts, gaps, .. }: &Overview) -> Answer {
     if alerts.ok && alerts.waiting > 0 {
         Answer::NotAll
     } else if alerts.ok {
@@ -198,7 +198,7 @@ mod tests {
                 })),
                 ..Overview::default()
             };
-            assert_eq!(alerts(&overview), answer, "{ok} {waiting}");
+            assert_eq!(rate_alerts(&overview), answer, "{ok} {waiting}");
         }
     }
 
@@ -243,7 +243,7 @@ mod tests {
             (large.clone(), 4, Answer::Yes),
             (Health { down: 1, ..large }, 0, Answer::NotAll),
         ] {
-            assert_eq!(phones(&health, &[], cut_off), answer, "{health:?}");
+            assert_eq!(rate_phones(&health, &[], cut_off), answer, "{health:?}");
         }
     }
 }

@@ -46,7 +46,7 @@ fn row(batch: &decide::Batch, state: BatchRowState, subject: &Subject) -> BatchR
 
 impl ComputeView<'_> {
     fn update_of(self, batch: &decide::Batch, subject: &Subject) -> Option<BatchRowUpdate> {
-        let task = self.compute.update_in(batch, subject.id)?;
+        let task = self.compute.update_task_in(batch, subject.id)?;
         let running_task = batch
             .items
             .get(&subject.id)?

@@ -9,12 +9,12 @@ use projections::decide::{OutageReason, Server, Task};
 use projections::plan::servers::takeover_wait;
 use projections::read::moment;
 
-use super::task::wait_for_host;
+use super::task::describe_wait_for_host;
 use super::{ComputeView, escape_for_display};
 
 impl ComputeView<'_> {
     pub(super) fn failover(self, server: &Server) -> Option<ServerFailover> {
-        let outcome = self.compute.failover_of(server, self.now)?;
+        let outcome = self.compute.failover_decision(server, self.now)?;
         let detail = match outcome {
             Ok(recovery)
                 if matches!(
@@ -30,7 +30,7 @@ impl ComputeView<'_> {
             Ok(recovery)
                 if let Some(end) = self
                     .compute
-                    .awaited_until(server.place.host)
+                    .cold_start_wait_until(server.place.host)
                     .filter(|end| self.now < *end) =>
             {
                 format!(
@@ -48,7 +48,7 @@ impl ComputeView<'_> {
                     |age| format!("from a recovery point that is {age} old"),
                 );
                 let target_name = self.host_name(recovery.host);
-                if self.may_run_on(server) {
+                if self.may_still_be_running(server) {
                     format!(
                         "nobody knows yet whether it answers; if it is silent, it fails over to host {target_name}, {data}"
                     )
@@ -85,7 +85,7 @@ impl ComputeView<'_> {
             true => self.compute.unanswered_since(server.id)?,
             false => self.compute.lease_end(server).unwrap_or_else(lease_end),
         };
-        Some(end).max(self.compute.awaited_until(server.place.host))
+        Some(end).max(self.compute.cold_start_wait_until(server.place.host))
     }
 
     /// How long a takeover waits for the lease of a host that cannot stop the server.
@@ -99,10 +99,10 @@ impl ComputeView<'_> {
                 ..
             }
         ) && self.compute.has_lease(server)
-            && (self.compute.may_lapse(task) || task.is_before(Step::Stop));
+            && (self.compute.may_proceed_at_lease_end(task) || task.is_before(Step::Stop));
         let host_name = self.host_name(host);
         let lease_end = self.compute.lease_end(server);
-        let is_claimed = self.compute.is_armed(server.id) && self.compute.needs_claims(server);
+        let is_claimed = self.compute.is_gateway_fence_armed(server.id) && self.compute.needs_claims(server);
         let long_lease = if is_claimed {
             None
         } else {
@@ -116,7 +116,7 @@ impl ComputeView<'_> {
             None => WaitCode::EnginesSilent,
         };
         if is_claimed {
-            let (wait, cause) = wait_for_host(code, host_name);
+            let (wait, cause) = describe_wait_for_host(code, host_name);
             let claims = "the takeover claims the server on the phones' network, and waits until it is silent there";
             return (!task.is_before(Step::Stop)).then(|| (wait, format!("{cause}; {claims}")));
         }
@@ -131,7 +131,7 @@ impl ComputeView<'_> {
             }
         };
         let seconds = latest_end.since(self.now).as_secs().max(1);
-        let (wait, cause) = wait_for_host(code, host_name);
+        let (wait, cause) = describe_wait_for_host(code, host_name);
         let time_left = format_seconds(seconds);
         let sentence = match until {
             Some(lease_end) => {

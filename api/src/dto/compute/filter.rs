@@ -15,7 +15,7 @@ impl ComputeView<'_> {
         let drops = server.profile.address_filter() != AddressFilter::Observe;
         let to_response = |packet: Filtered| FilteredPackets {
             kind: packet.name().into(),
-            value: packet.value(),
+            value: packet.address_or_port(),
             dropped: drops || packet.is_always_dropped(),
             what: filtered_text(packet),
             remedy: self.command_that_allows(server, packet),
@@ -33,7 +33,7 @@ impl ComputeView<'_> {
             Filtered::Mac(_) | Filtered::Address(_) => {
                 format!(
                     "palisade server set {name} --allow-address {}",
-                    packet.value()?
+                    packet.address_or_port()?
                 )
             }
             Filtered::DhcpAnswer | Filtered::RouterAdvertisement | Filtered::OtherProtocol => {
@@ -61,7 +61,7 @@ fn command_that_opens(server: &decide::Server, address: IpAddr, port: u16) -> Op
         .addresses()
         .find(|from| from.address.is_ipv4() == address.is_ipv4())?
         .network;
-    let reach_rule = ReachRule::of(address, port).to_string();
+    let reach_rule = ReachRule::for_address_and_port(address, port).to_string();
     // A shell would expand the brackets around an address of IPv6.
     let quote = if reach_rule.contains('[') { "'" } else { "" };
     Some(format!(

@@ -26,7 +26,7 @@ pub(crate) struct ServerRow<'a> {
 }
 
 impl ServerRow<'_> {
-    pub(crate) fn has(&self, trouble: &ServerTrouble) -> bool {
+    pub(crate) fn has_trouble(&self, trouble: &ServerTrouble) -> bool {
         self.troubles.contains(trouble)
     }
 
@@ -37,7 +37,7 @@ impl ServerRow<'_> {
 }
 
 impl<'a> ComputeView<'a> {
-    pub(crate) fn rows(self, servers: impl Iterator<Item = &'a Server>) -> Vec<ServerRow<'a>> {
+    pub(crate) fn server_rows(self, servers: impl Iterator<Item = &'a Server>) -> Vec<ServerRow<'a>> {
         let mut alerts_by_server =
             BTreeMap::from_iter(servers.map(|server| (server.id, (server, Vec::new()))));
         // These are the alerts that a customer sees, too.
@@ -66,13 +66,13 @@ impl<'a> ComputeView<'a> {
         }
         alerts_by_server
             .into_values()
-            .map(|(server, alerts)| self.row(server, alerts))
+            .map(|(server, alerts)| self.server_row(server, alerts))
             .collect()
     }
 
-    fn row(self, server: &'a Server, alerts: Vec<&'a Alert>) -> ServerRow<'a> {
+    fn server_row(self, server: &'a Server, alerts: Vec<&'a Alert>) -> ServerRow<'a> {
         use ServerState::{Failed, KeepsEnding, Moving, NotAnswering, OffNetwork, Paused, Unknown};
-        let state = self.true_state(server);
+        let state = self.displayed_state(server);
         let copied_at = self.copied_at(server);
         let service = self.health_if_on(server).map(|health| &health.service);
         let is_down = server.is_on
@@ -151,7 +151,7 @@ impl<'a> ComputeView<'a> {
     }
 
     /// The servers on these rows' hosts that would fail over automatically and then be reachable.
-    pub(crate) fn failing_over(
+    pub(crate) fn servers_that_would_fail_over(
         self,
         rows: &[ServerRow<'_>],
         cluster: &ClusterView,
@@ -160,11 +160,11 @@ impl<'a> ComputeView<'a> {
         let outcomes = hosts
             .into_iter()
             .flat_map(|host| forecast(self.hosting, cluster, host).outcomes);
-        self.surviving(outcomes, cluster)
+        self.surviving_servers(outcomes, cluster)
     }
 
     /// The servers that fail over in these outcomes, and are reachable afterwards.
-    pub(super) fn surviving(
+    pub(super) fn surviving_servers(
         self,
         outcomes: impl Iterator<Item = (&'a Server, Survival<'a>)>,
         cluster: &ClusterView,
@@ -188,17 +188,17 @@ pub(crate) fn health_of_rows<'a>(
     let mut alerts = BTreeSet::new();
     for row in rows {
         let is_on = row.server.is_on;
-        let is_down = row.has(&ServerTrouble::Down);
+        let is_down = row.has_trouble(&ServerTrouble::Down);
         let stays_down = is_on && !failing_over.contains(&row.server.id);
         sum.servers += 1;
         sum.running += usize::from(is_on && !is_down);
         sum.down += usize::from(is_down);
-        sum.failing += usize::from(row.has(&ServerTrouble::Failing));
+        sum.failing += usize::from(row.has_trouble(&ServerTrouble::Failing));
         sum.stopped += usize::from(!is_on);
         sum.unknown +=
             usize::from(is_on && row.service.is_none_or(|service| service.phones.is_none()));
-        sum.no_copy += usize::from(row.has(&ServerTrouble::NoCopy));
-        sum.no_backup += usize::from(row.has(&ServerTrouble::NoBackup));
+        sum.no_copy += usize::from(row.has_trouble(&ServerTrouble::NoCopy));
+        sum.no_backup += usize::from(row.has_trouble(&ServerTrouble::NoBackup));
         sum.not_failing_over += usize::from(stays_down);
         sum.safe &= !stays_down
             && row

@@ -12,11 +12,11 @@ use log_format::ids::HostId;
 use projections::decide::{Dependence, DrainState, Rights, Server};
 
 use super::task::is_overdue;
-use super::{ComputeView, escape_for_display, has_left, sees};
+use super::{ComputeView, escape_for_display, is_former_host, may_see_server};
 
 impl<'a> ComputeView<'a> {
     pub(crate) fn host_servers(self, host: HostId, rights: &Rights) -> HostServers {
-        let is_visible = |server: &Server| sees(rights, server);
+        let is_visible = |server: &Server| may_see_server(rights, server);
         let policy = self.compute.leases_of(host).policy;
         let state = match policy.absence {
             None => LeaseState::Running,
@@ -74,9 +74,9 @@ impl<'a> ComputeView<'a> {
             moved_away: self
                 .compute
                 .servers()
-                .filter(|server| has_left(server, host) && is_visible(server))
+                .filter(|server| is_former_host(server, host) && is_visible(server))
                 .count(),
-            ties: if rights.reaches_all() {
+            ties: if rights.has_access_to_all() {
                 self.ties(host)
             } else {
                 Vec::new()

@@ -8,7 +8,7 @@ use super::{ComputeView, escape_for_display};
 
 impl ComputeView<'_> {
     pub(crate) fn image(self, AddedImage { image, places }: &AddedImage, rights: &Rights) -> Image {
-        let is_provider = rights.reaches(SYSTEM);
+        let is_provider = rights.has_access_to(SYSTEM);
         let offered_customers: &[String] = if let ImageOffer::Customers(names) = &image.offer {
             names
         } else {
@@ -27,7 +27,7 @@ impl ComputeView<'_> {
             offered_to_all: image.offer == ImageOffer::All,
             offered_to: offered_customers
                 .iter()
-                .filter(|name| rights.reaches(name))
+                .filter(|name| rights.has_access_to(name))
                 .cloned()
                 .collect(),
             places: if is_provider {

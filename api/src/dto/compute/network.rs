@@ -22,7 +22,7 @@ impl ComputeView<'_> {
         rights: &projections::decide::Rights,
     ) -> ServerNetwork {
         let is_own = |server: &&Server| {
-            rights.reaches(&server.profile.customer)
+            rights.has_access_to(&server.profile.customer)
                 && server
                     .profile
                     .addresses()
@@ -31,7 +31,7 @@ impl ComputeView<'_> {
         let mut response = self.network(network);
         response
             .offered_to
-            .retain(|name| name == "all" || rights.reaches(name));
+            .retain(|name| name == "all" || rights.has_access_to(name));
         let servers = self.compute.servers().filter(is_own).count();
         ServerNetwork {
             servers,
@@ -63,7 +63,7 @@ impl ComputeView<'_> {
             })
         };
         Tunnels {
-            encrypt: compute.encrypts().name().into(),
+            encrypt: compute.encryption_mode().name().into(),
             tunnels: compute.tunnels().into_iter().map(tunnel).collect(),
             keys: compute.tunnel_hosts().filter_map(key).collect(),
             generation: compute.key_generation(),
@@ -127,7 +127,7 @@ impl ComputeView<'_> {
     /// How a network is fenced. Until all hosts have reported on its bridge, the network may still
     /// turn out to have a gateway.
     fn network_fence(self, network: &event::ServerNetwork) -> Fence {
-        match self.compute.is_own(network).is_none() || self.compute.has_single_gateway(network) {
+        match self.compute.is_cluster_internal(network).is_none() || self.compute.has_single_gateway(network) {
             true => self.compute.network_fence(network).name().into(),
             false => Fence::Majority,
         }
@@ -158,7 +158,7 @@ impl ComputeView<'_> {
     }
 
     pub(super) fn unreachable(self, server: &Server) -> Option<Unreachable> {
-        let (address, cause) = self.compute.unreachable(server)?;
+        let (address, cause) = self.compute.unreachable_address(server)?;
         let detail = unreachable_text(server, address, cause);
         Some(Unreachable {
             code: cause.name().into(),
@@ -209,7 +209,7 @@ impl ComputeView<'_> {
             customer: network.customer.clone(),
             range: network.range.to_string(),
             bridge: network.bridge.clone(),
-            own: self.compute.is_own(network),
+            own: self.compute.is_cluster_internal(network),
             bridge_missing: missing_bridges.collect(),
             without_uplink: cut_off.map(|host| self.host(host)).collect(),
             gateway: network.gateway.to_string(),
@@ -226,7 +226,7 @@ impl ComputeView<'_> {
             reaches_console: policy.reaches_console,
             reaches: self
                 .compute
-                .reaches_of(network)
+                .reach_rules_of_network(network)
                 .iter()
                 .map(ToString::to_string)
                 .collect(),
@@ -237,7 +237,7 @@ impl ComputeView<'_> {
             routed: routing.is_routed,
             span: routing.spans,
             on_move: routing.on_move,
-            follows: self.compute.follows(network).name().into(),
+            follows: self.compute.address_failover_of(network).name().into(),
             not_routing: not_routing.map(|host| self.host(host)).collect(),
             hook_errors: Vec::new(),
             fence: self.network_fence(network),

@@ -11,7 +11,7 @@ use log_format::ids::HostId;
 use projections::decide::{Rights, SYSTEM};
 use projections::readiness::{self, GapKind, MemoryInUse, forecast};
 
-use super::{ComputeView, health_of_rows, sees};
+use super::{ComputeView, health_of_rows, may_see_server};
 use crate::ports::ClusterView;
 
 fn outlook(host: HostReadiness) -> HostOutlook {
@@ -34,10 +34,10 @@ impl ComputeView<'_> {
         memory: &MemoryInUse,
         rights: &Rights,
     ) -> Overview {
-        let measured = readiness::Readiness::measured(self.hosting, cluster, memory, |server| {
-            sees(rights, server)
+        let measured = readiness::Readiness::with_memory_in_use(self.hosting, cluster, memory, |server| {
+            may_see_server(rights, server)
         });
-        let failing_over = self.surviving(
+        let failing_over = self.surviving_servers(
             measured
                 .hosts
                 .iter()
@@ -57,11 +57,11 @@ impl ComputeView<'_> {
             gaps,
             defaults,
             ..
-        } = self.shown_readiness(measured, cluster, rights);
-        let rows = self.rows(self.compute.servers().filter(|server| sees(rights, server)));
+        } = self.readiness_response(measured, cluster, rights);
+        let rows = self.server_rows(self.compute.servers().filter(|server| may_see_server(rights, server)));
         let down = rows
             .iter()
-            .filter(|row| row.has(&ServerTrouble::Down))
+            .filter(|row| row.has_trouble(&ServerTrouble::Down))
             .map(|row| &row.server.profile.customer);
         let overview = Overview {
             answers: Default::default(),
@@ -70,7 +70,7 @@ impl ComputeView<'_> {
                 .views
                 .accounts
                 .customers()
-                .filter(|name| *name != SYSTEM && rights.reaches(name))
+                .filter(|name| *name != SYSTEM && rights.has_access_to(name))
                 .count(),
             customers_down: BTreeSet::from_iter(down.filter(|name| *name != SYSTEM)).len(),
             hosts: hosts.into_iter().map(outlook).collect(),
@@ -115,11 +115,11 @@ impl ComputeView<'_> {
         let capacity = self.compute.capacity_of(host);
         failure_forecast
             .outcomes
-            .retain(|(server, _)| sees(rights, server));
-        let rows = self.rows(
+            .retain(|(server, _)| may_see_server(rights, server));
+        let rows = self.server_rows(
             self.compute
                 .servers_at(host)
-                .filter(|server| sees(rights, server)),
+                .filter(|server| may_see_server(rights, server)),
         );
         HostUsage {
             host: self.host(host),
@@ -127,7 +127,7 @@ impl ComputeView<'_> {
             draining: self.compute.is_draining(host),
             health: health_of_rows(
                 &rows,
-                &self.surviving(failure_forecast.outcomes.iter().copied(), cluster),
+                &self.surviving_servers(failure_forecast.outcomes.iter().copied(), cluster),
             ),
             processors: load
                 .processors

@@ -63,7 +63,7 @@ impl ComputeView<'_> {
                     point.purpose,
                     SnapshotPurpose::Replica(_) | SnapshotPurpose::Backup(_)
                 ),
-            unseen: self.compute.is_unseen(point),
+            unseen: self.compute.is_unexamined(point),
         }
     }
 

@@ -26,7 +26,7 @@ impl ComputeView<'_> {
         let port = forward.to_port;
         let sip_port_ranges = sip_ports(&self.views.settings.current().sip_ports, &server.profile);
         let is_for_calls = (forward.protocol == Protocol::Udp && port >= FIRST_AUDIO_PORT)
-            || sip_port_ranges.iter().any(|range| range.has(port));
+            || sip_port_ranges.iter().any(|range| range.contains(port));
         !is_for_calls
             && server
                 .profile

@@ -33,7 +33,7 @@ impl ComputeView<'_> {
         };
         let with_own_quota = Resource::ALL
             .into_iter()
-            .filter(|resource| self.compute.own_quota(customer, *resource).is_some());
+            .filter(|resource| self.compute.configured_quota(customer, *resource).is_some());
         let limits = self.compute.limits_of(customer);
         CustomerQuotas {
             name: customer.to_owned(),
@@ -60,7 +60,7 @@ impl ComputeView<'_> {
                 .suspension(customer)
                 .map(|suspension| suspension.since.into()),
             display_name: self.display_name(customer),
-            contact: self.text_about(customer, |described| &described.contact),
+            contact: self.description_text(customer, |described| &described.contact),
             ..CustomerQuotas::default()
         }
     }
@@ -73,14 +73,14 @@ impl ComputeView<'_> {
                 .suspension(customer)
                 .map(|suspension| suspension.reason.clone()),
             contents: Some(customer_contents(
-                &self.compute.contents(accounts, customer, self.now),
+                &self.compute.customer_contents(accounts, customer, self.now),
             )),
             ..self.quotas(customer)
         }
     }
 
     /// One of the texts that the provider has written about a customer.
-    pub(crate) fn text_about(
+    pub(crate) fn description_text(
         self,
         customer: &str,
         text: fn(&CustomerDescribed) -> &String,
@@ -93,7 +93,7 @@ impl ComputeView<'_> {
     }
 
     pub(crate) fn display_name(self, customer: &str) -> Option<String> {
-        self.text_about(customer, |described| &described.display_name)
+        self.description_text(customer, |described| &described.display_name)
     }
 
     /// What a customer is sorted by: the name that lists show.
@@ -104,12 +104,12 @@ impl ComputeView<'_> {
             .to_lowercase()
     }
 
-    pub(crate) fn finds_customer(self, search: &NameSearch, customer: &str) -> bool {
-        search.finds(customer)
+    pub(crate) fn customer_matches(self, search: &NameSearch, customer: &str) -> bool {
+        search.matches(customer)
             || self
                 .compute
                 .description_of(customer)
-                .is_some_and(|described| search.finds(&described.display_name))
+                .is_some_and(|described| search.matches(&described.display_name))
     }
 
     pub(crate) fn customer_state(self, customer: &str) -> CustomerState {

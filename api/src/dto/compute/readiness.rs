@@ -13,23 +13,23 @@ use log_format::ids::ServerId;
 use projections::cluster_view::ClusterView;
 use projections::decide::{DefaultsChange, EffectiveDefaults, Rights, Server, Survival};
 use projections::readiness::{
-    self, BackedUp, BackupState, Gap, GapKind, HostForecast, MemoryInUse, forecast, gap_of_outcome,
+    self, BackupSummary, BackupState, Gap, GapKind, HostForecast, MemoryInUse, forecast, gap_of_outcome,
 };
 
 use super::ComputeView;
 
 /// Whether a caller may see a server.
-pub(crate) fn sees(rights: &Rights, server: &Server) -> bool {
-    rights.has(Privilege::ServerRead) && rights.reaches(&server.profile.customer)
+pub(crate) fn may_see_server(rights: &Rights, server: &Server) -> bool {
+    rights.has(Privilege::ServerRead) && rights.has_access_to(&server.profile.customer)
 }
 
-fn names<'a>(servers: impl Iterator<Item = &'a Server>) -> Vec<String> {
+fn sorted_names<'a>(servers: impl Iterator<Item = &'a Server>) -> Vec<String> {
     let mut names = Vec::from_iter(servers.map(|server| server.profile.name.clone()));
     names.sort();
     names
 }
 
-fn shown_defaults(defaults: &Defaults, chosen: bool) -> SafetyDefaults {
+fn defaults_response(defaults: &Defaults, chosen: bool) -> SafetyDefaults {
     SafetyDefaults {
         chosen,
         copy_every: defaults.copy_every().to_string(),
@@ -46,13 +46,13 @@ impl ComputeView<'_> {
         memory: &MemoryInUse,
         rights: &Rights,
     ) -> Readiness {
-        let measured = readiness::Readiness::measured(self.hosting, cluster, memory, |server| {
-            sees(rights, server)
+        let measured = readiness::Readiness::with_memory_in_use(self.hosting, cluster, memory, |server| {
+            may_see_server(rights, server)
         });
-        let left_to_majority = readiness::left_to_majority(self.hosting, |server| sees(rights, server));
+        let left_to_majority = readiness::servers_fenced_by_majority(self.hosting, |server| may_see_server(rights, server));
         let left_to_majority = left_to_majority.into_iter().map(|(reason, servers)| LeftToMajority {
             reason: reason.name.into(),
-            servers: names(servers.into_iter()),
+            servers: sorted_names(servers.into_iter()),
             detail: reason.detail,
             command: reason.command,
         });
@@ -60,20 +60,20 @@ impl ComputeView<'_> {
             let longest = self
                 .health_of(server)
                 .and_then(|health| health.service.longest_registration_seconds);
-            sees(rights, server)
-                && longest.is_some_and(|seconds| u64::from(seconds) > PhonesBack::WAIT.as_secs())
+            may_see_server(rights, server)
+                && longest.is_some_and(|seconds| u64::from(seconds) > PhonesBack::MAX_WAIT.as_secs())
                 && self.compute.replicas(server).next().is_some()
         };
-        let long_registrations = names(self.compute.servers().filter(has_long_registrations));
+        let long_registrations = sorted_names(self.compute.servers().filter(has_long_registrations));
         Readiness {
             left_to_majority: left_to_majority.collect(),
             long_registrations,
-            open_to_fraud: self.open_to_fraud(|server| sees(rights, server)),
-            ..self.shown_readiness(measured, cluster, rights)
+            open_to_fraud: self.open_to_fraud(|server| may_see_server(rights, server)),
+            ..self.readiness_response(measured, cluster, rights)
         }
     }
 
-    pub(super) fn shown_readiness(
+    pub(super) fn readiness_response(
         self,
         measured: readiness::Readiness<'_>,
         cluster: &ClusterView,
@@ -85,8 +85,8 @@ impl ComputeView<'_> {
             alerts,
             gaps,
         } = measured;
-        let names_where = |predicate: fn(&BackedUp<'_>) -> bool| {
-            names(
+        let names_where = |predicate: fn(&BackupSummary<'_>) -> bool| {
+            sorted_names(
                 backups
                     .iter()
                     .filter(|backed_up| predicate(backed_up))
@@ -95,13 +95,13 @@ impl ComputeView<'_> {
         };
         let gap = |gap: &Gap<'_>| ReadinessGap {
             kind: gap.kind.name().into(),
-            servers: names(gap.servers.iter().copied()),
+            servers: sorted_names(gap.servers.iter().copied()),
             reason: gap.reason(self.hosting),
             command: gap.command(self.compute),
         };
         let mut hosts = Vec::from_iter(hosts.iter().map(|host| self.host_readiness(host, cluster)));
         hosts.sort_by(|one, other| one.name.cmp(&other.name));
-        let proof = |backed_up: &BackedUp<'_>| ServerProof {
+        let proof = |backed_up: &BackupSummary<'_>| ServerProof {
             name: backed_up.server.profile.name.clone(),
             proven_at: backed_up.server.backup_tested_at().map(Time::from),
         };
@@ -118,13 +118,13 @@ impl ComputeView<'_> {
             backups: BackupReadiness {
                 ok: backups.iter().all(|backed_up| {
                     backed_up.state == BackupState::Fresh
-                        && backed_up.is_outside
+                        && backed_up.has_offsite_copy
                         && backed_up.restore_test_gap.is_none()
                 }),
                 fresh: names_where(|backed_up| backed_up.state == BackupState::Fresh),
                 late: names_where(|backed_up| backed_up.state == BackupState::Late),
                 no_backup: names_where(|backed_up| backed_up.state == BackupState::None),
-                outside: names_where(|backed_up| backed_up.is_outside),
+                outside: names_where(|backed_up| backed_up.has_offsite_copy),
                 proofs,
             },
             alerts: AlertReadiness {
@@ -166,7 +166,7 @@ impl ComputeView<'_> {
                 .iter()
                 .zip(&servers)
                 .filter(|(_, survival)| survival.fate == outcome);
-            names(with_outcome.map(|((server, _), _)| *server))
+            sorted_names(with_outcome.map(|((server, _), _)| *server))
         };
         HostReadiness {
             id: host.host.to_string(),
@@ -227,7 +227,7 @@ impl ComputeView<'_> {
 
     pub(crate) fn defaults(self) -> SafetyDefaults {
         let is_chosen = self.compute.defaults().is_some() || self.compute.awaits_defaults();
-        shown_defaults(
+        defaults_response(
             &self.compute.defaults_after(&DefaultsChange::default()),
             is_chosen,
         )
@@ -240,15 +240,15 @@ impl ComputeView<'_> {
     ) -> DefaultsEffect {
         let new_defaults = self.compute.defaults_after(change);
         let is_chosen = self.defaults().chosen;
-        let visible = self.compute.servers().filter(|server| sees(rights, server));
+        let visible = self.compute.servers().filter(|server| may_see_server(rights, server));
         let servers = Vec::from_iter(
-            visible.map(|server| (server, self.compute.safety_under(&new_defaults, server))),
+            visible.map(|server| (server, self.compute.effective_defaults_under(&new_defaults, server))),
         );
         let servers_whose_feature_changes = |has_feature: fn(&Server, &EffectiveDefaults) -> bool, gains: bool| {
             let changed = servers.iter().filter(|(server, new)| {
                 has_feature(server, new) == gains && has_feature(server, &server.safety) != gains
             });
-            names(changed.map(|(server, _)| *server))
+            sorted_names(changed.map(|(server, _)| *server))
         };
         let is_copied = |_: &Server, safety: &EffectiveDefaults| safety.copies.is_some();
         let fails_over = |server: &Server, safety: &EffectiveDefaults| {
@@ -262,7 +262,7 @@ impl ComputeView<'_> {
         let servers_whose_tests_change = |gains: bool| {
             let is_changing = new_defaults.restore_test_minutes.is_some() == gains
                 && self.compute.restore_test_cycle().is_some() != gains;
-            names(
+            sorted_names(
                 servers
                     .iter()
                     .map(|(server, _)| *server)
@@ -271,7 +271,7 @@ impl ComputeView<'_> {
         };
         DefaultsEffect {
             log_index: None,
-            defaults: shown_defaults(&new_defaults, is_chosen),
+            defaults: defaults_response(&new_defaults, is_chosen),
             copied: servers_whose_feature_changes(is_copied, true),
             no_longer_copied: servers_whose_feature_changes(is_copied, false),
             failing_over: servers_whose_feature_changes(fails_over, true),
@@ -289,7 +289,7 @@ impl ComputeView<'_> {
         let is_visible =
             |other: &&Server| reaches_all || other.profile.customer == server.profile.customer;
         let visible_names = |ids: &[ServerId]| {
-            names(
+            sorted_names(
                 ids.iter()
                     .filter_map(|id| self.compute.server(*id))
                     .filter(is_visible),
@@ -298,7 +298,7 @@ impl ComputeView<'_> {
         let plans = Vec::from_iter(
             self.compute
                 .plans_of(server)
-                .filter(|plan| plan.schedule.is_enabled && self.compute.copies(plan, server)),
+                .filter(|plan| plan.schedule.is_enabled && self.compute.schedule_copies(plan, server)),
         );
         let plans_to_hosts = || {
             plans

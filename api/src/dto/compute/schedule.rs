@@ -17,11 +17,11 @@ use super::{ComputeView, escape_for_display, server_problem, site_of, transfer_r
 const UPCOMING_RUNS_WINDOW: Duration = Duration::from_secs(86_400);
 
 impl ComputeView<'_> {
-    fn left_out_at_site(self, plan: &ScheduleState, rights: &Rights) -> Vec<String> {
+    fn servers_with_outdated_volume(self, plan: &ScheduleState, rights: &Rights) -> Vec<String> {
         let visible = self
             .compute
             .servers()
-            .filter(|server| plan.selects(server) && rights.reaches(&server.profile.customer));
+            .filter(|server| plan.selects(server) && rights.has_access_to(&server.profile.customer));
         visible
             .filter(|server| self.compute.has_outdated_volume(server.id))
             .map(|server| server.profile.name.clone())
@@ -29,7 +29,7 @@ impl ComputeView<'_> {
     }
 
     /// The host that receives the copies of all the job's servers; `None` if they go to several.
-    fn only_target(self, plan: &ScheduleState) -> Option<HostId> {
+    fn common_target_host(self, plan: &ScheduleState) -> Option<HostId> {
         let selected = self.compute.servers().filter(|server| plan.selects(server));
         let mut hosts = selected.filter_map(|server| self.compute.copy_host(plan, server));
         hosts
@@ -42,7 +42,7 @@ impl ComputeView<'_> {
         let schedule = &plan.schedule;
         let (to, keep, dataset) = match &schedule.destination {
             Destination::Host(host, keep) => (Some(*host), Some(*keep), None),
-            Destination::AnyHost(keep) => (self.only_target(plan), Some(*keep), None),
+            Destination::AnyHost(keep) => (self.common_target_host(plan), Some(*keep), None),
             Destination::Site(_, keep) => (None, Some(*keep), None),
             Destination::Dataset(name) => (
                 self.compute.dataset(name).map(|dataset| dataset.place.host),
@@ -54,7 +54,7 @@ impl ComputeView<'_> {
             Selection::All => (SelectionKind::All, None),
             Selection::Customer(customer) => (
                 SelectionKind::Customer,
-                rights.reaches(customer).then(|| customer.clone()),
+                rights.has_access_to(customer).then(|| customer.clone()),
             ),
             Selection::Listed(_) => (SelectionKind::Listed, None),
         };
@@ -63,7 +63,7 @@ impl ComputeView<'_> {
             .servers()
             .filter(|server| plan.selects(server))
             .collect();
-        servers.retain(|server| rights.reaches(&server.profile.customer));
+        servers.retain(|server| rights.has_access_to(&server.profile.customer));
         servers.sort_by_key(|server| &server.profile.name);
         let last_duration = plan
             .runs
@@ -93,7 +93,7 @@ impl ComputeView<'_> {
             failover: fails_over.then(|| plan.failover.mode.name().into()),
             max_age_seconds: plan.failover.max_age_seconds,
             effective_max_age_seconds: fails_over
-                .then(|| plan.max_age(schedule.cycle_minutes).as_secs()),
+                .then(|| plan.max_point_age(schedule.cycle_minutes).as_secs()),
             dataset,
             selection,
             customer,
@@ -118,7 +118,7 @@ impl ComputeView<'_> {
             slow_link: plan.is_slow,
             cycle_too_short: plan.is_cycle_too_short(),
             without_servers: self.compute.is_without_servers(plan),
-            at_site: self.left_out_at_site(plan, rights),
+            at_site: self.servers_with_outdated_volume(plan, rights),
             last_run: plan
                 .open_run()
                 .or(plan.runs.back())
@@ -232,7 +232,7 @@ impl ComputeView<'_> {
             host: self.host(dataset.place.host),
             pool: dataset.place.pool.clone(),
             keep_recent: dataset.retention.keeps_recent(),
-            keep_last: dataset.retention.newest(),
+            keep_last: dataset.retention.newest_kept(),
             keep_daily: dataset.retention.daily,
             keep_weekly: dataset.retention.weekly,
             keep_monthly: dataset.retention.monthly,

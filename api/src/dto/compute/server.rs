@@ -38,8 +38,8 @@ fn firmware(options: &[ServerOption]) -> Firmware {
 
 impl ComputeView<'_> {
     pub(crate) fn server(self, server: &decide::Server) -> Server {
-        let reason = self.majority_reason(server);
-        let fence = self.compute.is_armed(server.id).then_some(Fence::Gateway);
+        let reason = self.why_fenced_by_majority(server);
+        let fence = self.compute.is_gateway_fence_armed(server.id).then_some(Fence::Gateway);
         Server {
             fence: fence.or(reason.as_ref().map(|_| Fence::Majority)),
             fence_reason: reason.as_ref().map(|reason| reason.name.into()),
@@ -47,7 +47,7 @@ impl ComputeView<'_> {
             answers_standbys: self.answers_standbys(server),
             customer_display_name: self.display_name(&server.profile.customer),
             troubles: self
-                .rows(std::iter::once(server))
+                .server_rows(std::iter::once(server))
                 .into_iter()
                 .flat_map(|row| row.troubles)
                 .collect(),
@@ -79,7 +79,7 @@ impl ComputeView<'_> {
     fn settings_and_state(self, server: &decide::Server) -> Server {
         let profile = &server.profile;
         let primary = server.profile.addresses().next();
-        let state = self.true_state(server);
+        let state = self.displayed_state(server);
         let off_network = if state == ServerState::OffNetwork {
             self.off_network(server)
         } else {
@@ -135,7 +135,7 @@ impl ComputeView<'_> {
             engine: profile.engine.name().into(),
             template: escape_for_display(&profile.origin),
             memory_bytes: profile.memory_bytes,
-            cpus: ServerOption::cpus(options).map(|cpus| cpus.number()),
+            cpus: ServerOption::cpus(options).map(|cpus| cpus.to_decimal()),
             disk_bytes: ServerOption::disk_bytes(options).copied(),
             processes: is_container.then(|| ServerOption::process_limit(options)),
             swap_bytes: is_container
@@ -158,7 +158,7 @@ impl ComputeView<'_> {
             nics: profile.nics.iter().map(|nic| self.nic(nic)).collect(),
             running_mac: running_mac(server).map(|mac| mac.to_string()),
             last_stop: server.last_stop.map(server_stop),
-            rules: own_rules(profile),
+            rules: rule_overrides(profile),
             bad_registrations_per_minute: profile.rules.bad_registrations_per_minute,
             exclude_from_backup: profile.exclusion.name().into(),
             replication_jobs: self.job_names(server, decide::ScheduleState::is_replication),
@@ -167,13 +167,13 @@ impl ComputeView<'_> {
             backup: self.newest_backup(server),
             exposure: self.exposure(server),
             drilled_at: server.replica_tested_at.map(Time::from),
-            task: self.newest_task(server),
+            task: self.newest_open_task_id(server),
             created_at: server.created_at.into(),
             ..Server::default()
         }
     }
 
-    fn newest_task(self, server: &decide::Server) -> Option<String> {
+    fn newest_open_task_id(self, server: &decide::Server) -> Option<String> {
         self.compute
             .open_tasks()
             .rfind(|task| task.server() == Some(server.id))
@@ -238,7 +238,7 @@ impl ComputeView<'_> {
             let replicating = self
                 .compute
                 .plans_of(server)
-                .filter(|plan| plan.is_replication() && self.compute.copies(plan, server));
+                .filter(|plan| plan.is_replication() && self.compute.schedule_copies(plan, server));
             replicating.filter(move |plan| site_of(plan).is_some() == is_to_site)
         };
         let targets = BTreeSet::from_iter(
@@ -256,7 +256,7 @@ impl ComputeView<'_> {
             None
         };
         let goal = replication_plans(is_only_at_sites)
-            .map(|plan| plan.goal(server, self.now))
+            .map(|plan| plan.max_fresh_age(server, self.now))
             .min();
         let newest = replica.or(sent.map(|(_, point)| point));
         (goal.is_some() || newest.is_some()).then(|| ServerRecovery {
@@ -322,7 +322,7 @@ impl ComputeView<'_> {
     }
 }
 
-fn own_rules(profile: &event::ServerSpec) -> Vec<(String, RuleMode)> {
+fn rule_overrides(profile: &event::ServerSpec) -> Vec<(String, RuleMode)> {
     profile
         .rules
         .modes

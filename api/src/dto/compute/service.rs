@@ -1,7 +1,7 @@
 //! API responses about whether a telephone system answers, and about its phones and trunks.
 
 use api_types::compute::ServerState;
-use projections::alerts::{AlertKind, OffNetwork, off_network};
+use projections::alerts::{AlertKind, OffNetwork, off_network_cause};
 use projections::decide::{self, ServerPhase};
 
 use super::ComputeView;
@@ -31,7 +31,7 @@ impl<'a> ComputeView<'a> {
         let health = self
             .health_of(server)
             .filter(|health| health.log_since == server.condition.1);
-        off_network(
+        off_network_cause(
             self.compute,
             server,
             health.and_then(|health| health.connection),
@@ -39,7 +39,7 @@ impl<'a> ComputeView<'a> {
     }
 
     /// The state of a server that does not serve, derived from its open alerts.
-    fn alerted_state(self, server: &decide::Server) -> Option<ServerState> {
+    fn state_from_alerts(self, server: &decide::Server) -> Option<ServerState> {
         let server_id = server.id.to_string();
         let open = self.views.mail.alerts.open().map(|open| &open.alert);
         open.filter(|alert| alert.subject.id == server_id)
@@ -71,7 +71,7 @@ impl<'a> ComputeView<'a> {
 
     /// Whether a server answers on the phones' network, unless the log may be behind on that.
     pub(super) fn answers_standbys(self, server: &decide::Server) -> Option<bool> {
-        let answer = self.compute.answer_of(server.id)?;
+        let answer = self.compute.probe_answer_of(server.id)?;
         if self.is_stale_for(server) {
             None
         } else {
@@ -81,7 +81,7 @@ impl<'a> ComputeView<'a> {
 
     /// The state that users see: that of the log, unless the server's host sees that it does not
     /// serve.
-    pub(crate) fn true_state(self, server: &decide::Server) -> ServerState {
+    pub(crate) fn displayed_state(self, server: &decide::Server) -> ServerState {
         let state = self.compute.state_of(server);
         let host_answers = self.is_active(server.place.host)
             && self.compute.capabilities_of(server.place.host).is_ok();
@@ -102,7 +102,7 @@ impl<'a> ComputeView<'a> {
         }
         if self.is_past
             && server.is_on
-            && let Some(state) = self.alerted_state(server)
+            && let Some(state) = self.state_from_alerts(server)
         {
             return state;
         }

@@ -42,14 +42,14 @@ pub(crate) fn takeover_change(
 impl<'a> ComputeView<'a> {
     pub(crate) fn site(self, state: &SiteState) -> Site {
         let mut site = match &state.site.role {
-            SiteRole::Target(address) => self.target(state, address),
-            SiteRole::Source(policy) => self.source(&state.site, policy),
+            SiteRole::Target(address) => self.target_site(state, address),
+            SiteRole::Source(policy) => self.source_site(&state.site, policy),
         };
         site.servers.sort_by(|one, other| one.name.cmp(&other.name));
         site
     }
 
-    fn target(self, state: &SiteState, address: &str) -> Site {
+    fn target_site(self, state: &SiteState, address: &str) -> Site {
         let name = &state.site.name;
         let plans = || {
             self.compute
@@ -69,7 +69,7 @@ impl<'a> ComputeView<'a> {
         let is_concerned = |server: &&Server| {
             is_taken_over(server)
                 || sent_at(server).is_some()
-                || plans().any(|plan| self.compute.copies(plan, server))
+                || plans().any(|plan| self.compute.schedule_copies(plan, server))
         };
         let servers = self
             .compute
@@ -108,7 +108,7 @@ impl<'a> ComputeView<'a> {
         }
     }
 
-    fn source(self, site: &event::Site, policy: &SourcePolicy) -> Site {
+    fn source_site(self, site: &event::Site, policy: &SourcePolicy) -> Site {
         let invited_until = policy
             .invitation
             .map(|(_, until)| until)

@@ -139,7 +139,7 @@ impl<'a> ComputeView<'a> {
             live: task.is_live(),
             keeps_volume: task.keeps_volume(),
             fenced: fenced_clients(task),
-            pause_ms: task.arrival().filter(|millis| *millis != 0),
+            pause_ms: task.pause_millis_on_arrival().filter(|millis| *millis != 0),
             answers_sip: task.output_of(Step::Try).map(Output::has_answered),
             answers_strangers: if self.compute.all_hosts_know_phone_route() {
                 answers_unknown_sources(task)
@@ -187,10 +187,10 @@ impl<'a> ComputeView<'a> {
     fn waiting_reason(self, task: &decide::Task) -> Option<(TaskWait, String)> {
         task.step()?;
         if let Some(host) = self.compute.host_with_blocking_leftover(task) {
-            return Some(wait_for_host(WaitCode::OlderCopy, self.host_name(host)));
+            return Some(describe_wait_for_host(WaitCode::OlderCopy, self.host_name(host)));
         }
         let silent = (!self.is_active(task.host()))
-            .then(|| wait_for_host(WaitCode::HostSilent, self.host_name(task.host())));
+            .then(|| describe_wait_for_host(WaitCode::HostSilent, self.host_name(task.host())));
         if task.host() == task.at.host {
             self.lease_wait(task).or(silent)
         } else {
@@ -235,7 +235,7 @@ impl<'a> ComputeView<'a> {
 }
 
 /// A wait for a host, as data and as a sentence.
-pub(super) fn wait_for_host(code: WaitCode, host: String) -> (TaskWait, String) {
+pub(super) fn describe_wait_for_host(code: WaitCode, host: String) -> (TaskWait, String) {
     let sentence = match code {
         WaitCode::OlderCopy => format!("host {host} removes an older recovery point first"),
         WaitCode::HostSilent | WaitCode::Other(_) => format!("host {host} does not answer"),
@@ -268,7 +268,7 @@ pub(super) fn is_overdue(task: &decide::Task) -> bool {
 
 fn can_cancel(task: &decide::Task) -> bool {
     task.end.is_none()
-        && !task.has_switched()
+        && !task.target_owns_server()
         && task.step() != Some(Step::CheckArrival)
         && !task.is_replacing_volume()
         && (task.awaits_idle()

@@ -23,7 +23,7 @@ pub(crate) fn test_call(RecordedTestCall { at, occasion, call }: RecordedTestCal
     TestCall {
         at: at.into(),
         occasion: occasion.name().into(),
-        works: call.works(),
+        works: call.has_succeeded(),
         fault: call.fault.map(|fault| fault.name().into()),
         detail: call.to_string(),
         status: call.status,

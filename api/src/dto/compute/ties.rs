@@ -9,7 +9,7 @@ use log_format::ids::HostId;
 use super::ComputeView;
 
 /// The kinds of copies, each with its singular and plural. The rarest data comes first.
-const COPIES: [(TieKind, &str, &str); 4] = [
+const COPY_KINDS: [(TieKind, &str, &str); 4] = [
     (
         TieKind::LeftBehind,
         "volume of data left behind",
@@ -25,7 +25,7 @@ impl ComputeView<'_> {
         let ties = self.compute.ties_of(host);
         let copies = ties.copies.iter().map(|point| {
             let kind = match point.purpose {
-                _ if self.compute.is_unseen(point) => TieKind::LeftBehind,
+                _ if self.compute.is_unexamined(point) => TieKind::LeftBehind,
                 SnapshotPurpose::Diverged => TieKind::LeftBehind,
                 SnapshotPurpose::Backup(_) => TieKind::Backups,
                 SnapshotPurpose::Labelled(_) | SnapshotPurpose::Deleted => TieKind::Snapshots,
@@ -42,7 +42,7 @@ impl ComputeView<'_> {
             .map(|(_, spec)| (TieKind::LeftBehind, spec.name.clone()));
         let copies = Vec::from_iter(copies.chain(volumes));
         let mut host_ties = Vec::new();
-        for (kind, singular, plural) in COPIES {
+        for (kind, singular, plural) in COPY_KINDS {
             let mut counts: BTreeMap<&String, usize> = BTreeMap::new();
             for (_, name) in copies.iter().filter(|(tie_kind, _)| *tie_kind == kind) {
                 *counts.entry(name).or_default() += 1;

@@ -25,7 +25,7 @@ impl ComputeView<'_> {
             detail: gap.map(|gap| gap.reason().to_owned()),
             home_source: self
                 .compute
-                .home(server)
+                .home_country_with_source(server)
                 .map(|(_, source)| source.name().into()),
             trunk_prefixes: configured_prefixes.to_vec(),
             learned_prefixes,

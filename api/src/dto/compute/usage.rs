@@ -7,7 +7,7 @@ use log_format::event::{ServerUsage, Subject, Usage};
 use log_format::time::Timestamp;
 use projections::decide::{Compute, Downtime, Month, UsageBook};
 
-const KIB_SECONDS_A_GIB_HOUR: f64 = 1_048_576.0 * 3_600.0;
+const KIB_SECONDS_PER_GIB_HOUR: f64 = 1_048_576.0 * 3_600.0;
 
 fn usage_row(book: &UsageBook, subject: &Subject, usage: Usage, downtime: Downtime) -> UsageRow {
     let served = Duration::from_millis(usage.running_millis).saturating_sub(downtime.while_running);
@@ -22,10 +22,10 @@ fn usage_row(book: &UsageBook, subject: &Subject, usage: Usage, downtime: Downti
         server_id: None,
         running_hours: rounded(usage.running_millis, 3_600_000.0),
         cpu_seconds: rounded(usage.cpu_micros, 1e6),
-        memory_gib_hours: rounded(usage.memory_kib_seconds, KIB_SECONDS_A_GIB_HOUR),
-        memory_limit_gib_hours: rounded(usage.memory_limit_kib_seconds, KIB_SECONDS_A_GIB_HOUR),
-        disk_gib_hours: rounded(usage.disk_kib_seconds, KIB_SECONDS_A_GIB_HOUR),
-        backup_gib_hours: rounded(usage.backup_kib_seconds, KIB_SECONDS_A_GIB_HOUR),
+        memory_gib_hours: rounded(usage.memory_kib_seconds, KIB_SECONDS_PER_GIB_HOUR),
+        memory_limit_gib_hours: rounded(usage.memory_limit_kib_seconds, KIB_SECONDS_PER_GIB_HOUR),
+        disk_gib_hours: rounded(usage.disk_kib_seconds, KIB_SECONDS_PER_GIB_HOUR),
+        backup_gib_hours: rounded(usage.backup_kib_seconds, KIB_SECONDS_PER_GIB_HOUR),
         received_bytes: usage.received_bytes,
         sent_bytes: usage.sent_bytes,
         most_phones: usage.most_phones,
@@ -63,7 +63,7 @@ fn row_of_customer(book: &UsageBook, rows: &[ServerUsage], downtime: Downtime) -
     let usage = rows
         .iter()
         .map(|row| row.usage)
-        .fold(Usage::default(), Usage::and);
+        .fold(Usage::default(), Usage::combined_with);
     let usage = Usage {
         most_phones: sum(|usage| usage.most_phones),
         most_calls: sum(|usage| usage.most_calls),
@@ -87,7 +87,7 @@ pub(crate) fn with_rows(
     let sum = |rows: &[ServerUsage]| {
         rows.iter()
             .map(downtime_of)
-            .fold(Downtime::default(), Downtime::and)
+            .fold(Downtime::default(), Downtime::plus)
     };
     let id_of = |row: &ServerUsage| book.customer_of(&row.subject).map(|customer| customer.id);
     let by_customer = rows.chunk_by(|one, other| {

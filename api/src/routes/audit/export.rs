@@ -22,7 +22,7 @@ use tokio::time::{sleep, timeout};
 use warp::reply::{Reply, Response};
 
 use super::search;
-use crate::app::{App, stopped};
+use crate::app::{App, wait_for_stop};
 use crate::audit::{self, Format, Pseudonyms};
 use crate::authorize::VerifiedCredential;
 use crate::error::{ApiError, Code};
@@ -32,7 +32,7 @@ use crate::routes::past;
 
 const LAST_EVENT_ID: &str = "last-event-id";
 /// The pause between two reads when following the log, which may grow thousands of times a second.
-const PAUSE: Duration = Duration::from_millis(100);
+const FOLLOW_PAUSE: Duration = Duration::from_millis(100);
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -63,7 +63,7 @@ struct Records {
 struct ExportAborted;
 
 pub(super) async fn open(mut call: Call) -> Result<Response, ApiError> {
-    let (context, mut query) = search::take(&mut call).await?;
+    let (context, mut query) = search::take_search_parameters(&mut call).await?;
     let parameters: ExportQuery = call.query()?;
     let resumed = call
         .request
@@ -76,14 +76,14 @@ pub(super) async fn open(mut call: Call) -> Result<Response, ApiError> {
             .unwrap_or_default(),
     );
     let verified_credential = call.verified_credential()?;
-    let slot = call.stream_slot()?;
+    let slot = call.acquire_stream_slot()?;
     let (contents, format) = if parameters.format.as_deref() == Some("proof") {
         (
-            Contents::Proof(proof(&call, query, &parameters)?),
+            Contents::Proof(open_proof(&call, query, &parameters)?),
             Format::Jsonl,
         )
     } else {
-        let records = records(&call.app, query, &parameters)?;
+        let records = plan_records(&call.app, query, &parameters)?;
         let format = records.format;
         (Contents::Records(Box::new(records)), format)
     };
@@ -104,7 +104,7 @@ pub(super) async fn open(mut call: Call) -> Result<Response, ApiError> {
         CONTENT_TYPE,
         HeaderValue::from_static(audit::media_type(format)),
     );
-    Ok(context.stamp(response))
+    Ok(context.add_freshness_headers(response))
 }
 
 /// The entry after the last record that the client has.
@@ -117,15 +117,15 @@ fn parse_last_id(text: &str) -> Result<LogIndex, ApiError> {
         })
 }
 
-fn proof(call: &Call, query: Query, parameters: &ExportQuery) -> Result<ChunkStream, ApiError> {
-    if !call.rights()?.reaches_all() {
+fn open_proof(call: &Call, query: Query, parameters: &ExportQuery) -> Result<ChunkStream, ApiError> {
+    if !call.rights()?.has_access_to_all() {
         let advice =
             "a proof has the records of all customers; ask for format=jsonl to get those of yours";
         return Err(ApiError::new(Code::Forbidden, advice));
     }
     let Filter {
         user,
-        search_terms,
+        search_term: search_terms,
         of,
         result,
         is_without_automatic,
@@ -141,10 +141,10 @@ fn proof(call: &Call, query: Query, parameters: &ExportQuery) -> Result<ChunkStr
             "a proof has whole chapters as they are; send only from, since and until with it";
         return Err(ApiError::invalid_parameter("format", advice));
     }
-    call.app.ports.audit.proof(query).map_err(past::problem)
+    call.app.ports.audit.proof(query).map_err(past::past_error)
 }
 
-fn records(app: &App, mut query: Query, parameters: &ExportQuery) -> Result<Records, ApiError> {
+fn plan_records(app: &App, mut query: Query, parameters: &ExportQuery) -> Result<Records, ApiError> {
     let name = parameters.format.as_deref().unwrap_or("jsonl");
     let format = Format::from_name(name).ok_or_else(|| {
         let advice = format!("'{name}' is not a format; use jsonl, csv, cef, ocsf or proof");
@@ -184,7 +184,7 @@ impl Export {
         let mut stop = self.app.stop.clone();
         let result = tokio::select! {
             result = writing => result,
-            () = stopped(&mut stop) => Err(ExportAborted),
+            () = wait_for_stop(&mut stop) => Err(ExportAborted),
             () = self.out.closed() => Ok(()),
         };
         if let Err(error) = result {
@@ -194,7 +194,7 @@ impl Export {
 
     async fn write_proof(&self, mut chunks: ChunkStream) -> Result<(), ExportAborted> {
         while let Some(chunk) = chunks.recv().await {
-            if !self.rights()?.reaches_all() {
+            if !self.rights()?.has_access_to_all() {
                 return Err(ExportAborted);
             }
             self.send(chunk.map_err(|_| ExportAborted)?).await?;
@@ -216,7 +216,7 @@ impl Export {
             // Stop at the applied index, since later entries may have changed the caller's rights.
             let upto = query.upto.min(*applied.borrow_and_update());
             let rights = self.rights()?;
-            query.filter.reader = Reader::of(&rights, &self.app.ports.reads.views().accounts);
+            query.filter.reader = Reader::subject(&rights, &self.app.ports.reads.views().accounts);
             query.filter.audience = rights.audience();
             let found = self
                 .app
@@ -233,11 +233,11 @@ impl Export {
                 sealed_upto,
                 ..
             } = found.map_err(|_| ExportAborted)?;
-            self.send(audit::lines(format, records, sealed_upto, pseudonyms.as_ref()).into())
+            self.send(audit::format_records(format, records, sealed_upto, pseudonyms.as_ref()).into())
                 .await?;
             query.from = next.unwrap_or(upto.next()).max(query.from);
             if next.is_none() && upto < query.upto {
-                sleep(PAUSE).await;
+                sleep(FOLLOW_PAUSE).await;
                 // Wake up regularly, since a token can expire while the log does not advance.
                 let _ = timeout(self.app.limits.heartbeat, applied.changed()).await;
             }

@@ -2,7 +2,7 @@
 
 use log_format::ids::LogIndex;
 use projections::audit::{Filter, Outcome, Query, Reader, SearchTerm, kept_since};
-use projections::decide::plain_email;
+use projections::decide::normalise_email;
 use serde::Deserialize;
 
 use crate::error::ApiError;
@@ -27,8 +27,8 @@ struct SearchParameters {
 
 /// Takes the shared parameters out of the request. The query finds only records that are kept and
 /// that the caller may see.
-pub(super) async fn take(call: &mut Call) -> Result<(ReadContext, Query), ApiError> {
-    let context = ReadContext::of_present(call, "send until for the records up to a time").await?;
+pub(super) async fn take_search_parameters(call: &mut Call) -> Result<(ReadContext, Query), ApiError> {
+    let context = ReadContext::begin_present_only(call, "send until for the records up to a time").await?;
     let subject = call
         .take_parameter("customer")
         .map(|name| format!("customer:{name}"))
@@ -55,10 +55,10 @@ pub(super) async fn take(call: &mut Call) -> Result<(ReadContext, Query), ApiErr
     };
     let rights = call.rights()?;
     let filter = Filter {
-        reader: context.view(|views| Reader::of(rights, &views.accounts)),
+        reader: context.view(|views| Reader::subject(rights, &views.accounts)),
         audience: rights.audience(),
-        user: non_empty(user).as_deref().map(plain_email),
-        search_terms: non_empty(q).as_deref().map(SearchTerm::parse),
+        user: non_empty(user).as_deref().map(normalise_email),
+        search_term: non_empty(q).as_deref().map(SearchTerm::parse),
         of: subject
             .map(|typed| context.view(|views| find_subject(views, rights, &typed)))
             .transpose()?,
@@ -71,7 +71,7 @@ pub(super) async fn take(call: &mut Call) -> Result<(ReadContext, Query), ApiErr
         until: None,
         recovered_at: context.view(|views| views.compute.recovered_at()),
     };
-    let mut query = Query::onwards(LogIndex::new(1), filter);
+    let mut query = Query::oldest_first_from(LogIndex::new(1), filter);
     match since.map(|text| parse_at("since", &text)).transpose()? {
         Some(IndexOrTime::Index(index)) => query.from = index,
         Some(IndexOrTime::Time(time)) => query.keep_since(time),

@@ -66,11 +66,11 @@ async fn remove_address(mut call: Call) -> Result<Response, ApiError> {
 }
 
 async fn submit_address_change(call: Call, command: ComputeCommand) -> Result<Response, ApiError> {
-    let write = call.write()?;
+    let write = call.idempotent_write()?;
     let app = call.app.clone();
     respond::written(
         StatusCode::OK,
-        probes::submit(&app, &write, CommandBody::compute(command)).await?,
+        probes::submit_after_probing(&app, &write, CommandBody::compute(command)).await?,
     )
 }
 

@@ -18,9 +18,9 @@ use projections::plan::manifests::Manifests;
 use serde::Deserialize;
 use warp::reply::Response;
 
-use super::archives::{dropped, nic_for};
+use super::archives::{settings_not_kept, nic_for};
 use super::server_access::api_error;
-use super::{is_name, named_or_local_host, require_all_customers, start_task};
+use super::{is_valid_name, named_or_local_host, require_all_customers, start_task};
 use crate::dto::compute::{ComputeView, escape_for_display};
 use crate::dto::page::List;
 use crate::error::ApiError;
@@ -42,7 +42,7 @@ pub(in crate::routes) const ROUTES: &[Route] = &[
 ];
 
 /// The memory of a server that no manifest describes.
-const ASSUMED_MEMORY: u64 = 512 << 20;
+const ASSUMED_MEMORY_BYTES: u64 = 512 << 20;
 /// The name of an adopted pool, and the prefix of generated names.
 const ADOPTED: &str = "adopted";
 
@@ -50,7 +50,7 @@ async fn adopt_pool(mut call: Call) -> Result<Response, ApiError> {
     let PostAdoption { path, host, name } = call.json().await?;
     require_all_customers(call.rights()?)?;
     let app = call.app.clone();
-    let write = call.write()?;
+    let write = call.idempotent_write()?;
     let host = named_or_local_host(&app, host.as_deref())?;
     app.ports.engines.refresh(host).await;
     call.catch_up_with_log().await;
@@ -69,7 +69,7 @@ async fn adopt_pool(mut call: Call) -> Result<Response, ApiError> {
         };
         (answer, pools, views.compute.awaited_pools(host).to_vec())
     };
-    if let Some(pool) = pools.iter().find(|pool| is_at(pool, &path)) {
+    if let Some(pool) = pools.iter().find(|pool| is_pool_at_path(pool, &path)) {
         return respond::json(
             StatusCode::ACCEPTED,
             &PoolAdoption {
@@ -89,7 +89,7 @@ async fn adopt_pool(mut call: Call) -> Result<Response, ApiError> {
     };
     let former_name = awaited
         .iter()
-        .find(|pool| is_at(pool, &path))
+        .find(|pool| is_pool_at_path(pool, &path))
         .or(only_awaited_pool)
         .map(|pool| pool.name.clone());
     answer.pool = name.or(former_name).or(free_name).unwrap_or_default();
@@ -113,7 +113,7 @@ async fn adopt_pool(mut call: Call) -> Result<Response, ApiError> {
 
 /// Whether a pool is at `path`. For a shared pool, `path` names its Ceph pool, as in `storage
 /// init`.
-fn is_at(pool: &Pool, path: &str) -> bool {
+fn is_pool_at_path(pool: &Pool, path: &str) -> bool {
     let in_ceph = if pool.kind == StoreKind::Rbd {
         pool.location.split_once('/')
     } else {
@@ -184,9 +184,9 @@ async fn list_holdings(mut call: Call) -> Result<Response, ApiError> {
         AdoptionCandidate {
             compute: &views.compute,
             place: &place,
-            held: stored,
+            stored,
         }
-        .shown()
+        .to_holding()
     });
     respond::json(
         StatusCode::OK,
@@ -199,13 +199,13 @@ async fn list_holdings(mut call: Call) -> Result<Response, ApiError> {
 struct AdoptionCandidate<'a> {
     compute: &'a Compute,
     place: &'a PoolRef,
-    held: &'a StoredServer,
+    stored: &'a StoredServer,
 }
 
 impl<'a> AdoptionCandidate<'a> {
     /// The volume's manifest, or else the newest manifest of a copy.
     fn manifest(self) -> Option<&'a Manifest> {
-        self.held
+        self.stored
             .copies
             .iter()
             .rev()
@@ -216,17 +216,17 @@ impl<'a> AdoptionCandidate<'a> {
     fn spec_in_log(self) -> Option<&'a ServerSpec> {
         let listed = self
             .compute
-            .points_of(self.held.server)
+            .points_of(self.stored.server)
             .last()
             .map(|point| &point.profile);
         self.compute
-            .server(self.held.server)
+            .server(self.stored.server)
             .map(|server| &server.profile)
             .or(listed)
     }
 
     fn is_known(self) -> bool {
-        self.compute.server(self.held.server).is_some()
+        self.compute.server(self.stored.server).is_some()
     }
 
     /// Whether the pool has a volume that the cluster is neither removing nor testing.
@@ -235,20 +235,20 @@ impl<'a> AdoptionCandidate<'a> {
             .compute
             .leftovers()
             .map(|(leftover, _)| leftover)
-            .filter(|leftover| leftover.server == self.held.server);
-        self.held.copies.iter().any(|copy| copy.point.is_none())
+            .filter(|leftover| leftover.server == self.stored.server);
+        self.stored.copies.iter().any(|copy| copy.point.is_none())
             && leftover.all(|leftover| matches!(leftover.remains, LeftoverKind::Snapshot(_)))
             && self
                 .compute
                 .open_tasks()
-                .all(|task| task.id.get() != self.held.server.get())
+                .all(|task| task.id.get() != self.stored.server.get())
     }
 
     /// Whether the pool has an old volume of a server that lives on another host.
     fn has_old_volume(self) -> bool {
         let elsewhere = self
             .compute
-            .server(self.held.server)
+            .server(self.stored.server)
             .filter(|server| server.place.host != self.place.host);
         elsewhere.is_some() && self.has_volume()
     }
@@ -257,7 +257,7 @@ impl<'a> AdoptionCandidate<'a> {
     fn new_copies(self) -> impl Iterator<Item = (RecoveryPointId, &'a StoredCopy)> {
         let is_new = move |id: RecoveryPointId| {
             self.compute
-                .point(self.held.server, id, self.place)
+                .point(self.stored.server, id, self.place)
                 .is_none()
                 && self
                     .compute
@@ -266,9 +266,9 @@ impl<'a> AdoptionCandidate<'a> {
                 && self
                     .compute
                     .open_tasks()
-                    .all(|task| task.point() != id && task.second_point() != id)
+                    .all(|task| task.point() != id && task.second_snapshot_id() != id)
         };
-        self.held
+        self.stored
             .copies
             .iter()
             .filter_map(move |copy| Some((copy.point.filter(|id| is_new(*id))?, copy)))
@@ -278,16 +278,16 @@ impl<'a> AdoptionCandidate<'a> {
         let described = if self.is_known() {
             None
         } else {
-            self.manifest().map(Manifest::spec)
+            self.manifest().map(Manifest::to_server_spec)
         };
         described
             .or_else(|| self.spec_in_log().cloned())
             .unwrap_or_else(|| ServerSpec {
                 name: self.proposed_name(),
                 customer: SYSTEM.to_owned(),
-                engine: self.held.engine,
+                engine: self.stored.engine,
                 origin: ADOPTED.to_owned(),
-                memory_bytes: ASSUMED_MEMORY,
+                memory_bytes: ASSUMED_MEMORY_BYTES,
                 may_emulate: false,
                 grace_seconds: DEFAULT_GRACE,
                 nics: Vec::new(),
@@ -300,14 +300,14 @@ impl<'a> AdoptionCandidate<'a> {
     /// The first label of the guest's host name, if that is a valid and unused server name.
     fn proposed_name(self) -> String {
         let label = self
-            .held
+            .stored
             .host_name
             .as_deref()
             .and_then(|name| name.trim().split('.').next());
         let label = label
             .map(str::to_ascii_lowercase)
-            .filter(|name| is_name(name) && self.compute.named(name).is_none());
-        label.unwrap_or_else(|| format!("{ADOPTED}-{:.8}", self.held.server.to_string()))
+            .filter(|name| is_valid_name(name) && self.compute.server_named(name).is_none());
+        label.unwrap_or_else(|| format!("{ADOPTED}-{:.8}", self.stored.server.to_string()))
     }
 
     fn network(self, recorded: &ManifestAddress) -> HoldingNetwork {
@@ -317,7 +317,7 @@ impl<'a> AdoptionCandidate<'a> {
             .any(|network| network.range.contains(&recorded.address.addr()));
         HoldingNetwork {
             // Check the name, since users paste it into a shell.
-            name: if is_name(&recorded.network.to_ascii_lowercase()) {
+            name: if is_valid_name(&recorded.network.to_ascii_lowercase()) {
                 recorded.network.clone()
             } else {
                 ADOPTED.to_owned()
@@ -328,7 +328,7 @@ impl<'a> AdoptionCandidate<'a> {
         }
     }
 
-    fn shown(self) -> dto::Holding {
+    fn to_holding(self) -> dto::Holding {
         let spec = self.spec();
         let nics = self
             .manifest()
@@ -340,7 +340,7 @@ impl<'a> AdoptionCandidate<'a> {
         );
         networks.dedup();
         dto::Holding {
-            id: self.held.server.to_string(),
+            id: self.stored.server.to_string(),
             name: escape_for_display(&format!("{:.64}", spec.name)),
             described: self.manifest().is_some() || self.spec_in_log().is_some(),
             known: self.is_known(),
@@ -366,7 +366,7 @@ impl<'a> AdoptionCandidate<'a> {
                     made_at, manifest, ..
                 },
             )| FoundRecoveryPoint {
-                server: self.held.server,
+                server: self.stored.server,
                 point,
                 taken_at: manifest
                     .as_ref()
@@ -399,7 +399,7 @@ async fn adopt_holding(mut call: Call) -> Result<Response, ApiError> {
     } = call.json().await?;
     let (place, holdings) = fetch_stored_servers(&mut call, host.as_deref()).await?;
     let app = call.app.clone();
-    let write = call.write()?;
+    let write = call.idempotent_write()?;
     let requested_id = call.path_value("id").to_owned();
     let stored = holdings
         .iter()
@@ -410,7 +410,7 @@ async fn adopt_holding(mut call: Call) -> Result<Response, ApiError> {
         let candidate = AdoptionCandidate {
             compute: &views.compute,
             place: &place,
-            held: stored,
+            stored,
         };
         (
             candidate.spec(),
@@ -471,7 +471,7 @@ async fn adopt_holding(mut call: Call) -> Result<Response, ApiError> {
         AdoptionCandidate {
             compute,
             place: &place,
-            held: stored,
+            stored,
         }
         .copies(&spec, app.ports.engines.cluster())
     };
@@ -498,7 +498,7 @@ async fn adopt_holding(mut call: Call) -> Result<Response, ApiError> {
             name,
             server: is_new_server,
             left_behind,
-            dropped: dropped(&requested_spec, &spec, false),
+            dropped: settings_not_kept(&requested_spec, &spec, false),
             ..listed
         },
     )

@@ -22,7 +22,7 @@ use log_format::ids::TaskId;
 use projections::decide::RefusalText;
 use projections::decide::{
     CommandBody, ComputeCommand, IncomingServer, NewImport, NicRequest, Refused, RemoteCommand,
-    SYSTEM, Trusted, dropped_settings, plain_name,
+    SYSTEM, Trusted, dropped_settings, normalise_name,
 };
 use projections::plan::manifests::Manifests;
 use serde::Deserialize;
@@ -30,7 +30,7 @@ use warp::reply::Response;
 
 use self::head::Head;
 use self::passes::Choices;
-use super::files::{BodyParts, attachment, discard_rest, next_part, readable_point, send_body};
+use super::files::{BodyParts, stream_attachment, discard_rest, next_part, find_readable_point, send_body};
 use super::options::parse_check;
 use super::server::parse_nic_request;
 use super::server_access::{ServerAccess, api_error};
@@ -53,7 +53,7 @@ pub(in crate::routes) const ROUTES: &[Route] = &[
         Box::pin(passes::list_files(call))
     })
     .may(Privilege::ServerEnter),
-    Route::put("/vps/{vps}/import", |call| Box::pin(passes::receive(call)))
+    Route::put("/vps/{vps}/import", |call| Box::pin(passes::receive_pass(call)))
         .may(Privilege::ServerEnter),
 ];
 
@@ -69,7 +69,7 @@ async fn export_server(mut call: Call) -> Result<Response, ApiError> {
     } = call.query()?
     {
         call.catch_up_with_log().await;
-        let point = readable_point(
+        let point = find_readable_point(
             &call.app.ports.reads.views(),
             call.rights()?,
             call.path_value("vps"),
@@ -98,9 +98,9 @@ async fn export_server(mut call: Call) -> Result<Response, ApiError> {
     let name = format!("{}.tar.zst", manifest.name);
     let request = SessionRequest::Archive(ArchiveSession::Export(pool, Box::new(manifest)));
     let session = server_access
-        .enter(GuestAccess::Export(None), request)
+        .record_and_open(GuestAccess::Export(None), request)
         .await?;
-    attachment(
+    stream_attachment(
         server_access,
         session,
         call.request.connection.disconnect,
@@ -121,7 +121,7 @@ async fn export_by_id(mut call: Call) -> Result<Response, ApiError> {
             .points()
             .find(|point| point.id == id)
             .map(|point| point.server.to_string());
-        readable_point(&views, rights, &server.unwrap_or_default(), &id.to_string())?
+        find_readable_point(&views, rights, &server.unwrap_or_default(), &id.to_string())?
     };
     export_point(call, point).await
 }
@@ -147,7 +147,7 @@ async fn export_point(mut call: Call, point: RecoveryPoint) -> Result<Response, 
     let name = format!("{}-{:.8}.tar.zst", manifest.name, point.id.to_string());
     let pool = point.place.pool.clone();
     server_access
-        .record(GuestAccess::Export(Some(point.id)))
+        .record_access(GuestAccess::Export(Some(point.id)))
         .await?;
     let request = match server_access.repository_of(&point).await? {
         Some(access) => {
@@ -155,8 +155,8 @@ async fn export_point(mut call: Call, point: RecoveryPoint) -> Result<Response, 
         }
         None => SessionRequest::Archive(ArchiveSession::Export(pool, manifest)),
     };
-    let session = server_access.open(request).await?;
-    attachment(
+    let session = server_access.open_session(request).await?;
+    stream_attachment(
         server_access,
         session,
         call.request.connection.disconnect,
@@ -210,16 +210,16 @@ pub(super) fn nic_for(
 /// cancelled.
 async fn import(mut call: Call) -> Result<Response, ApiError> {
     if call.query::<ImportQuery>()?.dry_run {
-        return try_import(call).await;
+        return dry_run_import(call).await;
     }
     let work = async move {
-        let mut parts = call.request.body.take_parts();
+        let mut parts = call.request.body.take_chunks();
         let started = import_from(&mut call, &mut parts).await;
         if started.is_err() {
             discard_rest(parts);
         }
-        let started = started.map_err(ApiError::closing)?;
-        super::accepted(&started, &started)
+        let started = started.map_err(ApiError::with_connection_close)?;
+        super::accepted_response(&started, &started)
     };
     tokio::spawn(work)
         .await
@@ -227,8 +227,8 @@ async fn import(mut call: Call) -> Result<Response, ApiError> {
 }
 
 /// Asks the leader whether it would accept a machine's root file system with these settings.
-async fn try_import(mut call: Call) -> Result<Response, ApiError> {
-    discard_rest(call.request.body.take_parts());
+async fn dry_run_import(mut call: Call) -> Result<Response, ApiError> {
+    discard_rest(call.request.body.take_chunks());
     let query: ImportQuery = call.query()?;
     let wanted = parse_nic_request(
         query.network.clone(),
@@ -249,7 +249,7 @@ async fn try_import(mut call: Call) -> Result<Response, ApiError> {
         with_trunks: query.with_trunks,
     };
     let command = ComputeCommand::Remote(RemoteCommand::TryImport(Box::new(import)));
-    call.hide_body()?;
+    call.mark_body_secret()?;
     let index = call.submit(CommandBody::compute(command)).await?;
     respond::written(StatusCode::OK, index)
 }
@@ -266,8 +266,8 @@ async fn import_from(call: &mut Call, parts: &mut BodyParts) -> Result<StartedTa
         .as_ref()
         .map(|typed| find_host(&call.app, "host", typed))
         .transpose()?;
-    let slot = call.stream_slot()?;
-    let (manifest, first_bytes) = read_head(parts).await?;
+    let slot = call.acquire_stream_slot()?;
+    let (manifest, first_bytes) = read_manifest(parts).await?;
     let nic = nic_for(
         manifest
             .as_ref()
@@ -277,9 +277,9 @@ async fn import_from(call: &mut Call, parts: &mut BodyParts) -> Result<StartedTa
     )?;
     let new = incoming_server(&query, manifest.as_ref(), nic.clone())?;
     // The body is not known yet, so a repeated request cannot be told from another one.
-    call.hide_body()?;
+    call.mark_body_secret()?;
     let app = call.app.clone();
-    let write = call.write()?;
+    let write = call.idempotent_write()?;
     let requested_spec = new.spec.clone();
     let original = manifest.as_ref().map(|manifest| manifest.id);
     let import = Box::new(NewImport {
@@ -295,11 +295,11 @@ async fn import_from(call: &mut Call, parts: &mut BodyParts) -> Result<StartedTa
         RemoteCommand::ImportCopy(import)
     };
     let mut started = start_task(&app, &write, ComputeCommand::Remote(command)).await?;
-    let is_owner_chosen = query.customer.is_some() || !call.rights()?.reaches(SYSTEM);
+    let is_owner_chosen = query.customer.is_some() || !call.rights()?.has_access_to(SYSTEM);
     let task = started.task.as_deref().and_then(TaskId::parse);
     let task = task.ok_or_else(|| ApiError::new(Code::Internal, "the import has no task"))?;
     started.dropped = original
-        .map(|_| dropped_in(&app, &started, &requested_spec, is_owner_chosen))
+        .map(|_| settings_not_kept_by_task(&app, &started, &requested_spec, is_owner_chosen))
         .unwrap_or_default();
     drop(slot);
     let rest = std::mem::replace(parts, stream::empty().boxed());
@@ -313,7 +313,7 @@ async fn import_from(call: &mut Call, parts: &mut BodyParts) -> Result<StartedTa
                 nic,
                 has_memory: query.memory_bytes.is_some(),
             };
-            Ok(passes::settle(&app, write, started, &arrival, choices).await)
+            Ok(passes::apply_machine_settings(&app, write, started, &arrival, choices).await)
         }
         Err(error) => {
             // The task may have failed by itself. If the leader is gone, it fails after a minute.
@@ -334,7 +334,7 @@ fn incoming_server(
 ) -> Result<IncomingServer, ApiError> {
     let advice = "this is no export, so it needs a name for its server, as in --as pbx1";
     let mut spec = match (manifest, &query.name) {
-        (Some(manifest), _) => manifest.spec(),
+        (Some(manifest), _) => manifest.to_server_spec(),
         (None, Some(name)) => passes::spec_of_machine(name.clone()),
         (None, None) => return Err(ApiError::invalid_field("name", advice)),
     };
@@ -348,14 +348,14 @@ fn incoming_server(
     Ok(IncomingServer {
         spec,
         name: query.name.clone(),
-        customer: query.customer.as_deref().map(plain_name),
+        customer: query.customer.as_deref().map(normalise_name),
         nic: nic.filter(|nic| manifest.is_some() || nic.address.is_some()),
         is_on: manifest.is_some() && query.start.unwrap_or(true),
     })
 }
 
 /// The settings in a manifest that the imported server did not get.
-pub(super) fn dropped_in(
+pub(super) fn settings_not_kept_by_task(
     app: &App,
     started: &StartedTask,
     requested: &ServerSpec,
@@ -368,12 +368,12 @@ pub(super) fn dropped_in(
         .and_then(TaskId::parse)
         .and_then(|task| compute.task(task));
     task.and_then(|task| task.profile.as_ref())
-        .map(|created| dropped(requested, created, is_owner_chosen))
+        .map(|created| settings_not_kept(requested, created, is_owner_chosen))
         .unwrap_or_default()
 }
 
 /// The names of the requested settings that the created server did not get.
-pub(super) fn dropped(
+pub(super) fn settings_not_kept(
     requested: &ServerSpec,
     created: &ServerSpec,
     is_owner_chosen: bool,
@@ -388,7 +388,7 @@ pub(super) fn dropped(
 
 /// Reads the manifest from the start of the body, unless that is the root of a machine. Also
 /// returns the bytes that were consumed.
-async fn read_head(parts: &mut BodyParts) -> Result<(Option<Manifest>, Vec<u8>), ApiError> {
+async fn read_manifest(parts: &mut BodyParts) -> Result<(Option<Manifest>, Vec<u8>), ApiError> {
     let no_export = |why: RefusalText| ApiError::new(Code::InvalidField, why).in_field("body");
     let mut head = Head::new().map_err(no_export)?;
     while !head.is_complete()
@@ -419,7 +419,7 @@ async fn fill_volume(
     let (subject, at, epoch, limit) =
         found.ok_or_else(|| Refused::NotFound("task", task.to_string()))?;
     let server_access = ServerAccess::new(call, subject.id, subject.customer, at.host)?
-        .needing(Privilege::ServerEdit);
+        .with_required_privilege(Privilege::ServerEdit);
     let epoch_token = EpochToken {
         server: subject.id,
         epoch,
@@ -439,7 +439,7 @@ async fn send_archive(
     request: ArchiveSession,
     body: &mut BodyParts,
 ) -> Result<ImportResult, ApiError> {
-    let session = server_access.open(SessionRequest::Archive(request)).await?;
+    let session = server_access.open_session(SessionRequest::Archive(request)).await?;
     let reply = send_body(server_access, session, body).await?;
     reply
         .map(|json| serde_json::from_slice(&json).unwrap_or_default())

@@ -8,12 +8,12 @@ use log_format::event::{Dataset, PoolRef, Privilege, RecoveryPoint, Retention, S
 use log_format::ids::{HostId, RecoveryPointId, ServerId};
 use projections::decide::RefusalText;
 use projections::decide::{
-    CommandBody, ComputeCommand, NewRestore, RemoteCommand, Trusted, plain_name,
+    CommandBody, ComputeCommand, NewRestore, RemoteCommand, Trusted, normalise_name,
 };
 use serde::Deserialize;
 use warp::reply::Response;
 
-use super::archives::dropped_in;
+use super::archives::settings_not_kept_by_task;
 use super::repositories::{self, NewRepository};
 use super::server::parse_nic_request;
 use super::{find_point, named_or_local_host, paginate};
@@ -49,7 +49,7 @@ pub(in crate::routes) const ROUTES: &[Route] = &[
 
 /// [`Retention::last`] after a request. If it names only one of `keep_recent` and `keep_last`, that
 /// one replaces the other.
-pub(super) fn last_kept(
+pub(super) fn parse_keep_last(
     before: Retention,
     recent: Option<bool>,
     last: Option<u16>,
@@ -58,13 +58,13 @@ pub(super) fn last_kept(
     let last = last.map(u8::try_from).transpose().map_err(too_many)?;
     Ok(match (recent, last) {
         (None, None) => before.last,
-        (Some(true), _) => Retention::recent_and(last.unwrap_or(0)),
+        (Some(true), _) => Retention::encode_recent_and_newest(last.unwrap_or(0)),
         (None, Some(0)) if before.keeps_recent() => Retention::RECENT,
-        (Some(false) | None, _) => last.map_or(before.newest(), u16::from),
+        (Some(false) | None, _) => last.map_or(before.newest_kept(), u16::from),
     })
 }
 
-fn retention_in(form: &PostDataset) -> Result<Retention, ApiError> {
+fn parse_retention(form: &PostDataset) -> Result<Retention, ApiError> {
     let counts = [
         form.keep_last,
         form.keep_daily,
@@ -83,15 +83,15 @@ fn retention_in(form: &PostDataset) -> Result<Retention, ApiError> {
         }
     };
     Ok(Retention {
-        last: last_kept(requested, form.keep_recent, form.keep_last)?,
+        last: parse_keep_last(requested, form.keep_recent, form.keep_last)?,
         ..requested
     })
 }
 
 async fn list_datasets(mut call: Call) -> Result<Response, ApiError> {
-    let context = ReadContext::of_provider(&mut call).await?;
+    let context = ReadContext::begin_with_past_for_provider(&mut call).await?;
     let now = context.now();
-    let sees_all = call.rights()?.reaches_all();
+    let sees_all = call.rights()?.has_access_to_all();
     context.json(&context.view(|views| {
         let is_visible =
             |dataset: &&Dataset| sees_all || views.compute.repository(&dataset.name).is_none();
@@ -118,7 +118,7 @@ async fn add_dataset(mut call: Call) -> Result<Response, ApiError> {
     let form: PostDataset = call.json().await?;
     call.catch_up_with_log().await;
     let host = named_or_local_host(&call.app, form.host.as_deref())?;
-    let retention = retention_in(&form)?;
+    let retention = parse_retention(&form)?;
     let place = PoolRef {
         host,
         pool: form.pool.unwrap_or_else(|| first_pool(&call.app, host)),
@@ -194,7 +194,7 @@ struct BackupListQuery {
 }
 
 async fn list_backups(mut call: Call) -> Result<Response, ApiError> {
-    let context = ReadContext::of_provider(&mut call).await?;
+    let context = ReadContext::begin_with_past_for_provider(&mut call).await?;
     let BackupListQuery {
         dataset,
         server,
@@ -216,10 +216,10 @@ async fn list_backups(mut call: Call) -> Result<Response, ApiError> {
         // servers of that name, since backups outlive their server.
         let existing_server = server.as_deref().and_then(|name_or_id| views.compute.server(super::find_server(views, rights, name_or_id).ok()?));
         let is_of_server = |point: &RecoveryPoint, name_or_id: &String| match existing_server {
-            Some(existing_server) => views.compute.belongs_to(point, existing_server),
+            Some(existing_server) => views.compute.is_point_of_server(point, existing_server),
             None => views.compute.is_of_deleted_server_named(point, name_or_id) || ServerId::parse(name_or_id) == Some(point.server),
         };
-        let mut backups: Vec<_> = views.compute.points().filter(|point| rights.reaches(&point.profile.customer)).collect();
+        let mut backups: Vec<_> = views.compute.points().filter(|point| rights.has_access_to(&point.profile.customer)).collect();
         backups.retain(|point| matches!(&point.purpose, SnapshotPurpose::Backup(name) if dataset.as_ref().is_none_or(|wanted| wanted == name)));
         backups.retain(|point| server.as_ref().is_none_or(|name_or_id| is_of_server(point, name_or_id)));
         backups.sort_by_cached_key(|point| Reverse((views.compute.facts(point).map(|facts| facts.order), point.taken_at)));
@@ -271,7 +271,7 @@ async fn restore_point(mut call: Call) -> Result<Response, ApiError> {
     let nic = parse_nic_request(network, address.as_deref(), None)?;
     let nic = (!isolated).then_some(nic);
     let app = call.app.clone();
-    let customer = customer.as_deref().map(plain_name);
+    let customer = customer.as_deref().map(normalise_name);
     let original_spec = app
         .ports
         .reads
@@ -309,9 +309,9 @@ async fn restore_point(mut call: Call) -> Result<Response, ApiError> {
     };
     let mut started = call.start_task(command).await?;
     started.dropped = original_spec
-        .map(|original_spec| dropped_in(&app, &started, &original_spec, true))
+        .map(|original_spec| settings_not_kept_by_task(&app, &started, &original_spec, true))
         .unwrap_or_default();
-    super::accepted(&started, &started)
+    super::accepted_response(&started, &started)
 }
 
 async fn check_point(mut call: Call) -> Result<Response, ApiError> {

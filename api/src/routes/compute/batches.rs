@@ -16,7 +16,7 @@ use warp::reply::Response;
 
 use super::idle::idle_deadline;
 use super::{
-    find_by_prefix, find_host, find_server, is_auto, parse_choice, request_missing_bridge_reports,
+    find_by_prefix, find_host, find_server, is_automatic_host, parse_choice, request_missing_bridge_reports,
     requested_page,
 };
 use crate::dto::compute::ComputeView;
@@ -29,12 +29,12 @@ use crate::routes::App;
 use crate::routes::call::Call;
 use crate::routes::respond;
 use crate::routes::route::Route;
-use crate::routes::users::present;
+use crate::routes::users::read_present;
 
 // The two commands check for the privilege that the batch's action needs.
 pub(in crate::routes) const ROUTES: &[Route] = &[
     Route::get("/vps-batches", |call| Box::pin(list(call))).may(Privilege::ServerRead),
-    Route::post("/vps-batches", |call| Box::pin(order(call))).may(Privilege::ServerRead),
+    Route::post("/vps-batches", |call| Box::pin(start_batch(call))).may(Privilege::ServerRead),
     Route::get("/vps-batches/{id}", |call| Box::pin(show(call)))
         .paged()
         .may(Privilege::ServerRead),
@@ -64,7 +64,7 @@ fn find_servers(call: &Call, name_or_id: &[String]) -> Result<Vec<ServerId>, Api
     let visible_servers = views
         .compute
         .servers()
-        .filter(|server| rights.reaches(&server.profile.customer));
+        .filter(|server| rights.has_access_to(&server.profile.customer));
     let ids_by_name = BTreeMap::from_iter(visible_servers.map(|server| (&server.profile.name, server.id)));
     name_or_id
         .iter()
@@ -77,11 +77,11 @@ fn find_servers(call: &Call, name_or_id: &[String]) -> Result<Vec<ServerId>, Api
         .collect()
 }
 
-async fn order(mut call: Call) -> Result<Response, ApiError> {
-    call.request.body.allow(MAX_BODY_BYTES);
+async fn start_batch(mut call: Call) -> Result<Response, ApiError> {
+    call.request.body.set_max_bytes(MAX_BODY_BYTES);
     let mut form: PostServerBatch = call.json().await?;
     if !form.command.is_empty() {
-        call.hide_body()?;
+        call.mark_body_secret()?;
     }
     call.catch_up_with_log().await;
     let action = parse_choice(
@@ -93,7 +93,7 @@ async fn order(mut call: Call) -> Result<Response, ApiError> {
     let waits_by_default = matches!(action, BatchAction::Move | BatchAction::Restart);
     let when_idle =
         Some(form.when_idle.unwrap_or(waits_by_default) || action == BatchAction::Update);
-    let to = form.to.take().filter(|typed| !is_auto(&call.app, typed));
+    let to = form.to.take().filter(|typed| !is_automatic_host(&call.app, typed));
     let work = BatchWork {
         action,
         to: to
@@ -105,10 +105,10 @@ async fn order(mut call: Call) -> Result<Response, ApiError> {
         })?,
     };
     let servers = find_servers(&call, &form.servers)?;
-    let write = call.write()?;
+    let write = call.idempotent_write()?;
     let app = call.app.clone();
     // A customer's rate limit is charged as for one request per server.
-    if !call.rights()?.reaches(SYSTEM) {
+    if !call.rights()?.has_access_to(SYSTEM) {
         servers
             .iter()
             .skip(1)
@@ -219,7 +219,7 @@ async fn update_command(
 }
 
 async fn show_output(mut call: Call) -> Result<Response, ApiError> {
-    let context = present(&mut call).await?;
+    let context = read_present(&mut call).await?;
     let rights = call.rights()?;
     let server_name = call.path_value("vps");
     let sealed = context.view(|views| {
@@ -227,7 +227,7 @@ async fn show_output(mut call: Call) -> Result<Response, ApiError> {
         let compute = &views.compute;
         let task = compute
             .batch(batch_from_path(&call, views)?)
-            .and_then(|batch| compute.update_in(batch, server));
+            .and_then(|batch| compute.update_task_in(batch, server));
         let run = task
             .filter(|task| compute.snapshot_before(task).is_some())
             .and_then(Task::command_run);
@@ -265,7 +265,7 @@ async fn show_output(mut call: Call) -> Result<Response, ApiError> {
 }
 
 async fn list(mut call: Call) -> Result<Response, ApiError> {
-    let context = present(&mut call).await?;
+    let context = read_present(&mut call).await?;
     let rights = call.rights()?;
     let now = context.now();
     context.json(&context.view(|views| {
@@ -299,7 +299,7 @@ fn batch_from_path(call: &Call, views: &ReadModels) -> Result<BatchId, ApiError>
 }
 
 async fn show(mut call: Call) -> Result<Response, ApiError> {
-    let context = present(&mut call).await?;
+    let context = read_present(&mut call).await?;
     let page = requested_page(&call)?;
     let now = context.now();
     context.json(&context.view(|views| {

@@ -18,12 +18,12 @@ use projections::decide::Refused;
 use serde::Deserialize;
 use warp::reply::Response;
 
-use self::fan_out::{Scope, ask};
-use super::files::named;
+use self::fan_out::{Scope, query_calls};
+use super::files::with_file_name;
 use crate::error::ApiError;
 use crate::ports::CallQuestion;
 use crate::routes::call::Call;
-use crate::routes::past::instant;
+use crate::routes::past::parse_instant;
 use crate::routes::respond;
 use crate::routes::route::Route;
 
@@ -33,7 +33,7 @@ pub(in crate::routes) const ROUTES: &[Route] = &[
         .by_customer(),
     Route::get("/calls/trace", |call| Box::pin(show_trace(call))).may(Privilege::CallsRead),
     Route::get("/calls/capture", |call| Box::pin(download_trace(call))).may(Privilege::CallsRead),
-    Route::get("/calls/quality", |call| Box::pin(quality(call))).may(Privilege::CallsRead),
+    Route::get("/calls/quality", |call| Box::pin(show_quality(call))).may(Privilege::CallsRead),
     Route::get("/calls/settings", |call| Box::pin(settings::show(call))).may(Privilege::HostRead),
     Route::patch("/calls/settings", |call| Box::pin(settings::change(call)))
         .may(Privilege::SettingsEdit)
@@ -100,7 +100,7 @@ struct ListQuery {
     format: Option<String>,
 }
 
-fn text(parameter: &str, value: Option<String>) -> Result<Option<String>, ApiError> {
+fn parse_text_parameter(parameter: &str, value: Option<String>) -> Result<Option<String>, ApiError> {
     match value
         .as_deref()
         .map(str::trim)
@@ -116,10 +116,10 @@ fn text(parameter: &str, value: Option<String>) -> Result<Option<String>, ApiErr
     }
 }
 
-fn micros(parameter: &str, value: Option<String>) -> Result<Option<u64>, ApiError> {
+fn parse_time_as_micros(parameter: &str, value: Option<String>) -> Result<Option<u64>, ApiError> {
     let Some(value) = value else { return Ok(None) };
     let advice = format!("{value:?} is not a time; use one such as 2026-03-01T08:00:00Z");
-    let time = instant(&value).ok_or_else(|| ApiError::invalid_parameter(parameter, advice))?;
+    let time = parse_instant(&value).ok_or_else(|| ApiError::invalid_parameter(parameter, advice))?;
     Ok(Some(time.nanos() / 1_000))
 }
 
@@ -154,18 +154,18 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
             format!("{limit} is not from 1 to {max_limit}"),
         ));
     }
-    let after_until = micros("until", until)?.map(|until| CallRecord::id_prefix(until + 1_000));
+    let after_until = parse_time_as_micros("until", until)?.map(|until| CallRecord::id_prefix(until + 1_000));
     let filter = CallFilter {
         call: None,
-        account: text("account", account)?,
-        number: text("number", number)?,
+        account: parse_text_parameter("account", account)?,
+        number: parse_text_parameter("number", number)?,
         failed,
         bad,
-        since_micros: micros("since", since)?.unwrap_or(0),
-        before: text("before", before)?.into_iter().chain(after_until).min(),
+        since_micros: parse_time_as_micros("since", since)?.unwrap_or(0),
+        before: parse_text_parameter("before", before)?.into_iter().chain(after_until).min(),
         limit: limit + 1,
     };
-    let answer = ask(
+    let answer = query_calls(
         &mut call,
         Scope { server, system },
         CallQuestion::List(filter),
@@ -176,8 +176,8 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
         for (_, call) in &answer.calls {
             call.push_csv(&mut text);
         }
-        return Ok(named(
-            respond::text_of("text/csv; charset=utf-8", text),
+        return Ok(with_file_name(
+            respond::with_body("text/csv; charset=utf-8", text),
             "calls.csv",
         ));
     }
@@ -203,7 +203,7 @@ struct TraceQuery {
     after: u64,
 }
 
-async fn trace(request: &mut Call) -> Result<CallTrace, ApiError> {
+async fn fetch_trace(request: &mut Call) -> Result<CallTrace, ApiError> {
     let TraceQuery {
         server,
         system,
@@ -211,8 +211,8 @@ async fn trace(request: &mut Call) -> Result<CallTrace, ApiError> {
         account,
         after,
     } = request.query()?;
-    let id = text("call", call)?;
-    let question = match (id.clone(), text("account", account)?) {
+    let id = parse_text_parameter("call", call)?;
+    let question = match (id.clone(), parse_text_parameter("account", account)?) {
         (Some(id), None) => CallQuestion::Call(id, after),
         (None, Some(account)) => CallQuestion::Account(account, after),
         _ => {
@@ -222,7 +222,7 @@ async fn trace(request: &mut Call) -> Result<CallTrace, ApiError> {
             ));
         }
     };
-    let answer = ask(request, Scope { server, system }, question).await?;
+    let answer = query_calls(request, Scope { server, system }, question).await?;
     let call = answer.calls.into_iter().next().map(|(_, call)| call);
     let mut messages = answer.messages;
     // With a gap in the records the call may exist, so "not found" would be wrong.
@@ -247,17 +247,17 @@ async fn trace(request: &mut Call) -> Result<CallTrace, ApiError> {
 }
 
 async fn show_trace(mut call: Call) -> Result<Response, ApiError> {
-    respond::json(StatusCode::OK, &trace(&mut call).await?)
+    respond::json(StatusCode::OK, &fetch_trace(&mut call).await?)
 }
 
 async fn download_trace(mut call: Call) -> Result<Response, ApiError> {
-    let CallTrace { call, messages, .. } = trace(&mut call).await?;
+    let CallTrace { call, messages, .. } = fetch_trace(&mut call).await?;
     let name = call
         .map(|call| call.id)
         .or(messages.first().map(|first| first.account.clone()))
         .unwrap_or_default();
-    Ok(named(
-        respond::text_of("application/vnd.tcpdump.pcap", pcap::file(&messages)),
+    Ok(with_file_name(
+        respond::with_body("application/vnd.tcpdump.pcap", pcap::file(&messages)),
         &format!("trace-{name}.pcap"),
     ))
 }
@@ -271,7 +271,7 @@ struct QualityQuery {
     step: Option<String>,
 }
 
-async fn quality(mut call: Call) -> Result<Response, ApiError> {
+async fn show_quality(mut call: Call) -> Result<Response, ApiError> {
     let QualityQuery {
         server,
         system,
@@ -289,7 +289,7 @@ async fn quality(mut call: Call) -> Result<Response, ApiError> {
     };
     let since =
         (call.app.ports.reads.now().nanos() / 1_000 / step + 1).saturating_sub(steps) * step;
-    let answer = ask(
+    let answer = query_calls(
         &mut call,
         Scope { server, system },
         CallQuestion::Quality { since, step },

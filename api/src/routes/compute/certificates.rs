@@ -9,7 +9,7 @@ use log_format::event::{AcmeSet, AcmeSettings, CertificateFailed, CredentialKind
 use log_format::time::Timestamp;
 use projections::decide::{
     Certificate, CertificateCommand, ComputeCommand, Refused, Rights, SYSTEM, check_acme,
-    plain_dns_name, plain_email, short_name,
+    normalize_dns_name, normalise_email, short_name,
 };
 use serde::Deserialize;
 use warp::reply::Response;
@@ -20,7 +20,7 @@ use crate::dto::page;
 use crate::error::ApiError;
 use crate::routes::call::Call;
 use crate::routes::route::Route;
-use crate::routes::users::present;
+use crate::routes::users::read_present;
 
 pub(in crate::routes) const ROUTES: &[Route] = &[
     Route::get("/acme", |call| Box::pin(show_acme(call))).may(Privilege::HostRead),
@@ -31,11 +31,11 @@ pub(in crate::routes) const ROUTES: &[Route] = &[
     Route::post("/certificates", |call| Box::pin(add(call))).may(Privilege::ServerEdit),
     Route::get("/certificates/{name}", |call| Box::pin(show(call))).may(Privilege::ServerRead),
     Route::delete("/certificates/{name}", |call| {
-        Box::pin(change(call, CertificateCommand::Remove))
+        Box::pin(submit_for_name(call, CertificateCommand::Remove))
     })
     .may(Privilege::ServerEdit),
     Route::post("/certificates/{name}/renew", |call| {
-        Box::pin(change(call, CertificateCommand::Renew))
+        Box::pin(submit_for_name(call, CertificateCommand::Renew))
     })
     .may(Privilege::ServerEdit),
     Route::get("/partitions/{partition}/certificate-names", |call| {
@@ -56,10 +56,10 @@ struct Search {
     per: Option<usize>,
 }
 
-fn state(certificate: Certificate<'_>, now: Timestamp) -> CertificateState {
+fn certificate_state(certificate: Certificate<'_>, now: Timestamp) -> CertificateState {
     match certificate.installed() {
         _ if !certificate.is_running() => CertificateState::Waiting,
-        _ if certificate.next_order() <= now => CertificateState::Ordering,
+        _ if certificate.next_order_at() <= now => CertificateState::Ordering,
         _ if certificate
             .record
             .issued
@@ -80,7 +80,7 @@ fn state(certificate: Certificate<'_>, now: Timestamp) -> CertificateState {
 }
 
 /// Converts a certificate; `None` if the caller may not see it.
-fn row(
+fn visible_certificate(
     certificate: Certificate<'_>,
     rights: &Rights,
     now: Timestamp,
@@ -90,14 +90,14 @@ fn row(
             .server
             .map_or(SYSTEM, |server| &server.profile.customer),
     )
-    .filter(|customer| rights.reaches(customer))?;
+    .filter(|customer| rights.has_access_to(customer))?;
     let order_problem =
         certificate
             .record
             .failed
             .as_ref()
             .map(|failed| match &failed.hook_problem {
-                Some(hook) if rights.reaches_all() => format!("{}; {hook}", failed.problem),
+                Some(hook) if rights.has_access_to_all() => format!("{}; {hook}", failed.problem),
                 Some(_) | None => failed.problem.clone(),
             });
     let is_domain_limited = certificate.limited_until() > Some(now);
@@ -115,7 +115,7 @@ fn row(
         names: certificate.names.to_vec(),
         server: certificate.server.map(|server| server.profile.name.clone()),
         customer: customer.to_owned(),
-        state: state(certificate, now),
+        state: certificate_state(certificate, now),
         serial: certificate
             .record
             .issued
@@ -126,7 +126,7 @@ fn row(
             .issued
             .as_ref()
             .map(|issued| issued.expires_at.into()),
-        next_order_at: Some(certificate.next_order())
+        next_order_at: Some(certificate.next_order_at())
             .filter(|at| now < *at)
             .map(Into::into),
         problem: order_problem
@@ -136,18 +136,18 @@ fn row(
 }
 
 async fn list(mut call: Call) -> Result<Response, ApiError> {
-    let context = present(&mut call).await?;
+    let context = read_present(&mut call).await?;
     let Search { q, page, per } = call.query()?;
     let rights = call.rights()?;
     let now = context.now();
     let page = page::parse(page, per)?;
-    let search_text = plain_dns_name(&q.unwrap_or_default());
+    let search_text = normalize_dns_name(&q.unwrap_or_default());
     context.json(&context.view(|views| {
         let mut rows = Vec::from_iter(
             views
                 .compute
                 .certificates()
-                .filter_map(|certificate| row(certificate, rights, now)),
+                .filter_map(|certificate| visible_certificate(certificate, rights, now)),
         );
         rows.retain(|certificate| {
             certificate
@@ -171,11 +171,11 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
 }
 
 async fn show(mut call: Call) -> Result<Response, ApiError> {
-    let context = present(&mut call).await?;
-    let name = plain_dns_name(call.path_value("name"));
+    let context = read_present(&mut call).await?;
+    let name = normalize_dns_name(call.path_value("name"));
     let rights = call.rights()?;
     let now = context.now();
-    let found = context.view(|views| row(views.compute.certificate(&name)?, rights, now));
+    let found = context.view(|views| visible_certificate(views.compute.certificate(&name)?, rights, now));
     context.json(&found.ok_or(Refused::NotFound("certificate for", name))?)
 }
 
@@ -193,7 +193,7 @@ async fn add(mut call: Call) -> Result<Response, ApiError> {
     submit(call, CertificateCommand::Add { name, server }).await
 }
 
-async fn change(
+async fn submit_for_name(
     call: Call,
     command: fn(String) -> CertificateCommand,
 ) -> Result<Response, ApiError> {
@@ -202,7 +202,7 @@ async fn change(
 }
 
 async fn show_acme(mut call: Call) -> Result<Response, ApiError> {
-    let context = present(&mut call).await?;
+    let context = read_present(&mut call).await?;
     let settings = context.view(|views| views.compute.acme().map(|acme| acme.settings.clone()));
     context.json(&settings.map_or_else(
         Acme::default,
@@ -234,7 +234,7 @@ async fn set_acme(mut call: Call) -> Result<Response, ApiError> {
     let binding = match [eab_key_id, eab_hmac_key]
         .map(|value| value.filter(|text| !text.trim().is_empty()))
     {
-        [Some(id), Some(key)] => call.hide_body().map(|()| Some((id, key)))?,
+        [Some(id), Some(key)] => call.mark_body_secret().map(|()| Some((id, key)))?,
         [None, None] => None,
         [id, _] => {
             let field = if id.is_none() {
@@ -269,7 +269,7 @@ async fn set_acme(mut call: Call) -> Result<Response, ApiError> {
         [directory_ca, dns_hook].map(|value| value.filter(|text| !text.is_empty()));
     let settings = AcmeSettings {
         directory,
-        email: plain_email(&email),
+        email: normalise_email(&email),
         directory_ca,
         dns_hook,
         may_be_inside,
@@ -289,11 +289,11 @@ async fn set_acme(mut call: Call) -> Result<Response, ApiError> {
 }
 
 async fn show_names(mut call: Call) -> Result<Response, ApiError> {
-    let context = present(&mut call).await?;
+    let context = read_present(&mut call).await?;
     let customer = short_name(call.path_value("partition"));
     let rights = call.rights()?;
     let names = context.view(|views| {
-        let is_visible = views.accounts.has_customer(&customer) && rights.reaches(&customer);
+        let is_visible = views.accounts.has_customer(&customer) && rights.has_access_to(&customer);
         is_visible.then(|| views.compute.certificate_names(&customer).to_vec())
     });
     context.json(&CertificateNames {

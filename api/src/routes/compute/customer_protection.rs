@@ -69,9 +69,9 @@ pub(in crate::routes) const ROUTES: &[Route] = &[
 const AN_ADDRESS: &str = "an address such as 203.0.113.7";
 
 /// The customer that the path names.
-fn customer_of(call: &Call) -> Result<String, ApiError> {
+fn customer_from_path(call: &Call) -> Result<String, ApiError> {
     let name = short_name(call.path_value("partition"));
-    if !call.rights()?.reaches(&name) || !call.app.ports.reads.views().accounts.has_customer(&name)
+    if !call.rights()?.has_access_to(&name) || !call.app.ports.reads.views().accounts.has_customer(&name)
     {
         return Err(Refused::NotFound("customer", name).into());
     }
@@ -86,19 +86,19 @@ fn customer_of(call: &Call) -> Result<String, ApiError> {
 /// same name.
 async fn begin_read(call: &mut Call) -> Result<(ReadContext, String), ApiError> {
     let instead = "a customer's protection is shown as it is now; its attacks have since and until";
-    let context = ReadContext::of_present(call, instead).await?;
-    Ok((context, customer_of(call)?))
+    let context = ReadContext::begin_present_only(call, instead).await?;
+    Ok((context, customer_from_path(call)?))
 }
 
 /// Begins a change of the customer in the path, who may just have been added through another host.
 async fn begin_write(call: &mut Call) -> Result<String, ApiError> {
-    if customer_of(call).is_err() {
+    if customer_from_path(call).is_err() {
         call.catch_up_with_log().await;
     }
-    customer_of(call)
+    customer_from_path(call)
 }
 
-fn list_of(call: &Call) -> Result<AddressList, ApiError> {
+fn list_from_path(call: &Call) -> Result<AddressList, ApiError> {
     let found = AddressList::ALL
         .into_iter()
         .find(|list| list.name() == call.path_value("list"));
@@ -167,7 +167,7 @@ async fn explain(mut call: Call) -> Result<Response, ApiError> {
             &customer,
             &ruling,
             here.country,
-            view.offices().contains(&ruling.address),
+            view.office_addresses().contains(&ruling.address),
         )
     }))
 }
@@ -191,7 +191,7 @@ async fn unblock(mut call: Call) -> Result<Response, ApiError> {
 
 async fn show_list(mut call: Call) -> Result<Response, ApiError> {
     let (context, customer) = begin_read(&mut call).await?;
-    let list = list_of(&call)?;
+    let list = list_from_path(&call)?;
     let page = requested_page(&call)?;
     let now = context.now();
     context.json(&context.view(|views| {
@@ -225,7 +225,7 @@ fn parse_networks(input: &[String]) -> Result<Vec<ipnet::IpNet>, ApiError> {
 
 async fn add_entries(mut call: Call) -> Result<Response, ApiError> {
     let customer = begin_write(&mut call).await?;
-    let list = list_of(&call)?;
+    let list = list_from_path(&call)?;
     let PostCustomerEntries {
         networks,
         seconds,
@@ -265,7 +265,7 @@ async fn add_entries(mut call: Call) -> Result<Response, ApiError> {
 
 async fn remove_entries(mut call: Call) -> Result<Response, ApiError> {
     let customer = begin_write(&mut call).await?;
-    let list = list_of(&call)?;
+    let list = list_from_path(&call)?;
     let PostCustomerRemoval { networks } = call.json().await?;
     let command = CustomerCommand::Delist {
         list,
@@ -299,7 +299,7 @@ async fn set_countries(mut call: Call) -> Result<Response, ApiError> {
         policy.map_or("off", GeoPolicy::name)
     })?;
     let parse = |code: &String| {
-        let country = projections::read_country(&code.trim().to_ascii_uppercase());
+        let country = projections::parse_country(&code.trim().to_ascii_uppercase());
         country.ok_or_else(|| {
             ApiError::invalid_field(
                 "countries",

@@ -10,7 +10,7 @@ use projections::read::ReadModels;
 use serde::Deserialize;
 use warp::reply::Response;
 
-use super::is_settled;
+use super::has_settled_power_state;
 use crate::dto::compute::ComputeView;
 use crate::error::ApiError;
 use crate::routes::call::Call;
@@ -27,7 +27,7 @@ pub(in crate::routes) const ROUTES: &[Route] = &[
     .names_harm()
     .waits(),
     Route::post("/partitions/{partition}/resume", |call| {
-        Box::pin(change(call, CustomerCommand::Resume))
+        Box::pin(submit_and_wait(call, CustomerCommand::Resume))
     })
     .may(Privilege::CustomerEdit)
     .waits(),
@@ -40,12 +40,12 @@ async fn suspend(mut call: Call) -> Result<Response, ApiError> {
     let PostSuspension { reason } = call.optional_json().await?;
     let name = short_name(call.path_value("partition"));
     // The rules refuse any other customer, and the caller must learn nothing of its phones.
-    if name != SYSTEM && call.rights()?.reaches(&name) {
+    if name != SYSTEM && call.rights()?.has_access_to(&name) {
         let now = call.app.ports.reads.now();
         let harm = harm::of_suspension(&call.app.ports.reads.views(), &name, now);
         harm::check(harm, call.is_confirmed)?;
     }
-    change(call, CustomerCommand::Suspend(reason.trim().to_owned())).await
+    submit_and_wait(call, CustomerCommand::Suspend(reason.trim().to_owned())).await
 }
 
 #[derive(Deserialize)]
@@ -70,7 +70,7 @@ async fn remove(call: Call) -> Result<Response, ApiError> {
             contents: true,
             purge,
         }) => {
-            return change(
+            return submit_and_wait(
                 call,
                 if purge {
                     CustomerCommand::Purge(None)
@@ -97,7 +97,7 @@ async fn remove(call: Call) -> Result<Response, ApiError> {
     )
 }
 
-async fn change(call: Call, command: CustomerCommand) -> Result<Response, ApiError> {
+async fn submit_and_wait(call: Call, command: CustomerCommand) -> Result<Response, ApiError> {
     let name = short_name(call.path_value("partition"));
     let app = call.app.clone();
     let max_wait = call.wait();
@@ -110,7 +110,7 @@ async fn change(call: Call, command: CustomerCommand) -> Result<Response, ApiErr
         .await?;
     let is_done = |views: &ReadModels| match is_removal {
         true => !views.accounts.has_customer(&name),
-        false => servers_of(views, &name).all(|server| is_settled(views, server)),
+        false => servers_of(views, &name).all(|server| has_settled_power_state(views, server)),
     };
     waiting::until(&app, max_wait, is_done).await;
     let views = app.ports.reads.views();

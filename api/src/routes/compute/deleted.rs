@@ -14,7 +14,7 @@ use projections::read::ReadModels;
 use serde::Deserialize;
 use warp::reply::Response;
 
-use super::{find_by_prefix, is_settled, paginate, requested_page, require_all_customers};
+use super::{find_by_prefix, has_settled_power_state, paginate, requested_page, require_all_customers};
 use crate::dto::compute::ComputeView;
 use crate::error::ApiError;
 use crate::routes::call::Call;
@@ -68,7 +68,7 @@ fn find_server(
         views
             .compute
             .kept_servers()
-            .filter(|kept| rights.reaches(&kept.server.profile.customer))
+            .filter(|kept| rights.has_access_to(&kept.server.profile.customer))
     };
     let last = visible()
         .filter(|kept| kept.server.profile.name == name_or_id)
@@ -93,7 +93,7 @@ async fn server_in_path(call: &mut Call) -> Result<ServerId, ApiError> {
 }
 
 async fn list_servers(mut call: Call) -> Result<Response, ApiError> {
-    let context = ReadContext::of_provider(&mut call).await?;
+    let context = ReadContext::begin_with_past_for_provider(&mut call).await?;
     let page = requested_page(&call)?;
     let rights = call.rights()?;
     let now = context.now();
@@ -101,7 +101,7 @@ async fn list_servers(mut call: Call) -> Result<Response, ApiError> {
         let visible = views
             .compute
             .kept_servers()
-            .filter(|kept| rights.reaches(&kept.server.profile.customer));
+            .filter(|kept| rights.has_access_to(&kept.server.profile.customer));
         let mut kept_servers = Vec::from_iter(visible);
         let compute_view = ComputeView::new(views, now);
         kept_servers.sort_by_key(|kept| Reverse(kept.deleted_at));
@@ -161,12 +161,12 @@ async fn customer_in_path(call: &mut Call) -> Result<KeptCustomer, ApiError> {
 }
 
 async fn list_customers(mut call: Call) -> Result<Response, ApiError> {
-    let context = ReadContext::of_provider(&mut call).await?;
+    let context = ReadContext::begin_with_past_for_provider(&mut call).await?;
     let page = requested_page(&call)?;
     let rights = call.rights()?;
     let now = context.now();
     context.json(&context.view(|views| {
-        let customers = if rights.reaches_all() {
+        let customers = if rights.has_access_to_all() {
             removed_customers(views).collect()
         } else {
             Vec::new()
@@ -210,7 +210,7 @@ async fn undelete_customer(mut call: Call) -> Result<Response, ApiError> {
                 .servers
                 .keys()
                 .filter_map(|id| views.compute.server(*id))
-                .all(|server| is_settled(views, server))
+                .all(|server| has_settled_power_state(views, server))
     };
     waiting::until(&app, max_wait, is_done).await;
     let views = app.ports.reads.views();
@@ -235,7 +235,7 @@ async fn undelete_customer(mut call: Call) -> Result<Response, ApiError> {
     respond::json(StatusCode::ACCEPTED, &answer)
 }
 
-fn erase(kept: KeptCustomer) -> CommandBody {
+fn purge_command(kept: KeptCustomer) -> CommandBody {
     CommandBody::compute(ComputeCommand::Customer {
         name: kept.name,
         command: CustomerCommand::Purge(Some(kept.removed_at)),
@@ -244,5 +244,5 @@ fn erase(kept: KeptCustomer) -> CommandBody {
 
 async fn purge_customer(mut call: Call) -> Result<Response, ApiError> {
     let kept = customer_in_path(&mut call).await?;
-    respond::written(StatusCode::OK, call.submit(erase(kept)).await?)
+    respond::written(StatusCode::OK, call.submit(purge_command(kept)).await?)
 }

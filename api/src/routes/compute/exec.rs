@@ -51,7 +51,7 @@ async fn serve(server_access: &ServerAccess, socket: Socket) {
     // The session is dropped here, which ends the command if it still runs.
     let result = tokio::select! {
         biased;
-        error = server_access.ended() => Err(error),
+        error = server_access.wait_until_access_ends() => Err(error),
         result = session => result,
     };
     // The error is sent in the same form as `Frame::Failed`, but with the API's error code.
@@ -98,7 +98,7 @@ async fn start_command(
         None => GuestAccess::Shell { user },
     };
     server_access
-        .enter(access, SessionRequest::Exec(server_access.server(), exec))
+        .record_and_open(access, SessionRequest::Exec(server_access.server(), exec))
         .await
 }
 

@@ -64,7 +64,7 @@ async fn read_output(mut call: Call) -> Result<Response, ApiError> {
         server: server_access.server(),
         follows: follow,
     };
-    let session = server_access.enter(GuestAccess::Output, request).await?;
+    let session = server_access.record_and_open(GuestAccess::Output, request).await?;
     Ok(stream_output(
         server_access,
         None,
@@ -107,7 +107,7 @@ async fn download(mut call: Call) -> Result<Response, ApiError> {
         None => (ServerAccess::of_server(&mut call).await?, None),
         Some(point_name) => {
             call.catch_up_with_log().await;
-            let point = readable_point(
+            let point = find_readable_point(
                 &call.app.ports.reads.views(),
                 call.rights()?,
                 call.path_value("vps"),
@@ -131,7 +131,7 @@ async fn download(mut call: Call) -> Result<Response, ApiError> {
         .unwrap_or("root");
     let name = format!("{name}{}", if archive { ".tar" } else { "" });
     server_access
-        .record(GuestAccess::Download {
+        .record_access(GuestAccess::Download {
             path: path.clone(),
             point: point.as_ref().map(|point| point.id),
         })
@@ -147,24 +147,24 @@ async fn download(mut call: Call) -> Result<Response, ApiError> {
     {
         let request = RepositorySession::Download(point.place.pool.clone(), file, point.id);
         let session = server_access
-            .open(SessionRequest::Repository(access, request))
+            .open_session(SessionRequest::Repository(access, request))
             .await?;
-        return attachment(server_access, session, disconnect, &name).await;
+        return stream_attachment(server_access, session, disconnect, &name).await;
     }
     let session = server_access
-        .open(SessionRequest::Download(
+        .open_session(SessionRequest::Download(
             file,
             point.map(|point| (point.place.pool, point.id)),
         ))
         .await?;
-    Ok(named(
+    Ok(with_file_name(
         stream_output(server_access, None, session, disconnect),
         &name,
     ))
 }
 
 /// Makes a browser save a response under this name.
-pub(super) fn named(mut response: Response, name: &str) -> Response {
+pub(super) fn with_file_name(mut response: Response, name: &str) -> Response {
     let (stem, extension) = [".tar.zst", ".tar", ".pcap"]
         .into_iter()
         .find_map(|extension| Some((name.strip_suffix(extension)?, extension)))
@@ -184,7 +184,7 @@ pub(super) fn named(mut response: Response, name: &str) -> Response {
 
 /// Streams a session's data as a file with this name. The response waits for the first data, so
 /// that an early failure, such as a repository's wrong password, can be reported with its reason.
-pub(super) async fn attachment(
+pub(super) async fn stream_attachment(
     server_access: ServerAccess,
     mut session: GuestSession,
     disconnect: Arc<Notify>,
@@ -192,20 +192,20 @@ pub(super) async fn attachment(
 ) -> Result<Response, ApiError> {
     let first = tokio::select! {
         biased;
-        error = server_access.ended() => return Err(error),
+        error = server_access.wait_until_access_ends() => return Err(error),
         first = session.output.recv() => first,
     };
     match first {
         Some(Frame::Failed(problem)) => Err(api_error(problem)),
-        None => Err(ended_by_host()),
-        first => Ok(named(
+        None => Err(ended_by_host_error()),
+        first => Ok(with_file_name(
             stream_output(server_access, first, session, disconnect),
             name,
         )),
     }
 }
 
-fn ended_by_host() -> ApiError {
+fn ended_by_host_error() -> ApiError {
     ApiError::new(
         Code::GuestUnreachable,
         "the server's host has ended the copy",
@@ -214,7 +214,7 @@ fn ended_by_host() -> ApiError {
 
 /// Finds the snapshot to read from, preferring a copy on a host that answers. A backup is also
 /// found by the name or the id of its deleted server.
-pub(super) fn readable_point(
+pub(super) fn find_readable_point(
     views: &ReadModels,
     rights: &Rights,
     server: &str,
@@ -230,7 +230,7 @@ pub(super) fn readable_point(
         })?,
     };
     let is_of_server = |point: &&RecoveryPoint| match existing_server {
-        Some(server) => views.compute.belongs_to(point, server),
+        Some(server) => views.compute.is_point_of_server(point, server),
         None => {
             views.compute.is_of_deleted_server_named(point, server)
                 || ServerId::parse(server) == Some(point.server)
@@ -291,7 +291,7 @@ fn stream_output(
         };
         tokio::select! {
             biased;
-            _ = server_access.ended() => {
+            _ = server_access.wait_until_access_ends() => {
                 disconnect.notify_one();
                 body.closed().await;
             }
@@ -336,16 +336,16 @@ async fn upload(mut call: Call) -> Result<Response, ApiError> {
         SessionRequest::Upload(file)
     };
     let session = server_access
-        .enter(GuestAccess::Upload { path }, request)
+        .record_and_open(GuestAccess::Upload { path }, request)
         .await?;
-    let mut parts = call.request.body.take_parts();
+    let mut parts = call.request.body.take_chunks();
     let result = send_body(&server_access, session, &mut parts)
         .await
         .and_then(|sent| sent.map_err(api_error));
     if result.is_err() {
         discard_rest(parts);
     }
-    match serde_json::from_slice(&result.map_err(ApiError::closing)?) {
+    match serde_json::from_slice(&result.map_err(ApiError::with_connection_close)?) {
         Ok(Replaced { paths, count }) => {
             let replaced = paths
                 .iter()
@@ -383,13 +383,13 @@ pub(super) async fn send_body(
                 Some(Frame::Data(bytes)) => last_data = bytes,
                 Some(Frame::Exit(_)) => return Ok(Ok(last_data)),
                 Some(Frame::Failed(problem)) => return Ok(Err(problem)),
-                _ => return Err(ended_by_host()),
+                _ => return Err(ended_by_host_error()),
             }
         }
     };
     tokio::select! {
         biased;
-        error = server_access.ended() => Err(error),
+        error = server_access.wait_until_access_ends() => Err(error),
         result = result => result,
         error = forward_body(parts, input) => Err(error),
     }

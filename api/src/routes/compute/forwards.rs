@@ -39,7 +39,7 @@ async fn add_forward(mut call: Call) -> Result<Response, ApiError> {
         .transpose()?;
     // Check this host's ports, since hosts are mostly alike. The host with the address checks its
     // own too.
-    if call.rights()?.reaches(SYSTEM)
+    if call.rights()?.has_access_to(SYSTEM)
         && let Some(port) = call.app.ports.reads.listening_port(protocol, ports)
     {
         let advice = RefusalText::advised(

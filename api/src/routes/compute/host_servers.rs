@@ -12,16 +12,16 @@ use projections::decide::{
 use warp::reply::Response;
 
 use super::each_server::{ServerAction, TaskPerServer};
-use super::idle::{command_for, fetch_calls, idle_deadline};
+use super::idle::{command_for, fetch_health_for_waiting_tasks, idle_deadline};
 use super::switch::takeover_target;
 use super::{find_host, quoted, request_missing_bridge_reports};
-use crate::dto::compute::{ComputeView, has_left};
+use crate::dto::compute::{ComputeView, is_former_host};
 use crate::error::{ApiError, Code};
 use crate::routes::call::Call;
 use crate::routes::harm;
 use crate::routes::respond;
 use crate::routes::route::Route;
-use crate::routes::users::present;
+use crate::routes::users::read_present;
 
 pub(in crate::routes) const ROUTES: &[Route] = &[
     Route::get("/hosts/{host}/servers", |call| Box::pin(show(call))).may(Privilege::HostRead),
@@ -73,12 +73,12 @@ fn removed_host_with_servers(call: &Call) -> Option<HostId> {
 }
 
 async fn show(mut call: Call) -> Result<Response, ApiError> {
-    let context = present(&mut call).await?;
+    let context = read_present(&mut call).await?;
     let host = host_from_path(&call)?;
     let rights = call.rights()?;
     let is_of_host =
         |task: &Task| task.at.host == host || task.work.target().is_some_and(|to| to.host == host);
-    let health = fetch_calls(&call.app, is_of_host).await;
+    let health = fetch_health_for_waiting_tasks(&call.app, is_of_host).await;
     let now = context.now();
     context.json(&context.view(|views| {
         ComputeView {
@@ -170,7 +170,7 @@ async fn fail_back(mut call: Call) -> Result<Response, ApiError> {
     let host = host_from_path(&call)?;
     let deadline = idle_deadline(call.optional_json().await?)?;
     check_failback(&call, host)?;
-    let is_chosen = |server: &Server| has_left(server, host);
+    let is_chosen = |server: &Server| is_former_host(server, host);
     start_for_each(call, is_chosen, |compute_view, server| {
         let is_on_its_way = |task: &&Task| {
             task.server() == Some(server.id)
@@ -208,7 +208,7 @@ fn check_failback(call: &Call, host: HostId) -> Result<(), ApiError> {
     let away = views
         .compute
         .servers()
-        .filter(|server| has_left(server, host) && rights.reaches(&server.profile.customer));
+        .filter(|server| is_former_host(server, host) && rights.has_access_to(&server.profile.customer));
     let harm = harm::of_failback(&views, away.filter(|server| !is_on_its_way(server)));
     harm::check(harm, call.is_confirmed)
 }
@@ -220,7 +220,7 @@ async fn start_for_each(
     is_chosen: impl Fn(&Server) -> bool,
     action_for: impl Fn(ComputeView<'_>, &Server) -> Result<ServerAction, ApiError>,
 ) -> Result<Response, ApiError> {
-    let write = call.write()?;
+    let write = call.idempotent_write()?;
     let app = call.app.clone();
     let rights = call.rights()?.clone();
     let mut tasks = TaskPerServer::begin(app.clone(), write).await;
@@ -229,7 +229,7 @@ async fn start_for_each(
         let chosen = views
             .compute
             .servers()
-            .filter(|server| rights.reaches(&server.profile.customer) && is_chosen(server));
+            .filter(|server| rights.has_access_to(&server.profile.customer) && is_chosen(server));
         chosen
             .map(|server| {
                 (

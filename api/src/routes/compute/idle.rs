@@ -45,7 +45,7 @@ pub(super) const fn command_for(
 }
 
 /// Fetches the reports that count the calls or the phones for which the selected tasks wait.
-pub(super) async fn fetch_calls(
+pub(super) async fn fetch_health_for_waiting_tasks(
     app: &App,
     is_shown: impl Fn(&Task) -> bool,
 ) -> Vec<(HostId, Arc<HostHealth>)> {

@@ -33,7 +33,7 @@ fn is_visible(added: &AddedImage, rights: &Rights) -> bool {
     match &added.image.offer {
         ImageOffer::All => true,
         ImageOffer::Customers(names) => {
-            rights.reaches(SYSTEM) || names.iter().any(|name| rights.reaches(name))
+            rights.has_access_to(SYSTEM) || names.iter().any(|name| rights.has_access_to(name))
         }
     }
 }
@@ -61,7 +61,7 @@ pub(super) fn find_source(
 }
 
 async fn list_images(mut call: Call) -> Result<Response, ApiError> {
-    let context = ReadContext::of_provider(&mut call).await?;
+    let context = ReadContext::begin_with_past_for_provider(&mut call).await?;
     let rights = call.rights()?;
     let page = requested_page(&call)?;
     let now = context.now();
@@ -124,7 +124,7 @@ async fn add_image(mut call: Call) -> Result<Response, ApiError> {
                 call.rights()?,
                 &typed,
             )?)
-            .named("")
+            .to_source_text("")
         }
     };
     let host = named_or_local_host(&call.app, host.as_deref())?;

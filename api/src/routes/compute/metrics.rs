@@ -13,7 +13,7 @@ use crate::error::ApiError;
 use crate::ports::HistoryStep;
 use crate::routes::call::Call;
 use crate::routes::route::Route;
-use crate::routes::users::present;
+use crate::routes::users::read_present;
 
 pub(in crate::routes) const ROUTES: &[Route] = &[
     Route::get("/vps/{vps}/history", |call| Box::pin(show_history(call)))
@@ -33,7 +33,7 @@ struct HistoryQuery {
 }
 
 async fn show_history(mut call: Call) -> Result<Response, ApiError> {
-    let context = present(&mut call).await?;
+    let context = read_present(&mut call).await?;
     let rights = call.rights()?;
     let HistoryQuery { step } = call.query()?;
     let (id, host) = context.view(|views| {
@@ -64,13 +64,13 @@ fn host_from_path(call: &Call) -> Result<HostId, Refused> {
 }
 
 async fn show_load(mut call: Call) -> Result<Response, ApiError> {
-    let context = present(&mut call).await?;
+    let context = read_present(&mut call).await?;
     let host = host_from_path(&call)?;
     context.json(&call.app.ports.resource_metrics.load(host).await)
 }
 
 async fn show_host_history(mut call: Call) -> Result<Response, ApiError> {
-    let context = present(&mut call).await?;
+    let context = read_present(&mut call).await?;
     let host = host_from_path(&call)?;
     let HistoryQuery { step } = call.query()?;
     let is_answering = answering_hosts(&call.app).contains(&host);

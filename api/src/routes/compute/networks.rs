@@ -39,7 +39,7 @@ pub(in crate::routes) const ROUTES: &[Route] = &[
 ];
 
 async fn list_networks(mut call: Call) -> Result<Response, ApiError> {
-    let context = ReadContext::of_provider(&mut call).await?;
+    let context = ReadContext::begin_with_past_for_provider(&mut call).await?;
     let rights = call.rights()?;
     let page = requested_page(&call)?;
     let now = context.now();
@@ -49,12 +49,12 @@ async fn list_networks(mut call: Call) -> Result<Response, ApiError> {
                 && views
                     .accounts
                     .customers()
-                    .any(|name| rights.reaches(name) && views.compute.is_offered(network, name))
+                    .any(|name| rights.has_access_to(name) && views.compute.is_offered(network, name))
         };
         let visible = views
             .compute
             .networks()
-            .filter(|network| rights.reaches(&network.customer) || is_offered(network));
+            .filter(|network| rights.has_access_to(&network.customer) || is_offered(network));
         let compute_view = ComputeView::new(views, now);
         paginate(
             &call.pages,
@@ -63,8 +63,8 @@ async fn list_networks(mut call: Call) -> Result<Response, ApiError> {
             page,
             |network| network.name.clone(),
         )
-        .map(|network| match rights.reaches(&network.customer) {
-            true if rights.reaches(SYSTEM) => api_types::compute::ServerNetwork {
+        .map(|network| match rights.has_access_to(&network.customer) {
+            true if rights.has_access_to(SYSTEM) => api_types::compute::ServerNetwork {
                 hook_errors: compute_view.hook_errors(network),
                 paths: compute_view.paths(network),
                 ..compute_view.network(network)
@@ -76,7 +76,7 @@ async fn list_networks(mut call: Call) -> Result<Response, ApiError> {
 }
 
 /// Parses the range of addresses that a network assigns; an empty text means all.
-fn parse_given_addresses(text: &str) -> Result<Option<AddressSpan>, ApiError> {
+fn parse_assignable_range(text: &str) -> Result<Option<AddressSpan>, ApiError> {
     if text.trim().is_empty() {
         return Ok(None);
     }
@@ -194,7 +194,7 @@ async fn add_network(mut call: Call) -> Result<Response, ApiError> {
         routed,
         on_move,
     } = call.json().await?;
-    let give = parse_given_addresses(give.as_deref().unwrap_or_default())?;
+    let give = parse_assignable_range(give.as_deref().unwrap_or_default())?;
     let policy = NetworkPolicy {
         vlan,
         give,
@@ -271,7 +271,7 @@ async fn change_network(mut call: Call) -> Result<Response, ApiError> {
         on_move,
         fence,
     } = call.json().await?;
-    let give = give.as_deref().map(parse_given_addresses).transpose()?;
+    let give = give.as_deref().map(parse_assignable_range).transpose()?;
     let policy = PolicyChange {
         give,
         open_to: open_to.map(customer_names),
@@ -322,7 +322,7 @@ async fn remove_network(call: Call) -> Result<Response, ApiError> {
 }
 
 async fn show_tunnels(mut call: Call) -> Result<Response, ApiError> {
-    let context = ReadContext::of_provider(&mut call).await?;
+    let context = ReadContext::begin_with_past_for_provider(&mut call).await?;
     let now = context.now();
     context.json(&context.view(|views| ComputeView::new(views, now).tunnels()))
 }

@@ -20,7 +20,7 @@ use log_format::ids::{LogIndex, ServerId, UserId};
 use projections::decide::RefusalText;
 use projections::decide::{
     CommandBody, ComputeCommand, CustomerCommand, NewServer, NicRequest, NoCopiesReason, Part,
-    Rights, SYSTEM, plain_email, plain_name, short_name,
+    Rights, SYSTEM, normalise_email, normalise_name, short_name,
 };
 use projections::read::ReadModels;
 use warp::reply::Response;
@@ -31,7 +31,7 @@ use super::images::find_source;
 use super::options::parse_cpus;
 use super::setup::{new_accounts, seal_random_password, seal_setup};
 use super::{
-    MAX_NAME_LENGTH, await_task, find_host, is_auto, request_missing_bridge_reports,
+    MAX_NAME_LENGTH, await_task, find_host, is_automatic_host, request_missing_bridge_reports,
     task_started_by,
 };
 use crate::app::App;
@@ -84,14 +84,14 @@ async fn add(mut call: Call) -> Result<Response, ApiError> {
     } = call.json().await?;
     let mut form = quota.unwrap_or_default();
     let customer_name = short_name(&name);
-    let name_as_entered = (customer_name != plain_name(&name)).then(|| name.clone());
+    let name_as_entered = (customer_name != normalise_name(&name)).then(|| name.clone());
     form.display_name = display_name.or(form.display_name).or(name_as_entered);
     form.contact = contact.or(form.contact);
     form.note = note.or(form.note);
     let mut parts = customer_parts(&customer_name, form)?;
     let steps = CommandSequence {
         app: call.app.clone(),
-        write: call.write()?,
+        write: call.idempotent_write()?,
         customer: customer_name,
     };
     let wants_jobs = server
@@ -109,7 +109,7 @@ async fn add(mut call: Call) -> Result<Response, ApiError> {
     let mut accounts = None;
     if let Some(server) = server {
         let result = server_command(&mut call, &steps, server).await;
-        let (command, setup) = result.map_err(|error| error.within("server"))?;
+        let (command, setup) = result.map_err(|error| error.nested_in("server"))?;
         parts.push(Part {
             member: "server".to_owned(),
             body: CommandBody::compute(command),
@@ -126,7 +126,7 @@ async fn add(mut call: Call) -> Result<Response, ApiError> {
     }
     let applied_before = steps.app.ports.reads.views().applied();
     let index =
-        super::probes::submit(&steps.app, &steps.write, CommandBody::together(parts)).await?;
+        super::probes::submit_after_probing(&steps.app, &steps.write, CommandBody::together(parts)).await?;
     if index <= applied_before {
         // This request is a repetition, and the server keeps the passwords of the first request.
         for accounts in accounts.iter_mut() {
@@ -143,7 +143,7 @@ async fn add(mut call: Call) -> Result<Response, ApiError> {
         ..Default::default()
     };
     let max_wait = call.wait();
-    note_what_server_has(
+    add_jobs_and_notes(
         &steps.app.ports.reads.views(),
         call.rights()?,
         &mut added,
@@ -197,7 +197,7 @@ fn user_command(
     }: PostFirstUser,
 ) -> Result<(CommandBody, String), ApiError> {
     let profile = Profile {
-        email: plain_email(&email),
+        email: normalise_email(&email),
         role: "partition-admin".to_owned(),
         customers: vec![steps.customer.clone()],
         first_name: first_name.trim().to_owned(),
@@ -250,13 +250,13 @@ async fn server_command(
     } = form;
     // An image or a host may just have been added through another host.
     call.catch_up_with_log().await;
-    let source = first_source(
+    let source = first_server_source(
         &steps.app.ports.reads.views(),
         call.rights()?,
         template,
         image,
     )?;
-    let host = host.filter(|typed| !is_auto(&steps.app, typed));
+    let host = host.filter(|typed| !is_automatic_host(&steps.app, typed));
     let setup = GuestSetup {
         accounts: new_accounts(call, &source)?,
         ssh_keys,
@@ -284,7 +284,7 @@ async fn server_command(
             ..NicRequest::default()
         },
         ..NewServer::named(
-            &name.unwrap_or_else(|| name_with(&steps.customer, "pbx")),
+            &name.unwrap_or_else(|| name_with_suffix(&steps.customer, "pbx")),
             source,
         )
     };
@@ -299,10 +299,10 @@ async fn server_command(
     }
     options.extend(sizes.into_iter().flatten());
     let command = ComputeCommand::create(new, options, sealed);
-    Ok((command.anywhere(), setup))
+    Ok((command.on_any_host(), setup))
 }
 
-fn first_source(
+fn first_server_source(
     views: &ReadModels,
     rights: &Rights,
     template: String,
@@ -349,7 +349,7 @@ fn check_template(views: &ReadModels, name: &str) -> Result<(), ApiError> {
 }
 
 /// Names the jobs that copy the first server, and notes what it lacks.
-fn note_what_server_has(
+fn add_jobs_and_notes(
     views: &ReadModels,
     rights: &Rights,
     added: &mut CustomerAdded,
@@ -508,7 +508,7 @@ async fn mail_link(steps: &CommandSequence, admin: &FirstUser) -> Result<bool, A
 }
 
 /// A name for something that belongs to a customer, such as `acme-pbx`.
-fn name_with(customer: &str, suffix: &str) -> String {
+fn name_with_suffix(customer: &str, suffix: &str) -> String {
     format!(
         "{customer:.length$}-{suffix}",
         length = MAX_NAME_LENGTH - 1 - suffix.len()

@@ -35,7 +35,7 @@ struct Query {
     per: Option<usize>,
 }
 
-fn time(name: &str, text: Option<String>) -> Result<Option<Timestamp>, ApiError> {
+fn parse_time(name: &str, text: Option<String>) -> Result<Option<Timestamp>, ApiError> {
     let advice = |text| {
         format!(
             "{} is not a time such as 2026-01-02T03:04:05Z",
@@ -49,7 +49,7 @@ fn time(name: &str, text: Option<String>) -> Result<Option<Timestamp>, ApiError>
 }
 
 async fn list(mut call: Call) -> Result<Response, ApiError> {
-    let context = ReadContext::of_provider(&mut call).await?;
+    let context = ReadContext::begin_with_past_for_provider(&mut call).await?;
     let Query {
         server,
         since,
@@ -58,8 +58,8 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
         page,
         per,
     } = call.query()?;
-    let since = time("since", since)?;
-    let until = time("until", until)?;
+    let since = parse_time("since", since)?;
+    let until = parse_time("until", until)?;
     let page = page::parse(page, per)?;
     let rights = call.rights()?;
     let now = context.now();

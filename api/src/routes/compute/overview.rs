@@ -8,12 +8,12 @@ use warp::reply::Response;
 
 use super::phones::{FetchedHealth, answering_hosts};
 use super::readiness::fetch_memory;
-use crate::dto::compute::sees;
+use crate::dto::compute::may_see_server;
 use crate::dto::page::List;
 use crate::error::ApiError;
 use crate::routes::call::Call;
 use crate::routes::route::Route;
-use crate::routes::users::present;
+use crate::routes::users::read_present;
 
 pub(in crate::routes) const ROUTES: &[Route] = &[
     Route::get("/overview", |call| Box::pin(show_overview(call))).may(Privilege::HostRead),
@@ -21,17 +21,17 @@ pub(in crate::routes) const ROUTES: &[Route] = &[
 ];
 
 async fn show_overview(mut call: Call) -> Result<Response, ApiError> {
-    let context = present(&mut call).await?;
+    let context = read_present(&mut call).await?;
     let rights = call.rights()?;
     let cluster = context.cluster();
-    let (health, memory) = join(FetchedHealth::of_all(&call.app), fetch_memory(&call.app)).await;
+    let (health, memory) = join(FetchedHealth::fetch_all(&call.app), fetch_memory(&call.app)).await;
     context.json(&health.view(&context, |compute_view| {
         compute_view.overview(&cluster, &memory, rights)
     }))
 }
 
 async fn list_hosts(mut call: Call) -> Result<Response, ApiError> {
-    let context = present(&mut call).await?;
+    let context = read_present(&mut call).await?;
     let rights = call.rights()?;
     let cluster = context.cluster();
     let answering = answering_hosts(&call.app);
@@ -66,7 +66,7 @@ async fn list_hosts(mut call: Call) -> Result<Response, ApiError> {
             (host, load.unwrap_or_default(), spaces)
         }
     };
-    let health = FetchedHealth::of(&call.app, &context, |server| sees(rights, server));
+    let health = FetchedHealth::fetch_for_servers(&call.app, &context, |server| may_see_server(rights, server));
     let (health, measured) = join(health, join_all(hosts.into_iter().map(measure))).await;
     context.json(&health.view(&context, |compute_view| {
         let mut rows = Vec::from_iter(measured.into_iter().map(|(host, load, spaces)| {

@@ -23,7 +23,7 @@ use crate::ports::{HostHealth, PhoneQuery};
 use crate::routes::call::Call;
 use crate::routes::read_context::ReadContext;
 use crate::routes::route::Route;
-use crate::routes::users::present;
+use crate::routes::users::read_present;
 
 pub(in crate::routes) const ROUTES: &[Route] = &[
     Route::get("/vps/{vps}/phones", |call| Box::pin(list_of_server(call)))
@@ -54,7 +54,7 @@ pub(super) fn answering_hosts(app: &App) -> Vec<HostId> {
         .filter(|host| host.unknown_since.is_none());
     reachable
         .map(|host| host.id)
-        .filter(|host| *host == cluster.this || is_active(*host))
+        .filter(|host| *host == cluster.this_host || is_active(*host))
         .collect()
 }
 
@@ -82,14 +82,14 @@ pub(in crate::routes) struct FetchedHealth {
 impl FetchedHealth {
     /// Asks all hosts, since any of them may watch a telephone system outside the cluster's
     /// servers.
-    pub(in crate::routes) async fn of_all(app: &App) -> Self {
+    pub(in crate::routes) async fn fetch_all(app: &App) -> Self {
         Self {
             health: fetch_health(app, |_| true).await,
             staleness: app.ports.reads.cluster().staleness,
         }
     }
 
-    pub(in crate::routes) async fn of(
+    pub(in crate::routes) async fn fetch_for_servers(
         app: &App,
         context: &ReadContext,
         is_wanted: impl Fn(&Server) -> bool,
@@ -109,7 +109,7 @@ impl FetchedHealth {
                 staleness: app.ports.reads.cluster().staleness,
             }
         };
-        context.live(fetch).await
+        context.fetch_unless_past(fetch).await
     }
 
     /// Runs `read` on the read models together with these reports.
@@ -124,14 +124,14 @@ impl FetchedHealth {
             read(ComputeView {
                 health,
                 staleness: *staleness,
-                ..context.compute(views, now)
+                ..context.compute_view(views, now)
             })
         })
     }
 }
 
 async fn list_of_server(mut call: Call) -> Result<Response, ApiError> {
-    let context = present(&mut call).await?;
+    let context = read_present(&mut call).await?;
     let rights = call.rights()?;
     let Page { skip, take } = requested_page(&call)?;
     let (id, host) = context.view(|views| {
@@ -162,7 +162,7 @@ struct Search {
 }
 
 async fn search(mut call: Call) -> Result<Response, ApiError> {
-    let context = present(&mut call).await?;
+    let context = read_present(&mut call).await?;
     let Search {
         q,
         system,
@@ -190,7 +190,7 @@ async fn search(mut call: Call) -> Result<Response, ApiError> {
         take: skip.saturating_add(take).min(MAX_PHONES_OF_A_HOST),
         ..PhoneQuery::default()
     };
-    let queries = context.view(|views| queries(views, rights, system, &hosts, &base_query));
+    let queries = context.view(|views| queries_by_host(views, rights, system, &hosts, &base_query));
     let ask = |(host, query)| {
         let health = &call.app.ports.health;
         let is_answering = hosts.contains(&host);
@@ -238,7 +238,7 @@ async fn search(mut call: Call) -> Result<Response, ApiError> {
 }
 
 /// Builds each host's query, with only the servers and systems that the caller may see.
-fn queries(
+fn queries_by_host(
     views: &ReadModels,
     rights: &Rights,
     system: Option<ipnet::IpNet>,
@@ -246,7 +246,7 @@ fn queries(
     base_query: &PhoneQuery,
 ) -> BTreeMap<HostId, PhoneQuery> {
     let is_wanted = |server: &&Server| {
-        rights.reaches(&server.profile.customer)
+        rights.has_access_to(&server.profile.customer)
             && system.is_none_or(|system| {
                 server
                     .profile

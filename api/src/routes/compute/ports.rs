@@ -17,7 +17,7 @@ use crate::error::ApiError;
 use crate::routes::call::Call;
 use crate::routes::harm;
 use crate::routes::route::Route;
-use crate::routes::users::present;
+use crate::routes::users::read_present;
 
 pub(in crate::routes) const ROUTES: &[Route] = &[
     Route::get("/vps/{vps}/ports", |call| Box::pin(show(call))).may(Privilege::ServerRead),
@@ -45,7 +45,7 @@ async fn fetch_visits(app: &App, id: ServerId) -> Option<PortVisits> {
 }
 
 async fn show(mut call: Call) -> Result<Response, ApiError> {
-    let context = present(&mut call).await?;
+    let context = read_present(&mut call).await?;
     let rights = call.rights()?;
     let id = context.view(|views| find_server(views, rights, call.path_value("vps")))?;
     let visits = fetch_visits(&call.app, id).await;
@@ -67,7 +67,7 @@ async fn change(mut call: Call) -> Result<Response, ApiError> {
         fetch_visits(&call.app, id).await
     };
     harm::check(
-        checked_harm(&call.app, id, &change, visits.as_ref())?,
+        validate_and_describe_harm(&call.app, id, &change, visits.as_ref())?,
         call.is_confirmed,
     )?;
     call.submit_compute(
@@ -78,7 +78,7 @@ async fn change(mut call: Call) -> Result<Response, ApiError> {
 }
 
 /// Refuses an invalid change, and describes the harm that a valid one would do.
-fn checked_harm(
+fn validate_and_describe_harm(
     app: &App,
     id: ServerId,
     change: &PortsChange,

@@ -24,7 +24,7 @@ type ProbeResults = Vec<(IpAddr, Option<Mac>)>;
 
 /// Submits a command, making sure that it assigns no address of another machine. If a host cannot
 /// probe, its addresses count as free.
-pub(super) async fn submit(
+pub(super) async fn submit_after_probing(
     app: &App,
     write: &IdempotentWrite,
     body: CommandBody,
@@ -35,7 +35,7 @@ pub(super) async fn submit(
     let mut answers = ProbeResults::new();
     for _ in 0..MAX_PROBES {
         let unprobed = match write
-            .submit(&app.ports, with_answers(body.clone(), &answers))
+            .submit(&app.ports, with_probe_results(body.clone(), &answers))
             .await
         {
             Ok(index) => return Ok(index),
@@ -70,9 +70,9 @@ fn has_probed_network(views: &ReadModels) -> bool {
         .any(|network| views.compute.needs_address_probe(network))
 }
 
-fn with_answers(body: CommandBody, answers: &ProbeResults) -> CommandBody {
+fn with_probe_results(body: CommandBody, answers: &ProbeResults) -> CommandBody {
     if let CommandBody::Compute(command) = &body
-        && let Some(claim) = AddressClaim::of(ComputeCommand::clone(command))
+        && let Some(claim) = AddressClaim::from_command(ComputeCommand::clone(command))
     {
         let probed = Probed {
             claim,
@@ -85,7 +85,7 @@ fn with_answers(body: CommandBody, answers: &ProbeResults) -> CommandBody {
     };
     let probed = |Part { member, body }| Part {
         member,
-        body: with_answers(body, answers),
+        body: with_probe_results(body, answers),
     };
     CommandBody::Together(parts.into_iter().map(probed).collect())
 }

@@ -30,21 +30,21 @@ pub(in crate::routes) const ROUTES: &[Route] = &[
 const MAX_CPUS: f64 = 1_000_000.0;
 
 async fn show_quotas(mut call: Call) -> Result<Response, ApiError> {
-    let context = ReadContext::of_provider(&mut call).await?;
+    let context = ReadContext::begin_with_past_for_provider(&mut call).await?;
     let rights = call.rights()?;
     let name = short_name(call.path_value("partition"));
     let cluster = context.cluster();
-    let is_own = |server: &Server| server.profile.customer == name && rights.reaches(&name);
-    let health = FetchedHealth::of(&call.app, &context, is_own).await;
+    let is_own = |server: &Server| server.profile.customer == name && rights.has_access_to(&name);
+    let health = FetchedHealth::fetch_for_servers(&call.app, &context, is_own).await;
     let view = health.view(&context, |view| {
-        (view.views.accounts.has_customer(&name) && rights.reaches(&name)).then_some(())?;
+        (view.views.accounts.has_customer(&name) && rights.has_access_to(&name)).then_some(())?;
         let is_provider = rights.has(Privilege::CustomerEdit)
-            || (rights.reaches_all() && rights.has(Privilege::UserRead));
-        let rows = view.rows(view.compute.servers().filter(|server| is_own(server)));
+            || (rights.has_access_to_all() && rights.has(Privilege::UserRead));
+        let rows = view.server_rows(view.compute.servers().filter(|server| is_own(server)));
         Some(CustomerQuotas {
-            health: health_of_rows(&rows, &view.failing_over(&rows, &cluster)),
-            note: if rights.reaches(SYSTEM) {
-                view.text_about(&name, |described| &described.note)
+            health: health_of_rows(&rows, &view.servers_that_would_fail_over(&rows, &cluster)),
+            note: if rights.has_access_to(SYSTEM) {
+                view.description_text(&name, |described| &described.note)
             } else {
                 None
             },
@@ -153,7 +153,7 @@ pub(super) fn limits_command(customer: &str, form: &PatchCustomer) -> Option<Com
 }
 
 async fn show_capacity(mut call: Call) -> Result<Response, ApiError> {
-    let context = ReadContext::of_provider(&mut call).await?;
+    let context = ReadContext::begin_with_past_for_provider(&mut call).await?;
     let now = context.now();
     context.json(&context.view(|views| ComputeView::new(views, now).capacity()))
 }

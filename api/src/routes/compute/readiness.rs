@@ -16,12 +16,12 @@ use super::options::parse_copy_every;
 use super::phones::{FetchedHealth, answering_hosts};
 use super::{parse_choice, require_all_customers};
 use crate::app::App;
-use crate::dto::compute::{ComputeView, sees};
+use crate::dto::compute::{ComputeView, may_see_server};
 use crate::error::ApiError;
 use crate::routes::call::Call;
 use crate::routes::respond;
 use crate::routes::route::Route;
-use crate::routes::users::present;
+use crate::routes::users::read_present;
 
 pub(in crate::routes) const ROUTES: &[Route] = &[
     Route::get("/readiness", |call| Box::pin(show(call))).may(Privilege::HostRead),
@@ -34,11 +34,11 @@ pub(in crate::routes) const ROUTES: &[Route] = &[
 ];
 
 async fn show(mut call: Call) -> Result<Response, ApiError> {
-    let context = present(&mut call).await?;
+    let context = read_present(&mut call).await?;
     let rights = call.rights()?;
     let cluster = context.cluster();
-    let health = FetchedHealth::of(&call.app, &context, |server| {
-        rights.reaches(&server.profile.customer)
+    let health = FetchedHealth::fetch_for_servers(&call.app, &context, |server| {
+        rights.has_access_to(&server.profile.customer)
     });
     let (health, memory) = join(health, fetch_memory(&call.app)).await;
     context.json(&health.view(&context, |compute_view| {
@@ -92,7 +92,7 @@ fn parse_change(
 }
 
 /// Turns an error about a body field into one about the query parameter.
-pub(in crate::routes) fn as_parameter(error: ApiError) -> ApiError {
+pub(in crate::routes) fn as_parameter_error(error: ApiError) -> ApiError {
     let parameter_error = |field: &str| {
         let without_field = |text: &str| text.trim_start_matches(&format!("{field}: ")).to_owned();
         ApiError::invalid_parameter(field, error.text().map_text(without_field))
@@ -102,13 +102,13 @@ pub(in crate::routes) fn as_parameter(error: ApiError) -> ApiError {
 
 /// Shows the defaults. With parameters, previews them after that change.
 async fn show_defaults(mut call: Call) -> Result<Response, ApiError> {
-    let context = present(&mut call).await?;
-    let change = parse_change(call.query()?).map_err(as_parameter)?;
+    let context = read_present(&mut call).await?;
+    let change = parse_change(call.query()?).map_err(as_parameter_error)?;
     let rights = call.rights()?;
     let now = context.now();
     context
         .view(|views| views.compute.check_defaults(&change))
-        .map_err(|refused| as_parameter(refused.into()))?;
+        .map_err(|refused| as_parameter_error(refused.into()))?;
     context
         .json(&context.view(|views| ComputeView::new(views, now).defaults_effect(&change, rights)))
 }
@@ -134,16 +134,16 @@ async fn set_defaults(mut call: Call) -> Result<Response, ApiError> {
 }
 
 async fn show_balance(mut call: Call) -> Result<Response, ApiError> {
-    let context = present(&mut call).await?;
+    let context = read_present(&mut call).await?;
     let rights = call.rights()?;
     let now = context.now();
     context.json(&context.view(|views| {
         let compute_view = ComputeView::new(views, now);
         let moves = views
             .compute
-            .balance()
+            .balancing_moves()
             .into_iter()
-            .filter(|(server, ..)| sees(rights, server));
+            .filter(|(server, ..)| may_see_server(rights, server));
         let moves = moves.map(|(server, to, reason)| BalanceMove {
             server: server.id.to_string(),
             name: server.profile.name.clone(),
@@ -160,7 +160,7 @@ async fn show_balance(mut call: Call) -> Result<Response, ApiError> {
 async fn apply_balance(mut call: Call) -> Result<Response, ApiError> {
     let PostBalance { deadline_seconds } = call.optional_json().await?;
     call.catch_up_with_log().await;
-    let write = call.write()?;
+    let write = call.idempotent_write()?;
     let app = call.app.clone();
     let rights = call.rights()?.clone();
     let mut tasks = TaskPerServer::begin(app.clone(), write).await;
@@ -168,9 +168,9 @@ async fn apply_balance(mut call: Call) -> Result<Response, ApiError> {
         let views = app.ports.reads.views();
         let moves = views
             .compute
-            .balance()
+            .balancing_moves()
             .into_iter()
-            .filter(|(server, ..)| sees(&rights, server));
+            .filter(|(server, ..)| may_see_server(&rights, server));
         moves
             .map(|(server, to, _)| (server.id, server.profile.name.clone(), to))
             .collect()

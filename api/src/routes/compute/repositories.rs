@@ -12,7 +12,7 @@ use projections::decide::{
 };
 use warp::reply::Response;
 
-use super::backups::{first_pool, last_kept};
+use super::backups::{first_pool, parse_keep_last};
 use super::server_access::api_error;
 use super::{find_host, require_all_customers, start_task};
 use crate::app::App;
@@ -29,7 +29,7 @@ pub(in crate::routes) const ROUTES: &[Route] = &[
         .may(Privilege::ReplicationEdit)
         .names_harm()
         .merges(),
-    Route::post("/datasets/{dataset}/check", |call| Box::pin(check(call)))
+    Route::post("/datasets/{dataset}/check", |call| Box::pin(check_repository(call)))
         .may(Privilege::ReplicationEdit),
 ];
 
@@ -49,7 +49,7 @@ pub(super) struct NewRepository {
 
 /// Checks what the leader will check, before an address is looked up or a secret is opened.
 async fn check_rights(call: &mut Call, keeps_state: bool) -> Result<(), ApiError> {
-    call.confirm_caller().await?;
+    call.revalidate_caller().await?;
     let rights = call.rights()?;
     rights.require(Privilege::StorageEdit)?;
     require_all_customers(rights)?;
@@ -71,12 +71,12 @@ pub(super) async fn add(
         keeps_state,
         never_deletes,
     } = new;
-    call.hide_body()?;
+    call.mark_body_secret()?;
     check_rights(&mut call, keeps_state == Some(true)).await?;
     let keeps_state = keeps_state.unwrap_or(call.rights()?.require(Privilege::HostMembers).is_ok());
     check_repository_location(&location)?;
     let app = call.app.clone();
-    let write = call.write()?;
+    let write = call.idempotent_write()?;
     app.ports
         .engines
         .check_repository(location.clone())
@@ -91,7 +91,7 @@ pub(super) async fn add(
             .or_else(|| generated_password.clone())
             .unwrap_or_default(),
     )?;
-    let secrets = seal(
+    let secrets = encrypt_secrets(
         &app,
         &RepositorySecrets {
             password,
@@ -138,7 +138,7 @@ fn changed_dataset(form: &PatchDataset, app: &App, before: Dataset) -> Result<Da
         first_pool(app, host)
     };
     let retention = Retention {
-        last: last_kept(before.retention, form.keep_recent, form.keep_last)?,
+        last: parse_keep_last(before.retention, form.keep_recent, form.keep_last)?,
         daily: form.keep_daily.unwrap_or(before.retention.daily),
         weekly: form.keep_weekly.unwrap_or(before.retention.weekly),
         monthly: form.keep_monthly.unwrap_or(before.retention.monthly),
@@ -160,7 +160,7 @@ async fn change(mut call: Call) -> Result<Response, ApiError> {
     check_rights(&mut call, false).await?;
     call.catch_up_with_log().await;
     let app = call.app.clone();
-    let write = call.write()?;
+    let write = call.idempotent_write()?;
     let name = call.path_value("dataset").to_owned();
     let (before, repository) = {
         let compute = &app.ports.reads.views().compute;
@@ -212,7 +212,7 @@ async fn change(mut call: Call) -> Result<Response, ApiError> {
             variables,
         }),
         (password, variables) => {
-            let old = open(&app, repository.secrets.clone()).await?;
+            let old = decrypt_secrets(&app, repository.secrets.clone()).await?;
             let password = password.unwrap_or(old.password);
             let variables = variables.unwrap_or(old.variables);
             Some(RepositorySecrets {
@@ -222,7 +222,7 @@ async fn change(mut call: Call) -> Result<Response, ApiError> {
         }
     };
     if let Some(secrets) = secrets {
-        repository.secrets = seal(&app, &secrets).await?;
+        repository.secrets = encrypt_secrets(&app, &secrets).await?;
     }
     let command = ComputeCommand::Remote(match form.never_delete {
         Some(never_deletes) => RemoteCommand::DefineRepository {
@@ -247,13 +247,13 @@ async fn change(mut call: Call) -> Result<Response, ApiError> {
     )
 }
 
-async fn check(call: Call) -> Result<Response, ApiError> {
+async fn check_repository(call: Call) -> Result<Response, ApiError> {
     require_all_customers(call.rights()?)?;
     let command = ComputeCommand::Remote(RemoteCommand::CheckRepository(
         call.path_value("dataset").to_owned(),
     ));
     let app = call.app.clone();
-    let write = call.write()?;
+    let write = call.idempotent_write()?;
     respond::json(
         StatusCode::ACCEPTED,
         &start_task(&app, &write, command).await?,
@@ -298,7 +298,7 @@ fn checked_variables(
     variables.into_iter().map(check).collect()
 }
 
-async fn seal(app: &App, secrets: &RepositorySecrets) -> Result<Sealed, ApiError> {
+async fn encrypt_secrets(app: &App, secrets: &RepositorySecrets) -> Result<Sealed, ApiError> {
     let json = serde_json::to_vec(secrets);
     let json = json.map_err(|_| ApiError::new(Code::Internal, "the keys could not be written"))?;
     if json.len() > MAX_SECRET_BYTES {
@@ -314,7 +314,7 @@ async fn seal(app: &App, secrets: &RepositorySecrets) -> Result<Sealed, ApiError
         .await?)
 }
 
-async fn open(app: &App, sealed: Sealed) -> Result<RepositorySecrets, ApiError> {
+async fn decrypt_secrets(app: &App, sealed: Sealed) -> Result<RepositorySecrets, ApiError> {
     let json = app
         .ports
         .secrets

@@ -53,20 +53,20 @@ async fn set_password(mut call: Call) -> Result<Response, ApiError> {
             },
         ),
     };
-    let session = server_access.enter(GuestAccess::Password, request).await?;
+    let session = server_access.record_and_open(GuestAccess::Password, request).await?;
     let timeout_error = |_| {
         ApiError::new(
             Code::GuestUnreachable,
             "the server takes too long to set the password",
         )
     };
-    timeout(TIMEOUT, finish(session, line))
+    timeout(TIMEOUT, send_password_and_wait(session, line))
         .await
         .map_err(timeout_error)??;
     Ok(StatusCode::NO_CONTENT.into_response())
 }
 
-async fn finish(
+async fn send_password_and_wait(
     GuestSession { input, mut output }: GuestSession,
     line: String,
 ) -> Result<(), ApiError> {

@@ -25,7 +25,7 @@ use warp::reply::Response;
 
 use super::sites::{find_site, site_error};
 use super::{
-    fetch_task_progress, find_by_prefix, find_host, find_server, is_auto, paginate, parse_choice,
+    fetch_task_progress, find_by_prefix, find_host, find_server, is_automatic_host, paginate, parse_choice,
     quoted, requested_page,
 };
 use crate::app::App;
@@ -96,10 +96,10 @@ async fn respond_with_progress<T: Serialize>(
     mut call: Call,
     read: fn(ComputeView<'_>, &Call) -> Result<T, ApiError>,
 ) -> Result<Response, ApiError> {
-    let context = ReadContext::of_provider(&mut call).await?;
+    let context = ReadContext::begin_with_past_for_provider(&mut call).await?;
     let app = call.app.clone();
     let progress = context
-        .live(fetch_task_progress(&app, |task| task.run().is_some()))
+        .fetch_unless_past(fetch_task_progress(&app, |task| task.run().is_some()))
         .await;
     let now = context.now();
     context.json(&context.view(|views| {
@@ -132,10 +132,10 @@ async fn list_schedules(call: Call) -> Result<Response, ApiError> {
         let servers = compute_view
             .compute
             .servers()
-            .filter(|server| rights.reaches(&server.profile.customer));
+            .filter(|server| rights.has_access_to(&server.profile.customer));
         let found = servers.filter(|server| {
-            search.finds(&server.profile.name)
-                || compute_view.finds_customer(&search, &server.profile.customer)
+            search.matches(&server.profile.name)
+                || compute_view.customer_matches(&search, &server.profile.customer)
         });
         let jobs_of_found_servers = BTreeSet::from_iter(
             found
@@ -144,7 +144,7 @@ async fn list_schedules(call: Call) -> Result<Response, ApiError> {
         );
         let plans = compute_view.compute.plans().filter(|plan| {
             kind.is_none_or(|kind| plan.is_replication() == (kind == "replication"))
-                && (search.finds(&plan.schedule.name)
+                && (search.matches(&plan.schedule.name)
                     || jobs_of_found_servers.contains(&plan.schedule.name))
         });
         Ok(paginate(
@@ -330,8 +330,8 @@ fn parse_server_selection(
     })
 }
 
-fn to_host(app: &App, host_name: &str, keep: u16) -> Result<Destination, ApiError> {
-    Ok(if is_auto(app, host_name) {
+fn host_destination(app: &App, host_name: &str, keep: u16) -> Result<Destination, ApiError> {
+    Ok(if is_automatic_host(app, host_name) {
         Destination::AnyHost(keep)
     } else {
         Destination::Host(find_host(app, "to", host_name)?, keep)
@@ -342,7 +342,7 @@ async fn add_schedule(mut call: Call) -> Result<Response, ApiError> {
     let mut form: PostSchedule = call.json().await?;
     call.catch_up_with_log().await;
     let destination = match (form.to.take(), form.to_site.take(), form.dataset.take()) {
-        (Some(host), None, None) => to_host(&call.app, &host, DEFAULT_POINTS_KEPT)?,
+        (Some(host), None, None) => host_destination(&call.app, &host, DEFAULT_POINTS_KEPT)?,
         (None, Some(site), None) => Destination::Site(site, DEFAULT_POINTS_KEPT),
         (None, None, Some(dataset)) => Destination::Dataset(dataset),
         _ => {
@@ -386,7 +386,7 @@ async fn add_schedule(mut call: Call) -> Result<Response, ApiError> {
     call.submit_compute(StatusCode::CREATED, command).await
 }
 
-fn fixed_field(field: &str) -> ApiError {
+fn fixed_field_error(field: &str) -> ApiError {
     ApiError::invalid_field(
         field,
         "a job keeps its name, its site and its kind of target; add another job",
@@ -401,16 +401,16 @@ async fn change_schedule(mut call: Call) -> Result<Response, ApiError> {
     match (&mut before.destination, &form.to, &form.dataset) {
         (_, None, None) => {}
         (Destination::Host(_, keep) | Destination::AnyHost(keep), Some(typed), None) => {
-            before.destination = to_host(&call.app, typed, *keep)?;
+            before.destination = host_destination(&call.app, typed, *keep)?;
         }
         (Destination::Dataset(name), None, Some(typed)) => name.clone_from(typed),
-        (_, to, _) => return Err(fixed_field(if to.is_some() { "to" } else { "dataset" })),
+        (_, to, _) => return Err(fixed_field_error(if to.is_some() { "to" } else { "dataset" })),
     }
     if let Some((field, _)) = [("name", &form.name), ("to_site", &form.to_site)]
         .iter()
         .find(|(_, given)| given.is_some())
     {
-        return Err(fixed_field(field));
+        return Err(fixed_field_error(field));
     }
     // The console sends the start time with every change. An unchanged time must not postpone the
     // next run.
@@ -433,7 +433,7 @@ async fn remove_schedule(call: Call) -> Result<Response, ApiError> {
 }
 
 async fn run_now(call: Call) -> Result<Response, ApiError> {
-    let write = call.write()?;
+    let write = call.idempotent_write()?;
     let ports = call.app.ports.clone();
     let name = call.path_value("schedule").to_owned();
     let index = write
@@ -461,7 +461,7 @@ async fn copy_server(
     command: fn(ServerId) -> ComputeCommand,
 ) -> Result<Response, ApiError> {
     let server = call.server().await?;
-    let write = call.write()?;
+    let write = call.idempotent_write()?;
     let ports = call.app.ports.clone();
     let index = write
         .submit(&ports, CommandBody::compute(command(server)))
@@ -499,7 +499,7 @@ async fn measure_link(mut call: Call) -> Result<Response, ApiError> {
         servers,
         customer,
     } = call.json().await?;
-    call.confirm_caller().await?;
+    call.revalidate_caller().await?;
     let app = call.app.clone();
     let selection = parse_server_selection(&call, servers, customer)?.unwrap_or(Selection::All);
     let to = to.map(|typed| find_host(&app, "to", &typed)).transpose()?;
@@ -508,7 +508,7 @@ async fn measure_link(mut call: Call) -> Result<Response, ApiError> {
         let selected = views
             .compute
             .servers()
-            .filter(|server| Some(server.place.host) != to && server.is_in(&selection));
+            .filter(|server| Some(server.place.host) != to && server.is_selected_by(&selection));
         selected
             .map(|server| (server.place.host, server.id))
             .collect()
@@ -528,7 +528,7 @@ async fn measure_link(mut call: Call) -> Result<Response, ApiError> {
                 return Err(ApiError::invalid_field("to_site", advice));
             }
             (
-                app.ports.reads.cluster().this,
+                app.ports.reads.cluster().this_host,
                 app.ports
                     .engines
                     .measure_site(site.clone())
@@ -586,7 +586,7 @@ async fn measure_to_host(
     let from = counts
         .into_iter()
         .max_by_key(|(_, count)| *count)
-        .map_or(app.ports.reads.cluster().this, |(host, _)| host);
+        .map_or(app.ports.reads.cluster().this_host, |(host, _)| host);
     if from == to {
         return Err(ApiError::invalid_field(
             "to",

@@ -35,7 +35,7 @@ async fn open_screen(mut call: Call) -> Result<Response, ApiError> {
             let (mut to_client, mut from_client) = socket.split();
             let result = tokio::select! {
                 biased;
-                error = server_access.ended() => Err(error),
+                error = server_access.wait_until_access_ends() => Err(error),
                 result = relay(&server_access, &mut to_client, &mut from_client) => result,
             };
             let frame = result.err().map(|error| {
@@ -59,7 +59,7 @@ async fn relay(
     from_client: &mut SplitStream<Socket>,
 ) -> Result<(), ApiError> {
     let GuestSession { input, mut output } = server_access
-        .enter(
+        .record_and_open(
             GuestAccess::Screen,
             SessionRequest::Screen(server_access.server()),
         )

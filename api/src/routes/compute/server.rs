@@ -22,7 +22,7 @@ use super::images::find_source;
 use super::options::{RawOptions, RawSafetyOptions};
 use super::phones::fetch_health;
 use super::setup::{new_accounts, seal_root_password, seal_setup};
-use super::{find_host, find_server, is_auto, named_or_local_host, parse_choice, parse_field};
+use super::{find_host, find_server, is_automatic_host, named_or_local_host, parse_choice, parse_field};
 use crate::dto::compute::{ComputeView, server_created};
 use crate::error::ApiError;
 use crate::routes::call::Call;
@@ -59,7 +59,7 @@ pub(in crate::routes) const ROUTES: &[Route] = &[
 const DEFAULT_TEMPLATE: &str = "busybox";
 
 /// A server's health check as the caller may see it. A command's line may hold a password.
-pub(super) fn check_for(rights: &Rights, server: &Server) -> String {
+pub(super) fn visible_health_check(rights: &Rights, server: &Server) -> String {
     let check = ServerOption::check(&server.profile.options)
         .cloned()
         .unwrap_or_default();
@@ -77,7 +77,7 @@ struct ShowServerQuery {
 }
 
 async fn show_server(mut call: Call) -> Result<Response, ApiError> {
-    let context = ReadContext::of_provider(&mut call).await?;
+    let context = ReadContext::begin_with_past_for_provider(&mut call).await?;
     let now = context.now();
     let app = call.app.clone();
     let (id, host) = context.view(|views| {
@@ -98,18 +98,18 @@ async fn show_server(mut call: Call) -> Result<Response, ApiError> {
     let health = fetch_health(&app, |other| Some(*other) == host).await;
     let rights = call.rights()?;
     let cluster = context.cluster();
-    let staleness = context.live(async { cluster.staleness }).await;
+    let staleness = context.fetch_unless_past(async { cluster.staleness }).await;
     let response = context.view(|views| {
         let view = ComputeView {
             health: &health,
             staleness,
-            ..context.compute(views, now)
+            ..context.compute_view(views, now)
         };
         let server = views.compute.server(id)?;
         let mut response = view.server_with_usage(server, usage.as_ref());
         response.survival = view.survival_of(server, &cluster);
-        response.server.check = check_for(rights, server);
-        response.server.safety = view.safety(server, rights.reaches_all());
+        response.server.check = visible_health_check(rights, server);
+        response.server.safety = view.safety(server, rights.has_access_to_all());
         if rights.has(Privilege::ServerEnter) && response.server.endings.is_some() {
             response.server.endings = view
                 .health_of(server)
@@ -154,7 +154,7 @@ fn parse_backup_exclusion(
         .transpose()
 }
 
-async fn chosen_source(
+async fn parse_source(
     call: &mut Call,
     template: Option<String>,
     image: Option<String>,
@@ -199,7 +199,7 @@ async fn create_server(mut call: Call) -> Result<Response, ApiError> {
     let engine = form
         .engine
         .or_else(|| form.iso.as_ref().map(|_| dto::EngineKind::Qemu));
-    let source = chosen_source(&mut call, form.template, form.image, form.iso).await?;
+    let source = parse_source(&mut call, form.template, form.image, form.iso).await?;
     let options = RawOptions {
         cpus: form.cpus,
         time_zone: form.time_zone,
@@ -228,7 +228,7 @@ async fn create_server(mut call: Call) -> Result<Response, ApiError> {
     let is_anywhere = form
         .host
         .as_deref()
-        .is_some_and(|typed| is_auto(&call.app, typed));
+        .is_some_and(|typed| is_automatic_host(&call.app, typed));
     let host_name = if is_anywhere {
         None
     } else {
@@ -280,12 +280,12 @@ async fn create_server(mut call: Call) -> Result<Response, ApiError> {
     let command = ComputeCommand::create(NewServer { password, ..new }, options, sealed_setup);
     let started = call
         .start_task(if is_anywhere {
-            command.anywhere()
+            command.on_any_host()
         } else {
             command
         })
         .await?;
-    super::accepted(&started.clone(), &server_created(started, setup.accounts))
+    super::accepted_response(&started.clone(), &server_created(started, setup.accounts))
 }
 
 fn parse_own_rules(form: ServerProtection) -> Result<OwnRules, ApiError> {
@@ -331,7 +331,7 @@ async fn refuse_disk_below_data(
         .filter(shrinks)
         .map(|server| server.place.host);
     let Some(host) = host else { return Ok(()) };
-    let why = match counted_data(&call.app.clone(), host, id).await {
+    let why = match fetch_data_size(&call.app.clone(), host, id).await {
         Some(data) if data <= wanted => return Ok(()),
         Some(data) => format!(
             "is less than the server's data, {}; remove files first",
@@ -351,14 +351,14 @@ async fn refuse_disk_below_data(
     clippy::disallowed_methods,
     reason = "it pauses between two questions to a host"
 )]
-async fn counted_data(
+async fn fetch_data_size(
     app: &crate::app::App,
     host: log_format::ids::HostId,
     id: ServerId,
 ) -> Option<u64> {
-    const QUESTIONS: usize = 20;
+    const MAX_ATTEMPTS: usize = 20;
     const PAUSE: std::time::Duration = std::time::Duration::from_millis(250);
-    for _ in 0..QUESTIONS {
+    for _ in 0..MAX_ATTEMPTS {
         let usage = app.ports.engines.usage(host, id).await?;
         if usage.stale_millis.is_none() && usage.referenced_bytes.is_some() {
             return usage.referenced_bytes;
@@ -472,7 +472,7 @@ async fn delete_server(mut call: Call) -> Result<Response, ApiError> {
 
 async fn start_server(mut call: Call) -> Result<Response, ApiError> {
     let server = call.server().await?;
-    call.submit_power(server, ComputeCommand::Start(server))
+    call.submit_power_change(server, ComputeCommand::Start(server))
         .await
 }
 
@@ -489,7 +489,7 @@ async fn stop_server(mut call: Call) -> Result<Response, ApiError> {
     })?;
     if deadline.is_none() {
         return call
-            .submit_power(
+            .submit_power_change(
                 server,
                 ComputeCommand::Stop {
                     server,
@@ -502,7 +502,7 @@ async fn stop_server(mut call: Call) -> Result<Response, ApiError> {
         .start_task(command_for(server, IdleWork::Stop(grace_seconds), deadline))
         .await?;
     match started.task {
-        Some(_) => super::accepted(&started, &started),
+        Some(_) => super::accepted_response(&started, &started),
         None => respond::written(StatusCode::OK, LogIndex::new(started.log_index)),
     }
 }

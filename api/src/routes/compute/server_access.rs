@@ -10,7 +10,7 @@ use log_format::event::{GuestAccess, Privilege, Problem, ProblemCode, RecoveryPo
 use log_format::ids::{HostId, ServerId};
 use projections::decide::{CommandBody, ComputeCommand, RefusalText, Refused, SYSTEM};
 
-use crate::app::{App, stopped};
+use crate::app::{App, wait_for_stop};
 use crate::auth;
 use crate::authorize::VerifiedCredential;
 use crate::error::{ApiError, Code};
@@ -74,10 +74,10 @@ impl ServerAccess {
         }
         // A request with a repeated Idempotency-Key must not open a second session without an audit
         // record of its own.
-        call.hide_body()?;
+        call.mark_body_secret()?;
         let verified_credential = call.verified_credential()?;
-        let write = call.write()?;
-        let _slot = call.stream_slot()?;
+        let write = call.idempotent_write()?;
+        let _slot = call.acquire_stream_slot()?;
         let stall_exemption = call.request.connection.stall_exemption.clone();
         stall_exemption.set(true);
         let app = Arc::clone(&call.app);
@@ -96,7 +96,7 @@ impl ServerAccess {
     }
 
     /// Sets the required privilege, if it is not `vps.enter`.
-    pub(super) fn needing(mut self, privilege: Privilege) -> Self {
+    pub(super) fn with_required_privilege(mut self, privilege: Privilege) -> Self {
         self.privilege = privilege;
         self
     }
@@ -106,17 +106,17 @@ impl ServerAccess {
     }
 
     /// Records the access, and then opens the session.
-    pub(super) async fn enter(
+    pub(super) async fn record_and_open(
         &self,
         access: GuestAccess,
         request: SessionRequest,
     ) -> Result<GuestSession, ApiError> {
-        self.record(access).await?;
-        self.open(request).await
+        self.record_access(access).await?;
+        self.open_session(request).await
     }
 
     /// Asks the leader to check the caller's rights and to record the access.
-    pub(super) async fn record(&self, access: GuestAccess) -> Result<(), ApiError> {
+    pub(super) async fn record_access(&self, access: GuestAccess) -> Result<(), ApiError> {
         let command = CommandBody::compute(ComputeCommand::Enter {
             server: self.server,
             access,
@@ -150,11 +150,11 @@ impl ServerAccess {
     }
 
     /// Opens a session whose audit record has already been written.
-    pub(super) async fn open(&self, request: SessionRequest) -> Result<GuestSession, ApiError> {
+    pub(super) async fn open_session(&self, request: SessionRequest) -> Result<GuestSession, ApiError> {
         let is_provider = self
             .verified_credential
             .rights(&self.app)
-            .is_some_and(|rights| rights.reaches(SYSTEM));
+            .is_some_and(|rights| rights.has_access_to(SYSTEM));
         self.app
             .ports
             .engines
@@ -164,13 +164,13 @@ impl ServerAccess {
     }
 
     /// Waits until the session must end, and returns the reason.
-    pub(super) async fn ended(&self) -> ApiError {
+    pub(super) async fn wait_until_access_ends(&self) -> ApiError {
         let mut applied = self.app.ports.reads.subscribe();
         let mut stop = self.app.stop.clone();
         loop {
             let rights = self.verified_credential.rights(&self.app);
             let Some(rights) = rights
-                .filter(|rights| rights.has(self.privilege) && rights.reaches(&self.customer))
+                .filter(|rights| rights.has(self.privilege) && rights.has_access_to(&self.customer))
             else {
                 return ApiError::new(
                     Code::Unauthenticated,
@@ -187,7 +187,7 @@ impl ServerAccess {
                 .views()
                 .compute
                 .server(self.server)
-                .is_some_and(|server| !rights.reaches(&server.profile.customer));
+                .is_some_and(|server| !rights.has_access_to(&server.profile.customer));
             if is_handed_over {
                 return ApiError::new(Code::NotFound, "the server is no longer yours");
             }
@@ -205,7 +205,7 @@ impl ServerAccess {
                         break;
                     }
                 }
-                () = stopped(&mut stop) => break,
+                () = wait_for_stop(&mut stop) => break,
             }
         }
         ApiError::new(Code::Busy, "the host that carries this session is stopping")

@@ -16,8 +16,8 @@ use serde::{Deserialize, Serialize};
 use warp::reply::Response;
 
 use super::phones::FetchedHealth;
-use super::readiness::as_parameter;
-use super::server::check_for;
+use super::readiness::as_parameter_error;
+use super::server::visible_health_check;
 use super::{find_host, paginate};
 use crate::dto::compute::{ComputeView, ServerRow};
 use crate::dto::page::{self, List, NameSearch, sort_rows};
@@ -48,9 +48,9 @@ const FILTERS: [(&str, Filter); 5] = [
             .iter()
             .any(|trouble| *trouble < ServerTrouble::NoCopy)
     }),
-    ("down", |row| row.has(&ServerTrouble::Down)),
-    ("no_copy", |row| row.has(&ServerTrouble::NoCopy)),
-    ("no_backup", |row| row.has(&ServerTrouble::NoBackup)),
+    ("down", |row| row.has_trouble(&ServerTrouble::Down)),
+    ("no_copy", |row| row.has_trouble(&ServerTrouble::NoCopy)),
+    ("no_backup", |row| row.has_trouble(&ServerTrouble::NoBackup)),
     ("stopped", |row| !row.server.is_on),
 ];
 
@@ -69,7 +69,7 @@ const SORTS: [(&str, Sort); 12] = [
     }),
     ("state", |_, rows, order| {
         sort_rows(rows, order, |row| {
-            (!row.has(&ServerTrouble::Down), row.state.clone())
+            (!row.has_trouble(&ServerTrouble::Down), row.state.clone())
         })
     }),
     ("partition", |shown, rows, order| {
@@ -132,7 +132,7 @@ struct Query {
 
 /// The servers that a request asks for, in its order.
 struct MatchingServers<'a> {
-    shown: ComputeView<'a>,
+    compute_view: ComputeView<'a>,
     rows: Vec<ServerRow<'a>>,
     counts: ServerCounts,
     page: Page,
@@ -143,7 +143,7 @@ async fn list<T: Serialize>(
     mut call: Call,
     answer: fn(MatchingServers<'_>, &Rights) -> T,
 ) -> Result<Response, ApiError> {
-    let context = ReadContext::of_provider(&mut call).await?;
+    let context = ReadContext::begin_with_past_for_provider(&mut call).await?;
     let Query {
         q,
         host,
@@ -164,23 +164,23 @@ async fn list<T: Serialize>(
     let host = host
         .filter(|typed| !typed.is_empty())
         .map(|typed| find_host(&call.app, "host", &typed));
-    let host = host.transpose().map_err(as_parameter)?;
+    let host = host.transpose().map_err(as_parameter_error)?;
     let alerted = alert
         .filter(|kind| !kind.is_empty())
-        .map(|kind| with_alert(&context, rights, &kind))
+        .map(|kind| servers_with_alert(&context, rights, &kind))
         .transpose()?;
     let matches_query = |server: &Server| {
-        rights.reaches(&server.profile.customer)
+        rights.has_access_to(&server.profile.customer)
             && host.is_none_or(|host| server.place.host == host)
             && alerted.as_ref().is_none_or(|ids| ids.contains(&server.id))
     };
-    let health = FetchedHealth::of(&call.app, &context, matches_query).await;
+    let health = FetchedHealth::fetch_for_servers(&call.app, &context, matches_query).await;
     context.json(&health.view(&context, |compute_view| {
-        let mut rows = compute_view.rows(
+        let mut rows = compute_view.server_rows(
             compute_view
                 .compute
                 .servers()
-                .filter(|server| matches_query(server) && is_found(compute_view, &search, server)),
+                .filter(|server| matches_query(server) && matches_search(compute_view, &search, server)),
         );
         rows.retain(|row| state.is_none_or(|state| row.state.as_str() == state));
         let pbx_filter = pbx.trim().to_lowercase();
@@ -207,7 +207,7 @@ async fn list<T: Serialize>(
         sort(compute_view, &mut rows, order);
         answer(
             MatchingServers {
-                shown: compute_view,
+                compute_view,
                 rows,
                 counts,
                 page,
@@ -222,26 +222,26 @@ fn pbx_of<'a>(row: &ServerRow<'a>) -> Option<&'a str> {
     row.service?.pbx.as_deref()
 }
 
-fn is_found(compute_view: ComputeView<'_>, search: &NameSearch, server: &Server) -> bool {
+fn matches_search(compute_view: ComputeView<'_>, search: &NameSearch, server: &Server) -> bool {
     let Server { profile, place, .. } = server;
-    search.finds(&profile.name)
+    search.matches(&profile.name)
         || compute_view
             .health_of(server)
             .and_then(|health| health.service.pbx.as_ref())
-            .is_some_and(|pbx| search.finds(pbx))
-        || compute_view.finds_customer(search, &profile.customer)
-        || search.finds(&compute_view.host_name(place.host))
+            .is_some_and(|pbx| search.matches(pbx))
+        || compute_view.customer_matches(search, &profile.customer)
+        || search.matches(&compute_view.host_name(place.host))
         || profile.addresses().any(|address| {
-            search.finds(&address.network) || search.finds(&address.address.to_string())
+            search.matches(&address.network) || search.matches(&address.address.to_string())
         })
         || profile
             .nics
             .iter()
-            .any(|nic| search.finds(&nic.mac.to_string()))
+            .any(|nic| search.matches(&nic.mac.to_string()))
 }
 
 /// The servers that the caller's open alerts of a kind name.
-fn with_alert(
+fn servers_with_alert(
     context: &ReadContext,
     rights: &Rights,
     kind: &str,
@@ -252,9 +252,9 @@ fn with_alert(
     Ok(context.view(|views| {
         let open = context
             .past()
-            .map_or_else(|| alerts::open(views, &cluster, &[], now), alerts::recorded);
+            .map_or_else(|| alerts::open_alerts(views, &cluster, &[], now), alerts::recorded_alerts);
         let visible = open.iter().filter(|alert| {
-            alert.kind == kind && context.compute(views, now).sees_alert(alert, None, rights)
+            alert.kind == kind && context.compute_view(views, now).sees_alert(alert, None, rights)
         });
         visible
             .flat_map(|alert| &alert.servers)
@@ -265,7 +265,7 @@ fn with_alert(
 
 fn page_of_servers(
     MatchingServers {
-        shown,
+        compute_view: shown,
         rows,
         counts,
         page,
@@ -280,8 +280,8 @@ fn page_of_servers(
         ..
     } = paginate(pages, shown, rows, page, |row| row.server.id).map(
         |ServerRow { server, .. }| dto::Server {
-            check: check_for(rights, server),
-            safety: shown.safety(server, rights.reaches_all()),
+            check: visible_health_check(rights, server),
+            safety: shown.safety(server, rights.has_access_to_all()),
             ..shown.server(server)
         },
     );
@@ -295,7 +295,7 @@ fn page_of_servers(
 }
 
 fn all_names(
-    MatchingServers { shown, rows, .. }: MatchingServers<'_>,
+    MatchingServers { compute_view: shown, rows, .. }: MatchingServers<'_>,
     _: &Rights,
 ) -> List<ServerName> {
     let names = rows

@@ -38,7 +38,7 @@ pub(super) async fn seal_root_password(
         return Ok(None);
     };
     check_root_password(&password)?;
-    call.hide_body()?;
+    call.mark_body_secret()?;
     let secrets = call.app.ports.secrets.clone();
     Ok(Some(
         secrets
@@ -78,7 +78,7 @@ pub(super) async fn seal_setup(
         };
         return Err(ApiError::invalid_field(field, advice));
     }
-    call.hide_body()?;
+    call.mark_body_secret()?;
     let secrets = call.app.ports.secrets.clone();
     let sealed = secrets.seal(json, GUEST_SETUP.to_owned()).await?;
     Ok(Some(SealedSetup {
@@ -184,7 +184,7 @@ fn check_ssh_key(line: &str) -> Result<(), ApiError> {
         ]
         .concat();
         STANDARD.decode(key).is_ok_and(|key| {
-            key.starts_with(&start) && start.len() + 32 < key.len() && is_whole(kind, &key)
+            key.starts_with(&start) && start.len() + 32 < key.len() && is_complete_key(kind, &key)
         })
     };
     let advice = if line.contains("PRIVATE KEY") || line.starts_with("PuTTY-User-Key-File") {
@@ -204,7 +204,7 @@ fn check_ssh_key(line: &str) -> Result<(), ApiError> {
 
 /// Whether a decoded key ends exactly after its last field. Each field has a length prefix, except
 /// in a certificate.
-fn is_whole(kind: &str, mut key: &[u8]) -> bool {
+fn is_complete_key(kind: &str, mut key: &[u8]) -> bool {
     while let Some(rest) = key
         .split_first_chunk()
         .and_then(|(length, rest)| rest.get(u32::from_be_bytes(*length) as usize..))

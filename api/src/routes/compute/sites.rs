@@ -12,14 +12,14 @@ use http::StatusCode;
 use log_format::event::{Privilege, Problem, Site};
 use projections::decide::{
     CommandBody, ComputeCommand, NewInvitation, Refused, RemoteCommand, Rights, SiteState,
-    SourceChange, plain_name,
+    SourceChange, normalise_name,
 };
 use projections::read::ReadModels;
 use serde::Deserialize;
 use warp::reply::Response;
 
 use super::server_access::api_error;
-use super::{MAX_NAME_LENGTH, is_name, named_or_local_host, requested_page, require_all_customers};
+use super::{MAX_NAME_LENGTH, is_valid_name, named_or_local_host, requested_page, require_all_customers};
 use crate::dto::compute::ComputeView;
 use crate::dto::page::List;
 use crate::error::{ApiError, Code};
@@ -27,7 +27,7 @@ use crate::routes::call::Call;
 use crate::routes::read_context::ReadContext;
 use crate::routes::respond;
 use crate::routes::route::Route;
-use crate::routes::users::present;
+use crate::routes::users::read_present;
 
 pub(in crate::routes) const ROUTES: &[Route] = &[
     Route::get("/sites", |call| Box::pin(list_sites(call))).may(Privilege::HostRead),
@@ -54,7 +54,7 @@ pub(super) fn find_site<'a>(
     rights: &Rights,
     name: &str,
 ) -> Result<&'a SiteState, ApiError> {
-    let found = if rights.reaches_all() {
+    let found = if rights.has_access_to_all() {
         views.compute.site(name)
     } else {
         None
@@ -71,9 +71,9 @@ pub(super) fn site_error(problem: Problem) -> ApiError {
 }
 
 async fn list_sites(mut call: Call) -> Result<Response, ApiError> {
-    let context = ReadContext::of_provider(&mut call).await?;
+    let context = ReadContext::begin_with_past_for_provider(&mut call).await?;
     let now = context.now();
-    let sees_sites = call.rights()?.reaches_all();
+    let sees_sites = call.rights()?.has_access_to_all();
     context.json(&context.view(|views| {
         let sites = if sees_sites {
             views
@@ -89,7 +89,7 @@ async fn list_sites(mut call: Call) -> Result<Response, ApiError> {
 }
 
 async fn show_site(mut call: Call) -> Result<Response, ApiError> {
-    let context = ReadContext::of_provider(&mut call).await?;
+    let context = ReadContext::begin_with_past_for_provider(&mut call).await?;
     let now = context.now();
     let rights = call.rights()?;
     context.json(&context.view(|views| {
@@ -99,7 +99,7 @@ async fn show_site(mut call: Call) -> Result<Response, ApiError> {
 }
 
 async fn list_points(mut call: Call) -> Result<Response, ApiError> {
-    let context = present(&mut call).await?;
+    let context = read_present(&mut call).await?;
     let page = requested_page(&call)?;
     let now = context.now();
     let app = call.app.clone();
@@ -141,13 +141,13 @@ async fn check_pairing(
     name: &str,
     is_source: bool,
 ) -> Result<Option<Site>, ApiError> {
-    call.confirm_caller().await?;
+    call.revalidate_caller().await?;
     call.catch_up_with_log().await;
     let rights = call.rights()?;
     rights.require(Privilege::HostMembers)?;
     rights.require(Privilege::ReplicationEdit)?;
     require_all_customers(rights)?;
-    if !is_name(name) {
+    if !is_valid_name(name) {
         let advice = format!(
             "is not a name; use up to {MAX_NAME_LENGTH} of a-z, 0-9 and hyphens, as in offsite"
         );
@@ -206,7 +206,7 @@ async fn invite(mut call: Call) -> Result<Response, ApiError> {
         key: draft.key,
         secret_hash: draft.secret_hash,
         host,
-        customer: customer.as_deref().map(plain_name),
+        customer: customer.as_deref().map(normalise_name),
         policy: SourceChange {
             quota_bytes,
             keep_days,

@@ -18,7 +18,7 @@ use crate::ports::CEPH_KEY;
 use crate::routes::call::Call;
 use crate::routes::read_context::ReadContext;
 use crate::routes::route::Route;
-use crate::routes::users::present;
+use crate::routes::users::read_present;
 
 pub(in crate::routes) const ROUTES: &[Route] = &[
     Route::get("/storage", |call| Box::pin(list_storage(call))).may(Privilege::HostRead),
@@ -39,7 +39,7 @@ pub(in crate::routes) const ROUTES: &[Route] = &[
 ];
 
 async fn list_storage(mut call: Call) -> Result<Response, ApiError> {
-    let context = ReadContext::of_provider(&mut call).await?;
+    let context = ReadContext::begin_with_past_for_provider(&mut call).await?;
     let now = context.now();
     let app = call.app.clone();
     let queried: Vec<HostId> = context.view(|views| {
@@ -50,7 +50,7 @@ async fn list_storage(mut call: Call) -> Result<Response, ApiError> {
         hosts_for_servers(views).filter(is_answering).collect()
     });
     let spaces = context
-        .live(async { join_all(queried.iter().map(|host| app.ports.engines.space(*host))).await })
+        .fetch_unless_past(async { join_all(queried.iter().map(|host| app.ports.engines.space(*host))).await })
         .await;
     context.json(&context.view(|views| {
         let space = |host| {
@@ -80,7 +80,7 @@ async fn make_pool(mut call: Call) -> Result<Response, ApiError> {
     } = call.json().await?;
     let has_ceph = ceph_config.is_some() || ceph_keyring.is_some() || ceph_user.is_some();
     if has_ceph {
-        call.hide_body()?;
+        call.mark_body_secret()?;
     }
     let kind = kind.map_or(Ok(StoreKind::Btrfs), |typed| {
         parse_choice("kind", typed.as_str(), &StoreKind::ALL, StoreKind::name)
@@ -183,8 +183,8 @@ async fn change_pool(
 }
 
 async fn list_templates(mut call: Call) -> Result<Response, ApiError> {
-    let context = present(&mut call).await?;
+    let context = read_present(&mut call).await?;
     let now = context.now();
-    let this_host = context.cluster().this;
+    let this_host = context.cluster().this_host;
     context.json(&context.view(|views| ComputeView::new(views, now).templates(this_host)))
 }

@@ -35,7 +35,7 @@ pub(in crate::routes) const ROUTES: &[Route] = &[
 ];
 
 async fn list_points(mut call: Call) -> Result<Response, ApiError> {
-    let context = ReadContext::of_provider(&mut call).await?;
+    let context = ReadContext::begin_with_past_for_provider(&mut call).await?;
     let page = requested_page(&call)?;
     let now = context.now();
     context.json(&context.view(|views| {
@@ -47,7 +47,7 @@ async fn list_points(mut call: Call) -> Result<Response, ApiError> {
         let is_inherited = |point: &&RecoveryPoint| {
             point.server != server
                 && point.purpose == SnapshotPurpose::Diverged
-                && current.is_some_and(|current| views.compute.belongs_to(point, current))
+                && current.is_some_and(|current| views.compute.is_point_of_server(point, current))
         };
         let points = views
             .compute

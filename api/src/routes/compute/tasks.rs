@@ -10,7 +10,7 @@ use projections::read::ReadModels;
 use serde::Deserialize;
 use warp::reply::Response;
 
-use super::idle::fetch_calls;
+use super::idle::fetch_health_for_waiting_tasks;
 use super::{fetch_task_progress, find_by_prefix, find_server, paginate};
 use crate::dto::compute::ComputeView;
 use crate::dto::page::{self, NameSearch};
@@ -57,7 +57,7 @@ struct TaskListQuery {
 }
 
 async fn list_tasks(mut call: Call) -> Result<Response, ApiError> {
-    let context = ReadContext::of_provider(&mut call).await?;
+    let context = ReadContext::begin_with_past_for_provider(&mut call).await?;
     let TaskListQuery {
         server,
         q,
@@ -74,17 +74,17 @@ async fn list_tasks(mut call: Call) -> Result<Response, ApiError> {
         .map(|typed| context.view(|views| find_server(views, &rights, &typed)))
         .transpose()?;
     let is_of_requested_server =
-        |task: &Task| server.is_none() || [task.server(), task.reads()].contains(&server);
+        |task: &Task| server.is_none() || [task.server(), task.server_read_from()].contains(&server);
     let is_followed = |task: &Task| {
         is_of_requested_server(task)
-            && rights.reaches(
+            && rights.has_access_to(
                 task.subject
                     .as_ref()
                     .map_or(SYSTEM, |subject| &subject.customer),
             )
     };
-    let health = context.live(fetch_calls(&app, is_followed)).await;
-    let progress = context.live(fetch_task_progress(&app, is_followed)).await;
+    let health = context.fetch_unless_past(fetch_health_for_waiting_tasks(&app, is_followed)).await;
+    let progress = context.fetch_unless_past(fetch_task_progress(&app, is_followed)).await;
     let now = context.now();
     context.json(&context.view(|views| {
         let compute_view = ComputeView {
@@ -98,10 +98,10 @@ async fn list_tasks(mut call: Call) -> Result<Response, ApiError> {
         };
         let matches_search = |task: &Task| match &task.subject {
             Some(subject) => {
-                search.finds(&subject.name)
-                    || compute_view.finds_customer(&search, &subject.customer)
+                search.matches(&subject.name)
+                    || compute_view.customer_matches(&search, &subject.customer)
             }
-            None => search.finds(task.image_name().unwrap_or(&task.at.pool)),
+            None => search.matches(task.image_name().unwrap_or(&task.at.pool)),
         };
         let has_state = |task: &Task| {
             state.is_none_or(|state| {
@@ -126,17 +126,17 @@ async fn list_tasks(mut call: Call) -> Result<Response, ApiError> {
 }
 
 async fn show_task(mut call: Call) -> Result<Response, ApiError> {
-    let context = ReadContext::of_provider(&mut call).await?;
+    let context = ReadContext::begin_with_past_for_provider(&mut call).await?;
     let id = context.view(|views| task_from_path(&call, views))?;
     let app = call.app.clone();
     context
-        .live(crate::routes::waiting::until(&app, call.wait(), |views| {
+        .fetch_unless_past(crate::routes::waiting::until(&app, call.wait(), |views| {
             super::is_task_done(views, id)
         }))
         .await;
-    let health = context.live(fetch_calls(&app, |task| task.id == id)).await;
+    let health = context.fetch_unless_past(fetch_health_for_waiting_tasks(&app, |task| task.id == id)).await;
     let progress = context
-        .live(fetch_task_progress(&app, |task| task.id == id))
+        .fetch_unless_past(fetch_task_progress(&app, |task| task.id == id))
         .await;
     let now = context.now();
     let task = context.view(|views| {

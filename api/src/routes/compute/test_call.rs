@@ -20,26 +20,26 @@ use crate::ports::TEST_ACCOUNT_PASSWORD;
 use crate::routes::call::Call;
 use crate::routes::respond;
 use crate::routes::route::Route;
-use crate::routes::users::present;
+use crate::routes::users::read_present;
 
 pub(in crate::routes) const ROUTES: &[Route] = &[
     Route::get("/vps/{vps}/test-call", |call| Box::pin(show(call))).may(Privilege::ServerRead),
-    Route::post("/vps/{vps}/test-call", |call| Box::pin(make(call))).may(Privilege::ServerEdit),
+    Route::post("/vps/{vps}/test-call", |call| Box::pin(place_test_call(call))).may(Privilege::ServerEdit),
     Route::put("/vps/{vps}/test-call", |call| Box::pin(set(call))).may(Privilege::ServerEdit),
 ];
 
 const MAX_PASSWORD_BYTES: usize = 256;
 
 async fn show(mut call: Call) -> Result<Response, ApiError> {
-    let context = present(&mut call).await?;
+    let context = read_present(&mut call).await?;
     let rights = call.rights()?;
     let id = context.view(|views| find_server(views, rights, call.path_value("vps")))?;
     context.json(&context.view(|views| server_test_calls(views.compute.test_calls(id))))
 }
 
-async fn make(mut call: Call) -> Result<Response, ApiError> {
+async fn place_test_call(mut call: Call) -> Result<Response, ApiError> {
     let id = call.server().await?;
-    let write = call.write()?;
+    let write = call.idempotent_write()?;
     let ports = &call.app.ports;
     let result = ports
         .engines
@@ -88,7 +88,7 @@ fn host_to_call_from(app: &App, id: ServerId) -> Result<HostId, Refused> {
 async fn set(mut call: Call) -> Result<Response, ApiError> {
     let id = call.server().await?;
     let form = call.secret_json().await?;
-    let setting = setting_of(&call.app, form).await?;
+    let setting = parse_setting(&call.app, form).await?;
     call.submit_compute(
         StatusCode::OK,
         ComputeCommand::TestCall {
@@ -101,7 +101,7 @@ async fn set(mut call: Call) -> Result<Response, ApiError> {
 
 /// Builds the new setting. Each change needs the password, so that no user can dial another number
 /// with the stored one.
-async fn setting_of(app: &App, form: PutServerTestCall) -> Result<TestCallSetting, ApiError> {
+async fn parse_setting(app: &App, form: PutServerTestCall) -> Result<TestCallSetting, ApiError> {
     let PutServerTestCall {
         mode,
         account,

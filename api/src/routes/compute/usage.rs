@@ -18,7 +18,7 @@ use crate::error::ApiError;
 use crate::routes::call::Call;
 use crate::routes::respond;
 use crate::routes::route::Route;
-use crate::routes::users::present;
+use crate::routes::users::read_present;
 
 pub(in crate::routes) const ROUTES: &[Route] = &[
     Route::get("/usage", |call| Box::pin(show(call))).may(Privilege::ServerRead),
@@ -45,7 +45,7 @@ async fn set_time_zone(mut call: Call) -> Result<Response, ApiError> {
 }
 
 async fn show(mut call: Call) -> Result<Response, ApiError> {
-    let context = present(&mut call).await?;
+    let context = read_present(&mut call).await?;
     let Query {
         month,
         customer,
@@ -66,7 +66,7 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
     if app.ports.reads.confirm().await.is_none() {
         return Err(crate::authorize::no_leader_error());
     }
-    let is_open = context.view(|views| views.compute.usage().first_open(now) <= month);
+    let is_open = context.view(|views| views.compute.usage().first_open_month(now) <= month);
     let open_days = if is_open {
         fetch_open_days(&app).await
     } else {
@@ -97,25 +97,25 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
                 .map(|found| found.map(|customer| customer.id));
             let is_last = matches!(ids, [owner_id, last] if owner_id == last);
             match &customer {
-                None if rights.reaches_all() => true,
+                None if rights.has_access_to_all() => true,
                 requested => {
                     is_last
-                        && rights.reaches(name)
+                        && rights.has_access_to(name)
                         && requested.as_ref().is_none_or(|requested| requested == name)
                 }
             }
         };
         rows.retain(is_visible);
         if let Some(name) = customer.clone().filter(|name| {
-            rows.is_empty() && !(accounts.has_customer(name) && rights.reaches(name))
+            rows.is_empty() && !(accounts.has_customer(name) && rights.has_access_to(name))
         }) {
             return Err(projections::decide::Refused::NotFound("customer", name).into());
         }
-        let closed = month < book.first_open(now);
+        let closed = month < book.first_open_month(now);
         let mut hosts = views
             .compute
             .servers()
-            .filter(|server| rights.reaches(&server.profile.customer))
+            .filter(|server| rights.has_access_to(&server.profile.customer))
             .map(|server| server.place.host);
         let complete = closed || hosts.all(|host| open_days.contains_key(&host));
         Ok(with_rows(
@@ -133,7 +133,7 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
     })?;
     match format.as_deref() {
         Some("csv") => {
-            Ok(context.stamp(respond::text_of("text/csv; charset=utf-8", report.to_csv())))
+            Ok(context.add_freshness_headers(respond::with_body("text/csv; charset=utf-8", report.to_csv())))
         }
         _ => context.json(&report),
     }

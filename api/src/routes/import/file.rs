@@ -6,18 +6,18 @@ use api_types::protection::{Imported, LeftOutKind};
 use ipnet::IpNet;
 use log_format::event::{AddressList, Text};
 use log_format::time::Timestamp;
-use projections::decide::{MAX_ALLOWED, MAX_DENIED, too_wide};
+use projections::decide::{MAX_ALLOWED, MAX_DENIED, shortest_prefix_if_too_wide};
 use projections::lists::{self, AddressRange, End, Entry, Found, Wanted};
 
 use crate::dto::block::address_text;
-use crate::dto::list_entry::leave_out;
+use crate::dto::list_entry::record_left_out_line;
 use crate::error::{ApiError, Code};
 
 /// The maximum number of lines in a file: the longest list, with three comments for each network.
 /// It also limits the networks, counting repeated ones, since a range may become hundreds.
 const MAX_LINES: usize = 1_000_000;
 /// Networks that a host uses for itself and its customers: private, shared and unique local.
-const PRIVATE: [&str; 5] = [
+const PRIVATE_NETWORKS: [&str; 5] = [
     "10.0.0.0/8",
     "172.16.0.0/12",
     "192.168.0.0/16",
@@ -52,7 +52,7 @@ pub(super) struct File {
     seen: BTreeMap<IpNet, usize>,
     private: Vec<IpNet>,
     networks: usize,
-    cut_notes: usize,
+    truncated_notes: usize,
 }
 
 /// How many networks a list can hold.
@@ -91,7 +91,7 @@ impl File {
             is_plain: *is_plain,
         };
         let summary = lists::read(bytes, wanted, &mut |line, found| {
-            file.add(line, found, options)
+            file.add_line(line, found, options)
         });
         if file.is_too_long() {
             let max_networks = capacity(*list);
@@ -102,7 +102,7 @@ impl File {
         match summary {
             Ok(summary) => {
                 let Self {
-                    answer, cut_notes, ..
+                    answer, truncated_notes: cut_notes, ..
                 } = &mut file;
                 answer.form = Some(summary.form);
                 answer.lines = summary.lines;
@@ -118,7 +118,7 @@ impl File {
             Err(unreadable) => {
                 file = Self::new(*list);
                 file.answer.lines = lines;
-                leave_out(
+                record_left_out_line(
                     &mut file.answer,
                     1,
                     LeftOutKind::Invalid,
@@ -130,7 +130,7 @@ impl File {
     }
 
     fn new(list: AddressList) -> Self {
-        let private = PRIVATE.iter().filter_map(|network| network.parse().ok());
+        let private = PRIVATE_NETWORKS.iter().filter_map(|network| network.parse().ok());
         Self {
             list,
             entries: Vec::new(),
@@ -142,7 +142,7 @@ impl File {
                 Vec::new()
             },
             networks: 0,
-            cut_notes: 0,
+            truncated_notes: 0,
         }
     }
 
@@ -150,7 +150,7 @@ impl File {
         capacity(self.list) < self.entries.len() || self.networks > MAX_LINES
     }
 
-    fn add(&mut self, line: usize, found: Found<'_>, options: &Options) {
+    fn add_line(&mut self, line: usize, found: Found<'_>, options: &Options) {
         let Entry {
             range,
             end,
@@ -165,7 +165,7 @@ impl File {
                 } else {
                     LeftOutKind::Skipped
                 };
-                return leave_out(&mut self.answer, line, kind, skip.to_string());
+                return record_left_out_line(&mut self.answer, line, kind, skip.to_string());
             }
         };
         self.networks += range.networks().count();
@@ -175,26 +175,26 @@ impl File {
             End::At(until) | End::Local(until) => Some(Some(until)),
             End::After(left) => Some(Some(options.now.after(left))),
             End::Unreadable(reason) => {
-                return leave_out(&mut self.answer, line, LeftOutKind::Invalid, reason);
+                return record_left_out_line(&mut self.answer, line, LeftOutKind::Invalid, reason);
             }
         };
         if let Some((network, shortest)) = range
             .networks()
-            .find_map(|network| Some((network, too_wide(&network)?)))
+            .find_map(|network| Some((network, shortest_prefix_if_too_wide(&network)?)))
         {
             let reason = format!("{network} is wider than /{shortest}; use smaller networks");
-            return leave_out(&mut self.answer, line, LeftOutKind::TooWide, reason);
+            return record_left_out_line(&mut self.answer, line, LeftOutKind::TooWide, reason);
         }
         let is_new = range
             .networks()
             .any(|network| !self.seen.contains_key(&network));
         if is_new
             && !options.takes_doubtful
-            && let Some(reason) = self.doubt(range)
+            && let Some(reason) = self.confirmation_reason(range)
         {
-            return leave_out(&mut self.answer, line, LeftOutKind::Doubtful, reason);
+            return record_left_out_line(&mut self.answer, line, LeftOutKind::Doubtful, reason);
         }
-        self.cut_notes +=
+        self.truncated_notes +=
             usize::from(note.is_some_and(|note| note.chars().nth(Text::MAX_NOTE).is_some()));
         let note = note.map(Text::note);
         // Many lines have the same note, so share it with the previous entry.
@@ -204,7 +204,7 @@ impl File {
             .and_then(|(_, before)| before.note.clone());
         let note = if before == note { before } else { note };
         for network in range.networks() {
-            self.take(
+            self.add_entry(
                 line,
                 FileEntry {
                     network,
@@ -217,7 +217,7 @@ impl File {
 
     /// Adds an entry. Of several lines with the same network, the first wins. A denial gets the
     /// latest expiry, since an address can be banned in several fail2ban jails.
-    fn take(&mut self, line: usize, entry: FileEntry) {
+    fn add_entry(&mut self, line: usize, entry: FileEntry) {
         let network = entry.network;
         let Some((_, earlier)) = self
             .seen
@@ -236,11 +236,11 @@ impl File {
             earlier.until = entry.until;
             reason.push_str("; it gets the later end of this line");
         }
-        leave_out(&mut self.answer, line, LeftOutKind::Repeated, reason);
+        record_left_out_line(&mut self.answer, line, LeftOutKind::Repeated, reason);
     }
 
     /// Why the user must confirm a range; `None` if it needs no confirmation.
-    fn doubt(&self, range: AddressRange) -> Option<String> {
+    fn confirmation_reason(&self, range: AddressRange) -> Option<String> {
         let overlaps_private = |network: &IpNet| {
             self.private
                 .iter()

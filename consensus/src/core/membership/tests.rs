@@ -27,7 +27,7 @@ fn members(voters: &[u64], learners: &[u64]) -> ConfState {
 }
 
 /// Takes steps until there is none. All hosts respond and have caught up, except `silent_hosts`.
-fn run(
+fn run_planner(
     desired: &Desired,
     start: ConfState,
     leader: u64,
@@ -74,7 +74,7 @@ fn run(
                     !(takes_vote && change.host() == leader),
                     "the leader loses its own vote"
                 );
-                members = members_after(members, &entry(change));
+                members = members_after(members, &conf_change_entry(change));
                 let responding = members.voters.iter().filter(|host| responding(host)).count();
                 assert!(
                     members.voters.len() < 2 * responding,
@@ -86,7 +86,7 @@ fn run(
     }
 }
 
-fn entry(change: Change) -> LogEntry {
+fn conf_change_entry(change: Change) -> LogEntry {
     LogEntry {
         index: LogIndex::new(1),
         term: log_format::ids::Term::new(1),
@@ -100,7 +100,7 @@ fn voters_are_the_largest_odd_number_of_one_to_seven_hosts() {
     let expected = [(1, 1), (2, 1), (3, 3), (4, 3), (5, 5), (6, 5), (7, 7)];
     for (count, voters) in expected {
         let host_ids: Vec<u64> = (1..=count).collect();
-        let (end, leader, _) = run(&desired(&host_ids, &[]), members(&[1], &[]), 1, &[]);
+        let (end, leader, _) = run_planner(&desired(&host_ids, &[]), members(&[1], &[]), 1, &[]);
         assert_eq!(end.voters.len(), voters, "{count} hosts");
         assert_eq!(end.voters.len() + end.learners.len(), host_ids.len());
         assert_eq!(leader, host(1));
@@ -113,11 +113,11 @@ fn the_plan_reaches_the_desired_members_from_any_start() {
         for to in 1..=7_u64 {
             let old: Vec<u64> = (1..=from).collect();
             let new: Vec<u64> = (8 - to..=7).collect();
-            let (start, _, _) = run(&desired(&old, &[]), members(&[1], &[]), 1, &[]);
-            let (end, leader, steps) = run(&desired(&new, &[]), start, 1, &[]);
+            let (start, _, _) = run_planner(&desired(&old, &[]), members(&[1], &[]), 1, &[]);
+            let (end, leader, steps) = run_planner(&desired(&new, &[]), start, 1, &[]);
             assert_eq!(
                 end.voters.len(),
-                voters_of(new.len()),
+                voter_count_for(new.len()),
                 "{from} to {to}: {steps:?}"
             );
             let member_ids: BTreeSet<_> = end.voters.iter().chain(&end.learners).copied().collect();
@@ -129,7 +129,7 @@ fn the_plan_reaches_the_desired_members_from_any_start() {
 
 #[test]
 fn a_fourth_host_becomes_a_learner_and_stays_one() {
-    let (end, _, steps) = run(
+    let (end, _, steps) = run_planner(
         &desired(&[1, 2, 3, 4], &[]),
         members(&[1, 2, 3], &[]),
         1,
@@ -141,9 +141,9 @@ fn a_fourth_host_becomes_a_learner_and_stays_one() {
 
 #[test]
 fn a_sensor_only_host_never_gets_a_vote() {
-    let (end, _, _) = run(&desired(&[1, 2], &[3, 4, 5]), members(&[1], &[]), 1, &[]);
+    let (end, _, _) = run_planner(&desired(&[1, 2], &[3, 4, 5]), members(&[1], &[]), 1, &[]);
     assert_eq!(end, members(&[1], &[2, 3, 4, 5]));
-    let (end, _, steps) = run(
+    let (end, _, steps) = run_planner(
         &desired(&[1, 2, 4], &[3]),
         members(&[1, 2, 3], &[4]),
         3,
@@ -156,7 +156,7 @@ fn a_sensor_only_host_never_gets_a_vote() {
 #[test]
 fn a_dead_voter_that_is_removed_is_replaced_by_the_learner() {
     let start = members(&[1, 2, 3], &[4]);
-    let (end, _, steps) = run(&desired(&[1, 2, 4], &[]), start, 1, &[3]);
+    let (end, _, steps) = run_planner(&desired(&[1, 2, 4], &[]), start, 1, &[3]);
     let expected = [Change::Remove(host(3)), Change::Promote(host(4))].map(Step::Change);
     assert_eq!(steps, expected);
     assert_eq!(end, members(&[1, 2, 4], &[]));
@@ -165,7 +165,7 @@ fn a_dead_voter_that_is_removed_is_replaced_by_the_learner() {
 #[test]
 fn a_removed_leader_hands_over_to_a_responding_voter() {
     let start = members(&[1, 2, 3], &[]);
-    let (end, leader, steps) = run(&desired(&[2, 3], &[]), start, 1, &[2]);
+    let (end, leader, steps) = run_planner(&desired(&[2, 3], &[]), start, 1, &[2]);
     assert_eq!(leader, host(3));
     assert_eq!(steps[0], Step::Transfer { to: host(3) });
     // The silent host loses its vote while the other two can still commit that change.
@@ -202,7 +202,7 @@ fn a_removed_leader_hands_over_only_to_a_capable_voter() {
 #[test]
 fn a_leader_without_a_vote_hands_over_to_a_voter() {
     let wanted = desired(&[1, 3, 5], &[7]);
-    let (end, leader, steps) = run(&wanted, members(&[1, 3], &[5, 7]), 5, &[]);
+    let (end, leader, steps) = run_planner(&wanted, members(&[1, 3], &[5, 7]), 5, &[]);
     assert_eq!(
         steps,
         [
@@ -212,7 +212,7 @@ fn a_leader_without_a_vote_hands_over_to_a_voter() {
     );
     assert_eq!((end, leader), (members(&[1, 3, 5], &[7]), host(1)));
     // The same is true if the leader is to be removed: a leader does not remove itself.
-    let (end, _, steps) = run(
+    let (end, _, steps) = run_planner(
         &desired(&[1, 3, 4], &[]),
         members(&[1, 3, 4], &[5]),
         5,
@@ -268,7 +268,7 @@ fn a_needed_vote_is_not_taken_away() {
 
 #[test]
 fn a_single_voter_hands_over_to_a_promoted_learner() {
-    let (end, leader, steps) = run(&desired(&[2], &[]), members(&[1], &[2]), 1, &[]);
+    let (end, leader, steps) = run_planner(&desired(&[2], &[]), members(&[1], &[2]), 1, &[]);
     let expected = [
         Step::Change(Change::Promote(host(2))),
         Step::Transfer { to: host(2) },
@@ -281,10 +281,10 @@ fn a_single_voter_hands_over_to_a_promoted_learner() {
 #[test]
 fn a_lone_candidate_does_not_make_an_even_number_of_votes() {
     let desired = desired(&[1, 2, 3], &[]);
-    let (end, _, steps) = run(&desired, members(&[1], &[2, 3]), 1, &[3]);
+    let (end, _, steps) = run_planner(&desired, members(&[1], &[2, 3]), 1, &[3]);
     assert_eq!((end, steps.len()), (members(&[1], &[2, 3]), 0));
     // With an even number of votes, one more is enough.
-    let (end, _, _) = run(&desired, members(&[1, 2], &[3]), 1, &[]);
+    let (end, _, _) = run_planner(&desired, members(&[1, 2], &[3]), 1, &[]);
     assert_eq!(end, members(&[1, 2, 3], &[]));
 }
 
@@ -340,7 +340,7 @@ fn folding_entries_gives_the_members_that_raft_has() {
         (Change::Remove(host(4)), members(&[1], &[])),
         (Change::Remove(host(1)), members(&[1], &[])),
     ] {
-        folded = members_after(folded, &entry(change));
+        folded = members_after(folded, &conf_change_entry(change));
         assert_eq!(folded, expected, "{change:?}");
     }
 }

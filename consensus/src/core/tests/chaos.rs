@@ -21,7 +21,7 @@ fn acknowledged_entries_survive_random_faults() {
         for _ in 0..STEPS {
             chaos.step();
         }
-        chaos.heal();
+        chaos.heal_and_verify();
         let effects = chaos.cluster.hosts.values().flat_map(|host| &host.told);
         installed += effects
             .filter(|effect| matches!(effect, Effect::SnapshotInstalled { .. }))
@@ -69,12 +69,12 @@ impl Chaos {
             60..80 => self.cluster.write(id),
             80..94 => self.propose(id),
             94..95 => self.crash(id),
-            95..96 => self.cut_or_join(id),
+            95..96 => self.toggle_connection(id),
             96..97 => self.cluster.input(id, Input::Campaign),
             97..99 => self.rare_event(id),
             _ => self.lose_messages(),
         }
-        self.check(id);
+        self.assert_consistent(id);
     }
 
     /// Makes one of the rarer things happen: a leadership transfer, a truncation of the log, or a
@@ -117,7 +117,7 @@ impl Chaos {
 
     fn finish_fetches(&mut self) {
         for id in self.hosts.clone() {
-            self.cluster.fetched(id);
+            self.cluster.complete_fetch(id);
         }
     }
 
@@ -162,14 +162,14 @@ impl Chaos {
         self.cluster.network.retain(|in_flight| in_flight.to != id);
     }
 
-    fn cut_or_join(&mut self, id: HostId) {
+    fn toggle_connection(&mut self, id: HostId) {
         if !self.cluster.cut.remove(&id) && self.cluster.cut.len() < self.hosts.len() / 2 {
             self.cluster.cut.insert(id);
         }
     }
 
     /// Asserts that the host's entries are a prefix of the agreed ones, or the other way round.
-    fn check(&mut self, id: HostId) {
+    fn assert_consistent(&mut self, id: HostId) {
         let host = &self.cluster.hosts[&id];
         let common = host.read.len().min(self.agreed.len());
         let from = self.compared.insert(id, common).unwrap_or(0);
@@ -187,7 +187,7 @@ impl Chaos {
         assert!(!halted, "seed {}, host {id} halted", self.seed);
     }
 
-    fn heal(&mut self) {
+    fn heal_and_verify(&mut self) {
         self.cluster.cut.clear();
         self.cluster.settle();
         self.cluster.ticks(80);
@@ -202,7 +202,7 @@ impl Chaos {
         self.cluster.propose(leader, &[b"healed"]);
         self.cluster.ticks(4);
         for id in self.hosts.clone() {
-            self.check(id);
+            self.assert_consistent(id);
             let last = self.cluster.hosts[&id].read.last().unwrap();
             assert_eq!(last.data, b"healed", "seed {}, host {id}", self.seed);
             assert_eq!(self.cluster.status(id).role == Role::Leader, id == leader);

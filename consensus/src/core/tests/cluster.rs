@@ -119,7 +119,7 @@ impl Cluster {
         let wal = Wal::create(
             Arc::clone(&disk),
             Path::new(DATA),
-            setup(id),
+            wal_setup(id),
             first_members.clone(),
         )
         .unwrap();
@@ -168,7 +168,7 @@ impl Cluster {
             retire_below: LogIndex::default(),
             lives: restarts,
         };
-        host.catch_up();
+        host.read_committed();
         host
     }
 
@@ -183,7 +183,7 @@ impl Cluster {
         } = self.hosts.remove(&id).unwrap();
         disk.crash(seed);
         drop(wal);
-        let (wal, recovered) = Wal::open(Arc::clone(&disk), Path::new(DATA), setup(id)).unwrap();
+        let (wal, recovered) = Wal::open(Arc::clone(&disk), Path::new(DATA), wal_setup(id)).unwrap();
         let restored = Restored {
             snapshot,
             ..Restored::from(recovered)
@@ -220,7 +220,7 @@ impl Cluster {
                 Effect::Persist(request) => host.requests.push_back(request),
                 Effect::Committed { .. } => {
                     host.told.push(effect);
-                    self.archive.extend(host.catch_up());
+                    self.archive.extend(host.read_committed());
                 }
                 Effect::Fetch {
                     at, ref manifest, ..
@@ -298,7 +298,7 @@ impl Cluster {
     }
 
     /// Reports that the requested chapters were fetched.
-    pub(super) fn fetched(&mut self, id: HostId) {
+    pub(super) fn complete_fetch(&mut self, id: HostId) {
         let host = self.hosts.get_mut(&id).unwrap();
         let Some(SnapshotPoint { at, manifest, .. }) = host.fetching.take() else {
             return;
@@ -413,7 +413,7 @@ impl Cluster {
             .copied()
     }
 
-    pub(super) fn count(&self, kind: MessageType) -> usize {
+    pub(super) fn delivered_count(&self, kind: MessageType) -> usize {
         self.delivered
             .get(&(kind as i32))
             .copied()
@@ -421,7 +421,7 @@ impl Cluster {
     }
 
     /// The data that the host has read as committed.
-    pub(super) fn data(&self, id: HostId) -> Vec<Vec<u8>> {
+    pub(super) fn committed_data(&self, id: HostId) -> Vec<Vec<u8>> {
         self.hosts[&id]
             .read
             .iter()
@@ -429,7 +429,7 @@ impl Cluster {
             .collect()
     }
 
-    pub(super) fn told(&self, id: HostId) -> &[Effect] {
+    pub(super) fn effects(&self, id: HostId) -> &[Effect] {
         &self.hosts[&id].told
     }
 }
@@ -458,7 +458,7 @@ impl Host {
     }
 
     /// Reads new committed entries in small steps and returns them.
-    fn catch_up(&mut self) -> BTreeMap<LogIndex, LogEntry> {
+    fn read_committed(&mut self) -> BTreeMap<LogIndex, LogEntry> {
         let commit = self.core.status().commit;
         let before = self.read.len();
         while self.cursor < commit {
@@ -482,7 +482,7 @@ impl Host {
     }
 }
 
-fn setup(id: HostId) -> WalSetup {
+fn wal_setup(id: HostId) -> WalSetup {
     let mut nonce = id.get() << 32;
     WalSetup {
         identity: WalIdentity {

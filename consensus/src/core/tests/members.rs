@@ -2,14 +2,14 @@
 
 use super::*;
 
-fn change(cluster: &mut Cluster, id: u64, change: Change) -> Ticket {
+fn request_change(cluster: &mut Cluster, id: u64, change: Change) -> Ticket {
     let ticket = Ticket::new(2_000_000);
     cluster.input(host(id), Input::ChangeMembers { ticket, change });
     ticket
 }
 
-fn changes(cluster: &Cluster, id: u64) -> Vec<(LogIndex, ConfState)> {
-    told(cluster, host(id), |effect| {
+fn reported_changes(cluster: &Cluster, id: u64) -> Vec<(LogIndex, ConfState)> {
+    filter_effects(cluster, host(id), |effect| {
         let Effect::MembersChanged { index, conf_state } = effect else {
             return None;
         };
@@ -20,15 +20,15 @@ fn changes(cluster: &Cluster, id: u64) -> Vec<(LogIndex, ConfState)> {
 #[test]
 fn every_host_reports_membership_changes_with_their_entry() {
     let mut cluster = Cluster::led_by_first(3);
-    let ticket = change(&mut cluster, 1, Change::Demote(host(3)));
+    let ticket = request_change(&mut cluster, 1, Change::Demote(host(3)));
     cluster.settle();
     cluster.ticks(3);
-    let (proposed_ticket, at) = proposed(&cluster, host(1))[0];
+    let (proposed_ticket, at) = proposals_accepted(&cluster, host(1))[0];
     assert_eq!((proposed_ticket, at.index), (ticket, index(2)));
     let members = ConfState::new([1, 2].map(host), [host(3)]);
     for id in 1..=3 {
         assert_eq!(
-            changes(&cluster, id),
+            reported_changes(&cluster, id),
             [(index(2), members.clone())],
             "host {id}"
         );
@@ -45,7 +45,7 @@ fn every_host_reports_membership_changes_with_their_entry() {
 #[test]
 fn a_learner_forgets_a_lost_leader() {
     let mut cluster = Cluster::led_by_first(2);
-    change(&mut cluster, 1, Change::Demote(host(2)));
+    request_change(&mut cluster, 1, Change::Demote(host(2)));
     cluster.settle();
     cluster.ticks(100);
     assert_eq!(cluster.status(host(2)).leader, Some(host(1)));
@@ -60,10 +60,10 @@ fn a_learner_forgets_a_lost_leader() {
 #[test]
 fn a_second_change_is_refused_while_the_first_is_not_in_force() {
     let mut cluster = Cluster::led_by_first(3);
-    change(&mut cluster, 1, Change::AddLearner(host(4)));
-    let second = change(&mut cluster, 1, Change::AddLearner(host(5)));
+    request_change(&mut cluster, 1, Change::AddLearner(host(4)));
+    let second = request_change(&mut cluster, 1, Change::AddLearner(host(5)));
     assert_eq!(
-        refused(&cluster, host(1)),
+        refusals(&cluster, host(1)),
         [(second, Refusal::ChangePending)]
     );
     cluster.settle();
@@ -72,7 +72,7 @@ fn a_second_change_is_refused_while_the_first_is_not_in_force() {
         [host(4)],
         "no empty entry in its place"
     );
-    change(&mut cluster, 1, Change::AddLearner(host(5)));
+    request_change(&mut cluster, 1, Change::AddLearner(host(5)));
     cluster.settle();
     assert_eq!(cluster.status(host(1)).learners, [4, 5].map(host));
 }
@@ -98,19 +98,19 @@ fn inapplicable_changes_are_refused_without_an_entry() {
     ];
     let last = cluster.status(host(1)).last;
     for (id, requested, reason) in cases {
-        let ticket = change(&mut cluster, id, requested);
+        let ticket = request_change(&mut cluster, id, requested);
         assert_eq!(
-            refused(&cluster, host(id)).last(),
+            refusals(&cluster, host(id)).last(),
             Some(&(ticket, reason)),
             "{requested:?}"
         );
     }
     assert_eq!(cluster.status(host(1)).last, last);
     cluster.input(host(1), Input::Transfer { to: host(2) });
-    let during_transfer = change(&mut cluster, 1, Change::AddLearner(host(4)));
+    let during_transfer = request_change(&mut cluster, 1, Change::AddLearner(host(4)));
     let reason = Refusal::Transferring { to: host(2) };
     assert_eq!(
-        refused(&cluster, host(1)).last(),
+        refusals(&cluster, host(1)).last(),
         Some(&(during_transfer, reason))
     );
 }
@@ -122,17 +122,17 @@ fn an_old_leader_is_replaced_and_removed_without_interruption() {
     cluster.settle();
     cluster.add(host(4), &ConfState::new([1, 2, 3].map(host), []));
     for requested in [Change::AddLearner(host(4)), Change::Promote(host(4))] {
-        change(&mut cluster, 1, requested);
+        request_change(&mut cluster, 1, requested);
         cluster.ticks(4);
     }
     cluster.input(host(1), Input::Transfer { to: host(4) });
     cluster.ticks(4);
     assert_eq!(cluster.leader(), Some(host(4)));
-    change(&mut cluster, 4, Change::Remove(host(1)));
+    request_change(&mut cluster, 4, Change::Remove(host(1)));
     cluster.ticks(4);
     cluster.propose(host(4), &[b"after"]);
     cluster.settle();
-    assert_eq!(cluster.data(host(3)), [b"before".as_slice(), b"after"]);
+    assert_eq!(cluster.committed_data(host(3)), [b"before".as_slice(), b"after"]);
     assert_eq!(cluster.status(host(4)).voters, [2, 3, 4].map(host));
     // The removed host cannot unseat a leader, whatever it tries.
     cluster.ticks(60);
@@ -143,7 +143,7 @@ fn an_old_leader_is_replaced_and_removed_without_interruption() {
 fn a_leader_steps_down_when_a_committed_entry_takes_its_vote() {
     for change_made in [Change::Remove(host(2)), Change::Demote(host(2))] {
         let mut cluster = Cluster::led_by_first(3);
-        change(&mut cluster, 1, change_made);
+        request_change(&mut cluster, 1, change_made);
         // Both have the entry, and the leader never gets their responses.
         let messages = std::mem::take(&mut cluster.network);
         for in_flight in messages {
@@ -173,7 +173,7 @@ fn a_leader_steps_down_when_a_committed_entry_takes_its_vote() {
         cluster.propose(leader, &[b"on"]);
         cluster.settle();
         cluster.ticks(3);
-        assert_eq!(cluster.data(host(3)), [b"on"]);
+        assert_eq!(cluster.committed_data(host(3)), [b"on"]);
     }
 }
 
@@ -252,7 +252,7 @@ fn a_host_with_two_unapplied_changes_applies_the_first() {
 #[test]
 fn a_leader_without_a_vote_answers_no_read() {
     let mut cluster = Cluster::led_by_first(2);
-    change(&mut cluster, 1, Change::Demote(host(2)));
+    request_change(&mut cluster, 1, Change::Demote(host(2)));
     // Host 2 has the entry, and neither host knows that it is committed.
     let messages = std::mem::take(&mut cluster.network);
     for in_flight in messages {
@@ -266,5 +266,5 @@ fn a_leader_without_a_vote_answers_no_read() {
     let ticket = Ticket::new(9);
     cluster.input(host(2), Input::Read { ticket });
     cluster.settle();
-    assert!(!reads(&cluster, host(2)).contains(&(ticket, Some(cluster.status(host(2)).commit))));
+    assert!(!read_answers(&cluster, host(2)).contains(&(ticket, Some(cluster.status(host(2)).commit))));
 }

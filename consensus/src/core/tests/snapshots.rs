@@ -6,14 +6,14 @@ use super::*;
 fn with_one_left_behind() -> Cluster {
     let mut cluster = Cluster::led_by_first(3);
     cluster.cut.insert(host(3));
-    fill(&mut cluster, 10);
+    commit_entries(&mut cluster, 10);
     let commit = cluster.status(host(1)).commit;
     cluster.retire(host(1), commit);
     cluster.cut.clear();
     cluster
 }
 
-fn fill(cluster: &mut Cluster, count: u8) {
+fn commit_entries(cluster: &mut Cluster, count: u8) {
     for data in 0..count {
         cluster.propose(host(1), &[&[data]]);
         cluster.settle();
@@ -21,7 +21,7 @@ fn fill(cluster: &mut Cluster, count: u8) {
 }
 
 fn fetches(cluster: &Cluster, id: u64) -> Vec<(HostId, LogIndex)> {
-    told(cluster, host(id), |effect| {
+    filter_effects(cluster, host(id), |effect| {
         let Effect::Fetch { from, at, .. } = effect else {
             return None;
         };
@@ -29,8 +29,8 @@ fn fetches(cluster: &Cluster, id: u64) -> Vec<(HostId, LogIndex)> {
     })
 }
 
-fn installed(cluster: &Cluster, id: u64) -> Vec<LogIndex> {
-    told(cluster, host(id), |effect| {
+fn installed_snapshots(cluster: &Cluster, id: u64) -> Vec<LogIndex> {
+    filter_effects(cluster, host(id), |effect| {
         let Effect::SnapshotInstalled { at, .. } = effect else {
             return None;
         };
@@ -41,7 +41,7 @@ fn installed(cluster: &Cluster, id: u64) -> Vec<LogIndex> {
 #[test]
 fn retired_entries_are_read_from_their_chapters() {
     let mut cluster = Cluster::led_by_first(3);
-    fill(&mut cluster, 10);
+    commit_entries(&mut cluster, 10);
     cluster.retire(host(1), index(6));
     let core = &cluster.hosts[&host(1)].core;
     let entries_from = |entries_from| {
@@ -61,8 +61,8 @@ fn retired_entries_are_read_from_their_chapters() {
         3,
         "this reader still has them"
     );
-    fill(&mut cluster, 2);
-    assert_eq!(cluster.data(host(3)).len(), 12);
+    commit_entries(&mut cluster, 2);
+    assert_eq!(cluster.committed_data(host(3)).len(), 12);
 }
 
 #[test]
@@ -74,14 +74,14 @@ fn raft_gets_a_snapshot_only_after_its_chapters_were_fetched() {
         [(host(1), index(11))],
         "it is asked for once"
     );
-    assert_eq!(installed(&cluster, 3), []);
+    assert_eq!(installed_snapshots(&cluster, 3), []);
     assert_eq!(cluster.status(host(3)).commit, index(1));
-    cluster.fetched(host(3));
-    assert_eq!(installed(&cluster, 3), [index(11)]);
+    cluster.complete_fetch(host(3));
+    assert_eq!(installed_snapshots(&cluster, 3), [index(11)]);
     cluster.ticks(4);
-    fill(&mut cluster, 1);
-    assert_eq!(cluster.data(host(3)), cluster.data(host(1)));
-    assert_eq!(cluster.data(host(3)).len(), 11);
+    commit_entries(&mut cluster, 1);
+    assert_eq!(cluster.committed_data(host(3)), cluster.committed_data(host(1)));
+    assert_eq!(cluster.committed_data(host(3)).len(), 11);
 }
 
 #[test]
@@ -89,7 +89,7 @@ fn a_snapshot_is_acknowledged_only_after_the_log_was_reset() {
     let mut cluster = with_one_left_behind();
     cluster.ticks(6);
     cluster.hosts.get_mut(&host(3)).unwrap().writes = false;
-    cluster.fetched(host(3));
+    cluster.complete_fetch(host(3));
     cluster.ticks(3);
     let request = cluster.hosts[&host(3)]
         .requests
@@ -142,7 +142,7 @@ fn a_failed_fetch_is_repeated() {
     cluster.ticks(6);
     cluster.input(host(3), Input::FetchFailed { index: index(11) });
     cluster.input(host(3), Input::Fetched { index: index(11) });
-    assert_eq!(installed(&cluster, 3), [], "what failed is not stepped");
+    assert_eq!(installed_snapshots(&cluster, 3), [], "what failed is not stepped");
     cluster.ticks(10);
     assert_eq!(fetches(&cluster, 3).len(), 1);
     cluster.ticks(SNAPSHOT_TICKS);
@@ -157,7 +157,7 @@ fn a_failed_fetch_is_repeated() {
 fn a_newer_snapshot_replaces_the_one_being_fetched() {
     let mut cluster = with_one_left_behind();
     cluster.ticks(6);
-    fill(&mut cluster, 5);
+    commit_entries(&mut cluster, 5);
     cluster.retire(host(1), index(16));
     cluster.ticks(SNAPSHOT_TICKS + 10);
     assert_eq!(
@@ -165,11 +165,11 @@ fn a_newer_snapshot_replaces_the_one_being_fetched() {
         [(host(1), index(11)), (host(1), index(16))]
     );
     cluster.input(host(3), Input::Fetched { index: index(11) });
-    assert_eq!(installed(&cluster, 3), []);
-    cluster.fetched(host(3));
+    assert_eq!(installed_snapshots(&cluster, 3), []);
+    cluster.complete_fetch(host(3));
     cluster.ticks(4);
-    assert_eq!(installed(&cluster, 3), [index(16)]);
-    assert_eq!(cluster.data(host(3)).len(), 15);
+    assert_eq!(installed_snapshots(&cluster, 3), [index(16)]);
+    assert_eq!(cluster.committed_data(host(3)).len(), 15);
 }
 
 #[test]
@@ -178,32 +178,32 @@ fn an_installed_snapshot_survives_a_power_cut() {
         let mut cluster = with_one_left_behind();
         cluster.ticks(6);
         cluster.hosts.get_mut(&host(3)).unwrap().writes = written;
-        cluster.fetched(host(3));
+        cluster.complete_fetch(host(3));
         cluster.settle();
         cluster.crash(host(3), 5);
         assert_eq!(cluster.status(host(3)).commit == index(11), written);
         for _ in 0..2 {
             cluster.ticks(SNAPSHOT_TICKS + 10);
-            cluster.fetched(host(3));
+            cluster.complete_fetch(host(3));
         }
-        fill(&mut cluster, 1);
+        commit_entries(&mut cluster, 1);
         cluster.ticks(6);
-        assert_eq!(cluster.data(host(3)).len(), 11, "written: {written}");
+        assert_eq!(cluster.committed_data(host(3)).len(), 11, "written: {written}");
     }
 }
 
 #[test]
 fn a_new_host_gets_chapters_that_do_not_list_it() {
     let mut cluster = Cluster::led_by_first(3);
-    fill(&mut cluster, 10);
+    commit_entries(&mut cluster, 10);
     cluster.retire(host(1), index(11));
     cluster.add(host(4), &ConfState::new([1, 2, 3].map(host), []));
     change_membership(&mut cluster, Change::AddLearner(host(4)));
     cluster.ticks(6);
-    cluster.fetched(host(4));
+    cluster.complete_fetch(host(4));
     cluster.ticks(6);
-    assert_eq!(installed(&cluster, 4), [index(11)]);
-    assert_eq!(cluster.data(host(4)).len(), 10);
+    assert_eq!(installed_snapshots(&cluster, 4), [index(11)]);
+    assert_eq!(cluster.committed_data(host(4)).len(), 10);
     change_membership(&mut cluster, Change::Promote(host(4)));
     cluster.ticks(6);
     cluster.crash(host(4), 1);
@@ -213,7 +213,7 @@ fn a_new_host_gets_chapters_that_do_not_list_it() {
 #[test]
 fn a_snapshot_that_does_not_fit_the_log_is_ignored() {
     let mut cluster = Cluster::led_by_first(3);
-    fill(&mut cluster, 3);
+    commit_entries(&mut cluster, 3);
     let position = |term, index| LogPosition {
         term: Term::new(term),
         index: LogIndex::new(index),

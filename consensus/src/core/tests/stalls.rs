@@ -20,10 +20,10 @@ fn a_leader_with_a_stalled_disk_hands_over_to_a_host_that_writes() {
     assert_ne!(leader, host(1));
     cluster.propose(leader, &[b"y"]);
     cluster.settle();
-    assert_eq!(cluster.data(leader), [b"x", b"y"]);
+    assert_eq!(cluster.committed_data(leader), [b"x", b"y"]);
     cluster.hosts.get_mut(&host(1)).unwrap().writes = true;
     cluster.ticks(5);
-    assert_eq!(cluster.data(host(1)), [b"x", b"y"]);
+    assert_eq!(cluster.committed_data(host(1)), [b"x", b"y"]);
     assert_eq!(cluster.leader(), Some(leader));
 }
 

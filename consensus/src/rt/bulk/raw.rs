@@ -10,7 +10,7 @@ use tokio::net::TcpStream;
 use tokio::time::timeout;
 use tokio_rustls::{TlsStream, server};
 
-use super::ANSWER_TIME;
+use super::ANSWER_TIMEOUT;
 use crate::rt::frame::{self, Extra};
 use crate::rt::proto::peer;
 
@@ -54,8 +54,8 @@ impl StreamRequest {
         response.body = Some(body);
         let bytes = frame::encode_extra(&Extra::BulkResponse(response))
             .ok_or(io::ErrorKind::InvalidInput)?;
-        timeout(ANSWER_TIME, stream.write_all(&bytes)).await??;
-        timeout(ANSWER_TIME, stream.flush()).await??;
+        timeout(ANSWER_TIMEOUT, stream.write_all(&bytes)).await??;
+        timeout(ANSWER_TIMEOUT, stream.flush()).await??;
         Ok(stream)
     }
 }

@@ -18,7 +18,7 @@ use tokio_rustls::{LazyConfigAcceptor, StartHandshake, TlsConnector};
 use super::datagrams::DatagramKeys;
 use super::link::{Link, Remote};
 use super::slots::Slot;
-use super::{PeerInput, PeerMessage, Peers, Shared, TwinSign, is_another, serve, twins};
+use super::{PeerInput, PeerMessage, Peers, Shared, TwinSign, has_other_incarnation_in, serve, twins};
 use crate::rt::frame::{self, Channel, Frame, FrameError, Hello, MAX_FRAME, MAX_HELLO, PROTOCOL};
 use crate::rt::tls::IdentityError;
 use crate::rt::{self, pairing, tls};
@@ -123,14 +123,14 @@ pub(super) async fn accept(shared: Arc<Shared>, stream: TcpStream, source: IpAdd
             .map_err(Ended::Handshake)
     };
     let began = Instant::now();
-    let start = match before_stop(&shared, hello).await {
+    let start = match with_greeting_timeout(&shared, hello).await {
         Ok(start) => start,
-        Err(ended) => return log(&ended, None),
+        Err(ended) => return log_end(&ended, None),
     };
     let time_left = GREETING_TIME.saturating_sub(began.elapsed());
-    if offers(&start.client_hello(), pairing::PAIRING_ALPN) {
-        return log(
-            &serve::other_cluster(&shared, start, slot, time_left).await,
+    if offers_protocol(&start.client_hello(), pairing::PAIRING_ALPN) {
+        return log_end(
+            &serve::serve_other_cluster(&shared, start, slot, time_left).await,
             None,
         );
     }
@@ -158,7 +158,7 @@ async fn accept_host(
         if purpose == Purpose::Join {
             return Ok((stream, AcceptedClient::Anonymous));
         }
-        let host = match named(&shared, stream.get_ref().1.peer_certificates()) {
+        let host = match certified_member(&shared, stream.get_ref().1.peer_certificates()) {
             Err(Ended::NotMember { host }) if shared.was_removed(host) => {
                 serve::notify_removed(&mut stream).await?;
                 return Err(Ended::NotMember { host });
@@ -171,55 +171,55 @@ async fn accept_host(
         let hello = greet(&shared, &mut stream, host).await?;
         Ok((stream, AcceptedClient::Peer(host, hello)))
     };
-    let greeted = timeout(time_left, before_stop(&shared, greeting))
+    let greeted = timeout(time_left, with_greeting_timeout(&shared, greeting))
         .await
         .unwrap_or(Err(Ended::Mute));
     // A joining host keeps its slot for unauthenticated connections.
     let _slot = matches!(greeted, Ok((_, AcceptedClient::Anonymous))).then_some(slot);
     match greeted {
         Ok((stream, AcceptedClient::Peer(host, hello))) => match hello.channel {
-            Channel::Raft => admit(&shared, stream, source, hello).await,
+            Channel::Raft => serve_incoming_member(&shared, stream, source, hello).await,
             Channel::Bulk => {
                 let ended = tokio::select! {
-                    ended = serve::fetches(&shared, stream, host) => ended,
-                    ended = until_unwanted(&shared, host, Some(hello.identity.incarnation)) => ended,
+                    ended = serve::serve_bulk_requests(&shared, stream, host) => ended,
+                    ended = wait_until_peer_rejected(&shared, host, Some(hello.identity.incarnation)) => ended,
                 };
-                log(&ended, Some(host));
+                log_end(&ended, Some(host));
             }
         },
         Ok((stream, AcceptedClient::Anonymous)) => {
             let ended = tokio::select! {
-                ended = serve::joiner(&shared, stream, source) => ended,
+                ended = serve::serve_join(&shared, stream, source) => ended,
                 () = shared.stopped() => Ended::Stopped,
             };
-            log(&ended, None);
+            log_end(&ended, None);
         }
         Ok((stream, AcceptedClient::Late(host))) => {
             let ended = tokio::select! {
-                ended = serve::renewal(&shared, stream, host) => ended,
-                ended = until_unwanted(&shared, host, None) => ended,
+                ended = serve::serve_renewal(&shared, stream, host) => ended,
+                ended = wait_until_peer_rejected(&shared, host, None) => ended,
             };
-            log(&ended, Some(host));
+            log_end(&ended, Some(host));
         }
-        Err(ended) => log(&ended, None),
+        Err(ended) => log_end(&ended, None),
     }
 }
 
 /// Serves a member's incoming connection, unless it comes from a twin (a copy of that host) or the
 /// member only checks that it still belongs to the cluster.
-async fn admit(
+async fn serve_incoming_member(
     shared: &Arc<Shared>,
     mut stream: tokio_rustls::server::TlsStream<TcpStream>,
     source: IpAddr,
     hello: Hello,
 ) {
     let host = hello.identity.host;
-    if let Some(sign) = twins::sign(shared, host, hello.instance).await {
+    if let Some(sign) = twins::find_twin_evidence(shared, host, hello.instance).await {
         shared
             .deliver(host, PeerInput::TwinRefused { source })
             .await;
         reject_and_close(&mut stream, frame::encode_twin(sign)).await;
-        return log(&Ended::Twin { host }, Some(host));
+        return log_end(&Ended::Twin { host }, Some(host));
     }
     if host < shared.identity.host {
         // The source is recorded, because the member may have a new address, which it cannot report
@@ -234,7 +234,7 @@ async fn admit(
                 .paths
                 .note_incoming_address(host, SocketAddr::new(source.to_canonical(), known.port()));
         }
-        return log(&Ended::WrongDirection { host }, Some(host));
+        return log_end(&Ended::WrongDirection { host }, Some(host));
     }
     let datagram_keys = DatagramKeys::of(stream.get_ref().1, shared.identity.host, host);
     let is_detour = stream
@@ -247,7 +247,7 @@ async fn admit(
         address: source,
         is_detour,
     };
-    run(shared, stream, datagram_keys, remote, hello).await;
+    run_link(shared, stream, datagram_keys, remote, hello).await;
 }
 
 /// The service that a client asks for, before any authentication.
@@ -261,8 +261,8 @@ enum Purpose {
 impl Purpose {
     fn of(hello: &ClientHello<'_>) -> Self {
         match (
-            offers(hello, tls::JOIN_ALPN),
-            offers(hello, tls::RENEW_ALPN),
+            offers_protocol(hello, tls::JOIN_ALPN),
+            offers_protocol(hello, tls::RENEW_ALPN),
         ) {
             (true, _) => Self::Join,
             (false, true) => Self::Renew,
@@ -271,7 +271,7 @@ impl Purpose {
     }
 }
 
-fn offers(hello: &ClientHello<'_>, wanted: &[u8]) -> bool {
+fn offers_protocol(hello: &ClientHello<'_>, wanted: &[u8]) -> bool {
     hello
         .alpn()
         .is_some_and(|mut offered| offered.any(|protocol| protocol == wanted))
@@ -311,19 +311,19 @@ impl Opened {
             address: address.ip(),
             is_detour,
         };
-        run(shared, stream, datagram_keys, remote, hello).await;
+        run_link(shared, stream, datagram_keys, remote, hello).await;
     }
 }
 
 /// Opens a connection to a host that should have opened one, to learn whether this host is still a
 /// member.
-pub(super) async fn ask(shared: &Arc<Shared>, host: HostId, address: SocketAddr) {
+pub(super) async fn ask_if_still_member(shared: &Arc<Shared>, host: HostId, address: SocketAddr) {
     let Some(Opened { mut stream, .. }) = open(shared, host, TcpStream::connect(address)).await
     else {
         return;
     };
     // The other host closes the connection. If it rejects this host, it first sends the reason.
-    let objection = before_stop(shared, async {
+    let objection = with_greeting_timeout(shared, async {
         Ok(frame::read(&mut stream, MAX_HELLO).await?)
     });
     if let Ok(Frame::Twin(sign)) = objection.await {
@@ -348,7 +348,7 @@ pub(super) async fn open(
             .connect(name, stream)
             .await
             .map_err(Ended::Handshake)?;
-        let found = named(shared, stream.get_ref().1.peer_certificates())?;
+        let found = certified_member(shared, stream.get_ref().1.peer_certificates())?;
         if found != host {
             return Err(Ended::OtherHost {
                 wanted: host,
@@ -365,7 +365,7 @@ pub(super) async fn open(
             address,
         })
     };
-    let opened = before_stop(shared, greeting).await;
+    let opened = with_greeting_timeout(shared, greeting).await;
     match opened {
         Err(Ended::Removed) => shared.deliver(host, PeerInput::Removed).await,
         Err(Ended::IncarnationRejected) => {
@@ -373,10 +373,10 @@ pub(super) async fn open(
         }
         Ok(_) | Err(_) => {}
     }
-    opened.inspect_err(|ended| log(ended, Some(host))).ok()
+    opened.inspect_err(|ended| log_end(ended, Some(host))).ok()
 }
 
-async fn before_stop<T>(
+async fn with_greeting_timeout<T>(
     shared: &Shared,
     greeting: impl Future<Output = Result<T, Ended>>,
 ) -> Result<T, Ended> {
@@ -387,11 +387,11 @@ async fn before_stop<T>(
 }
 
 /// Returns the member that the certificate names. The handshake has already checked the signature.
-fn named(shared: &Shared, chain: Option<&[CertificateDer<'_>]>) -> Result<HostId, Ended> {
+fn certified_member(shared: &Shared, chain: Option<&[CertificateDer<'_>]>) -> Result<HostId, Ended> {
     let certificate = chain.and_then(<[_]>::first);
     let certificate = certificate.ok_or(Ended::Identity(IdentityError::Unreadable))?;
     let host = tls::host_of(certificate, shared.identity.cluster).map_err(Ended::Identity)?;
-    if host == shared.identity.host || !shared.is_member(host) {
+    if host == shared.identity.host || !shared.is_member_or_may_be_new(host) {
         return Err(Ended::NotMember { host });
     }
     Ok(host)
@@ -421,7 +421,7 @@ async fn greet(
             return Err(Ended::NoGreeting);
         }
     };
-    check(shared, &their_hello, host)?;
+    check_hello(shared, &their_hello, host)?;
     if shared.has_other_incarnation(host, their_hello.identity.incarnation) {
         reject_and_close(stream, frame::encode_incarnation_mismatch()).await;
         return Err(Ended::IncarnationMismatch { host });
@@ -445,7 +445,7 @@ async fn reject_and_close(
     let _ = timeout(CLOSE_TIME, send_and_drain).await;
 }
 
-fn check(shared: &Shared, their_hello: &Hello, host: HostId) -> Result<(), Ended> {
+fn check_hello(shared: &Shared, their_hello: &Hello, host: HostId) -> Result<(), Ended> {
     let Hello {
         identity,
         protocol_min: min,
@@ -472,12 +472,12 @@ fn check(shared: &Shared, their_hello: &Hello, host: HostId) -> Result<(), Ended
         Channel::Raft => Ok(()),
         // A host that may have joined recently can send messages, so that this host learns of it,
         // but gets no data.
-        Channel::Bulk if shared.services.bulk.is_some() && shared.knows(host) => Ok(()),
+        Channel::Bulk if shared.services.bulk.is_some() && shared.is_known_member(host) => Ok(()),
         Channel::Bulk => Err(Ended::Channel),
     }
 }
 
-async fn run(
+async fn run_link(
     shared: &Arc<Shared>,
     stream: impl AsyncRead + AsyncWrite + Unpin,
     datagram_keys: Option<DatagramKeys>,
@@ -500,13 +500,13 @@ async fn run(
     let ended = tokio::select! {
         ended = receive(shared, reader, host, &link) => ended,
         ended = transmit(shared, &link, &mut writer) => ended,
-        ended = until_unwanted(shared, host, Some(incarnation)) => ended,
+        ended = wait_until_peer_rejected(shared, host, Some(incarnation)) => ended,
     };
     let was_current = shared.unregister(host, &link);
     link.close();
     // The connection ends, whether closing succeeds or not.
     let _ = timeout(CLOSE_TIME, writer.shutdown()).await;
-    log(&ended, Some(host));
+    log_end(&ended, Some(host));
     if matches!(ended, Ended::IncarnationRejected) {
         shared.deliver(host, PeerInput::IncarnationMismatch).await;
     }
@@ -534,7 +534,7 @@ async fn receive(
             Ok(Err(error)) => return Ended::Frame(error),
             Ok(Ok(Frame::Idle(None))) => continue,
             Ok(Ok(Frame::Idle(Some(further)))) => {
-                shared.services.paths.learn(host, further);
+                shared.services.paths.store_announced_addresses(host, further);
                 continue;
             }
             Ok(Ok(Frame::Hello(_))) => return Ended::SecondGreeting,
@@ -550,7 +550,7 @@ async fn receive(
             return Ended::ForgedSender { host, claimed };
         }
         // A host that joined recently cannot be one that was removed.
-        if !shared.is_member(host) {
+        if !shared.is_member_or_may_be_new(host) {
             return Ended::NotMember { host };
         }
         shared.deliver(host, PeerInput::Message(message)).await;
@@ -564,9 +564,9 @@ async fn transmit(shared: &Shared, link: &Link, writer: &mut (impl AsyncWrite + 
     loop {
         buffer.clear();
         if further.has_changed().unwrap_or_default() {
-            buffer.extend(frame::encode_further(&further.borrow_and_update()));
+            buffer.extend(frame::encode_fallback_addresses(&further.borrow_and_update()));
         }
-        match timeout(IDLE_TIME, link.take(WRITE_BYTES)).await {
+        match timeout(IDLE_TIME, link.next_batch(WRITE_BYTES)).await {
             Err(_) => buffer.extend(frame::encode_idle()),
             Ok(None) => return Ended::Replaced,
             Ok(Some(messages)) => {
@@ -595,14 +595,14 @@ async fn transmit(shared: &Shared, link: &Link, writer: &mut (impl AsyncWrite + 
 
 /// Returns when the transport stops, the peer is no longer a member, or the log has an incarnation
 /// of the peer that differs from `presented`.
-async fn until_unwanted(shared: &Shared, host: HostId, presented: Option<Incarnation>) -> Ended {
+async fn wait_until_peer_rejected(shared: &Shared, host: HostId, presented: Option<Incarnation>) -> Ended {
     let mut peers = shared.peers.clone();
     let is_another =
-        |peers: &Peers| presented.is_some_and(|presented| is_another(peers, host, presented));
+        |peers: &Peers| presented.is_some_and(|presented| has_other_incarnation_in(peers, host, presented));
     tokio::select! {
         () = shared.stopped() => return Ended::Stopped,
         // An error means that the transport has ended, and the connection with it.
-        _ = peers.wait_for(|peers| !shared.is_among(peers, host) || is_another(peers)) => {}
+        _ = peers.wait_for(|peers| !shared.is_accepted_given(peers, host) || is_another(peers)) => {}
     }
     if is_another(&peers.borrow()) {
         Ended::IncarnationMismatch { host }
@@ -611,9 +611,9 @@ async fn until_unwanted(shared: &Shared, host: HostId, presented: Option<Incarna
     }
 }
 
-fn log(ended: &Ended, peer: Option<HostId>) {
+fn log_end(ended: &Ended, peer: Option<HostId>) {
     let peer = peer.map(tracing::field::display);
-    let reason = rt::chain(ended);
+    let reason = rt::format_error_chain(ended);
     if ended.is_suspicious() {
         tracing::warn!(peer, %reason, "peer connection refused");
     } else {

@@ -68,7 +68,7 @@ impl DatagramKeys {
         })
     }
 
-    fn seal(&self, sender: HostId, payload: &[u8]) -> Option<Vec<u8>> {
+    fn encrypt(&self, sender: HostId, payload: &[u8]) -> Option<Vec<u8>> {
         let number = self.sent.fetch_add(1, Ordering::Relaxed) + 1;
         let mut sealed = payload.to_vec();
         self.outgoing
@@ -86,7 +86,7 @@ impl DatagramKeys {
 
     /// Decrypts a datagram; `None` unless the other end encrypted it and its number is higher than
     /// all before.
-    fn open<'a>(&self, number: u64, sealed: &'a mut [u8]) -> Option<&'a [u8]> {
+    fn decrypt<'a>(&self, number: u64, sealed: &'a mut [u8]) -> Option<&'a [u8]> {
         if number <= self.opened.load(Ordering::Relaxed) {
             return None;
         }
@@ -129,7 +129,7 @@ impl PeerSender {
                 .map(|peer| peer.address);
             let sealed = link
                 .datagram_keys()
-                .and_then(|datagram_keys| datagram_keys.seal(self.shared.identity.host, payload));
+                .and_then(|datagram_keys| datagram_keys.encrypt(self.shared.identity.host, payload));
             if let (Some(address), Some(sealed)) = (address, sealed) {
                 let _ = socket.send_to(&sealed, address); // Losing one is what datagrams are for.
             }
@@ -179,7 +179,7 @@ fn decrypt_and_deliver(
     let link = shared.lock_links().get(&sender).cloned()?;
     let payload = link
         .datagram_keys()?
-        .open(u64::from_le_bytes(*number), sealed)?;
+        .decrypt(u64::from_le_bytes(*number), sealed)?;
     handler.take(sender, payload);
     Some(())
 }

@@ -44,8 +44,8 @@ pub(super) async fn keep_checking_membership(shared: Arc<Shared>) {
             () = shared.stopped() => return,
             () = tokio::time::sleep(ASK_EVERY) => {}
         }
-        for (peer, address) in shared.missing_peers() {
-            connection::ask(&shared, peer, address).await;
+        for (peer, address) in shared.peers_that_should_dial_us() {
+            connection::ask_if_still_member(&shared, peer, address).await;
         }
     }
 }

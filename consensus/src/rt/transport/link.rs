@@ -79,7 +79,7 @@ impl Link {
             return Delivery::Lost;
         }
         let delivery = match &message {
-            PeerMessage::Raft(_) => queues.raft.push_over_oldest(message),
+            PeerMessage::Raft(_) => queues.raft.push_dropping_oldest(message),
             PeerMessage::Ping { .. }
             | PeerMessage::Pong { .. }
             | PeerMessage::Forward { .. }
@@ -91,7 +91,7 @@ impl Link {
     }
 
     /// Waits for messages and returns about `max_bytes` of them; `None` once the link is closed.
-    pub(super) async fn take(&self, max_bytes: usize) -> Option<Vec<PeerMessage>> {
+    pub(super) async fn next_batch(&self, max_bytes: usize) -> Option<Vec<PeerMessage>> {
         loop {
             {
                 let mut queues = self.lock();
@@ -137,8 +137,8 @@ impl Queue {
         }
     }
 
-    fn push_over_oldest(&mut self, message: PeerMessage) -> Delivery {
-        let size = size(&message);
+    fn push_dropping_oldest(&mut self, message: PeerMessage) -> Delivery {
+        let size = memory_size(&message);
         let mut delivery = Delivery::Queued;
         while !self.has_room(size) && self.pop().is_some() {
             delivery = Delivery::DroppedOldest;
@@ -148,7 +148,7 @@ impl Queue {
     }
 
     fn push_or_refuse(&mut self, message: PeerMessage) -> Delivery {
-        let size = size(&message);
+        let size = memory_size(&message);
         if !self.has_room(size) {
             return Delivery::Lost;
         }
@@ -163,7 +163,7 @@ impl Queue {
         while bytes_left > 0
             && let Some(message) = self.pop()
         {
-            bytes_left = bytes_left.saturating_sub(size(&message));
+            bytes_left = bytes_left.saturating_sub(memory_size(&message));
             taken.push(message);
         }
         bytes_left
@@ -180,12 +180,12 @@ impl Queue {
 
     fn pop(&mut self) -> Option<PeerMessage> {
         let message = self.messages.pop_front()?;
-        self.bytes -= size(&message);
+        self.bytes -= memory_size(&message);
         Some(message)
     }
 }
 
-fn size(message: &PeerMessage) -> usize {
+fn memory_size(message: &PeerMessage) -> usize {
     OVERHEAD
         + match message {
             PeerMessage::Raft(message) => raft_size(message),

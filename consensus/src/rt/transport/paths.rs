@@ -19,7 +19,7 @@ use tokio::sync::watch;
 use super::Peers;
 
 /// The maximum number of further addresses of one host.
-pub const MAX_FURTHER: usize = 8;
+pub const MAX_FALLBACK_ADDRESSES: usize = 8;
 /// The maximum number of hosts whose addresses are remembered: twice as many as a cluster has.
 const MAX_HOSTS: usize = 64;
 /// The listen backlog at a further address.
@@ -62,16 +62,16 @@ impl Others {
 }
 
 impl Paths {
-    /// Listens at the first [`MAX_FURTHER`] of these addresses, besides the configured one. An
+    /// Listens at the first [`MAX_FALLBACK_ADDRESSES`] of these addresses, besides the configured one. An
     /// address that cannot be bound is tried again at the next call.
-    pub fn offer(&self, mut addresses: Vec<SocketAddr>) {
-        addresses.truncate(MAX_FURTHER);
+    pub fn set_own_fallback_addresses(&self, mut addresses: Vec<SocketAddr>) {
+        addresses.truncate(MAX_FALLBACK_ADDRESSES);
         self.offered.send_replace(addresses);
     }
 
     /// Stores the further addresses that a host has announced, now or before this process started.
-    pub fn learn(&self, host: HostId, mut addresses: Vec<SocketAddr>) {
-        addresses.truncate(MAX_FURTHER);
+    pub fn store_announced_addresses(&self, host: HostId, mut addresses: Vec<SocketAddr>) {
+        addresses.truncate(MAX_FALLBACK_ADDRESSES);
         addresses.shrink_to_fit();
         let further = &mut self.lock().further;
         further.remove(&host);
@@ -81,11 +81,11 @@ impl Paths {
     }
 
     /// Records the hosts' addresses from the start-up configuration.
-    pub fn set_named(&self, named: BTreeMap<HostId, SocketAddr>) {
+    pub fn set_configured_addresses(&self, named: BTreeMap<HostId, SocketAddr>) {
         self.lock().named = named;
     }
 
-    pub(super) fn is_named(&self, host: HostId, address: SocketAddr) -> bool {
+    pub(super) fn is_configured_address(&self, host: HostId, address: SocketAddr) -> bool {
         self.lock().named.get(&host) == Some(&address)
     }
 
@@ -102,13 +102,13 @@ impl Paths {
     }
 
     /// The further addresses that the other hosts have announced.
-    pub fn further(&self) -> AlternateAddresses {
+    pub fn fallback_addresses(&self) -> AlternateAddresses {
         self.lock().further.clone()
     }
 
     /// The address for an additional connection to `host`, which is the one that raft's connection
     /// uses.
-    pub fn route(&self, host: HostId, configured: SocketAddr) -> SocketAddr {
+    pub fn address_for(&self, host: HostId, configured: SocketAddr) -> SocketAddr {
         let others = self.lock();
         let mut addresses = others
             .further
@@ -131,7 +131,7 @@ impl Paths {
         };
     }
 
-    pub(super) fn keep(&self, is_kept: impl Fn(HostId) -> bool) {
+    pub(super) fn retain_hosts(&self, is_kept: impl Fn(HostId) -> bool) {
         let mut others = self.lock();
         others.further.retain(|host, _| is_kept(*host));
         others.seen.retain(|host, _| is_kept(*host));
@@ -147,7 +147,7 @@ impl Paths {
 
     /// The further addresses of `host` that no other host has, in the address families (IPv4, IPv6)
     /// of this host's own further addresses.
-    pub(super) fn usable(&self, host: HostId, peers: &Peers) -> Vec<SocketAddr> {
+    pub(super) fn usable_fallback_addresses(&self, host: HostId, peers: &Peers) -> Vec<SocketAddr> {
         let Some(configured) = peers.get(&host).map(|peer| peer.address.ip()) else {
             return Vec::new();
         };
@@ -201,7 +201,7 @@ pub(super) struct Listeners(BTreeMap<SocketAddr, TcpListener>);
 impl Listeners {
     /// Listens at the addresses that `paths` offers, and announces them to the peers. `main` is the
     /// configured listener.
-    pub(super) fn follow(&mut self, paths: &Paths, main: SocketAddr) {
+    pub(super) fn update_from(&mut self, paths: &Paths, main: SocketAddr) {
         let offered = paths.offered.borrow().clone();
         self.0.retain(|address, _| offered.contains(address));
         let is_covered = |address: SocketAddr| {

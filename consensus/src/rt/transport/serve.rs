@@ -27,7 +27,7 @@ const REQUEST_TIME: Duration = Duration::from_secs(5);
 const WRITE_TIME: Duration = Duration::from_secs(30);
 
 /// Answers a member's requests, one after the other.
-pub(super) async fn fetches(
+pub(super) async fn serve_bulk_requests(
     shared: &Shared,
     mut stream: TlsStream<TcpStream>,
     host: HostId,
@@ -56,7 +56,7 @@ pub(super) async fn fetches(
             return Ended::Served;
         }
         let source = Arc::clone(source);
-        let answer = tokio::task::spawn_blocking(move || bulk::answer(&*source, host, request));
+        let answer = tokio::task::spawn_blocking(move || bulk::answer_request(&*source, host, request));
         // An error means that the source has panicked, which the panic hook has reported.
         let Ok(answer) = answer.await else {
             return Ended::Channel;
@@ -68,7 +68,7 @@ pub(super) async fn fetches(
 }
 
 /// Answers one request of a host without a certificate.
-pub(super) async fn joiner(
+pub(super) async fn serve_join(
     shared: &Shared,
     mut stream: TlsStream<TcpStream>,
     source: IpAddr,
@@ -85,17 +85,17 @@ pub(super) async fn joiner(
         Ok(Ok(Frame::Extra(Extra::Join(request)))) => request,
         Ok(Ok(_)) => return Ended::Channel,
     };
-    let exporter = join::export(stream.get_ref().1);
+    let exporter = join::export_tls_secret(stream.get_ref().1);
     let Some(request) = exporter.and_then(|exporter| join::check_join(request, &exporter, source))
     else {
         return Ended::NotOwnKey;
     };
-    answer(&mut stream, handler.join(request)).await
+    send_answer(&mut stream, handler.join(request)).await
 }
 
 /// Serves another cluster, whose handshake must end within `time_left`. A cluster that is not
 /// paired yet keeps its slot for unauthenticated connections.
-pub(super) async fn other_cluster(
+pub(super) async fn serve_other_cluster(
     shared: &Shared,
     start: StartHandshake<TcpStream>,
     slot: Slot,
@@ -120,7 +120,7 @@ pub(super) async fn other_cluster(
 }
 
 /// Answers one request of a member whose certificate may have expired.
-pub(super) async fn renewal(
+pub(super) async fn serve_renewal(
     shared: &Shared,
     mut stream: TlsStream<TcpStream>,
     host: HostId,
@@ -137,14 +137,14 @@ pub(super) async fn renewal(
         Ok(Ok(Frame::Extra(Extra::Renew(request)))) => request,
         Ok(Ok(_)) => return Ended::Channel,
     };
-    let exporter = join::export(stream.get_ref().1);
+    let exporter = join::export_tls_secret(stream.get_ref().1);
     let Some(key) = exporter.and_then(|exporter| join::check_renewal(request, &exporter)) else {
         return Ended::NotOwnKey;
     };
     let has_expired = shared
         .tls()
         .has_expired(stream.get_ref().1.peer_certificates().unwrap_or_default());
-    answer(
+    send_answer(
         &mut stream,
         if has_expired {
             handler.renew_expired(host, key)
@@ -164,7 +164,7 @@ pub(super) async fn notify_removed(stream: &mut TlsStream<TcpStream>) -> Result<
     stream.shutdown().await.map_err(Ended::Write)
 }
 
-async fn answer(stream: &mut TlsStream<TcpStream>, answer: join::Answer<'_>) -> Ended {
+async fn send_answer(stream: &mut TlsStream<TcpStream>, answer: join::Answer<'_>) -> Ended {
     let Ok(answer) = timeout(join::ANSWER_TIME, answer).await else {
         return Ended::Silent;
     };

@@ -64,7 +64,7 @@ impl Slots {
                 })
             }
             Origin::Elsewhere => {
-                let counted = self.count(source_of(address))?;
+                let counted = self.try_count_source(source_of(address))?;
                 let permit = Arc::clone(&self.non_members).try_acquire_owned().ok()?;
                 Some(Slot {
                     _permit: permit,
@@ -74,7 +74,7 @@ impl Slots {
         }
     }
 
-    fn count(&self, source: IpAddr) -> Option<Counted> {
+    fn try_count_source(&self, source: IpAddr) -> Option<Counted> {
         // The map is consistent between any two statements, so a panic elsewhere does not affect
         // it.
         let mut sources = self.sources.lock().unwrap_or_else(PoisonError::into_inner);

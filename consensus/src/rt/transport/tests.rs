@@ -33,50 +33,50 @@ const DEADLINE: Duration = Duration::from_secs(30);
 #[tokio::test(flavor = "multi_thread")]
 async fn two_hosts_exchange_all_kinds_of_messages() {
     let authority = Authority::new();
-    let (mut one, mut two) = pair(&authority).await;
+    let (mut one, mut two) = connected_pair(&authority).await;
     for message in one_of_each(host(1)) {
         assert_eq!(
             one.transport.sender().send(host(2), message.clone()),
             Delivery::Queued
         );
-        assert_eq!(two.message().await, (host(1), message));
+        assert_eq!(two.next_message().await, (host(1), message));
     }
     for message in one_of_each(host(2)) {
         assert_eq!(
             two.transport.sender().send(host(1), message.clone()),
             Delivery::Queued
         );
-        assert_eq!(one.message().await, (host(2), message));
+        assert_eq!(one.next_message().await, (host(2), message));
     }
     one.transport.shutdown().await;
-    assert_eq!(two.event().await.input, PeerInput::Disconnected);
+    assert_eq!(two.next_event().await.input, PeerInput::Disconnected);
     two.transport.shutdown().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn many_messages_keep_their_order() {
     let authority = Authority::new();
-    let (one, mut two) = pair(&authority).await;
+    let (one, mut two) = connected_pair(&authority).await;
     for index in 0..3_000 {
         assert_eq!(
-            one.transport.sender().send(host(2), raft(host(1), index)),
+            one.transport.sender().send(host(2), raft_message(host(1), index)),
             Delivery::Queued
         );
     }
     for index in 0..3_000 {
-        assert_eq!(two.message().await, (host(1), raft(host(1), index)));
+        assert_eq!(two.next_message().await, (host(1), raft_message(host(1), index)));
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_returning_host_is_connected_again() {
     let authority = Authority::new();
-    let (one, mut two) = pair(&authority).await;
+    let (one, mut two) = connected_pair(&authority).await;
     let address = one.transport.address();
     one.transport.shutdown().await;
-    assert_eq!(two.event().await.input, PeerInput::Disconnected);
+    assert_eq!(two.next_event().await.input, PeerInput::Disconnected);
     assert_eq!(
-        two.transport.sender().send(host(1), raft(host(2), 1)),
+        two.transport.sender().send(host(1), raft_message(host(2), 1)),
         Delivery::Lost
     );
     let listener = TcpListener::bind(address).unwrap();
@@ -86,14 +86,14 @@ async fn a_returning_host_is_connected_again() {
         [(host(2), two.transport.address())],
         authority.tls(1),
     );
-    restarted.connected_to(host(2)).await;
-    two.connected_to(host(1)).await;
+    restarted.expect_connected(host(2)).await;
+    two.expect_connected(host(1)).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn shutting_down_frees_the_port_and_disconnects_the_peers() {
     let authority = Authority::new();
-    let (one, two) = pair(&authority).await;
+    let (one, two) = connected_pair(&authority).await;
     let address = one.transport.address();
     let sender = one.transport.sender();
     one.transport.shutdown().await;
@@ -105,9 +105,9 @@ async fn shutting_down_frees_the_port_and_disconnects_the_peers() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_removed_host_is_disconnected_and_stays_out() {
     let authority = Authority::new();
-    let (mut one, two) = pair(&authority).await;
+    let (mut one, two) = connected_pair(&authority).await;
     one.transport.sender().set_peers(BTreeMap::new());
-    let event = one.event().await;
+    let event = one.next_event().await;
     assert_eq!(
         (event.from, event.input),
         (host(2), PeerInput::Disconnected)
@@ -158,7 +158,7 @@ async fn a_new_host_is_accepted_before_its_membership_is_known() {
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
     let mut one = Node::start_serving(listener, host(1), [], authority.tls(1), handler);
     let two = Node::start(2, [(1, one.transport.address())], authority.tls(2));
-    let event = one.event().await;
+    let event = one.next_event().await;
     assert_eq!(event.from, host(2));
     assert!(
         matches!(event.input, PeerInput::Connected { .. }),
@@ -166,7 +166,7 @@ async fn a_new_host_is_accepted_before_its_membership_is_known() {
     );
     one.transport
         .sender()
-        .set_peers(at([(host(2), two.transport.address())]));
+        .set_peers(peers_at([(host(2), two.transport.address())]));
     assert_eq!(one.inbox.try_recv().ok(), None, "the connection stays");
 }
 
@@ -207,7 +207,7 @@ async fn a_removed_host_is_informed_in_both_directions() {
         let one = Node::start_serving(listener, host(member), [], authority.tls(member), handler);
         let address = one.transport.address();
         let mut two = Node::start(removed, [(member, address)], authority.tls(removed));
-        let event = two.event().await;
+        let event = two.next_event().await;
         assert_eq!(
             (event.from, event.input),
             (host(member), PeerInput::Removed)
@@ -250,7 +250,7 @@ async fn a_host_with_a_recreated_data_directory_is_informed_in_both_directions()
             (newer_node, &mut older)
         };
         loop {
-            let event = recreated_node.event().await;
+            let event = recreated_node.next_event().await;
             assert_eq!(event.from, host(member));
             match event.input {
                 PeerInput::IncarnationMismatch => break,
@@ -269,7 +269,7 @@ async fn a_host_with_a_recreated_data_directory_is_informed_in_both_directions()
 #[tokio::test(flavor = "multi_thread")]
 async fn a_host_with_an_old_incarnation_is_disconnected() {
     let authority = Authority::new();
-    let (mut one, two) = pair(&authority).await;
+    let (mut one, two) = connected_pair(&authority).await;
     let peers_in_incarnation = |number| {
         let peer = Peer {
             address: two.transport.address(),
@@ -279,7 +279,7 @@ async fn a_host_with_an_old_incarnation_is_disconnected() {
     };
     one.transport.sender().set_peers(peers_in_incarnation(1));
     one.transport.sender().set_peers(peers_in_incarnation(7));
-    let event = one.event().await;
+    let event = one.next_event().await;
     assert_eq!(
         (event.from, event.input),
         (host(2), PeerInput::Disconnected)
@@ -294,7 +294,7 @@ async fn certificates_of_another_authority_are_refused() {
     // The host trusts the right CA and presents a certificate from the wrong one.
     let mut tls = Authority::new().tls(2);
     tls.ca_pem = authority.ca_pem();
-    refused(&tls, 2, hello(2), one).await;
+    assert_refused(&tls, 2, hello(2), one).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -386,7 +386,7 @@ async fn silent_strangers_keep_no_member_out() {
         }
         assert!(is_closed(&mut connect_from(source, &one).await).await);
     }
-    drop(greeted(&authority, 2, &mut one).await);
+    drop(dial_and_greet(&authority, 2, &mut one).await);
 }
 
 async fn connect_from(last_octet: u8, to: &Node) -> TcpStream {
@@ -401,21 +401,21 @@ async fn connect_from(last_octet: u8, to: &Node) -> TcpStream {
 async fn hosts_that_are_not_members_are_refused() {
     let authority = Authority::new();
     let one = Node::start(1, [(2, unused_address())], authority.tls(1));
-    refused(&authority.tls(9), 9, hello(9), one).await;
+    assert_refused(&authority.tls(9), 9, hello(9), one).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_host_does_not_connect_to_itself() {
     let authority = Authority::new();
     let one = Node::start(1, [(2, unused_address())], authority.tls(1));
-    refused(&authority.tls(1), 1, hello(1), one).await;
+    assert_refused(&authority.tls(1), 1, hello(1), one).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_host_with_the_lower_id_does_not_dial() {
     let authority = Authority::new();
     let three = Node::start(3, [(2, unused_address())], authority.tls(3));
-    refused(&authority.tls(2), 2, hello(2), three).await;
+    assert_refused(&authority.tls(2), 2, hello(2), three).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -434,7 +434,7 @@ async fn greetings_must_match_the_certificate_and_the_cluster() {
             [(2, unused_address()), (3, unused_address())],
             authority.tls(1),
         );
-        refused(&authority.tls(2), 2, greeting, one).await;
+        assert_refused(&authority.tls(2), 2, greeting, one).await;
     }
 }
 
@@ -446,15 +446,15 @@ async fn a_message_from_another_host_ends_the_connection() {
         [(2, unused_address()), (3, unused_address())],
         authority.tls(1),
     );
-    let mut two = greeted(&authority, 2, &mut one).await;
-    let honest = frame::encode(&raft(host(2), 5)).unwrap();
+    let mut two = dial_and_greet(&authority, 2, &mut one).await;
+    let honest = frame::encode(&raft_message(host(2), 5)).unwrap();
     two.write_all(&honest).await.unwrap();
-    assert_eq!(one.message().await, (host(2), raft(host(2), 5)));
-    let forged = frame::encode(&raft(host(3), 6)).unwrap();
+    assert_eq!(one.next_message().await, (host(2), raft_message(host(2), 5)));
+    let forged = frame::encode(&raft_message(host(3), 6)).unwrap();
     two.write_all(&forged).await.unwrap();
     two.write_all(&honest).await.unwrap();
     assert!(is_closed(&mut two).await);
-    assert_eq!(one.event().await.input, PeerInput::Disconnected);
+    assert_eq!(one.next_event().await.input, PeerInput::Disconnected);
     one.assert_no_input();
 }
 
@@ -463,10 +463,10 @@ async fn a_frame_of_four_gibibytes_is_refused_by_its_header() {
     let authority = Authority::new();
     let huge = [255, 255, 255, 255, 2, 0];
     let mut one = Node::start(1, [(2, unused_address())], authority.tls(1));
-    let mut two = greeted(&authority, 2, &mut one).await;
+    let mut two = dial_and_greet(&authority, 2, &mut one).await;
     two.write_all(&huge).await.unwrap();
     assert!(is_closed(&mut two).await);
-    assert_eq!(one.event().await.input, PeerInput::Disconnected);
+    assert_eq!(one.next_event().await.input, PeerInput::Disconnected);
     let mut stranger = dial(&authority.tls(2), 2, &one).await.unwrap();
     stranger.write_all(&huge).await.unwrap();
     assert!(is_closed(&mut stranger).await);
@@ -522,12 +522,12 @@ async fn recorded_bytes_cannot_be_replayed() {
             .unwrap();
     }
     assert!(matches!(
-        one.event().await.input,
+        one.next_event().await.input,
         PeerInput::Connected { .. }
     ));
     reply_relay.abort();
     drop((near_read, far_write, two));
-    assert_eq!(one.event().await.input, PeerInput::Disconnected);
+    assert_eq!(one.next_event().await.input, PeerInput::Disconnected);
     let mut replay = TcpStream::connect(one.transport.address()).await.unwrap();
     replay.write_all(&recorded).await.unwrap();
     assert!(is_closed(&mut replay).await);
@@ -587,7 +587,7 @@ impl Node {
         let config = TransportConfig {
             instance: Default::default(),
             identity: identity(host),
-            peers: at(peers),
+            peers: peers_at(peers),
             tls,
             build: "test".to_owned(),
             services,
@@ -600,15 +600,15 @@ impl Node {
         }
     }
 
-    async fn event(&mut self) -> PeerEvent {
+    async fn next_event(&mut self) -> PeerEvent {
         tokio::time::timeout(DEADLINE, self.inbox.recv())
             .await
             .unwrap()
             .unwrap()
     }
 
-    async fn connected_to(&mut self, peer: HostId) {
-        let event = self.event().await;
+    async fn expect_connected(&mut self, peer: HostId) {
+        let event = self.next_event().await;
         assert_eq!(event.from, peer);
         assert!(
             matches!(event.input, PeerInput::Connected { .. }),
@@ -616,8 +616,8 @@ impl Node {
         );
     }
 
-    async fn message(&mut self) -> (HostId, PeerMessage) {
-        let PeerEvent { from, input } = self.event().await;
+    async fn next_message(&mut self) -> (HostId, PeerMessage) {
+        let PeerEvent { from, input } = self.next_event().await;
         let PeerInput::Message(message) = input else {
             panic!("not a message: {input:?}")
         };
@@ -631,7 +631,7 @@ impl Node {
 }
 
 /// Members without a known incarnation.
-fn at<const N: usize>(peers: [(HostId, SocketAddr); N]) -> Peers {
+fn peers_at<const N: usize>(peers: [(HostId, SocketAddr); N]) -> Peers {
     peers
         .into_iter()
         .map(|(host, address)| {
@@ -647,11 +647,11 @@ fn at<const N: usize>(peers: [(HostId, SocketAddr); N]) -> Peers {
 }
 
 /// Starts hosts 1 and 2 and connects them.
-async fn pair(authority: &Authority) -> (Node, Node) {
+async fn connected_pair(authority: &Authority) -> (Node, Node) {
     let mut one = Node::start(1, [(2, unused_address())], authority.tls(1));
     let mut two = Node::start_at(2, [(host(1), one.transport.address())], authority.tls(2));
-    one.connected_to(host(2)).await;
-    two.connected_to(host(1)).await;
+    one.expect_connected(host(2)).await;
+    two.expect_connected(host(1)).await;
     (one, two)
 }
 
@@ -671,12 +671,12 @@ async fn connect(
 }
 
 /// Opens a bare TLS connection and exchanges the greetings.
-async fn greeted(authority: &Authority, id: u64, to: &mut Node) -> TlsStream<TcpStream> {
+async fn dial_and_greet(authority: &Authority, id: u64, to: &mut Node) -> TlsStream<TcpStream> {
     let mut stream = dial(&authority.tls(id), id, to).await.unwrap();
     greet(&mut stream, hello(id)).await;
     let answer = frame::read(&mut stream, frame::MAX_HELLO).await.unwrap();
     assert!(matches!(answer, Frame::Hello(_)));
-    to.connected_to(host(id)).await;
+    to.expect_connected(host(id)).await;
     stream
 }
 
@@ -686,7 +686,7 @@ async fn greet(stream: &mut TlsStream<TcpStream>, hello: Hello) {
     let _ = stream.write_all(&hello).await;
 }
 
-async fn refused(tls: &PeerTls, id: u64, greeting: Hello, node: Node) {
+async fn assert_refused(tls: &PeerTls, id: u64, greeting: Hello, node: Node) {
     let setup = TlsSetup::new(tls, CLUSTER, host(id)).unwrap();
     assert_refused_with(setup.client, greeting, node).await;
 }
@@ -771,7 +771,7 @@ async fn is_closed(stream: &mut (impl tokio::io::AsyncRead + Unpin)) -> bool {
 fn one_of_each(from: HostId) -> Vec<PeerMessage> {
     let text = Bytes::from_static(b"opaque");
     vec![
-        raft(from, 9),
+        raft_message(from, 9),
         PeerMessage::Ping {
             sent_at: Timestamp::from_nanos(12),
             status: text.clone(),
@@ -791,7 +791,7 @@ fn one_of_each(from: HostId) -> Vec<PeerMessage> {
     ]
 }
 
-fn raft(from: HostId, index: u64) -> PeerMessage {
+fn raft_message(from: HostId, index: u64) -> PeerMessage {
     let entry = raft::eraftpb::Entry {
         index: index + 1,
         data: Bytes::from_static(b"data"),

@@ -59,7 +59,7 @@ pub struct Gathered {
 impl Gathered {
     /// Whether this request may be added to the batch. A reset starts a batch of its own, so that
     /// requests acknowledged before it are also written before it.
-    pub fn takes(&self, request: &PersistRequest) -> bool {
+    pub fn can_add(&self, request: &PersistRequest) -> bool {
         self.number == 0 || request.reset.is_none()
     }
 
@@ -77,8 +77,8 @@ impl Gathered {
         self.reset = reset.or_else(|| self.reset.take());
         self.number = self.number.max(number);
         if let Some(first) = entries.first() {
-            self.cut(first.index);
-            self.bytes = self.bytes.saturating_add(entries.iter().map(cost).sum());
+            self.truncate_from(first.index);
+            self.bytes = self.bytes.saturating_add(entries.iter().map(stored_size).sum());
             self.entries.extend(entries);
         }
         self.hard_state = hard_state.or(self.hard_state);
@@ -89,7 +89,7 @@ impl Gathered {
 
     /// Drops the unwritten entries from this index on, because those of a newer leader replace
     /// them.
-    fn cut(&mut self, from: LogIndex) {
+    fn truncate_from(&mut self, from: LogIndex) {
         #[cfg(bug = "overridden_entries_kept")]
         if log_format::planted::is_on("overridden_entries_kept") {
             return;
@@ -137,7 +137,7 @@ impl Gathered {
             Durability::Later
         };
         let max_bytes = (wal.max_batch() / 2).min(GATHER_BYTES);
-        let (head, last) = last_batch(&self.entries, max_bytes);
+        let (head, last) = split_last_batch(&self.entries, max_bytes);
         for entries in batches(head, max_bytes) {
             // Only the last batch has the new commit index, so that the log never claims more
             // entries than it holds.
@@ -206,7 +206,7 @@ fn append<D: Disk>(wal: &mut Wal<D>, batch: &Batch<'_>) -> Result<(), WriterErro
 }
 
 /// Splits off the entries of the last batch.
-fn last_batch(entries: &[LogEntry], max_bytes: usize) -> (&[LogEntry], &[LogEntry]) {
+fn split_last_batch(entries: &[LogEntry], max_bytes: usize) -> (&[LogEntry], &[LogEntry]) {
     let last = batches(entries, max_bytes).last().map_or(0, <[_]>::len);
     entries
         .split_at_checked(entries.len().saturating_sub(last))
@@ -219,7 +219,7 @@ fn batches(entries: &[LogEntry], max_bytes: usize) -> impl Iterator<Item = &[Log
     std::iter::from_fn(move || {
         let mut bytes = 0_usize;
         let first_excess = rest.iter().position(|entry| {
-            bytes = bytes.saturating_add(cost(entry));
+            bytes = bytes.saturating_add(stored_size(entry));
             max_bytes < bytes
         });
         let (batch, remaining) =
@@ -229,6 +229,6 @@ fn batches(entries: &[LogEntry], max_bytes: usize) -> impl Iterator<Item = &[Log
     })
 }
 
-fn cost(entry: &LogEntry) -> usize {
+fn stored_size(entry: &LogEntry) -> usize {
     entry.data.len().saturating_add(ENTRY_OVERHEAD)
 }

@@ -16,7 +16,7 @@ impl HeldCommit {
     /// Returns the request if it must be written now, and otherwise holds it back. The request
     /// replaces one that is already held: its number is higher, and it inherits that request's hard
     /// state if it has no newer one.
-    pub fn pass(&mut self, mut request: PersistRequest, now: Duration) -> Option<PersistRequest> {
+    pub fn pass_or_hold(&mut self, mut request: PersistRequest, now: Duration) -> Option<PersistRequest> {
         let due = self.due().unwrap_or(now + IDLE_STEP);
         request.hard_state = request
             .hard_state
@@ -64,9 +64,9 @@ mod tests {
     #[test]
     fn commits_wait_one_step_from_the_first_and_leave_as_one_request() {
         let mut held = HeldCommit::default();
-        assert!(held.pass(request(1, Some(5)), NOW).is_none());
+        assert!(held.pass_or_hold(request(1, Some(5)), NOW).is_none());
         assert!(
-            held.pass(request(2, Some(6)), NOW + IDLE_STEP / 2)
+            held.pass_or_hold(request(2, Some(6)), NOW + IDLE_STEP / 2)
                 .is_none()
         );
         assert!(held.take_due(NOW + IDLE_STEP / 2).is_none());
@@ -89,8 +89,8 @@ mod tests {
         };
         for (next, commit) in [(synced, 5), (answered, 7)] {
             let mut held = HeldCommit::default();
-            assert!(held.pass(request(1, Some(5)), NOW).is_none());
-            assert_eq!(held.pass(next, NOW).map(summary), Some((2, Some(commit))));
+            assert!(held.pass_or_hold(request(1, Some(5)), NOW).is_none());
+            assert_eq!(held.pass_or_hold(next, NOW).map(summary), Some((2, Some(commit))));
             assert_eq!(held.due(), None);
         }
     }

@@ -32,7 +32,7 @@ impl Spares {
             wanted: Some(wanted),
             thread: Some(thread),
         };
-        spares.want();
+        spares.request_spare();
         Ok(spares)
     }
 
@@ -46,7 +46,7 @@ impl Spares {
     }
 
     /// Wakes the thread after a file was started or removed. One pending request is enough.
-    pub(super) fn want(&self) {
+    pub(super) fn request_spare(&self) {
         if let Some(wanted) = &self.wanted {
             let _ = wanted.try_send(());
         }

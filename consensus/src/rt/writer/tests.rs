@@ -25,11 +25,11 @@ fn queued_requests_share_one_sync() {
     let run = Run::new();
     let before = run.disk.syncs();
     let requests = (1..=100).map(|index| request(index, &[(index, 1)]));
-    let outcome = run.all(requests).unwrap();
+    let outcome = run.run_all(requests).unwrap();
     assert_eq!(outcome.persisted, 100);
     assert_eq!(outcome.sent, (1..=100).collect::<Vec<_>>());
     assert_eq!(run.disk.syncs() - before, SYNCS_TO_OPEN + 1);
-    assert_eq!(run.recovered().last.index, LogIndex::new(100));
+    assert_eq!(run.crash_and_recover().last.index, LogIndex::new(100));
 }
 
 #[test]
@@ -40,7 +40,7 @@ fn entries_of_a_newer_leader_replace_queued_ones() {
         request(2, &[(2, 2), (3, 2)]),
         request(3, &[(3, 3)]),
     ];
-    run.all(requests).unwrap();
+    run.run_all(requests).unwrap();
     let (wal, recovered) = run.open();
     assert_eq!(recovered.last.index, LogIndex::new(3));
     let terms = [1, 2, 3].map(|index| wal.reader().term(LogIndex::new(index)).unwrap());
@@ -52,8 +52,8 @@ fn large_requests_become_several_batches() {
     let run = Run::new();
     let mut large = request(1, &[]);
     large.entries = (1..=40).map(|index| entry(index, 1, 500_000)).collect();
-    run.all([large]).unwrap();
-    assert_eq!(run.recovered().last.index, LogIndex::new(40));
+    run.run_all([large]).unwrap();
+    assert_eq!(run.crash_and_recover().last.index, LogIndex::new(40));
 }
 
 #[test]
@@ -81,7 +81,7 @@ fn a_snapshot_resets_the_log_after_all_earlier_requests() {
         ..request(3, &[(10, 3)])
     };
     let outcome = run
-        .all([request(1, &[(1, 1), (2, 1)]), reset, after_reset])
+        .run_all([request(1, &[(1, 1), (2, 1)]), reset, after_reset])
         .unwrap();
     assert_eq!((outcome.persisted, outcome.sent), (3, vec![1, 2, 3]));
     let (wal, recovered) = run.open();
@@ -93,7 +93,7 @@ fn a_snapshot_resets_the_log_after_all_earlier_requests() {
 #[test]
 fn a_failed_sync_releases_no_message() {
     let run = Run::new();
-    run.fail(Operation::SyncData);
+    run.inject_fault(Operation::SyncData);
     let (outcome, result) = run.run([request(1, &[(1, 1)])]);
     assert!(matches!(
         result,
@@ -110,7 +110,7 @@ fn a_failed_sync_releases_no_message() {
 fn a_failed_write_releases_no_message() {
     let run = Run::new();
     let mut writing = run.writing();
-    run.fail(Operation::Write);
+    run.inject_fault(Operation::Write);
     let mut gathered = Gathered::default();
     gathered.add(request(1, &[(1, 1)]));
     assert!(writing.write(gathered).is_err());
@@ -120,10 +120,10 @@ fn a_failed_write_releases_no_message() {
 #[test]
 fn a_busy_writer_never_syncs_for_a_commit_index_alone() {
     let run = Run::new();
-    run.all([request(1, &[(1, 1)])]).unwrap();
+    run.run_all([request(1, &[(1, 1)])]).unwrap();
     let before = run.disk.syncs();
     let mut writing = run.writing();
-    writing.write(commit(2, 1)).unwrap();
+    writing.write(commit_only_request(2, 1)).unwrap();
     assert_eq!(run.disk.syncs() - before, SYNCS_TO_OPEN);
     assert_eq!(writing.durable.number.load(Ordering::Acquire), 2);
     assert_eq!(writing.durable.commit.load(Ordering::Acquire), 0);
@@ -206,7 +206,7 @@ impl Run {
         Self { disk }
     }
 
-    fn fail(&self, operation: Operation) {
+    fn inject_fault(&self, operation: Operation) {
         // The first operation of each kind opens the log.
         let after = u32::from(operation == Operation::SyncData);
         self.disk.inject(Fault {
@@ -216,7 +216,7 @@ impl Run {
         });
     }
 
-    fn all(
+    fn run_all(
         &self,
         requests: impl IntoIterator<Item = PersistRequest>,
     ) -> Result<Outcome, WriterError> {
@@ -264,7 +264,7 @@ impl Run {
         )
     }
 
-    fn recovered(&self) -> log_format::wal::Recovered {
+    fn crash_and_recover(&self) -> log_format::wal::Recovered {
         self.disk.crash(5);
         self.open().1
     }
@@ -322,7 +322,7 @@ fn request(number: u64, entries: &[(u64, u64)]) -> PersistRequest {
     }
 }
 
-fn commit(number: u64, commit: u64) -> Gathered {
+fn commit_only_request(number: u64, commit: u64) -> Gathered {
     let mut gathered = Gathered::default();
     let hard_state = Some(hard_state(commit));
     gathered.add(PersistRequest {

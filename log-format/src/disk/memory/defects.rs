@@ -31,7 +31,7 @@ pub(super) struct Defects {
 
 impl Defects {
     /// Applies the defects of this range to the bytes that were written there.
-    pub(super) fn read(
+    pub(super) fn apply_to_read(
         &mut self,
         inode: u64,
         start: usize,
@@ -72,7 +72,7 @@ impl Defects {
     }
 
     /// Removes the defects of a range that is rewritten.
-    pub(super) fn written(&mut self, inode: u64, start: usize, length: usize) {
+    pub(super) fn clear_rewritten(&mut self, inode: u64, start: usize, length: usize) {
         if let Some(sectors) = self.of.get_mut(&inode) {
             let end = start.saturating_add(length);
             sectors.retain(|sector, _| end <= sector * SECTOR || (sector + 1) * SECTOR <= start);
@@ -120,7 +120,7 @@ impl MemoryDisk {
     }
 
     /// Makes unreadable sectors readable again; flipped and lost ones stay damaged.
-    pub fn read_again(&self) {
+    pub fn heal_unreadable_sectors(&self) {
         let mut state = self.state();
         for sectors in state.defects.of.values_mut() {
             sectors.retain(|_, defect| !matches!(defect, Defect::Unreadable { .. }));

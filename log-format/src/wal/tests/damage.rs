@@ -16,7 +16,7 @@ fn damage_before_a_later_batch_is_corrupt() {
     for offset in [BATCH_1 + 20, BATCH_1 + 100] {
         let disk = two_batches();
         disk.flip_bit(Path::new(FILE), offset * 8);
-        let damage = corrupt(&disk);
+        let damage = expect_corrupt(&disk);
         let batch = BatchNumber::new(2);
         assert_eq!(
             damage.evidence,
@@ -39,7 +39,7 @@ fn a_batch_that_is_gone_before_a_damaged_header_is_corrupt() {
         let disk = two_batches();
         disk.overwrite(Path::new(FILE), BATCH_1, &[0; BLOCK]);
         disk.flip_bit(Path::new(FILE), (BATCH_2 + byte) * 8);
-        let damage = corrupt(&disk);
+        let damage = expect_corrupt(&disk);
         assert_eq!(damage.evidence, Evidence::LaterHeader { offset: BATCH_2 });
         assert_eq!(
             (damage.offset, damage.batch),
@@ -200,7 +200,7 @@ fn a_later_file_proves_that_a_batch_was_acknowledged() {
     drop(wal);
     // The last batch of the first file.
     disk.overwrite(Path::new(FILE), 5 * BLOCK_BYTES, &[0; 512]);
-    let damage = corrupt(&disk);
+    let damage = expect_corrupt(&disk);
     let evidence = Evidence::LaterFile {
         file: WalSequence::new(2),
         batch: BatchNumber::new(4),
@@ -222,7 +222,7 @@ fn a_missing_file_between_others_is_corrupt() {
     disk.remove(Path::new("/data/wal/0000000000000002.wal"))
         .unwrap();
     let expected = WalSequence::new(2);
-    assert_eq!(corrupt(&disk).evidence, Evidence::MissingFile { expected });
+    assert_eq!(expect_corrupt(&disk).evidence, Evidence::MissingFile { expected });
 }
 
 #[test]
@@ -230,7 +230,7 @@ fn a_damaged_file_header_is_corrupt() {
     for byte in [0, 9, 60, 3_000] {
         let disk = two_batches();
         disk.flip_bit(Path::new(FILE), byte * 8);
-        assert_eq!(corrupt(&disk).evidence, Evidence::FileHeader, "byte {byte}");
+        assert_eq!(expect_corrupt(&disk).evidence, Evidence::FileHeader, "byte {byte}");
     }
 }
 
@@ -466,7 +466,7 @@ fn the_entries_of_one_batch_encode_to_the_same_bytes_again() {
     let entries = read(&wal, 2, 3);
     let mut encoded = Vec::new();
     let mut header = batch::encode(&mut encoded, &batch_in_term(1, &entries));
-    batch::seal(&mut encoded, &mut header, 2, BatchNumber::new(2));
+    batch::write_header(&mut encoded, &mut header, 2, BatchNumber::new(2));
     assert!(bytes[2 * BLOCK..2 * BLOCK + encoded.len()] == encoded);
 }
 
@@ -489,7 +489,7 @@ fn two_batches() -> Arc<MemoryDisk> {
     disk
 }
 
-fn corrupt(disk: &Arc<MemoryDisk>) -> crate::recover::Damage {
+fn expect_corrupt(disk: &Arc<MemoryDisk>) -> crate::recover::Damage {
     match open(disk) {
         Err(RecoverError::Corrupt(damage)) => *damage,
         Err(error) => panic!("{error}"),

@@ -19,16 +19,16 @@ const LIMITS: SpaceLimits = SpaceLimits {
 fn files_double_as_the_log_fills_them_and_a_restart_keeps_their_size() {
     let disk = Arc::new(MemoryDisk::new());
     let mut wal = create_growing_wal(&disk);
-    prepare(&mut wal);
-    assert_eq!(sizes(&disk), [8, 8, 8]);
+    prepare_all_spares(&mut wal);
+    assert_eq!(file_sizes_in_mib(&disk), [8, 8, 8]);
     // A file that is left for an erasure was not filled.
     append_large(&mut wal, 1..=1);
-    wal.leave_behind(LogIndex::new(1)).unwrap();
-    prepare(&mut wal);
-    assert_eq!(sizes(&disk), [8, 8, 8, 8]);
+    wal.start_new_file_after(LogIndex::new(1)).unwrap();
+    prepare_all_spares(&mut wal);
+    assert_eq!(file_sizes_in_mib(&disk), [8, 8, 8, 8]);
     append_large(&mut wal, 2..=3);
-    prepare(&mut wal);
-    assert_eq!(sizes(&disk), [8, 8, 8, 8, 16]);
+    prepare_all_spares(&mut wal);
+    assert_eq!(file_sizes_in_mib(&disk), [8, 8, 8, 8, 16]);
     drop(wal);
     disk.crash(1);
 
@@ -42,10 +42,10 @@ fn files_double_as_the_log_fills_them_and_a_restart_keeps_their_size() {
         (position(3, 1), TailEnd::Clean)
     );
     append_large(&mut wal, 4..=8);
-    assert_eq!(sizes(&disk), [8, 8, 8, 8, 16, 16]);
-    prepare(&mut wal);
-    assert_eq!(sizes(&disk), [8, 8, 8, 8, 16, 16, 20, 20]);
-    assert!(read(&wal, 1, 9) == (1..=8).map(large).collect::<Vec<_>>());
+    assert_eq!(file_sizes_in_mib(&disk), [8, 8, 8, 8, 16, 16]);
+    prepare_all_spares(&mut wal);
+    assert_eq!(file_sizes_in_mib(&disk), [8, 8, 8, 8, 16, 16, 20, 20]);
+    assert!(read(&wal, 1, 9) == (1..=8).map(large_entry).collect::<Vec<_>>());
 }
 
 #[test]
@@ -55,9 +55,9 @@ fn a_full_disk_takes_a_smaller_file_from_a_small_reserve() {
     let reserve = Reserve::new(Arc::clone(&disk), Path::new(DATA), LIMITS);
     assert_eq!(reserve.keep().unwrap(), SpaceState::Ample);
     append_large(&mut wal, 1..=3);
-    assert_eq!(sizes(&disk), [8, 8, 8], "the third would have had 16 MiB");
+    assert_eq!(file_sizes_in_mib(&disk), [8, 8, 8], "the third would have had 16 MiB");
     assert_eq!(reserve.state().unwrap(), SpaceState::ReserveSpent);
-    let error = append(&mut wal, 1, &[large(4)]).unwrap_err();
+    let error = append(&mut wal, 1, &[large_entry(4)]).unwrap_err();
     assert!(
         matches!(&error, AppendError::Disk { source } if source.is_full()),
         "{error:?}"
@@ -75,7 +75,7 @@ fn the_reserve_grows_with_the_files_if_there_is_room() {
     };
     assert_eq!(reserve_mebibytes(), 9);
     append_large(&mut wal, 1..=3);
-    assert_eq!(sizes(&disk), [8, 8, 16]);
+    assert_eq!(file_sizes_in_mib(&disk), [8, 8, 16]);
     assert_eq!(reserve_mebibytes(), 9);
     disk.set_capacity(60 * MIB);
     assert_eq!(reserve_mebibytes(), 16);
@@ -89,11 +89,11 @@ fn create_growing_wal(disk: &Arc<MemoryDisk>) -> Wal<MemoryDisk> {
     Wal::create(Arc::clone(disk), Path::new(DATA), setup, members()).unwrap()
 }
 
-fn prepare(wal: &mut Wal<MemoryDisk>) {
+fn prepare_all_spares(wal: &mut Wal<MemoryDisk>) {
     while wal.prepare_spare().unwrap() == SpareProgress::Working {}
 }
 
-fn large(index: u64) -> LogEntry {
+fn large_entry(index: u64) -> LogEntry {
     LogEntry {
         data: vec![u8::try_from(index).unwrap(); LARGE],
         ..entry(index, 1, 0)
@@ -102,12 +102,12 @@ fn large(index: u64) -> LogEntry {
 
 fn append_large(wal: &mut Wal<MemoryDisk>, indexes: std::ops::RangeInclusive<u64>) {
     for index in indexes {
-        append(wal, 1, &[large(index)]).unwrap();
+        append(wal, 1, &[large_entry(index)]).unwrap();
     }
 }
 
 /// MiB of the log files, then of the spares.
-fn sizes(disk: &MemoryDisk) -> Vec<u64> {
+fn file_sizes_in_mib(disk: &MemoryDisk) -> Vec<u64> {
     let directory = wal_directory(Path::new(DATA));
     disk.list(&directory)
         .unwrap()

@@ -4,7 +4,7 @@ use super::*;
 use crate::ids::HostId;
 
 /// Power cuts tried at each place.
-const CUTS: u64 = 6;
+const POWER_CUTS_PER_PLACE: u64 = 6;
 /// More changes than anything here makes.
 const MAX_CHANGES: u64 = 400;
 
@@ -42,7 +42,7 @@ fn only_whole_files_below_an_index_are_retired() {
     );
     assert_eq!(read(&wal, 7, 11), [7, 8, 9, 10].map(long_entry));
     append_committed(&mut wal, 11, 10);
-    assert_eq!(verify_entries(&disk), 5);
+    assert_eq!(verified_entry_count(&disk), 5);
 }
 
 #[test]
@@ -65,7 +65,7 @@ fn files_with_uncommitted_entries_or_the_only_hard_state_stay() {
 
     // A file that was begun and never got a batch.
     let (mut wal, _) = open(&disk).unwrap();
-    wal.roll(SMALL_FILE_BYTES).unwrap();
+    wal.roll_to_new_file(SMALL_FILE_BYTES).unwrap();
     let commit = Batch {
         hard_state: hard_state(1, 7),
         ..batch(&[])
@@ -90,7 +90,7 @@ fn files_with_uncommitted_entries_or_the_only_hard_state_stay() {
 #[test]
 fn a_retired_file_is_zeroed_completely_once_it_has_no_reader() {
     let (disk, mut wal) = long_log();
-    let open_file = wal.index_mut().oldest().unwrap();
+    let open_file = wal.index_mut().oldest_file().unwrap();
     wal.retire(LogIndex::new(7)).unwrap();
     while wal.prepare_spare().unwrap() == SpareProgress::Working {}
     // The file that a reader has open could not be zeroed, and there are enough spares without it.
@@ -152,7 +152,7 @@ fn entries_that_were_replaced_across_files_do_not_come_back_when_files_are_retir
         .unwrap();
     }
     drop(wal);
-    at_every_change(
+    cut_power_at_every_change(
         &disk,
         |wal| wal.retire(LogIndex::new(100)).is_ok(),
         |disk, is_done, case| {
@@ -186,9 +186,9 @@ fn entries_that_were_replaced_across_files_do_not_come_back_when_files_are_retir
 fn a_power_cut_while_files_are_retired_leaves_a_log_without_gaps() {
     let (disk, wal) = long_log();
     drop(wal);
-    at_every_change(
+    cut_power_at_every_change(
         &disk,
-        |wal| wal.retire(LogIndex::new(10)).is_ok() && spares(wal),
+        |wal| wal.retire(LogIndex::new(10)).is_ok() && prepare_all_spares(wal),
         |disk, is_done, case| {
             let (wal, recovered) = open(disk).unwrap_or_else(|error| panic!("{case}: {error}"));
             let base = recovered.base.index.get();
@@ -254,7 +254,7 @@ fn the_log_restarts_after_a_snapshot() {
 #[test]
 fn a_file_that_was_begun_and_never_written_to_keeps_nothing_before_it() {
     let (disk, mut wal) = long_log();
-    wal.roll(SMALL_FILE_BYTES).unwrap();
+    wal.roll_to_new_file(SMALL_FILE_BYTES).unwrap();
     drop(wal);
     disk.crash(3);
     let (mut wal, _) = open(&disk).unwrap();
@@ -341,7 +341,7 @@ fn a_power_cut_while_the_log_restarts_leaves_the_old_or_the_new_one() {
             .is_ok()
     };
     let mut old_and_new_counts = [0, 0];
-    at_every_change(&disk, reset, |disk, is_done, case| {
+    cut_power_at_every_change(&disk, reset, |disk, is_done, case| {
         let (mut wal, recovered) = open(disk).unwrap_or_else(|error| panic!("{case}: {error}"));
         let is_new = recovered.last == position(50, 3);
         old_and_new_counts[usize::from(is_new)] += 1;
@@ -449,13 +449,13 @@ fn batch(entries: &[LogEntry]) -> Batch<'_> {
     }
 }
 
-fn verify_entries(disk: &MemoryDisk) -> u64 {
+fn verified_entry_count(disk: &MemoryDisk) -> u64 {
     crate::verify::verify(disk, Path::new(DATA), &|_, _, _| false)
         .unwrap()
         .entries
 }
 
-fn spares(wal: &mut Wal<MemoryDisk>) -> bool {
+fn prepare_all_spares(wal: &mut Wal<MemoryDisk>) -> bool {
     loop {
         match wal.prepare_spare() {
             Ok(SpareProgress::Ready) => return true,
@@ -467,14 +467,14 @@ fn spares(wal: &mut Wal<MemoryDisk>) -> bool {
 
 /// Does something to copies of a log, with the power cut after every number of changes, several
 /// ways each.
-fn at_every_change(
+fn cut_power_at_every_change(
     disk: &MemoryDisk,
     mut work: impl FnMut(&mut Wal<MemoryDisk>) -> bool,
     mut check: impl FnMut(&Arc<MemoryDisk>, bool, &str),
 ) {
     for changes in 0..MAX_CHANGES {
         let mut is_done = false;
-        for seed in 0..CUTS {
+        for seed in 0..POWER_CUTS_PER_PLACE {
             let disk = Arc::new(disk.fork());
             let (mut wal, _) = open(&disk).unwrap();
             disk.fail_after_changes(changes);
@@ -495,14 +495,14 @@ fn a_file_with_erased_entries_is_closed_and_can_be_retired() {
     let (disk, mut wal) = long_log();
     let files = log_files(&disk).len();
     let last = wal.reader().last();
-    wal.leave_behind(wal.reader().base().index).unwrap();
+    wal.start_new_file_after(wal.reader().base().index).unwrap();
     assert_eq!(
         log_files(&disk).len(),
         files,
         "the current file was begun later"
     );
-    wal.leave_behind(last.index).unwrap();
-    wal.leave_behind(last.index).unwrap();
+    wal.start_new_file_after(last.index).unwrap();
+    wal.start_new_file_after(last.index).unwrap();
     assert_eq!(log_files(&disk).len(), files + 1);
     let commit = Batch {
         hard_state: hard_state(2, last.index.get()),
@@ -515,7 +515,7 @@ fn a_file_with_erased_entries_is_closed_and_can_be_retired() {
     let (wal, recovered) = open(&disk).unwrap();
     assert_eq!((recovered.base, wal.reader().last()), (last, last));
     assert_eq!(
-        super::super::beginning(&*disk, Path::new(DATA)).unwrap(),
+        super::super::oldest_base_and_members(&*disk, Path::new(DATA)).unwrap(),
         Some((last, members()))
     );
 }

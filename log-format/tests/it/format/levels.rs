@@ -8,7 +8,7 @@ use log_format::codec;
 use log_format::event::{Kind, LEVEL, OLDEST_LEVEL};
 use log_format::ids::Level;
 
-use super::{Page, payloads};
+use super::{FormatPage, payloads};
 
 const ADD_A_ROW: &str =
     "give each a row in golden/levels.txt, as docs/internals/versions.md explains";
@@ -40,7 +40,7 @@ fn every_new_schema_and_variant_has_a_row() {
     let schemas = Kind::ALL
         .iter()
         .flat_map(|kind| (1..=kind.schema()).map(|schema| row_of(*kind, schema)));
-    let names: BTreeSet<String> = schemas.chain(Page::read().variants()).collect();
+    let names: BTreeSet<String> = schemas.chain(FormatPage::read().variants()).collect();
     assert_eq!(
         rows.keys().find(|name| !names.contains(*name)),
         None,
@@ -60,7 +60,7 @@ fn every_new_schema_and_variant_has_a_row() {
 
 #[test]
 fn an_event_has_the_highest_level_of_its_schema_and_its_variants() {
-    let page = Page::read();
+    let page = FormatPage::read();
     let rows = rows();
     for payload in payloads()
         .into_iter()
@@ -69,7 +69,7 @@ fn an_event_has_the_highest_level_of_its_schema_and_its_variants() {
         let event =
             codec::decode(payload.kind, payload.schema, &payload.bytes).expect("it decodes");
         let names = page
-            .take_apart(&payload)
+            .parse_payload(&payload)
             .into_keys()
             .chain([row_of(payload.kind, payload.schema)]);
         let highest = names.filter_map(|name| rows.get(&name).copied()).max();
@@ -85,7 +85,7 @@ fn an_event_has_the_highest_level_of_its_schema_and_its_variants() {
 /// The decoder names the number of variants when it refuses one, so the page can lack none.
 #[test]
 fn the_code_has_no_variant_that_the_page_lacks() {
-    let page = Page::read();
+    let page = FormatPage::read();
     let mut counted = BTreeSet::new();
     for payload in payloads()
         .into_iter()
@@ -93,7 +93,7 @@ fn the_code_has_no_variant_that_the_page_lacks() {
     {
         // The choices of IPv4 and IPv6 belong to libraries.
         let variants = page
-            .take_apart(&payload)
+            .parse_payload(&payload)
             .into_iter()
             .filter(|(variant, _)| !variant.contains(" IPv"));
         for (variant, (choice, bytes_left)) in variants {

@@ -12,7 +12,7 @@ use log_format::time::Timestamp;
 use log_format::wal::{ConfState, EntryKind, LogEntry};
 
 use super::events::{at, events};
-use super::{DATA, envelope};
+use super::{DATA_DIR, envelope};
 
 /// Entries from an index on: an empty one, changes of members, and envelopes with all events, three
 /// at a time.
@@ -83,11 +83,11 @@ pub(crate) fn build(disk: &MemoryDisk, plan: &ChapterPlan) -> Result<Seal, chapt
     let entries = entries(plan.first.get())
         .into_iter()
         .map(Ok::<_, Infallible>);
-    chapter::build(disk, Path::new(DATA), plan, entries)
+    chapter::build(disk, Path::new(DATA_DIR), plan, entries)
 }
 
 /// A disk with one chapter.
-pub(crate) fn disk() -> (MemoryDisk, Seal) {
+pub(crate) fn disk_with_chapter() -> (MemoryDisk, Seal) {
     let disk = MemoryDisk::new();
     let seal = build(&disk, &plan(None)).expect("build the sample chapter");
     (disk, seal)

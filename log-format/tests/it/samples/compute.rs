@@ -10,7 +10,7 @@ use log_format::ids::{
 };
 use log_format::time::Timestamp;
 
-use self::safety::{batches, certificates, fencing, pool_care, sequences, shared_pools};
+use self::safety::{batches, certificates, fencing, pool_maintenance_events, level_16_events, shared_pools};
 
 const SERVER: ServerId = ServerId::new([0xe1; 16]);
 const TASK: TaskId = TaskId::new([0xe2; 16]);
@@ -27,32 +27,32 @@ const STOP: Stop = Stop {
 /// The events of one kind are numbered from the second on.
 pub(super) fn events() -> Vec<(String, Event)> {
     let events = [
-        surveys(),
+        capability_reports(),
         servers(),
-        works(),
+        task_starts(),
         steps(),
         schedules(),
-        findings(),
+        level_5_events(),
         wide_specs(),
         later_steps(),
         guests(),
-        neighbours(),
+        level_9_events(),
         service(),
         failovers(),
-        outside(),
+        archive_and_repository_events(),
         sites(),
         customers(),
-        machines(),
-        sequences(),
+        level_14_events(),
+        level_16_events(),
         shared_pools(),
         batches(),
         certificates(),
         fencing(),
-        pool_care(),
+        pool_maintenance_events(),
         super::returns::events(),
-        surveys_of([Virtualization::ActiveUpTo(CpuModel::V2)]),
+        capability_reports_with([Virtualization::ActiveUpTo(CpuModel::V2)]),
         super::returns::inbound_ports(),
-        super::returns::phones_way(),
+        super::returns::service_reached_events(),
         super::returns::toll_stops(),
         super::returns::unchanged_update(),
     ]
@@ -202,8 +202,8 @@ fn later_steps() -> Vec<Event> {
     ]
 }
 
-fn surveys() -> Vec<Event> {
-    surveys_of([
+fn capability_reports() -> Vec<Event> {
+    capability_reports_with([
         Virtualization::Active,
         Virtualization::CpuFlagMissing,
         Virtualization::KvmDeviceMissing,
@@ -213,7 +213,7 @@ fn surveys() -> Vec<Event> {
     ])
 }
 
-fn surveys_of<const N: usize>(results: [Virtualization; N]) -> Vec<Event> {
+fn capability_reports_with<const N: usize>(results: [Virtualization; N]) -> Vec<Event> {
     let missing = || {
         Some(MissingPrerequisite {
             what: "QEMU is missing".to_owned(),
@@ -306,7 +306,7 @@ fn servers() -> Vec<Event> {
     ]
 }
 
-fn works() -> Vec<Event> {
+fn task_starts() -> Vec<Event> {
     let password = Some(Sealed {
         key: SecretId::new([0xb2; 16]),
         bytes: vec![0xc3; 40],
@@ -515,7 +515,7 @@ fn schedules() -> Vec<Event> {
 }
 
 /// The kinds of level 5.
-fn findings() -> Vec<Event> {
+fn level_5_events() -> Vec<Event> {
     let network = || "LAN".to_owned();
     let host = HostId::new(2);
     let purpose = || SnapshotPurpose::Backup("vault".to_owned());
@@ -705,7 +705,7 @@ fn guests() -> Vec<Event> {
 }
 
 /// The kinds and variants of level 9.
-fn neighbours() -> Vec<Event> {
+fn level_9_events() -> Vec<Event> {
     let text = str::to_owned;
     let floating = std::net::IpAddr::from([10, 1, 0, 50]);
     let started = [PoolChange::Grow(16 << 30), PoolChange::Remove].map(|change| {
@@ -959,7 +959,7 @@ fn sealed() -> Sealed {
 }
 
 /// The kinds and variants of level 12 that are about archives, adopted pools and repositories.
-fn outside() -> Vec<Event> {
+fn archive_and_repository_events() -> Vec<Event> {
     let dataset = || "vault".to_owned();
     let works = [
         TaskKind::Import,
@@ -1225,7 +1225,7 @@ fn customers() -> Vec<Event> {
 }
 
 /// The variants of level 14.
-fn machines() -> Vec<Event> {
+fn level_14_events() -> Vec<Event> {
     let before = profile(BackupExclusion::Never);
     let after = ServerSpec {
         options: vec![ServerOption::Iso("installer".to_owned())],

@@ -76,7 +76,7 @@ pub(crate) fn later_events() -> Vec<(String, Event)> {
     events.extend(compute::events());
     events.push((
         "-servers".to_owned(),
-        Event::Settings(SettingsEvent::Changed(servers())),
+        Event::Settings(SettingsEvent::Changed(server_scope_setting())),
     ));
     let topics = [Abuse::AccountFraud, Abuse::Guessing]
         .map(|kind| Topic::Abuse {
@@ -104,12 +104,12 @@ pub(crate) fn later_events() -> Vec<(String, Event)> {
         MessagesQueued { topics, to }.into(),
     ));
     events.extend(known_source().map(|event| (String::new(), event)));
-    events.extend(about_phones());
+    events.extend(phone_events());
     events.extend(notes().skip(FIRST_NOTES));
     events
 }
 
-fn about_phones() -> [(String, Event); 7] {
+fn phone_events() -> [(String, Event); 7] {
     let blocked = |scope| {
         Event::from(AddressBlocked {
             block: BlockId::new([0xb1; 16]),
@@ -248,7 +248,7 @@ pub(crate) fn events() -> Vec<(String, Event)> {
     ));
     events.push((
         "-shield".to_owned(),
-        Event::Settings(SettingsEvent::Changed(shield())),
+        Event::Settings(SettingsEvent::Changed(scope_and_geo_settings())),
     ));
     events.push((
         "-webhook".to_owned(),
@@ -547,7 +547,7 @@ fn rule_modes() -> SettingsChanged {
     }
 }
 
-fn shield() -> SettingsChanged {
+fn scope_and_geo_settings() -> SettingsChanged {
     let countries: Vec<Country> = ["DE", "PL"].into_iter().filter_map(Country::read).collect();
     let geo = GeoProtection {
         is_on: true,
@@ -570,7 +570,7 @@ fn shield() -> SettingsChanged {
     }
 }
 
-fn servers() -> SettingsChanged {
+fn server_scope_setting() -> SettingsChanged {
     SettingsChanged {
         by: administrator(),
         changes: vec![SettingChange::BlockScope(BlockScope::Servers)],

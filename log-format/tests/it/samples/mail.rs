@@ -133,7 +133,7 @@ fn outbox() -> Vec<(&'static str, Event)> {
     let until = Timestamp::from_seconds(1_767_323_045);
     let [server, target, reason] =
         ["pbx1", "offsite", "451 try again"].map(|text| Text::new(text.as_bytes()));
-    let token = ApiTokenId::of(log_format::ids::CredentialId::new(
+    let token = ApiTokenId::from_credential(log_format::ids::CredentialId::new(
         *b"Ab3dEf7h\0\0\0\0\0\0\0\0",
     ));
     let mails = vec![

@@ -33,7 +33,7 @@ pub(crate) struct Sample {
 }
 
 /// The sample log's data directory.
-pub(crate) const DATA: &str = "/data";
+pub(crate) const DATA_DIR: &str = "/data";
 /// The sample log's only file.
 pub(crate) const LOG_FILE: &str = "/data/wal/0000000000000001.wal";
 
@@ -42,9 +42,9 @@ pub(crate) fn all() -> Vec<Sample> {
     let events = events()
         .into_iter()
         .chain(later_events())
-        .chain([versions()]);
+        .chain([versions_event()]);
     let mut samples: Vec<Sample> = events
-        .map(|(case, event)| of_event(&case, &event))
+        .map(|(case, event)| event_sample(&case, &event))
         .collect();
     let envelope = envelope();
     samples.push(Sample {
@@ -54,7 +54,7 @@ pub(crate) fn all() -> Vec<Sample> {
             .expect("the sample envelope is within the limits"),
         text: lines(&render::event_lines(LogIndex::new(12), &envelope)),
     });
-    let erased = erased();
+    let erased = erased_envelope();
     samples.push(Sample {
         name: "envelope-1-erased-fourth".to_owned(),
         bytes: erased
@@ -68,9 +68,9 @@ pub(crate) fn all() -> Vec<Sample> {
         bytes: disk
             .contents(Path::new(LOG_FILE))
             .expect("the sample log has one file"),
-        text: describe(&disk),
+        text: describe_log(&disk),
     });
-    let (_, seal) = chapter::disk();
+    let (_, seal) = chapter::disk_with_chapter();
     samples.push(Sample {
         name: "chapter-1-fourth-seal".to_owned(),
         bytes: seal.encode(),
@@ -81,9 +81,9 @@ pub(crate) fn all() -> Vec<Sample> {
 
 /// The sample chapter's compressed files by name. They are kept to be read for ever; another
 /// version of the compressor may write other bytes.
-pub(crate) fn compressed() -> Vec<(String, Vec<u8>)> {
-    let (disk, seal) = chapter::disk();
-    let directory = log_format::chapter::directory_of(Path::new(DATA), seal.chapter);
+pub(crate) fn compressed_chapter_files() -> Vec<(String, Vec<u8>)> {
+    let (disk, seal) = chapter::disk_with_chapter();
+    let directory = log_format::chapter::directory_of(Path::new(DATA_DIR), seal.chapter);
     let part = |part: Part| {
         let bytes = disk
             .contents(&directory.join(part.file_name()))
@@ -93,7 +93,7 @@ pub(crate) fn compressed() -> Vec<(String, Vec<u8>)> {
     Part::ALL.into_iter().map(part).collect()
 }
 
-fn versions() -> (String, Event) {
+fn versions_event() -> (String, Event) {
     let [version, kernel] = [b"0.1.0" as &[u8], b"6.12.0"].map(log_format::event::Text::new);
     let host = log_format::ids::HostId::new(3);
     (
@@ -107,7 +107,7 @@ fn versions() -> (String, Event) {
     )
 }
 
-fn of_event(case: &str, event: &Event) -> Sample {
+fn event_sample(case: &str, event: &Event) -> Sample {
     let kind = event.kind();
     Sample {
         name: format!("{}-{}{case}", kind.name(), event.schema()),
@@ -121,8 +121,8 @@ fn lines(lines: &[String]) -> String {
 }
 
 /// What the sample log holds, as text.
-pub(crate) fn describe(disk: &MemoryDisk) -> String {
-    let view = LogView::open(disk, Path::new(DATA)).expect("the sample log can be read");
+pub(crate) fn describe_log(disk: &MemoryDisk) -> String {
+    let view = LogView::open(disk, Path::new(DATA_DIR)).expect("the sample log can be read");
     let mut text = vec![
         view.identity().to_string(),
         format!("{:?}", view.hard_state()),
@@ -168,7 +168,7 @@ pub(crate) fn envelope() -> Envelope {
 }
 
 /// The sample envelope once its erasable payloads are gone, as an old chapter returns it.
-pub(crate) fn erased() -> Envelope {
+pub(crate) fn erased_envelope() -> Envelope {
     let mut envelope = envelope();
     for recorded in envelope
         .events
@@ -199,7 +199,7 @@ pub(crate) fn log() -> MemoryDisk {
     let voters = [1, 2, 3].map(HostId::new);
     let mut wal = Wal::create(
         Arc::new(disk.clone()),
-        Path::new(DATA),
+        Path::new(DATA_DIR),
         setup,
         ConfState::new(voters, []),
     )

@@ -211,7 +211,7 @@ pub(super) fn events() -> Vec<Event> {
         &outages,
         &updates(),
         &encryption(),
-        &closed_doors(),
+        &network_guard_and_key_events(),
         &[TaskStepDone {
             task,
             step: Step::Unpack,
@@ -251,7 +251,7 @@ pub(super) fn inbound_ports() -> Vec<Event> {
     ]
 }
 
-pub(super) fn phones_way() -> Vec<Event> {
+pub(super) fn service_reached_events() -> Vec<Event> {
     vec![
         TaskStepDone {
             task: TaskId::new([0xe2; 16]),
@@ -463,7 +463,7 @@ fn encryption() -> Vec<Event> {
     [&[working.into()][..], &lacking, &chosen].concat()
 }
 
-fn closed_doors() -> Vec<Event> {
+fn network_guard_and_key_events() -> Vec<Event> {
     let host = HostId::new(4);
     let [old, new] = ["10.0.0.3", "10.0.0.33"].map(|address| address.parse().expect("an address"));
     let reaches = ["hosts:calls", "private", "10.0.0.0/24:3306"]

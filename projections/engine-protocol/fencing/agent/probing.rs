@@ -29,14 +29,14 @@ const TRAFFIC_PAUSE: Duration = Duration::from_secs(150);
 const PORT_SETTLES: Duration = Duration::from_secs(35);
 /// A host counts as unreachable after this long without a beacon. The log learns of a dead host
 /// sooner.
-const UNHEARD_AFTER: Duration = Duration::from_secs(20);
+const PEER_LOST_AFTER: Duration = Duration::from_secs(20);
 /// An agent that has not run for this long was frozen, and has observed nothing meanwhile.
 const FROZEN_AFTER: Duration = Duration::from_secs(2);
 
 /// What is known of the gateway of a network.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Gateway {
-    pub(super) asked_at: Option<Duration>,
+    pub(super) probed_at: Option<Duration>,
     /// When the gateway last answered, and with which MAC address.
     answer: Option<(Duration, Mac)>,
     /// The time of the first probe since that answer, and the number of such probes.
@@ -52,7 +52,7 @@ impl Gateway {
 
     /// Whether the gateway counts as reachable. With many networks the budget delays the probes,
     /// which must not count against a gateway.
-    pub(super) fn is_reached(&self, now: Duration) -> bool {
+    pub(super) fn is_reachable(&self, now: Duration) -> bool {
         let is_overdue = self
             .unanswered_probes
             .is_some_and(|(since, _)| since + ANSWER_WITHIN <= now);
@@ -132,7 +132,7 @@ impl Probe {
     }
 
     /// Whether the findings so far remain valid under these orders.
-    pub(super) fn fits(&self, network: &ProbedNetwork) -> bool {
+    pub(super) fn is_valid_for(&self, network: &ProbedNetwork) -> bool {
         let current = &self.network;
         current.bridge == network.bridge
             && current.vlan == network.vlan
@@ -159,11 +159,11 @@ impl Probe {
         if self.next_beacon <= now {
             self.next_beacon = now + PROBE_INTERVAL;
             self.loops_unreturned = self.loops_unreturned.saturating_add(1);
-            let frames = self.broadcasts(host, now).into_iter().chain([Frame::Loop]);
+            let frames = self.take_due_broadcasts(host, now).into_iter().chain([Frame::Loop]);
             actions.extend(frames.map(|frame| AgentAction::Send(self.network.name.clone(), frame)));
         }
         // A host that has lost the network receives no beacons, which says nothing about its peers.
-        if !self.gateway.is_reached(now) && self.recent_answer(now).is_none() {
+        if !self.gateway.is_reachable(now) && self.recently_answering_mac(now).is_none() {
             for peer in self
                 .peers
                 .values_mut()
@@ -177,7 +177,7 @@ impl Probe {
         }
     }
 
-    fn broadcasts(&mut self, host: HostId, now: Duration) -> Vec<Frame> {
+    fn take_due_broadcasts(&mut self, host: HostId, now: Duration) -> Vec<Frame> {
         if self.network.is_unshared {
             return Vec::new();
         }
@@ -188,7 +188,7 @@ impl Probe {
         let doubters = Vec::from_iter(std::mem::take(&mut self.doubters));
         if !doubters.is_empty() {
             let reaches_gateway =
-                self.gateway.is_reached(now) || is_recent(self.signs.traffic_at, now);
+                self.gateway.is_reachable(now) || is_recent(self.signs.traffic_at, now);
             frames.push(Frame::Reply {
                 doubters,
                 reaches_gateway,
@@ -205,14 +205,14 @@ impl Probe {
             .is_some_and(|(since, _)| since + DOUBT_AFTER <= now)
     }
 
-    pub(super) fn ask_gateway(&mut self, now: Duration) -> AgentAction {
+    pub(super) fn probe_gateway(&mut self, now: Duration) -> AgentAction {
         let gateway = &mut self.gateway;
         let (since, missed) = gateway.unanswered_probes.unwrap_or((now, 0));
         if missed > 0 {
             gateway.steady_since = None;
         }
         gateway.unanswered_probes = Some((since, missed.saturating_add(1)));
-        gateway.asked_at = Some(now);
+        gateway.probed_at = Some(now);
         // A gateway that answers is probed by unicast, which spares the guests a broadcast. After a
         // miss, unicast and broadcast alternate: its MAC address may have changed, or a switch may
         // drop broadcasts.
@@ -229,32 +229,32 @@ impl Probe {
     }
 
     /// Records the gateway's answer, and returns when its probe was sent; `None`: no probe is open.
-    pub(super) fn hear_gateway(&mut self, mac: Mac, now: Duration) -> Option<Duration> {
+    pub(super) fn record_gateway_answer(&mut self, mac: Mac, now: Duration) -> Option<Duration> {
         self.gateway.unanswered_probes.take()?;
         self.gateway.answer = Some((now, mac));
         self.gateway.steady_since.get_or_insert(now);
         self.passes_since.get_or_insert(now);
-        self.gateway.asked_at
+        self.gateway.probed_at
     }
 
-    pub(super) fn hear_loop(&mut self, now: Duration) {
+    pub(super) fn record_looped_packet(&mut self, now: Duration) {
         self.looped_at = Some(now);
         self.loops_unreturned = 0;
         self.passes_since.get_or_insert(now);
     }
 
-    pub(super) fn hear_beacon(&mut self, host: HostId, now: Duration) {
+    pub(super) fn record_beacon(&mut self, host: HostId, now: Duration) {
         self.signs.beacon_at = Some(now);
         self.peers
             .entry(host)
             .and_modify(|peer| peer.heard_at = Some(now));
     }
 
-    pub(super) fn hear_doubt(&mut self, host: HostId) {
+    pub(super) fn record_doubt(&mut self, host: HostId) {
         self.doubters.insert(host);
     }
 
-    pub(super) const fn hear_reply(&mut self, reaches_gateway: bool, now: Duration) {
+    pub(super) const fn record_reply(&mut self, reaches_gateway: bool, now: Duration) {
         self.signs.reply_at = Some(now);
         if reaches_gateway {
             self.signs.reached_by_peer_at = Some(now);
@@ -265,7 +265,7 @@ impl Probe {
         self.signs.traffic_at = Some(now);
     }
 
-    fn recent_answer(&self, now: Duration) -> Option<Mac> {
+    fn recently_answering_mac(&self, now: Duration) -> Option<Mac> {
         self.gateway
             .answer
             .filter(|(at, _)| now < *at + LOST_AFTER)
@@ -281,7 +281,7 @@ impl Probe {
 
     /// Whether the gateway's silence is no sign of a lost uplink, for example because traffic or
     /// other hosts show that the uplink works.
-    pub(super) fn is_outvoted(&self, now: Duration) -> bool {
+    pub(super) fn has_other_signs_of_uplink(&self, now: Duration) -> bool {
         #[cfg(bug = "probe_outvotes_traffic")]
         if log_format::planted::is_on("probe_outvotes_traffic") {
             return self.network.is_unshared;
@@ -313,8 +313,8 @@ impl Probe {
     }
 
     /// The state of this network; `None`: it has not been probed for long enough.
-    pub(super) fn path(&self, now: Duration) -> Option<GuestPath> {
-        let gateway = self.recent_answer(now);
+    pub(super) fn guest_path(&self, now: Duration) -> Option<GuestPath> {
+        let gateway = self.recently_answering_mac(now);
         let passes_since = self
             .passes_since
             .unwrap_or(self.began + PORT_SETTLES - LOST_AFTER);
@@ -322,13 +322,13 @@ impl Probe {
         let is_looping = is_recent(self.looped_at, now);
         let is_filtered = !is_looping && has_waited && self.loops_unreturned >= LOST_AFTER_PROBES;
         // A port that passes nothing at all says nothing about the firewall.
-        let is_connected = gateway.is_some() || self.is_outvoted(now);
+        let is_connected = gateway.is_some() || self.has_other_signs_of_uplink(now);
         let is_known = match is_connected {
             true => is_filtered || (is_looping && (gateway.is_some() || has_waited)),
             false => has_waited && self.silent_since(now).is_some(),
         };
         let peer_status = |(host, peer): (&HostId, &Peer)| {
-            let is_overdue = peer.heard_at.unwrap_or(peer.expected_since) + UNHEARD_AFTER <= now;
+            let is_overdue = peer.heard_at.unwrap_or(peer.expected_since) + PEER_LOST_AFTER <= now;
             (is_overdue || peer.heard_at.is_some()).then_some((*host, !is_overdue))
         };
         (is_known && now < self.last_tick + FROZEN_AFTER).then(|| GuestPath {

@@ -14,7 +14,7 @@ use crate::fencing::SipTarget;
 
 /// How often a request is repeated, and for how long while the server is not in doubt.
 const REPEAT_INTERVAL: Duration = Duration::from_secs(2);
-const ROUND_LASTS: Duration = Duration::from_secs(5);
+const ROUND_DURATION: Duration = Duration::from_secs(5);
 /// The time between the beginnings of two rounds, for all servers together.
 const ROUND_INTERVAL: Duration = Duration::from_secs(1);
 /// How far rounds may run ahead of [`ROUND_INTERVAL`]. A sensor still takes that for monitoring.
@@ -45,7 +45,7 @@ pub(super) enum ServerStatus {
 #[derive(Debug, Clone, Copy)]
 struct Round {
     began: Duration,
-    asked_at: Duration,
+    sent_at: Duration,
 }
 
 #[derive(Debug, Clone)]
@@ -57,7 +57,7 @@ struct SipCheck {
     /// The round that waits for its answer.
     round: Option<Round>,
     /// When the last round ended, and the index in [`FIRST_PAUSES`] of the pause that follows it.
-    ended: Option<(Duration, usize)>,
+    last_round: Option<(Duration, usize)>,
 }
 
 // Checks of a server in doubt that has answered before repeat until it answers again.
@@ -72,7 +72,7 @@ impl SipCheck {
         {
             return false;
         }
-        let Some((ended_at, pause_index)) = self.ended else {
+        let Some((ended_at, pause_index)) = self.last_round else {
             return true;
         };
         let uses_first_pauses =
@@ -86,13 +86,13 @@ impl SipCheck {
     }
 
     fn end_round(&mut self, now: Duration) {
-        let pause_index = match self.ended {
+        let pause_index = match self.last_round {
             None => 0,
             Some(_) if self.has_answered && self.status == ServerStatus::Healthy => 1,
             Some((_, pause_index)) => pause_index.saturating_add(1),
         };
         self.round = None;
-        self.ended = Some((now, pause_index));
+        self.last_round = Some((now, pause_index));
     }
 }
 
@@ -104,7 +104,7 @@ pub(super) struct SipChecks {
 }
 
 impl SipChecks {
-    pub(super) fn order(&mut self, targets: &[SipTarget]) {
+    pub(super) fn set_targets(&mut self, targets: &[SipTarget]) {
         let mut old_checks = std::mem::take(&mut self.checks);
         for target in targets {
             let existing = old_checks
@@ -115,7 +115,7 @@ impl SipChecks {
                 status: ServerStatus::Undisturbed,
                 has_answered: false,
                 round: None,
-                ended: None,
+                last_round: None,
             });
             self.checks.insert(target.server, check);
         }
@@ -133,11 +133,11 @@ impl SipChecks {
             let Some(round) = check.round else { continue };
             let is_healthy = check.status == ServerStatus::Healthy;
             if check.is_in_doubt_after_answering()
-                || (is_healthy && now < round.began + ROUND_LASTS)
+                || (is_healthy && now < round.began + ROUND_DURATION)
             {
-                if round.asked_at + REPEAT_INTERVAL <= now {
+                if round.sent_at + REPEAT_INTERVAL <= now {
                     check.round = Some(Round {
-                        asked_at: now,
+                        sent_at: now,
                         ..round
                     });
                     actions.push(AgentAction::AskSip(check.target.clone()));
@@ -150,7 +150,7 @@ impl SipChecks {
     }
 
     /// Begins a round that is due. The kernel may have to ask for the server's address first.
-    pub(super) fn ask(&mut self, now: Duration) -> Option<AgentAction> {
+    pub(super) fn begin_due_round(&mut self, now: Duration) -> Option<AgentAction> {
         if now + BURST < self.next_round {
             return None;
         }
@@ -160,18 +160,18 @@ impl SipChecks {
         let check = due.max_by_key(|check| {
             (
                 check.is_in_doubt_after_answering(),
-                check.ended.is_none() == prefers_new,
+                check.last_round.is_none() == prefers_new,
             )
         })?;
         check.round = Some(Round {
             began: now,
-            asked_at: now,
+            sent_at: now,
         });
         self.next_round = self.next_round.max(now) + ROUND_INTERVAL;
         Some(AgentAction::AskSip(check.target.clone()))
     }
 
-    pub(super) fn answered(&mut self, server: ServerId, now: Duration) -> Option<&SipTarget> {
+    pub(super) fn record_answer(&mut self, server: ServerId, now: Duration) -> Option<&SipTarget> {
         let check = self.checks.get_mut(&server)?;
         check.has_answered = true;
         if check.round.is_some() {
@@ -190,7 +190,7 @@ impl SipChecks {
             check.is_in_doubt_after_answering()
                 && check
                     .round
-                    .is_some_and(|round| round.began + ROUND_LASTS <= now)
+                    .is_some_and(|round| round.began + ROUND_DURATION <= now)
         })
     }
 }

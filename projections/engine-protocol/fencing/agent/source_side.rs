@@ -11,7 +11,7 @@ use super::{AgentAction, Frame, Gateway, LocalServer, NoticeKind};
 
 /// A lease reopens after this long in which the gateway has answered every probe, no claim has
 /// arrived, and no other machine has answered for the server's address.
-const LISTENING_LASTS: Duration = Duration::from_secs(2);
+const LISTENING_PERIOD: Duration = Duration::from_secs(2);
 /// How often the server's address is probed for a duplicate, and how long an answer is awaited.
 const ASK_INTERVAL: Duration = Duration::from_millis(400);
 /// The number of probes for a duplicate address. One is not enough, since a frame can be lost.
@@ -27,16 +27,16 @@ const ANSWER_INTERVAL: Duration = Duration::from_millis(100);
 struct Listening {
     since: Duration,
     /// The number of probes for the server's address in that period.
-    questions: u8,
+    probes_sent: u8,
 }
 
 #[derive(Debug, Clone, Copy, Default)]
 struct Server {
     listening: Option<Listening>,
     /// When the server's address was last probed for a duplicate.
-    asked_at: Option<Duration>,
+    probed_at: Option<Duration>,
     /// Since when the server has been reported as `Here` although it is off the network.
-    promised_since: Option<Duration>,
+    reported_here_since: Option<Duration>,
     answered_at: Option<Duration>,
     /// The epoch in which another host took the server over.
     replaced_in: Epoch,
@@ -72,7 +72,7 @@ impl SourceSide {
             let gateway = gateway_of(&local.network);
             let is_open = local.gate.is_open(now);
             let may_open =
-                !is_open && gateway.is_reached(now) && server.replaced_in <= local.gate.epoch;
+                !is_open && gateway.is_reachable(now) && server.replaced_in <= local.gate.epoch;
             let quiet_since = if may_open {
                 gateway.steady_since.map(|at| at.max(local.gate.claimed_at))
             } else {
@@ -84,13 +84,13 @@ impl SourceSide {
                     .filter(|listening| !was_paused && quiet_since <= listening.since);
                 unbroken.unwrap_or(Listening {
                     since: now,
-                    questions: 0,
+                    probes_sent: 0,
                 })
             });
             if is_open {
-                server.promised_since = None;
+                server.reported_here_since = None;
             }
-            if server.has_listened(now) && gateway.is_fresh(now) {
+            if server.is_ready_to_reopen(now) && gateway.is_fresh(now) {
                 actions.push(AgentAction::Renew(local.server, now));
                 has_opened = true;
             }
@@ -103,31 +103,31 @@ impl SourceSide {
             .values_mut()
             .filter(|server| has_opened && server.listening.is_some())
         {
-            server.promised_since = None;
+            server.reported_here_since = None;
         }
     }
 
     /// Returns the next probe for the address of a server whose lease is about to reopen.
-    pub(super) fn ask(
+    pub(super) fn next_duplicate_probe(
         &mut self,
         local_servers: &[LocalServer],
         now: Duration,
     ) -> Option<AgentAction> {
         let rank = |local: &LocalServer| {
             let server = self.servers.get(&local.server)?;
-            let probes_sent = server.listening?.questions;
+            let probes_sent = server.listening?.probes_sent;
             let is_claimed = now < local.gate.claimed_at + ASK_INTERVAL;
             let is_due =
                 probes_sent < DUPLICATE_PROBES && !is_claimed && server.has_waited_for_answer(now);
-            is_due.then_some((Reverse(probes_sent), server.asked_at))
+            is_due.then_some((Reverse(probes_sent), server.probed_at))
         };
         let (_, next) = local_servers
             .iter()
             .filter_map(|local| Some((rank(local)?, local)))
             .min_by_key(|(rank, _)| *rank)?;
         let server = self.servers.get_mut(&next.server)?;
-        server.listening.as_mut()?.questions += 1;
-        server.asked_at = Some(now);
+        server.listening.as_mut()?.probes_sent += 1;
+        server.probed_at = Some(now);
         Some(AgentAction::Send(
             next.network.clone(),
             Frame::WhoHas(next.address, None),
@@ -143,7 +143,7 @@ impl SourceSide {
         {
             *listening = Listening {
                 since: now,
-                questions: 0,
+                probes_sent: 0,
             };
         }
     }
@@ -174,7 +174,7 @@ impl SourceSide {
             && !local.gate.is_mute()
             && server.replaced_in <= local.gate.epoch
             && (local.gate.is_open(now)
-                || now < *server.promised_since.get_or_insert(now) + OPENS_WITHIN);
+                || now < *server.reported_here_since.get_or_insert(now) + OPENS_WITHIN);
         server.answered_at = if is_here {
             Some(now)
         } else {
@@ -186,13 +186,13 @@ impl SourceSide {
 
 impl Server {
     fn has_waited_for_answer(&self, now: Duration) -> bool {
-        self.asked_at.is_none_or(|at| at + ASK_INTERVAL <= now)
+        self.probed_at.is_none_or(|at| at + ASK_INTERVAL <= now)
     }
 
-    fn has_listened(&self, now: Duration) -> bool {
+    fn is_ready_to_reopen(&self, now: Duration) -> bool {
         self.has_waited_for_answer(now)
             && self.listening.is_some_and(|listening| {
-                listening.since + LISTENING_LASTS <= now && listening.questions >= DUPLICATE_PROBES
+                listening.since + LISTENING_PERIOD <= now && listening.probes_sent >= DUPLICATE_PROBES
             })
     }
 }

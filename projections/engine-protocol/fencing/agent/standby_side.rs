@@ -22,12 +22,12 @@ use crate::fencing::{SipTarget, WatchMode, WatchStatus, WatchedServer};
 pub const CLAIM_INTERVAL: Duration = Duration::from_millis(10);
 /// How long claims must last. A source that receives enough from its gateway to keep a lease for
 /// this long also receives a claim.
-pub const CLAIMS_LAST: Duration = Duration::from_secs(7);
+pub const MIN_CLAIM_DURATION: Duration = Duration::from_secs(7);
 /// The shortest silence that leads to a failover: 10 s without any link, plus the time to answer.
-pub const SILENCE_LASTS: Duration = Duration::from_millis(10_300);
+pub const MIN_SILENCE: Duration = Duration::from_millis(10_300);
 /// After this long without an answer, a server counts as silent.
 const SILENT_AFTER: Duration = Duration::from_secs(2);
-/// A longer pause between two claims restarts the count of [`CLAIMS_LAST`].
+/// A longer pause between two claims restarts the count of [`MIN_CLAIM_DURATION`].
 const LONGEST_PAUSE: Duration = Duration::from_millis(600);
 /// How often a server's host is asked. Claims slow to this rate once they have fenced the server.
 const ASK_INTERVAL: Duration = Duration::from_millis(200);
@@ -81,12 +81,12 @@ struct Server {
     answer: Option<(Duration, AnsweredBy)>,
     /// The time from which the server itself is probed.
     arp_from: Duration,
-    asked_at: Option<Duration>,
+    probed_at: Option<Duration>,
     /// Whether the last probe awaits its answer, and how many probes were missed.
-    is_awaited: bool,
+    awaits_answer: bool,
     misses: usize,
     /// Whether the standby reached the gateway at the last tick, and what it knew of the host.
-    is_reached: bool,
+    is_gateway_reachable: bool,
     holder: Holder,
     /// When the current unbroken series of claims began, and when its last claim was sent.
     claims: Option<(Duration, Duration)>,
@@ -99,10 +99,10 @@ impl Server {
             unanswered_since: now,
             answer: None,
             arp_from: now + AGENT_ANSWERS_WITHIN,
-            asked_at: None,
-            is_awaited: false,
+            probed_at: None,
+            awaits_answer: false,
             misses: 0,
-            is_reached: false,
+            is_gateway_reachable: false,
             holder: Holder::default(),
             claims: None,
         }
@@ -124,7 +124,7 @@ impl Server {
 
     fn count_silence_from(&mut self, now: Duration) {
         self.unanswered_since = now;
-        self.is_awaited = false;
+        self.awaits_answer = false;
         self.misses = 0;
     }
 
@@ -134,14 +134,14 @@ impl Server {
             return true;
         }
         self.claims.is_some_and(|(since, last)| {
-            since + CLAIMS_LAST <= last
+            since + MIN_CLAIM_DURATION <= last
                 && (self.order.mode != WatchMode::ClaimIfSilent
-                    || self.unanswered_since + SILENCE_LASTS <= last)
+                    || self.unanswered_since + MIN_SILENCE <= last)
         })
     }
 
     /// Returns the claim that is due for this server, and tracks how long the claims have lasted.
-    fn claim(&mut self, now: Duration) -> Option<NoticeKind> {
+    fn due_claim(&mut self, now: Duration) -> Option<NoticeKind> {
         let notice = match self.order.mode {
             WatchMode::Ask => None,
             WatchMode::ClaimIfSilent => self.is_silent(now).then_some(NoticeKind::Claim),
@@ -149,7 +149,7 @@ impl Server {
             WatchMode::Replace => Some(NoticeKind::Replaced),
         };
         let unbroken = self.claims.filter(|(_, last)| now <= *last + LONGEST_PAUSE);
-        self.claims = (self.is_reached && notice.is_some())
+        self.claims = (self.is_gateway_reachable && notice.is_some())
             .then(|| (unbroken.map_or(now, |unbroken| unbroken.0), now));
         notice
     }
@@ -161,9 +161,9 @@ impl Server {
             SLOW_INTERVAL_AND_SILENCE.0
         };
         self.order.mode != WatchMode::Replace
-            && self.is_reached
+            && self.is_gateway_reachable
             && self.arp_from <= now
-            && self.asked_at.is_none_or(|at| at + interval <= now)
+            && self.probed_at.is_none_or(|at| at + interval <= now)
     }
 }
 
@@ -228,12 +228,12 @@ impl StandbySide {
         let was_paused = std::mem::replace(&mut self.last_tick, now) + LONGEST_PAUSE < now;
         let mut holders: BTreeMap<HostId, Holder> = BTreeMap::new();
         for server in self.servers.values_mut() {
-            server.is_reached = gateway_of(&server.order.network).is_reached(now);
-            if !server.is_reached || was_paused {
+            server.is_gateway_reachable = gateway_of(&server.order.network).is_reachable(now);
+            if !server.is_gateway_reachable || was_paused {
                 server.count_silence_from(now);
             }
-            if server.is_awaited && server.asked_at.is_some_and(|at| at + ARP_INTERVAL <= now) {
-                server.is_awaited = false;
+            if server.awaits_answer && server.probed_at.is_some_and(|at| at + ARP_INTERVAL <= now) {
+                server.awaits_answer = false;
                 server.misses = MISSES_FOR_SILENCE.min(server.misses + 1);
             }
             let holder = holders.entry(server.order.holder).or_default();
@@ -252,7 +252,7 @@ impl StandbySide {
                 .unwrap_or_default();
             // A server's silence begins with its first probe, which may have to wait for the
             // budget.
-            if server.holder.is_alive && server.misses == 0 && !server.is_awaited {
+            if server.holder.is_alive && server.misses == 0 && !server.awaits_answer {
                 server.unanswered_since = now;
             }
         }
@@ -260,7 +260,7 @@ impl StandbySide {
 
     /// Returns the next probe for a server. If the server's PBX has fallen silent, its kernel's
     /// answer counts only if its port sees it serving other clients.
-    pub(super) fn ask(
+    pub(super) fn next_probe(
         &mut self,
         has_fallen_silent: impl Fn(ServerId) -> bool,
         now: Duration,
@@ -270,7 +270,7 @@ impl StandbySide {
             (
                 !server.holder.is_undecided(),
                 !is_undecided,
-                server.asked_at,
+                server.probed_at,
             )
         };
         let server = self
@@ -278,8 +278,8 @@ impl StandbySide {
             .values_mut()
             .filter(|server| server.is_arp_due(now))
             .min_by_key(rank)?;
-        server.asked_at = Some(now);
-        server.is_awaited = true;
+        server.probed_at = Some(now);
+        server.awaits_answer = true;
         let WatchedServer {
             server: server_id,
             address,
@@ -328,7 +328,7 @@ impl StandbySide {
                 mode,
                 ..
             } = server.order;
-            let claim = server.claim(now);
+            let claim = server.due_claim(now);
             let is_counting = server.claims.is_some() && !server.is_fenced();
             has_dense_claims |= is_counting;
             let notice = match claim {
@@ -381,7 +381,7 @@ impl StandbySide {
             // An answer stays valid until the server's next probe, however many other servers are
             // probed meanwhile.
             let is_answer_valid =
-                is_ticking && server.is_reached && server.has_answered_itself() && !is_silent;
+                is_ticking && server.is_gateway_reachable && server.has_answered_itself() && !is_silent;
             let has_answered = is_answer_valid || server.has_answered_lately(now);
             WatchStatus {
                 server: server.order.server,

@@ -13,7 +13,7 @@ use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use super::api_tokens::MAX_API_TOKENS;
-use super::roles::{ADMINISTRATOR, BUILT_IN, SYSTEM};
+use super::roles::{ADMINISTRATOR, BUILT_IN_ROLES, SYSTEM};
 use super::values::unicode_forms;
 use crate::digest::{Canonical, CanonicalHasher};
 
@@ -158,13 +158,13 @@ impl Accounts {
 
     /// All roles, the built-in ones first.
     pub fn roles(&self) -> impl Iterator<Item = &Role> {
-        BUILT_IN.iter().chain(self.roles.values())
+        BUILT_IN_ROLES.iter().chain(self.roles.values())
     }
 
     pub fn role(&self, name: &str) -> Option<&Role> {
         self.roles
             .get(name)
-            .or_else(|| BUILT_IN.iter().find(|role| role.name == name))
+            .or_else(|| BUILT_IN_ROLES.iter().find(|role| role.name == name))
     }
 
     /// All customers, [`SYSTEM`] first.
@@ -202,7 +202,7 @@ impl Accounts {
     }
 
     /// The active tokens that are restricted to a list of customers that includes this one.
-    pub fn tokens_naming(&self, customer: &str, now: Timestamp) -> impl Iterator<Item = &ApiToken> {
+    pub fn tokens_restricted_to(&self, customer: &str, now: Timestamp) -> impl Iterator<Item = &ApiToken> {
         let names_it = move |token: &ApiToken| {
             token
                 .restrictions
@@ -268,7 +268,7 @@ impl Accounts {
                 password,
                 link,
             }) => {
-                self.move_member(&[], &profile.customers);
+                self.update_member_counts(&[], &profile.customers);
                 self.by_email.insert(profile.email.clone(), id);
                 self.users.insert(
                     id,
@@ -285,14 +285,14 @@ impl Accounts {
             AccountEvent::UserChanged(changed) => self.set_profile(changed.user, *changed.after),
             AccountEvent::UserRemoved(removed) => {
                 if let Some(user) = self.users.remove(&removed.user.id) {
-                    self.move_member(&user.profile.customers, &[]);
+                    self.update_member_counts(&user.profile.customers, &[]);
                 }
                 self.by_email.remove(&removed.user.email);
             }
             AccountEvent::PasswordLinkIssued(new) => {
-                self.change(&new.user, |user| user.link = Some(new.link))
+                self.update_user(&new.user, |user| user.link = Some(new.link))
             }
-            AccountEvent::PasswordSet(set) => self.change(&set.user, |user| {
+            AccountEvent::PasswordSet(set) => self.update_user(&set.user, |user| {
                 user.password = Some(set.password);
                 user.link = None;
                 user.consume_factor(set.factor);
@@ -303,7 +303,7 @@ impl Accounts {
                 step,
                 recovery_codes,
             }) => {
-                self.change(&user, |user| {
+                self.update_user(&user, |user| {
                     user.totp = Some(Totp {
                         seed,
                         recovery_codes,
@@ -313,14 +313,14 @@ impl Accounts {
                 });
             }
             AccountEvent::TotpRemoved(removed) => {
-                self.change(&removed.user, |user| user.totp = None)
+                self.update_user(&removed.user, |user| user.totp = None)
             }
-            AccountEvent::TotpFailed(failed) => self.change(&failed.user, |user| {
+            AccountEvent::TotpFailed(failed) => self.update_user(&failed.user, |user| {
                 if let Some(totp) = &mut user.totp {
                     totp.wrong_codes = totp.wrong_codes.saturating_add(1);
                 }
             }),
-            AccountEvent::UserSignedIn(signed) => self.change(&signed.user, |user| {
+            AccountEvent::UserSignedIn(signed) => self.update_user(&signed.user, |user| {
                 user.signed_in = Some((at, signed.began.address));
                 user.has_used_address = true;
                 user.consume_factor(signed.factor);
@@ -333,7 +333,7 @@ impl Accounts {
             }
             AccountEvent::ApiTokensUsed(used) => {
                 for token_use in used.uses {
-                    self.note_use(token_use);
+                    self.record_token_use(token_use);
                 }
             }
             AccountEvent::AuditRetentionSet(set) => self.audit_days = set.days,
@@ -344,7 +344,7 @@ impl Accounts {
         }
     }
 
-    fn change(&mut self, person: &Person, change: impl FnOnce(&mut User)) {
+    fn update_user(&mut self, person: &Person, change: impl FnOnce(&mut User)) {
         if let Some(user) = self.users.get_mut(&person.id) {
             change(user);
         }
@@ -364,12 +364,12 @@ impl Accounts {
         user.has_used_address &= user.profile.email == profile.email;
         let joined = profile.customers.clone();
         let left = std::mem::replace(&mut user.profile, profile).customers;
-        self.move_member(&left, &joined);
+        self.update_member_counts(&left, &joined);
     }
 
     /// Moves a user from the customers `left` to the customers `joined` in the counts. A count that
     /// reaches zero is removed.
-    fn move_member(&mut self, left: &[String], joined: &[String]) {
+    fn update_member_counts(&mut self, left: &[String], joined: &[String]) {
         for name in left {
             if let Some(count @ 2..) = self.members.remove(name) {
                 self.members.insert(name.clone(), count - 1);
@@ -401,7 +401,7 @@ impl Accounts {
         {
             self.remove_token(&user, expired);
         }
-        self.change(&user, |user| {
+        self.update_user(&user, |user| {
             user.tokens.insert(id);
         });
         self.tokens.insert(
@@ -420,12 +420,12 @@ impl Accounts {
 
     fn remove_token(&mut self, owner: &Person, id: ApiTokenId) {
         self.tokens.remove(&id);
-        self.change(owner, |user| {
+        self.update_user(owner, |user| {
             user.tokens.remove(&id);
         });
     }
 
-    fn note_use(&mut self, used: TokenUse) {
+    fn record_token_use(&mut self, used: TokenUse) {
         if let Some(token) = self.tokens.get_mut(&used.token)
             && token
                 .last_used

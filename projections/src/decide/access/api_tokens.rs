@@ -3,7 +3,7 @@
 use log_format::event::{ApiTokenCreated, ApiTokensRevoked, ApiTokensUsed, Event, Privilege};
 
 use super::accounts::User;
-use super::reach::allow;
+use super::reach::forbid_unless;
 use super::refused::Refused;
 use super::rules::{Decided, Rules};
 use super::values::check_text;
@@ -16,8 +16,8 @@ const MAX_NETWORKS: usize = 64;
 impl Rules<'_> {
     pub(super) fn create_token(&self, mut created: ApiTokenCreated) -> Decided {
         let user = self.own_or_managed_user(created.user.id, Privilege::TokenAdmin)?;
-        self.rights.require_person()?;
-        allow(
+        self.rights.require_not_token()?;
+        forbid_unless(
             !self.rights.lacks_second_factor,
             "your role needs a second factor; set it up first",
         )?;
@@ -35,7 +35,7 @@ impl Rules<'_> {
         if let Some(foreign) = restrictions
             .customers
             .iter()
-            .find(|name| !owner_rights.reaches(name))
+            .find(|name| !owner_rights.has_access_to(name))
         {
             return Err(Refused::invalid(
                 "partitions",
@@ -93,7 +93,7 @@ impl Rules<'_> {
         ])
     }
 
-    pub(super) fn note_uses(&self, ApiTokensUsed { mut uses }: ApiTokensUsed) -> Decided {
+    pub(super) fn record_token_uses(&self, ApiTokensUsed { mut uses }: ApiTokensUsed) -> Decided {
         self.require_host_caller()?;
         uses.truncate(ApiTokensUsed::MAX_USES);
         // A time in the future would hide later uses.

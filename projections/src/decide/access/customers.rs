@@ -48,7 +48,7 @@ impl Rules<'_> {
             (
                 "API tokens",
                 self.accounts
-                    .tokens_naming(&customer, self.now)
+                    .tokens_restricted_to(&customer, self.now)
                     .next()
                     .is_some(),
             ),
@@ -76,7 +76,7 @@ impl Rules<'_> {
     }
 
     pub(super) fn check_customer(&self, field: &'static str, name: &str) -> Result<(), Refused> {
-        if self.accounts.has_customer(name) && self.rights.reaches(name) {
+        if self.accounts.has_customer(name) && self.rights.has_access_to(name) {
             return Ok(());
         }
         Err(Refused::invalid(

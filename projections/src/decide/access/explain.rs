@@ -6,7 +6,7 @@ use log_format::time::Timestamp;
 
 use super::accounts::{Accounts, ApiToken, User};
 use super::reach::rate_limited_customers;
-use super::roles::{OWN_SYSTEM_PRIVILEGES, SYSTEM, is_of_system, only_reads, privileges_of};
+use super::roles::{OWN_SYSTEM_PRIVILEGES, SYSTEM, is_system_privilege, is_read_privilege, privileges_of};
 
 /// The question whether a user has a privilege for a customer's objects.
 #[derive(Debug, Clone, Copy)]
@@ -109,13 +109,13 @@ impl Accounts {
         if token_rights.lacks_second_factor {
             findings.push(Found::SecondFactorMissing);
         }
-        if is_of_system(privilege)
+        if is_system_privilege(privilege)
             && customer != SYSTEM
             && !OWN_SYSTEM_PRIVILEGES.contains(&privilege)
         {
             findings.push(Found::OnlyInSystem);
         }
-        findings.push(if user_rights.reaches(customer) {
+        findings.push(if user_rights.has_access_to(customer) {
             Found::InCustomer
         } else {
             Found::NotInCustomer
@@ -133,9 +133,9 @@ impl Accounts {
         if let Some(token) = token {
             findings.push(if !token.is_active(now) {
                 Found::TokenExpired
-            } else if token.restrictions.is_read_only && !only_reads(privilege) {
+            } else if token.restrictions.is_read_only && !is_read_privilege(privilege) {
                 Found::TokenReadOnly
-            } else if user_rights.reaches(customer) && !token_rights.reaches(customer) {
+            } else if user_rights.has_access_to(customer) && !token_rights.has_access_to(customer) {
                 Found::TokenForOtherCustomers
             } else {
                 Found::TokenAllows

@@ -13,7 +13,7 @@ use log_format::time::Timestamp;
 
 use super::accounts::{Accounts, ApiToken, User};
 use super::refused::Refused;
-use super::roles::{SYSTEM, is_of_system, only_reads, privileges_of};
+use super::roles::{SYSTEM, is_system_privilege, is_read_privilege, privileges_of};
 use super::sessions::Sessions;
 use crate::decide::Rejection;
 
@@ -59,7 +59,7 @@ impl Accounts {
                 Ok(self.rights_of(user, None))
             }
             CredentialKind::ApiToken => {
-                let token = self.token(ApiTokenId::of(id)).filter(|token| {
+                let token = self.token(ApiTokenId::from_credential(id)).filter(|token| {
                     let networks = &token.restrictions.networks;
                     token.is_active(now)
                         && (networks.is_empty()
@@ -81,7 +81,7 @@ impl Accounts {
         let lacks_second_factor = needs_second_factor && token.is_none() && user.totp.is_none();
         let is_read_only = token.is_some_and(|token| token.restrictions.is_read_only);
         let applies = |privilege: &Privilege| {
-            !lacks_second_factor && (!is_read_only || only_reads(*privilege))
+            !lacks_second_factor && (!is_read_only || is_read_privilege(*privilege))
         };
         let customer_lists = [&user.profile.customers]
             .into_iter()
@@ -127,15 +127,15 @@ impl Rights {
     }
 
     /// Whether the caller has access to every customer, including future ones.
-    pub const fn reaches_all(&self) -> bool {
+    pub const fn has_access_to_all(&self) -> bool {
         self.customers.is_none()
     }
 
     /// Which texts of events the caller may read.
     pub fn audience(&self) -> Audience {
-        if !self.reaches(SYSTEM) {
+        if !self.has_access_to(SYSTEM) {
             Audience::Customer
-        } else if self.reaches_all() && self.privileges.len() == Privilege::ALL.len() {
+        } else if self.has_access_to_all() && self.privileges.len() == Privilege::ALL.len() {
             Audience::Administrator
         } else {
             Audience::Viewer
@@ -158,24 +158,24 @@ impl Rights {
 
     /// These rights, restricted to one customer; `None` if the caller has no access to that
     /// customer.
-    pub fn within(&self, customer: &str) -> Option<Self> {
-        self.reaches(customer).then(|| Self {
+    pub fn restricted_to(&self, customer: &str) -> Option<Self> {
+        self.has_access_to(customer).then(|| Self {
             customers: Some([customer.to_owned()].into()),
             ..self.clone()
         })
     }
 
     /// Whether the caller has access to a customer's objects.
-    pub fn reaches(&self, customer: &str) -> bool {
+    pub fn has_access_to(&self, customer: &str) -> bool {
         self.customers
             .as_ref()
             .is_none_or(|customers| customers.contains(customer))
     }
 
     /// Whether the caller has access to all of these customers. An empty list means every customer.
-    pub fn covers(&self, customers: &[String]) -> bool {
-        self.reaches_all()
-            || (!customers.is_empty() && customers.iter().all(|name| self.reaches(name)))
+    pub fn has_access_to_each(&self, customers: &[String]) -> bool {
+        self.has_access_to_all()
+            || (!customers.is_empty() && customers.iter().all(|name| self.has_access_to(name)))
     }
 
     /// Whether the caller can use a privilege.
@@ -185,26 +185,26 @@ impl Rights {
 
     /// Refuses a caller who cannot use a privilege.
     pub fn require(&self, privilege: Privilege) -> Result<(), Refused> {
-        if is_of_system(privilege) && !self.reaches(SYSTEM) {
+        if is_system_privilege(privilege) && !self.has_access_to(SYSTEM) {
             return Err(Refused::OutsideSystem);
         }
-        self.require_in_own(privilege)
+        self.require_for_own_customers(privilege)
     }
 
     /// Refuses a caller who cannot use a privilege for the systems of one customer.
     pub fn require_in(&self, customer: &str, privilege: Privilege) -> Result<(), Refused> {
-        if !self.reaches(customer) {
+        if !self.has_access_to(customer) {
             return Err(Refused::NotFound("customer", customer.to_owned()));
         }
-        self.require_in_own(privilege)
+        self.require_for_own_customers(privilege)
     }
 
     /// Refuses a caller who cannot use a privilege for the systems of all its own customers.
-    pub fn require_in_own(&self, privilege: Privilege) -> Result<(), Refused> {
+    pub fn require_for_own_customers(&self, privilege: Privilege) -> Result<(), Refused> {
         if self.privileges.contains(&privilege) {
             return Ok(());
         }
-        if !only_reads(privilege) {
+        if !is_read_privilege(privilege) {
             self.require_write_access()?;
         }
         Err(Refused::Forbidden(format!(
@@ -215,35 +215,35 @@ impl Rights {
 
     /// Refuses a read-only token.
     pub fn require_write_access(&self) -> Result<(), Refused> {
-        allow(
+        forbid_unless(
             !self.is_read_only,
             "this API token is read-only; use another one",
         )
     }
 
     /// Refuses every API token, since a stolen one must not create credentials that outlive it.
-    pub fn require_person(&self) -> Result<(), Refused> {
+    pub fn require_not_token(&self) -> Result<(), Refused> {
         let advice = "an API token cannot create tokens or change passwords and second factors; \
                       use the console, or the command line on a host";
-        allow(self.token.is_none(), advice)
+        forbid_unless(self.token.is_none(), advice)
     }
 
     /// Whether the caller may know that a user exists. Users of all customers belong to [`SYSTEM`].
-    pub fn sees(&self, user: &User) -> bool {
+    pub fn may_see_user(&self, user: &User) -> bool {
         let customers = &user.profile.customers;
         self.user == Some(user.id)
-            || customers.iter().any(|name| self.reaches(name))
-            || (customers.is_empty() && self.reaches(SYSTEM))
+            || customers.iter().any(|name| self.has_access_to(name))
+            || (customers.is_empty() && self.has_access_to(SYSTEM))
     }
 
     /// Whether the caller is this user, and not a token for only some of the user's customers.
     pub fn is_user_with_all_customers(&self, user: &User) -> bool {
-        self.user == Some(user.id) && self.covers(&user.profile.customers)
+        self.user == Some(user.id) && self.has_access_to_each(&user.profile.customers)
     }
 
     /// Whether the caller may know that a role exists.
-    pub fn sees_role(&self, role: &Role) -> bool {
-        role.customer == SYSTEM || self.reaches(&role.customer)
+    pub fn may_see_role(&self, role: &Role) -> bool {
+        role.customer == SYSTEM || self.has_access_to(&role.customer)
     }
 
     /// Refuses a caller who may not act on a user. The user must have no right that the caller
@@ -271,26 +271,26 @@ impl Rights {
                         .require_authority_over(accounts, user, Privilege::UserEdit)
                         .is_ok()
             }
-            None => self.reaches_all() && self.privileges.len() == Privilege::ALL.len(),
+            None => self.has_access_to_all() && self.privileges.len() == Privilege::ALL.len(),
         }
     }
 
     pub(super) fn require_customers(&self, customers: &[String]) -> Result<(), Refused> {
-        allow(
-            self.covers(customers),
+        forbid_unless(
+            self.has_access_to_each(customers),
             "this concerns customers that are not yours; ask an administrator",
         )
     }
 
     /// Prevents a caller who needs a second factor from granting a role that needs none. The caller
     /// could otherwise use that access to avoid the second factor.
-    pub(super) fn require_as_strict(&self, role: &Role) -> Result<(), Refused> {
+    pub(super) fn require_same_second_factor_rule(&self, role: &Role) -> Result<(), Refused> {
         let advice = format!(
             "your role needs a second factor, so you can give access only under roles that do, and {} does \
              not; ask an administrator",
             role.name
         );
-        allow(
+        forbid_unless(
             role.needs_second_factor || !self.needs_second_factor,
             &advice,
         )
@@ -319,7 +319,7 @@ pub fn rate_limited_customers(customers: &[String]) -> &[String] {
     }
 }
 
-pub(in crate::decide) fn allow(is_allowed: bool, refusal_text: &str) -> Result<(), Refused> {
+pub(in crate::decide) fn forbid_unless(is_allowed: bool, refusal_text: &str) -> Result<(), Refused> {
     if is_allowed {
         Ok(())
     } else {

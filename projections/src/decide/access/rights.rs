@@ -8,7 +8,7 @@ use log_format::event::{
 use log_format::time::Timestamp;
 
 use super::accounts::User;
-use super::reach::{Rights, allow};
+use super::reach::{Rights, forbid_unless};
 use super::refused::Refused;
 use crate::decide::{Command, CommandBody, Model, Rejection};
 
@@ -49,7 +49,7 @@ impl From<Actor> for Caller {
 
 /// Refuses a command that its host may not forward, or that its caller may not ask for. Returns the
 /// rights of a caller with a credential.
-pub(in crate::decide) fn check(
+pub(in crate::decide) fn check_rights(
     model: &Model,
     command: &Command,
     now: Timestamp,
@@ -111,13 +111,13 @@ fn check_privilege(model: &Model, rights: &Rights, body: &CommandBody) -> Result
             let is_allowed = open_sessions.all(|id| {
                 rights.may_manage_session_of(&model.accounts, model.sessions.user_of(*id))
             });
-            allow(is_allowed, "you may not end the sessions of this user")
+            forbid_unless(is_allowed, "you may not end the sessions of this user")
         }
         // The rules of these commands check the rights, which depend on the user concerned.
         CommandBody::Account(_) | CommandBody::Mail(_) | CommandBody::Compute(_) => Ok(()),
         // Each part is checked when it is decided.
         CommandBody::Together(_) => Ok(()),
-        _ => allow(rights.user.is_none(), "only a host asks for that"),
+        _ => forbid_unless(rights.user.is_none(), "only a host asks for that"),
     }
 }
 

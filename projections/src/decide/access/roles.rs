@@ -28,7 +28,7 @@ const MAX_ROLES: usize = 4_096;
 const VIEW: [Privilege; 4] = [SipRead, HostRead, LogRead, ServerRead];
 const OPERATE: [Privilege; 4] = [SipBlock, SipLists, HostOperate, ServerOperate];
 
-pub(super) static BUILT_IN: LazyLock<[Role; 6]> = LazyLock::new(|| {
+pub(super) static BUILT_IN_ROLES: LazyLock<[Role; 6]> = LazyLock::new(|| {
     let audit = [UserRead, AuditRead, AuditExport];
     let manage = [UserEdit, RoleEdit, TokenAdmin, ServerEdit, ServerEnter];
     let role = |name: &str, groups: &[&[Privilege]]| Role {
@@ -55,7 +55,7 @@ pub(super) static BUILT_IN: LazyLock<[Role; 6]> = LazyLock::new(|| {
 });
 
 pub fn is_built_in(name: &str) -> bool {
-    BUILT_IN.iter().any(|role| role.name == name)
+    BUILT_IN_ROLES.iter().any(|role| role.name == name)
 }
 
 /// A role's privileges that this version knows.
@@ -76,7 +76,7 @@ pub(super) fn privileges_of(role: &Role) -> impl Iterator<Item = Privilege> {
 }
 
 /// Whether a read-only token keeps a privilege.
-pub(super) const fn only_reads(privilege: Privilege) -> bool {
+pub(super) const fn is_read_privilege(privilege: Privilege) -> bool {
     matches!(
         privilege,
         SipRead | HostRead | LogRead | ServerRead | UserRead | AuditRead | AuditExport | CallsRead
@@ -84,7 +84,7 @@ pub(super) const fn only_reads(privilege: Privilege) -> bool {
 }
 
 /// Whether all objects of a privilege are in [`SYSTEM`].
-pub(super) const fn is_of_system(privilege: Privilege) -> bool {
+pub(super) const fn is_system_privilege(privilege: Privilege) -> bool {
     match privilege {
         SipRead | SipBlock | SipLists | SettingsEdit | HostRead | HostOperate | HostEdit
         | HostMembers | LogRead | MailEdit | CustomerEdit | AuditEdit | ServerTakeover
@@ -126,7 +126,7 @@ impl Rules<'_> {
         role.privileges.sort();
         role.privileges.dedup();
         self.rights.require_privileges_of(&role)?;
-        self.rights.require_as_strict(&role)?;
+        self.rights.require_same_second_factor_rule(&role)?;
         // A new role has no users yet.
         if before.is_some() {
             for holder in self
@@ -161,7 +161,7 @@ impl Rules<'_> {
         let role = self
             .accounts
             .role(name)
-            .filter(|role| self.rights.sees_role(role));
+            .filter(|role| self.rights.may_see_role(role));
         let role = role.ok_or_else(|| Refused::NotFound("role", name.to_owned()))?;
         self.rights
             .require_customers(std::slice::from_ref(&role.customer))?;
@@ -177,7 +177,7 @@ mod tests {
     #[test]
     fn an_older_role_that_managed_operators_still_has_all_their_privileges() {
         let old_role_reads_calls = |name: &str| {
-            let mut role = BUILT_IN
+            let mut role = BUILT_IN_ROLES
                 .iter()
                 .find(|role| role.name == name)
                 .unwrap()

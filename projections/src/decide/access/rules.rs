@@ -8,7 +8,7 @@ use log_format::ids::{CredentialId, UserId};
 use log_format::time::Timestamp;
 
 use super::accounts::{Accounts, User};
-use super::reach::{Rights, allow};
+use super::reach::{Rights, forbid_unless};
 use super::refused::Refused;
 use super::sessions::Sessions;
 use crate::decide::{Caller, Rejection};
@@ -22,7 +22,7 @@ pub(super) type Decided = Result<Vec<Event>, Refused>;
 pub(super) struct Rules<'a> {
     pub(super) accounts: &'a Accounts,
     sessions: &'a Sessions,
-    pub(super) by: &'a Caller,
+    pub(super) caller: &'a Caller,
     pub(super) rights: Rights,
     /// The leader's clock. Tokens, links and codes use it because the log's time may be ahead.
     pub(super) now: Timestamp,
@@ -39,7 +39,7 @@ impl Accounts {
         Rules {
             accounts: self,
             sessions,
-            by: &Caller::SYSTEM,
+            caller: &Caller::SYSTEM,
             rights: Rights::all(),
             now,
         }
@@ -61,7 +61,7 @@ impl Accounts {
         let rules = Rules {
             accounts: self,
             sessions,
-            by,
+            caller: by,
             rights: rights.unwrap_or_else(Rights::all),
             now,
         };
@@ -73,18 +73,18 @@ impl Accounts {
             AccountEvent::UserCreated(created) => rules.create_user(created),
             AccountEvent::UserChanged(changed) => rules.change_user(changed),
             AccountEvent::UserRemoved(removed) => rules.remove_user(removed.user.id),
-            AccountEvent::PasswordLinkIssued(issued) => rules.issue_link(issued),
+            AccountEvent::PasswordLinkIssued(issued) => rules.issue_password_link(issued),
             AccountEvent::PasswordSet(set) => rules.set_password(set),
-            AccountEvent::TotpEnrolled(enrolled) => rules.enrol(enrolled),
-            AccountEvent::TotpRemoved(removed) => rules.remove_factor(removed.user.id),
+            AccountEvent::TotpEnrolled(enrolled) => rules.enrol_second_factor(enrolled),
+            AccountEvent::TotpRemoved(removed) => rules.remove_second_factor(removed.user.id),
             AccountEvent::TotpFailed(failed) => rules.count_wrong_code(failed.user.id),
             AccountEvent::UserSignedIn(signed) => rules.sign_in(signed),
             AccountEvent::ApiTokenCreated(created) => rules.create_token(created),
             AccountEvent::ApiTokensRevoked(revoked) => rules.revoke_tokens(revoked),
-            AccountEvent::ApiTokensUsed(used) => rules.note_uses(used),
+            AccountEvent::ApiTokensUsed(used) => rules.record_token_uses(used),
             AccountEvent::SessionsUsed(used) => rules
                 .require_host_caller()
-                .map(|()| sessions.note_uses(used, now)),
+                .map(|()| sessions.record_uses(used, now)),
             AccountEvent::CustomerSuspended(_) | AccountEvent::CustomerResumed(_) => Err(
                 Refused::Forbidden("that is a command about servers, too".to_owned()),
             ),
@@ -94,7 +94,7 @@ impl Accounts {
             AccountEvent::RequestNoted(noted) => {
                 rules.require_host_caller().map(|()| vec![noted.into()])
             }
-            AccountEvent::AuditRetentionSet(set) => rules.keep_audit_for(set.days),
+            AccountEvent::AuditRetentionSet(set) => rules.set_audit_retention(set.days),
             AccountEvent::OldEventsExpire(_) => rules.let_old_events_expire(),
         }?)
     }
@@ -103,7 +103,7 @@ impl Accounts {
 impl Rules<'_> {
     /// Looks up a user that is visible to the caller.
     pub(super) fn user(&self, id: UserId) -> Result<&User, Refused> {
-        let user = self.accounts.user(id).filter(|user| self.rights.sees(user));
+        let user = self.accounts.user(id).filter(|user| self.rights.may_see_user(user));
         user.ok_or_else(|| Refused::NotFound("user", id.to_string()))
     }
 
@@ -128,7 +128,7 @@ impl Rules<'_> {
     }
 
     pub(super) fn require_host_caller(&self) -> Result<(), Refused> {
-        allow(self.by.credential.is_none(), "only a host reports that")
+        forbid_unless(self.caller.credential.is_none(), "only a host reports that")
     }
 
     /// Ends a user's sessions, except one.
@@ -137,11 +137,11 @@ impl Rules<'_> {
             |id: &CredentialId| Some(*id) != except && self.sessions.user_of(*id) == Some(user.id);
         let sessions: Vec<_> = self
             .sessions
-            .open()
+            .open_sessions()
             .map(|sign_in| sign_in.session)
             .filter(is_chosen)
             .collect();
-        let by = self.by.actor.clone();
+        let by = self.caller.actor.clone();
         (!sessions.is_empty()).then(|| {
             SessionsEnded {
                 sessions,
@@ -155,14 +155,14 @@ impl Rules<'_> {
     fn let_old_events_expire(&self) -> Decided {
         self.rights.require(Privilege::AuditEdit)?;
         let order = OldEventsExpire {
-            by: self.by.actor.clone(),
+            by: self.caller.actor.clone(),
         };
         Ok(Vec::from_iter(
             (!self.accounts.do_old_events_expire()).then(|| order.into()),
         ))
     }
 
-    fn keep_audit_for(&self, days: Option<u32>) -> Decided {
+    fn set_audit_retention(&self, days: Option<u32>) -> Decided {
         self.rights.require(Privilege::AuditEdit)?;
         if let Some(days) = days.filter(|days| *days < MIN_AUDIT_DAYS) {
             let advice =

@@ -42,7 +42,7 @@ struct Session {
 
 impl Sessions {
     /// The sessions that have not ended.
-    pub fn open(&self) -> impl Iterator<Item = &SignedIn> {
+    pub fn open_sessions(&self) -> impl Iterator<Item = &SignedIn> {
         self.by_id
             .values()
             .filter(|session| session.is_open)
@@ -57,7 +57,7 @@ impl Sessions {
 
     /// Records the use of sessions, ignoring those that are not open. A time in the future is
     /// replaced by `now`, since it would keep a session open for longer.
-    pub(super) fn note_uses(
+    pub(super) fn record_uses(
         &self,
         SessionsUsed { mut sessions, at }: SessionsUsed,
         now: Timestamp,
@@ -150,7 +150,7 @@ impl Sessions {
 }
 
 /// Records a sign-in. A repeated report does not open an ended session again.
-pub(in crate::decide) fn begin(
+pub(in crate::decide) fn record_sign_in(
     model: &Model,
     origin: &Origin,
     sign_in: SignedIn,
@@ -164,7 +164,7 @@ pub(in crate::decide) fn begin(
 }
 
 /// Records failed sign-ins.
-pub(in crate::decide) fn fail(
+pub(in crate::decide) fn record_failed_sign_ins(
     model: &Model,
     origin: &Origin,
     mut failed: SignInsFailed,
@@ -176,7 +176,7 @@ pub(in crate::decide) fn fail(
 
 /// Ends the given sessions if they are open. A sensor-only host may end only its own sessions, and
 /// therefore accepts no sessions of other hosts.
-pub(in crate::decide) fn end(
+pub(in crate::decide) fn end_sessions(
     model: &Model,
     host: HostId,
     mut ended: SessionsEnded,

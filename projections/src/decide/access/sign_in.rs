@@ -11,7 +11,7 @@ use log_format::ids::UserId;
 use log_format::time::Timestamp;
 
 use super::accounts::User;
-use super::reach::allow;
+use super::reach::forbid_unless;
 use super::refused::Refused;
 use super::rules::{Decided, Rules};
 
@@ -50,16 +50,16 @@ impl Rules<'_> {
         ])
     }
 
-    pub(super) fn issue_link(&self, issued: PasswordLinkIssued) -> Decided {
+    pub(super) fn issue_password_link(&self, issued: PasswordLinkIssued) -> Decided {
         let user = self.managed_user(issued.user.id, Privilege::UserEdit)?;
-        self.rights.require_person()?;
-        allow(
+        self.rights.require_not_token()?;
+        forbid_unless(
             self.rights.user != Some(user.id),
             "change your own password under Account",
         )?;
         self.accounts
             .role(&user.profile.role)
-            .map_or(Ok(()), |role| self.rights.require_as_strict(role))?;
+            .map_or(Ok(()), |role| self.rights.require_same_second_factor_rule(role))?;
         if !user.is_active() {
             return Err(Refused::Suspended(user.profile.email.clone()));
         }
@@ -86,7 +86,7 @@ impl Rules<'_> {
             }
         };
         let sessions_ended =
-            self.end_sessions(user, self.by.credential.map(|credential| credential.id));
+            self.end_sessions(user, self.caller.credential.map(|credential| credential.id));
         Ok([PasswordSet {
             user: user.person(),
             ..set
@@ -98,7 +98,7 @@ impl Rules<'_> {
     }
 
     /// Sets up a second factor. The user's other sessions end, since they were opened without it.
-    pub(super) fn enrol(&self, enrolled: TotpEnrolled) -> Decided {
+    pub(super) fn enrol_second_factor(&self, enrolled: TotpEnrolled) -> Decided {
         let user = self.own_account(enrolled.user.id)?;
         if user.totp.is_some() {
             return Err(Refused::Exists(
@@ -107,7 +107,7 @@ impl Rules<'_> {
             ));
         }
         let sessions_ended =
-            self.end_sessions(user, self.by.credential.map(|credential| credential.id));
+            self.end_sessions(user, self.caller.credential.map(|credential| credential.id));
         Ok([TotpEnrolled {
             user: user.person(),
             ..enrolled
@@ -118,9 +118,9 @@ impl Rules<'_> {
         .collect())
     }
 
-    pub(super) fn remove_factor(&self, id: UserId) -> Decided {
+    pub(super) fn remove_second_factor(&self, id: UserId) -> Decided {
         let user = self.own_or_managed_user(id, Privilege::UserEdit)?;
-        self.rights.require_person()?;
+        self.rights.require_not_token()?;
         Ok(user
             .totp
             .iter()
@@ -148,8 +148,8 @@ impl Rules<'_> {
     }
 
     fn own_account(&self, id: UserId) -> Result<&User, Refused> {
-        self.rights.require_person()?;
-        allow(self.rights.user == Some(id), "only the user can do that")?;
+        self.rights.require_not_token()?;
+        forbid_unless(self.rights.user == Some(id), "only the user can do that")?;
         self.user(id)
     }
 

@@ -5,7 +5,7 @@ use log_format::ids::UserId;
 
 use super::accounts::User;
 use super::api_tokens::revoke_all;
-use super::reach::allow;
+use super::reach::forbid_unless;
 use super::refused::Refused;
 use super::roles::{ADMINISTRATOR, GLOBAL_ROLES, SYSTEM};
 use super::rules::{Decided, Rules};
@@ -33,7 +33,7 @@ impl Rules<'_> {
         let user = self.managed_user(changed.user, Privilege::UserEdit)?;
         self.check_profile(user.id, &mut changed.after)?;
         let is_own_token = self.rights.token.is_some() && self.rights.user == Some(user.id);
-        allow(
+        forbid_unless(
             !(is_own_token && changed.after.differs_in_access(&user.profile)),
             "an API token cannot change its owner's e-mail address, status, role or customers; use the console",
         )?;
@@ -127,7 +127,7 @@ impl Rules<'_> {
         let visible_roles = || {
             self.accounts
                 .roles()
-                .filter(|role| self.rights.sees_role(role))
+                .filter(|role| self.rights.may_see_role(role))
         };
         let role = visible_roles()
             .find(|role| role.name == role_name)
@@ -164,7 +164,7 @@ impl Rules<'_> {
         if user.is_none_or(|user| {
             user.profile.role != role_name || user.profile.customers != *customers
         }) {
-            self.rights.require_as_strict(role)?;
+            self.rights.require_same_second_factor_rule(role)?;
         }
         self.rights.require_customers(customers)
     }

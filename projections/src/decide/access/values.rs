@@ -29,7 +29,7 @@ const SPELLINGS: [(char, &str); 9] = [
 ];
 
 /// A role's or customer's name as it is stored: `Partition Admin` is `partition-admin`.
-pub fn plain_name(input: &str) -> String {
+pub fn normalise_name(input: &str) -> String {
     input
         .trim()
         .to_ascii_lowercase()
@@ -37,10 +37,10 @@ pub fn plain_name(input: &str) -> String {
 }
 
 /// The short name for a company's name: `Bäckerei Süd` gets `backerei-sud`. A text that is already
-/// a valid name only goes through [`plain_name`]. A name without Latin letters gets a short name
+/// a valid name only goes through [`normalise_name`]. A name without Latin letters gets a short name
 /// from its hash.
 pub fn short_name(input: &str) -> String {
-    let plain = plain_name(input);
+    let plain = normalise_name(input);
     if check_name(&plain).is_ok()
         || !input.contains(char::is_alphanumeric)
         || !is_visible_line(input.trim())
@@ -69,19 +69,19 @@ pub fn short_name(input: &str) -> String {
     name.truncate(MAX_NAME_BYTES);
     if name.is_empty() {
         let hash =
-            CanonicalHasher::of(|out| composed(&input.trim().to_lowercase()).into_bytes().put(out));
+            CanonicalHasher::of(|out| to_nfc(&input.trim().to_lowercase()).into_bytes().put(out));
         return format!("customer-{:.8}", hex(&hash));
     }
     name.trim_end_matches('-').to_owned()
 }
 
 /// An e-mail address as it is stored.
-pub fn plain_email(input: &str) -> String {
-    composed(&input.trim().to_lowercase())
+pub fn normalise_email(input: &str) -> String {
+    to_nfc(&input.trim().to_lowercase())
 }
 
 /// A text in Unicode's composed form (NFC). Keyboards type `ö` as one character or as two.
-pub fn composed(text: &str) -> String {
+pub fn to_nfc(text: &str) -> String {
     if text.is_ascii() {
         text.to_owned()
     } else {
@@ -94,7 +94,7 @@ pub fn composed(text: &str) -> String {
 pub fn unicode_forms(input: &str) -> Vec<String> {
     let mut forms = vec![input.to_owned()];
     if !input.is_ascii() {
-        for form in [composed(input), input.nfd().collect()] {
+        for form in [to_nfc(input), input.nfd().collect()] {
             if !forms.contains(&form) {
                 forms.push(form);
             }

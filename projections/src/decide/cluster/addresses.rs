@@ -14,7 +14,7 @@ use crate::decide::{Model, Rejection};
 /// Decides on a host's report of its addresses. Hosts repeat reports, so one that cannot be applied
 /// yet is no error. An address of another host or of a server is left out, and a sensor-only host
 /// gets no address that would exempt it from blocks.
-pub(in crate::decide) fn report(
+pub(in crate::decide) fn decide_address_report(
     model: &Model,
     origin: &Origin,
     HostRenumbered {
@@ -28,7 +28,7 @@ pub(in crate::decide) fn report(
     require_own_report(model, origin, host)?;
     let hosts = &model.hosts;
     let compute = &model.compute;
-    let (old_addresses, old_peer) = hosts.reached_at(host);
+    let (old_addresses, old_peer) = hosts.addresses_and_peer(host);
     let is_free = |address: &IpAddr| {
         hosts.role(host) != Some(HostRole::SensorOnly)
             && (hosts.owner(*address).is_none() || special_meaning(*address).is_some())

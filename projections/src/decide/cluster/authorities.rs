@@ -61,7 +61,7 @@ impl Authorities {
     }
 
     /// A counter that grows with every change.
-    pub(crate) fn changes(&self) -> usize {
+    pub(crate) fn change_count(&self) -> usize {
         self.trusted.len() + 2 * self.retired.len()
     }
 
@@ -158,31 +158,31 @@ pub(in crate::decide) fn retire(
 /// SHA-256 of the public key in an X.509 certificate (RFC 5280, 4.1); `None` if the bytes are no
 /// certificate.
 fn key_hash(certificate: &[u8]) -> Option<[u8; 32]> {
-    let outer = Element::first(certificate)?;
+    let outer = DerElement::parse_first(certificate)?;
     if outer.tag != SEQUENCE || !outer.rest.is_empty() {
         return None;
     }
-    let signed = Element::first(outer.content)?;
-    let mut next = Element::first(signed.content)?;
+    let signed = DerElement::parse_first(outer.content)?;
+    let mut next = DerElement::parse_first(signed.content)?;
     if next.tag == VERSION {
-        next = Element::first(next.rest)?;
+        next = DerElement::parse_first(next.rest)?;
     }
     for _ in 0..FIELDS_BEFORE_KEY {
-        next = Element::first(next.rest)?;
+        next = DerElement::parse_first(next.rest)?;
     }
     (signed.tag == SEQUENCE && next.tag == SEQUENCE).then(|| Sha256::digest(next.whole).into())
 }
 
 /// One element of DER, and the bytes after it.
-struct Element<'a> {
+struct DerElement<'a> {
     tag: u8,
     whole: &'a [u8],
     content: &'a [u8],
     rest: &'a [u8],
 }
 
-impl<'a> Element<'a> {
-    fn first(bytes: &'a [u8]) -> Option<Self> {
+impl<'a> DerElement<'a> {
+    fn parse_first(bytes: &'a [u8]) -> Option<Self> {
         let (&tag, after_tag) = bytes.split_first()?;
         let (&length_byte, after_length_byte) = after_tag.split_first()?;
         let (length, header_length) = match length_byte {
@@ -249,7 +249,7 @@ mod tests {
     }
 
     /// The certificate with another key: the last byte of its public key differs.
-    fn another(number: u8) -> Vec<u8> {
+    fn certificate_with_other_key(number: u8) -> Vec<u8> {
         let mut certificate = bytes(CERTIFICATE);
         let key = certificate
             .windows(3)
@@ -302,14 +302,14 @@ mod tests {
             limit: MAX_AUTHORITIES,
         };
         assert_eq!(
-            add(&model, added(another(1))),
+            add(&model, added(certificate_with_other_key(1))),
             Err(full.clone()),
             "the unnamed one is trusted still"
         );
         model.authorities.retire(&retirement([1; 32]));
-        assert_eq!(add(&model, added(another(1))).unwrap().len(), 1);
-        model.authorities.add(&added(another(1)));
-        assert_eq!(add(&model, added(another(2))), Err(full));
+        assert_eq!(add(&model, added(certificate_with_other_key(1))).unwrap().len(), 1);
+        model.authorities.add(&added(certificate_with_other_key(1)));
+        assert_eq!(add(&model, added(certificate_with_other_key(2))), Err(full));
         assert_eq!(retire(&model, retirement(first)).unwrap().len(), 1);
         model.authorities.retire(&retirement(first));
         assert_eq!(retire(&model, retirement(first)), Ok(Vec::new()));
@@ -323,7 +323,7 @@ mod tests {
                 .authorities()
                 .map(|authority| authority.certificate.to_vec())
                 .collect::<Vec<_>>(),
-            [another(1)]
+            [certificate_with_other_key(1)]
         );
     }
 
@@ -352,12 +352,12 @@ mod tests {
         );
         // The cluster's own CA is trusted and in no event, so one more CA is allowed, which then
         // signs.
-        model.authorities.add(&added(another(1)));
+        model.authorities.add(&added(certificate_with_other_key(1)));
         let full = Rejection::ListFull {
             list: "authorities",
             limit: MAX_AUTHORITIES,
         };
-        assert_eq!(add(&model, added(another(2))), Err(full));
+        assert_eq!(add(&model, added(certificate_with_other_key(2))), Err(full));
     }
 
     #[test]
@@ -375,7 +375,7 @@ mod tests {
             list,
             limit: MAX_AUTHORITIES_EVER,
         };
-        assert_eq!(add(&model, added(another(1))), Err(full));
+        assert_eq!(add(&model, added(certificate_with_other_key(1))), Err(full));
         let long = vec![0; MAX_CERTIFICATE_BYTES + 1];
         assert!(matches!(
             add(&model, added(long)),

@@ -113,8 +113,8 @@ impl Chapters {
     }
 
     /// The next chapter to seal, if it is cut.
-    pub fn unsealed(&self) -> Option<(ChapterNumber, LogIndex)> {
-        let next = successor(self.last_sealed);
+    pub fn next_to_seal(&self) -> Option<(ChapterNumber, LogIndex)> {
+        let next = next_chapter_number(self.last_sealed);
         self.get(next).map(|chapter| (next, chapter.last))
     }
 
@@ -125,7 +125,7 @@ impl Chapters {
     }
 
     /// Counts an entry towards the open chapter, even an entry without events.
-    pub(crate) fn note_entry(&mut self, at: Timestamp) {
+    pub(crate) fn count_entry(&mut self, at: Timestamp) {
         self.open_since.get_or_insert(at);
     }
 
@@ -134,14 +134,14 @@ impl Chapters {
             ChapterEvent::Cut(ChapterCut { chapter, last }) => self.cut(*chapter, *last, at),
             ChapterEvent::Sealed(ChapterSealed { chapter, seal }) => {
                 self.last_sealed = self.last_sealed.max(Some(*chapter));
-                self.change(*chapter, |state| state.seal = Some(*seal));
+                self.update_chapter(*chapter, |state| state.seal = Some(*seal));
             }
             ChapterEvent::Witnessed(SealWitnessed {
                 chapter,
                 host,
                 signature: _,
             }) => {
-                self.change(*chapter, |state| {
+                self.update_chapter(*chapter, |state| {
                     state.witnesses.insert(*host);
                 });
             }
@@ -153,9 +153,9 @@ impl Chapters {
                 self.erased_upto = self.erased_upto.max(Some((*chapter, *last)));
             }
             ChapterEvent::RolledUp(AttackRolledUp { chapter, counts: _ }) => {
-                self.change(*chapter, |state| state.is_rolled_up = true);
+                self.update_chapter(*chapter, |state| state.is_rolled_up = true);
             }
-            ChapterEvent::StateSaved(saved) => self.states.note(saved),
+            ChapterEvent::StateSaved(saved) => self.states.record(saved),
         }
     }
 
@@ -180,13 +180,13 @@ impl Chapters {
         self.open_since = Some(cut_at); // The cut itself stands in the next chapter.
     }
 
-    fn change(&mut self, chapter: ChapterNumber, change: impl FnOnce(&mut Chapter)) {
+    fn update_chapter(&mut self, chapter: ChapterNumber, change: impl FnOnce(&mut Chapter)) {
         if let Some(chapter) = self.by_number.get_mut(&chapter) {
             change(chapter);
         }
     }
 
-    fn sealed(&self, chapter: ChapterNumber) -> Result<(&Chapter, [u8; 32]), Rejection> {
+    fn require_sealed(&self, chapter: ChapterNumber) -> Result<(&Chapter, [u8; 32]), Rejection> {
         let state = self
             .get(chapter)
             .ok_or(Rejection::UnknownChapter { chapter })?;
@@ -199,7 +199,7 @@ impl Chapters {
 
 /// The chapter that the leader should cut now: at midnight (UTC), or when the open one reaches its
 /// limits.
-pub fn due(
+pub fn due_cut(
     model: &Model,
     now: Timestamp,
     limits: &ChapterLimits,
@@ -222,7 +222,7 @@ fn day_of(at: Timestamp) -> u64 {
     at.nanos() / NANOS_PER_DAY
 }
 
-fn successor(chapter: Option<ChapterNumber>) -> ChapterNumber {
+fn next_chapter_number(chapter: Option<ChapterNumber>) -> ChapterNumber {
     ChapterNumber::new(chapter.map_or(0, ChapterNumber::get).saturating_add(1))
 }
 
@@ -239,7 +239,7 @@ pub(in crate::decide) fn cut(model: &Model, last: LogIndex) -> Result<Vec<Event>
             most,
         });
     }
-    let chapter = successor(previous_cut.map(|(chapter, _)| chapter));
+    let chapter = next_chapter_number(previous_cut.map(|(chapter, _)| chapter));
     Ok(vec![ChapterCut { chapter, last }.into()])
 }
 
@@ -256,9 +256,9 @@ pub(in crate::decide) fn seal(
     match state.seal {
         Some(seal) if seal == sealed.seal => Ok(Vec::new()),
         Some(_) => Err(Rejection::SealDiffers { chapter }),
-        None if chapter == successor(chapters.last_sealed) => Ok(vec![sealed.into()]),
+        None if chapter == next_chapter_number(chapters.last_sealed) => Ok(vec![sealed.into()]),
         None => Err(Rejection::ChapterNotSealed {
-            chapter: successor(chapters.last_sealed),
+            chapter: next_chapter_number(chapters.last_sealed),
         }),
     }
 }
@@ -286,7 +286,7 @@ pub(in crate::decide) fn witness(
             expected: SIGNATURE_BYTES,
         });
     }
-    let (state, _) = model.chapters.sealed(*chapter)?;
+    let (state, _) = model.chapters.require_sealed(*chapter)?;
     if state.witnesses.contains(&host) {
         return Ok(Vec::new());
     }
@@ -294,11 +294,11 @@ pub(in crate::decide) fn witness(
 }
 
 /// Decides on the hash of a host's saved state: the chapter must be sealed.
-pub(in crate::decide) fn announce(
+pub(in crate::decide) fn announce_state(
     model: &Model,
     saved: StateSaved,
 ) -> Result<Vec<Event>, Rejection> {
-    model.chapters.sealed(saved.chapter)?;
+    model.chapters.require_sealed(saved.chapter)?;
     Ok(Vec::from_iter(
         model
             .chapters
@@ -321,7 +321,7 @@ pub(in crate::decide) fn erase(
     {
         return Err(Rejection::AlreadyErased { chapter, upto });
     }
-    let (&Chapter { last, cut_at, .. }, _) = model.chapters.sealed(chapter)?;
+    let (&Chapter { last, cut_at, .. }, _) = model.chapters.require_sealed(chapter)?;
     let free_from = cut_at.after(MIN_AGE_FOR_ERASURE);
     if at < free_from {
         return Err(Rejection::ChapterTooYoung { chapter, free_from });
@@ -350,7 +350,7 @@ pub(in crate::decide) fn roll_up(
     {
         return Err(Rejection::AlreadyErased { chapter, upto });
     }
-    let (state, _) = model.chapters.sealed(chapter)?;
+    let (state, _) = model.chapters.require_sealed(chapter)?;
     if state.is_rolled_up {
         return Ok(Vec::new());
     }

@@ -58,7 +58,7 @@ pub struct Exclusion {
 
 impl Exclusion {
     /// The exclusion that is in force after another order. A new reason does not reset `since`.
-    pub(crate) fn after(before: Option<&Self>, order: &HostModeSet, at: Timestamp) -> Option<Self> {
+    pub(crate) fn after_order(before: Option<&Self>, order: &HostModeSet, at: Timestamp) -> Option<Self> {
         let HostModeSet {
             host: _,
             mode,
@@ -99,7 +99,7 @@ pub(crate) struct Host {
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct EventContext {
     /// The incarnation of the host that sent the command.
-    pub(crate) speaker: Incarnation,
+    pub(crate) sender_incarnation: Incarnation,
     /// The time by the sending host's clock.
     pub(crate) observed_at: Timestamp,
     /// The time of the entry.
@@ -180,7 +180,7 @@ impl Hosts {
     }
 
     /// A host's own addresses, and the address at which peers reach it.
-    pub(super) fn reached_at(&self, host: HostId) -> (BTreeSet<IpAddr>, Option<SocketAddr>) {
+    pub(super) fn addresses_and_peer(&self, host: HostId) -> (BTreeSet<IpAddr>, Option<SocketAddr>) {
         self.member(host)
             .map(|host| (host.addresses.clone(), host.peer))
             .unwrap_or_default()
@@ -218,7 +218,7 @@ impl Hosts {
             .filter(|host| host.state != HostState::Removed)
     }
 
-    fn others(&self, except: HostId) -> impl Iterator<Item = (HostId, &Host)> {
+    fn other_members(&self, except: HostId) -> impl Iterator<Item = (HostId, &Host)> {
         let members = self
             .by_id
             .iter()
@@ -230,7 +230,7 @@ impl Hosts {
 
     pub(crate) fn evolve(&mut self, event: &HostEvent, context: EventContext) {
         let EventContext {
-            speaker,
+            sender_incarnation: speaker,
             observed_at,
             accepted_at,
         } = context;
@@ -268,16 +268,16 @@ impl Hosts {
                 };
                 self.by_id.insert(*host, enrolled_host);
             }
-            HostEvent::Active(HostActive { host }) => self.set(*host, HostState::Active),
+            HostEvent::Active(HostActive { host }) => self.set_state(*host, HostState::Active),
             HostEvent::Inactive(HostInactive { host, last_heard }) => {
-                self.set(
+                self.set_state(
                     *host,
                     HostState::Inactive {
                         last_heard: *last_heard,
                     },
                 );
             }
-            HostEvent::Removed(HostRemoved { host, by: _ }) => self.set(*host, HostState::Removed),
+            HostEvent::Removed(HostRemoved { host, by: _ }) => self.set_state(*host, HostState::Removed),
             HostEvent::VersionsReported(_) => {}
             HostEvent::Renumbered(renumbered) => {
                 if let Some(host) = self.by_id.get_mut(&renumbered.host) {
@@ -304,22 +304,22 @@ impl Hosts {
             }
             HostEvent::ModeSet(order) => {
                 if let Some(host) = self.by_id.get_mut(&order.host) {
-                    host.exclusion = Exclusion::after(host.exclusion.as_ref(), order, accepted_at);
+                    host.exclusion = Exclusion::after_order(host.exclusion.as_ref(), order, accepted_at);
                 }
             }
             // `dedupe.rs` tracks lost observations, and tests only concern read models.
             HostEvent::SpoolDropped(_) | HostEvent::ProtectionTested(_) => return,
         }
-        self.owners = self.owners_now();
+        self.owners = self.compute_owners();
     }
 
-    fn set(&mut self, host: HostId, state: HostState) {
+    fn set_state(&mut self, host: HostId, state: HostState) {
         if let Some(host) = self.by_id.get_mut(&host) {
             host.state = state;
         }
     }
 
-    fn owners_now(&self) -> BTreeMap<IpAddr, HostId> {
+    fn compute_owners(&self) -> BTreeMap<IpAddr, HostId> {
         let members = self
             .by_id
             .iter()
@@ -340,7 +340,7 @@ pub(in crate::decide) fn enrol(
     now: Timestamp,
 ) -> Result<Vec<Event>, Rejection> {
     let addresses: BTreeSet<IpAddr> = addresses.into_iter().map(canonical).collect();
-    check(model, host, addresses.len())?;
+    check_enrolment(model, host, addresses.len())?;
     let existing = model.hosts.member(host);
     let peer = peer.or(existing.and_then(|existing| existing.peer));
     let role = existing.map_or(HostRole::VoterCapable, |existing| existing.role);
@@ -378,7 +378,7 @@ pub(in crate::decide) fn enrol(
 }
 
 /// A host that asks to join.
-pub(in crate::decide) struct Joining {
+pub(in crate::decide) struct JoinRequest {
     pub(in crate::decide) token: JoinTokenId,
     pub(in crate::decide) name: Text,
     pub(in crate::decide) addresses: Vec<IpAddr>,
@@ -390,10 +390,10 @@ pub(in crate::decide) struct Joining {
 /// token's secret.
 pub(in crate::decide) fn join(
     model: &Model,
-    joining: Joining,
+    joining: JoinRequest,
     now: Times,
 ) -> Result<Vec<Event>, Rejection> {
-    let Joining {
+    let JoinRequest {
         token,
         name,
         addresses,
@@ -401,19 +401,19 @@ pub(in crate::decide) fn join(
         is_witness,
     } = joining;
     let addresses: BTreeSet<IpAddr> = addresses.into_iter().map(canonical).collect();
-    let allowed_role = model.join_tokens.usable(token, now)?.role;
+    let allowed_role = model.join_tokens.require_usable(token, now)?.role;
     let former = former_identity(model, &name, &addresses, peer);
     let role = role_of_joiner(model, allowed_role, is_witness, former)?;
-    model.license.admit(
+    model.license.require_room_for_host(
         model.hosts.members().count() - usize::from(former.is_some()),
         now.log,
     )?;
-    let host = free_id(model)?;
-    check(model, host, addresses.len())?;
+    let host = next_host_id(model)?;
+    check_enrolment(model, host, addresses.len())?;
     if name.as_bytes().trim_ascii().is_empty() {
         return Err(Rejection::BlankEntry { field: "name" });
     }
-    for (host, other) in model.hosts.others(former.unwrap_or(host)) {
+    for (host, other) in model.hosts.other_members(former.unwrap_or(host)) {
         if other.name == name {
             return Err(Rejection::NameTaken {
                 name: name.visible(),
@@ -456,7 +456,7 @@ pub(in crate::decide) fn join(
     Ok([
         joined,
         former
-            .map(|former| replace(model, former, host, role))
+            .map(|former| replace_former_identity(model, former, host, role))
             .transpose()?
             .unwrap_or_default(),
     ]
@@ -481,14 +481,14 @@ fn former_identity(
     };
     model
         .hosts
-        .others(HostId::default())
+        .other_members(HostId::default())
         .find(is_former_identity)
         .map(|(id, _)| id)
 }
 
 /// Replaces a host's former identity. The former id is removed for good, with its vote and its
 /// keys.
-fn replace(
+fn replace_former_identity(
     model: &Model,
     former: HostId,
     host: HostId,
@@ -547,7 +547,7 @@ fn role_of_joiner(
 }
 
 /// The id after the highest one ever used: ids of removed hosts are never reused.
-fn free_id(model: &Model) -> Result<HostId, Rejection> {
+fn next_host_id(model: &Model) -> Result<HostId, Rejection> {
     let highest = model
         .hosts
         .by_id
@@ -591,7 +591,7 @@ pub(super) fn release_events(model: &Model, addresses: &[IpAddr], now: Timestamp
     released.collect()
 }
 
-fn check(model: &Model, host: HostId, address_count: usize) -> Result<(), Rejection> {
+fn check_enrolment(model: &Model, host: HostId, address_count: usize) -> Result<(), Rejection> {
     if host == HostId::default() {
         return Err(Rejection::UnknownHost { host });
     }
@@ -716,7 +716,7 @@ pub(in crate::decide) fn record_test(
 }
 
 /// Decides on the observations that a host's spool dropped. Only the host itself may report them.
-pub(in crate::decide) fn drop_spool(
+pub(in crate::decide) fn record_dropped_observations(
     model: &Model,
     origin: &Origin,
     dropped: SpoolDropped,
@@ -743,7 +743,7 @@ pub(in crate::decide) fn drop_spool(
             most,
         });
     }
-    if to <= model.acknowledged(host, origin.incarnation) {
+    if to <= model.acknowledged_sequence(host, origin.incarnation) {
         return Ok(Vec::new());
     }
     Ok(vec![dropped.into()])
@@ -799,7 +799,7 @@ pub(in crate::decide) fn remove(
     let has_other_host_with_role = |role| {
         model
             .hosts
-            .others(host)
+            .other_members(host)
             .any(|(_, other)| other.role == role)
     };
     if model.hosts.member(host).is_some()
@@ -814,7 +814,7 @@ pub(in crate::decide) fn remove(
         None => Err(Rejection::UnknownHost { host }),
         Some(HostState::Removed) => Err(Rejection::HostRemoved { host }),
         Some(HostState::Active | HostState::Inactive { .. })
-            if model.hosts.others(host).next().is_none() =>
+            if model.hosts.other_members(host).next().is_none() =>
         {
             Err(Rejection::LastHost { host })
         }
@@ -823,7 +823,7 @@ pub(in crate::decide) fn remove(
 }
 
 /// Decides on a new leader as far as the log can tell: it must belong to the cluster.
-pub(in crate::decide) fn transfer(model: &Model, to: HostId) -> Result<Vec<Event>, Rejection> {
+pub(in crate::decide) fn check_leadership_transfer(model: &Model, to: HostId) -> Result<Vec<Event>, Rejection> {
     match model.hosts.state(to) {
         None => Err(Rejection::UnknownHost { host: to }),
         Some(HostState::Removed) => Err(Rejection::HostRemoved { host: to }),

@@ -113,21 +113,21 @@ impl JoinTokens {
     }
 
     pub(crate) fn revoke(&mut self, JoinTokenRevoked { token, by: _ }: &JoinTokenRevoked) {
-        self.set(*token, JoinTokenState::Revoked);
+        self.set_state(*token, JoinTokenState::Revoked);
     }
 
     pub(crate) fn consume(&mut self, token: JoinTokenId, host: HostId) {
-        self.set(token, JoinTokenState::Used { host });
+        self.set_state(token, JoinTokenState::Used { host });
     }
 
-    fn set(&mut self, token: JoinTokenId, state: JoinTokenState) {
+    fn set_state(&mut self, token: JoinTokenId, state: JoinTokenState) {
         if let Some(token) = self.by_id.get_mut(&token) {
             token.state = state;
         }
     }
 
     /// The token, if a host may join with it at that time.
-    pub(in crate::decide) fn usable(
+    pub(in crate::decide) fn require_usable(
         &self,
         token: JoinTokenId,
         now: Times,

@@ -123,7 +123,7 @@ impl Licensing {
     ) -> Result<Vec<Event>, Rejection> {
         match requested {
             LicenseEvent::Applied(requested) => {
-                Ok(self.apply(LicenseApplied { by, ..requested }, now)?)
+                Ok(self.decide_new_license(LicenseApplied { by, ..requested }, now)?)
             }
             LicenseEvent::Removed(_) => {
                 let key = self
@@ -138,7 +138,7 @@ impl Licensing {
     }
 
     /// Checks that the licence allows one more host in a cluster with `members` hosts.
-    pub(in crate::decide) fn admit(
+    pub(in crate::decide) fn require_room_for_host(
         &self,
         members: usize,
         now: Timestamp,
@@ -160,7 +160,7 @@ impl Licensing {
 
     /// Decides on a new licence. A limit below the current number of hosts is accepted, and removes
     /// none of them.
-    fn apply(
+    fn decide_new_license(
         &self,
         requested: LicenseApplied,
         now: Timestamp,

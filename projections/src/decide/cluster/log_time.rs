@@ -33,13 +33,13 @@ impl Times {
     }
 
     /// The time of a log that is ahead, after `passed` of real time.
-    pub fn slowed(log: Timestamp, passed: Duration) -> Timestamp {
+    pub fn advance_slowed(log: Timestamp, passed: Duration) -> Timestamp {
         log.after(passed / SLOWDOWN_FACTOR)
     }
 
     /// The log's time when the clock shows `clock`.
-    fn log_at(self, clock: Timestamp) -> Timestamp {
-        clock.max(Self::slowed(self.log, clock.since(self.clock)))
+    fn log_time_at(self, clock: Timestamp) -> Timestamp {
+        clock.max(Self::advance_slowed(self.log, clock.since(self.clock)))
     }
 }
 
@@ -66,7 +66,7 @@ impl LogTime {
         if last.is_log_ahead()
             && let Some(ahead) = self.ahead
         {
-            ahead.log_at(last.clock)
+            ahead.log_time_at(last.clock)
         } else {
             last.clock
         }
@@ -86,10 +86,10 @@ impl LogTime {
         let is_absolute_date = |end| matches!(command, CommandBody::ListNetworks { items, .. } if items.iter().any(|item| item.expiry == Expiry::At(end)));
         for end in events
             .iter_mut()
-            .filter_map(end_of)
+            .filter_map(end_time_mut)
             .filter(|end| now.log < **end && !is_absolute_date(**end))
         {
-            *end = now.log_at(now.clock.after(end.since(now.log)));
+            *end = now.log_time_at(now.clock.after(end.since(now.log)));
         }
     }
 }
@@ -98,7 +98,7 @@ impl LogTime {
     clippy::wildcard_enum_match_arm,
     reason = "most events set no time limit"
 )]
-fn end_of(event: &mut Event) -> Option<&mut Timestamp> {
+fn end_time_mut(event: &mut Event) -> Option<&mut Timestamp> {
     match event {
         Event::Denylist(DenylistEvent::AddressBlocked(blocked)) => Some(&mut blocked.until),
         Event::Denylist(DenylistEvent::AddressDenied(denied)) => denied.until.as_mut(),

@@ -20,7 +20,7 @@ type Announced = (u32, [u8; 32]);
 pub struct States(BTreeMap<ChapterNumber, BTreeMap<HostId, Announced>>);
 
 impl States {
-    pub(super) fn note(&mut self, saved: &StateSaved) {
+    pub(super) fn record(&mut self, saved: &StateSaved) {
         self.0
             .entry(saved.chapter)
             .or_default()
@@ -47,7 +47,7 @@ impl States {
 
     /// The most often announced hash for this chapter and format version. It needs at least
     /// `at_least` hosts, and more hosts than any other hash.
-    pub fn agreed(&self, chapter: ChapterNumber, form: u32, at_least: usize) -> Option<[u8; 32]> {
+    pub fn agreed_hash(&self, chapter: ChapterNumber, form: u32, at_least: usize) -> Option<[u8; 32]> {
         let mut votes = BTreeMap::<_, usize>::new();
         for (_, hash) in self
             .0
@@ -72,17 +72,17 @@ impl States {
         let newest = self.0.iter().rfind(|(chapter, hosts)| {
             hosts
                 .values()
-                .any(|(form, _)| self.agreed(**chapter, *form, at_least).is_some())
+                .any(|(form, _)| self.agreed_hash(**chapter, *form, at_least).is_some())
         });
         newest.map(|(chapter, _)| *chapter)
     }
 
     /// The newest chapter that several hosts have saved, if this host's state differs from
     /// another's.
-    pub fn disputed(&self, host: HostId) -> Option<ChapterNumber> {
+    pub fn disputed_chapter(&self, host: HostId) -> Option<ChapterNumber> {
         let (chapter, hosts) = self.0.iter().rfind(|(_, hosts)| hosts.len() > 1)?;
         let &(form, hash) = hosts.get(&host)?;
-        (self.agreed(*chapter, form, 1) != Some(hash)).then_some(*chapter)
+        (self.agreed_hash(*chapter, form, 1) != Some(hash)).then_some(*chapter)
     }
 }
 
@@ -101,7 +101,7 @@ mod tests {
         let mut states = States::default();
         let chapter = ChapterNumber::new(3);
         let mut announce = |host, form, hash| {
-            states.note(&StateSaved {
+            states.record(&StateSaved {
                 chapter,
                 host: HostId::new(host),
                 form,
@@ -109,7 +109,7 @@ mod tests {
             });
             (
                 states.agreed_upto(2),
-                [1, 2].map(|host| states.disputed(HostId::new(host)).is_some()),
+                [1, 2].map(|host| states.disputed_chapter(HostId::new(host)).is_some()),
             )
         };
         assert_eq!(announce(1, 1, 7), (None, [false, false]));

@@ -648,7 +648,7 @@ impl ComputeCommand {
 
     /// Lets the cluster choose the host of the server that this command makes.
     #[must_use]
-    pub fn anywhere(self) -> Self {
+    pub fn on_any_host(self) -> Self {
         if let Self::Create {
             server: new,
             options,

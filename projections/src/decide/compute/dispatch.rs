@@ -7,7 +7,7 @@ use super::command::{
     RoutingCommand, Trusted,
 };
 use super::rules::{Decided, Rules};
-use crate::decide::access::reach::allow;
+use crate::decide::access::reach::forbid_unless;
 use crate::decide::{Command, Model, Refused, Rejection, Rights, Times};
 
 pub(in crate::decide) fn decide(
@@ -52,7 +52,7 @@ pub(in crate::decide) fn decide(
     if is_report {
         // A takeover or failback of a suspended customer's server completes, but leaves it stopped.
         let is_start = |event: &Event| event.kind() == log_format::event::Kind::ServerPowerSet;
-        events.retain(|event| !is_start(event) || rules.suspension_against(event).is_none());
+        events.retain(|event| !is_start(event) || rules.suspended_customer_of_start(event).is_none());
     } else if !is_resumption {
         rules.refuse_start_while_suspended(&events)?;
     }
@@ -67,7 +67,7 @@ pub(in crate::decide) fn decide(
     }
     events.extend(rules.mail_about_losses(&events));
     for event in events.iter_mut() {
-        model.compute.leave_reachability_out(event);
+        model.compute.strip_reachability(event);
     }
     Ok(events)
 }
@@ -96,7 +96,7 @@ fn dispatch_probed(rules: &Rules<'_>, Probed { claim, answers }: Probed) -> Deci
 }
 
 fn require_host(rules: &Rules<'_>) -> Result<(), Refused> {
-    allow(
+    forbid_unless(
         rules.command.by.credential.is_none(),
         "only a host reports that",
     )
@@ -104,7 +104,7 @@ fn require_host(rules: &Rules<'_>) -> Result<(), Refused> {
 
 fn dispatch(rules: &Rules<'_>, command: ComputeCommand) -> Decided {
     match command {
-        ComputeCommand::Report(report) => require_host(rules).map(|()| rules.report(report)),
+        ComputeCommand::Report(report) => require_host(rules).map(|()| rules.decide_report(report)),
         ComputeCommand::Customer {
             name: customer,
             command,
@@ -150,17 +150,17 @@ fn dispatch(rules: &Rules<'_>, command: ComputeCommand) -> Decided {
             setup,
         } => rules.create(new, options, setup, true),
         ComputeCommand::SetDefaults(change) => rules.set_defaults(&change),
-        ComputeCommand::KeepCalls(change) => rules.keep_calls(change),
+        ComputeCommand::KeepCalls(change) => rules.set_call_retention(change),
         ComputeCommand::SetTollFraudSettings(set) => rules.set_toll_fraud_settings(set),
         ComputeCommand::SetHome(set) => rules.set_home(set),
         ComputeCommand::AllowTollCalls(server) => rules.allow_toll_calls(server),
         ComputeCommand::ReadCalls {
             systems,
             with_messages: has_messages,
-        } => rules.read_calls(&systems, has_messages),
+        } => rules.record_calls_read(&systems, has_messages),
         ComputeCommand::Replicate(server) => rules.copy_now(server, false),
         ComputeCommand::BackUp(server) => rules.copy_now(server, true),
-        ComputeCommand::Enter { server, access } => rules.enter(server, access),
+        ComputeCommand::Enter { server, access } => rules.record_guest_access(server, access),
         ComputeCommand::TestCall { server, command } => rules.decide_test_call(server, command),
         ComputeCommand::Restart(server) => rules.restart(server),
         ComputeCommand::Snapshot { server, label } => rules.take_snapshot(server, label),
@@ -186,7 +186,7 @@ fn dispatch(rules: &Rules<'_>, command: ComputeCommand) -> Decided {
             server,
             change,
             options,
-        } => rules.change(server, change, options),
+        } => rules.change_server(server, change, options),
         ComputeCommand::AddAddress { server, request } => rules.add_address(server, request),
         ComputeCommand::Probed(probed) => dispatch_probed(rules, *probed),
         ComputeCommand::RemoveAddress { server, address } => rules.remove_address(server, address),
@@ -231,13 +231,13 @@ fn dispatch(rules: &Rules<'_>, command: ComputeCommand) -> Decided {
         ComputeCommand::RemovePoint(point) => rules.remove_point(point),
         ComputeCommand::Batch(command) => rules.decide_for_batch(command),
         ComputeCommand::Certificate(command) => rules.decide_for_certificate(command),
-        ComputeCommand::Cancel(task) => rules.cancel(task),
+        ComputeCommand::Cancel(task) => rules.cancel_task(task),
         ComputeCommand::DefineSchedule(definition) => rules.define_schedule(definition),
         ComputeCommand::WhenIdle {
             server,
             work,
             idle_seconds: seconds,
-        } => rules.when_idle(server, work, seconds),
+        } => rules.start_when_idle(server, work, seconds),
         ComputeCommand::Drain {
             host,
             idle_seconds: seconds,
@@ -304,7 +304,7 @@ fn dispatch_remote(rules: &Rules<'_>, command: RemoteCommand) -> Decided {
         RemoteCommand::ImportCopy(new) | RemoteCommand::TryImport(new) => rules.import(*new),
         RemoteCommand::RestoreInto(new) => rules.restore(new),
         RemoteCommand::KeepSettings(trusted) => {
-            allow(
+            forbid_unless(
                 rules.is_provider(),
                 "only the provider keeps settings that loosen a guard",
             )?;
@@ -415,7 +415,7 @@ fn dispatch_remote_report(rules: &Rules<'_>, report: RemoteReport) -> Decided {
             point,
             is_last,
         } => rules.snapshot_for_source(&site, server, point, is_last),
-        RemoteReport::Failbacks { site, open, done } => rules.follow_failbacks(&site, &open, &done),
+        RemoteReport::Failbacks { site, open, done } => rules.settle_failbacks(&site, &open, &done),
         RemoteReport::BuiltOn {
             source: site,
             server,

@@ -3,7 +3,7 @@
 use log_format::event::{Leftover, LeftoverKind, PoolRef, RecoveryPoint};
 use log_format::ids::ServerId;
 
-pub(super) fn snapshot(point: &RecoveryPoint) -> Leftover {
+pub(super) fn snapshot_leftover(point: &RecoveryPoint) -> Leftover {
     leftover_in(&point.place, point.server, LeftoverKind::Snapshot(point.id))
 }
 

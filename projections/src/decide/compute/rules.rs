@@ -36,7 +36,7 @@ pub(super) struct Rules<'a> {
 impl<'a> Rules<'a> {
     /// Whether the caller works for the provider, and not only for customers.
     pub(super) fn is_provider(&self) -> bool {
-        self.rights.reaches(SYSTEM)
+        self.rights.has_access_to(SYSTEM)
     }
 
     pub(super) fn check_quotas_for(&self, event: &Event) -> Result<(), Refused> {
@@ -76,7 +76,7 @@ impl<'a> Rules<'a> {
         let server = self
             .compute
             .server(id)
-            .filter(|server| self.rights.reaches(&server.profile.customer));
+            .filter(|server| self.rights.has_access_to(&server.profile.customer));
         let server = server.ok_or_else(|| Refused::NotFound("virtual server", id.to_string()))?;
         self.rights.require(privilege)?;
         Ok(server)
@@ -143,7 +143,7 @@ impl<'a> Rules<'a> {
 
     /// The events that start a requested task and, if needed, list its steps. Refuses if too many
     /// tasks are running.
-    pub(super) fn start(&self, subject: Option<Subject>, at: PoolRef, work: TaskKind) -> Decided {
+    pub(super) fn start_task(&self, subject: Option<Subject>, at: PoolRef, work: TaskKind) -> Decided {
         if self.compute.open.len() >= MAX_OPEN_TASKS {
             return Err(Refused::Full("tasks at work", MAX_OPEN_TASKS));
         }

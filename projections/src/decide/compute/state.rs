@@ -135,7 +135,7 @@ pub struct Server {
 
 impl Server {
     /// Whether a schedule's selection includes this server.
-    pub fn is_in(&self, selection: &Selection) -> bool {
+    pub fn is_selected_by(&self, selection: &Selection) -> bool {
         match selection {
             Selection::All => true,
             Selection::Customer(customer) => *customer == self.profile.customer,
@@ -265,7 +265,7 @@ impl ScheduleState {
         if self.follows_defaults {
             server.safety.has_schedule(&self.schedule.name)
         } else {
-            server.is_in(&self.schedule.selection)
+            server.is_selected_by(&self.schedule.selection)
         }
     }
 
@@ -283,7 +283,7 @@ impl ScheduleState {
     /// The age up to which a recovery point counts as fresh: two intervals, plus an hour for the
     /// end of daylight saving time. Intervals below an hour get that hour only just after a clock
     /// change, and otherwise five minutes for the copy itself.
-    pub fn goal(&self, server: &Server, now: Timestamp) -> Duration {
+    pub fn max_fresh_age(&self, server: &Server, now: Timestamp) -> Duration {
         let minutes = self.cycle_of(server);
         let hour = Duration::from_secs(3_600);
         let calendar = Calendar::named(&self.schedule.time_zone).unwrap_or(Calendar::UTC);
@@ -424,7 +424,7 @@ pub struct Compute {
 impl Compute {
     /// Whether the log's level has a feature.
     pub(crate) fn has(&self, feature: Feature) -> bool {
-        feature.is_in(self.level)
+        feature.is_enabled_at(self.level)
     }
 
     /// A counter that rises with every change of this state.
@@ -487,12 +487,12 @@ impl Compute {
     }
 
     /// Finds a server by its name.
-    pub fn named(&self, name: &str) -> Option<&Server> {
+    pub fn server_named(&self, name: &str) -> Option<&Server> {
         self.servers().find(|server| server.profile.name == name)
     }
 
     /// The server that has a MAC address.
-    pub fn holder_of(&self, mac: Mac) -> Option<&Server> {
+    pub fn server_with_mac(&self, mac: Mac) -> Option<&Server> {
         self.other_server_with_mac(mac, None)
     }
 

@@ -14,7 +14,7 @@ use super::state::Mail;
 use super::{customers, rules};
 use crate::alert_kinds::AlertKind;
 use crate::decide::{
-    ADMINISTRATOR, Accounts, Compute, Model, Server, User, plain_email, rate_limited_customers,
+    ADMINISTRATOR, Accounts, Compute, Model, Server, User, normalise_email, rate_limited_customers,
 };
 
 /// The maximum number of customers that are mailed about one change of alerts, since an entry holds
@@ -43,7 +43,7 @@ fn concerns_customer(
         server.is_on
             && compute.outages().open_of(server.id).is_some()
             && compute.takeover_of(server).is_none()
-            && !matches!(compute.failover_of(server, now), Some(Ok(_)))
+            && !matches!(compute.failover_decision(server, now), Some(Ok(_)))
     };
     is_beginning
         && alert.severity == Severity::Critical
@@ -57,15 +57,15 @@ fn concerns_customer(
 pub fn may_get_alerts(accounts: &Accounts, user: &User) -> bool {
     let rights = accounts.rights_of(user, None);
     let is_customer = !rate_limited_customers(&user.profile.customers).is_empty();
-    rights.require_in_own(Privilege::ServerRead).is_ok()
-        && (is_customer || (rights.reaches_all() && rights.has(Privilege::HostRead)))
+    rights.require_for_own_customers(Privilege::ServerRead).is_ok()
+        && (is_customer || (rights.has_access_to_all() && rights.has(Privilege::HostRead)))
 }
 
 impl Mail {
     /// When the mail server last accepted a mail. `None` if it accepts none at present, or if a
     /// mail to the provider has failed or was deferred since.
     pub fn proven_at(&self) -> Option<Timestamp> {
-        if self.outbox.queue(Channel::Mail).held_up() > 0 {
+        if self.outbox.queue(Channel::Mail).held_up_count() > 0 {
             return None;
         }
         self.last_success()
@@ -88,7 +88,7 @@ impl Mail {
 
     /// When the webhook last accepted a message, unless one has failed since.
     pub fn webhook_proven_at(&self) -> Option<Timestamp> {
-        if self.outbox.queue(Channel::Webhook).held_up() > 0 {
+        if self.outbox.queue(Channel::Webhook).held_up_count() > 0 {
             return None;
         }
         self.webhook_accepted_at
@@ -100,7 +100,7 @@ impl Mail {
     }
 
     /// Whether a successful test mail is new information for the log.
-    pub(super) fn is_unrecorded(&self, tested: &MailTested) -> bool {
+    pub(super) fn is_test_unrecorded(&self, tested: &MailTested) -> bool {
         self.server
             .as_ref()
             .is_some_and(|server| server.host == tested.server)
@@ -123,7 +123,7 @@ impl Mail {
             self.notifications
                 .recipients
                 .iter()
-                .any(|listed| plain_email(listed) == plain_email(&user.profile.email))
+                .any(|listed| normalise_email(listed) == normalise_email(&user.profile.email))
         };
         let is_administrator = compute.defaults().is_some() && user.profile.role == ADMINISTRATOR;
         self.alert_choices
@@ -160,7 +160,7 @@ impl Mail {
         let by_plain_address = BTreeMap::from_iter(
             users
                 .chain(listed)
-                .map(|address| (plain_email(address), address)),
+                .map(|address| (normalise_email(address), address)),
         );
         by_plain_address.into_values().cloned().collect()
     }

@@ -12,7 +12,7 @@ use log_format::ids::HostId;
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use crate::alert_kinds::{AlertKind, FRAUD_LASTS, TEST_AGAIN, count_fitting_in_event};
+use crate::alert_kinds::{AlertKind, FRAUD_ALERT_DURATION, SELF_TEST_REMEDY, count_fitting_in_event};
 use crate::decide::{Model, RefusalText, Refused, SYSTEM};
 
 /// The maximum number of open alerts. Each host may open a quarter of them, so that it cannot crowd
@@ -86,7 +86,7 @@ impl Alerts {
             .filter(|at| now.since(*at) < DISMISSAL_LASTS)
     }
 
-    /// Whether an alert was dismissed after this time, which is at most [`FRAUD_LASTS`] ago.
+    /// Whether an alert was dismissed after this time, which is at most [`FRAUD_ALERT_DURATION`] ago.
     pub(crate) fn is_dismissed_since(&self, id: &str, since: Timestamp) -> bool {
         self.dismissals.get(id).is_some_and(|at| since <= *at)
     }
@@ -186,7 +186,7 @@ impl Alerts {
 
     pub(super) fn apply_dismissed(&mut self, dismissed: &AlertDismissed, at: Timestamp) {
         self.dismissals
-            .retain(|_, dismissed_at| at.since(*dismissed_at) < FRAUD_LASTS.max(DISMISSAL_LASTS));
+            .retain(|_, dismissed_at| at.since(*dismissed_at) < FRAUD_ALERT_DURATION.max(DISMISSAL_LASTS));
         self.dismissals.insert(dismissed.alert.clone(), at);
     }
 
@@ -375,7 +375,7 @@ fn messages_about(model: &Model, alerts: &[Alert], is_beginning: bool) -> Vec<Me
     }
     // Each failed self-test is an incident of its own, which the webhook has already received.
     let is_of_test = |alert: &Alert| {
-        AlertKind::of(alert) == Some(AlertKind::Unprotected) && alert.remedy == TEST_AGAIN
+        AlertKind::of(alert) == Some(AlertKind::Unprotected) && alert.remedy == SELF_TEST_REMEDY
     };
     let is_posted = |alert: &Alert| !is_beginning || !is_of_test(alert);
     let posted = (0..).zip(alerts).filter(|(_, alert)| is_posted(alert));

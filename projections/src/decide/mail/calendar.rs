@@ -115,7 +115,7 @@ impl Calendar {
 
     /// The first moment at which local time shows this minute of the day. If a clock change skips
     /// the minute, it is the end of that gap. No zone has skipped more than a day.
-    pub fn minute_of(self, day: Day, minute: u16) -> Timestamp {
+    pub fn time_at_minute(self, day: Day, minute: u16) -> Timestamp {
         let midnight = day.date().and_time(NaiveTime::MIN);
         let mut local_times =
             (0..=1_440).map(|later| midnight + TimeDelta::minutes(i64::from(minute) + later));
@@ -133,7 +133,7 @@ impl Calendar {
     }
 
     /// The last day whose summary is due, if summaries go out at this minute of the next day.
-    pub fn last_due(self, minute: u16, now: Timestamp) -> Day {
+    pub fn last_due_summary_day(self, minute: u16, now: Timestamp) -> Day {
         let is_time = u32::from(minute) * 60 <= self.local(now).num_seconds_from_midnight();
         self.day_of(now).before(if is_time { 1 } else { 2 })
     }

@@ -134,7 +134,7 @@ fn abuse_shown_by(model: &Model, event: &Event, at: Timestamp) -> Option<(Abuse,
         }
         // This mail is about the attacking server, and is limited for that server.
         AttackEvent::Observed(attack)
-            if model.compute.is_outgoing(attack.source, attack.victim) =>
+            if model.compute.is_outgoing_attack(attack.source, attack.victim) =>
         {
             model
                 .compute
@@ -155,7 +155,7 @@ fn abuse_shown_by(model: &Model, event: &Event, at: Timestamp) -> Option<(Abuse,
 
 /// Queues the mail about abuse.
 fn abuse_mail(model: &Model, kind: Abuse, system: IpAddr, at: Timestamp) -> Option<MessagesQueued> {
-    if !model.mail.may_mail(kind, system, at) {
+    if !model.mail.may_mail_abuse(kind, system, at) {
         return None;
     }
     let topics = vec![Topic::Abuse {

@@ -31,7 +31,7 @@ const DAY: Duration = Duration::from_secs(86_400);
 const REPEAT_AFTER: Duration = Duration::from_secs(3_600);
 /// No attack mail, summary or mail about stale devices is queued for a customer while this many
 /// mails wait. The rest of the queue is reserved for mails about accounts and for the provider.
-const MAX_WAITING_BEFORE: usize = MAX_WAITING / 4;
+const MAX_WAITING_FOR_CUSTOMER_MAILS: usize = MAX_WAITING / 4;
 
 /// The users of a customer who get mails, and the mails that the customer was sent.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
@@ -54,7 +54,7 @@ impl Subscriptions {
     }
 
     /// The number of users of a customer, other than this one, who get mails.
-    pub(super) fn others(&self, customer: &str, user: UserId) -> usize {
+    pub(super) fn count_other_subscribers(&self, customer: &str, user: UserId) -> usize {
         self.0.get(customer).map_or(0, |subscription| {
             subscription.users.iter().filter(|id| **id != user).count()
         })
@@ -83,7 +83,7 @@ impl Subscriptions {
 impl Mail {
     /// Updates the subscriptions from a user's choice and customers. A newly subscribed customer
     /// gets no past summaries.
-    pub(super) fn subscribe(&mut self, user: UserId, customers: &[String], at: Timestamp) {
+    pub(super) fn update_subscriptions(&mut self, user: UserId, customers: &[String], at: Timestamp) {
         for subscription in self.subscriptions.0.values_mut() {
             subscription.users.remove(&user);
         }
@@ -141,7 +141,7 @@ impl Mail {
     }
 
     fn last_summary_due(&self, now: Timestamp) -> Day {
-        Calendar::of(&self.notifications).last_due(self.notifications.daily_minute, now)
+        Calendar::of(&self.notifications).last_due_summary_day(self.notifications.daily_minute, now)
     }
 
     /// The users of a customer who want a kind of mail and may receive it now.
@@ -152,7 +152,7 @@ impl Mail {
         wants: fn(MailChoice) -> bool,
         now: Timestamp,
     ) -> Option<Addressees> {
-        let has_queue_space = self.outbox.queue(Channel::Mail).waiting().len() < MAX_WAITING_BEFORE;
+        let has_queue_space = self.outbox.queue(Channel::Mail).waiting().len() < MAX_WAITING_FOR_CUSTOMER_MAILS;
         if !has_queue_space || !self.is_notifying() {
             return None;
         }

@@ -108,7 +108,7 @@ pub struct Claim {
 impl Message {
     /// Whether a host may claim the message: it is unclaimed, the claiming host is inactive, or the
     /// claim has expired.
-    pub fn is_free(&self, is_active: impl Fn(HostId) -> bool, now: Timestamp) -> bool {
+    pub fn is_claimable(&self, is_active: impl Fn(HostId) -> bool, now: Timestamp) -> bool {
         self.claim
             .is_none_or(|claim| !is_active(claim.host) || now.since(claim.at) >= CLAIM_TIMEOUT)
     }
@@ -172,7 +172,7 @@ impl Queue {
     }
 
     /// The number of messages that wait because the mail server or webhook accepts none.
-    pub fn held_up(&self) -> usize {
+    pub fn held_up_count(&self) -> usize {
         if self.error.is_some() {
             self.waiting.len()
         } else {
@@ -290,14 +290,14 @@ impl Outbox {
     /// The message to try now: the mail that has been due longest, or the webhook's oldest message.
     /// The provider's mails go first, but only if they are new, since one that has failed could
     /// hold up all others.
-    pub fn next(
+    pub fn next_to_send(
         &self,
         channel: Channel,
         is_active: impl Fn(HostId) -> bool,
         now: Timestamp,
     ) -> Option<&Message> {
         let queue = Some(self.queue(channel)).filter(|queue| queue.paused_until <= now)?;
-        let is_ready = |message: &&Message| message.due <= now && message.is_free(&is_active, now);
+        let is_ready = |message: &&Message| message.due <= now && message.is_claimable(&is_active, now);
         match channel {
             Channel::Mail => queue.waiting().filter(is_ready).min_by_key(|message| {
                 (message.is_for_customer || message.attempts > 0, message.due)
@@ -381,7 +381,7 @@ impl Outbox {
         }
     }
 
-    pub(super) fn finish(&mut self, number: MessageNumber, at: Timestamp) {
+    pub(super) fn record_sent(&mut self, number: MessageNumber, at: Timestamp) {
         let queue = self.queue_mut(self.channel_of(number));
         if let Some(message) = queue.waiting.remove(&number) {
             push_bounded(

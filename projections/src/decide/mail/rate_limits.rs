@@ -41,7 +41,7 @@ pub(super) struct CustomerMails {
 
 impl CustomerMails {
     /// Counts a mail about a user's account, unless the user is the provider's.
-    pub(super) fn count(&mut self, user: &User, address: &str, at: Timestamp) {
+    pub(super) fn record_mail(&mut self, user: &User, address: &str, at: Timestamp) {
         if self.day != day_of(at) {
             *self = Self {
                 day: day_of(at),
@@ -168,7 +168,7 @@ pub(in crate::decide) fn rate_limit_account_mail(
     let MailEvent::Queued(queued) = &mut **event else {
         return Ok(());
     };
-    let is_provider = caller.is_some_and(|rights| rights.reaches(SYSTEM));
+    let is_provider = caller.is_some_and(|rights| rights.has_access_to(SYSTEM));
     if is_provider {
         return Ok(());
     }

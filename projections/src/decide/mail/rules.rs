@@ -12,7 +12,7 @@ use super::calendar::Day;
 use super::causes::addresses_for;
 use super::outbox::Channel;
 use super::settings::{checked_notifications, checked_server};
-use crate::decide::access::reach::allow;
+use crate::decide::access::reach::forbid_unless;
 use crate::decide::{Command, Model, Refused, Rejection, Rights, Times, User};
 
 /// The maximum number of users who get notifications besides the recipients, so that all addresses
@@ -34,9 +34,9 @@ pub(in crate::decide) fn decide(
     });
     let rights = rights.transpose()?.unwrap_or_else(Rights::all);
     let mail = &model.mail;
-    let require_host_caller = || allow(credential.is_none(), "only a host reports that");
+    let require_host_caller = || forbid_unless(credential.is_none(), "only a host reports that");
     let message_of_attempt = |attempt: Attempt| {
-        require_host_caller().and(allow(
+        require_host_caller().and(forbid_unless(
             attempt.host == command.origin.host,
             "a host reports only its own attempts",
         ))?;
@@ -65,7 +65,7 @@ pub(in crate::decide) fn decide(
         MailEvent::Chosen(chosen) => choose_notifications(model, &rights, &chosen)?,
         MailEvent::AlertMailsChosen(chosen) => choose_alerts(model, &rights, &chosen)?,
         MailEvent::Tested(tested) => {
-            require_host_caller().map(|()| mail.is_unrecorded(&tested).then(|| tested.into()))?
+            require_host_caller().map(|()| mail.is_test_unrecorded(&tested).then(|| tested.into()))?
         }
         MailEvent::TestRefused(refused) => {
             require_host_caller().map(|()| mail.refusal_event(refused))?
@@ -87,7 +87,7 @@ pub(in crate::decide) fn decide(
         MailEvent::Claimed(claimed) => message_of_attempt(claimed.attempt)?
             .filter(|message| message.attempts.checked_add(1) == Some(claimed.attempt.number))
             .filter(|message| {
-                message.is_free(|host| model.host_is_active(host) == Some(true), now.log)
+                message.is_claimable(|host| model.host_is_active(host) == Some(true), now.log)
             })
             .map(|_| claimed.into()),
         MailEvent::Sent(sent) => message_of_attempt(sent.attempt)?.map(|_| sent.into()),
@@ -151,7 +151,7 @@ fn visible_user<'a>(
     rights: &Rights,
     id: log_format::ids::UserId,
 ) -> Result<&'a User, Refused> {
-    let user = model.accounts.user(id).filter(|user| rights.sees(user));
+    let user = model.accounts.user(id).filter(|user| rights.may_see_user(user));
     user.ok_or_else(|| Refused::NotFound("user", id.to_string()))
 }
 
@@ -169,9 +169,9 @@ fn choose_notifications(
         let may_know = model
             .accounts
             .rights_of(user, None)
-            .require_in_own(Privilege::SipRead)
+            .require_for_own_customers(Privilege::SipRead)
             .is_ok();
-        allow(may_know, "mails about attacks need the privilege sip.read")?;
+        forbid_unless(may_know, "mails about attacks need the privilege sip.read")?;
         check_subscriber_limit(model, user)?;
     }
     let is_new = model.mail.choices.get(&user.id) != Some(choice);
@@ -195,7 +195,7 @@ fn choose_alerts(
         rights.require_authority_over(&model.accounts, user, Privilege::UserEdit)?;
     }
     let advice = "mails about alerts need the privilege vps.read, and for the provider's users host.read for all customers";
-    allow(!is_wanted || may_get_alerts(&model.accounts, user), advice)?;
+    forbid_unless(!is_wanted || may_get_alerts(&model.accounts, user), advice)?;
     let is_new = model.mail.alert_choices.get(&user.id) != Some(&is_wanted);
     Ok(is_new.then(|| {
         AlertMailsChosen {
@@ -213,7 +213,7 @@ fn check_subscriber_limit(model: &Model, user: &User) -> Result<(), Refused> {
     let customers = crate::decide::rate_limited_customers(&user.profile.customers);
     if let Some(full_customer) = customers
         .iter()
-        .find(|name| model.mail.subscriptions.others(name, user.id) >= MAX_OF_CUSTOMER)
+        .find(|name| model.mail.subscriptions.count_other_subscribers(name, user.id) >= MAX_OF_CUSTOMER)
     {
         let detail = format!(
             "{MAX_OF_CUSTOMER} users of {full_customer} get notifications, which is the limit"

@@ -40,7 +40,7 @@ pub(super) fn checked_server(
         ehlo_name,
         oauth,
     } = &server;
-    if !is_host(host) {
+    if !is_host_name_or_address(host) {
         return Err(Refused::invalid(
             "host",
             host,
@@ -63,7 +63,7 @@ pub(super) fn checked_server(
             "is half a sign-in; give user and password, or neither",
         ));
     }
-    if !(ehlo_name.is_empty() || is_host(ehlo_name) && ehlo_name.parse::<IpAddr>().is_err()) {
+    if !(ehlo_name.is_empty() || is_host_name_or_address(ehlo_name) && ehlo_name.parse::<IpAddr>().is_err()) {
         return Err(Refused::invalid(
             "ehlo_name",
             ehlo_name,
@@ -159,7 +159,7 @@ pub(super) fn checked_notifications(mut wanted: Notifications) -> Result<Notific
     })
 }
 
-fn is_host(host: &str) -> bool {
+fn is_host_name_or_address(host: &str) -> bool {
     let is_letter = |letter: char| letter.is_ascii_alphanumeric() || matches!(letter, '-' | '_');
     let is_label = |label: &str| !label.is_empty() && label.chars().all(is_letter);
     host.parse::<IpAddr>().is_ok()

@@ -17,7 +17,7 @@ use super::alerts::Alerts;
 use super::calendar::{Calendar, Day};
 use super::outbox::{Channel, Outbox};
 use super::rate_limits::{CustomerMails, account_of};
-use crate::decide::{Accounts, ApiToken, User, plain_email};
+use crate::decide::{Accounts, ApiToken, User, normalise_email};
 use crate::digest::{Canonical, CanonicalHasher};
 
 /// The rate limits for mails about attacks: a number of mails and its time window.
@@ -78,12 +78,12 @@ impl Mail {
     /// The notifications that a user wants. A user who has not chosen gets all of them if listed as
     /// a recipient, and otherwise none.
     pub fn choice_of(&self, user: &User) -> MailChoice {
-        let user_email = plain_email(&user.profile.email);
+        let user_email = normalise_email(&user.profile.email);
         let is_listed = self
             .notifications
             .recipients
             .iter()
-            .any(|listed| plain_email(listed) == user_email);
+            .any(|listed| normalise_email(listed) == user_email);
         let default_choice = MailChoice {
             each_attack: is_listed,
             daily_summary: is_listed,
@@ -107,15 +107,13 @@ impl Mail {
     }
 
     /// The mails that are due by the clock alone: daily summaries and warnings of expiring tokens.
-    pub fn due(&self, accounts: &Accounts, now: Timestamp) -> Vec<Topic> {
+    pub fn due_topics(&self, accounts: &Accounts, now: Timestamp) -> Vec<Topic> {
         let warnings = accounts.users().flat_map(|user| {
-            let due = accounts
+            let mut due: Vec<_> = accounts
                 .tokens_of(user, now)
-                .filter_map(move |token| self.warning_due(token, now));
-            due.filter(move |_| {
-                self.check_rate_limit(accounts, user, &user.profile.email, now)
-                    .is_ok()
-            })
+                .filter_map(move |token| self.warning_due(token, now)).collect();
+ if !due.is_empty() && self.check_rate_limit(accounts, user, &user.profile.email, now).is_err() { due.clear(); }
+ due
         });
         let summary = self.summary_due(now).map(|Day(day)| Topic::Summary { day });
         summary.into_iter().chain(warnings).collect()
@@ -129,7 +127,7 @@ impl Mail {
     pub(super) fn summary_due(&self, now: Timestamp) -> Option<Day> {
         let since = self.summaries_since?;
         let last_due =
-            |at| Calendar::of(&self.notifications).last_due(self.notifications.daily_minute, at);
+            |at| Calendar::of(&self.notifications).last_due_summary_day(self.notifications.daily_minute, at);
         let done = Day(self.last_summary)
             .max(last_due(since))
             .max(last_due(now).before(MAX_LATE_SUMMARIES));
@@ -184,7 +182,7 @@ impl Mail {
     }
 
     /// Whether this abuse of a system may be mailed now.
-    pub(super) fn may_mail(&self, kind: Abuse, system: IpAddr, now: Timestamp) -> bool {
+    pub(super) fn may_mail_abuse(&self, kind: Abuse, system: IpAddr, now: Timestamp) -> bool {
         let recent = || {
             self.abuses
                 .iter()
@@ -261,11 +259,11 @@ impl Mail {
         {
             self.choices.remove(&removed.user.id);
             self.alert_choices.remove(&removed.user.id);
-            self.subscribe(removed.user.id, &[], at);
+            self.update_subscriptions(removed.user.id, &[], at);
         } else if let Event::Account(event) = event
             && let AccountEvent::UserChanged(changed) = &**event
         {
-            self.subscribe(changed.user, &changed.after.customers, at);
+            self.update_subscriptions(changed.user, &changed.after.customers, at);
         } else if let Event::Account(event) = event
             && let AccountEvent::CustomerRemoved(removed) = &**event
         {
@@ -289,7 +287,7 @@ impl Mail {
             MailEvent::NotificationsSet(set) => self.notifications.clone_from(&set.after),
             MailEvent::Chosen(chosen) => {
                 self.choices.insert(chosen.user.id, chosen.choice);
-                self.subscribe(chosen.user.id, &chosen.user.customers, at);
+                self.update_subscriptions(chosen.user.id, &chosen.user.customers, at);
             }
             MailEvent::LoginOrdered(_) => {} // Its entry also queues the mail.
             MailEvent::Queued(queued) => {
@@ -301,7 +299,7 @@ impl Mail {
                 if let (Some(user), Addressees::Mail(addresses)) = (user, &queued.to) {
                     addresses
                         .iter()
-                        .for_each(|address| self.customer_mails.count(user, address, at));
+                        .for_each(|address| self.customer_mails.record_mail(user, address, at));
                 }
                 self.outbox.add(queued, user, index, at);
             }
@@ -316,7 +314,7 @@ impl Mail {
                     Some(false) => self.webhook_accepted_at = Some(at),
                     None => {}
                 }
-                self.outbox.finish(sent.attempt.message, at);
+                self.outbox.record_sent(sent.attempt.message, at);
             }
             MailEvent::Tested(_) => self.accepted_at = Some(at),
             MailEvent::TestRefused(_) => self.accepted_at = None,

@@ -24,14 +24,14 @@ fn ten_thousand_attackers_make_ten_mails_at_once_and_a_hundred_a_day() {
     }
     let is_last = |message: &Message| matches!(message.topic, Topic::Attack { is_last: true, .. });
     assert_eq!(
-        world.mails().map(is_last).collect::<Vec<_>>(),
+        world.waiting_mails().map(is_last).collect::<Vec<_>>(),
         [[false; 9].as_slice(), &[true]].concat()
     );
     for number in 10_000..20_000 {
         world.now = world.now.after(8 * SECOND);
         world.attack(number, Sanction::Block);
     }
-    assert_eq!(world.mails().count(), 100);
+    assert_eq!(world.waiting_mails().count(), 100);
 }
 
 #[test]
@@ -58,7 +58,7 @@ fn an_incident_has_one_mail_and_no_event_keeps_an_unblocked_source() {
         }
     };
     assert_eq!(
-        world.mails().filter_map(group).collect::<Vec<_>>(),
+        world.waiting_mails().filter_map(group).collect::<Vec<_>>(),
         [source(1), VICTIM]
     );
 }
@@ -69,7 +69,7 @@ fn a_stolen_account_is_mailed_during_a_flood_once_an_hour_and_24_times_a_day() {
     for number in 0..20 {
         world.attack(number, Sanction::Block);
     }
-    world.notify(|set| set.each_attack = false);
+    world.change_notifications(|set| set.each_attack = false);
     let fraud = |world: &mut World, victim| {
         world.run(
             1,
@@ -82,7 +82,7 @@ fn a_stolen_account_is_mailed_during_a_flood_once_an_hour_and_24_times_a_day() {
             ),
         );
         world
-            .mails()
+            .waiting_mails()
             .filter(|mail| {
                 matches!(
                     mail.topic,
@@ -124,7 +124,7 @@ fn guessing_among_working_phones_has_its_own_mail_unless_the_source_is_exempt() 
     };
     let topics = |world: &World| {
         world
-            .mails()
+            .waiting_mails()
             .map(|mail| mail.topic.clone())
             .collect::<Vec<_>>()
     };
@@ -161,12 +161,12 @@ fn each_switch_stops_its_mails() {
     ];
     for change in switches_off {
         let mut world = World::new();
-        world.notify(change);
+        world.change_notifications(change);
         world.attack(1, Sanction::Block);
-        assert_eq!(world.mails().count(), 0);
+        assert_eq!(world.waiting_mails().count(), 0);
     }
     let mut world = World::new();
-    world.notify(|set| set.daily_summary = false);
+    world.change_notifications(|set| set.daily_summary = false);
     assert_eq!(
         world.model.mail.summary_due(world.now.after(72 * HOUR)),
         None
@@ -184,19 +184,19 @@ fn a_year_has_one_summary_for_each_day_sent_on_the_next() {
     ] {
         let mut world = World::new();
         let calendar = Calendar::named(zone).unwrap();
-        world.notify(|set| (set.time_zone, set.daily_minute) = (zone.to_owned(), minute));
+        world.change_notifications(|set| (set.time_zone, set.daily_minute) = (zone.to_owned(), minute));
         for _ in 0..366 * 48 {
             world.now = world.now.after(HOUR / 2);
-            for topic in world.model.mail.due(&world.model.accounts, world.now) {
+            for topic in world.model.mail.due_topics(&world.model.accounts, world.now) {
                 world.queue(&topic);
                 world.queue(&topic);
             }
         }
         let first = calendar
-            .day_of(world.mails().next().unwrap().queued_at)
+            .day_of(world.waiting_mails().next().unwrap().queued_at)
             .before(1);
-        assert_eq!(world.mails().count(), 366, "{zone}");
-        for (day, message) in (first.0..).zip(world.mails()) {
+        assert_eq!(world.waiting_mails().count(), 366, "{zone}");
+        for (day, message) in (first.0..).zip(world.waiting_mails()) {
             assert_eq!(message.topic, Topic::Summary { day }, "{zone}");
             assert_eq!(
                 calendar.day_of(message.queued_at),
@@ -214,7 +214,7 @@ fn after_a_long_stop_a_week_of_summaries_is_made_up() {
     while let Some(Day(day)) = world.model.mail.summary_due(world.now) {
         world.queue(&Topic::Summary { day });
     }
-    assert_eq!(world.mails().count(), 7);
+    assert_eq!(world.waiting_mails().count(), 7);
 }
 
 #[test]
@@ -245,7 +245,7 @@ fn one_host_holds_a_claim_until_it_is_gone_or_hangs() {
         ),
         "a late success counts"
     );
-    assert_eq!(world.mails().count(), 0);
+    assert_eq!(world.waiting_mails().count(), 0);
 }
 
 #[test]
@@ -257,8 +257,8 @@ fn pauses_grow_and_a_mail_that_is_given_up_can_be_retried() {
     for number in 1.. {
         assert!(world.claim(1, number) && world.fail(attempt(1, number), FailureScope::Server));
         let outbox = &world.model.mail.outbox;
-        assert_eq!(outbox.next(Channel::Mail, |_| true, world.now), None);
-        let Some(due) = world.mails().next().map(|message| message.due) else {
+        assert_eq!(outbox.next_to_send(Channel::Mail, |_| true, world.now), None);
+        let Some(due) = world.waiting_mails().next().map(|message| message.due) else {
             break;
         };
         pauses.push(due.since(world.now).as_secs());
@@ -272,7 +272,7 @@ fn pauses_grow_and_a_mail_that_is_given_up_can_be_retried() {
             .model
             .mail
             .outbox
-            .next(Channel::Mail, |_| true, world.now.after(SECOND))
+            .next_to_send(Channel::Mail, |_| true, world.now.after(SECOND))
             .is_some()
     );
 }
@@ -364,7 +364,7 @@ fn the_webhook_gets_incidents_in_order_and_each_failing_firewall_once() {
             .model
             .mail
             .outbox
-            .next(Channel::Webhook, |_| true, world.now.after(SECOND)),
+            .next_to_send(Channel::Webhook, |_| true, world.now.after(SECOND)),
         None
     );
     world.run(1, set(1, b""));
@@ -393,7 +393,7 @@ fn the_webhook_gets_its_pause_and_a_message_that_keeps_failing_is_overtaken() {
         });
     }
     let next = |world: &World, seconds| {
-        let next = world.model.mail.outbox.next(
+        let next = world.model.mail.outbox.next_to_send(
             Channel::Webhook,
             |_| true,
             world.now.after(SECOND * seconds),
@@ -425,7 +425,7 @@ fn the_webhook_gets_its_pause_and_a_message_that_keeps_failing_is_overtaken() {
 fn the_owner_of_a_token_is_warned_once_at_each_step_that_its_life_has() {
     for (days, expected) in [(30, vec![14, 3, 1]), (7, vec![3, 1]), (1, vec![])] {
         let mut world = World::new();
-        world.notify(|set| set.is_enabled = false);
+        world.change_notifications(|set| set.is_enabled = false);
         let [email, role] = ["ana@example.net", "viewer"].map(str::to_owned);
         let id = UserId::new([1; 16]);
         let profile = Profile {
@@ -463,7 +463,7 @@ fn the_owner_of_a_token_is_warned_once_at_each_step_that_its_life_has() {
             world
                 .model
                 .mail
-                .due(&world.model.accounts, world.now)
+                .due_topics(&world.model.accounts, world.now)
                 .iter()
                 .for_each(|topic| world.queue(topic));
         }
@@ -474,15 +474,15 @@ fn the_owner_of_a_token_is_warned_once_at_each_step_that_its_life_has() {
                 None
             }
         };
-        assert_eq!(world.mails().filter_map(step).collect::<Vec<_>>(), expected);
+        assert_eq!(world.waiting_mails().filter_map(step).collect::<Vec<_>>(), expected);
     }
 }
 
 #[test]
 fn an_address_that_has_never_signed_in_gets_five_mails_a_day() {
     let mut world = World::new();
-    let user = world.customer("bank", 1);
-    assert_eq!(world.invite(&user), 5);
+    let user = world.add_customer_user("bank", 1);
+    assert_eq!(world.invite_until_refused(&user), 5);
     let before = Box::new(world.model.accounts.user(user.id).unwrap().profile.clone());
     let after = Box::new(Profile {
         status: UserStatus::Suspended,
@@ -505,9 +505,9 @@ fn an_address_that_has_never_signed_in_gets_five_mails_a_day() {
             after: before,
         }),
     );
-    assert_eq!(world.mails().count(), 5);
+    assert_eq!(world.waiting_mails().count(), 5);
     world.now = world.now.after(24 * HOUR);
-    assert_eq!(world.invite(&user), 5);
+    assert_eq!(world.invite_until_refused(&user), 5);
 }
 
 #[test]
@@ -515,32 +515,32 @@ fn new_addresses_give_a_customer_no_more_mails() {
     let mut world = World::new();
     let mut sent = 0;
     for number in 0..50 {
-        let user = world.customer("bank", number);
-        sent += world.invite(&user);
+        let user = world.add_customer_user("bank", number);
+        sent += world.invite_until_refused(&user);
         world.run(1, CommandBody::account(UserRemoved { user }));
     }
-    let neighbour = world.customer("shop", 50);
-    assert_eq!([sent, world.invite(&neighbour)], [103, 5]);
+    let neighbour = world.add_customer_user("shop", 50);
+    assert_eq!([sent, world.invite_until_refused(&neighbour)], [103, 5]);
 }
 
 #[test]
 fn many_customers_leave_half_of_the_outbox_and_the_first_turn_to_the_provider() {
     let mut world = World::new();
     for number in 0..1_100 {
-        let user = world.customer(&format!("loud-{}", number / 20), number);
-        world.invite(&user);
+        let user = world.add_customer_user(&format!("loud-{}", number / 20), number);
+        world.invite_until_refused(&user);
     }
     assert!(
-        (4_900..=MAX_WAITING / 2).contains(&world.mails().count()),
+        (4_900..=MAX_WAITING / 2).contains(&world.waiting_mails().count()),
         "{}",
-        world.mails().count()
+        world.waiting_mails().count()
     );
     world.attack(1, Sanction::Block);
     let next = world
         .model
         .mail
         .outbox
-        .next(Channel::Mail, |_| true, world.now.after(SECOND));
+        .next_to_send(Channel::Mail, |_| true, world.now.after(SECOND));
     assert_eq!(next.unwrap().to.as_deref(), Some("noc@example.net"));
 }
 
@@ -548,8 +548,8 @@ fn many_customers_leave_half_of_the_outbox_and_the_first_turn_to_the_provider() 
 fn a_full_outbox_gives_up_a_customers_mail_first() {
     let mut world = World::new();
     world.attack(1, Sanction::Block);
-    let user = world.customer("bank", 1);
-    world.invite(&user);
+    let user = world.add_customer_user("bank", 1);
+    world.invite_until_refused(&user);
     let topic = Topic::ReplicationRecovered {
         server: Text::default(),
         target: Text::default(),
@@ -625,7 +625,7 @@ impl World {
                 before: None,
             }),
         );
-        world.notify(|set| set.recipients.push("noc@example.net".to_owned()));
+        world.change_notifications(|set| set.recipients.push("noc@example.net".to_owned()));
         world
     }
 
@@ -635,7 +635,7 @@ impl World {
     }
 
     /// Adds a user, and the customer if it is new.
-    fn customer(&mut self, customer: &str, number: u128) -> Person {
+    fn add_customer_user(&mut self, customer: &str, number: u128) -> Person {
         let customer = customer.to_owned();
         if !self.model.accounts.has_customer(&customer) {
             self.run(
@@ -667,7 +667,7 @@ impl World {
     }
 
     /// Asks for log-in details until that is refused. Returns how many were queued.
-    fn invite(&mut self, user: &Person) -> usize {
+    fn invite_until_refused(&mut self, user: &Person) -> usize {
         let order = || {
             CommandBody::mail(LoginMailOrdered {
                 user: user.clone(),
@@ -702,7 +702,7 @@ impl World {
         Ok(!envelope.events.is_empty())
     }
 
-    fn notify(&mut self, change: impl FnOnce(&mut Notifications)) {
+    fn change_notifications(&mut self, change: impl FnOnce(&mut Notifications)) {
         let mut after = self.model.mail.notifications.clone();
         change(&mut after);
         self.run(
@@ -754,7 +754,7 @@ impl World {
         )
     }
 
-    fn mails(&self) -> impl Iterator<Item = &Message> {
+    fn waiting_mails(&self) -> impl Iterator<Item = &Message> {
         self.model.mail.outbox.queue(Channel::Mail).waiting()
     }
 }

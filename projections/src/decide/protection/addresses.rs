@@ -139,8 +139,8 @@ impl Histories {
 
     fn push(&mut self, source: IpAddr, victims: Seen<IpAddr>, hosts: Seen<HostId>, at: Timestamp) {
         let history = self.blocks.entry(source).or_default();
-        history.victims = history.victims.and(victims);
-        history.hosts = history.hosts.and(hosts);
+        history.victims = history.victims.merged_with(victims);
+        history.hosts = history.hosts.merged_with(hosts);
         let blocks = &mut history.blocks;
         if let Some(last) = blocks.back() {
             self.ages.remove(&(*last, source));
@@ -154,11 +154,11 @@ impl Histories {
             if at < last.after(HISTORY) && self.blocks.len() <= MAX_HISTORIES {
                 break;
             }
-            self.take(oldest);
+            self.remove(oldest);
         }
     }
 
-    fn take(&mut self, source: IpAddr) {
+    fn remove(&mut self, source: IpAddr) {
         let history = self.blocks.remove(&source).unwrap_or_default();
         if let Some(last) = history.blocks.back() {
             self.ages.remove(&(*last, source));
@@ -228,7 +228,7 @@ impl Addresses {
 
     /// When the next block, denial or allowance ends.
     pub(crate) fn next_end(&self) -> Option<Timestamp> {
-        let crowded_out = self.crowded_out().next().map(|(end, _)| end);
+        let crowded_out = self.denials_ending_for_space().next().map(|(end, _)| end);
         let ends = [
             self.blocks.next_end(),
             self.denied.next_end(),
@@ -244,7 +244,7 @@ impl Addresses {
     }
 
     /// When the automatic denials end because the list is full, the earliest first.
-    pub(crate) fn crowded_out(&self) -> impl Iterator<Item = (Timestamp, IpNet)> {
+    pub(crate) fn denials_ending_for_space(&self) -> impl Iterator<Item = (Timestamp, IpNet)> {
         let is_full = self.denied.len() >= MAX_DENIED;
         let oldest = if is_full {
             self.automatic.iter()
@@ -284,7 +284,7 @@ impl Addresses {
     }
 
     /// Whether an administrator released the source after `observed_at`.
-    pub(crate) fn is_forgiven(
+    pub(crate) fn was_released_since(
         &self,
         source: IpAddr,
         observed_at: Timestamp,
@@ -329,8 +329,8 @@ impl Addresses {
             return false;
         }
         self.histories.blocks.get(&source).is_some_and(|history| {
-            history.victims.and(victims) == Seen::Several
-                || history.hosts.and(hosts) == Seen::Several
+            history.victims.merged_with(victims) == Seen::Several
+                || history.hosts.merged_with(hosts) == Seen::Several
         })
     }
 
@@ -413,15 +413,15 @@ impl Addresses {
             // After a manual release the address has no history.
             ReleaseCause::Manual { by: _ } => {
                 self.remove_denial(&IpNet::from(*source));
-                self.forgive(*source, at);
+                self.clear_history(*source, at);
             }
         }
     }
 
     /// Deletes the history, so that the next block is not longer, and ignores late reports of
     /// earlier attacks.
-    fn forgive(&mut self, source: IpAddr, at: Timestamp) {
-        self.histories.take(source);
+    fn clear_history(&mut self, source: IpAddr, at: Timestamp) {
+        self.histories.remove(source);
         self.port_blocks.forget((source, 0)..=(source, u16::MAX));
         self.system_blocks
             .forget((source, (FIRST_ADDRESS, None))..=(source, (LAST_ADDRESS, Some(u16::MAX))));
@@ -478,7 +478,7 @@ impl Addresses {
             }
             AddressList::Deny => self
                 .remove_denial(network)
-                .filter(|denial| denial.lasts(at)),
+                .filter(|denial| denial.is_in_force(at)),
         };
         match (cause, denied) {
             (ReleaseCause::Expired, _)
@@ -504,7 +504,7 @@ impl Addresses {
             ) => {}
         }
         let source = network.network();
-        self.forgive(source, at);
+        self.clear_history(source, at);
         Some(source)
     }
 }

@@ -61,14 +61,14 @@ impl Tally {
         Self {
             proven: self.proven.saturating_add(other.proven),
             unproven: self.unproven.saturating_add(other.unproven),
-            witness: self.witness.and(other.witness),
+            witness: self.witness.merged_with(other.witness),
         }
     }
 
     /// The evidence with which these failures trigger a rule of `limit`, if they do. Proven
     /// evidence needs at least half of them to be proven, so that a spoofer cannot have an address
     /// blocked after a lucky echo. An unproven failure counts half.
-    pub(crate) fn triggers(self, limit: u32) -> Option<Evidence> {
+    pub(crate) fn triggering_evidence(self, limit: u32) -> Option<Evidence> {
         let weight = u64::from(self.proven) * 2 + u64::from(self.unproven);
         if limit <= self.proven && self.unproven <= self.proven {
             return Some(match self.witness {
@@ -115,7 +115,7 @@ impl Window {
         }
     }
 
-    fn last(&self) -> u64 {
+    fn last_second(&self) -> u64 {
         self.buckets.back().map_or(0, |bucket| bucket.second)
     }
 
@@ -167,13 +167,13 @@ impl AuthFailures {
             window.add(second, tally);
             return self.insert(source, window);
         };
-        let before = (window.is_proven(), window.last());
+        let before = (window.is_proven(), window.last_second());
         window.add(second, tally);
-        let after = (window.is_proven(), window.last());
+        let after = (window.is_proven(), window.last_second());
         // Within a busy second neither changes for most sources.
         if before != after {
-            self.ages_of(before.0).remove(&(before.1, source));
-            self.ages_of(after.0).insert((after.1, source));
+            self.ages_by_proof_mut(before.0).remove(&(before.1, source));
+            self.ages_by_proof_mut(after.0).insert((after.1, source));
         }
     }
 
@@ -186,7 +186,7 @@ impl AuthFailures {
             }
             self.evict();
         }
-        self.ages_mut(&window).insert((window.last(), source));
+        self.ages_mut(&window).insert((window.last_second(), source));
         self.sources.insert(source, window);
     }
 
@@ -200,7 +200,7 @@ impl AuthFailures {
                 .buckets
                 .retain(|bucket| is_in_window(bucket.second, second));
             if !window.buckets.is_empty() {
-                kept.ages_mut(&window).insert((window.last(), source));
+                kept.ages_mut(&window).insert((window.last_second(), source));
                 kept.sources.insert(source, window);
             }
         }
@@ -209,12 +209,12 @@ impl AuthFailures {
 
     /// Drops a source's failed authentications.
     pub(crate) fn forget(&mut self, source: IpAddr) {
-        self.take(source);
+        self.remove_source(source);
     }
 
-    fn take(&mut self, source: IpAddr) -> Option<Window> {
+    fn remove_source(&mut self, source: IpAddr) -> Option<Window> {
         let window = self.sources.remove(&source)?;
-        self.ages_mut(&window).remove(&(window.last(), source));
+        self.ages_mut(&window).remove(&(window.last_second(), source));
         Some(window)
     }
 
@@ -227,7 +227,7 @@ impl AuthFailures {
         while let Some(source) =
             expired_source(&self.weak_ages).or_else(|| expired_source(&self.proven_ages))
         {
-            self.take(source);
+            self.remove_source(source);
         }
     }
 
@@ -243,10 +243,10 @@ impl AuthFailures {
     }
 
     fn ages_mut(&mut self, window: &Window) -> &mut BTreeSet<(u64, IpAddr)> {
-        self.ages_of(window.is_proven())
+        self.ages_by_proof_mut(window.is_proven())
     }
 
-    fn ages_of(&mut self, is_proven: bool) -> &mut BTreeSet<(u64, IpAddr)> {
+    fn ages_by_proof_mut(&mut self, is_proven: bool) -> &mut BTreeSet<(u64, IpAddr)> {
         if is_proven {
             &mut self.proven_ages
         } else {

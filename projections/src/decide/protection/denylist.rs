@@ -25,7 +25,7 @@ use super::presets::Preset;
 use super::seen::Seen;
 use super::settings::{MAX_BLOCK_SECONDS, check_range};
 use crate::address::canonical;
-use crate::block_table::blockable;
+use crate::block_table::blockable_network;
 use crate::decide::command::{BlockItem, MAX_BATCH, block_id};
 use crate::decide::{Model, Rejection, Verdict};
 
@@ -76,11 +76,11 @@ pub(in crate::decide) fn observe(
     at: Timestamp,
 ) -> Vec<Event> {
     match event {
-        AttackEvent::Observed(observed) => report_attack(model, observed, block, observer, at),
+        AttackEvent::Observed(observed) => record_attack(model, observed, block, observer, at),
         AttackEvent::AuthFailuresCounted(counted) => {
             count_auth_failures(model, counted, block, observer, at)
         }
-        AttackEvent::KnownSourcesSeen(seen) => vec![super::known_sources::seen(seen)],
+        AttackEvent::KnownSourcesSeen(seen) => vec![super::known_sources::seen_event(seen)],
         AttackEvent::PhonesSpared(spared) => vec![super::known_sources::spared(&spared)],
         AttackEvent::Noted(noted) => {
             let source = canonical(noted.source);
@@ -98,7 +98,7 @@ pub(in crate::decide) fn observe(
 }
 
 /// Records an attack, and blocks its source if that is due.
-fn report_attack(
+fn record_attack(
     model: &Model,
     observed: AttackObserved,
     block: BlockId,
@@ -144,9 +144,9 @@ fn report_attack(
     let unblock_ended = offence
         .as_ref()
         .and_then(|_| super::unblocks::end_for_attack(model, source, Some(victim), observer.at));
-    let narrowed = offence.and_then(|offence| offices::narrowed(model, offence, source, at));
+    let narrowed = offence.and_then(|offence| offices::narrow_offence(model, offence, source, at));
     let (offence, spared_phones) = narrowed.unzip();
-    let sanction = offence.and_then(|offence| sanction(model, offence, source, at));
+    let sanction = offence.and_then(|offence| sanction_event(model, offence, source, at));
     let spared_phones = if sanction.is_some() {
         spared_phones.flatten().map(Event::from)
     } else {
@@ -164,7 +164,7 @@ fn report_attack(
 /// a network, because a forger could choose its addresses.
 fn block_target(source: IpAddr, scope: Scope, due: DueBlock) -> (IpAddr, Scope) {
     match (scope, due) {
-        (Scope::Prefix(length), DueBlock::Block) => blockable(source, length)
+        (Scope::Prefix(length), DueBlock::Block) => blockable_network(source, length)
             .map_or((source, Scope::Address), |(base, length)| {
                 (base, Scope::Prefix(length))
             }),
@@ -194,18 +194,18 @@ fn count_auth_failures(
         .collect();
     let limit = model.settings.bad_registrations_per_minute;
     let is_enforced = model.settings.mode_of(Rule::BadRegistrations) == RuleMode::Enforce;
-    let sums = countable(&model.addresses, &deltas, observer.host, observer.at, at);
+    let sums = countable_failures(&model.addresses, &deltas, observer.host, observer.at, at);
     let triggered: Vec<Event> = sums
         .into_iter()
         // The sum names no system, so its block would cut off the phones that work from the source.
         .filter(|(source, _)| is_enforced && model.known_sources.of(*source, at).next().is_none())
         .filter_map(|(source, added)| {
             let tally = model.auth_failures.tally(source, at).and(added);
-            let evidence = tally.triggers(limit)?;
+            let evidence = tally.triggering_evidence(limit)?;
             let due = due_block(Sanction::Block, evidence)?;
             let reason = auth_failures_reason(source, evidence, tally.total());
             let scope = Scope::Address;
-            let sanction = sanction(
+            let sanction = sanction_event(
                 model,
                 Offence {
                     source,
@@ -241,7 +241,7 @@ fn count_auth_failures(
 /// for each source, in order. A report older than the window does not count: a spool that is merged
 /// after a network split could add up hours of an office's harmless failures. Failures before a
 /// manual release of their source do not count either.
-pub(in crate::decide) fn countable(
+pub(in crate::decide) fn countable_failures(
     addresses: &Addresses,
     deltas: &[AuthFailureDelta],
     host: HostId,
@@ -265,7 +265,7 @@ pub(in crate::decide) fn countable(
          }| { (*source, Tally::reported(*proven, *unproven, host)) },
     ));
     sums.retain(|(source, _)| {
-        !addresses.is_forgiven(*source, observed_at.before(AUTH_FAILURE_DELAY), at)
+        !addresses.was_released_since(*source, observed_at.before(AUTH_FAILURE_DELAY), at)
     });
     sums.sort_by_key(|(source, _)| *source);
     sums.dedup_by(|(source, added), (previous_source, sum)| {
@@ -400,8 +400,8 @@ pub(in crate::decide) fn block(
 }
 
 /// Records which addresses have no live block left, and which list entries have ended.
-pub(in crate::decide) fn expire(model: &Model, at: Timestamp) -> Vec<Event> {
-    let ended = model.addresses.blocks.ended(at);
+pub(in crate::decide) fn expiry_events(model: &Model, at: Timestamp) -> Vec<Event> {
+    let ended = model.addresses.blocks.expired_addresses(at);
     let released = ended.map(|source| {
         DenylistEvent::AddressReleased(AddressReleased {
             source,
@@ -409,7 +409,7 @@ pub(in crate::decide) fn expire(model: &Model, at: Timestamp) -> Vec<Event> {
         })
     });
     released
-        .chain(lists::ended(model, at))
+        .chain(lists::expired_entries(model, at))
         .take(MAX_RELEASES)
         .map(Event::Denylist)
         .collect()
@@ -430,18 +430,18 @@ const fn due_block(sanction: Sanction, evidence: Evidence) -> Option<DueBlock> {
 
 /// The event for an attack; `None` if the address is never blocked, is blocked as severely already,
 /// or was released by an administrator since.
-fn sanction(
+fn sanction_event(
     model: &Model,
     offence: Offence,
     address: IpAddr,
     at: Timestamp,
 ) -> Option<DenylistEvent> {
-    let is_forgiven = |source| model.addresses.is_forgiven(source, offence.seen.at, at);
+    let is_forgiven = |source| model.addresses.was_released_since(source, offence.seen.at, at);
     if is_forgiven(address) || is_forgiven(offence.source) {
         return None;
     }
     let offence = corroborate(model, offence, at);
-    if model.compute.sender_of(address).is_some() {
+    if model.compute.server_sending_from(address).is_some() {
         return servers::sanction(
             model,
             Offence {
@@ -458,7 +458,7 @@ fn sanction(
             Scope::AddressPort(_) | Scope::PortAtSystem(_) | Scope::AroundPhones,
             _,
         ) => None,
-        (_, Scope::PortAtSystem(_) | Scope::AroundPhones, _) => offices::block(model, offence, at),
+        (_, Scope::PortAtSystem(_) | Scope::AroundPhones, _) => offices::block_at_system(model, offence, at),
         (Verdict::SoftBlocked { .. } | Verdict::Free, Scope::AddressPort(port), _) => {
             block_port(model, offence, port, at)
         }
@@ -509,7 +509,7 @@ fn soft_block(model: &Model, offence: Offence, at: Timestamp) -> Option<Denylist
     let until = if is_agent && Preset::of(&model.settings) == Some(Preset::SipprotCompat) {
         at.after(Duration::from_secs(model.settings.seconds_of_block(1)))
     } else {
-        escalation::soft_until(offence.block, offence.source, at)
+        escalation::soft_block_until(offence.block, offence.source, at)
     };
     dynamic_block(model, offence, Sanction::SoftBlock, until, 0)
 }
@@ -538,7 +538,7 @@ fn port_block_detail(
     match offence.due_block {
         DueBlock::SoftBlock => (
             Sanction::SoftBlock,
-            escalation::soft_until(offence.block, source, at),
+            escalation::soft_block_until(offence.block, source, at),
         ),
         DueBlock::Block => {
             let repetition = model
@@ -566,19 +566,19 @@ fn block_network(model: &Model, offence: Offence, at: Timestamp) -> Option<Denyl
         return None;
     }
     let block_count = model.addresses.blocks_counted(source, at).saturating_add(1);
-    let until = escalation::firm_until(&model.settings, block_count, offence.block, source, at);
+    let until = escalation::firm_block_until(&model.settings, block_count, offence.block, source, at);
     dynamic_block(model, offence, Sanction::Block, until, block_count)
 }
 
 /// Extends the block of a source that attacks during it. It stays the same block and counts once.
 fn extend_block(model: &Model, offence: Offence, at: Timestamp) -> Option<DenylistEvent> {
-    if model.settings.is_flat() {
+    if model.settings.has_single_block_time() {
         return None;
     }
     let current_block = model
         .addresses
         .blocks
-        .strongest(offence.source, at)
+        .strongest_of_address(offence.source, at)
         .filter(|current_block| current_block.detail.is_dynamic)?;
     let until = escalation::extended_until(current_block.detail.length, current_block.until, at)?;
     let id = current_block.id;
@@ -618,13 +618,13 @@ fn escalate(model: &Model, offence: Offence, at: Timestamp) -> Option<DenylistEv
 fn next_block(model: &Model, offence: Offence, at: Timestamp) -> Option<DenylistEvent> {
     let source = offence.source;
     let block_count = model.addresses.blocks_counted(source, at).saturating_add(1);
-    let until = escalation::firm_until(&model.settings, block_count, offence.block, source, at);
+    let until = escalation::firm_block_until(&model.settings, block_count, offence.block, source, at);
     // The kernel stores one end time per address, so a block must not end before the soft block
     // that it replaces.
     let soft_block_end = model
         .addresses
         .blocks
-        .strongest(source, at)
+        .strongest_of_address(source, at)
         .map(|current_block| current_block.until);
     dynamic_block(
         model,

@@ -12,7 +12,7 @@ use log_format::ids::LogIndex;
 use log_format::time::Timestamp;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use super::lists::too_wide;
+use super::lists::shortest_prefix_if_too_wide;
 use crate::address::{canonical, canonical_network};
 use crate::decide::Rejection;
 use crate::digest::{Canonical, CanonicalHasher};
@@ -85,7 +85,7 @@ impl Endpoints {
     }
 
     /// A copy of the list with only the systems that `is_selected` selects.
-    pub(crate) fn only(&self, is_selected: impl Fn(IpNet, &Endpoint) -> bool) -> Self {
+    pub(crate) fn filtered(&self, is_selected: impl Fn(IpNet, &Endpoint) -> bool) -> Self {
         let mut list = NetworkList::new();
         for (network, endpoint) in self
             .iter()
@@ -111,7 +111,7 @@ impl Endpoints {
                     .0
                     .get(network, ANY_TIME)
                     .map_or(at, |existing| existing.since);
-                let customer = crate::decide::plain_name(&customer_label.visible());
+                let customer = crate::decide::normalise_name(&customer_label.visible());
                 let of_same_customer = self
                     .0
                     .get(network, ANY_TIME)
@@ -141,12 +141,12 @@ impl Endpoints {
 }
 
 /// Decides on naming a system. A name that the system already has is not recorded again.
-pub(in crate::decide) fn name(
+pub(in crate::decide) fn decide_naming(
     endpoints: &Endpoints,
     requested: EndpointNamed,
 ) -> Result<Vec<Event>, Rejection> {
     let network = canonical_network(requested.network);
-    if let Some(shortest) = too_wide(&network) {
+    if let Some(shortest) = shortest_prefix_if_too_wide(&network) {
         return Err(Rejection::NetworkTooWide { network, shortest });
     }
     if requested.name.visible().trim().is_empty() {
@@ -175,7 +175,7 @@ pub(in crate::decide) fn name(
 }
 
 /// Decides on the removal of a name.
-pub(in crate::decide) fn unname(
+pub(in crate::decide) fn decide_unnaming(
     endpoints: &Endpoints,
     EndpointUnnamed { network, by }: EndpointUnnamed,
 ) -> Result<Vec<Event>, Rejection> {
@@ -256,7 +256,7 @@ mod tests {
 
     /// Decides and folds, as the leader does; returns the number of events.
     fn submit(endpoints: &mut Endpoints, requested: EndpointNamed) -> usize {
-        let events = name(endpoints, requested).unwrap();
+        let events = decide_naming(endpoints, requested).unwrap();
         fold(endpoints, &events);
         events.len()
     }
@@ -328,7 +328,7 @@ mod tests {
             network: network.parse().unwrap(),
             by: Actor::System,
         };
-        let events = unname(&endpoints, unnamed("10.1.2.3/32")).unwrap();
+        let events = decide_unnaming(&endpoints, unnamed("10.1.2.3/32")).unwrap();
         let shared = endpoints.clone();
         fold(&mut endpoints, &events);
         assert_eq!(
@@ -340,7 +340,7 @@ mod tests {
             Some("office"),
             "a copy keeps what it had"
         );
-        let refused = unname(&endpoints, unnamed("10.1.2.3/32")).unwrap_err();
+        let refused = decide_unnaming(&endpoints, unnamed("10.1.2.3/32")).unwrap_err();
         assert_eq!(
             refused,
             Rejection::NotNamed {
@@ -352,7 +352,7 @@ mod tests {
     #[test]
     fn invalid_names_are_refused() {
         let refused = |requested| {
-            name(&Endpoints::default(), requested)
+            decide_naming(&Endpoints::default(), requested)
                 .unwrap_err()
                 .to_string()
         };
@@ -405,13 +405,13 @@ mod tests {
         }
         let endpoints = Endpoints(Arc::new(list));
         assert_eq!(
-            name(&endpoints, named("10.0.0.7/32", "b", "")).map(|events| events.len()),
+            decide_naming(&endpoints, named("10.0.0.7/32", "b", "")).map(|events| events.len()),
             Ok(1)
         );
         let full = Rejection::ListFull {
             list: "endpoints",
             limit: MAX_ENDPOINTS,
         };
-        assert_eq!(name(&endpoints, named("192.0.2.1/32", "b", "")), Err(full));
+        assert_eq!(decide_naming(&endpoints, named("192.0.2.1/32", "b", "")), Err(full));
     }
 }

@@ -28,12 +28,12 @@ pub const PORT_BLOCK_SECONDS: [u64; 3] = [300, 900, 3_600];
 pub const MAX_EXTENSION: Duration = Duration::from_secs(86_400);
 
 /// When a soft block made at `at` ends.
-pub(in crate::decide) fn soft_until(block: BlockId, source: IpAddr, at: Timestamp) -> Timestamp {
+pub(in crate::decide) fn soft_block_until(block: BlockId, source: IpAddr, at: Timestamp) -> Timestamp {
     at.after(jittered(SOFT_BLOCK_SECONDS, block, source))
 }
 
 /// The end of an address's dynamic block number `block_count`, made at `at`.
-pub(in crate::decide) fn firm_until(
+pub(in crate::decide) fn firm_block_until(
     settings: &Settings,
     block_count: u32,
     block: BlockId,
@@ -41,7 +41,7 @@ pub(in crate::decide) fn firm_until(
     at: Timestamp,
 ) -> Timestamp {
     let seconds = settings.seconds_of_block(block_count);
-    if settings.is_flat() {
+    if settings.has_single_block_time() {
         return at.after(Duration::from_secs(seconds));
     }
     at.after(jittered(seconds, block, source))
@@ -106,7 +106,7 @@ mod tests {
             .collect();
         assert_eq!(ends.iter().min(), Some(&3_240_000));
         assert_eq!(ends.iter().max(), Some(&3_960_000));
-        let soft = soft_until(BlockId::new([9; 16]), source, at);
+        let soft = soft_block_until(BlockId::new([9; 16]), source, at);
         assert!(soft <= at.after(Duration::from_secs(297)));
     }
 
@@ -133,7 +133,7 @@ mod tests {
         let source = IpAddr::from([192, 0, 2, 1]);
         let at = Timestamp::from_seconds(1_000);
         assert_eq!(
-            firm_until(&flat, 3, block, source, at),
+            firm_block_until(&flat, 3, block, source, at),
             at.after(Duration::from_secs(3_600))
         );
     }

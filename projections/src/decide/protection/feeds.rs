@@ -78,23 +78,23 @@ pub struct FeedFile {
 
 impl Feed {
     /// The valid file, if there is one.
-    pub fn live(&self, now: Timestamp) -> Option<&FeedFile> {
+    pub fn valid_file(&self, now: Timestamp) -> Option<&FeedFile> {
         if self.mode == RuleMode::Off {
             return None;
         }
-        self.file.as_ref().filter(|file| now < self.until(file))
+        self.file.as_ref().filter(|file| now < self.expiry_of(file))
     }
 
     /// When a file expires. It stays valid for twice the shortest pause between fetches, even if
     /// the subscription says less.
-    pub fn until(&self, file: &FeedFile) -> Timestamp {
+    pub fn expiry_of(&self, file: &FeedFile) -> Timestamp {
         file.at.after(self.lasts.max(self.min_fetch_interval() * 2))
     }
 
     /// When to fetch the feed next; `None` means never. `tried` is the leader's last attempt since
     /// the feed was requested. `leads_since` is when the leader took over from one that may have
     /// tried as well.
-    pub fn due(&self, tried: Option<Timestamp>, leads_since: Timestamp) -> Option<Timestamp> {
+    pub fn next_fetch_at(&self, tried: Option<Timestamp>, leads_since: Timestamp) -> Option<Timestamp> {
         let interval = (self.lasts / FETCHES_PER_FILE).max(self.min_fetch_interval());
         let retry = interval.min(FIRST_RETRY).max(self.min_fetch_interval());
         let regular_time = self
@@ -132,11 +132,11 @@ impl Feed {
 
     /// The end of the pause that the feed's provider has requested with `Retry-After`.
     pub fn waits_until(&self) -> Option<Timestamp> {
-        provider::wait_in(&self.failure.as_ref()?.1.visible())
+        provider::requested_wait_in(&self.failure.as_ref()?.1.visible())
     }
 
     fn min_fetch_interval(&self) -> Duration {
-        provider::least_pause(&self.url.visible()).unwrap_or(MIN_FETCH_INTERVAL.min(self.lasts / 2))
+        provider::min_pause(&self.url.visible()).unwrap_or(MIN_FETCH_INTERVAL.min(self.lasts / 2))
     }
 
     /// Why a file with this many entries is suspicious, if it is. After an explicit request any
@@ -192,7 +192,7 @@ impl Feeds {
     }
 
     /// Applies the encryption of a feed's URL. The feed itself is unchanged, so its file is kept.
-    pub(crate) fn take_sealed_url(&mut self, event: &SettingsEvent) {
+    pub(crate) fn apply_sealed_url(&mut self, event: &SettingsEvent) {
         if let SettingsEvent::UrlSealed(UrlSealed {
             feed: Some(feed),
             shortened,
@@ -259,7 +259,7 @@ impl Feeds {
 }
 
 /// Decides on subscriptions, and on the leader's results of fetching.
-pub(in crate::decide) fn judge(
+pub(in crate::decide) fn decide_feed_event(
     feeds: &Feeds,
     requested: FeedEvent,
 ) -> Result<Vec<Event>, Rejection> {
@@ -280,7 +280,7 @@ pub(in crate::decide) fn judge(
             }))
         }
         (FeedEvent::Subscribed(subscribed), existing) => {
-            check(&subscribed)?;
+            check_subscription(&subscribed)?;
             if existing.is_none() && feeds.0.len() >= MAX_FEEDS {
                 return Err(Rejection::ListFull {
                     list: "feeds",
@@ -325,7 +325,7 @@ fn failure_event(feed: &Feed, failed: FeedFailed) -> Option<FeedEvent> {
     (!is_known).then_some(FeedEvent::Failed(failed))
 }
 
-fn check(
+fn check_subscription(
     FeedSubscribed {
         feed,
         url,
@@ -436,7 +436,7 @@ mod tests {
 
     /// Decides and folds at a second, as the leader does.
     fn submit(feeds: &mut Feeds, requested: FeedEvent, second: u64) -> Vec<Event> {
-        let events = judge(feeds, requested).unwrap();
+        let events = decide_feed_event(feeds, requested).unwrap();
         for event in &events {
             if let Event::Feed(event) = event {
                 feeds.evolve(event, Timestamp::from_seconds(second));
@@ -448,7 +448,7 @@ mod tests {
     fn entries(feeds: &Feeds, second: u64) -> Option<u32> {
         feeds
             .get(&Text::new(NAME))?
-            .live(Timestamp::from_seconds(second))
+            .valid_file(Timestamp::from_seconds(second))
             .map(|file| file.entries)
     }
 
@@ -509,7 +509,7 @@ mod tests {
             feeds
                 .get(&Text::new(NAME))
                 .unwrap()
-                .due(None, Timestamp::ZERO)
+                .next_fetch_at(None, Timestamp::ZERO)
         };
         let public = "https://a.example/list";
         let private = "http://10.0.5.1/list";
@@ -557,26 +557,26 @@ mod tests {
         submit(&mut feeds, subscribed("https://a.example/list", 86_400), 0);
         submit(&mut feeds, failed("the server says 500"), 0);
         let feed = feeds.get(&Text::new(NAME)).unwrap().clone();
-        let tries = std::iter::successors(Some(hour(0)), |tried| feed.due(Some(*tried), hour(0)));
+        let tries = std::iter::successors(Some(hour(0)), |tried| feed.next_fetch_at(Some(*tried), hour(0)));
         assert_eq!(
             tries.take(9).collect::<Vec<_>>(),
             [0, 1, 3, 7, 15, 31, 55, 79, 103].map(hour)
         );
-        assert_eq!(feed.due(None, hour(8)), Some(hour(15)));
+        assert_eq!(feed.next_fetch_at(None, hour(8)), Some(hour(15)));
         submit(
             &mut feeds,
             failed(&provider::with_wait("the server says 429", hour(20))),
             3_600,
         );
         assert_eq!(
-            feeds.get(&Text::new(NAME)).unwrap().due(None, hour(2)),
+            feeds.get(&Text::new(NAME)).unwrap().next_fetch_at(None, hour(2)),
             Some(hour(20))
         );
     }
 
     #[test]
     fn invalid_subscriptions_are_refused() {
-        let refused = |wished| judge(&Feeds::default(), wished).unwrap_err();
+        let refused = |wished| decide_feed_event(&Feeds::default(), wished).unwrap_err();
         for url in [
             "",
             "a.example",
@@ -600,7 +600,7 @@ mod tests {
         });
         assert!(matches!(refused(unknown), Rejection::UnknownFeed { .. }));
         assert_eq!(
-            judge(&Feeds::default(), refreshed(1)),
+            decide_feed_event(&Feeds::default(), refreshed(1)),
             Ok(Vec::new()),
             "it came too late"
         );

@@ -136,7 +136,7 @@ impl KnownSources {
     }
 
     /// When the log recorded the list that [`Self::spared`] returns.
-    pub(super) fn spared_at(&self, source: IpAddr, system: IpAddr) -> Option<Timestamp> {
+    pub(super) fn spared_list_recorded_at(&self, source: IpAddr, system: IpAddr) -> Option<Timestamp> {
         self.spared_report(source, system).map(|report| report.at)
     }
 
@@ -173,7 +173,7 @@ impl KnownSources {
     ) -> impl Iterator<Item = KnownSourceState> {
         let mut phones = self
             .phones
-            .live(&sources, KnownSource::LASTS, now)
+            .live(&sources, KnownSource::VALID_FOR, now)
             .peekable();
         let mut partners = self.partners.live(&sources, PARTNER_LASTS, now).peekable();
         std::iter::from_fn(move || {
@@ -201,7 +201,7 @@ impl KnownSources {
                 shared_port,
                 is_trunk,
                 is_partner: noted_at.is_some(),
-                phones_until: reported_at.map(|at| at.after(KnownSource::LASTS)),
+                phones_until: reported_at.map(|at| at.after(KnownSource::VALID_FOR)),
                 partner_until: noted_at.map(|at| at.after(PARTNER_LASTS)),
                 seen_at: reported_at.max(noted_at)?,
             })
@@ -216,9 +216,9 @@ impl KnownSources {
         let is_changed = match event {
             Event::Attack(AttackEvent::KnownSourcesSeen(KnownSourcesSeen { pairs })) => {
                 self.phones
-                    .forget_while(|report| report.at.after(KnownSource::LASTS) <= at)
+                    .forget_while(|report| report.at.after(KnownSource::VALID_FOR) <= at)
                     | pairs.iter().fold(false, |is_changed, pair| {
-                        self.report(pair, index, at) | is_changed
+                        self.apply_report(pair, index, at) | is_changed
                     })
             }
             Event::Attack(AttackEvent::PhonesSpared(spared)) => {
@@ -246,8 +246,8 @@ impl KnownSources {
                 source,
                 by,
             })) => {
-                self.phones.remove_source(*source);
-                self.partners.remove_source(*source);
+                self.phones.remove_pairs_of_source(*source);
+                self.partners.remove_pairs_of_source(*source);
                 self.removals.retain(|_, removal| at < removal.until);
                 let source = *source;
                 let until = at.after(REMOVAL_LASTS);
@@ -327,7 +327,7 @@ impl KnownSources {
     }
 
     /// Replaces the report of one pair, and returns whether that changed anything.
-    fn report(&mut self, reported: &KnownSource, index: LogIndex, at: Timestamp) -> bool {
+    fn apply_report(&mut self, reported: &KnownSource, index: LogIndex, at: Timestamp) -> bool {
         let KnownSource {
             source,
             system,
@@ -373,7 +373,7 @@ pub(in crate::decide) fn spared(list: &PhonesSpared) -> Event {
 }
 
 /// A sensor's report as the log records it: canonical, and within its bounds.
-pub(in crate::decide) fn seen(KnownSourcesSeen { pairs }: KnownSourcesSeen) -> Event {
+pub(in crate::decide) fn seen_event(KnownSourcesSeen { pairs }: KnownSourcesSeen) -> Event {
     let pairs = pairs
         .into_iter()
         .take(KnownSourcesSeen::MAX_PAIRS)
@@ -451,7 +451,7 @@ impl<T> Reports<T> {
             .is_some_and(|report| self.by_age.remove(&(report.index, pair)))
     }
 
-    fn remove_source(&mut self, source: IpAddr) {
+    fn remove_pairs_of_source(&mut self, source: IpAddr) {
         let pairs = self
             .by_pair
             .range((source, FIRST_ADDRESS)..=(source, LAST_ADDRESS));

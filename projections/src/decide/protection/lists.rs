@@ -13,7 +13,7 @@ use log_format::time::Timestamp;
 
 use super::addresses::{MAX_ALLOWED, MAX_DENIED};
 use super::settings::{MAX_BLOCK_SECONDS, check_range};
-use crate::address::{NeverBlocked, canonical_network, special_within};
+use crate::address::{NeverBlocked, canonical_network, special_meaning_within};
 use crate::decide::command::{Expiry, ListItem, MAX_LISTED};
 use crate::decide::{Model, Rejection};
 
@@ -26,7 +26,7 @@ pub const SHORTEST_V6_PREFIX: u8 = 16;
 
 /// Adds networks to a list, or changes their entries: all or none. The items are independent,
 /// except for the list's capacity. A full denylist evicts its oldest automatic denials.
-pub(in crate::decide) fn list(
+pub(in crate::decide) fn add_to_list(
     model: &Model,
     list: AddressList,
     items: Vec<ListItem>,
@@ -112,7 +112,7 @@ pub(in crate::decide) fn delist(
 }
 
 /// List entries that have ended, as events.
-pub(in crate::decide) fn ended(
+pub(in crate::decide) fn expired_entries(
     model: &Model,
     at: Timestamp,
 ) -> impl Iterator<Item = DenylistEvent> {
@@ -133,7 +133,7 @@ pub(in crate::decide) fn ended(
         .map(delisted(AddressList::Allow));
     let crowded_out = model
         .addresses
-        .crowded_out()
+        .denials_ending_for_space()
         .take_while(move |(end, _)| *end <= at)
         .map(|(_, network)| network);
     allowed.chain(
@@ -202,7 +202,7 @@ fn deny(
         });
     }
     let reason = DenyReason::Manual { by, note };
-    let until = end(expiry, at)?;
+    let until = end_time(expiry, at)?;
     Ok(DenylistEvent::AddressDenied(AddressDenied {
         network,
         reason,
@@ -218,7 +218,7 @@ fn allow(item: ListItem, by: Actor, at: Timestamp) -> Result<DenylistEvent, Reje
         note,
     } = item;
     check_width(network)?;
-    let until = end(expiry, at)?;
+    let until = end_time(expiry, at)?;
     Ok(DenylistEvent::AddressAllowed(AddressAllowed {
         network,
         until,
@@ -227,7 +227,7 @@ fn allow(item: ListItem, by: Actor, at: Timestamp) -> Result<DenylistEvent, Reje
     }))
 }
 
-fn end(expiry: Expiry, at: Timestamp) -> Result<Option<Timestamp>, Rejection> {
+fn end_time(expiry: Expiry, at: Timestamp) -> Result<Option<Timestamp>, Rejection> {
     match expiry {
         Expiry::Never => Ok(None),
         Expiry::After(seconds) => {
@@ -256,7 +256,7 @@ fn list_full_error(list: AddressList) -> Rejection {
 }
 
 /// The shortest allowed prefix, if the network's prefix is shorter.
-pub fn too_wide(network: &IpNet) -> Option<u8> {
+pub fn shortest_prefix_if_too_wide(network: &IpNet) -> Option<u8> {
     let shortest = match network {
         IpNet::V4(_) => SHORTEST_V4_PREFIX,
         IpNet::V6(_) => SHORTEST_V6_PREFIX,
@@ -265,14 +265,14 @@ pub fn too_wide(network: &IpNet) -> Option<u8> {
 }
 
 fn check_width(network: IpNet) -> Result<(), Rejection> {
-    too_wide(&network).map_or(Ok(()), |shortest| {
+    shortest_prefix_if_too_wide(&network).map_or(Ok(()), |shortest| {
         Err(Rejection::NetworkTooWide { network, shortest })
     })
 }
 
 fn check_blockable(model: &Model, network: IpNet) -> Result<(), Rejection> {
     let why =
-        special_within(&network).or(model.hosts.owner_within(&network).map(NeverBlocked::Host));
+        special_meaning_within(&network).or(model.hosts.owner_within(&network).map(NeverBlocked::Host));
     match why {
         None => Ok(()),
         Some(why) if network.prefix_len() == network.max_prefix_len() => {

@@ -42,11 +42,11 @@ pub use self::known_sources::{
     KnownSourceRemoval, KnownSourceState, KnownSources, MAX_KNOWN_SOURCE_PAIRS,
     MAX_KNOWN_SOURCE_REMOVALS, MAX_PARTNERS, MAX_SPARED, PARTNER_LASTS, REMOVAL_LASTS,
 };
-pub use self::lists::{SHORTEST_V4_PREFIX, SHORTEST_V6_PREFIX, too_wide};
+pub use self::lists::{SHORTEST_V4_PREFIX, SHORTEST_V6_PREFIX, shortest_prefix_if_too_wide};
 pub use self::owners::{Owners, Systems};
 pub use self::pairs::{Closed, Pair};
 pub use self::presets::Preset;
-pub use self::sealed_urls::{clear_url, keys_of_urls};
+pub use self::sealed_urls::{first_unsealed_url, keys_of_urls};
 pub use self::settings::{
     GEO_TRIAL, GeoTrial, MAX_BAD_REGISTRATIONS, MAX_BLOCK_SECONDS, MAX_BLOCK_STEPS,
     MAX_BLOCK_THRESHOLD, MAX_COUNTRIES, MAX_PORT_RANGES, MAX_USER_AGENTS, MIN_BLOCK_SECONDS,

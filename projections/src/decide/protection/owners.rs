@@ -32,26 +32,26 @@ pub struct Systems(Vec<(AddressRange, Timestamp)>);
 
 impl Systems {
     /// Since when these customers have owned the address; `None` if they do not own it.
-    pub fn since(&self, address: IpAddr) -> Option<Timestamp> {
+    pub fn owned_since(&self, address: IpAddr) -> Option<Timestamp> {
         let next_index = self.0.partition_point(|(range, _)| range.first <= address);
         let (range, since) = self.0.get(next_index.checked_sub(1)?)?;
         range.contains(address).then_some(*since)
     }
 
     /// Whether these customers own the address, and already owned it at this time.
-    pub fn had(&self, address: IpAddr, at: Timestamp) -> bool {
-        self.since(address).is_some_and(|since| since <= at)
+    pub fn owned_at(&self, address: IpAddr, at: Timestamp) -> bool {
+        self.owned_since(address).is_some_and(|since| since <= at)
     }
 }
 
 impl<'a> Owners<'a> {
     /// The customer that owns an address.
     pub fn of(self, address: IpAddr) -> Option<&'a str> {
-        self.since_when(address).map(|(customer, _)| customer)
+        self.owner_and_since(address).map(|(customer, _)| customer)
     }
 
     /// The customer that owns an address, and since when.
-    pub(crate) fn since_when(self, address: IpAddr) -> Option<Owner<'a>> {
+    pub(crate) fn owner_and_since(self, address: IpAddr) -> Option<Owner<'a>> {
         match self.compute.holder_of_address(canonical(address)) {
             Some(holder) => Some(holder).filter(|(customer, _)| *customer != SYSTEM),
             None => self
@@ -71,7 +71,7 @@ impl<'a> Owners<'a> {
 
     /// The names of the systems of the customers that `is_selected` selects.
     pub fn endpoints(self, is_selected: impl Fn(&str) -> bool) -> Endpoints {
-        self.endpoints.only(|network, endpoint| {
+        self.endpoints.filtered(|network, endpoint| {
             let is_single = network.prefix_len() == network.max_prefix_len();
             let holder = if is_single {
                 self.compute.holder_of_address(network.addr())

@@ -116,7 +116,7 @@ impl Canonical for AttackedPairs {
 
 impl Compute {
     /// The server that has this address as its own, or else as a floating address.
-    pub fn sender_of(&self, address: IpAddr) -> Option<&Server> {
+    pub fn server_sending_from(&self, address: IpAddr) -> Option<&Server> {
         // Nearly all addresses that are looked up are outside the servers' networks.
         if !self
             .networks()
@@ -134,10 +134,10 @@ impl Compute {
         })
     }
 
-    /// The addresses for which [`Self::sender_of`] returns this server, the primary one first.
+    /// The addresses for which [`Self::server_sending_from`] returns this server, the primary one first.
     pub fn sending_addresses<'a>(&'a self, server: &'a Server) -> impl Iterator<Item = IpAddr> {
         let belongs_to_server = move |address: &IpAddr| {
-            self.sender_of(*address)
+            self.server_sending_from(*address)
                 .is_some_and(|sender| sender.id == server.id)
         };
         server
@@ -148,13 +148,13 @@ impl Compute {
     }
 
     /// Whether a server has attacked an address that belongs to no server.
-    pub(crate) fn is_outgoing(&self, source: IpAddr, victim: IpAddr) -> bool {
-        self.sender_of(source).is_some() && self.sender_of(victim).is_none()
+    pub(crate) fn is_outgoing_attack(&self, source: IpAddr, victim: IpAddr) -> bool {
+        self.server_sending_from(source).is_some() && self.server_sending_from(victim).is_none()
     }
 
     /// Whether an attack shows that a server has probably been broken into.
     pub(crate) fn is_break_in(&self, attack: &AttackObserved) -> bool {
-        Evidence::Proven <= attack.evidence && self.is_outgoing(attack.source, attack.victim)
+        Evidence::Proven <= attack.evidence && self.is_outgoing_attack(attack.source, attack.victim)
     }
 }
 

@@ -196,13 +196,13 @@ pub struct Ruling {
 
 /// The verdict that follows from the rules about an address.
 pub fn verdict(rules: &AddressRules) -> Verdict {
-    walk(rules, |_, _| {}).1
+    first_deciding_step(rules, |_, _| {}).1
 }
 
 /// The verdict for an address, with the steps that led to it.
 pub fn ruling(rules: &AddressRules) -> Ruling {
     let mut passed = Vec::new();
-    let (step, verdict) = walk(rules, |step, why| passed.push((step, why)));
+    let (step, verdict) = first_deciding_step(rules, |step, why| passed.push((step, why)));
     Ruling {
         verdict,
         step,
@@ -210,7 +210,7 @@ pub fn ruling(rules: &AddressRules) -> Ruling {
     }
 }
 
-fn walk(rules: &AddressRules, mut on_skipped: impl FnMut(Step, Passed)) -> (Step, Verdict) {
+fn first_deciding_step(rules: &AddressRules, mut on_skipped: impl FnMut(Step, Passed)) -> (Step, Verdict) {
     for step in Step::ALL {
         match evaluate_step(step, rules) {
             Ok(verdict) => return (step, verdict),
@@ -226,28 +226,28 @@ fn evaluate_step(step: Step, rules: &AddressRules) -> Result<Verdict, Passed> {
             .never
             .map(Verdict::NeverBlocked)
             .ok_or(Passed::NotProtected),
-        Step::Lists if rules.is_spared_by_denial() => lists(&AddressRules {
+        Step::Lists if rules.is_spared_by_denial() => verdict_of_lists(&AddressRules {
             denied: None,
             ..*rules
         })
         .ok_or(Passed::Spared),
-        Step::Lists => lists(rules).ok_or(Passed::OnNoList),
+        Step::Lists => verdict_of_lists(rules).ok_or(Passed::OnNoList),
         Step::PortBlock => match rules.ports {
             BlockedPorts {
-                asked: Some(_),
-                others: _,
+                of_wanted_port: Some(_),
+                other_ports: _,
             } if rules.permanent.is_some() => Err(Passed::WeakerThanPermanent),
             BlockedPorts {
-                asked: Some(block),
-                others: _,
+                of_wanted_port: Some(block),
+                other_ports: _,
             } => Ok(verdict_of_block(block)),
             BlockedPorts {
-                asked: None,
-                others: 0,
+                of_wanted_port: None,
+                other_ports: 0,
             } => Err(Passed::NoPortBlock),
             BlockedPorts {
-                asked: None,
-                others,
+                of_wanted_port: None,
+                other_ports: others,
             } => Err(Passed::OtherPorts(others)),
         },
         Step::Block => match (rules.block, rules.permanent) {
@@ -284,7 +284,7 @@ fn evaluate_step(step: Step, rules: &AddressRules) -> Result<Verdict, Passed> {
     }
 }
 
-fn lists(rules: &AddressRules) -> Option<Verdict> {
+fn verdict_of_lists(rules: &AddressRules) -> Option<Verdict> {
     match (rules.allowed, rules.denied) {
         (Some((network, until)), denied)
             if denied.is_none_or(|(denied, _)| denied.prefix_len() <= network.prefix_len()) =>
@@ -369,8 +369,8 @@ mod tests {
             until: Timestamp::from_seconds(9),
         };
         let ports = BlockedPorts {
-            asked: Some(port),
-            others: 0,
+            of_wanted_port: Some(port),
+            other_ports: 0,
         };
         let ruling = ruling(&AddressRules {
             ports,
@@ -480,7 +480,7 @@ mod tests {
         fn a_port_block_affects_only_its_port(held in held()) {
             let ports = held.ports;
             let free = AddressRules { ports, ..AddressRules::default() };
-            prop_assert_eq!(drops(verdict(&free)), held.ports.asked.is_some());
+            prop_assert_eq!(drops(verdict(&free)), held.ports.of_wanted_port.is_some());
         }
 
         #[test]

@@ -95,7 +95,7 @@ impl Preset {
             Self::SipprotCompat if !CLASSIC.contains(&rule) && rule != Rule::AccountFraud => {
                 RuleMode::Observe
             }
-            Self::Standard | Self::SipprotCompat => RuleMode::standard(rule),
+            Self::Standard | Self::SipprotCompat => RuleMode::default_for(rule),
         }
     }
 }
@@ -137,7 +137,7 @@ mod tests {
         let mut settings = Settings::default();
         let changes = Preset::SipprotCompat.changes(&settings);
         changed(&mut settings, changes);
-        assert!(settings.is_flat());
+        assert!(settings.has_single_block_time());
         let enforced = Rule::ALL
             .into_iter()
             .filter(|rule| settings.mode_of(*rule) == RuleMode::Enforce);

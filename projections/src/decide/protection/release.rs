@@ -28,7 +28,7 @@ pub(in crate::decide) fn unblock(
         check_range("allow_seconds", seconds, 1, MAX_BLOCK_SECONDS)?;
     }
     let network = IpNet::from(source_address);
-    let released = releases(
+    let released = address_release_events(
         model,
         source_address,
         &ReleaseCause::Manual { by: by.clone() },
@@ -56,7 +56,7 @@ pub(in crate::decide) fn unblock(
                 expiry: Expiry::After(seconds),
                 note: Text::default(),
             };
-            lists::list(model, AddressList::Allow, vec![item], &by, at)?
+            lists::add_to_list(model, AddressList::Allow, vec![item], &by, at)?
         }
         None => Vec::new(),
     };
@@ -98,9 +98,9 @@ pub(in crate::decide) fn unblock_all(
                     network,
                 });
             }
-            releases(model, source_address, &cause, at)
+            address_release_events(model, source_address, &cause, at)
         } else {
-            network_releases(model, *network, &cause, at)
+            network_release_events(model, *network, &cause, at)
         };
         // If two addresses are in one blocked network, its block ends only once.
         let new_events: Vec<DenylistEvent> = released
@@ -134,7 +134,7 @@ fn wider_denial(
 }
 
 /// The events that end all blocks of an address, and its own denial.
-fn releases(
+fn address_release_events(
     model: &Model,
     source: IpAddr,
     cause: &ReleaseCause,
@@ -153,7 +153,7 @@ fn releases(
         .into_iter()
         .filter(|network| network.addr() != source);
     let blocked_networks =
-        blocked_networks.flat_map(|network| release_network(model, network, cause, at));
+        blocked_networks.flat_map(|network| end_network_block(model, network, cause, at));
     is_listed
         .then_some(released)
         .into_iter()
@@ -170,13 +170,13 @@ fn blocked_networks_containing(
     let covering = model
         .addresses
         .blocks
-        .around(address)
+        .enclosing_network_blocks(address)
         .filter(move |(_, block)| block.is_live(at));
     covering.map(|(base, block)| block.network(base))
 }
 
 /// The events that end the denial of exactly this network, and its temporary block.
-fn network_releases(
+fn network_release_events(
     model: &Model,
     network: IpNet,
     cause: &ReleaseCause,
@@ -187,7 +187,7 @@ fn network_releases(
         blocks.any(|block| block.network(network.addr()) == network && block.is_live(at));
     if model.addresses.denied.get(&network, at).is_none() {
         return if is_blocked {
-            release_network(model, network, cause, at)
+            end_network_block(model, network, cause, at)
         } else {
             Vec::new()
         };
@@ -197,7 +197,7 @@ fn network_releases(
 }
 
 /// Ends only the temporary block of a network. If the same network is on the denylist, both stay.
-fn release_network(
+fn end_network_block(
     model: &Model,
     network: IpNet,
     cause: &ReleaseCause,

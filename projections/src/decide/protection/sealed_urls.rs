@@ -47,7 +47,7 @@ pub fn keys_of_urls(settings: &Settings, feeds: &Feeds) -> BTreeSet<SecretId> {
 }
 
 /// A URL that is not sealed yet, as a pair of its feed's name (`None` for the webhook) and the URL.
-pub fn clear_url(settings: &Settings, feeds: &Feeds) -> Option<(Option<Text>, Text)> {
+pub fn first_unsealed_url(settings: &Settings, feeds: &Feeds) -> Option<(Option<Text>, Text)> {
     let clear = stored_urls(settings, feeds)
         .find(|stored| stored.sealed.is_none() && *stored.url != shortened(stored.url))?;
     Some((clear.feed.cloned(), clear.url.clone()))

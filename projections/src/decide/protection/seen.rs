@@ -14,7 +14,7 @@ pub(crate) enum Seen<T> {
 }
 
 impl<T: Copy + Eq> Seen<T> {
-    pub(crate) fn and(self, other: Self) -> Self {
+    pub(crate) fn merged_with(self, other: Self) -> Self {
         match (self, other) {
             (Self::Nobody, seen) | (seen, Self::Nobody) => seen,
             (Self::One(one), Self::One(two)) if one == two => self,

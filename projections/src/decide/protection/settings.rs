@@ -125,8 +125,8 @@ impl Settings {
     /// Interprets an event according to its level of the log. At levels that do not stop bursts of
     /// calls, `observe` is the default of `account-fraud`, so setting it leaves no explicit choice
     /// in the state.
-    pub(crate) fn as_meant(event: &SettingsEvent, level: Level) -> Cow<'_, SettingsEvent> {
-        if Feature::TollStops.is_in(level) {
+    pub(crate) fn interpret_at_level(event: &SettingsEvent, level: Level) -> Cow<'_, SettingsEvent> {
+        if Feature::TollStops.is_enabled_at(level) {
             return Cow::Borrowed(event);
         }
         let mut interpreted = event.clone();
@@ -137,7 +137,7 @@ impl Settings {
                     mode: mode @ RuleMode::Observe,
                 } = change
                 {
-                    *mode = RuleMode::standard(Rule::AccountFraud);
+                    *mode = RuleMode::default_for(Rule::AccountFraud);
                 }
             }
         }
@@ -174,7 +174,7 @@ impl Settings {
                     self.blocked_user_agents.clone_from(agents)
                 }
                 SettingChange::Mode(mode) => self.mode = *mode,
-                SettingChange::RuleMode { rule, mode } if *mode == RuleMode::standard(*rule) => {
+                SettingChange::RuleMode { rule, mode } if *mode == RuleMode::default_for(*rule) => {
                     self.rule_modes.remove(rule);
                 }
                 SettingChange::RuleMode { rule, mode } => {
@@ -227,7 +227,7 @@ impl Settings {
     }
 
     /// The settings after these changes, if they are allowed.
-    pub fn after(&self, changes: Vec<SettingChange>, at: Timestamp) -> Result<Self, Rejection> {
+    pub fn with_changes(&self, changes: Vec<SettingChange>, at: Timestamp) -> Result<Self, Rejection> {
         let mut after = self.clone();
         if changes.is_empty() {
             return Ok(after);
@@ -260,12 +260,12 @@ impl Settings {
         self.rule_modes
             .get(&rule)
             .copied()
-            .unwrap_or(RuleMode::standard(rule))
+            .unwrap_or(RuleMode::default_for(rule))
     }
 
     /// Whether all blocks have the same length. Their ends are then neither varied nor extended,
     /// because a single configured time is meant exactly.
-    pub fn is_flat(&self) -> bool {
+    pub fn has_single_block_time(&self) -> bool {
         self.block_seconds.len() <= 1
     }
 
@@ -312,7 +312,7 @@ pub(in crate::decide) fn change(
         if !fields.insert((field, rule_of(change))) {
             return Err(Rejection::Repeated { field });
         }
-        check(change, field)?;
+        check_change(change, field)?;
         let is_harmless = matches!(
             change,
             SettingChange::GeoTrial {
@@ -382,7 +382,7 @@ const fn rule_of(change: &SettingChange) -> Option<Rule> {
     }
 }
 
-fn check(change: &SettingChange, field: &'static str) -> Result<(), Rejection> {
+fn check_change(change: &SettingChange, field: &'static str) -> Result<(), Rejection> {
     match change {
         SettingChange::SipPorts(ranges) => {
             check_length(field, ranges.len(), MAX_PORT_RANGES)?;
@@ -444,8 +444,8 @@ fn check(change: &SettingChange, field: &'static str) -> Result<(), Rejection> {
             1,
             u64::try_from(MAX_FEEDS).unwrap_or(u64::MAX),
         ),
-        SettingChange::RuleMode { rule, mode } if !mode.fits(*rule) => {
-            Err(unfit_mode(*mode).into())
+        SettingChange::RuleMode { rule, mode } if !mode.is_allowed_for(*rule) => {
+            Err(unfit_mode_error(*mode).into())
         }
         SettingChange::Mode(EnforcementMode::Block | EnforcementMode::Watch)
         | SettingChange::BlockScope(
@@ -460,7 +460,7 @@ fn check(change: &SettingChange, field: &'static str) -> Result<(), Rejection> {
 }
 
 /// Why a rule cannot have this mode.
-pub(in crate::decide) fn unfit_mode(mode: RuleMode) -> Refused {
+pub(in crate::decide) fn unfit_mode_error(mode: RuleMode) -> Refused {
     Refused::invalid(
         "rules",
         mode.name(),

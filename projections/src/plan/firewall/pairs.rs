@@ -16,7 +16,7 @@ use crate::decide::{Model, Pair, Verdict};
 pub const MAX_PAIRS: usize = 16_384;
 
 /// The pairs that a host blocks, with their ends.
-pub(super) fn blocked(model: &Model, host: HostId, now: Timestamp) -> BTreeMap<Pair, Timestamp> {
+pub(super) fn blocked_pairs(model: &Model, host: HostId, now: Timestamp) -> BTreeMap<Pair, Timestamp> {
     let is_allowed = |source| matches!(model.verdict(source, now), Verdict::Allowed { .. });
     let attacked = model
         .addresses
@@ -54,7 +54,7 @@ pub(super) fn are_changed_by(event: &Event, model: &Model) -> bool {
     match event {
         DenylistEvent::AddressBlocked(blocked) => pairs.has(blocked.source),
         DenylistEvent::AddressReleased(released) => {
-            model.compute.sender_of(released.source).is_some()
+            model.compute.server_sending_from(released.source).is_some()
         }
         DenylistEvent::AddressAllowed(_) | DenylistEvent::AddressDelisted(_) => !pairs.is_empty(),
         DenylistEvent::AddressDenied(_) => false,
@@ -69,7 +69,7 @@ fn systems_that_do_not_know(
     now: Timestamp,
 ) -> Vec<IpAddr> {
     let compute = &model.compute;
-    let Some(attacker) = compute.sender_of(source) else {
+    let Some(attacker) = compute.server_sending_from(source) else {
         return Vec::new();
     };
     let systems: Vec<IpAddr> = model

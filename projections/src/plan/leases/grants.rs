@@ -48,7 +48,7 @@ impl Lists {
             may_have_longer && !log_format::planted::is_on("long_lease_outlives_terms");
         for server in compute.servers().filter(|server| server.place.host == host) {
             if compute.takeover_of(server).is_some_and(Task::ends_lease) {
-                if may_have_longer && !compute.is_armed(server.id) {
+                if may_have_longer && !compute.is_gateway_fence_armed(server.id) {
                     lists.revoked.push(server.id);
                 }
                 continue;
@@ -185,7 +185,7 @@ impl ConfirmedReleases {
     }
 
     /// Whether a grant with these lists would only repeat a confirmed release.
-    pub(super) fn cover(&self, lists: &Lists) -> bool {
+    pub(super) fn already_cover(&self, lists: &Lists) -> bool {
         lists.renewed.is_empty() && self.0 == Some(lists.released())
     }
 }
@@ -205,10 +205,10 @@ mod tests {
         let release = || lists(vec![], vec![one]);
         let renewal = || lists(vec![(two, 60)], vec![one]);
         let after = |lists: Lists| ConfirmedReleases::after(&lists.into_grant(Duration::ZERO, 0));
-        assert!(after(release()).cover(&release()));
-        assert!(!after(release()).cover(&lists(vec![], vec![one, two])));
-        assert!(!after(release()).cover(&renewal()));
-        assert!(!after(renewal()).cover(&release()));
-        assert!(!ConfirmedReleases::default().cover(&lists(vec![], vec![])));
+        assert!(after(release()).already_cover(&release()));
+        assert!(!after(release()).already_cover(&lists(vec![], vec![one, two])));
+        assert!(!after(release()).already_cover(&renewal()));
+        assert!(!after(renewal()).already_cover(&release()));
+        assert!(!ConfirmedReleases::default().already_cover(&lists(vec![], vec![])));
     }
 }

@@ -26,7 +26,7 @@ fn takes_promises(compute: &Compute, server: &Server) -> bool {
 }
 
 /// The hosts to ask for these servers.
-pub(super) fn questions(compute: &Compute, renewed: &[(ServerId, u32)]) -> Promised {
+pub(super) fn standbys_to_ask(compute: &Compute, renewed: &[(ServerId, u32)]) -> Promised {
     let mut asked = Promised::new();
     let servers = renewed.iter().filter_map(|(id, _)| compute.server(*id));
     for server in servers
@@ -78,7 +78,7 @@ impl Promises {
 
     /// Makes a promise for each of these servers that belongs to `holder` and is not being taken
     /// over.
-    pub(in crate::plan) fn give(
+    pub(in crate::plan) fn make_promises(
         &mut self,
         context: HostContext<'_>,
         holder: HostId,

@@ -84,7 +84,7 @@ pub fn backup_rule(kind: Kind) -> BackupRule {
         | Kind::NetworkFenceSet
         | Kind::NetworkOffered => BackupRule::History,
         // An upgrade opens some networks without an event.
-        Kind::NetworkReachSet => BackupRule::HistoryAndPresent(openings),
+        Kind::NetworkReachSet => BackupRule::HistoryAndPresent(reach_rules),
         // The data for billing.
         Kind::UsageRecorded | Kind::OutageEnded => BackupRule::History,
         // Automatic denials expire in the log.
@@ -100,9 +100,9 @@ pub fn backup_rule(kind: Kind) -> BackupRule {
         Kind::DefaultsSet => BackupRule::Present(defaults),
         Kind::DefaultsFollowed => BackupRule::Present(following_schedules),
         Kind::CustomerDescribed => BackupRule::Present(descriptions),
-        Kind::ServerRemembered => BackupRule::Present(|views| views.compute.grants()),
+        Kind::ServerRemembered => BackupRule::Present(|views| views.compute.granted_settings_events()),
         Kind::AcmeSet | Kind::CertificateChanged => {
-            BackupRule::Present(|views| views.compute.certificate_choices().collect())
+            BackupRule::Present(|views| views.compute.certificate_setup_events().collect())
         }
         Kind::DatasetRemoved | Kind::ScheduleRemoved => {
             BackupRule::Not("the present values lack what was removed")
@@ -310,13 +310,13 @@ fn automatic_denials(views: &ReadModels) -> Vec<Event> {
 }
 
 fn call_choices(views: &ReadModels) -> Vec<Event> {
-    views.compute.call_choices().map(Event::from).collect()
+    views.compute.call_retention_events().map(Event::from).collect()
 }
 
-fn openings(views: &ReadModels) -> Vec<Event> {
+fn reach_rules(views: &ReadModels) -> Vec<Event> {
     let reach_events = views.compute.networks().map(|network| NetworkReachSet {
         name: network.name.clone(),
-        reaches: views.compute.reaches_of(network).to_vec(),
+        reaches: views.compute.reach_rules_of_network(network).to_vec(),
     });
     reach_events
         .filter(|set| !set.reaches.is_empty())

@@ -81,7 +81,7 @@ impl HostsView {
     }
 
     /// The host of the cluster with this address.
-    pub(in crate::read) fn owner(&self, address: IpAddr) -> Option<HostId> {
+    pub(in crate::read) fn host_with_address(&self, address: IpAddr) -> Option<HostId> {
         let mut members = self
             .rows
             .values()
@@ -92,7 +92,7 @@ impl HostsView {
     }
 
     /// A host of the cluster with an address within the network.
-    pub(in crate::read) fn owner_within(&self, network: &IpNet) -> Option<HostId> {
+    pub(in crate::read) fn host_within(&self, network: &IpNet) -> Option<HostId> {
         let mut members = self
             .rows
             .values()
@@ -148,10 +148,10 @@ impl HostsView {
                 self.rows.insert(*host, row);
             }
             HostEvent::Active(HostActive { host }) => {
-                self.set(*host, HostState::Active, log_index, since)
+                self.set_state(*host, HostState::Active, log_index, since)
             }
             HostEvent::Inactive(HostInactive { host, last_heard }) => {
-                self.set(
+                self.set_state(
                     *host,
                     HostState::Inactive {
                         last_heard: *last_heard,
@@ -161,7 +161,7 @@ impl HostsView {
                 );
             }
             HostEvent::Removed(HostRemoved { host, by: _ }) => {
-                self.set(*host, HostState::Removed, log_index, since);
+                self.set_state(*host, HostState::Removed, log_index, since);
             }
             HostEvent::Renumbered(renumbered) => {
                 if let Some(row) = self.rows.get_mut(&renumbered.host) {
@@ -176,7 +176,7 @@ impl HostsView {
             }
             HostEvent::ModeSet(order) => {
                 if let Some(row) = self.rows.get_mut(&order.host) {
-                    row.exclusion = Exclusion::after(row.exclusion.as_ref(), order, since);
+                    row.exclusion = Exclusion::after_order(row.exclusion.as_ref(), order, since);
                 }
             }
             HostEvent::KeyAnnounced(_)
@@ -186,7 +186,7 @@ impl HostsView {
         }
     }
 
-    fn set(&mut self, host: HostId, state: HostState, log_index: LogIndex, since: Timestamp) {
+    fn set_state(&mut self, host: HostId, state: HostState, log_index: LogIndex, since: Timestamp) {
         if let Some(row) = self.rows.get_mut(&host) {
             row.state = state;
             row.since = since;
@@ -291,7 +291,7 @@ mod tests {
 
     const HOUR: Duration = Duration::from_secs(3_600);
 
-    fn enrolled() -> HostsView {
+    fn view_with_one_host() -> HostsView {
         let mut view = HostsView::default();
         let host = HostEnrolled {
             host: HostId::new(1),
@@ -309,7 +309,7 @@ mod tests {
         view
     }
 
-    fn tested(view: &mut HostsView, port: u16, at: Timestamp, outcome: TestOutcome) {
+    fn record_test_result(view: &mut HostsView, port: u16, at: Timestamp, outcome: TestOutcome) {
         let host = HostId::new(1);
         let tester = HostId::new(2);
         let detail = Text::default();
@@ -326,10 +326,10 @@ mod tests {
 
     #[test]
     fn a_failed_test_keeps_when_the_system_last_passed() {
-        let mut view = enrolled();
+        let mut view = view_with_one_host();
         let start = Timestamp::from_seconds(1_000);
-        tested(&mut view, 5_060, start, TestOutcome::Passed);
-        tested(
+        record_test_result(&mut view, 5_060, start, TestOutcome::Passed);
+        record_test_result(
             &mut view,
             5_060,
             start.after(HOUR),
@@ -343,10 +343,10 @@ mod tests {
 
     #[test]
     fn systems_that_are_no_longer_tested_are_forgotten_and_the_others_bounded() {
-        let mut view = enrolled();
+        let mut view = view_with_one_host();
         let start = Timestamp::from_seconds(1_000);
-        tested(&mut view, 9, start, TestOutcome::Passed);
-        tested(
+        record_test_result(&mut view, 9, start, TestOutcome::Passed);
+        record_test_result(
             &mut view,
             10,
             start.after(TESTS_KEPT_FOR),
@@ -357,7 +357,7 @@ mod tests {
             let at = start
                 .after(TESTS_KEPT_FOR)
                 .after(Duration::from_secs(after));
-            tested(&mut view, port, at, TestOutcome::Unanswered);
+            record_test_result(&mut view, port, at, TestOutcome::Unanswered);
         }
         let tests = &view.get(HostId::new(1)).unwrap().tests;
         assert_eq!(tests.len(), MAX_TESTED_SYSTEMS);

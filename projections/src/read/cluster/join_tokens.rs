@@ -21,7 +21,7 @@ impl JoinTokensView {
     }
 
     /// The tokens that are valid at `now`, in order of their names.
-    pub fn open(&self, now: Timestamp) -> impl Iterator<Item = (JoinTokenId, JoinToken)> {
+    pub fn valid_at(&self, now: Timestamp) -> impl Iterator<Item = (JoinTokenId, JoinToken)> {
         self.tokens.iter().filter(move |(_, token)| {
             token.state == JoinTokenState::Open
                 && !token.has_expired(Times {

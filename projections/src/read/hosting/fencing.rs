@@ -16,8 +16,8 @@ pub struct MajorityReason {
 
 impl Hosting<'_> {
     /// Whether its gateway may keep a server on the network, and no standby has said if it answers.
-    pub fn may_run_on(self, server: &Server) -> bool {
-        self.compute.is_kept_by_gateway(server) && self.compute.answer_of(server.id).is_none()
+    pub fn may_still_be_running(self, server: &Server) -> bool {
+        self.compute.is_kept_by_gateway(server) && self.compute.probe_answer_of(server.id).is_none()
     }
 
     /// Whether a server is silent although its gateway would keep it on the network.
@@ -28,9 +28,9 @@ impl Hosting<'_> {
 
     /// Why a server leaves the network when its host loses the majority and its standbys. `None` if
     /// it stays, because its gateway fences it or it has no lease.
-    pub fn majority_reason(self, server: &Server) -> Option<MajorityReason> {
+    pub fn why_fenced_by_majority(self, server: &Server) -> Option<MajorityReason> {
         let compute = self.compute;
-        if compute.is_armed(server.id) || !compute.is_leased(server) || !compute.has_lease(server) {
+        if compute.is_gateway_fence_armed(server.id) || !compute.is_leased(server) || !compute.has_lease(server) {
             return None;
         }
         let reason = |name, detail, command| {

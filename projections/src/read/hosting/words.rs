@@ -41,14 +41,14 @@ impl<'a> Hosting<'a> {
                 "its address, or the other servers of its network, would not follow it".to_owned()
             }
         };
-        match self.failed_failover(server) {
+        match self.last_failover_problem(server) {
             Some(problem) => format!("{reason}; the last failover failed: {}", problem.detail),
             None => reason,
         }
     }
 
     /// The problem of a server's newest failed failover since its host went down.
-    fn failed_failover(self, server: &Server) -> Option<&'a Problem> {
+    fn last_failover_problem(self, server: &Server) -> Option<&'a Problem> {
         let (_, since) = self.compute.outage_of(server)?;
         let task = self
             .compute
@@ -210,12 +210,12 @@ pub fn filtered_text(packet: Filtered) -> String {
         }
         Filtered::Host(..) => format!(
             "packets for a host, at {}",
-            packet.value().unwrap_or_default()
+            packet.address_or_port().unwrap_or_default()
         ),
         Filtered::PrivateNetwork(..) => {
             format!(
                 "packets for {}, in a private network",
-                packet.value().unwrap_or_default()
+                packet.address_or_port().unwrap_or_default()
             )
         }
     }

@@ -42,7 +42,7 @@ mod texts;
 pub(crate) use aside::Outline;
 pub use aside::{Part, PartName};
 pub use filter::{AttackFilter, FilterError, KnownNames, MAX_TERMS};
-pub use query::{AttackOrder, Bucket, Dimension, MAX_BUCKETS, Shared};
+pub use query::{AttackOrder, Bucket, Dimension, MAX_BUCKETS, GroupValue};
 pub use sources::SourceRow;
 
 /// How long an attack is kept, by log time.
@@ -148,7 +148,7 @@ impl AttackLog {
     }
 
     /// A log that keeps no attack.
-    pub(in crate::read) fn closed() -> Self {
+    pub(in crate::read) fn disabled() -> Self {
         Self::with_limit(Limit {
             rows: 0,
             text_bytes: 0,
@@ -156,7 +156,7 @@ impl AttackLog {
     }
 
     /// A copy with the attacks up to an entry. It shares all segments but the last.
-    pub(in crate::read) fn until(&self, last: LogIndex) -> Self {
+    pub(in crate::read) fn copy_until(&self, last: LogIndex) -> Self {
         let mut log = Self {
             dropped: self.dropped,
             ..Self::with_limit(self.limit)
@@ -171,7 +171,7 @@ impl AttackLog {
                 false => Arc::new(Segment::join(&[(segment.as_ref(), rows)])),
             };
             log.rows += kept_segment.len();
-            log.text_bytes += kept_segment.sum_of(0..kept_segment.len()).1;
+            log.text_bytes += kept_segment.fingerprint_and_text_bytes(0..kept_segment.len()).1;
             log.segments.push(kept_segment);
         }
         log.tail.extend(
@@ -186,7 +186,7 @@ impl AttackLog {
     }
 
     /// Adds an attack. Time and position must be later than those of earlier ones.
-    pub(in crate::read) fn add(&mut self, row: AttackRow) {
+    pub(in crate::read) fn push(&mut self, row: AttackRow) {
         if self.limit.rows == 0 {
             return;
         }
@@ -253,7 +253,7 @@ impl AttackLog {
             .and_then(|index| Some((index, self.segments.get(index)?)));
         let found = candidate_segment.and_then(|(index, segment)| {
             let dropped_rows = self.dropped_rows_of(index);
-            let mut rows = segment.rows_of(id.index).filter(|row| dropped_rows <= *row);
+            let mut rows = segment.rows_of_entry(id.index).filter(|row| dropped_rows <= *row);
             segment.row(rows.find(|row| segment.id(*row) == id)?)
         });
         let in_tail = || {
@@ -336,10 +336,10 @@ impl AttackLog {
     }
 
     /// A fingerprint of the rows, independent of their division into segments.
-    fn sum(&self) -> RowSum {
+    fn fingerprint(&self) -> RowSum {
         let segments = (0..)
             .zip(&self.segments)
-            .map(|(index, segment)| segment.sum_of(self.dropped_rows_of(index)..segment.len()).0);
+            .map(|(index, segment)| segment.fingerprint_and_text_bytes(self.dropped_rows_of(index)..segment.len()).0);
         let sum = segments.fold(RowSum::default(), RowSum::plus);
         self.tail
             .iter()
@@ -475,7 +475,7 @@ impl Canonical for AttackRow {
 impl Canonical for AttackLog {
     fn put(&self, out: &mut CanonicalHasher) {
         self.len().put(out);
-        self.sum().put(out);
+        self.fingerprint().put(out);
         self.dropped.put(out);
     }
 }

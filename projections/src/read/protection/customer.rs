@@ -272,11 +272,11 @@ impl<'a> CustomerView<'a> {
             .rows_of(address, self.now)
             .filter(|row| {
                 row.system().map_or_else(
-                    || self.applies(row),
+                    || self.concerns_customer(row),
                     |blocked_system| system.contains(&blocked_system),
                 ) && self
                     .views
-                    .is_hit_by(row, SocketAddr::new(address, phone.port()))
+                    .block_drops_phone(row, SocketAddr::new(address, phone.port()))
             });
         let only_watches = self.views.settings.current().mode == EnforcementMode::Watch
             || local_facts.opened.is_some()
@@ -291,7 +291,7 @@ impl<'a> CustomerView<'a> {
             self.views
                 .denylist
                 .rows_of(address, self.now)
-                .filter(|row| self.applies(row)),
+                .filter(|row| self.concerns_customer(row)),
         );
         let strongest = rows.iter().max_by_key(|row| {
             (
@@ -312,17 +312,17 @@ impl<'a> CustomerView<'a> {
     pub fn known_sources_of(&self, address: IpAddr) -> Vec<KnownSourceState> {
         let pairs = self.views.known_sources.of(address, self.now);
         pairs
-            .filter(|pair| self.systems().had(pair.system, pair.seen_at))
+            .filter(|pair| self.systems().owned_at(pair.system, pair.seen_at))
             .collect()
     }
 
     /// The addresses from which phones or a trunk of the customer have worked.
-    pub fn offices(&self) -> BTreeSet<IpAddr> {
+    pub fn office_addresses(&self) -> BTreeSet<IpAddr> {
         let pairs = self
             .views
             .known_sources
             .pairs(self.now)
-            .filter(|pair| self.systems().had(pair.system, pair.seen_at));
+            .filter(|pair| self.systems().owned_at(pair.system, pair.seen_at));
         pairs.map(|pair| pair.source).collect()
     }
 
@@ -332,7 +332,7 @@ impl<'a> CustomerView<'a> {
     pub fn blocks(&self) -> Vec<CustomerBlock<'a>> {
         let denylist = &self.views.denylist;
         let now = self.now;
-        let offices = self.offices();
+        let offices = self.office_addresses();
         let is_own = |row: &DenylistRow<'_>| matches!(self.cause(row), Cause::Attack { .. });
         let mut seen = BTreeSet::new();
         let known = offices
@@ -350,7 +350,7 @@ impl<'a> CustomerView<'a> {
             .map(|row| (row.address, row));
         let rows = known_source_rows
             .chain(attacker_rows)
-            .filter(|(_, row)| self.applies(row));
+            .filter(|(_, row)| self.concerns_customer(row));
         let rows = rows.map(|(address, row)| {
             (
                 if row.scope.is_at_system() {
@@ -403,7 +403,7 @@ impl<'a> CustomerView<'a> {
     /// Whether the customer may know of a block. The block of another customer's server for an
     /// attack on a third one would reveal both. A block at another customer's system does not
     /// concern this one.
-    fn applies(&self, row: &DenylistRow<'_>) -> bool {
+    fn concerns_customer(&self, row: &DenylistRow<'_>) -> bool {
         let holder = self.views.compute.holder_of_address(row.address);
         (holder.is_none_or(|(holder, _)| holder == self.customer) && !row.scope.is_at_system())
             || matches!(self.cause(row), Cause::Attack { .. })
@@ -415,7 +415,7 @@ impl<'a> CustomerView<'a> {
         };
         match attack
             .victim
-            .filter(|victim| self.systems().had(*victim, row.since))
+            .filter(|victim| self.systems().owned_at(*victim, row.since))
         {
             Some(victim) => Cause::Attack {
                 rule: attack.rule,
@@ -429,7 +429,7 @@ impl<'a> CustomerView<'a> {
     /// What happens to an address's packets. The cases are checked in the order of the kernel's
     /// rules.
     fn outcome(&self, address: IpAddr, rows: &[DenylistRow<'_>], local_facts: &LocalFacts) -> Outcome {
-        match verdict(&self.views.held(address, None, self.now)) {
+        match verdict(&self.views.rules_for(address, None, self.now)) {
             Verdict::NeverBlocked(_) | Verdict::Allowed { .. } => return Outcome::Open,
             Verdict::Denied { .. } => return Outcome::DeniedByProvider,
             Verdict::Blocked { .. } | Verdict::SoftBlocked { .. } | Verdict::Free => {}
@@ -463,11 +463,11 @@ impl<'a> CustomerView<'a> {
                 .map(|unblock| Outcome::Unblocked(unblock.until)),
             latest_end(Scope::is_whole).map(Outcome::Blocked),
             country
-                .filter(|country| self.lists.geo.drops(*country))
+                .filter(|country| self.lists.geo.blocks_country(*country))
                 .map(Outcome::CountryDenied),
             (local_facts.feeds.is_some() && !local_facts.is_known_source).then_some(Outcome::OnBlocklist),
             country
-                .filter(|country| provider_geo.drops(*country))
+                .filter(|country| provider_geo.blocks_country(*country))
                 .map(Outcome::CountryDeniedByProvider),
             latest_end(|scope| scope == Scope::AroundPhones).map(Outcome::AroundPhones),
             latest_end(|scope| scope.port().is_some()).map(Outcome::PortsBlocked),
@@ -482,7 +482,7 @@ impl<'a> CustomerView<'a> {
 
 impl ReadModels {
     /// The customers with a list entry or an unblock for an address.
-    pub fn customers_deciding(
+    pub fn customers_with_rule_for(
         &self,
         address: IpAddr,
         now: Timestamp,

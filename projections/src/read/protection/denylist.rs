@@ -206,7 +206,7 @@ pub(in crate::read) struct Entry<'a> {
 impl DenylistView {
     pub(in crate::read) fn evolve(&mut self, entry: Entry<'_>, event: &DenylistEvent) {
         match event {
-            DenylistEvent::AddressBlocked(event) => self.block(entry, event),
+            DenylistEvent::AddressBlocked(event) => self.apply_block(entry, event),
             DenylistEvent::AddressReleased(AddressReleased { source, cause }) => {
                 self.release(*source);
                 match cause {
@@ -216,7 +216,7 @@ impl DenylistView {
                     }
                 }
             }
-            DenylistEvent::AddressDenied(event) => self.deny(entry, event),
+            DenylistEvent::AddressDenied(event) => self.apply_denial(entry, event),
             DenylistEvent::AddressAllowed(AddressAllowed {
                 network,
                 until,
@@ -250,7 +250,7 @@ impl DenylistView {
                     // Without a denial this ends the network's temporary block.
                     if self
                         .remove_denied(network)
-                        .is_none_or(|denied| !denied.lasts(entry.at))
+                        .is_none_or(|denied| !denied.is_in_force(entry.at))
                     {
                         self.release_network(network);
                     }
@@ -269,7 +269,7 @@ impl DenylistView {
         }
     }
 
-    fn block(&mut self, entry: Entry<'_>, event: &AddressBlocked) {
+    fn apply_block(&mut self, entry: Entry<'_>, event: &AddressBlocked) {
         let AddressBlocked {
             block,
             source,
@@ -290,7 +290,7 @@ impl DenylistView {
         self.put_block(*source, Block::of(event, detail), entry.at);
     }
 
-    fn deny(&mut self, entry: Entry<'_>, event: &AddressDenied) {
+    fn apply_denial(&mut self, entry: Entry<'_>, event: &AddressDenied) {
         let AddressDenied {
             network,
             reason,
@@ -367,11 +367,11 @@ impl DenylistView {
         let blocked = self
             .blocks
             .iter()
-            .filter(move |(address, block)| self.drops(*address, block, now));
+            .filter(move |(address, block)| self.is_block_in_force(*address, block, now));
         let denied = self
             .denied
             .iter(now)
-            .filter(move |(network, denied)| self.is_in_force(*network, denied.by, now));
+            .filter(move |(network, denied)| self.is_denial_in_force(*network, denied.by, now));
         let blocked = blocked.map(|(address, block)| block_row(address, block));
         blocked.chain(denied.map(|(network, denied)| denied_row(network, denied)))
     }
@@ -381,7 +381,7 @@ impl DenylistView {
     pub fn find(&self, query: &DenylistQuery<'_>, now: Timestamp) -> Found<DenylistRow<'_>> {
         let found = self.find_newest(query, now).unwrap_or_else(|| {
             let mut search = BlockSearch::default();
-            while self.search(query, &mut search, now) {}
+            while self.search_next_chunk(query, &mut search, now) {}
             page_of(&search.hits.sorted(query.order), query.page)
         });
         self.rows_of_keys(&found)
@@ -404,7 +404,7 @@ impl DenylistView {
         } = *query;
         let is_unfiltered = text.is_none() && attack.is_none() && sanction.is_none();
         let is_newest = sort == DenylistSort::Since && order == SortOrder::Descending;
-        (is_unfiltered && is_newest).then(|| self.newest(page, as_of, now))?
+        (is_unfiltered && is_newest).then(|| self.newest_page(page, as_of, now))?
     }
 
     /// The rows of a page. A row that was removed meanwhile is left out.
@@ -428,12 +428,12 @@ impl DenylistView {
             .blocks(address)
             .iter()
             .filter(move |block| !block.is_of_network(address));
-        let around = self.blocks.around(address);
+        let around = self.blocks.enclosing_network_blocks(address);
         let blocked = direct.map(move |block| (address, block)).chain(around);
-        let blocked = blocked.filter(move |(address, block)| self.drops(*address, block, now));
+        let blocked = blocked.filter(move |(address, block)| self.is_block_in_force(*address, block, now));
         let denied = self.denied.covering(address, now);
         let denied =
-            denied.filter(move |(network, denied)| self.is_in_force(*network, denied.by, now));
+            denied.filter(move |(network, denied)| self.is_denial_in_force(*network, denied.by, now));
         let blocked = blocked.map(|(address, block)| block_row(address, block));
         blocked.chain(denied.map(|(network, denied)| denied_row(network, denied)))
     }
@@ -474,7 +474,7 @@ impl DenylistView {
     }
 
     /// Whether a block is in force: it is live, and no allowance contains all of its addresses.
-    pub(super) fn drops(&self, address: IpAddr, block: &Block<Detail>, now: Timestamp) -> bool {
+    pub(super) fn is_block_in_force(&self, address: IpAddr, block: &Block<Detail>, now: Timestamp) -> bool {
         let is_allowed = || {
             let network = network_of(address, block.scope);
             self.allowed
@@ -491,7 +491,7 @@ impl DenylistView {
 
     /// Whether no allowlist entry overrides a denial. An administrator's denial is overridden by an
     /// entry for the same network, and an automatic denial by any entry.
-    pub(super) fn is_in_force(&self, network: IpNet, by: DeniedBy, now: Timestamp) -> bool {
+    pub(super) fn is_denial_in_force(&self, network: IpNet, by: DeniedBy, now: Timestamp) -> bool {
         let mut allowances = self.allowed.covering(network.addr(), now);
         match by {
             DeniedBy::Person => allowances.all(|(allowed, _)| allowed != network),
@@ -518,7 +518,7 @@ impl DenylistRow<'_> {
         }
     }
 
-    pub(super) fn fits(&self, query: &DenylistQuery<'_>) -> bool {
+    pub(super) fn matches(&self, query: &DenylistQuery<'_>) -> bool {
         let (attack, user_agent) = match self.reason {
             Reason::Attack(reason) => (Some(reason.attack), Some(&reason.user_agent)),
             Reason::Manual { note } => (None, Some(note)),

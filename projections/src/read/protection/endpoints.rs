@@ -62,9 +62,9 @@ impl Endpoints {
                 })
         };
         let key = |(network, endpoint): (IpNet, &Endpoint)| match sort {
-            EndpointSort::Name => Key::Text(TextFilter::shown(endpoint.name.as_bytes())),
+            EndpointSort::Name => Key::Text(TextFilter::searchable_form(endpoint.name.as_bytes())),
             EndpointSort::Customer => {
-                Key::Text(TextFilter::shown(endpoint.customer_label.as_bytes()))
+                Key::Text(TextFilter::searchable_form(endpoint.customer_label.as_bytes()))
             }
             EndpointSort::Network => Key::Network(network),
             EndpointSort::Since => Key::Time(endpoint.since),
@@ -97,7 +97,7 @@ impl Endpoints {
 
     /// Sums the counts of attacked addresses by customer, the highest first. `None` collects the
     /// systems without a customer.
-    pub fn by_customer(
+    pub fn sum_by_customer(
         &self,
         counts: impl Iterator<Item = (IpAddr, usize)>,
     ) -> Vec<(Option<Text>, usize)> {
@@ -120,17 +120,17 @@ impl Endpoints {
     pub(super) fn ranges_of(&self, is_selected: impl Fn(&Endpoint) -> bool) -> AddressRanges {
         let mut ranges = Vec::new();
         for (network, _) in self.iter().filter(|(_, endpoint)| is_selected(endpoint)) {
-            self.push_own(network, &mut ranges);
+            self.push_exclusive_ranges(network, &mut ranges);
         }
         ranges.sort_unstable();
         AddressRanges(ranges)
     }
 
     /// Adds the addresses of a system without those of smaller systems within it.
-    fn push_own(&self, network: IpNet, ranges: &mut Vec<(AddressKey, AddressKey)>) {
-        let ((family, mut next), (_, last)) = ends(network);
+    fn push_exclusive_ranges(&self, network: IpNet, ranges: &mut Vec<(AddressKey, AddressKey)>) {
+        let ((family, mut next), (_, last)) = first_and_last_key(network);
         for inner in self.within(&network).filter(|inner| *inner != network) {
-            let ((_, first), (_, end)) = ends(inner);
+            let ((_, first), (_, end)) = first_and_last_key(inner);
             if first < next {
                 continue; // It is within a system that was left out already.
             }
@@ -167,7 +167,7 @@ impl AddressRanges {
     }
 
     pub(super) fn contains(&self, address: IpAddr) -> bool {
-        let key = place(address);
+        let key = address_key(address);
         let next_index = self.0.partition_point(|(first, _)| *first <= key);
         let range = next_index
             .checked_sub(1)
@@ -176,15 +176,15 @@ impl AddressRanges {
     }
 }
 
-fn place(address: IpAddr) -> AddressKey {
+fn address_key(address: IpAddr) -> AddressKey {
     match address {
         IpAddr::V4(address) => (Family::V4, address.to_bits().into()),
         IpAddr::V6(address) => (Family::V6, address.to_bits()),
     }
 }
 
-fn ends(network: IpNet) -> (AddressKey, AddressKey) {
-    (place(network.network()), place(network.broadcast()))
+fn first_and_last_key(network: IpNet) -> (AddressKey, AddressKey) {
+    (address_key(network.network()), address_key(network.broadcast()))
 }
 
 #[cfg(test)]
@@ -214,7 +214,7 @@ mod tests {
         endpoints
     }
 
-    fn some() -> Endpoints {
+    fn sample_endpoints() -> Endpoints {
         let named = [
             ("10.1.2.3/32", "office", "Bakery"),
             ("10.1.0.0/16", "Data centre", ""),
@@ -225,7 +225,7 @@ mod tests {
 
     #[test]
     fn systems_are_found_by_every_column_and_in_order() {
-        let endpoints = some();
+        let endpoints = sample_endpoints();
         let found = |text: &str, sort, order, as_of| {
             let text = TextFilter::new(text);
             let page = Page { skip: 0, take: 2 };
@@ -274,7 +274,7 @@ mod tests {
             ("1.1.1.1", 1),
         ];
         let counts = counts.map(|(address, count)| (address.parse().unwrap(), count));
-        let sums = some().by_customer(counts.into_iter());
+        let sums = sample_endpoints().sum_by_customer(counts.into_iter());
         let sums: Vec<_> = sums
             .iter()
             .map(|(name, sum)| (name.as_ref().map(Text::visible), *sum))

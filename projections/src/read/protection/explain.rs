@@ -61,7 +61,7 @@ pub struct Explanation<'a> {
     /// Whether blocks reach the kernel at all.
     pub mode: EnforcementMode,
     /// Data that only the answering host has.
-    pub here: LocalFacts,
+    pub local_facts: LocalFacts,
     /// Whether the address's country is blocked.
     pub country_access: CountryAccess,
     /// Blocks and denials in force, including those of single ports and of networks around it.
@@ -108,7 +108,7 @@ impl ReadModels {
         let address = canonical(address);
         let country_access = match local_facts
             .country
-            .filter(|country| self.settings.current().geo.drops(*country))
+            .filter(|country| self.settings.current().geo.blocks_country(*country))
         {
             None => CountryAccess::Open,
             Some(_) if local_facts.is_known_source => CountryAccess::Exempt,
@@ -119,9 +119,9 @@ impl ReadModels {
             feeds: local_facts.feeds,
             country_access,
             is_known_here: local_facts.is_known_source,
-            ..self.held(address, port, now)
+            ..self.rules_for(address, port, now)
         };
-        let ruling = self.ruling_with(
+        let ruling = self.ruling_with_spared_phones(
             rules,
             &blocks,
             port.map(|port| SocketAddr::new(address, port)),
@@ -134,7 +134,7 @@ impl ReadModels {
             | Verdict::SoftBlocked { .. }
             | Verdict::Free => None,
         };
-        let from_address = AttackFilter::kept_at(now).from(address);
+        let from_address = AttackFilter::kept_at(now).with_source(address);
         let newest = Page {
             skip: 0,
             take: MAX_SHOWN,
@@ -152,7 +152,7 @@ impl ReadModels {
             now,
             ruling,
             mode: self.settings.current().mode,
-            here: local_facts,
+            local_facts,
             country_access,
             blocks,
             allowed,
@@ -165,7 +165,7 @@ impl ReadModels {
             attacks,
             notes_total: notes.len(),
             notes: notes.into_iter().take(MAX_SHOWN).collect(),
-            server: self.compute.sender_of(address),
+            server: self.compute.server_sending_from(address),
             system: self.endpoints.of(address),
             known_sources: self.known_sources_of(address, now).collect(),
             views: self,
@@ -174,15 +174,15 @@ impl ReadModels {
 
     /// The ruling, including the blocks that spare an address's working phones. Such a block counts
     /// as a block of each port that it drops.
-    fn ruling_with(
+    fn ruling_with_spared_phones(
         &self,
         mut rules: AddressRules,
         blocks: &[DenylistRow<'_>],
         phone_address: Option<SocketAddr>,
     ) -> Ruling {
-        let sparing_blocks = || blocks.iter().filter(|row| self.spared_by(row).is_some());
+        let sparing_blocks = || blocks.iter().filter(|row| self.phones_spared_by(row).is_some());
         let dropping = sparing_blocks()
-            .filter(|row| phone_address.is_some_and(|phone| self.is_hit_by(row, phone)));
+            .filter(|row| phone_address.is_some_and(|phone| self.block_drops_phone(row, phone)));
         let dropping = dropping.filter_map(|row| {
             Some(LiveBlock {
                 network: row.network(),
@@ -190,8 +190,8 @@ impl ReadModels {
                 until: row.until?,
             })
         });
-        rules.ports.asked = dropping
-            .chain(rules.ports.asked)
+        rules.ports.of_wanted_port = dropping
+            .chain(rules.ports.of_wanted_port)
             .max_by_key(|block| (block.sanction, block.until));
         let mut ruling = precedence::ruling(&rules);
         for (_, reason) in &mut ruling.passed {
@@ -206,7 +206,7 @@ impl ReadModels {
 
     /// The working phones that a block lets through. `None` for a block that spares no phones, and
     /// for one that drops nothing because its list is gone.
-    pub fn spared_by(&self, row: &DenylistRow<'_>) -> Option<&[SocketAddr]> {
+    pub fn phones_spared_by(&self, row: &DenylistRow<'_>) -> Option<&[SocketAddr]> {
         if row.scope != Scope::AroundPhones {
             return None;
         }
@@ -215,12 +215,12 @@ impl ReadModels {
 
     /// Whether a block of a phone's address drops that phone, at the systems where the block
     /// applies.
-    pub(super) fn is_hit_by(&self, row: &DenylistRow<'_>, phone: SocketAddr) -> bool {
+    pub(super) fn block_drops_phone(&self, row: &DenylistRow<'_>, phone: SocketAddr) -> bool {
         match row.scope {
             Scope::Address | Scope::Prefix(_) => true,
             Scope::AddressPort(port) | Scope::PortAtSystem(port) => port == phone.port(),
             Scope::AroundPhones => self
-                .spared_by(row)
+                .phones_spared_by(row)
                 .is_some_and(|spared| !spared.contains(&phone)),
         }
     }

@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use log_format::event::KnownSource;
 use log_format::time::Timestamp;
 
-use super::sentence::who;
+use super::sentence::actor_phrase;
 use crate::decide::{KnownSourceRemoval, KnownSourceState};
 use crate::read::{Found, Page, ReadModels, TextFilter};
 
@@ -55,8 +55,8 @@ impl ReadModels {
             .map(KnownSourceRow::Removal);
         let mut rows: Vec<KnownSourceRow<'_>> = removals
             .chain(self.known_sources.pairs(now).map(KnownSourceRow::Pair))
-            .filter(|row| kind.is_none_or(|kind| row.is(kind)))
-            .filter(|row| text.is_none_or(|text| self.known_source_fits(row, text)))
+            .filter(|row| kind.is_none_or(|kind| row.has_kind(kind)))
+            .filter(|row| text.is_none_or(|text| self.known_source_matches(row, text)))
             .collect();
         rows.sort_by_key(KnownSourceRow::source);
         Found {
@@ -80,7 +80,7 @@ impl ReadModels {
             .chain(self.known_sources.of(source, now).map(KnownSourceRow::Pair))
     }
 
-    fn known_source_fits(&self, row: &KnownSourceRow<'_>, text: &TextFilter) -> bool {
+    fn known_source_matches(&self, row: &KnownSourceRow<'_>, text: &TextFilter) -> bool {
         let system_fits = |system| {
             let endpoint = self.endpoints.of(system);
             text.matches_address(system)
@@ -102,7 +102,7 @@ impl KnownSourceRow<'_> {
     }
 
     /// Why the row is in the list, such as `3 accounts work from it`.
-    pub fn why(&self) -> String {
+    pub fn reason_text(&self) -> String {
         let KnownSourceState {
             accounts,
             shared_port,
@@ -111,7 +111,7 @@ impl KnownSourceRow<'_> {
             ..
         } = match self {
             Self::Pair(pair) => *pair,
-            Self::Removal(removal) => return format!("removed by {}", who(&removal.by)),
+            Self::Removal(removal) => return format!("removed by {}", actor_phrase(&removal.by)),
         };
         let port = shared_port
             .map(|port| format!(", several from port {port}"))
@@ -134,7 +134,7 @@ impl KnownSourceRow<'_> {
         reasons.into_iter().flatten().collect::<Vec<_>>().join("; ")
     }
 
-    const fn is(&self, kind: KnownSourceKind) -> bool {
+    const fn has_kind(&self, kind: KnownSourceKind) -> bool {
         match kind {
             KnownSourceKind::Accounts => {
                 matches!(self, Self::Pair(KnownSourceState { accounts: 1.., .. }))

@@ -9,7 +9,7 @@ use log_format::time::Timestamp;
 
 use super::denylist::{AllowedRow, Denied, DenylistView, Reason, denied_row};
 use super::search::{ListSearch, page_of};
-use crate::address::{NeverBlocked, special_within};
+use crate::address::{NeverBlocked, special_meaning_within};
 use crate::decide::{DeniedBy, precedence};
 use crate::read::{Found, Page, ReadModels, SortOrder, TextFilter};
 
@@ -111,19 +111,19 @@ impl DenylistView {
         now: Timestamp,
     ) -> impl Iterator<Item = ListRow<'_>> {
         let allowed = (list == AddressList::Allow)
-            .then(|| self.allowed.after(last, now))
+            .then(|| self.allowed.entries_after(last, now))
             .into_iter()
             .flatten();
         let allowed = allowed.map(|(network, allowed)| allowed.listed(network));
         let denied = (list == AddressList::Deny)
-            .then(|| self.denied.after(last, now))
+            .then(|| self.denied.entries_after(last, now))
             .into_iter()
             .flatten();
         allowed.chain(denied.map(|(network, denied)| denied.listed(network)))
     }
 
     /// The entry of exactly this network at `now`.
-    pub fn place(&self, list: AddressList, network: IpNet, now: Timestamp) -> Option<ListRow<'_>> {
+    pub fn list_entry(&self, list: AddressList, network: IpNet, now: Timestamp) -> Option<ListRow<'_>> {
         match list {
             AddressList::Allow => self
                 .allowed
@@ -148,7 +148,7 @@ impl DenylistView {
             .find_newest_listed(list, query, now)
             .unwrap_or_else(|| {
                 let mut search = ListSearch::default();
-                while self.search_listed(list, query, &mut search, now) {}
+                while self.search_next_list_chunk(list, query, &mut search, now) {}
                 page_of(&search.hits.sorted(query.order), query.page)
             });
         self.rows_of_networks(list, &found, now)
@@ -185,7 +185,7 @@ impl DenylistView {
         let rows = found
             .items
             .iter()
-            .filter_map(|network| self.place(list, *network, now));
+            .filter_map(|network| self.list_entry(list, *network, now));
         Found {
             items: rows.collect(),
             total: found.total,
@@ -194,7 +194,7 @@ impl DenylistView {
 
     /// The entry of the other list that overrides a row or a part of it. The longest prefix wins,
     /// and the allowlist wins a tie. An automatic denial is overridden by every allowlist entry.
-    pub fn shadow(&self, list: AddressList, row: &ListRow<'_>, now: Timestamp) -> Option<Shadow> {
+    pub fn overriding_entry(&self, list: AddressList, row: &ListRow<'_>, now: Timestamp) -> Option<Shadow> {
         let shadow_of = |network: IpNet| Shadow {
             network,
             extent: if network.contains(&row.network) {
@@ -281,8 +281,8 @@ impl Denied {
 
 impl ReadModels {
     /// Why an address of a network is never blocked, if there is one.
-    pub fn never_within(&self, network: &IpNet) -> Option<NeverBlocked> {
-        special_within(network).or_else(|| self.hosts.owner_within(network).map(NeverBlocked::Host))
+    pub fn never_blocked_within(&self, network: &IpNet) -> Option<NeverBlocked> {
+        special_meaning_within(network).or_else(|| self.hosts.host_within(network).map(NeverBlocked::Host))
     }
 
     /// Whether an address would be blocked once these networks are denied, or no longer allowed.
@@ -297,7 +297,7 @@ impl ReadModels {
         let Some(&network) = covering.max_by_key(|network| network.prefix_len()) else {
             return false;
         };
-        let mut rules = self.held(address, None, now);
+        let mut rules = self.rules_for(address, None, now);
         match list {
             AddressList::Deny => {
                 let longer = rules

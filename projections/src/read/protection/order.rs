@@ -89,7 +89,7 @@ impl RowOrder {
 }
 
 /// Puts an item into a set or takes it out.
-fn set<T: Ord>(items: &mut BTreeSet<T>, item: T, is_in: bool) {
+fn set_membership<T: Ord>(items: &mut BTreeSet<T>, item: T, is_in: bool) {
     if is_in {
         items.insert(item);
     } else {
@@ -99,7 +99,7 @@ fn set<T: Ord>(items: &mut BTreeSet<T>, item: T, is_in: bool) {
 
 impl DenylistView {
     /// Rebuilds the order after the view has been restored.
-    pub(in crate::read) fn put_in_order(&mut self, applied: LogIndex, at: Timestamp) {
+    pub(in crate::read) fn rebuild_order(&mut self, applied: LogIndex, at: Timestamp) {
         let blocks = self.blocks.iter();
         let blocks = blocks.map(|(address, block)| {
             (
@@ -152,7 +152,7 @@ impl DenylistView {
     }
 
     /// Forgets the rows that have ended by the time of an entry.
-    pub(in crate::read) fn pass(&mut self, at: Timestamp) {
+    pub(in crate::read) fn forget_ended_rows(&mut self, at: Timestamp) {
         while let Some((until, key)) = self
             .order
             .ends
@@ -170,26 +170,26 @@ impl DenylistView {
 
     pub(super) fn put_block(&mut self, address: IpAddr, block: Block<Detail>, at: Timestamp) {
         while let Some(other) = self.blocks.displaced_by(address) {
-            self.forget_blocks(other);
+            self.remove_blocks_from_order(other);
             self.blocks.evict(other);
         }
-        self.forget_blocks(address);
+        self.remove_blocks_from_order(address);
         self.blocks.insert(address, block, at);
-        self.order_blocks(address);
+        self.add_blocks_to_order(address);
     }
 
     pub(super) fn release(&mut self, address: IpAddr) {
-        self.forget_blocks(address);
+        self.remove_blocks_from_order(address);
         self.blocks.release(address);
     }
 
     pub(super) fn release_network(&mut self, network: &IpNet) {
-        self.forget_blocks(network.network());
+        self.remove_blocks_from_order(network.network());
         self.blocks.release_network(network);
-        self.order_blocks(network.network());
+        self.add_blocks_to_order(network.network());
     }
 
-    fn forget_blocks(&mut self, address: IpAddr) {
+    fn remove_blocks_from_order(&mut self, address: IpAddr) {
         for block in self.blocks.blocks(address) {
             self.order.remove(
                 block.detail.since,
@@ -200,7 +200,7 @@ impl DenylistView {
         self.order.allowed_blocked_addresses.remove(&address);
     }
 
-    fn order_blocks(&mut self, address: IpAddr) {
+    fn add_blocks_to_order(&mut self, address: IpAddr) {
         for block in self.blocks.blocks(address) {
             let key = BlockKey::of_block(address, block);
             self.order.add(
@@ -211,7 +211,7 @@ impl DenylistView {
             );
         }
         let is_allowlisted = !self.blocks.blocks(address).is_empty() && self.is_allowed(address);
-        set(
+        set_membership(
             &mut self.order.allowed_blocked_addresses,
             address,
             is_allowlisted,
@@ -230,8 +230,8 @@ impl DenylistView {
             log_index,
         );
         self.order.denied.add(since, network, log_index);
-        let is_overridden = !self.is_in_force(network, denied.by, BEFORE_ANY_END);
-        set(&mut self.order.overridden, network, is_overridden);
+        let is_overridden = !self.is_denial_in_force(network, denied.by, BEFORE_ANY_END);
+        set_membership(&mut self.order.overridden, network, is_overridden);
         self.denied.insert(network, denied);
     }
 
@@ -270,7 +270,7 @@ impl DenylistView {
         let addresses: Vec<IpAddr> = self.blocks.addresses_within(network).collect();
         for address in addresses {
             let is_allowlisted = self.is_allowed(address);
-            set(
+            set_membership(
                 &mut self.order.allowed_blocked_addresses,
                 address,
                 is_allowlisted,
@@ -278,9 +278,9 @@ impl DenylistView {
         }
         let denied = self.denied.within(network, BEFORE_ANY_END);
         let denied =
-            denied.map(|(denied, row)| (denied, !self.is_in_force(denied, row.by, BEFORE_ANY_END)));
+            denied.map(|(denied, row)| (denied, !self.is_denial_in_force(denied, row.by, BEFORE_ANY_END)));
         for (denied, is_overridden) in denied.collect::<Vec<_>>() {
-            set(&mut self.order.overridden, denied, is_overridden);
+            set_membership(&mut self.order.overridden, denied, is_overridden);
         }
     }
 
@@ -312,7 +312,7 @@ impl DenylistView {
 
     /// A page of the rows in force at `now`, newest first, without those of entries after `as_of`.
     /// `None` if that needs a search.
-    pub(super) fn newest(
+    pub(super) fn newest_page(
         &self,
         page: Page,
         as_of: LogIndex,
@@ -326,12 +326,12 @@ impl DenylistView {
             .map(|(_, key)| *key);
         let allowlisted = order.allowed_blocked_addresses.iter().flat_map(|address| {
             let blocks = self.blocks.blocks(*address).iter();
-            let allowed = blocks.filter(|block| !self.drops(*address, block, now));
+            let allowed = blocks.filter(|block| !self.is_block_in_force(*address, block, now));
             allowed.map(|block| BlockKey::of_block(*address, block))
         });
         let overridden = order.overridden.iter().filter_map(|network| {
             let denied = self.denied.get(network, now)?;
-            let is_in_force = self.is_in_force(*network, denied.by, now);
+            let is_in_force = self.is_denial_in_force(*network, denied.by, now);
             (!is_in_force).then(|| BlockKey::of_denied(*network, denied))
         });
         let hidden = ended.chain(allowlisted).chain(overridden);
@@ -402,7 +402,7 @@ impl DenylistView {
         for address in &self.order.allowed_blocked_addresses {
             let blocks = self.blocks.blocks(*address);
             let is_live = blocks.iter().any(|block| block.is_live(now));
-            if is_live && !blocks.iter().any(|block| self.drops(*address, block, now)) {
+            if is_live && !blocks.iter().any(|block| self.is_block_in_force(*address, block, now)) {
                 let is_firm = blocks.iter().any(Block::is_firm);
                 let count = if is_firm {
                     &mut blocked
@@ -414,7 +414,7 @@ impl DenylistView {
         }
         let is_overridden = |network: &&IpNet| {
             let denied = self.denied.get(network, now);
-            denied.is_some_and(|denied| !self.is_in_force(**network, denied.by, now))
+            denied.is_some_and(|denied| !self.is_denial_in_force(**network, denied.by, now))
         };
         let hidden = self.denied.ended(now).count()
             + self.order.overridden.iter().filter(is_overridden).count();

@@ -10,7 +10,7 @@ use crate::read::ReadModels;
 impl ReadModels {
     /// Addresses that others may safely block, too. It leaves out unproven attacks, administrators'
     /// own denials, the cluster's servers, and networks with any allowed address.
-    pub fn proven(&self, now: Timestamp) -> FeedEntries {
+    pub fn proven_attackers(&self, now: Timestamp) -> FeedEntries {
         let is_proven = |row: &DenylistRow<'_>| match row.reason {
             Reason::Attack(reason) => {
                 Evidence::Proven <= reason.evidence && Sanction::Block <= row.sanction
@@ -26,8 +26,8 @@ impl ReadModels {
             let is_allowed = allowed.covering(network.addr(), now).next().is_some()
                 || allowed.within(network, now).next().is_some();
             !is_allowed
-                && self.never_within(network).is_none()
-                && self.compute.sender_of(network.addr()).is_none()
+                && self.never_blocked_within(network).is_none()
+                && self.compute.server_sending_from(network.addr()).is_none()
         }))
     }
 }

@@ -113,7 +113,7 @@ impl Default for ListSearch {
 
 impl DenylistView {
     /// Searches the next chunk of blocks and denials; returns whether there is more.
-    pub fn search(
+    pub fn search_next_chunk(
         &self,
         query: &DenylistQuery<'_>,
         search: &mut BlockSearch,
@@ -121,7 +121,7 @@ impl DenylistView {
     ) -> bool {
         let hits = &mut search.hits.0;
         let mut add = |row: DenylistRow<'_>| {
-            if row.fits(query) {
+            if row.matches(query) {
                 hits.push((sort_value(&row, query.sort), BlockKey::of_row(&row)));
             }
         };
@@ -129,10 +129,10 @@ impl DenylistView {
         let mut last = search.cursor;
         match search.cursor {
             Cursor::Blocks(after) => {
-                for (address, blocks) in self.blocks.after(after).take(CHUNK_ROWS) {
+                for (address, blocks) in self.blocks.iter_after(after).take(CHUNK_ROWS) {
                     let in_force = blocks
                         .iter()
-                        .filter(|block| self.drops(address, block, now));
+                        .filter(|block| self.is_block_in_force(address, block, now));
                     for block in in_force {
                         add(block_row(address, block));
                     }
@@ -141,8 +141,8 @@ impl DenylistView {
                 }
             }
             Cursor::Denied(after) => {
-                for (network, denied) in self.denied.after(after, now).take(CHUNK_ROWS) {
-                    if self.is_in_force(network, denied.by, now) {
+                for (network, denied) in self.denied.entries_after(after, now).take(CHUNK_ROWS) {
+                    if self.is_denial_in_force(network, denied.by, now) {
                         add(denied_row(network, denied));
                     }
                     count += 1;
@@ -160,7 +160,7 @@ impl DenylistView {
     }
 
     /// Searches the next chunk of one of the lists.
-    pub fn search_listed(
+    pub fn search_next_list_chunk(
         &self,
         list: AddressList,
         query: &ListQuery<'_>,
@@ -173,7 +173,7 @@ impl DenylistView {
                 search
                     .hits
                     .0
-                    .push((list_value(&row, query.sort), row.network));
+                    .push((list_sort_value(&row, query.sort), row.network));
             }
             count += 1;
             search.last = Some(row.network);
@@ -191,7 +191,7 @@ fn sort_value(row: &DenylistRow<'_>, sort: DenylistSort) -> SortValue {
     }
 }
 
-fn list_value(row: &ListRow<'_>, sort: ListSort) -> SortValue {
+fn list_sort_value(row: &ListRow<'_>, sort: ListSort) -> SortValue {
     match sort {
         ListSort::Since => SortValue::Time(row.since),
         ListSort::Expires => SortValue::Time(row.until.unwrap_or(Timestamp::MAX)),

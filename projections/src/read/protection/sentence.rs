@@ -23,15 +23,15 @@ impl Explanation<'_> {
     /// The explanation as text.
     pub fn sentence(&self) -> String {
         let mut text = match self.ruling.verdict {
-            Verdict::NeverBlocked(why) => self.protected(why),
-            Verdict::Allowed { .. } => self.allowed(),
+            Verdict::NeverBlocked(why) => self.never_blocked_sentence(why),
+            Verdict::Allowed { .. } => self.allowed_sentence(),
             Verdict::Denied { .. } | Verdict::Blocked { .. } | Verdict::SoftBlocked { .. } => {
                 match self.why_nothing_is_dropped() {
-                    Some(why) => format!("{why} {}", self.dropped("would be")),
-                    None => self.dropped("is"),
+                    Some(why) => format!("{why} {}", self.blocked_sentence("would be")),
+                    None => self.blocked_sentence("is"),
                 }
             }
-            Verdict::Free => self.around_phones().unwrap_or_else(|| self.free()),
+            Verdict::Free => self.spared_phones_sentence().unwrap_or_else(|| self.not_blocked_sentence()),
         };
         match (self.country_access, self.ruling.step) {
             (CountryAccess::Open, _) | (CountryAccess::Closed(_), Step::Countries) => {}
@@ -62,13 +62,13 @@ impl Explanation<'_> {
         {
             text.push_str(" Other senders seem to forge packets with this address.");
         }
-        text.extend(self.owner());
+        text.extend(self.owner_sentence());
         text.extend(self.known_source_text());
         text
     }
 
     /// The server or the named telephone system that has the address.
-    fn owner(&self) -> Option<String> {
+    fn owner_sentence(&self) -> Option<String> {
         let server = self.server.map(|server| {
             let [name, customer] = [&server.profile.name, &server.profile.customer]
                 .map(|text| quoted(&Text::new(text.as_bytes())));
@@ -95,7 +95,7 @@ impl Explanation<'_> {
                 KnownSourceRow::Pair(pair) => pairs.push((pair.system, row)),
                 KnownSourceRow::Removal(removal) => sentences.push(format!(
                     " As a known source, it was {}; it cannot become a business partner until {}.",
-                    row.why(),
+                    row.reason_text(),
                     moment(removal.until)
                 )),
             }
@@ -104,7 +104,7 @@ impl Explanation<'_> {
             [] => None,
             [(system, row)] => Some(format!(
                 " It is a known source at {system} ({}).",
-                row.why()
+                row.reason_text()
             )),
             many => Some(format!(
                 " It is a known source at {} telephone systems.",
@@ -117,7 +117,7 @@ impl Explanation<'_> {
     /// Why nothing is blocked at all, if that is the case: an order at this host or about it, or
     /// the cluster's settings.
     fn why_nothing_is_dropped(&self) -> Option<String> {
-        if let Some(PanicOpened { since, by, note }) = &self.here.opened {
+        if let Some(PanicOpened { since, by, note }) = &self.local_facts.opened {
             let since = since
                 .map(|since| format!(" since {}", moment(since)))
                 .unwrap_or_default();
@@ -127,9 +127,9 @@ impl Explanation<'_> {
                 note_in_parentheses(note)
             ));
         }
-        if let Some(Exclusion { since, by, note }) = &self.here.exclusion {
+        if let Some(Exclusion { since, by, note }) = &self.local_facts.exclusion {
             let since = moment(*since);
-            let by = who(by);
+            let by = actor_phrase(by);
             let why = note_in_parentheses(note);
             return Some(format!(
                 "This host drops nothing since {since}: {by} excluded it from protection{why}."
@@ -140,7 +140,7 @@ impl Explanation<'_> {
         }
         let order = self.views.settings.watching();
         let order =
-            order.map(|order| format!(" since {}, set by {}", moment(order.at), who(&order.by)));
+            order.map(|order| format!(" since {}, set by {}", moment(order.at), actor_phrase(&order.by)));
         Some(format!(
             "The cluster only watches: nothing is dropped{}.",
             order.unwrap_or_default()
@@ -154,7 +154,7 @@ impl Explanation<'_> {
         }
     }
 
-    fn protected(&self, why: NeverBlocked) -> String {
+    fn never_blocked_sentence(&self, why: NeverBlocked) -> String {
         let name = match why {
             NeverBlocked::Host(host) => self.views.hosts.get(host).map(|row| quoted(&row.name)),
             NeverBlocked::Loopback
@@ -170,7 +170,7 @@ impl Explanation<'_> {
         )
     }
 
-    fn allowed(&self) -> String {
+    fn allowed_sentence(&self) -> String {
         let Some((network, row)) = self.allowed else {
             return format!("{} is allowed.", self.address);
         };
@@ -181,15 +181,15 @@ impl Explanation<'_> {
         format!(
             "{} is allowed{until} because {} allowed {network}{}; attacks from it are only recorded.",
             self.address,
-            who(&row.by),
+            actor_phrase(&row.by),
             note_in_parentheses(&row.note)
         )
     }
 
     /// A phrase such as `is blocked because of its country`.
-    fn by_country(&self, verb: &str) -> String {
+    fn country_sentence(&self, verb: &str) -> String {
         let country = self
-            .here
+            .local_facts
             .country
             .map(|country| country.to_string())
             .unwrap_or_default();
@@ -211,11 +211,11 @@ impl Explanation<'_> {
     }
 
     /// Describes the block or denial that decided: the strongest matching one.
-    fn dropped(&self, verb: &str) -> String {
+    fn blocked_sentence(&self, verb: &str) -> String {
         let fits = |row: &&DenylistRow<'_>| match self.port {
             Some(port) => self
                 .views
-                .is_hit_by(row, SocketAddr::new(self.address, port)),
+                .block_drops_phone(row, SocketAddr::new(self.address, port)),
             None => row.scope.is_whole(),
         };
         let end = |row: &&DenylistRow<'_>| row.until.unwrap_or(Timestamp::MAX);
@@ -228,20 +228,20 @@ impl Explanation<'_> {
         };
         let rows = self.blocks.iter().filter(fits).filter(decides);
         match rows.max_by_key(|row| (row.sanction, end(row))) {
-            _ if self.ruling.step == Step::Countries => self.by_country(verb),
+            _ if self.ruling.step == Step::Countries => self.country_sentence(verb),
             _ if self.ruling.step == Step::Feeds => {
                 format!(
                     "{} {verb} blocked because blocklist feeds contain it.",
                     self.subject()
                 )
             }
-            Some(row) => format!("{} {verb} {}.", self.subject(), self.block(row)),
+            Some(row) => format!("{} {verb} {}.", self.subject(), self.block_phrase(row)),
             None => format!("{} {verb} blocked.", self.subject()),
         }
     }
 
     /// A phrase of the form `blocked until … because …`.
-    fn block(&self, row: &DenylistRow<'_>) -> String {
+    fn block_phrase(&self, row: &DenylistRow<'_>) -> String {
         let on_ports = if row.sanction == Sanction::SoftBlock {
             " on SIP ports"
         } else {
@@ -259,13 +259,13 @@ impl Explanation<'_> {
             String::new()
         };
         if let Some(system) = row.system() {
-            let except = match self.views.spared_by(row).map_or(0, <[_]>::len) {
+            let except = match self.views.phones_spared_by(row).map_or(0, <[_]>::len) {
                 0 => String::new(),
                 count => format!(", except for {},", counted(count as u64, "working phone")),
             };
             return format!(
                 "blocked{network_phrase} at {system} only{except} {until} because {}",
-                self.because(row)
+                self.cause_phrase(row)
             );
         }
         let is_of_server = self.server.is_some() && matches!(row.reason, Reason::Attack(_));
@@ -280,11 +280,11 @@ impl Explanation<'_> {
         };
         format!(
             "blocked{on_ports}{network_phrase} {until} because {}{reach}",
-            self.because(row)
+            self.cause_phrase(row)
         )
     }
 
-    fn because(&self, row: &DenylistRow<'_>) -> String {
+    fn cause_phrase(&self, row: &DenylistRow<'_>) -> String {
         let reason = match row.reason {
             Reason::Manual { note } => {
                 let verb = if row.sanction == Sanction::Permanent {
@@ -292,7 +292,7 @@ impl Explanation<'_> {
                 } else {
                     "blocked"
                 };
-                return format!("{} {verb} it{}", who(row.by), note_in_parentheses(note));
+                return format!("{} {verb} it{}", actor_phrase(row.by), note_in_parentheses(note));
             }
             Reason::Attack(reason) => reason,
         };
@@ -301,7 +301,7 @@ impl Explanation<'_> {
             Sanction::Permanent => {
                 format!(
                     "it was blocked {} within 30 days; the last time it {text}",
-                    times(row.block_count)
+                    times_phrase(row.block_count)
                 )
             }
             Sanction::SoftBlock => {
@@ -333,13 +333,13 @@ impl Explanation<'_> {
 
     /// Describes the blocks that spare an address's working phones, if no other block drops the
     /// whole address.
-    fn around_phones(&self) -> Option<String> {
+    fn spared_phones_sentence(&self) -> Option<String> {
         let rows = || {
             self.blocks
                 .iter()
-                .filter(|row| self.views.spared_by(row).is_some())
+                .filter(|row| self.views.phones_spared_by(row).is_some())
         };
-        let block = self.block(rows().max_by_key(|row| row.until)?);
+        let block = self.block_phrase(rows().max_by_key(|row| row.until)?);
         let other_systems = match BTreeSet::from_iter(rows().map(DenylistRow::system))
             .len()
             .saturating_sub(1)
@@ -362,7 +362,7 @@ impl Explanation<'_> {
         })
     }
 
-    fn free(&self) -> String {
+    fn not_blocked_sentence(&self) -> String {
         let blocks = || {
             self.blocks
                 .iter()
@@ -379,10 +379,10 @@ impl Explanation<'_> {
                 let ports = ports.join(", ");
                 format!(
                     "{subject} is not blocked, but its {noun} {ports} {verb} {}.",
-                    self.block(row)
+                    self.block_phrase(row)
                 )
             }
-            (None, Some(last)) if self.views.compute.is_outgoing(self.address, last.victim) => {
+            (None, Some(last)) if self.views.compute.is_outgoing_attack(self.address, last.victim) => {
                 format!(
                     "{subject} is not blocked; its last attack was at {}: it {}, the last time on {}. {}",
                     moment(last.at),
@@ -430,7 +430,7 @@ pub(crate) fn describe_attack(rule: Rule, count: u32) -> String {
         Rule::RequestRate => {
             format!("sent {count} requests without credentials, more than allowed")
         }
-        Rule::NotSip => format!("sent other data than SIP to a SIP port, {}", times(count)),
+        Rule::NotSip => format!("sent other data than SIP to a SIP port, {}", times_phrase(count)),
         Rule::Tftp => format!("requested {count} files over TFTP"),
         Rule::Dns => format!("requested {count} answers over DNS"),
         Rule::AccountUnderAttack => {
@@ -474,7 +474,7 @@ pub(in crate::read) const fn why_guessing_is_not_blocked(evidence: Evidence) -> 
     }
 }
 
-pub(in crate::read) fn times(count: u32) -> String {
+pub(in crate::read) fn times_phrase(count: u32) -> String {
     match count {
         1 => "once".to_owned(),
         2 => "twice".to_owned(),
@@ -482,7 +482,7 @@ pub(in crate::read) fn times(count: u32) -> String {
     }
 }
 
-pub(in crate::read) fn who(actor: &Actor) -> String {
+pub(in crate::read) fn actor_phrase(actor: &Actor) -> String {
     match actor {
         Actor::System => "the cluster itself".to_owned(),
         Actor::Administrator(name) if name.as_bytes().contains(&b'@') => {

@@ -110,7 +110,7 @@ impl ReadModels {
         let at = row.at;
         let (customer, since) = self
             .owners()
-            .since_when(noted.victim)
+            .owner_and_since(noted.victim)
             .unwrap_or((SYSTEM, Timestamp::ZERO));
         let account = &noted.account;
         let user_agent = &noted.user_agent;

@@ -8,7 +8,7 @@ use log_format::ids::BlockId;
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use super::attacks::{AttackFilter, AttackLog, Dimension, Shared};
+use super::attacks::{AttackFilter, AttackLog, Dimension, GroupValue};
 use super::denylist::{DenylistCounts, DenylistRow, DenylistView};
 use crate::digest::{Canonical, CanonicalHasher};
 
@@ -121,7 +121,7 @@ impl SummaryView {
         let filter = AttackFilter::kept_at(now);
         let kept_by_kind = attacks.count_by(&filter, Dimension::Kind, AttackKind::ALL.len());
         let kinds: Vec<KindCount> = AttackKind::ALL
-            .map(|kind| self.kind(kind, &kept_by_kind, now))
+            .map(|kind| self.count_of_kind(kind, &kept_by_kind, now))
             .into();
         Summary {
             last_hour: kinds.iter().map(|kind| kind.last_hour).sum(),
@@ -135,7 +135,7 @@ impl SummaryView {
         }
     }
 
-    fn kind(&self, attack: AttackKind, kept: &[(Shared, usize)], now: Timestamp) -> KindCount {
+    fn count_of_kind(&self, attack: AttackKind, kept: &[(GroupValue, usize)], now: Timestamp) -> KindCount {
         let last = |minutes: u64| {
             let last = minute_of(now);
             let first = last.saturating_sub(minutes.saturating_sub(1));
@@ -147,7 +147,7 @@ impl SummaryView {
         };
         let kept = kept
             .iter()
-            .find(|(shared, _)| *shared == Shared::Kind(attack))
+            .find(|(shared, _)| *shared == GroupValue::Kind(attack))
             .map_or(0, |(_, count)| *count);
         KindCount {
             attack,

@@ -25,7 +25,7 @@ struct Line {
 impl Cluster {
     /// Three servers that are copied and backed up by the defaults.
     fn safe_and_backed_up() -> Self {
-        let mut cluster = Self::safe();
+        let mut cluster = Self::with_safe_defaults();
         cluster.create(NewServer {
             host: Some(TWO),
             ..new("second")
@@ -34,7 +34,7 @@ impl Cluster {
             host: Some(THREE),
             ..new("third")
         });
-        cluster.grant(backups(last(2), false)[0].clone());
+        cluster.grant(backups(keep_last(2), false)[0].clone());
         let backup = Some(BackupTarget::Dataset("vault".to_owned()));
         cluster.grant(ComputeCommand::SetDefaults(DefaultsChange {
             backup,
@@ -44,7 +44,7 @@ impl Cluster {
         cluster
     }
 
-    fn lines(&self) -> BTreeMap<String, Line> {
+    fn readiness_lines(&self) -> BTreeMap<String, Line> {
         let views = &self.world.views;
         let now = self.world.now;
         let answer = Readiness::of(
@@ -90,7 +90,7 @@ impl Cluster {
                 let dataset = Dataset {
                     name,
                     place,
-                    retention: last(1),
+                    retention: keep_last(1),
                     tests_each_backup: false,
                 };
                 self.grant(ComputeCommand::AddDataset(dataset));
@@ -105,7 +105,7 @@ impl Cluster {
                     pin: [number; 32],
                     address,
                 };
-                self.ask_remote(RemoteCommand::AddSite { name, pairing })
+                self.try_remote_command(RemoteCommand::AddSite { name, pairing })
                     .unwrap();
             }
             _ => {
@@ -128,7 +128,7 @@ impl Cluster {
             is_enabled: prng.pick(&[true, false]),
             cycle_minutes: prng.pick(&[1, 60, 240, 1_440]),
             start_minute: 0,
-            ..geo(1)
+            ..geo_schedule(1)
         };
         if schedule.destination.is_host() {
             let mode = prng.pick(&FailoverMode::ALL);
@@ -145,7 +145,7 @@ impl Cluster {
 
     #[track_caller]
     fn expect_no_worse_than(&self, before: &BTreeMap<String, Line>, seed: u64) {
-        let after = self.lines();
+        let after = self.readiness_lines();
         for (name, old) in before {
             let new = &after[name];
             let is_fresh = new.loss.is_some_and(|seconds| seconds <= 2 * ROUND_SECONDS);
@@ -173,11 +173,11 @@ fn no_job_dataset_feed_or_site_makes_the_line_of_a_server_worse() {
             Destination::Dataset("vault".to_owned()),
         ]);
         for number in 1..=ADDITIONS {
-            let before = cluster.lines();
+            let before = cluster.readiness_lines();
             assert_eq!(before.len(), 3);
             cluster.add_anything(&mut prng, number, &mut targets);
             cluster.expect_no_worse_than(&before, seed);
-            cluster.world.pass(ROUND_SECONDS);
+            cluster.world.advance_seconds(ROUND_SECONDS);
             // A server has one copy at a time, so some begin only when the first ones have ended.
             for _ in 0..2 {
                 cluster.settle_copies();

@@ -10,14 +10,14 @@ fn ip(text: &str) -> IpAddr {
     text.parse().unwrap()
 }
 
-fn within(network: &str) -> NicRequest {
+fn request_in_network(network: &str) -> NicRequest {
     NicRequest {
         network: Some(network.to_owned()),
         ..NicRequest::default()
     }
 }
 
-fn limit(server: ServerId, hundredths: u32) -> ComputeCommand {
+fn set_cpu_limit(server: ServerId, hundredths: u32) -> ComputeCommand {
     ComputeCommand::Change {
         server,
         change: ServerChange::default(),
@@ -37,7 +37,7 @@ impl Cluster {
             cluster.grant(ComputeCommand::add_plain_network(network.clone()));
             cluster.grant(ComputeCommand::AddAddress {
                 server: cluster.pbx,
-                request: within(&network.name),
+                planned_request: request_in_network(&network.name),
             });
         }
         cluster
@@ -65,7 +65,7 @@ impl Cluster {
     }
 
     /// The request that the first host makes for the running `pbx`.
-    fn request(&self) -> Option<EngineRequest> {
+    fn planned_request(&self) -> Option<EngineRequest> {
         let running = Running {
             server: self.pbx,
             mac: Some(self.nic("pbx").mac),
@@ -83,7 +83,7 @@ const TWO_NICS_TEXT: &str = "eth0 10.1.0.2 2001:db8::2, eth1 10.2.0.2";
 #[test]
 fn a_server_keeps_two_nics_through_clone_move_takeover_and_restore() {
     let mut cluster = Cluster::with_two_nics();
-    cluster.grant(limit(cluster.pbx, 150));
+    cluster.grant(set_cpu_limit(cluster.pbx, 150));
     let before = cluster.server("pbx").profile.clone();
     assert_eq!(cluster.nics("pbx"), TWO_NICS_TEXT);
     cluster.replicate();
@@ -107,7 +107,7 @@ fn a_server_keeps_two_nics_through_clone_move_takeover_and_restore() {
         (&before, THREE)
     );
 
-    for command in backups(last(1), false) {
+    for command in backups(keep_last(1), false) {
         cluster.grant(command);
     }
     cluster.run("nightly");
@@ -173,7 +173,7 @@ fn a_clone_on_another_bridge_has_no_address_on_the_first_one() {
         with_trunks: false,
         original,
         name,
-        nic: within("lab"),
+        nic: request_in_network("lab"),
         replicate: None,
         exclusion,
         is_on: true,
@@ -203,7 +203,7 @@ fn a_changed_address_keeps_its_nic_and_the_old_one_is_no_decoy() {
     cluster.grant(ComputeCommand::ChangeAddress {
         server: pbx,
         address: ip("10.1.0.2"),
-        request: request_for("10.1.0.9"),
+        planned_request: request_for("10.1.0.9"),
     });
     assert_eq!(
         cluster.nics("pbx"),
@@ -225,7 +225,7 @@ fn a_changed_address_keeps_its_nic_and_the_old_one_is_no_decoy() {
         cluster.grant(ComputeCommand::ChangeAddress {
             server: pbx,
             address: ip("10.1.0.9"),
-            request: request_for("10.1.0.9")
+            planned_request: request_for("10.1.0.9")
         }),
         []
     );
@@ -238,7 +238,7 @@ fn a_changed_address_keeps_its_nic_and_the_old_one_is_no_decoy() {
     cluster.grant(ComputeCommand::ChangeAddress {
         server: pbx,
         address: ip("10.2.0.2"),
-        request: within("lab"),
+        planned_request: request_in_network("lab"),
     });
     assert_eq!(
         (cluster.nics("pbx").as_str(), macs(&cluster)),
@@ -247,7 +247,7 @@ fn a_changed_address_keeps_its_nic_and_the_old_one_is_no_decoy() {
     cluster.grant(ComputeCommand::ChangeAddress {
         server: pbx,
         address: ip("10.1.0.9"),
-        request: within("wan"),
+        planned_request: request_in_network("wan"),
     });
     assert_eq!(
         cluster.nics("pbx"),
@@ -272,7 +272,7 @@ fn an_address_that_a_server_cannot_have_is_refused() {
     let second = cluster.server("pbx").profile.nics[1].mac;
     let add = |address| ComputeCommand::AddAddress {
         server: pbx,
-        request: NicRequest {
+        planned_request: NicRequest {
             address: Some(ip(address)),
             ..NicRequest::default()
         },
@@ -290,9 +290,9 @@ fn an_address_that_a_server_cannot_have_is_refused() {
     cluster.refuse(
         ComputeCommand::AddAddress {
             server: pbx,
-            request: NicRequest {
+            planned_request: NicRequest {
                 mac: Some(mac(1)),
-                ..within("wan")
+                ..request_in_network("wan")
             },
         },
         "invalid_value",
@@ -316,16 +316,16 @@ fn an_address_that_a_server_cannot_have_is_refused() {
             bridge: name.clone(),
             ..network(&name, &format!("10.{number}0.0.0/24"), SYSTEM)
         }));
-        let added = cluster.ask(ComputeCommand::AddAddress {
+        let added = cluster.try_command(ComputeCommand::AddAddress {
             server: pbx,
-            request: within(&name),
+            planned_request: request_in_network(&name),
         });
         assert_eq!(added.is_ok(), number < ServerSpec::MAX_NICS, "{added:?}");
     }
     while cluster
-        .ask(ComputeCommand::AddAddress {
+        .try_command(ComputeCommand::AddAddress {
             server: pbx,
-            request: within("lan"),
+            planned_request: request_in_network("lan"),
         })
         .is_ok()
     {}
@@ -340,7 +340,7 @@ fn a_running_container_is_reconfigured_until_that_succeeds_and_then_gets_its_mac
     let mut cluster = Cluster::new();
     let running = |cluster: &Cluster| Condition::Running(Some(cluster.nic("pbx").mac));
     cluster.observe("pbx", running(&cluster));
-    assert_eq!(cluster.request(), None);
+    assert_eq!(cluster.planned_request(), None);
     cluster.grant(ComputeCommand::Change {
         server: cluster.pbx,
         change: ServerChange {
@@ -350,20 +350,20 @@ fn a_running_container_is_reconfigured_until_that_succeeds_and_then_gets_its_mac
         },
         options: Vec::new(),
     });
-    cluster.grant(limit(cluster.pbx, 50));
+    cluster.grant(set_cpu_limit(cluster.pbx, 50));
     cluster.observe(
         "pbx",
         Condition::Failed(Problem::new(ProblemCode::Missing, "an older service")),
     );
-    let Some(EngineRequest::Reconfigure(_, config)) = cluster.request() else {
+    let Some(EngineRequest::Reconfigure(_, config)) = cluster.planned_request() else {
         panic!()
     };
     assert_eq!(ServerOption::cpus(&config.options), Some(&Cpus(50)));
     cluster.observe("pbx", running(&cluster));
-    assert!(matches!(cluster.request(), Some(EngineRequest::SetMac(..))));
+    assert!(matches!(cluster.planned_request(), Some(EngineRequest::SetMac(..))));
     cluster.observe("pbx", running(&cluster));
-    assert_eq!(cluster.request(), None);
-    let lifted = cluster.grant(limit(cluster.pbx, 0));
+    assert_eq!(cluster.planned_request(), None);
+    let lifted = cluster.grant(set_cpu_limit(cluster.pbx, 0));
     assert_eq!(
         (
             lifted.len(),

@@ -9,7 +9,7 @@ mod safety;
 mod servers;
 mod settings;
 
-use projections::alerts::{AlertKind, affected, headline};
+use projections::alerts::{AlertKind, affected_servers, headline};
 
 use self::fixture::{Fixture, SET_UP_PATIENCE};
 use super::*;
@@ -52,7 +52,7 @@ fn check_cause_and_cure(row: Row) {
     );
 
     let trouble = headline(&alert, &[]);
-    let servers = affected(fixture.shown(), &alert, true);
+    let servers = affected_servers(fixture.hosting(), &alert, true);
     assert!(
         (1..=16).contains(&trouble.split_whitespace().count()),
         "{trouble}"

@@ -3,10 +3,10 @@
 use std::net::IpAddr;
 
 use projections::mail_text::{RenderContext, Writer};
-use projections::plan::firewall::desired;
+use projections::plan::firewall::desired_plan;
 
 use super::*;
-use crate::world::{THIS, attack, auth_failures};
+use crate::world::{THIS_HOST, attack, auth_failures};
 
 const OUTSIDE: [u8; 4] = [192, 0, 2, 5];
 
@@ -26,7 +26,7 @@ impl Cluster {
                 self.create(NewServer {
                     customer,
                     memory_bytes,
-                    host: Some(THIS),
+                    host: Some(THIS_HOST),
                     ..new(name)
                 });
             }
@@ -39,7 +39,7 @@ impl Cluster {
     }
 
     /// Reports that `hacked` has guessed passwords.
-    fn guess_at(&mut self, victim: IpAddr, scope: Scope, sanction: Sanction) -> Vec<Event> {
+    fn report_guessing_at(&mut self, victim: IpAddr, scope: Scope, sanction: Sanction) -> Vec<Event> {
         let CommandBody::Observe(AttackEvent::Observed(observed)) =
             attack(self.address_of("hacked"), Evidence::Proven, sanction)
         else {
@@ -58,26 +58,26 @@ impl Cluster {
         )
     }
 
-    fn guess_at_server(&mut self, name: &str) -> Vec<Event> {
-        self.guess_at(self.address_of(name), Scope::Address, Sanction::Block)
+    fn report_guessing_at_server(&mut self, name: &str) -> Vec<Event> {
+        self.report_guessing_at(self.address_of(name), Scope::Address, Sanction::Block)
     }
 
     /// The names of the servers at which a host drops the packets of `hacked`. They are dropped
     /// nowhere else.
     fn closed_servers(&self, host: HostId) -> Vec<&str> {
-        let plan = desired(&self.world.model, host, self.world.now);
+        let plan = desired_plan(&self.world.model, host, self.world.now);
         assert!(
             plan.blocked.is_empty() && plan.port_blocks.is_empty() && plan.denied.is_empty(),
             "{plan:?}"
         );
         assert!(
-            host != THIS || plan == self.world.plan,
+            host != THIS_HOST || plan == self.world.plan,
             "{:?}",
             self.world.plan
         );
         let name = |pair: &Pair| {
             self.state()
-                .sender_of(pair.victim)
+                .server_sending_from(pair.victim)
                 .unwrap()
                 .profile
                 .name
@@ -105,17 +105,17 @@ fn a_server_is_dropped_at_its_victims_and_at_strangers_until_it_is_unblocked() {
         1,
         CommandBody::Observe(AttackEvent::KnownSourcesSeen(KnownSourcesSeen { pairs })),
     );
-    cluster.guess_at_server("victim");
-    assert_eq!(cluster.closed_servers(THIS), ["other", "pbx", "victim"]);
+    cluster.report_guessing_at_server("victim");
+    assert_eq!(cluster.closed_servers(THIS_HOST), ["other", "pbx", "victim"]);
     assert_eq!(cluster.closed_servers(TWO), ["victim"]);
     assert_eq!(
-        cluster.guess_at_server("victim").len(),
+        cluster.report_guessing_at_server("victim").len(),
         1,
         "that is blocked already"
     );
-    cluster.guess_at_server("own");
+    cluster.report_guessing_at_server("own");
     assert_eq!(
-        cluster.closed_servers(THIS),
+        cluster.closed_servers(THIS_HOST),
         ["other", "own", "pbx", "victim"]
     );
 
@@ -136,7 +136,7 @@ fn a_server_is_dropped_at_its_victims_and_at_strangers_until_it_is_unblocked() {
         source,
         allow_seconds: None,
     });
-    assert!(cluster.closed_servers(THIS).is_empty());
+    assert!(cluster.closed_servers(THIS_HOST).is_empty());
 }
 
 #[test]
@@ -149,17 +149,17 @@ fn the_block_of_a_server_never_becomes_permanent_and_that_of_a_port_stays_at_its
             .len(),
         1
     );
-    cluster.guess_at(
+    cluster.report_guessing_at(
         cluster.address_of("victim"),
         Scope::AddressPort(5060),
         Sanction::Block,
     );
-    assert_eq!(cluster.closed_servers(THIS), ["victim"]);
+    assert_eq!(cluster.closed_servers(THIS_HOST), ["victim"]);
     for _ in 0..6 {
-        cluster.world.pass(2 * 86_400);
-        cluster.guess_at_server("victim");
+        cluster.world.advance_seconds(2 * 86_400);
+        cluster.report_guessing_at_server("victim");
         assert_eq!(
-            cluster.closed_servers(THIS),
+            cluster.closed_servers(THIS_HOST),
             ["carrier", "other", "pbx", "victim"]
         );
     }
@@ -194,13 +194,13 @@ fn a_server_that_attacks_the_outside_has_one_mail_with_its_customer_and_no_block
         after,
         before: Notifications::default(),
     }));
-    cluster.guess_at(OUTSIDE.into(), Scope::Address, Sanction::Observe);
+    cluster.report_guessing_at(OUTSIDE.into(), Scope::Address, Sanction::Observe);
     let context = RenderContext {
         entry: Some(cluster.world.log.last().unwrap().1.clone()),
         ..RenderContext::default()
     };
-    cluster.guess_at(OUTSIDE.into(), Scope::Address, Sanction::Block);
-    assert!(cluster.closed_servers(THIS).is_empty());
+    cluster.report_guessing_at(OUTSIDE.into(), Scope::Address, Sanction::Block);
+    assert!(cluster.closed_servers(THIS_HOST).is_empty());
 
     let views = &cluster.world.views;
     let render = |message| {

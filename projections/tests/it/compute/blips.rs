@@ -9,7 +9,7 @@ impl Cluster {
             host: ONE,
             last_heard: self.world.now,
         });
-        self.world.pass(5);
+        self.world.advance_seconds(5);
         assert_ne!(self.report(THREE, Report::FailOver(self.pbx)), []);
         self.work_until(Some(Step::Stop));
         self.task().id
@@ -17,8 +17,8 @@ impl Cluster {
 
     fn hear_its_host_again(&mut self) {
         self.order(CommandBody::MarkHostActive { host: ONE });
-        self.due();
-        self.clean(TWO);
+        self.run_due_work();
+        self.remove_leftovers(TWO);
         assert!(self.state().takeover_of(self.server("pbx")).is_none());
     }
 
@@ -71,7 +71,7 @@ fn with_each_task() -> impl Iterator<Item = (Cluster, TaskId)> {
 fn a_task_stands_still_during_a_failover_and_goes_on_if_that_is_cancelled() {
     for (mut cluster, task) in with_each_task() {
         cluster.suspect_its_host();
-        assert_eq!(cluster.answer_for(task, Ok(Output::Done)), []);
+        assert_eq!(cluster.report_step_result_of(task, Ok(Output::Done)), []);
         cluster.hear_its_host_again();
         cluster.work_on(task, None);
         assert_eq!(
@@ -124,7 +124,7 @@ fn a_move_keeps_its_deadline_for_later_and_stops_in_a_new_epoch() {
 fn a_rollback_that_is_fetching_its_data_waits_too() {
     for is_cancelled in [true, false] {
         let mut cluster = running();
-        cluster.world.pass(60);
+        cluster.world.advance_seconds(60);
         cluster.run("geo");
         assert_eq!(cluster.state().replicas(cluster.server("pbx")).count(), 2);
         let point = cluster
@@ -146,7 +146,7 @@ fn a_rollback_that_is_fetching_its_data_waits_too() {
         let task = cluster.task().id;
         assert_eq!(cluster.task().step(), Some(Step::Send));
         let failover = cluster.suspect_its_host();
-        assert_eq!(cluster.answer_for(task, Ok(Output::Done)), []);
+        assert_eq!(cluster.report_step_result_of(task, Ok(Output::Done)), []);
         if is_cancelled {
             cluster.hear_its_host_again();
             let epoch = cluster.server("pbx").epoch;
@@ -166,7 +166,7 @@ fn a_rollback_that_is_fetching_its_data_waits_too() {
 #[test]
 fn an_update_keeps_the_result_of_its_command_and_is_not_rolled_back() {
     let mut cluster = running();
-    cluster.update(0);
+    cluster.begin_update(0);
     cluster.work_until(Some(Step::RunCommand));
     let task = cluster.task().id;
     cluster.suspect_its_host();
@@ -176,7 +176,7 @@ fn an_update_keeps_the_result_of_its_command_and_is_not_rolled_back() {
         before: ServiceBeforeUpdate::default(),
         silent_at: None,
     };
-    assert_ne!(cluster.answer_for(task, Ok(Output::Ran(Box::new(run)))), []);
+    assert_ne!(cluster.report_step_result_of(task, Ok(Output::Ran(Box::new(run)))), []);
     cluster.hear_its_host_again();
     cluster.work_on(task, None);
     assert!(cluster.start_due().iter().all(|task| task.run().is_some()));
@@ -196,7 +196,7 @@ fn a_step_is_repeated_that_was_sent_in_the_epoch_before_the_failover() {
             cluster.suspect_its_host();
             cluster.hear_its_host_again();
         }
-        cluster.answer_for(task, trouble(ProblemCode::Fenced));
+        cluster.report_step_result_of(task, step_failure(ProblemCode::Fenced));
         assert_eq!(cluster.outcome_of(task), outcome);
     }
 }

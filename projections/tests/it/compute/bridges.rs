@@ -10,7 +10,7 @@ impl Cluster {
         self.state().network("lan").unwrap().clone()
     }
 
-    pub(super) fn see(&mut self, states: &[BridgeState]) {
+    pub(super) fn report_bridges(&mut self, states: &[BridgeState]) {
         for (host, state) in [ONE, TWO, THREE].into_iter().zip(states) {
             self.report(host, Report::Bridges(vec![(self.lan(), *state)]));
         }
@@ -37,8 +37,8 @@ fn a_bridge_is_made_only_if_no_host_had_it_or_reached_its_range() {
         (&[Own, RangeReached, Missing], Some(true)),
     ] {
         let mut cluster = Cluster::new();
-        cluster.see(states);
-        assert_eq!(cluster.state().is_own(&cluster.lan()), is_own, "{states:?}");
+        cluster.report_bridges(states);
+        assert_eq!(cluster.state().is_cluster_internal(&cluster.lan()), is_own, "{states:?}");
         assert_eq!(cluster.awaits_bridge(), is_own != Some(true), "{states:?}");
     }
 }
@@ -46,15 +46,15 @@ fn a_bridge_is_made_only_if_no_host_had_it_or_reached_its_range() {
 #[test]
 fn a_network_stays_the_administrators_when_its_bridge_is_late_on_every_host() {
     let mut cluster = Cluster::new();
-    cluster.see(&[Other; 3]);
-    cluster.see(&[Missing; 3]);
+    cluster.report_bridges(&[Other; 3]);
+    cluster.report_bridges(&[Missing; 3]);
     assert!(cluster.awaits_bridge());
 }
 
 #[test]
 fn a_silent_host_may_have_a_bridge_that_was_named() {
     let mut cluster = Cluster::new();
-    cluster.lose(THREE);
+    cluster.silence_host(THREE);
     let plain = ServerNetwork {
         bridge: "pal-new".to_owned(),
         ..network("new", "10.2.0.0/24", SYSTEM)
@@ -67,7 +67,7 @@ fn a_silent_host_may_have_a_bridge_that_was_named() {
         );
     }
     assert_eq!(
-        [&cluster.lan(), &plain].map(|network| cluster.state().is_own(network)),
+        [&cluster.lan(), &plain].map(|network| cluster.state().is_cluster_internal(network)),
         [None, Some(true)]
     );
 }
@@ -75,7 +75,7 @@ fn a_silent_host_may_have_a_bridge_that_was_named() {
 #[test]
 fn a_host_without_the_bridge_takes_copies_and_no_server() {
     let mut cluster = Cluster::new();
-    cluster.see(&[Other, Missing, Other]);
+    cluster.report_bridges(&[Other, Missing, Other]);
     cluster.replicate();
     let point = cluster.task().point();
     let restore = |nic| ComputeCommand::Restore {
@@ -102,20 +102,20 @@ fn a_host_without_the_bridge_takes_copies_and_no_server() {
             "host host2 has no bridge br0 for the network lan",
         );
     }
-    assert_eq!(cluster.exposure("pbx"), Some("no_bridge"));
+    assert_eq!(cluster.protection_gap_of("pbx"), Some("no_bridge"));
     cluster.complete(restore(None));
     cluster.complete(ComputeCommand::RestoreTestOnHost {
         server: cluster.pbx,
         host: TWO,
     });
-    cluster.see(&[Other, Own, Other]);
+    cluster.report_bridges(&[Other, Own, Other]);
     cluster.refuse(
         cluster.takeover(false),
         "bridge_missing",
         "that Palisade made",
     );
-    cluster.see(&[Other; 3]);
-    assert_eq!(cluster.exposure("pbx"), None);
+    cluster.report_bridges(&[Other; 3]);
+    assert_eq!(cluster.protection_gap_of("pbx"), None);
     cluster.grant(cluster.takeover(false));
 }
 

@@ -6,7 +6,7 @@ const GIB: u64 = 1 << 30;
 
 impl Cluster {
     /// Reports a host's memory, and the free part of its pool of 100 GiB.
-    pub(super) fn measure(&mut self, host: HostId, memory_gib: u64, free_gib: u64) -> Vec<Kind> {
+    pub(super) fn report_capacity(&mut self, host: HostId, memory_gib: u64, free_gib: u64) -> Vec<Kind> {
         let pools = vec![PoolRoom {
             pool: "main".to_owned(),
             total_bytes: 100 * GIB,
@@ -25,7 +25,7 @@ impl Cluster {
     }
 }
 
-pub(super) fn sized(name: &str, memory_gib: u64, host: Option<HostId>) -> NewServer {
+pub(super) fn server_with_memory(name: &str, memory_gib: u64, host: Option<HostId>) -> NewServer {
     NewServer {
         memory_bytes: Some(memory_gib * GIB),
         host,
@@ -44,13 +44,13 @@ fn main_pool(host: HostId) -> PoolRef {
 fn a_server_that_cannot_fit_is_refused_with_the_figures() {
     let mut cluster = Cluster::new();
     for host in [ONE, TWO, THREE] {
-        cluster.measure(host, 8, 50);
+        cluster.report_capacity(host, 8, 50);
     }
-    cluster.refuse(create(sized("a", 9, None)), "no_capacity", "it has 8 GiB");
-    let server = cluster.create(sized("a", 8, Some(TWO)));
-    cluster.create(sized("b", 8, Some(TWO)));
+    cluster.refuse(create(server_with_memory("a", 9, None)), "no_capacity", "it has 8 GiB");
+    let server = cluster.create(server_with_memory("a", 8, Some(TWO)));
+    cluster.create(server_with_memory("b", 8, Some(TWO)));
     cluster.refuse(
-        create(sized("c", 1, Some(TWO))),
+        create(server_with_memory("c", 1, Some(TWO))),
         "no_capacity",
         "others have 16 GiB",
     );
@@ -82,7 +82,7 @@ fn a_server_that_cannot_fit_is_refused_with_the_figures() {
 fn a_takeover_goes_on_although_its_host_is_booked_out() {
     let mut cluster = Cluster::new();
     cluster.replicate();
-    cluster.measure(TWO, 1, 50);
+    cluster.report_capacity(TWO, 1, 50);
     cluster.grant(ComputeCommand::SetOverbooking { percent: 10 });
     cluster.complete(cluster.takeover(false));
     assert_eq!(cluster.server("pbx").place.host, TWO);
@@ -91,19 +91,19 @@ fn a_takeover_goes_on_although_its_host_is_booked_out() {
 #[test]
 fn a_server_stays_near_while_there_is_memory_and_room_and_else_goes_to_the_roomiest_host() {
     let mut cluster = Cluster::new();
-    cluster.measure(ONE, 4, 50);
-    cluster.measure(TWO, 16, 50);
-    cluster.measure(THREE, 64, 10);
-    cluster.create(sized("near", 3, None));
-    cluster.create(sized("far", 3, None));
+    cluster.report_capacity(ONE, 4, 50);
+    cluster.report_capacity(TWO, 16, 50);
+    cluster.report_capacity(THREE, 64, 10);
+    cluster.create(server_with_memory("near", 3, None));
+    cluster.create(server_with_memory("far", 3, None));
     assert_eq!(
         ["near", "far"].map(|name| cluster.server(name).place.host),
         [ONE, TWO]
     );
 
-    cluster.measure(THREE, 64, 1);
+    cluster.report_capacity(THREE, 64, 1);
     cluster.refuse(
-        create(sized("c", 1, Some(THREE))),
+        create(server_with_memory("c", 1, Some(THREE))),
         "no_capacity",
         "has 1 GiB free of 100 GiB",
     );
@@ -112,20 +112,20 @@ fn a_server_stays_near_while_there_is_memory_and_room_and_else_goes_to_the_roomi
 #[test]
 fn a_pool_that_fills_is_judged_once_and_small_changes_are_not_logged() {
     let mut cluster = Cluster::new();
-    assert_eq!(cluster.measure(ONE, 8, 18), [Kind::CapacityMeasured]);
-    assert_eq!(cluster.measure(ONE, 8, 16), []);
+    assert_eq!(cluster.report_capacity(ONE, 8, 18), [Kind::CapacityMeasured]);
+    assert_eq!(cluster.report_capacity(ONE, 8, 16), []);
     assert_eq!(
-        cluster.measure(ONE, 8, 14),
+        cluster.report_capacity(ONE, 8, 14),
         [Kind::CapacityMeasured, Kind::PoolJudged]
     );
-    assert_eq!(cluster.measure(ONE, 8, 18), []);
+    assert_eq!(cluster.report_capacity(ONE, 8, 18), []);
     assert!(cluster.state().is_nearly_full(&main_pool(ONE)));
     assert_eq!(
-        cluster.measure(ONE, 8, 21),
+        cluster.report_capacity(ONE, 8, 21),
         [Kind::CapacityMeasured, Kind::PoolJudged]
     );
     assert_eq!(
-        cluster.measure(ONE, 8, 14),
+        cluster.report_capacity(ONE, 8, 14),
         [Kind::CapacityMeasured, Kind::PoolJudged]
     );
 }
@@ -152,7 +152,7 @@ fn a_limit_for_io_is_refused_where_it_would_not_hold() {
 #[test]
 fn the_mac_address_of_a_host_or_a_router_is_taken() {
     let mut cluster = Cluster::new();
-    cluster.measure(TWO, 8, 50);
+    cluster.report_capacity(TWO, 8, 50);
     cluster.refuse(
         set_mac(cluster.pbx, mac(0xaa)),
         "mac_in_use",
@@ -176,7 +176,7 @@ fn only_an_empty_pool_is_removed_and_nothing_goes_there_meanwhile() {
     });
     cluster.grant(remove(THREE));
     cluster.refuse(
-        create(sized("a", 1, Some(THREE))),
+        create(server_with_memory("a", 1, Some(THREE))),
         "host_not_ready",
         "no pool",
     );

@@ -31,28 +31,28 @@ fn add(name: &str, server: Option<ServerId>) -> ComputeCommand {
 }
 
 impl Cluster {
-    pub(super) fn certify(&mut self) -> &mut Self {
+    pub(super) fn add_certificate_name(&mut self) -> &mut Self {
         self.grant(account("https://ca.example.com"));
         self.grant(add(" PBX.example.com. ", Some(self.pbx)));
         self
     }
 
-    fn tell(&mut self, command: CertificateCommand) {
+    fn submit_certificate_command(&mut self, command: CertificateCommand) {
         self.grant(ComputeCommand::Certificate(command));
     }
 
-    fn after(&self, seconds: u64) -> Timestamp {
+    fn time_after(&self, seconds: u64) -> Timestamp {
         self.world.now.after(Duration::from_secs(seconds))
     }
 
     pub(super) fn issue(&mut self, days: u64) -> &mut Self {
-        self.tell(CertificateCommand::Issued(CertificateIssued {
+        self.submit_certificate_command(CertificateCommand::Issued(CertificateIssued {
             server: Some(self.server("pbx").subject()),
             names: vec![NAME.to_owned()],
             directory: "https://ca.example.com".to_owned(),
             serial: days.to_string(),
-            renew_at: self.after(days * DAY * 2 / 3),
-            expires_at: self.after(days * DAY),
+            renew_at: self.time_after(days * DAY * 2 / 3),
+            expires_at: self.time_after(days * DAY),
             pem: Sealed {
                 key: SecretId::new([0xce; 16]),
                 bytes: Vec::new(),
@@ -65,7 +65,7 @@ impl Cluster {
         let server = Some(self.server("pbx").subject());
         let names = vec![NAME.to_owned()];
         let problem = "no".to_owned();
-        self.tell(CertificateCommand::Failed(CertificateFailed {
+        self.submit_certificate_command(CertificateCommand::Failed(CertificateFailed {
             server,
             names,
             at: self.world.now,
@@ -76,7 +76,7 @@ impl Cluster {
     }
 
     pub(super) fn install(&mut self, problem: Option<&str>) {
-        self.tell(CertificateCommand::Installed(CertificateInstalled {
+        self.submit_certificate_command(CertificateCommand::Installed(CertificateInstalled {
             subject: self.server("pbx").subject(),
             serial: self
                 .certificate()
@@ -98,7 +98,7 @@ impl Cluster {
 
     fn minutes_to_order(&self) -> u64 {
         self.certificate()
-            .next_order()
+            .next_order_at()
             .since(self.world.now)
             .as_secs()
             .div_ceil(60)
@@ -108,18 +108,18 @@ impl Cluster {
 #[test]
 fn failures_wait_ever_longer_and_no_person_shortens_the_wait_that_the_authority_asks_for() {
     let mut cluster = Cluster::new();
-    assert_eq!(cluster.certify().minutes_to_order(), 0);
+    assert_eq!(cluster.add_certificate_name().minutes_to_order(), 0);
     for minutes in [2, 4, 8, 16, 32, 64, 128, 256, 360, 360] {
         cluster.fail_order(None);
         assert_eq!(cluster.minutes_to_order(), minutes);
     }
-    cluster.tell(CertificateCommand::Renew(NAME.to_owned()));
+    cluster.submit_certificate_command(CertificateCommand::Renew(NAME.to_owned()));
     assert_eq!(cluster.minutes_to_order(), 0);
-    cluster.fail_order(Some(cluster.after(3_600)));
-    cluster.tell(CertificateCommand::Renew(NAME.to_owned()));
-    assert_eq!(cluster.certify().minutes_to_order(), 60);
+    cluster.fail_order(Some(cluster.time_after(3_600)));
+    cluster.submit_certificate_command(CertificateCommand::Renew(NAME.to_owned()));
+    assert_eq!(cluster.add_certificate_name().minutes_to_order(), 60);
     assert_eq!(
-        cluster.issue(90).certify().minutes_to_order(),
+        cluster.issue(90).add_certificate_name().minutes_to_order(),
         60 * DAY / 60
     );
     cluster.grant(account("https://other.example.com"));
@@ -131,7 +131,7 @@ fn a_name_must_be_one_of_dns_and_has_one_owner() {
     let mut cluster = Cluster::new();
     cluster.refuse(add(NAME, None), "refused", "certificate acme");
     cluster
-        .certify()
+        .add_certificate_name()
         .refuse(add(NAME, None), "already_exists", NAME);
     for name in [
         "pbx",
@@ -150,7 +150,7 @@ fn a_name_must_be_one_of_dns_and_has_one_owner() {
 #[test]
 fn after_a_failover_the_certificate_stays_and_is_not_known_to_be_in_use() {
     let mut cluster = Cluster::protected(FailoverMode::Automatic);
-    cluster.certify().issue(90).install(None);
+    cluster.add_certificate_name().issue(90).install(None);
     assert!(cluster.certificate().installed().is_some());
     cluster.fail_over();
     assert!(cluster.certificate().installed().is_none() && cluster.minutes_to_order() > 0);
@@ -160,7 +160,7 @@ fn after_a_failover_the_certificate_stays_and_is_not_known_to_be_in_use() {
 fn a_rate_limit_holds_up_the_new_names_of_its_domain_and_no_renewal() {
     let mut cluster = Cluster::new();
     cluster.observe("pbx", Condition::Running(None));
-    cluster.certify().issue(3);
+    cluster.add_certificate_name().issue(3);
     let next_names_to_order = |cluster: &Cluster| {
         Some(
             cluster
@@ -173,19 +173,19 @@ fn a_rate_limit_holds_up_the_new_names_of_its_domain_and_no_renewal() {
     for name in ["a.example.com", "b.example.com"] {
         cluster.grant(add(name, None));
     }
-    cluster.world.pass(2 * DAY);
+    cluster.world.advance_seconds(2 * DAY);
     assert_eq!(
         next_names_to_order(&cluster).as_deref(),
         Some(NAME),
         "the renewal goes first"
     );
-    cluster.tell(CertificateCommand::Failed(CertificateFailed {
+    cluster.submit_certificate_command(CertificateCommand::Failed(CertificateFailed {
         server: None,
         names: vec!["a.example.com".to_owned()],
         at: cluster.world.now,
         problem: format!("{}: too many", CertificateFailed::RATE_LIMITED),
         hook_problem: None,
-        not_before: Some(cluster.after(DAY)),
+        not_before: Some(cluster.time_after(DAY)),
     }));
     assert_eq!(next_names_to_order(&cluster).as_deref(), Some(NAME));
     assert_eq!(next_names_to_order(cluster.issue(90)), None);
@@ -200,7 +200,7 @@ fn a_rate_limit_holds_up_the_new_names_of_its_domain_and_no_renewal() {
 fn an_authority_brings_a_renewal_forward_and_puts_none_off_until_the_end() {
     let mut cluster = Cluster::new();
     let issued = cluster
-        .certify()
+        .add_certificate_name()
         .issue(90)
         .certificate()
         .record
@@ -208,7 +208,7 @@ fn an_authority_brings_a_renewal_forward_and_puts_none_off_until_the_end() {
         .clone()
         .unwrap();
     let window =
-        |from, to| issued.renewal_in(&(cluster.after(from * DAY)..cluster.after(to * DAY)));
+        |from, to| issued.renewal_time_within(&(cluster.time_after(from * DAY)..cluster.time_after(to * DAY)));
     assert_eq!((window(59, 61), window(88, 89)), (None, None));
     let server = issued.server.clone();
     let names = issued.names.clone();
@@ -220,7 +220,7 @@ fn an_authority_brings_a_renewal_forward_and_puts_none_off_until_the_end() {
             serial: serial.to_owned(),
             renew_at,
         };
-        cluster.tell(CertificateCommand::Rescheduled(rescheduled));
+        cluster.submit_certificate_command(CertificateCommand::Rescheduled(rescheduled));
         assert_eq!(cluster.minutes_to_order() / (24 * 60), days);
     }
 }

@@ -195,7 +195,7 @@ fn reports() -> Vec<Report> {
             addresses: Vec::new(),
             services_in_use: None,
         },
-        super::encryption::sending(TWO, Some(KeySlot::Odd)),
+        super::encryption::encryption_report(TWO, Some(KeySlot::Odd)),
         failed_test_call(),
         Report::Dialling {
             server: SERVER,
@@ -214,7 +214,7 @@ fn failed_test_call() -> Report {
         server: SERVER,
         occasion,
         task: Some(TASK),
-        call: test_calls::REFUSED,
+        call: test_calls::REFUSED_CALL,
     }
 }
 
@@ -267,7 +267,7 @@ fn commands_up_to_level_7() -> Vec<ComputeCommand> {
     };
     let options = vec![ServerOption::Cpus(Cpus(150))];
     let address = [10, 1, 0, 2].into();
-    let [dataset, _] = backups(last(2), true);
+    let [dataset, _] = backups(keep_last(2), true);
     vec![
         ComputeCommand::Report(Report::Due),
         ComputeCommand::MakePool {
@@ -316,8 +316,8 @@ fn commands_up_to_level_7() -> Vec<ComputeCommand> {
         ComputeCommand::RestoreTest(POINT),
         ComputeCommand::RemovePoint(POINT),
         ComputeCommand::Cancel(TASK),
-        ComputeCommand::add_schedule(geo(2)),
-        ComputeCommand::change_schedule(geo(3)),
+        ComputeCommand::add_schedule(geo_schedule(2)),
+        ComputeCommand::change_schedule(geo_schedule(3)),
         ComputeCommand::RemoveSchedule(text("geo")),
         ComputeCommand::Run(text("geo")),
         dataset,
@@ -326,7 +326,7 @@ fn commands_up_to_level_7() -> Vec<ComputeCommand> {
             with_backups: true,
         },
         ComputeCommand::DefineSchedule(ScheduleDefinition {
-            schedule: geo(2),
+            schedule: geo_schedule(2),
             is_new: true,
             awaits_start_time: true,
             failover: None,
@@ -485,7 +485,7 @@ fn commands_about_failovers() -> Vec<ComputeCommand> {
     };
     vec![
         ComputeCommand::DefineSchedule(ScheduleDefinition {
-            schedule: geo(2),
+            schedule: geo_schedule(2),
             is_new: true,
             awaits_start_time: false,
             failover: Some(failover),
@@ -536,7 +536,7 @@ fn remote_commands() -> Vec<RemoteCommand> {
     let dataset = Dataset {
         name: text("vault"),
         place: main_pool(TWO),
-        retention: last(2),
+        retention: keep_last(2),
         tests_each_backup: true,
     };
     let repository = Repository {
@@ -585,7 +585,7 @@ fn remote_commands() -> Vec<RemoteCommand> {
         },
         RemoteCommand::AdoptPoints {
             pool: main_pool(TWO),
-            points: vec![found(1, 2, &spec)],
+            points: vec![found_point(1, 2, &spec)],
         },
         RemoteCommand::AddRepository {
             dataset: dataset.clone(),
@@ -643,7 +643,7 @@ fn remote_commands() -> Vec<RemoteCommand> {
 
 /// The variants inside [`ComputeCommand::RemoteReport`], in their order.
 fn remote_reports() -> Vec<RemoteReport> {
-    let copy = Box::new(found(1, 2, &foreign_spec()));
+    let copy = Box::new(found_point(1, 2, &foreign_spec()));
     let site = || text("offsite");
     let allowed = vec!["192.0.2.0/24".parse().unwrap()];
     let settings = SettingsAtSource {
@@ -856,7 +856,7 @@ fn commands() -> Vec<ComputeCommand> {
                     host: HostId::new(3),
                     pool: text("main"),
                 },
-                retention: last(2),
+                retention: keep_last(2),
                 tests_each_backup: true,
             }),
             ComputeCommand::TestCall {
@@ -977,12 +977,12 @@ fn no_command_changes_its_bytes() {
         .chain(fencing_commands())
         .chain([ComputeCommand::TestCall {
             server: SERVER,
-            command: TestCallCommand::Record(test_calls::WORKS),
+            command: TestCallCommand::Record(test_calls::WORKING_CALL),
         }])
         .chain(
             [
                 BatchCommand::Cancel(BatchId::new([1; 16])),
-                super::updates::order("true", 2, vec![SERVER]),
+                super::updates::update_batch_command("true", 2, vec![SERVER]),
             ]
             .map(ComputeCommand::Batch),
         )

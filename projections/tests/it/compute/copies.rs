@@ -11,7 +11,7 @@ impl Cluster {
         self.state().plan(name).unwrap().runs.back().unwrap()
     }
 
-    pub(super) fn points(&self, host: HostId) -> Vec<RecoveryPointId> {
+    pub(super) fn points_on(&self, host: HostId) -> Vec<RecoveryPointId> {
         self.state()
             .points()
             .filter(|point| point.place.host == host)
@@ -20,7 +20,7 @@ impl Cluster {
     }
 
     /// A cluster with the job `geo`, a mail server, a recipient and a webhook.
-    pub(super) fn mailing() -> Self {
+    pub(super) fn with_mail_and_webhook() -> Self {
         let mut cluster = Self::new();
         cluster.mail_to_noc();
         let changes = vec![SettingChange::Webhook(Text::new(
@@ -31,7 +31,7 @@ impl Cluster {
             expected_version,
             changes,
         });
-        cluster.grant(ComputeCommand::add_schedule(geo(1)));
+        cluster.grant(ComputeCommand::add_schedule(geo_schedule(1)));
         cluster
     }
 
@@ -67,10 +67,10 @@ impl Cluster {
     /// changed.
     fn copy_with(&mut self, result: Result<Output, Problem>) -> Option<bool> {
         self.grant(ComputeCommand::Run("geo".to_owned()));
-        self.due();
+        self.run_due_work();
         self.work_until(Some(Step::Send));
         let is_judged = self
-            .answer(result)
+            .report_step_result(result)
             .iter()
             .any(|event| event.kind() == Kind::LinkJudged);
         assert!(
@@ -108,7 +108,7 @@ impl Cluster {
 }
 
 #[track_caller]
-pub(super) fn expect(mails: &[String], expected_texts: &[&str]) {
+pub(super) fn expect_mails(mails: &[String], expected_texts: &[&str]) {
     let has_all = mails
         .iter()
         .zip(expected_texts)
@@ -123,7 +123,7 @@ fn a_backup_job_with_a_bad_value_is_refused_with_advice() {
         (
             Schedule {
                 cycle_minutes: 180,
-                ..geo(2)
+                ..geo_schedule(2)
             },
             "invalid_value",
             "every: '3h' is not a valid interval",
@@ -131,7 +131,7 @@ fn a_backup_job_with_a_bad_value_is_refused_with_advice() {
         (
             Schedule {
                 cycle_minutes: 0,
-                ..geo(2)
+                ..geo_schedule(2)
             },
             "invalid_value",
             "is not a valid interval",
@@ -139,7 +139,7 @@ fn a_backup_job_with_a_bad_value_is_refused_with_advice() {
         (
             Schedule {
                 start_minute: 1_440,
-                ..geo(2)
+                ..geo_schedule(2)
             },
             "invalid_value",
             "at: '1440'",
@@ -147,7 +147,7 @@ fn a_backup_job_with_a_bad_value_is_refused_with_advice() {
         (
             Schedule {
                 time_zone: "Mars".to_owned(),
-                ..geo(2)
+                ..geo_schedule(2)
             },
             "invalid_value",
             "Europe/Sarajevo",
@@ -155,17 +155,17 @@ fn a_backup_job_with_a_bad_value_is_refused_with_advice() {
         (
             Schedule {
                 limit_mbps: Some(0),
-                ..geo(2)
+                ..geo_schedule(2)
             },
             "invalid_value",
             "limit_mbps",
         ),
-        (geo(0), "invalid_value", "use 1 to 64"),
-        (geo(65), "invalid_value", "use 1 to 64"),
+        (geo_schedule(0), "invalid_value", "use 1 to 64"),
+        (geo_schedule(65), "invalid_value", "use 1 to 64"),
         (
             Schedule {
                 destination: Destination::Dataset("no".to_owned()),
-                ..geo(2)
+                ..geo_schedule(2)
             },
             "invalid_value",
             "dataset list",
@@ -173,7 +173,7 @@ fn a_backup_job_with_a_bad_value_is_refused_with_advice() {
         (
             Schedule {
                 destination: Destination::Host(HostId::new(9), 1),
-                ..geo(2)
+                ..geo_schedule(2)
             },
             "not_found",
             "host",
@@ -181,7 +181,7 @@ fn a_backup_job_with_a_bad_value_is_refused_with_advice() {
         (
             Schedule {
                 selection: Selection::Listed(vec![ServerId::default()]),
-                ..geo(2)
+                ..geo_schedule(2)
             },
             "not_found",
             "server",
@@ -189,20 +189,20 @@ fn a_backup_job_with_a_bad_value_is_refused_with_advice() {
     ] {
         cluster.refuse(ComputeCommand::add_schedule(wanted), code, expected_text);
     }
-    cluster.grant(ComputeCommand::add_schedule(geo(2)));
+    cluster.grant(ComputeCommand::add_schedule(geo_schedule(2)));
     cluster.refuse(
-        ComputeCommand::add_schedule(geo(2)),
+        ComputeCommand::add_schedule(geo_schedule(2)),
         "already_exists",
         "'geo'",
     );
     let elsewhere = Schedule {
         destination: Destination::Host(THREE, 2),
-        ..geo(2)
+        ..geo_schedule(2)
     };
     cluster.grant(ComputeCommand::change_schedule(elsewhere));
     let site = Schedule {
         destination: Destination::Site("other".to_owned(), 2),
-        ..geo(2)
+        ..geo_schedule(2)
     };
     cluster.refuse(
         ComputeCommand::change_schedule(site),
@@ -228,9 +228,9 @@ fn of_missed_slots_only_the_last_runs_and_not_if_the_next_is_near() {
         let mut cluster = Cluster::new();
         cluster.grant(ComputeCommand::add_schedule(Schedule {
             is_enabled: true,
-            ..geo(2)
+            ..geo_schedule(2)
         }));
-        cluster.world.pass(minutes * 60);
+        cluster.world.advance_seconds(minutes * 60);
         assert_eq!(
             cluster.state().may_be_due(cluster.world.now),
             expected.is_some()
@@ -251,7 +251,7 @@ fn of_missed_slots_only_the_last_runs_and_not_if_the_next_is_near() {
             Vec::from_iter(expected.map(|(slot, missed, skip)| (slot.to_owned(), missed, skip)))
         );
         assert_eq!(
-            cluster.points(TWO).len(),
+            cluster.points_on(TWO).len(),
             usize::from(matches!(expected, Some((_, _, None))))
         );
         assert!(!cluster.state().may_be_due(cluster.world.now));
@@ -263,23 +263,23 @@ fn a_run_at_work_makes_the_next_slot_skip_and_refuses_run_now() {
     let mut cluster = Cluster::new();
     cluster.grant(ComputeCommand::add_schedule(Schedule {
         is_enabled: true,
-        ..geo(2)
+        ..geo_schedule(2)
     }));
     cluster.grant(ComputeCommand::Run("geo".to_owned()));
-    cluster.due();
+    cluster.run_due_work();
     cluster.refuse(
         ComputeCommand::Run("geo".to_owned()),
         "run_at_work",
         "wait for its end",
     );
-    cluster.world.pass(4 * HOUR);
-    cluster.due();
+    cluster.world.advance_seconds(4 * HOUR);
+    cluster.run_due_work();
     assert_eq!(cluster.last_run("geo").skip, Some(SkipReason::StillRunning));
     cluster.work_until(None);
-    assert_eq!(cluster.due(), [], "a skipped slot is not queued");
-    cluster.grant(ComputeCommand::change_schedule(geo(2)));
-    cluster.world.pass(24 * HOUR);
-    assert_eq!(cluster.due(), [], "it is paused");
+    assert_eq!(cluster.run_due_work(), [], "a skipped slot is not queued");
+    cluster.grant(ComputeCommand::change_schedule(geo_schedule(2)));
+    cluster.world.advance_seconds(24 * HOUR);
+    assert_eq!(cluster.run_due_work(), [], "it is paused");
     cluster.run("geo");
     assert_eq!(
         (
@@ -295,7 +295,7 @@ fn a_run_with_a_limited_rate_copies_one_server_at_a_time_and_the_oldest_point_fi
     let mut cluster = Cluster::new();
     cluster.grant(ComputeCommand::add_schedule(Schedule {
         limit_mbps: Some(100),
-        ..geo(2)
+        ..geo_schedule(2)
     }));
     cluster.run("geo");
     let other = cluster.create(new("other"));
@@ -305,9 +305,9 @@ fn a_run_with_a_limited_rate_copies_one_server_at_a_time_and_the_oldest_point_fi
     });
     cluster.grant(ComputeCommand::Run("geo".to_owned()));
     assert_eq!(cluster.last_run("geo").waiting, [other, cluster.pbx]);
-    cluster.due();
-    assert_eq!(cluster.due(), []);
-    cluster.answer(trouble(ProblemCode::NoSpace));
+    cluster.run_due_work();
+    assert_eq!(cluster.run_due_work(), []);
+    cluster.report_step_result(step_failure(ProblemCode::NoSpace));
     cluster.finish_runs();
     assert_eq!(
         cluster.last_run("geo").state(),
@@ -328,9 +328,9 @@ fn a_host_sends_and_receives_two_full_copies_at_once_and_four_of_changes() {
     let far = Schedule {
         name: "far".to_owned(),
         destination: Destination::Host(four, 1),
-        ..geo(2)
+        ..geo_schedule(2)
     };
-    for job in [far, geo(2)] {
+    for job in [far, geo_schedule(2)] {
         cluster.grant(ComputeCommand::add_schedule(job));
     }
     for expected in [(2, 2, 4), (4, 4, 6)] {
@@ -369,7 +369,7 @@ fn a_server_that_has_come_to_the_target_leaves_the_run_without_a_failure() {
     cluster.replicate();
     cluster.grant(cluster.takeover(false));
     cluster.grant(ComputeCommand::Run("geo".to_owned()));
-    assert_eq!(cluster.due(), []);
+    assert_eq!(cluster.run_due_work(), []);
     cluster.work_until(None);
     cluster.finish_runs();
     assert_eq!(cluster.last_run("geo").state(), RunState::Completed);
@@ -378,22 +378,22 @@ fn a_server_that_has_come_to_the_target_leaves_the_run_without_a_failure() {
 #[test]
 fn a_point_goes_only_when_a_newer_one_is_whole_and_no_task_holds_it() {
     let mut cluster = Cluster::new();
-    cluster.grant(ComputeCommand::add_schedule(geo(3)));
+    cluster.grant(ComputeCommand::add_schedule(geo_schedule(3)));
     let mut points = Vec::new();
     for _ in 0..4 {
         cluster.run("geo");
         points.push(cluster.task().point());
     }
     assert_eq!(
-        (cluster.points(TWO), cluster.points(ONE)),
+        (cluster.points_on(TWO), cluster.points_on(ONE)),
         (points[1..].to_vec(), points[2..].to_vec())
     );
-    cluster.grant(ComputeCommand::change_schedule(geo(1)));
+    cluster.grant(ComputeCommand::change_schedule(geo_schedule(1)));
     cluster.grant(ComputeCommand::Run("geo".to_owned()));
-    cluster.due();
+    cluster.run_due_work();
     cluster.work_until(Some(Step::Send));
-    cluster.answer(trouble(ProblemCode::NoSpace));
-    assert_eq!(cluster.points(TWO), points[1..]);
+    cluster.report_step_result(step_failure(ProblemCode::NoSpace));
+    assert_eq!(cluster.points_on(TWO), points[1..]);
     cluster.grant(ComputeCommand::RestoreTest(points[2]));
     cluster.refuse(
         ComputeCommand::RemovePoint(points[2]),
@@ -402,7 +402,7 @@ fn a_point_goes_only_when_a_newer_one_is_whole_and_no_task_holds_it() {
     );
     cluster.run("geo");
     assert_eq!(
-        (cluster.points(TWO).len(), cluster.points(TWO)[0]),
+        (cluster.points_on(TWO).len(), cluster.points_on(TWO)[0]),
         (2, points[2])
     );
 }
@@ -413,7 +413,7 @@ fn a_dataset_keeps_what_its_retention_says_also_of_a_deleted_server() {
     for command in backups(
         Retention {
             daily: 2,
-            ..last(2)
+            ..keep_last(2)
         },
         false,
     ) {
@@ -421,7 +421,7 @@ fn a_dataset_keeps_what_its_retention_says_also_of_a_deleted_server() {
     }
     for _ in 0..15 {
         cluster.run("nightly");
-        cluster.world.pass(8 * HOUR);
+        cluster.world.advance_seconds(8 * HOUR);
     }
     cluster.complete(ComputeCommand::Purge(cluster.pbx));
     let times: Vec<_> = cluster
@@ -438,13 +438,13 @@ fn a_dataset_keeps_what_its_retention_says_also_of_a_deleted_server() {
     cluster.grant(ComputeCommand::RemoveSchedule("nightly".to_owned()));
     cluster.refuse(remove(false), "still_in_use", "--with-backups");
     cluster.grant(remove(true));
-    assert_eq!(cluster.points(THREE), []);
+    assert_eq!(cluster.points_on(THREE), []);
 }
 
 #[test]
 fn a_checked_dataset_tries_each_new_backup() {
     let mut cluster = Cluster::new();
-    for command in backups(last(1), true) {
+    for command in backups(keep_last(1), true) {
         cluster.grant(command);
     }
     cluster.run("nightly");
@@ -452,7 +452,7 @@ fn a_checked_dataset_tries_each_new_backup() {
         (cluster.task().work, cluster.task().host()),
         (
             TaskKind::RestoreTest {
-                point: cluster.points(THREE)[0]
+                point: cluster.points_on(THREE)[0]
             },
             THREE
         )
@@ -466,7 +466,7 @@ fn an_exclusion_from_the_next_backup_ends_by_itself_and_spares_replication() {
     use BackupExclusion::{Always, Never, Next};
     for (exclusion, expected) in [(Never, [1, 2]), (Next, [0, 1]), (Always, [0, 0])] {
         let mut cluster = Cluster::new();
-        for command in backups(last(5), false) {
+        for command in backups(keep_last(5), false) {
             cluster.grant(command);
         }
         cluster.grant(ComputeCommand::Change {
@@ -478,10 +478,10 @@ fn an_exclusion_from_the_next_backup_ends_by_itself_and_spares_replication() {
             options: Vec::new(),
         });
         cluster.replicate();
-        assert_eq!(cluster.points(TWO).len(), 1);
+        assert_eq!(cluster.points_on(TWO).len(), 1);
         for count in expected {
             cluster.run("nightly");
-            assert_eq!(cluster.points(THREE).len(), count, "{exclusion:?}");
+            assert_eq!(cluster.points_on(THREE).len(), count, "{exclusion:?}");
         }
     }
 }
@@ -493,7 +493,7 @@ fn a_clone_joins_the_replication_job_that_it_names() {
     let exclusion = BackupExclusion::Always;
     cluster.grant(ComputeCommand::add_schedule(Schedule {
         selection: Selection::Listed(vec![original]),
-        ..geo(2)
+        ..geo_schedule(2)
     }));
     let clone = |job: &str| {
         let name = "copy".to_owned();
@@ -513,7 +513,7 @@ fn a_clone_joins_the_replication_job_that_it_names() {
     cluster.run("geo");
     assert_eq!(
         (
-            cluster.points(TWO).len(),
+            cluster.points_on(TWO).len(),
             cluster.server("copy").profile.exclusion
         ),
         (2, exclusion)
@@ -522,10 +522,10 @@ fn a_clone_joins_the_replication_job_that_it_names() {
 
 #[test]
 fn a_server_counts_as_failing_from_a_failed_copy_until_a_good_one() {
-    let mut cluster = Cluster::mailing();
+    let mut cluster = Cluster::with_mail_and_webhook();
     for (result, is_failing) in [
         (Ok(sent(FAST)), false),
-        (trouble(ProblemCode::NoSpace), true),
+        (step_failure(ProblemCode::NoSpace), true),
         (Ok(sent(FAST)), false),
     ] {
         cluster.copy_with(result);
@@ -543,7 +543,7 @@ fn a_server_counts_as_failing_from_a_failed_copy_until_a_good_one() {
 
 #[test]
 fn a_low_rate_is_recorded_once_a_day_and_only_if_the_link_is_to_blame() {
-    let mut cluster = Cluster::mailing();
+    let mut cluster = Cluster::with_mail_and_webhook();
     let sent_at_rate = |mbps: u64, limiter| {
         Ok(sent(Rate {
             bytes: mbps * 1_000_000,
@@ -569,7 +569,7 @@ fn a_low_rate_is_recorded_once_a_day_and_only_if_the_link_is_to_blame() {
         (23, 19, None),
         (2, 19, Some(true)),
     ] {
-        cluster.world.pass(hours * HOUR);
+        cluster.world.advance_seconds(hours * HOUR);
         assert_eq!(
             cluster.copy_with(sent_at_rate(mbps, Limiter::Link)),
             is_slow,

@@ -18,7 +18,7 @@ impl Cluster {
     /// Sets the copies and the failover of a new cluster, and makes the first copies.
     pub(super) fn choose_safe_defaults(&mut self) {
         for host in [ONE, TWO, THREE] {
-            self.promise(host, None);
+            self.log_lease_policy(host, None);
         }
         let copy_every = Some(ReplicationInterval::Default);
         let failover = Some(FailoverMode::Automatic);
@@ -30,7 +30,7 @@ impl Cluster {
         self.settle_copies();
     }
 
-    pub(super) fn safe() -> Self {
+    pub(super) fn with_safe_defaults() -> Self {
         let mut cluster = Self::new();
         cluster.choose_safe_defaults();
         cluster
@@ -63,7 +63,7 @@ impl Cluster {
     }
 
     fn next_round(&mut self) {
-        self.world.pass(300);
+        self.world.advance_seconds(300);
         assert_eq!(self.start_due(), [], "a routine copy needs no task");
         assert_eq!(self.state().routines().count(), 1);
     }
@@ -75,7 +75,7 @@ impl Cluster {
 
 #[test]
 fn a_server_that_has_not_changed_keeps_its_point_which_counts_as_new() {
-    let mut cluster = Cluster::safe();
+    let mut cluster = Cluster::with_safe_defaults();
     let before = cluster.replicas_of("pbx").remove(0);
     cluster.next_round();
     cluster.finish_routines(RoutineResult::Unchanged);
@@ -86,7 +86,7 @@ fn a_server_that_has_not_changed_keeps_its_point_which_counts_as_new() {
 
 #[test]
 fn routine_copies_keep_two_points_and_mark_the_older_ones_for_removal() {
-    let mut cluster = Cluster::safe();
+    let mut cluster = Cluster::with_safe_defaults();
     for _ in 0..4 {
         cluster.next_round();
         cluster.finish_routines(RoutineResult::Changed);
@@ -112,7 +112,7 @@ fn routine_copies_keep_two_points_and_mark_the_older_ones_for_removal() {
 
 #[test]
 fn a_routine_copy_that_fails_is_repeated_by_a_task() {
-    let mut cluster = Cluster::safe();
+    let mut cluster = Cluster::with_safe_defaults();
     cluster.next_round();
     cluster.finish_routines(RoutineResult::Changed);
     cluster.finish_routines(RoutineResult::Failed);
@@ -125,12 +125,12 @@ fn a_routine_copy_that_fails_is_repeated_by_a_task() {
 #[test]
 fn a_silent_target_is_replaced_after_five_minutes_unless_it_returns_before_the_copy_is_whole() {
     for returns in [false, true] {
-        let mut cluster = Cluster::safe();
+        let mut cluster = Cluster::with_safe_defaults();
         let silent = cluster.replicas_of("pbx")[0].place.host;
-        cluster.lose(silent);
-        cluster.world.pass(260);
+        cluster.silence_host(silent);
+        cluster.world.advance_seconds(260);
         assert_eq!(cluster.start_due(), []);
-        cluster.world.pass(10);
+        cluster.world.advance_seconds(10);
         assert_ne!(cluster.start_due()[0].work.target().unwrap().host, silent);
         assert_eq!(
             cluster.replicas_of("pbx")[0].place.host,
@@ -140,7 +140,7 @@ fn a_silent_target_is_replaced_after_five_minutes_unless_it_returns_before_the_c
         if returns {
             cluster.revive(silent);
             assert_eq!(cluster.start_due(), []);
-            cluster.world.pass(300);
+            cluster.world.advance_seconds(300);
         }
         cluster.settle_copies();
         let newest = cluster.replicas_of("pbx").pop().unwrap();
@@ -151,14 +151,14 @@ fn a_silent_target_is_replaced_after_five_minutes_unless_it_returns_before_the_c
 
 #[test]
 fn full_copies_that_last_for_hours_hold_up_no_routine_copy() {
-    let mut cluster = Cluster::safe();
+    let mut cluster = Cluster::with_safe_defaults();
     for number in 0..20 {
         cluster.create(NewServer {
             host: Some(ONE),
             ..new(&format!("big{number}"))
         });
         cluster.observe(&format!("big{number}"), Condition::Running(None));
-        cluster.world.pass(300);
+        cluster.world.advance_seconds(300);
         assert!((1..=4).contains(&cluster.start_due().len()));
         assert_eq!(
             cluster.state().routines().count(),
@@ -172,7 +172,7 @@ fn full_copies_that_last_for_hours_hold_up_no_routine_copy() {
 #[test]
 fn a_failover_and_its_failback_cost_one_full_copy() {
     for waits_for_a_round in [false, true] {
-        let mut cluster = Cluster::safe();
+        let mut cluster = Cluster::with_safe_defaults();
         let expect_changes_for = |cluster: &mut Cluster, host| {
             cluster.work_until(Some(Step::Send));
             let transfer = transfer_request(cluster.state(), &cluster.task()).unwrap();
@@ -186,7 +186,7 @@ fn a_failover_and_its_failback_cost_one_full_copy() {
         cluster.settle_copies();
         cluster.revive(ONE);
         if waits_for_a_round {
-            cluster.world.pass(300);
+            cluster.world.advance_seconds(300);
             cluster.start_due();
             expect_changes_for(&mut cluster, ONE);
         }
@@ -195,7 +195,7 @@ fn a_failover_and_its_failback_cost_one_full_copy() {
             to: None,
         });
         expect_changes_for(&mut cluster, ONE);
-        cluster.clean(TWO);
+        cluster.remove_leftovers(TWO);
         cluster.observe("pbx", Condition::Running(None));
         cluster.start_due();
         expect_changes_for(&mut cluster, TWO);
@@ -210,8 +210,8 @@ fn a_failover_and_its_failback_cost_one_full_copy() {
 
 #[test]
 fn a_job_adds_its_points_and_only_the_servers_own_setting_takes_the_defaults_away() {
-    let mut cluster = Cluster::safe();
-    cluster.grant(replication(geo(1), true, FailoverMode::Manual, None));
+    let mut cluster = Cluster::with_safe_defaults();
+    cluster.grant(replication(geo_schedule(1), true, FailoverMode::Manual, None));
     cluster.grant(ComputeCommand::Run("geo".to_owned()));
     cluster.settle_copies();
     assert_eq!(cluster.replicas_of("pbx").len(), 2);
@@ -227,13 +227,13 @@ fn a_job_adds_its_points_and_only_the_servers_own_setting_takes_the_defaults_awa
             .map(|point| point.purpose),
     );
     assert_eq!(purposes, [SnapshotPurpose::Replica("geo".to_owned())]);
-    cluster.lose(ONE);
-    assert_eq!(cluster.failover("pbx"), Some(Ok(TWO)));
+    cluster.silence_host(ONE);
+    assert_eq!(cluster.failover_target_of("pbx"), Some(Ok(TWO)));
     cluster.grant(set_option(
         cluster.pbx,
         ServerOption::Failover(OwnFailover::Manual),
     ));
-    assert_eq!(cluster.failover("pbx"), None);
+    assert_eq!(cluster.failover_target_of("pbx"), None);
 }
 
 #[test]
@@ -243,20 +243,20 @@ fn an_upgrade_gives_back_what_a_job_had_displaced_but_keeps_the_choice_of_a_forc
         (FailoverMode::Forced, None),
     ] {
         let mut cluster = Cluster::at_level(Level::new(17));
-        cluster.grant(replication(geo(1), true, mode, None));
+        cluster.grant(replication(geo_schedule(1), true, mode, None));
         cluster.run("geo");
         cluster.choose_safe_defaults();
         assert_eq!(cluster.server("pbx").safety.copies, None);
         cluster.order(CommandBody::RaiseLevel(LevelRaised { level: LEVEL }));
         assert!(cluster.server("pbx").safety.copies.is_some());
-        cluster.lose(ONE);
-        assert_eq!(cluster.failover("pbx"), expected, "{mode:?}");
+        cluster.silence_host(ONE);
+        assert_eq!(cluster.failover_target_of("pbx"), expected, "{mode:?}");
     }
 }
 
 #[test]
 fn a_dataset_in_the_defaults_gets_a_backup_at_once_and_cannot_be_removed() {
-    let mut cluster = Cluster::safe();
+    let mut cluster = Cluster::with_safe_defaults();
     let change = DefaultsChange {
         backup: Some(BackupTarget::Dataset("vault".to_owned())),
         ..DefaultsChange::default()
@@ -271,7 +271,7 @@ fn a_dataset_in_the_defaults_gets_a_backup_at_once_and_cannot_be_removed() {
         "no_job",
         "--backup DATASET",
     );
-    cluster.grant(backups(last(2), false)[0].clone());
+    cluster.grant(backups(keep_last(2), false)[0].clone());
     cluster.grant(ComputeCommand::SetDefaults(change));
     cluster.settle_copies();
     assert!(
@@ -297,7 +297,7 @@ fn a_dataset_in_the_defaults_gets_a_backup_at_once_and_cannot_be_removed() {
 
 #[test]
 fn a_host_that_shuts_down_waits_for_the_last_copies_of_its_servers() {
-    let mut cluster = Cluster::safe();
+    let mut cluster = Cluster::with_safe_defaults();
     cluster.report(ONE, Report::LastCopies);
     assert!(cluster.state().awaits_last_copies(ONE));
     cluster.settle_copies();
@@ -312,12 +312,12 @@ fn a_host_that_shuts_down_waits_for_the_last_copies_of_its_servers() {
 
 #[test]
 fn a_host_is_awaited_only_if_all_others_have_started_since_it_fell_silent() {
-    let mut cluster = Cluster::safe();
-    cluster.world.pass(5);
-    cluster.lose(ONE);
+    let mut cluster = Cluster::with_safe_defaults();
+    cluster.world.advance_seconds(5);
+    cluster.silence_host(ONE);
     for (host, is_awaited) in [(TWO, false), (THREE, true)] {
-        cluster.promise(host, None);
-        assert_eq!(cluster.state().awaited_until(ONE).is_some(), is_awaited);
+        cluster.log_lease_policy(host, None);
+        assert_eq!(cluster.state().cold_start_wait_until(ONE).is_some(), is_awaited);
     }
-    assert!(cluster.state().awaited_until(ONE) <= Some(cluster.world.now.after(COLD_START_WAIT)));
+    assert!(cluster.state().cold_start_wait_until(ONE) <= Some(cluster.world.now.after(COLD_START_WAIT)));
 }

@@ -1,11 +1,11 @@
 //! Emptying a host for maintenance, and the return of its servers.
 
-use super::capacity::sized;
+use super::capacity::server_with_memory;
 use super::*;
 
 impl Cluster {
     /// The progress of each server in the first host's drain.
-    fn progress(&self) -> Vec<String> {
+    fn drain_progress_lines(&self) -> Vec<String> {
         let line = |(server, state): (&Server, DrainState<'_>)| {
             let state = match state {
                 DrainState::Queued => "queued",
@@ -28,7 +28,7 @@ impl Cluster {
     fn finish_moves(&mut self) {
         while let Some(task) = self.start_due().pop() {
             self.work_on(task.id, None);
-            self.clean(task.at.host);
+            self.remove_leftovers(task.at.host);
         }
     }
 
@@ -39,7 +39,7 @@ impl Cluster {
             host: ONE,
             idle_seconds: 600,
         });
-        cluster.due();
+        cluster.run_due_work();
         cluster.work_until(Some(Step::AwaitIdle));
         cluster
     }
@@ -57,7 +57,7 @@ fn four_moves_copy_at_once_by_priority_and_one_that_waits_for_a_call_holds_up_no
     assert!(cluster.state().may_be_due(cluster.world.now));
     let first = cluster.start_due().remove(0);
     assert_eq!(
-        cluster.progress(),
+        cluster.drain_progress_lines(),
         [
             "z moving",
             "a moving",
@@ -70,7 +70,7 @@ fn four_moves_copy_at_once_by_priority_and_one_that_waits_for_a_call_holds_up_no
     cluster.work_on(first.id, Some(Step::AwaitIdle));
     cluster.start_due();
     assert_eq!(
-        cluster.progress(),
+        cluster.drain_progress_lines(),
         [
             "z waiting",
             "a moving",
@@ -82,7 +82,7 @@ fn four_moves_copy_at_once_by_priority_and_one_that_waits_for_a_call_holds_up_no
     );
     cluster.finish_moves();
     assert_eq!(
-        cluster.progress(),
+        cluster.drain_progress_lines(),
         ["z done", "a done", "b done", "c done", "d done", "pbx done"]
     );
     assert!(!cluster.state().may_be_due(cluster.world.now));
@@ -92,8 +92,8 @@ fn four_moves_copy_at_once_by_priority_and_one_that_waits_for_a_call_holds_up_no
 fn a_server_goes_where_its_points_are_and_else_to_the_most_free_memory() {
     let mut cluster = Cluster::protected(FailoverMode::Manual);
     cluster.create(new("uncopied"));
-    cluster.measure(TWO, 8, 50);
-    cluster.measure(THREE, 64, 50);
+    cluster.report_capacity(TWO, 8, 50);
+    cluster.report_capacity(THREE, 64, 50);
     cluster.grant(ComputeCommand::Drain {
         host: ONE,
         idle_seconds: 600,
@@ -153,32 +153,32 @@ fn a_failed_move_is_repeated_only_when_a_person_asks_again() {
         host: ONE,
         idle_seconds: 600,
     });
-    cluster.due();
-    cluster.answer(trouble(ProblemCode::NoSpace));
-    assert_eq!(cluster.due(), []);
-    assert_eq!(cluster.progress(), ["pbx failed"]);
+    cluster.run_due_work();
+    cluster.report_step_result(step_failure(ProblemCode::NoSpace));
+    assert_eq!(cluster.run_due_work(), []);
+    assert_eq!(cluster.drain_progress_lines(), ["pbx failed"]);
     cluster.grant(ComputeCommand::Drain {
         host: ONE,
         idle_seconds: 600,
     });
     cluster.finish_moves();
-    assert_eq!(cluster.progress(), ["pbx done"]);
+    assert_eq!(cluster.drain_progress_lines(), ["pbx done"]);
 }
 
 #[test]
 fn a_server_that_fits_nowhere_stays_until_there_is_room() {
     let mut cluster = Cluster::new();
-    cluster.create(sized("big", 16, Some(ONE)));
-    cluster.measure(TWO, 8, 50);
-    cluster.measure(THREE, 8, 50);
+    cluster.create(server_with_memory("big", 16, Some(ONE)));
+    cluster.report_capacity(TWO, 8, 50);
+    cluster.report_capacity(THREE, 8, 50);
     cluster.grant(ComputeCommand::Drain {
         host: ONE,
         idle_seconds: 600,
     });
     cluster.finish_moves();
-    assert_eq!(cluster.progress(), ["big no room", "pbx done"]);
+    assert_eq!(cluster.drain_progress_lines(), ["big no room", "pbx done"]);
     assert!(!cluster.state().may_be_due(cluster.world.now));
-    cluster.measure(THREE, 32, 50);
+    cluster.report_capacity(THREE, 32, 50);
     cluster.finish_moves();
     assert_eq!(cluster.server("big").place.host, THREE);
 }
@@ -186,18 +186,18 @@ fn a_server_that_fits_nowhere_stays_until_there_is_room() {
 #[test]
 fn a_second_drain_gives_the_waiting_moves_its_deadline() {
     let mut cluster = Cluster::draining();
-    cluster.world.pass(100);
-    assert_eq!(cluster.due(), []);
+    cluster.world.advance_seconds(100);
+    assert_eq!(cluster.run_due_work(), []);
     cluster.grant(ComputeCommand::Drain {
         host: ONE,
         idle_seconds: 0,
     });
-    cluster.due();
+    cluster.run_due_work();
     assert_eq!(
         cluster.task().output_of(Step::AwaitIdle),
         Some(&Output::Overdue)
     );
-    assert_eq!(cluster.progress(), ["pbx moving"]);
+    assert_eq!(cluster.drain_progress_lines(), ["pbx moving"]);
 }
 
 #[test]
@@ -212,7 +212,7 @@ fn an_undrain_cancels_the_moves_that_have_stopped_nothing() {
         Some((_, TaskOutcome::Cancelled(_)))
     ));
     assert_eq!(
-        (cluster.due(), cluster.server("pbx").place.host),
+        (cluster.run_due_work(), cluster.server("pbx").place.host),
         (vec![], ONE)
     );
 }
@@ -225,7 +225,7 @@ fn a_server_that_was_stopped_for_its_move_before_the_undrain_comes_back_too() {
         host: ONE,
         idle_seconds: 600,
     });
-    assert_eq!(cluster.progress(), ["pbx queued"]);
+    assert_eq!(cluster.drain_progress_lines(), ["pbx queued"]);
     cluster.finish_moves();
     assert_eq!(cluster.server("pbx").place.host, ONE);
 }
@@ -252,9 +252,9 @@ fn an_undrain_brings_back_all_servers_except_those_that_a_person_has_moved_on() 
         host: ONE,
         idle_seconds: 600,
     });
-    cluster.due();
+    cluster.run_due_work();
     cluster.work_until(Some(Step::AwaitIdle));
-    assert_eq!(cluster.progress(), ["pbx waiting"]);
+    assert_eq!(cluster.drain_progress_lines(), ["pbx waiting"]);
     cluster.finish_moves();
     assert_eq!(
         ["pbx", "other"].map(|name| cluster.server(name).place.host),
@@ -305,7 +305,7 @@ fn a_drain_of_an_unknown_or_silent_host_and_a_bad_deadline_are_refused() {
         "invalid_value",
         "deadline_seconds",
     );
-    cluster.lose(ONE);
+    cluster.silence_host(ONE);
     cluster.refuse(
         ComputeCommand::Drain {
             host: ONE,

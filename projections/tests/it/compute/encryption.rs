@@ -8,7 +8,7 @@ use super::*;
 
 const PUBLIC: [&str; 3] = ["192.88.99.1", "192.88.99.2", "192.88.99.3"];
 
-fn choose(encrypt: Encrypt) -> ComputeCommand {
+fn set_encryption(encrypt: Encrypt) -> ComputeCommand {
     ComputeCommand::Routing(RoutingCommand::SetEncryption {
         encrypt: Some(encrypt),
         rotates: false,
@@ -16,7 +16,7 @@ fn choose(encrypt: Encrypt) -> ComputeCommand {
 }
 
 /// The report of a host that has keys, and sends to one peer by this key slot.
-pub(super) fn sending(peer: HostId, key_slot: Option<KeySlot>) -> Report {
+pub(super) fn encryption_report(peer: HostId, key_slot: Option<KeySlot>) -> Report {
     let keys = [0, 1]
         .map(|generation| TunnelKey {
             generation,
@@ -30,7 +30,7 @@ pub(super) fn sending(peer: HostId, key_slot: Option<KeySlot>) -> Report {
     })
 }
 
-fn planned(cluster: &Cluster, addresses: [&str; 3]) -> Option<Encryption> {
+fn planned_encryption(cluster: &Cluster, addresses: [&str; 3]) -> Option<Encryption> {
     let hosts = [ONE, TWO, THREE]
         .into_iter()
         .zip(addresses.map(|address| address.parse().unwrap()));
@@ -38,7 +38,7 @@ fn planned(cluster: &Cluster, addresses: [&str; 3]) -> Option<Encryption> {
 }
 
 fn encrypted_peers(cluster: &Cluster, addresses: [&str; 3]) -> Vec<HostId> {
-    planned(cluster, addresses)
+    planned_encryption(cluster, addresses)
         .into_iter()
         .flat_map(|plan| plan.peers)
         .map(|peer| peer.host)
@@ -49,37 +49,37 @@ fn encrypted_peers(cluster: &Cluster, addresses: [&str; 3]) -> Vec<HostId> {
 fn tunnels_with_a_public_end_are_encrypted_and_the_others_on_request() {
     let mut cluster = Cluster::new();
     let private = ["10.0.0.1", "100.64.0.2", "203.0.113.3"];
-    assert_eq!(planned(&cluster, private), None);
-    assert_eq!(planned(&cluster, ["fd00::1", "2001:db8::2", "::1"]), None);
+    assert_eq!(planned_encryption(&cluster, private), None);
+    assert_eq!(planned_encryption(&cluster, ["fd00::1", "2001:db8::2", "::1"]), None);
     assert_eq!(encrypted_peers(&cluster, PUBLIC), [TWO, THREE]);
     assert_eq!(
         encrypted_peers(&cluster, ["10.0.0.1", "10.0.0.2", "2002:c058:6301::3"]),
         [THREE]
     );
-    cluster.grant(choose(Encrypt::Always));
+    cluster.grant(set_encryption(Encrypt::Always));
     assert_eq!(encrypted_peers(&cluster, private), [TWO, THREE]);
-    cluster.grant(choose(Encrypt::Never));
-    assert_eq!(planned(&cluster, PUBLIC), None);
+    cluster.grant(set_encryption(Encrypt::Never));
+    assert_eq!(planned_encryption(&cluster, PUBLIC), None);
 }
 
 #[test]
 fn clear_text_is_refused_only_once_both_hosts_encrypt() {
     let mut cluster = Cluster::new();
-    cluster.see(&[BridgeState::Missing; 3]);
+    cluster.report_bridges(&[BridgeState::Missing; 3]);
     let tunnel_state = |cluster: &Cluster| {
         (
             cluster.state().tunnels()[0].1,
-            planned(cluster, PUBLIC).unwrap().peers[0].refuses_clear,
+            planned_encryption(cluster, PUBLIC).unwrap().peers[0].refuses_clear,
         )
     };
     assert_eq!(tunnel_state(&cluster), (TunnelState::Clear, false));
-    cluster.report(ONE, sending(TWO, Some(KeySlot::Odd)));
+    cluster.report(ONE, encryption_report(TWO, Some(KeySlot::Odd)));
     assert_eq!(tunnel_state(&cluster), (TunnelState::Exposed, false));
-    cluster.report(TWO, sending(ONE, Some(KeySlot::Odd)));
+    cluster.report(TWO, encryption_report(ONE, Some(KeySlot::Odd)));
     assert_eq!(tunnel_state(&cluster), (TunnelState::Encrypted, true));
     assert!(
         cluster
-            .report(TWO, sending(ONE, Some(KeySlot::Odd)))
+            .report(TWO, encryption_report(ONE, Some(KeySlot::Odd)))
             .is_empty()
     );
 
@@ -87,7 +87,7 @@ fn clear_text_is_refused_only_once_both_hosts_encrypt() {
         encrypt: None,
         rotates: true,
     }));
-    assert_eq!(planned(&cluster, PUBLIC).unwrap().generation, 3);
+    assert_eq!(planned_encryption(&cluster, PUBLIC).unwrap().generation, 3);
 
     let obstacle = Some(EncryptionObstacle::Kernel);
     cluster.report(
@@ -107,7 +107,7 @@ fn clear_text_is_refused_only_once_both_hosts_encrypt() {
 #[test]
 fn a_host_without_wireguard_stops_only_new_tunnels() {
     let mut cluster = Cluster::new();
-    cluster.see(&[BridgeState::Missing; 3]);
+    cluster.report_bridges(&[BridgeState::Missing; 3]);
     let obstacle = Some(EncryptionObstacle::Kernel);
     cluster.report(
         TWO,
@@ -124,16 +124,16 @@ fn a_host_without_wireguard_stops_only_new_tunnels() {
     cluster.grant(span("lan", true));
     cluster.grant(span("lan", false));
     cluster.refuse(span("lan", true), "cannot_encrypt", "--encrypt never");
-    cluster.grant(choose(Encrypt::Never));
+    cluster.grant(set_encryption(Encrypt::Never));
     cluster.grant(span("lan", true));
 }
 
 #[test]
 fn a_host_gets_its_first_server_of_a_tunnelled_network_only_once_its_tunnel_is_encrypted() {
     let mut cluster = Cluster::new();
-    cluster.see(&[BridgeState::Missing; 3]);
+    cluster.report_bridges(&[BridgeState::Missing; 3]);
     cluster.grant(span("lan", true));
-    cluster.report(TWO, sending(ONE, None));
+    cluster.report(TWO, encryption_report(ONE, None));
     let move_to_two = ComputeCommand::Move {
         server: cluster.pbx,
         to: Some(TWO),
@@ -143,7 +143,7 @@ fn a_host_gets_its_first_server_of_a_tunnelled_network_only_once_its_tunnel_is_e
         "cannot_encrypt",
         "would travel in clear text",
     );
-    cluster.report(ONE, sending(TWO, Some(KeySlot::Odd)));
-    cluster.report(TWO, sending(ONE, Some(KeySlot::Odd)));
+    cluster.report(ONE, encryption_report(TWO, Some(KeySlot::Odd)));
+    cluster.report(TWO, encryption_report(ONE, Some(KeySlot::Odd)));
     cluster.grant(move_to_two);
 }

@@ -13,7 +13,7 @@ fn submit_certificate_command(cluster: &mut Cluster, command: CertificateCommand
 }
 
 /// A cluster whose server "phones" has the certificate "first", for a name of the provider.
-fn certified(engine: EngineKind) -> (Cluster, ServerId) {
+fn cluster_with_certificate(engine: EngineKind) -> (Cluster, ServerId) {
     let mut cluster = Cluster::new();
     let mut capabilities = capabilities();
     capabilities.pools.push(Pool {
@@ -44,7 +44,7 @@ fn certified(engine: EngineKind) -> (Cluster, ServerId) {
         },
     });
     submit_certificate_command(
-        cluster.certify(),
+        cluster.add_certificate_name(),
         CertificateCommand::Add {
             name: NAME.to_owned(),
             server: Some(server),
@@ -69,7 +69,7 @@ fn issue(cluster: &mut Cluster, serial: &str) {
     };
     submit_certificate_command(cluster, CertificateCommand::Issued(issued.clone()));
     assert_eq!(
-        cluster.state().certificate_to_note(cluster.world.now),
+        cluster.state().certificate_to_record(cluster.world.now),
         Some((subject.clone(), &issued))
     );
     let CertificateIssued {
@@ -87,7 +87,7 @@ fn issue(cluster: &mut Cluster, serial: &str) {
         certificate: Vec::new(),
     };
     submit_certificate_command(cluster, CertificateCommand::Noted(noted));
-    assert_eq!(cluster.state().certificate_to_note(cluster.world.now), None);
+    assert_eq!(cluster.state().certificate_to_record(cluster.world.now), None);
 }
 
 fn install(cluster: &mut Cluster, serial: &str, problem: Option<&str>) {
@@ -101,7 +101,7 @@ fn install(cluster: &mut Cluster, serial: &str, problem: Option<&str>) {
     submit_certificate_command(cluster, CertificateCommand::Installed(installed));
 }
 
-fn to_revoke(cluster: &Cluster) -> Vec<&str> {
+fn serials_to_revoke(cluster: &Cluster) -> Vec<&str> {
     cluster
         .state()
         .certificates_to_revoke(cluster.world.now)
@@ -110,7 +110,7 @@ fn to_revoke(cluster: &Cluster) -> Vec<&str> {
 }
 
 fn days_to_order(cluster: &Cluster) -> u64 {
-    let next = cluster.state().certificate(NAME).unwrap().next_order();
+    let next = cluster.state().certificate(NAME).unwrap().next_order_at();
     (next.since(cluster.world.now).as_secs() + DAY / 2) / DAY
 }
 
@@ -123,25 +123,25 @@ fn transfer_to_customer(cluster: &mut Cluster, server: ServerId, customer: &str)
 
 #[test]
 fn a_new_owner_gets_a_new_key_and_the_older_ones_are_revoked_once_that_is_in_use() {
-    let (mut cluster, server) = certified(EngineKind::Lxc);
+    let (mut cluster, server) = cluster_with_certificate(EngineKind::Lxc);
     issue(&mut cluster, "second");
     install(&mut cluster, "second", None);
-    assert!(to_revoke(&cluster).is_empty(), "a renewal revokes nothing");
+    assert!(serials_to_revoke(&cluster).is_empty(), "a renewal revokes nothing");
     transfer_to_customer(&mut cluster, server, "alpha");
     assert_eq!(days_to_order(&cluster), 0);
     assert_eq!(
-        to_revoke(&cluster),
+        serials_to_revoke(&cluster),
         ["first"],
         "its key is in the snapshots"
     );
     issue(&mut cluster, "third");
     install(&mut cluster, "third", Some("no room"));
     assert!(
-        !to_revoke(&cluster).contains(&"second"),
+        !serials_to_revoke(&cluster).contains(&"second"),
         "phones may still be shown it"
     );
     install(&mut cluster, "third", None);
-    assert_eq!(to_revoke(&cluster), ["first", "second"]);
+    assert_eq!(serials_to_revoke(&cluster), ["first", "second"]);
     assert_eq!(days_to_order(&cluster), 60);
 
     let subject = cluster.server("phones").subject();
@@ -152,21 +152,21 @@ fn a_new_owner_gets_a_new_key_and_the_older_ones_are_revoked_once_that_is_in_use
         problem: None,
     };
     submit_certificate_command(&mut cluster, CertificateCommand::Revoked(revoked));
-    assert_eq!(to_revoke(&cluster), ["second"]);
+    assert_eq!(serials_to_revoke(&cluster), ["second"]);
 }
 
 #[test]
 fn a_name_that_the_new_owner_does_not_get_is_revoked_at_once_also_if_it_was_removed_before() {
-    let (mut cluster, server) = certified(EngineKind::Lxc);
+    let (mut cluster, server) = cluster_with_certificate(EngineKind::Lxc);
     submit_certificate_command(&mut cluster, CertificateCommand::Remove(NAME.to_owned()));
-    assert!(to_revoke(&cluster).is_empty());
+    assert!(serials_to_revoke(&cluster).is_empty());
     transfer_to_customer(&mut cluster, server, "bravo");
-    assert_eq!(to_revoke(&cluster), ["first"]);
+    assert_eq!(serials_to_revoke(&cluster), ["first"]);
 }
 
 #[test]
 fn only_the_copies_of_a_machine_cost_a_certificate_and_at_most_one_in_three_days() {
-    let (mut cluster, container) = certified(EngineKind::Lxc);
+    let (mut cluster, container) = cluster_with_certificate(EngineKind::Lxc);
     cluster.grant(ComputeCommand::Enter {
         server: container,
         access: GuestAccess::Export(None),
@@ -174,13 +174,13 @@ fn only_the_copies_of_a_machine_cost_a_certificate_and_at_most_one_in_three_days
     cluster.complete(clone_of(container, "copy"));
     assert_eq!(days_to_order(&cluster), 60);
 
-    let (mut cluster, machine) = certified(EngineKind::Qemu);
+    let (mut cluster, machine) = cluster_with_certificate(EngineKind::Qemu);
     cluster.complete(clone_of(machine, "copy"));
     assert_eq!(days_to_order(&cluster), 0);
-    assert!(to_revoke(&cluster).is_empty());
+    assert!(serials_to_revoke(&cluster).is_empty());
     issue(&mut cluster, "second");
     install(&mut cluster, "second", None);
-    assert_eq!(to_revoke(&cluster), ["first"]);
+    assert_eq!(serials_to_revoke(&cluster), ["first"]);
     cluster.grant(ComputeCommand::Enter {
         server: machine,
         access: GuestAccess::Export(None),

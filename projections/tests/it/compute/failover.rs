@@ -4,15 +4,15 @@ use std::time::Duration;
 
 use FailoverMode::{Automatic, Forced, Manual};
 
-use super::capacity::sized;
+use super::capacity::server_with_memory;
 use super::*;
 
 impl Cluster {
     /// The host to which a server would fail over, or why it waits for a user.
-    pub(super) fn failover(&self, name: &str) -> Option<Result<HostId, FailoverHold>> {
+    pub(super) fn failover_target_of(&self, name: &str) -> Option<Result<HostId, FailoverHold>> {
         Some(
             self.state()
-                .failover_of(self.server(name), self.world.now)?
+                .failover_decision(self.server(name), self.world.now)?
                 .map(|at| at.host),
         )
     }
@@ -20,7 +20,7 @@ impl Cluster {
     /// Checks that `pbx` waits for a user, whatever the leader reports.
     #[track_caller]
     fn expect_hold(&mut self, hold: FailoverHold) {
-        assert_eq!(self.failover("pbx"), Some(Err(hold)));
+        assert_eq!(self.failover_target_of("pbx"), Some(Err(hold)));
         assert_eq!(self.report(THREE, Report::FailOver(self.pbx)), []);
     }
 
@@ -29,7 +29,7 @@ impl Cluster {
         let far = Schedule {
             name: "far".to_owned(),
             destination: Destination::Host(THREE, 1),
-            ..geo(2)
+            ..geo_schedule(2)
         };
         self.grant(replication(far, true, mode, None));
         self.run("far");
@@ -47,9 +47,9 @@ fn a_server_of_a_silent_host_fails_over_to_its_newest_point() {
     );
     cluster.fail_over();
     assert!(cluster.task().is_failover());
-    assert_eq!(cluster.task().source_point(), cluster.points(TWO).pop());
+    assert_eq!(cluster.task().source_point(), cluster.points_on(TWO).pop());
     assert_eq!(
-        (cluster.server("pbx").place.host, cluster.failover("pbx")),
+        (cluster.server("pbx").place.host, cluster.failover_target_of("pbx")),
         (TWO, None)
     );
     let (model, views) = crate::world::replay(&cluster.world.log);
@@ -69,8 +69,8 @@ fn only_a_server_that_is_on_and_has_an_automatic_job_fails_over() {
                 grace_seconds: None,
             });
         }
-        cluster.lose(ONE);
-        assert_eq!(cluster.failover("pbx"), None, "{mode:?}");
+        cluster.silence_host(ONE);
+        assert_eq!(cluster.failover_target_of("pbx"), None, "{mode:?}");
         assert_eq!(
             cluster.report(THREE, Report::FailOver(cluster.pbx)),
             [],
@@ -82,7 +82,7 @@ fn only_a_server_that_is_on_and_has_an_automatic_job_fails_over() {
 #[test]
 fn a_repeated_report_starts_no_second_takeover() {
     let mut cluster = Cluster::protected(Automatic);
-    cluster.lose(ONE);
+    cluster.silence_host(ONE);
     assert_ne!(cluster.report(THREE, Report::FailOver(cluster.pbx)), []);
     assert_eq!(cluster.report(THREE, Report::FailOver(cluster.pbx)), []);
 }
@@ -91,8 +91,8 @@ fn a_repeated_report_starts_no_second_takeover() {
 fn a_server_that_fails_over_uses_the_newest_point_of_any_job() {
     let mut cluster = Cluster::protected(Automatic);
     cluster.add_second_target(Manual);
-    cluster.lose(ONE);
-    assert_eq!(cluster.failover("pbx"), Some(Ok(THREE)));
+    cluster.silence_host(ONE);
+    assert_eq!(cluster.failover_target_of("pbx"), Some(Ok(THREE)));
     assert_eq!(
         cluster
             .state()
@@ -106,22 +106,22 @@ fn a_server_that_fails_over_uses_the_newest_point_of_any_job() {
 #[test]
 fn a_server_that_is_on_its_way_books_the_memory_of_its_target() {
     let mut cluster = Cluster::protected(Automatic);
-    let big = cluster.create(sized("big", 4, Some(ONE)));
+    let big = cluster.create(server_with_memory("big", 4, Some(ONE)));
     cluster.run("geo");
     cluster.grant(ComputeCommand::SetOverbooking { percent: 100 });
-    cluster.measure(TWO, 4, 50);
-    cluster.lose(ONE);
-    assert_eq!(cluster.failover("pbx"), Some(Ok(TWO)));
+    cluster.report_capacity(TWO, 4, 50);
+    cluster.silence_host(ONE);
+    assert_eq!(cluster.failover_target_of("pbx"), Some(Ok(TWO)));
     assert_ne!(cluster.report(THREE, Report::FailOver(big)), []);
     cluster.expect_hold(FailoverHold::NoRoom);
     cluster.grant(ComputeCommand::Cancel(cluster.task().id));
-    assert_eq!(cluster.failover("pbx"), Some(Ok(TWO)));
+    assert_eq!(cluster.failover_target_of("pbx"), Some(Ok(TWO)));
 }
 
 #[test]
 fn a_target_that_is_full_drained_or_has_just_failed_gives_way_to_one_with_an_older_point() {
     let obstacles: [fn(&mut Cluster); 3] = [
-        |cluster| drop(cluster.measure(THREE, 8, 1)),
+        |cluster| drop(cluster.report_capacity(THREE, 8, 1)),
         |cluster| {
             drop(cluster.grant(ComputeCommand::Drain {
                 host: THREE,
@@ -130,16 +130,16 @@ fn a_target_that_is_full_drained_or_has_just_failed_gives_way_to_one_with_an_old
         },
         |cluster| {
             cluster.report(THREE, Report::FailOver(cluster.pbx));
-            cluster.answer(trouble(ProblemCode::NoSpace));
+            cluster.report_step_result(step_failure(ProblemCode::NoSpace));
         },
     ];
     for obstacle in obstacles {
         let mut cluster = Cluster::protected(Automatic);
         cluster.add_second_target(Automatic);
-        cluster.lose(ONE);
-        assert_eq!(cluster.failover("pbx"), Some(Ok(THREE)));
+        cluster.silence_host(ONE);
+        assert_eq!(cluster.failover_target_of("pbx"), Some(Ok(THREE)));
         obstacle(&mut cluster);
-        assert_eq!(cluster.failover("pbx"), Some(Ok(TWO)));
+        assert_eq!(cluster.failover_target_of("pbx"), Some(Ok(TWO)));
     }
 }
 
@@ -148,18 +148,18 @@ fn a_point_that_was_too_old_when_its_host_fell_silent_needs_a_person() {
     // Without a set age, the job allows two cycles of four hours, and an hour.
     for (max_age, limit) in [(Some(600), 600), (None, 9 * 3_600)] {
         let mut cluster = Cluster::protected(Automatic);
-        cluster.grant(replication(geo(2), false, Automatic, max_age));
-        cluster.world.pass(limit - 1);
-        cluster.lose(ONE);
-        cluster.world.pass(86_400);
+        cluster.grant(replication(geo_schedule(2), false, Automatic, max_age));
+        cluster.world.advance_seconds(limit - 1);
+        cluster.silence_host(ONE);
+        cluster.world.advance_seconds(86_400);
         assert_eq!(
-            cluster.failover("pbx"),
+            cluster.failover_target_of("pbx"),
             Some(Ok(TWO)),
             "the time since then does not count"
         );
         cluster.revive(ONE);
-        cluster.lose(ONE);
-        let Some(Err(hold @ FailoverHold::TooOld { limit: allowed, .. })) = cluster.failover("pbx")
+        cluster.silence_host(ONE);
+        let Some(Err(hold @ FailoverHold::TooOld { limit: allowed, .. })) = cluster.failover_target_of("pbx")
         else {
             panic!()
         };
@@ -173,9 +173,9 @@ fn a_point_that_was_too_old_when_its_host_fell_silent_needs_a_person() {
 fn a_server_without_a_point_on_a_working_host_has_no_target() {
     let mut cluster = Cluster::protected(Automatic);
     cluster.create(new("uncopied"));
-    cluster.lose(ONE);
+    cluster.silence_host(ONE);
     assert_eq!(
-        cluster.failover("uncopied"),
+        cluster.failover_target_of("uncopied"),
         Some(Err(FailoverHold::NoTarget))
     );
     cluster.report(
@@ -196,10 +196,10 @@ fn a_third_failover_within_an_hour_needs_a_person() {
         cluster.revive(host);
         cluster.finish_runs();
     }
-    cluster.lose(ONE);
+    cluster.silence_host(ONE);
     cluster.expect_hold(FailoverHold::Repeated);
-    cluster.world.pass(3_600);
-    assert_eq!(cluster.failover("pbx"), Some(Ok(TWO)));
+    cluster.world.advance_seconds(3_600);
+    assert_eq!(cluster.failover_target_of("pbx"), Some(Ok(TWO)));
 }
 
 #[test]
@@ -212,7 +212,7 @@ fn a_move_by_a_person_clears_the_count_of_failovers() {
             server: cluster.pbx,
             to: None,
         });
-        cluster.clean(TWO);
+        cluster.remove_leftovers(TWO);
         cluster.finish_runs();
     }
     assert_eq!(cluster.server("pbx").place.host, ONE);
@@ -230,17 +230,17 @@ fn more_than_a_third_of_the_hosts_falling_silent_at_once_starts_no_failover() {
         for number in 4..=hosts {
             cluster.add_host(number);
         }
-        cluster.promise(THREE, has_stopped.then_some(LeaseAbsence::Stopped(3_600)));
-        cluster.lose(THREE);
-        cluster.world.pass(seconds_apart);
-        cluster.lose(ONE);
+        cluster.log_lease_policy(THREE, has_stopped.then_some(LeaseAbsence::Stopped(3_600)));
+        cluster.silence_host(THREE);
+        cluster.world.advance_seconds(seconds_apart);
+        cluster.silence_host(ONE);
         let expected = if is_held {
             Err(FailoverHold::ManyHosts)
         } else {
             Ok(TWO)
         };
         assert_eq!(
-            cluster.failover("pbx"),
+            cluster.failover_target_of("pbx"),
             Some(expected),
             "{hosts} {seconds_apart} {has_stopped}"
         );
@@ -257,7 +257,7 @@ fn a_server_that_waits_for_a_person_gives_up_its_lease_and_its_takeover_must_be_
             "only its own host may ask"
         );
         cluster.report(ONE, Report::Waive(vec![cluster.pbx]));
-        cluster.lose(ONE);
+        cluster.silence_host(ONE);
         cluster.refuse(
             cluster.takeover(false),
             "host_inactive",
@@ -282,13 +282,13 @@ fn a_server_that_has_given_up_its_lease_fails_over_only_once_it_has_one_again() 
         cluster.pbx,
         ServerOption::Failover(OwnFailover::Automatic),
     ));
-    cluster.lose(ONE);
+    cluster.silence_host(ONE);
     cluster.expect_hold(FailoverHold::NoLease);
     cluster.revive(ONE);
     let waived_at = cluster.server("pbx").waived_at.unwrap();
     cluster.report(ONE, Report::Leased(vec![(cluster.pbx, waived_at)]));
-    cluster.lose(ONE);
-    assert_eq!(cluster.failover("pbx"), Some(Ok(TWO)));
+    cluster.silence_host(ONE);
+    assert_eq!(cluster.failover_target_of("pbx"), Some(Ok(TWO)));
 }
 
 #[test]
@@ -296,7 +296,7 @@ fn a_server_whose_forwards_end_with_its_host_gives_up_its_lease() {
     for is_tied in [true, false] {
         let mut cluster = Cluster::protected(Automatic);
         if is_tied {
-            cluster.see(&[BridgeState::Missing; 3]);
+            cluster.report_bridges(&[BridgeState::Missing; 3]);
             cluster.grant(super::routing::forward(
                 cluster.pbx,
                 (5060, 5060),
@@ -308,9 +308,9 @@ fn a_server_whose_forwards_end_with_its_host_gives_up_its_lease() {
         }
         cluster.report(ONE, Report::Waive(vec![cluster.pbx]));
         assert_eq!(cluster.state().has_lease(cluster.server("pbx")), !is_tied);
-        cluster.lose(ONE);
+        cluster.silence_host(ONE);
         assert_eq!(
-            cluster.failover("pbx") == Some(Err(FailoverHold::AddressStays)),
+            cluster.failover_target_of("pbx") == Some(Err(FailoverHold::AddressStays)),
             is_tied
         );
     }
@@ -333,13 +333,13 @@ fn a_target_that_stops_waives_the_lease_and_no_failover_follows_until_the_lease_
         [],
         "the target is there"
     );
-    let stopped = cluster.promise(TWO, Some(LeaseAbsence::Stopped(3_600)));
+    let stopped = cluster.log_lease_policy(TWO, Some(LeaseAbsence::Stopped(3_600)));
     assert_eq!(
         Vec::from_iter(stopped.iter().map(Event::kind)),
         [Kind::LeasePolicySet, Kind::LeasesWaived]
     );
-    cluster.promise(TWO, None);
-    cluster.lose(ONE);
+    cluster.log_lease_policy(TWO, None);
+    cluster.silence_host(ONE);
     cluster.expect_hold(FailoverHold::NoLease);
 
     cluster.revive(ONE);
@@ -350,15 +350,15 @@ fn a_target_that_stops_waives_the_lease_and_no_failover_follows_until_the_lease_
         []
     );
     cluster.report(ONE, Report::Leased(vec![(cluster.pbx, waived_at)]));
-    cluster.lose(ONE);
-    assert_eq!(cluster.failover("pbx"), Some(Ok(TWO)));
+    cluster.silence_host(ONE);
+    assert_eq!(cluster.failover_target_of("pbx"), Some(Ok(TWO)));
 }
 
 #[test]
 fn a_lease_stays_while_one_target_could_take_the_server_over() {
     let mut cluster = Cluster::protected(Automatic);
     cluster.add_second_target(Manual);
-    cluster.promise(TWO, Some(LeaseAbsence::ShutDown));
+    cluster.log_lease_policy(TWO, Some(LeaseAbsence::ShutDown));
     assert_eq!(cluster.report(ONE, Report::Waive(vec![cluster.pbx])), []);
     assert!(cluster.state().has_lease(cluster.server("pbx")));
 }
@@ -368,7 +368,7 @@ fn bad_failover_settings_are_refused_with_advice() {
     let mut cluster = Cluster::new();
     for seconds in [59, 32 * 86_400] {
         cluster.refuse(
-            replication(geo(2), true, Automatic, Some(seconds)),
+            replication(geo_schedule(2), true, Automatic, Some(seconds)),
             "invalid_value",
             "max_age_seconds",
         );
@@ -378,7 +378,7 @@ fn bad_failover_settings_are_refused_with_advice() {
         ComputeCommand::DefineSchedule(ScheduleDefinition {
             schedule: nightly, ..
         }),
-    ] = backups(last(1), false)
+    ] = backups(keep_last(1), false)
     else {
         panic!()
     };
@@ -398,7 +398,7 @@ fn bad_failover_settings_are_refused_with_advice() {
 #[test]
 fn a_change_by_an_older_command_keeps_the_failover_settings() {
     let mut cluster = Cluster::protected(Automatic);
-    cluster.grant(ComputeCommand::change_schedule(geo(3)));
+    cluster.grant(ComputeCommand::change_schedule(geo_schedule(3)));
     assert_eq!(
         cluster.state().plan("geo").unwrap().failover.mode,
         Automatic
@@ -418,7 +418,7 @@ fn a_server_that_ran_alone_stays_there_and_its_former_data_is_left_behind() {
             .place
             .pool
             .clone();
-        cluster.lose(ONE);
+        cluster.silence_host(ONE);
         cluster.report(THREE, Report::FailOver(server));
         let ran_alone_report = Report::Fencing(projections::decide::FencingReport::RanAlone {
             server,
@@ -432,7 +432,7 @@ fn a_server_that_ran_alone_stays_there_and_its_former_data_is_left_behind() {
             .filter(|(leftover, _)| !matches!(leftover.remains, LeftoverKind::Snapshot(_)));
         let leftovers = Vec::from_iter(
             leftovers
-                .map(|(leftover, _)| (leftover.place.host, leftover.remains.kept_as().is_some())),
+                .map(|(leftover, _)| (leftover.place.host, leftover.remains.rescue_snapshot().is_some())),
         );
         assert_eq!(
             (cluster.server("pbx").place.host, leftovers),

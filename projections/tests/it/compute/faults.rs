@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use FailoverMode::{Automatic, Manual};
-use projections::alerts::{OffNetwork, off_network};
+use projections::alerts::{OffNetwork, off_network_cause};
 use projections::plan::lapses::{Lapses, Leader};
 use projections::plan::stalls::{Progress, Stalls};
 
@@ -18,18 +18,18 @@ fn uplink() -> HostFault {
 }
 
 impl Cluster {
-    pub(super) fn note_fault(&mut self, host: HostId, fault: HostFault, is_present: bool) {
+    pub(super) fn report_fault(&mut self, host: HostId, fault: HostFault, is_present: bool) {
         let report = self.state().fault_report(host, fault, is_present).unwrap();
         assert_ne!(self.report(host, report), []);
     }
 
     /// The failovers that a leader reports when all hosts have just answered.
-    fn failovers(&self) -> Vec<Report> {
+    fn due_failovers(&self) -> Vec<Report> {
         let mut lapses = Lapses::default();
         for host in [ONE, TWO, THREE] {
-            lapses.heard(host, seconds(100));
+            lapses.record_heard(host, seconds(100));
         }
-        lapses.due(
+        lapses.due_reports(
             self.state(),
             Leader {
                 host: THREE,
@@ -58,7 +58,7 @@ impl Cluster {
                     },
                 )
             });
-            stalls.follow(progress.into_iter(), seconds(*second));
+            stalls.record_progress(progress.into_iter(), seconds(*second));
             !stalls
                 .due(self.state(), seconds(elected), seconds(*second))
                 .is_empty()
@@ -92,7 +92,7 @@ fn a_host_has_stalled_after_a_lease_without_progress_or_without_a_renewal() {
         None,
         "it was cut off"
     );
-    cluster.note_fault(ONE, HostFault::Stalled, true);
+    cluster.report_fault(ONE, HostFault::Stalled, true);
     assert_eq!(
         cluster.first_stall_report(0, |at| Some((at.max(20), true, false))),
         Some(21),
@@ -104,44 +104,44 @@ fn a_host_has_stalled_after_a_lease_without_progress_or_without_a_renewal() {
 fn a_server_of_a_stalled_host_fails_over_and_waits_for_its_lease() {
     let mut cluster = Cluster::protected(Automatic);
     cluster.observe("pbx", Condition::Running(None));
-    cluster.note_fault(ONE, HostFault::Stalled, true);
-    assert_eq!(cluster.failovers(), []);
-    cluster.world.pass(21);
+    cluster.report_fault(ONE, HostFault::Stalled, true);
+    assert_eq!(cluster.due_failovers(), []);
+    cluster.world.advance_seconds(21);
     assert_eq!(
-        off_network(cluster.state(), cluster.server("pbx"), None),
+        off_network_cause(cluster.state(), cluster.server("pbx"), None),
         Some(OffNetwork::LeaseEnded)
     );
-    assert_eq!(cluster.failovers(), [Report::FailOver(cluster.pbx)]);
+    assert_eq!(cluster.due_failovers(), [Report::FailOver(cluster.pbx)]);
     cluster.report(THREE, Report::FailOver(cluster.pbx));
     cluster.work_until(Some(Step::Stop));
     assert_eq!(
-        cluster.failovers(),
+        cluster.due_failovers(),
         [],
         "the host is heard, so only the target can count the lease"
     );
-    assert!(cluster.task().is_failover() && cluster.state().may_lapse(&cluster.task()));
+    assert!(cluster.task().is_failover() && cluster.state().may_proceed_at_lease_end(&cluster.task()));
 }
 
 #[test]
 fn a_server_without_an_uplink_is_moved_however_old_its_point_is() {
     let mut cluster = Cluster::protected(Automatic);
     cluster.observe("pbx", Condition::Running(None));
-    cluster.world.pass(30 * 86_400);
-    cluster.note_fault(ONE, uplink(), true);
+    cluster.world.advance_seconds(30 * 86_400);
+    cluster.report_fault(ONE, uplink(), true);
     assert_eq!(
-        off_network(cluster.state(), cluster.server("pbx"), None),
+        off_network_cause(cluster.state(), cluster.server("pbx"), None),
         Some(OffNetwork::UplinkDown)
     );
     assert_eq!(
-        cluster.failovers(),
+        cluster.due_failovers(),
         [],
         "other hosts may yet report the same"
     );
-    cluster.world.pass(8);
-    assert_eq!(cluster.failovers(), [Report::FailOver(cluster.pbx)]);
+    cluster.world.advance_seconds(8);
+    assert_eq!(cluster.due_failovers(), [Report::FailOver(cluster.pbx)]);
     cluster.report(THREE, Report::FailOver(cluster.pbx));
     assert!(matches!(cluster.task().work, TaskKind::Move { .. }));
-    assert_eq!(cluster.failovers(), []);
+    assert_eq!(cluster.due_failovers(), []);
     cluster.work_until(None);
     assert_eq!(cluster.server("pbx").place.host, TWO);
 }
@@ -151,12 +151,12 @@ fn an_uplink_that_is_back_before_the_stop_keeps_its_server_however_often() {
     let mut cluster = Cluster::protected(Automatic);
     let early = [Step::RecheckTarget; MAX_FAILOVERS_AN_HOUR].map(|step| (step, ONE));
     for (step, host) in early.into_iter().chain([(Step::LastSend, TWO)]) {
-        cluster.note_fault(ONE, uplink(), true);
+        cluster.report_fault(ONE, uplink(), true);
         assert_ne!(cluster.report(THREE, Report::FailOver(cluster.pbx)), []);
         cluster.work_until(Some(step));
-        cluster.note_fault(ONE, uplink(), false);
+        cluster.report_fault(ONE, uplink(), false);
         cluster.work_until(None);
-        cluster.clean(TWO);
+        cluster.remove_leftovers(TWO);
         assert_eq!(cluster.server("pbx").place.host, host);
     }
 }
@@ -164,12 +164,12 @@ fn an_uplink_that_is_back_before_the_stop_keeps_its_server_however_often() {
 #[test]
 fn a_move_that_keeps_failing_is_left_to_a_person() {
     let mut cluster = Cluster::protected(Automatic);
-    cluster.note_fault(ONE, uplink(), true);
+    cluster.report_fault(ONE, uplink(), true);
     for _ in 0..MAX_FAILOVERS_AN_HOUR {
         assert_ne!(cluster.report(THREE, Report::FailOver(cluster.pbx)), []);
-        cluster.answer(Err(Problem::new(ProblemCode::EngineFailed, "no")));
+        cluster.report_step_result(Err(Problem::new(ProblemCode::EngineFailed, "no")));
     }
-    assert_eq!(cluster.failover("pbx"), Some(Err(FailoverHold::Repeated)));
+    assert_eq!(cluster.failover_target_of("pbx"), Some(Err(FailoverHold::Repeated)));
 }
 
 #[test]
@@ -177,11 +177,11 @@ fn a_fault_that_all_hosts_share_or_a_manual_job_moves_nothing() {
     for (mode, hosts) in [(Automatic, &[ONE, TWO, THREE][..]), (Manual, &[ONE])] {
         let mut cluster = Cluster::protected(mode);
         for host in hosts.iter() {
-            cluster.note_fault(*host, uplink(), true);
+            cluster.report_fault(*host, uplink(), true);
         }
-        cluster.world.pass(60);
+        cluster.world.advance_seconds(60);
         assert_eq!(
-            (cluster.failovers(), cluster.failover("pbx")),
+            (cluster.due_failovers(), cluster.failover_target_of("pbx")),
             (vec![], None),
             "{mode:?}"
         );
@@ -193,11 +193,11 @@ fn the_death_of_the_last_host_with_an_uplink_makes_no_shared_fault_of_older_ones
     for (seconds_earlier, is_shared) in [(60, false), (5, true)] {
         let mut cluster = Cluster::protected(Automatic);
         for host in [TWO, THREE] {
-            cluster.note_fault(host, uplink(), true);
+            cluster.report_fault(host, uplink(), true);
         }
-        cluster.world.pass(seconds_earlier);
-        cluster.lose(ONE);
-        let hold = cluster.failover("pbx").unwrap().err();
+        cluster.world.advance_seconds(seconds_earlier);
+        cluster.silence_host(ONE);
+        let hold = cluster.failover_target_of("pbx").unwrap().err();
         assert_eq!(
             hold,
             (!is_shared).then_some(FailoverHold::NoTarget),
@@ -211,10 +211,10 @@ fn a_server_in_a_broken_pool_is_taken_over_unless_its_copy_is_in_one_too() {
     let mut cluster = Cluster::protected(Automatic);
     let pool = HostFault::Pool(cluster.server("pbx").place.pool.clone());
     for host in [ONE, TWO] {
-        cluster.note_fault(host, pool.clone(), true);
+        cluster.report_fault(host, pool.clone(), true);
     }
-    assert_eq!(cluster.failover("pbx"), Some(Err(FailoverHold::NoTarget)));
-    cluster.note_fault(TWO, pool, false);
+    assert_eq!(cluster.failover_target_of("pbx"), Some(Err(FailoverHold::NoTarget)));
+    cluster.report_fault(TWO, pool, false);
     cluster.report(THREE, Report::FailOver(cluster.pbx));
     assert!(cluster.task().is_failover());
 }
@@ -228,7 +228,7 @@ fn no_server_goes_to_a_host_that_could_not_serve_it() {
         (HostFault::Stalled, "has stalled"),
         (pool, "cannot write"),
     ] {
-        cluster.note_fault(TWO, fault.clone(), true);
+        cluster.report_fault(TWO, fault.clone(), true);
         cluster.refuse(
             ComputeCommand::Move {
                 server: cluster.pbx,
@@ -237,7 +237,7 @@ fn no_server_goes_to_a_host_that_could_not_serve_it() {
             "host_not_ready",
             expected_text,
         );
-        cluster.note_fault(TWO, fault, false);
+        cluster.report_fault(TWO, fault, false);
     }
     let forged = FaultObserved {
         host: TWO,

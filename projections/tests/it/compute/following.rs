@@ -7,7 +7,7 @@ use super::*;
 
 impl Cluster {
     /// The hosts from whose points `pbx` could be taken over.
-    fn targets(&self) -> Vec<HostId> {
+    fn replica_hosts(&self) -> Vec<HostId> {
         let mut hosts = Vec::from_iter(
             self.state()
                 .replicas(self.server("pbx"))
@@ -58,7 +58,7 @@ fn another_host_stands_in_until_the_former_one_returns_and_gets_only_the_changes
     assert_eq!(cluster.start_copy(), (THREE, None));
     cluster.work_until(None);
     assert_eq!(
-        (cluster.targets(), cluster.exposure("pbx")),
+        (cluster.replica_hosts(), cluster.protection_gap_of("pbx")),
         (vec![THREE], None)
     );
     assert!(!cluster.state().may_be_due(cluster.world.now));
@@ -66,7 +66,7 @@ fn another_host_stands_in_until_the_former_one_returns_and_gets_only_the_changes
     cluster.revive(ONE);
     assert_eq!(cluster.start_copy(), (ONE, Some(common)));
     assert_eq!(
-        cluster.targets(),
+        cluster.replica_hosts(),
         [THREE],
         "the only copy stays until the new one is whole"
     );
@@ -89,8 +89,8 @@ fn after_a_failback_the_job_copies_to_its_target_at_once_and_leaves_nothing_stal
         server: cluster.pbx,
         to: None,
     });
-    let common = cluster.task().last_point();
-    cluster.clean(TWO);
+    let common = cluster.task().last_snapshot_id();
+    cluster.remove_leftovers(TWO);
     assert_eq!(cluster.start_copy(), (TWO, Some(common)));
     cluster.work_until(None);
     assert_eq!(
@@ -107,10 +107,10 @@ fn a_failed_copy_to_the_former_host_keeps_the_stand_in_and_waits_for_the_next_ru
     cluster.finish_runs();
     cluster.revive(ONE);
     cluster.start_copy();
-    cluster.answer(trouble(ProblemCode::NoSpace));
-    assert_eq!((cluster.due(), cluster.targets()), (vec![], vec![THREE]));
+    cluster.report_step_result(step_failure(ProblemCode::NoSpace));
+    assert_eq!((cluster.run_due_work(), cluster.replica_hosts()), (vec![], vec![THREE]));
     cluster.run("geo");
-    assert_eq!(cluster.targets(), [ONE]);
+    assert_eq!(cluster.replica_hosts(), [ONE]);
 }
 
 #[test]
@@ -120,11 +120,11 @@ fn a_restart_of_the_host_with_the_copies_causes_no_full_copy_elsewhere() {
         server: cluster.pbx,
         to: Some(TWO),
     });
-    cluster.clean(ONE);
+    cluster.remove_leftovers(ONE);
     cluster.finish_runs();
-    cluster.promise(ONE, Some(LeaseAbsence::Stopped(3_600)));
-    cluster.lose(ONE);
-    assert_eq!((cluster.due(), cluster.targets()), (vec![], vec![ONE]));
+    cluster.log_lease_policy(ONE, Some(LeaseAbsence::Stopped(3_600)));
+    cluster.silence_host(ONE);
+    assert_eq!((cluster.run_due_work(), cluster.replica_hosts()), (vec![], vec![ONE]));
 }
 
 #[test]
@@ -138,7 +138,7 @@ fn a_server_fails_over_again_to_the_host_that_stands_in() {
     cluster.fail_over();
     cluster.finish_runs();
     assert_eq!(
-        (cluster.server("pbx").place.host, cluster.targets()),
+        (cluster.server("pbx").place.host, cluster.replica_hosts()),
         (THREE, vec![TWO, HostId::new(4)])
     );
 }
@@ -147,17 +147,17 @@ fn a_server_fails_over_again_to_the_host_that_stands_in() {
 fn with_two_hosts_the_server_is_shown_as_unprotected_until_the_other_returns() {
     let mut cluster = Cluster::protected(Automatic);
     cluster.order(CommandBody::RemoveHost { host: THREE });
-    cluster.lose(ONE);
+    cluster.silence_host(ONE);
     cluster.take_over(false);
     cluster.work_until(None);
     assert_eq!(
-        (cluster.due(), cluster.exposure("pbx")),
+        (cluster.run_due_work(), cluster.protection_gap_of("pbx")),
         (vec![], Some("on_target"))
     );
     cluster.revive(ONE);
     cluster.finish_runs();
     assert_eq!(
-        (cluster.targets(), cluster.exposure("pbx")),
+        (cluster.replica_hosts(), cluster.protection_gap_of("pbx")),
         (vec![ONE], None)
     );
 }
@@ -171,7 +171,7 @@ fn a_paused_job_follows_only_when_it_is_run() {
         to: Some(TWO),
     });
     assert_eq!(
-        (cluster.due(), cluster.exposure("pbx")),
+        (cluster.run_due_work(), cluster.protection_gap_of("pbx")),
         (vec![], None),
         "the move has left a recovery point"
     );
@@ -184,5 +184,5 @@ fn a_paused_job_follows_only_when_it_is_run() {
             .map(|point| point.id),
         Some(cluster.task().point())
     );
-    assert_eq!(cluster.targets(), [ONE]);
+    assert_eq!(cluster.replica_hosts(), [ONE]);
 }

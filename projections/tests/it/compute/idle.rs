@@ -32,7 +32,7 @@ impl Cluster {
 fn a_server_runs_on_while_its_task_waits_and_is_started_again_if_it_crashes() {
     for work in ALL_WORK {
         let mut cluster = Cluster::awaiting(work);
-        cluster.clean(ONE);
+        cluster.remove_leftovers(ONE);
         assert_eq!(
             cluster.state().state_of(cluster.server("pbx")),
             ServerPhase::Running,
@@ -65,7 +65,7 @@ fn a_move_copies_ahead_and_stops_the_server_right_after_the_wait() {
     let mut cluster = Cluster::awaiting(IdleWork::Move(Some(TWO)));
     assert_eq!(cluster.task().transfers().count(), 2);
     let epoch = cluster.server("pbx").epoch;
-    cluster.answer(Ok(Output::Done));
+    cluster.report_step_result(Ok(Output::Done));
     assert_eq!(
         (cluster.task().step(), cluster.server("pbx").epoch),
         (Some(Step::Stop), epoch.next())
@@ -78,7 +78,7 @@ fn a_move_copies_ahead_and_stops_the_server_right_after_the_wait() {
 fn a_stop_switches_the_server_off_with_its_grace_period_and_a_restart_leaves_it_on() {
     let mut cluster = Cluster::awaiting(IdleWork::Stop(Some(5)));
     assert!(cluster.server("pbx").is_on);
-    cluster.answer(Ok(Output::Done));
+    cluster.report_step_result(Ok(Output::Done));
     assert_eq!(
         (
             cluster.server("pbx").is_on,
@@ -88,7 +88,7 @@ fn a_stop_switches_the_server_off_with_its_grace_period_and_a_restart_leaves_it_
     );
 
     let mut cluster = Cluster::awaiting(IdleWork::Restart);
-    cluster.answer(Ok(Output::Done));
+    cluster.report_step_result(Ok(Output::Done));
     assert_eq!(cluster.task().step(), Some(Step::Stop));
     cluster.refuse(
         ComputeCommand::Cancel(cluster.task().id),
@@ -103,10 +103,10 @@ fn a_stop_switches_the_server_off_with_its_grace_period_and_a_restart_leaves_it_
 fn the_work_goes_on_at_its_deadline_and_not_before() {
     for work in ALL_WORK {
         let mut cluster = Cluster::awaiting(work);
-        cluster.world.pass(599);
-        assert_eq!(cluster.due(), [], "{work:?}");
-        cluster.world.pass(2);
-        cluster.due();
+        cluster.world.advance_seconds(599);
+        assert_eq!(cluster.run_due_work(), [], "{work:?}");
+        cluster.world.advance_seconds(2);
+        cluster.run_due_work();
         assert_eq!(
             cluster.task().output_of(Step::AwaitIdle),
             Some(&Output::Overdue),
@@ -120,8 +120,8 @@ fn a_cancelled_wait_leaves_the_server_as_it_was() {
     for work in ALL_WORK {
         let mut cluster = Cluster::awaiting(work);
         cluster.grant(ComputeCommand::Cancel(cluster.task().id));
-        cluster.world.pass(601);
-        assert_eq!(cluster.due(), [], "{work:?}");
+        cluster.world.advance_seconds(601);
+        assert_eq!(cluster.run_due_work(), [], "{work:?}");
         assert!(
             cluster.server("pbx").is_on && cluster.server("pbx").place.host == ONE,
             "{work:?}"
@@ -292,7 +292,7 @@ fn a_move_at_once_replaces_one_that_waits_and_a_second_waiting_one_is_refused() 
     let task = cluster.task().clone();
     assert_eq!(cluster.state().open_tasks().count(), 1);
     assert!(waiting.epoch < task.epoch && !task.steps().contains(&Step::AwaitIdle));
-    cluster.clean(TWO);
+    cluster.remove_leftovers(TWO);
     cluster.work_on(task.id, None);
     assert_eq!(cluster.server("pbx").place.host, TWO);
 }

@@ -4,7 +4,7 @@ use engine_protocol::{EngineRequest, RunConfig};
 
 use super::*;
 
-fn add(name: &str, source: &str) -> ComputeCommand {
+fn add_image_command(name: &str, source: &str) -> ComputeCommand {
     let name = name.to_owned();
     let source = source.to_owned();
     let offer = ImageOffer::Customers(Vec::new());
@@ -17,7 +17,7 @@ fn add(name: &str, source: &str) -> ComputeCommand {
     })
 }
 
-fn with_key(name: &str, image: ImageId, host: HostId) -> ComputeCommand {
+fn create_with_ssh_key(name: &str, image: ImageId, host: HostId) -> ComputeCommand {
     let sealed = Sealed {
         key: SecretId::new([9; 16]),
         bytes: vec![1],
@@ -38,8 +38,8 @@ fn with_key(name: &str, image: ImageId, host: HostId) -> ComputeCommand {
 
 impl Cluster {
     fn add_image(&mut self, name: &str) -> ImageId {
-        self.grant(add(name, "/srv/pbx.tar.zst"));
-        self.answer(Ok(Output::Unpacked(1 << 20)));
+        self.grant(add_image_command(name, "/srv/pbx.tar.zst"));
+        self.report_step_result(Ok(Output::Unpacked(1 << 20)));
         self.state().image_named(name).unwrap().image.id
     }
 
@@ -55,13 +55,13 @@ impl Cluster {
 fn an_image_is_known_in_each_pool_that_has_made_a_server_of_it() {
     let mut cluster = Cluster::new();
     let image = cluster.add_image("pbx");
-    cluster.refuse(add("pbx", "/other"), "already_exists", "image");
+    cluster.refuse(add_image_command("pbx", "/other"), "already_exists", "image");
     cluster.refuse(
         create(NewServer::named("a", Source::Added(image))),
         "invalid_value",
         "--ssh-key",
     );
-    cluster.grant(with_key("a", image, TWO));
+    cluster.grant(create_with_ssh_key("a", image, TWO));
     assert_eq!(
         cluster.state().secret_keys(),
         [SecretId::new([9; 16])].into()
@@ -74,11 +74,11 @@ fn an_image_is_known_in_each_pool_that_has_made_a_server_of_it() {
     cluster.work_until(None);
     assert_eq!(cluster.state().secret_keys(), [].into());
 
-    cluster.lose(ONE);
-    cluster.complete(with_key("b", image, TWO));
-    cluster.lose(TWO);
+    cluster.silence_host(ONE);
+    cluster.complete(create_with_ssh_key("b", image, TWO));
+    cluster.silence_host(TWO);
     cluster.refuse(
-        with_key("c", image, THREE),
+        create_with_ssh_key("c", image, THREE),
         "host_inactive",
         "no host that holds the image pbx answers",
     );
@@ -95,9 +95,9 @@ fn an_image_is_known_in_each_pool_that_has_made_a_server_of_it() {
 #[test]
 fn an_image_that_fails_is_not_added_and_its_pool_drops_it() {
     let mut cluster = Cluster::new();
-    cluster.grant(add("pbx", "/srv/cut.tar"));
-    cluster.refuse(add("pbx", "/other"), "already_exists", "image");
-    cluster.answer(trouble(ProblemCode::Invalid));
+    cluster.grant(add_image_command("pbx", "/srv/cut.tar"));
+    cluster.refuse(add_image_command("pbx", "/other"), "already_exists", "image");
+    cluster.report_step_result(step_failure(ProblemCode::Invalid));
     assert_eq!(
         (
             cluster.state().images().count(),
@@ -111,14 +111,14 @@ fn an_image_that_fails_is_not_added_and_its_pool_drops_it() {
 fn the_password_of_a_registry_is_refused_and_not_quoted() {
     let mut cluster = Cluster::new();
     let refusal = cluster
-        .ask(add("pbx", "docker://ada:hunter2@registry.example/pbx"))
+        .try_command(add_image_command("pbx", "docker://ada:hunter2@registry.example/pbx"))
         .unwrap_err()
         .to_string();
     assert!(
         refusal.contains("skopeo copy") && !refusal.contains("hunter2"),
         "{refusal}"
     );
-    cluster.grant(add("pbx", "docker://registry.example/pbx@sha256:00"));
+    cluster.grant(add_image_command("pbx", "docker://registry.example/pbx@sha256:00"));
 }
 
 #[test]

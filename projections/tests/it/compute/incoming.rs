@@ -76,7 +76,7 @@ fn an_import_names_a_missing_network_and_checks_the_settings_like_a_users() {
     for change in changes {
         let mut bad = isolated.clone();
         change(&mut bad.spec);
-        assert!(cluster.ask(import(bad)).is_err());
+        assert!(cluster.try_command(import(bad)).is_err());
     }
     cluster.complete(import(isolated));
     assert_eq!(cluster.server("theirs").profile.nics, []);
@@ -87,9 +87,9 @@ fn an_import_whose_upload_fails_leaves_no_server() {
     let mut cluster = Cluster::new();
     cluster.grant(import(incoming_server(&cluster, "10.1.0.77")));
     cluster.work_until(Some(Step::Receive));
-    cluster.answer(trouble(ProblemCode::Invalid));
+    cluster.report_step_result(step_failure(ProblemCode::Invalid));
     assert_eq!(cluster.why_failed(), "it broke");
-    assert!(cluster.state().named("theirs").is_none());
+    assert!(cluster.state().server_named("theirs").is_none());
 }
 
 #[test]
@@ -102,25 +102,25 @@ fn an_adopted_server_gets_its_labelled_snapshots_back_and_its_other_copies_as_ba
         epoch: Epoch::new(5),
         server: Box::new(new.clone()),
     };
-    cluster.ask_remote(adopt.clone()).unwrap();
+    cluster.try_remote_command(adopt.clone()).unwrap();
     assert_eq!(
         (cluster.server("theirs").id, cluster.server("theirs").epoch),
         (STRANGER, Epoch::new(5))
     );
     assert_eq!(
-        cluster.ask_remote(adopt).unwrap_err().code(),
+        cluster.try_remote_command(adopt).unwrap_err().code(),
         "already_exists"
     );
 
     let labelled = |point| FoundRecoveryPoint {
         label: Some("before".to_owned()),
-        ..found(9, point, &new.spec)
+        ..found_point(9, point, &new.spec)
     };
     let adopt_points = RemoteCommand::AdoptPoints {
         pool: main_pool(TWO),
-        points: vec![labelled(1), labelled(2), found(8, 3, &new.spec)],
+        points: vec![labelled(1), labelled(2), found_point(8, 3, &new.spec)],
     };
-    cluster.ask_remote(adopt_points.clone()).unwrap();
+    cluster.try_remote_command(adopt_points.clone()).unwrap();
     let purposes = Vec::from_iter(cluster.state().points().map(|point| point.purpose.clone()));
     let backup = SnapshotPurpose::Backup("from-main".to_owned());
     assert_eq!(
@@ -131,5 +131,5 @@ fn an_adopted_server_gets_its_labelled_snapshots_back_and_its_other_copies_as_ba
             backup
         ]
     );
-    assert_eq!(cluster.ask_remote(adopt_points).unwrap(), []);
+    assert_eq!(cluster.try_remote_command(adopt_points).unwrap(), []);
 }

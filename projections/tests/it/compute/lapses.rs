@@ -10,12 +10,12 @@ use super::*;
 /// A lease of 20 s, plus 0.2 % for clock drift, plus the safety margin.
 const WAIT: Duration = Duration::from_millis(22_040);
 /// When the leader last had contact with the first host.
-const HEARD: Duration = Duration::from_secs(100);
+const LAST_CONTACT: Duration = Duration::from_secs(100);
 
 impl Cluster {
     /// The reports of the third host, which has been the leader since `elected`.
-    fn lapsed(&self, lapses: &Lapses, elected: Duration, now: Duration) -> Vec<Report> {
-        lapses.due(
+    fn leader_reports(&self, lapses: &Lapses, elected: Duration, now: Duration) -> Vec<Report> {
+        lapses.due_reports(
             self.state(),
             Leader {
                 host: THREE,
@@ -28,22 +28,22 @@ impl Cluster {
 
     /// Checks that the leader makes its report at this time, and not before.
     #[track_caller]
-    fn expect_at(&self, lapses: &Lapses, elected: Duration, time: Duration, report: Report) {
+    fn expect_report_at(&self, lapses: &Lapses, elected: Duration, time: Duration, report: Report) {
         assert_eq!(
-            self.lapsed(
+            self.leader_reports(
                 lapses,
                 elected,
                 time.saturating_sub(Duration::from_millis(1))
             ),
             []
         );
-        assert_eq!(self.lapsed(lapses, elected, time), [report]);
+        assert_eq!(self.leader_reports(lapses, elected, time), [report]);
     }
 }
 
 fn lapses_after_contact() -> Lapses {
     let mut lapses = Lapses::default();
-    lapses.heard(ONE, HEARD);
+    lapses.record_heard(ONE, LAST_CONTACT);
     lapses
 }
 
@@ -51,29 +51,29 @@ fn lapses_after_contact() -> Lapses {
 fn a_failover_begins_when_the_lease_has_ended_and_its_takeover_waits_no_further() {
     let mut cluster = Cluster::protected(Automatic);
     assert_eq!(
-        cluster.lapsed(&lapses_after_contact(), Duration::ZERO, HEARD + WAIT),
+        cluster.leader_reports(&lapses_after_contact(), Duration::ZERO, LAST_CONTACT + WAIT),
         [],
         "the log has the host as active"
     );
-    cluster.lose(ONE);
-    cluster.expect_at(
+    cluster.silence_host(ONE);
+    cluster.expect_report_at(
         &lapses_after_contact(),
         Duration::ZERO,
-        HEARD + WAIT,
+        LAST_CONTACT + WAIT,
         Report::FailOver(cluster.pbx),
     );
     cluster.report(THREE, Report::FailOver(cluster.pbx));
     assert_eq!(
-        cluster.lapsed(&lapses_after_contact(), Duration::ZERO, HEARD + WAIT),
+        cluster.leader_reports(&lapses_after_contact(), Duration::ZERO, LAST_CONTACT + WAIT),
         [],
         "the target is being checked"
     );
     assert_eq!(cluster.report(THREE, Report::Lapsed(cluster.task().id)), []);
     cluster.work_until(Some(Step::Stop));
-    cluster.expect_at(
+    cluster.expect_report_at(
         &lapses_after_contact(),
         Duration::ZERO,
-        HEARD + WAIT,
+        LAST_CONTACT + WAIT,
         Report::Lapsed(cluster.task().id),
     );
 }
@@ -82,14 +82,14 @@ fn a_failover_begins_when_the_lease_has_ended_and_its_takeover_waits_no_further(
 fn a_message_of_the_source_or_an_election_starts_the_wait_again() {
     let mut cluster = Cluster::protected(Manual);
     let mut lapses = lapses_after_contact();
-    let later = HEARD * 2;
-    cluster.lose(ONE);
+    let later = LAST_CONTACT * 2;
+    cluster.silence_host(ONE);
     cluster.take_over(false);
     let lapsed = Report::Lapsed(cluster.task().id);
-    cluster.expect_at(&lapses, later, later + WAIT, lapsed.clone());
-    cluster.expect_at(&Lapses::default(), later, later + WAIT, lapsed.clone());
-    lapses.heard(ONE, later);
-    cluster.expect_at(&lapses, Duration::ZERO, later + WAIT, lapsed);
+    cluster.expect_report_at(&lapses, later, later + WAIT, lapsed.clone());
+    cluster.expect_report_at(&Lapses::default(), later, later + WAIT, lapsed.clone());
+    lapses.record_heard(ONE, later);
+    cluster.expect_report_at(&lapses, Duration::ZERO, later + WAIT, lapsed);
 }
 
 #[test]
@@ -99,10 +99,10 @@ fn a_leader_never_takes_itself_for_silent() {
     let leader = Leader {
         host: ONE,
         since: Duration::ZERO,
-        now: HEARD * 9,
+        now: LAST_CONTACT * 9,
         log_now: cluster.world.now,
     };
-    assert_eq!(Lapses::default().due(cluster.state(), leader), []);
+    assert_eq!(Lapses::default().due_reports(cluster.state(), leader), []);
 }
 
 #[test]
@@ -112,8 +112,8 @@ fn the_servers_of_a_host_fail_over_in_the_order_of_their_priority() {
     cluster.grant(set_option(urgent, ServerOption::Priority(900)));
     cluster.grant(set_option(zulu, ServerOption::Priority(5)));
     cluster.run("geo");
-    cluster.lose(ONE);
-    let reports = cluster.lapsed(&lapses_after_contact(), Duration::ZERO, HEARD + WAIT);
+    cluster.silence_host(ONE);
+    let reports = cluster.leader_reports(&lapses_after_contact(), Duration::ZERO, LAST_CONTACT + WAIT);
     assert_eq!(
         reports,
         [urgent, zulu, alpha, cluster.pbx].map(Report::FailOver)
@@ -142,12 +142,12 @@ fn a_host_whose_kernel_cannot_unplug_also_gets_its_grace_period() {
             },
         },
     );
-    cluster.lose(ONE);
+    cluster.silence_host(ONE);
     let wait = Duration::from_secs(20 + 60 + 10);
-    cluster.expect_at(
+    cluster.expect_report_at(
         &lapses_after_contact(),
         Duration::ZERO,
-        HEARD + wait,
+        LAST_CONTACT + wait,
         Report::FailOver(cluster.pbx),
     );
 }
@@ -156,21 +156,21 @@ fn a_host_whose_kernel_cannot_unplug_also_gets_its_grace_period() {
 fn a_long_lease_counts_from_when_the_leader_first_saw_it() {
     let mut cluster = Cluster::protected(Automatic);
     let mut lapses = lapses_after_contact();
-    lapses.follow(cluster.state(), Duration::ZERO);
-    cluster.promise(ONE, Some(LeaseAbsence::Stopped(1_000)));
-    cluster.lose(ONE);
+    lapses.record_lease_policies(cluster.state(), Duration::ZERO);
+    cluster.log_lease_policy(ONE, Some(LeaseAbsence::Stopped(1_000)));
+    cluster.silence_host(ONE);
     assert_eq!(
-        cluster.lapsed(&lapses, Duration::ZERO, HEARD * 99),
+        cluster.leader_reports(&lapses, Duration::ZERO, LAST_CONTACT * 99),
         [],
         "it has not seen these terms yet"
     );
-    lapses.follow(cluster.state(), HEARD);
-    lapses.follow(cluster.state(), HEARD * 2);
+    lapses.record_lease_policies(cluster.state(), LAST_CONTACT);
+    lapses.record_lease_policies(cluster.state(), LAST_CONTACT * 2);
     let wait = Duration::from_secs(1_000 + 2 + 2);
-    cluster.expect_at(
+    cluster.expect_report_at(
         &lapses,
         Duration::ZERO,
-        HEARD + wait,
+        LAST_CONTACT + wait,
         Report::FailOver(cluster.pbx),
     );
     cluster.take_over(false);
@@ -186,17 +186,17 @@ fn a_long_lease_counts_from_when_the_leader_first_saw_it() {
 fn a_machine_that_has_shut_down_is_not_waited_for_until_it_is_back() {
     let mut cluster = Cluster::protected(Automatic);
     let before = cluster.state().leases_of(ONE);
-    cluster.promise(ONE, Some(LeaseAbsence::ShutDown));
-    cluster.lose(ONE);
-    cluster.expect_at(
+    cluster.log_lease_policy(ONE, Some(LeaseAbsence::ShutDown));
+    cluster.silence_host(ONE);
+    cluster.expect_report_at(
         &lapses_after_contact(),
         Duration::ZERO,
-        HEARD,
+        LAST_CONTACT,
         Report::FailOver(cluster.pbx),
     );
 
     cluster.revive(ONE);
-    cluster.promise(ONE, None);
+    cluster.log_lease_policy(ONE, None);
     let late = LeasePolicy {
         absence: Some(LeaseAbsence::ShutDown),
         ..before.policy
@@ -211,11 +211,11 @@ fn a_machine_that_has_shut_down_is_not_waited_for_until_it_is_back() {
         ),
         []
     );
-    cluster.lose(ONE);
-    cluster.expect_at(
+    cluster.silence_host(ONE);
+    cluster.expect_report_at(
         &lapses_after_contact(),
         Duration::ZERO,
-        HEARD + WAIT,
+        LAST_CONTACT + WAIT,
         Report::FailOver(cluster.pbx),
     );
 }
@@ -230,21 +230,21 @@ fn a_dead_engine_service_causes_a_failover_that_waits_at_its_target() {
             lease_seconds: 20,
         },
     );
-    cluster.world.pass(22);
+    cluster.world.advance_seconds(22);
     assert_eq!(
-        cluster.lapsed(&lapses_after_contact(), Duration::ZERO, HEARD),
+        cluster.leader_reports(&lapses_after_contact(), Duration::ZERO, LAST_CONTACT),
         []
     );
-    cluster.world.pass(1);
+    cluster.world.advance_seconds(1);
     assert_eq!(
-        cluster.lapsed(&lapses_after_contact(), Duration::ZERO, HEARD),
+        cluster.leader_reports(&lapses_after_contact(), Duration::ZERO, LAST_CONTACT),
         [Report::FailOver(cluster.pbx)]
     );
     cluster.report(THREE, Report::FailOver(cluster.pbx));
     cluster.work_until(Some(Step::Stop));
-    assert_eq!(cluster.answer(trouble(ProblemCode::EnginesUnreachable)), []);
+    assert_eq!(cluster.report_step_result(step_failure(ProblemCode::EnginesUnreachable)), []);
     assert_eq!(
-        cluster.lapsed(&lapses_after_contact(), Duration::ZERO, HEARD),
+        cluster.leader_reports(&lapses_after_contact(), Duration::ZERO, LAST_CONTACT),
         []
     );
     assert_eq!(cluster.planned(TWO, &[])[0].after, WAIT);
@@ -255,9 +255,9 @@ fn the_takeover_of_a_server_without_a_lease_never_lapses() {
     let mut cluster = Cluster::protected(FailoverMode::Forced);
     cluster.report(ONE, Report::Waive(vec![cluster.pbx]));
     cluster.take_over(false);
-    cluster.lose(ONE);
+    cluster.silence_host(ONE);
     assert_eq!(
-        cluster.lapsed(&lapses_after_contact(), Duration::ZERO, HEARD * 99),
+        cluster.leader_reports(&lapses_after_contact(), Duration::ZERO, LAST_CONTACT * 99),
         []
     );
     assert_eq!(cluster.report(THREE, Report::Lapsed(cluster.task().id)), []);

@@ -130,7 +130,7 @@ fn what_cannot_move_live_is_refused_with_the_way_that_works() {
     );
     cluster.grant(ComputeCommand::MoveLive { server, to: TWO });
     cluster.work_until(Some(Step::CheckHardware));
-    cluster.answer(cpu_mismatch());
+    cluster.report_step_result(cpu_mismatch());
     let Some((_, TaskOutcome::Failed(problem))) = cluster.task().end else {
         panic!("it goes on")
     };
@@ -154,7 +154,7 @@ fn a_drain_moves_a_machine_that_does_not_fit_at_a_moment_without_a_call() {
         .unwrap()
         .id;
     cluster.work_on(task, Some(Step::CheckHardware));
-    cluster.answer_for(task, cpu_mismatch());
+    cluster.report_step_result_of(task, cpu_mismatch());
     cluster.work_on(task, Some(Step::AwaitIdle));
     assert!(cluster.state().task(task).unwrap().awaits_idle());
     cluster.work_on(task, None);
@@ -171,7 +171,7 @@ fn a_move_that_spares_calls_is_live_for_a_machine_and_waits_if_the_target_does_n
     });
     assert!(cluster.task().is_live());
     cluster.work_until(Some(Step::CheckHardware));
-    cluster.answer(cpu_mismatch());
+    cluster.report_step_result(cpu_mismatch());
     cluster.work_until(Some(Step::AwaitIdle));
     assert!(cluster.task().awaits_idle());
 }
@@ -185,7 +185,7 @@ fn a_cancelled_move_ends_as_its_target_says() {
         let (mut cluster, _) = migrating();
         cluster.grant(ComputeCommand::Cancel(cluster.task().id));
         assert_eq!(cluster.task().step(), Some(Step::CheckArrival));
-        cluster.answer(Ok(answer));
+        cluster.report_step_result(Ok(answer));
         cluster.work_until(None);
         assert_eq!(
             (
@@ -204,8 +204,8 @@ fn a_machine_that_was_reached_and_is_not_after_its_live_move_goes_on_at_its_sour
         cluster.report(ONE, Report::SipAnswered { server, port: 5060 });
         cluster.grant(ComputeCommand::MoveLive { server, to: TWO });
         cluster.work_until(Some(Step::CheckService));
-        cluster.answer(Ok(Output::Reached));
-        cluster.answer(Ok(Output::Arrived(30)));
+        cluster.report_step_result(Ok(Output::Reached));
+        cluster.report_step_result(Ok(Output::Arrived(30)));
         cluster.work_until(Some(Step::AwaitService));
         assert_eq!(
             cluster.actions(TWO)[0],
@@ -214,7 +214,7 @@ fn a_machine_that_was_reached_and_is_not_after_its_live_move_goes_on_at_its_sour
         cluster
     };
     let mut reached = arrived();
-    reached.answer(Ok(Output::Done));
+    reached.report_step_result(Ok(Output::Done));
     assert_eq!(
         (
             reached.server("vm").place.host,
@@ -224,7 +224,7 @@ fn a_machine_that_was_reached_and_is_not_after_its_live_move_goes_on_at_its_sour
     );
 
     let mut cluster = arrived();
-    cluster.answer(Err(Problem::new(
+    cluster.report_step_result(Err(Problem::new(
         ProblemCode::EngineFailed,
         "its gateway does not answer it",
     )));
@@ -234,7 +234,7 @@ fn a_machine_that_was_reached_and_is_not_after_its_live_move_goes_on_at_its_sour
         TWO,
         "it must not run twice"
     );
-    cluster.answer(Ok(Output::Done));
+    cluster.report_step_result(Ok(Output::Done));
     assert!(
         cluster
             .why_failed()
@@ -260,9 +260,9 @@ fn a_machine_that_was_reached_and_is_not_after_its_live_move_goes_on_at_its_sour
 #[test]
 fn a_silent_target_is_outwaited_and_keeps_what_the_machine_may_have_written() {
     let (mut cluster, server) = migrating();
-    cluster.answer(Err(Problem::new(ProblemCode::EnginesUnreachable, "gone")));
+    cluster.report_step_result(Err(Problem::new(ProblemCode::EnginesUnreachable, "gone")));
     assert_eq!(
-        cluster.answer(Err(Problem::new(ProblemCode::EnginesUnreachable, "gone"))),
+        cluster.report_step_result(Err(Problem::new(ProblemCode::EnginesUnreachable, "gone"))),
         []
     );
     let planned = planned_actions(cluster.state(), THREE, Some(&[])).remove(0);

@@ -43,7 +43,7 @@ fn a_target_that_fails_its_check_stops_nothing() {
             panic!()
         };
         assert!(needs.is_memory_checked && needs.point.is_some() == (step == Step::RecheckTarget));
-        cluster.answer(trouble(ProblemCode::NoSpace));
+        cluster.report_step_result(step_failure(ProblemCode::NoSpace));
         assert_eq!(
             cluster.why_failed(),
             "host host2 cannot run pbx, so nothing was stopped: it broke"
@@ -65,7 +65,7 @@ fn a_running_server_is_not_stopped_for_a_target_that_takes_no_incremental_copy()
     };
     let mut cluster = Cluster::new();
     cluster.move_until(Step::SecondSend);
-    cluster.answer(full_transfer());
+    cluster.report_step_result(full_transfer());
     assert!(
         cluster
             .why_failed()
@@ -78,7 +78,7 @@ fn a_running_server_is_not_stopped_for_a_target_that_takes_no_incremental_copy()
         grace_seconds: None,
     });
     cluster.move_until(Step::SecondSend);
-    cluster.answer(full_transfer());
+    cluster.report_step_result(full_transfer());
     cluster.work_until(Some(Step::Start));
     assert!(
         matches!(cluster.actions(TWO)[0], Action::Report(_)),
@@ -102,7 +102,7 @@ fn a_server_that_does_not_start_at_the_target_goes_on_at_its_source() {
     let Action::StartLeased(EngineRequest::Start(start, _)) = cluster.actions(TWO)[0] else {
         panic!()
     };
-    cluster.answer(trouble(ProblemCode::EngineFailed));
+    cluster.report_step_result(step_failure(ProblemCode::EngineFailed));
     let Action::Request(EngineRequest::Stop(stop, _), _) = cluster.actions(TWO)[0] else {
         panic!()
     };
@@ -110,7 +110,7 @@ fn a_server_that_does_not_start_at_the_target_goes_on_at_its_source() {
         start.epoch < stop.epoch,
         "a start that is still on its way is fenced"
     );
-    cluster.answer(Ok(Output::Done));
+    cluster.report_step_result(Ok(Output::Done));
     assert_eq!(
         cluster.why_failed(),
         "pbx does not start on host2, so it goes on at host1: it broke"
@@ -120,7 +120,7 @@ fn a_server_that_does_not_start_at_the_target_goes_on_at_its_source() {
         (ONE, vec![(TWO, true)])
     );
     let sent_points =
-        [Task::point, Task::second_point, Task::last_point].map(|id| id(&cluster.task()));
+        [Task::point, Task::second_snapshot_id, Task::last_snapshot_id].map(|id| id(&cluster.task()));
     let is_reused = |leftover: &Leftover| matches!(leftover.remains, LeftoverKind::Diverged(_, id) if sent_points.contains(&id));
     assert!(
         !cluster
@@ -136,7 +136,7 @@ fn a_server_that_does_not_start_at_the_target_goes_on_at_its_source() {
 }
 
 /// A move of a telephone system that has started at its target, and had this result before.
-fn started_after(before: Output) -> Cluster {
+fn move_started_after_check(before: Output) -> Cluster {
     let mut cluster = Cluster::new();
     cluster.report(
         ONE,
@@ -150,7 +150,7 @@ fn started_after(before: Output) -> Cluster {
         cluster.actions(ONE)[0],
         Action::CheckService(cluster.task().id)
     );
-    cluster.answer(Ok(before));
+    cluster.report_step_result(Ok(before));
     cluster.work_until(Some(Step::AwaitService));
     cluster
 }
@@ -158,7 +158,7 @@ fn started_after(before: Output) -> Cluster {
 #[test]
 fn a_server_that_was_reached_and_is_not_at_the_target_goes_on_at_its_source() {
     for before in [Output::Reached, Output::TestBooted(true)] {
-        let mut cluster = started_after(before);
+        let mut cluster = move_started_after_check(before);
         assert_eq!(
             cluster.actions(TWO)[0],
             Action::AwaitArrival(cluster.task().id)
@@ -167,7 +167,7 @@ fn a_server_that_was_reached_and_is_not_at_the_target_goes_on_at_its_source() {
             (cluster.server("pbx").place.host, cluster.leftover_volumes()),
             (TWO, vec![])
         );
-        cluster.answer(trouble(ProblemCode::EngineFailed));
+        cluster.report_step_result(step_failure(ProblemCode::EngineFailed));
         assert!(matches!(
             cluster.actions(TWO)[0],
             Action::Request(EngineRequest::Stop(..), _)
@@ -177,7 +177,7 @@ fn a_server_that_was_reached_and_is_not_at_the_target_goes_on_at_its_source() {
             !cluster.actions(ONE).iter().any(is_start),
             "it must not run twice"
         );
-        cluster.answer(Ok(Output::Stopped(Stop {
+        cluster.report_step_result(Ok(Output::Stopped(Stop {
             is_graceful: true,
             grace_seconds: 1,
             took_millis: 1,
@@ -199,24 +199,24 @@ fn a_server_that_was_reached_and_is_not_at_the_target_goes_on_at_its_source() {
 
 #[test]
 fn a_move_stands_if_its_server_is_reached_or_was_not_or_has_no_way_back() {
-    let mut reached = started_after(Output::Reached);
-    reached.answer(Ok(Output::Done));
+    let mut reached = move_started_after_check(Output::Reached);
+    reached.report_step_result(Ok(Output::Done));
 
-    let mut never_reached = started_after(Output::TestBooted(false));
+    let mut never_reached = move_started_after_check(Output::TestBooted(false));
     assert!(matches!(never_reached.actions(TWO)[0], Action::Report(_)));
-    never_reached.answer(Ok(Output::Done));
+    never_reached.report_step_result(Ok(Output::Done));
 
-    let mut switched_off = started_after(Output::Reached);
+    let mut switched_off = move_started_after_check(Output::Reached);
     switched_off.grant(ComputeCommand::Stop {
         server: switched_off.pbx,
         grace_seconds: None,
     });
-    switched_off.due();
-    switched_off.answer(Ok(Output::Done));
+    switched_off.run_due_work();
+    switched_off.report_step_result(Ok(Output::Done));
 
-    let mut without_source = started_after(Output::Reached);
-    without_source.lose(ONE);
-    without_source.answer(trouble(ProblemCode::EngineFailed));
+    let mut without_source = move_started_after_check(Output::Reached);
+    without_source.silence_host(ONE);
+    without_source.report_step_result(step_failure(ProblemCode::EngineFailed));
 
     for cluster in [reached, never_reached, switched_off, without_source] {
         assert!(matches!(
@@ -251,16 +251,16 @@ fn the_source_keeps_its_data_until_the_target_has_confirmed_the_start() {
     let uncertain_starts: [&dyn Fn(&mut Cluster); 3] = [
         &|cluster| {
             for _ in 0..4 {
-                cluster.answer(trouble(ProblemCode::EnginesUnreachable));
+                cluster.report_step_result(step_failure(ProblemCode::EnginesUnreachable));
             }
         },
         &|cluster| {
-            cluster.lose(TWO);
-            cluster.due();
+            cluster.silence_host(TWO);
+            cluster.run_due_work();
         },
         &|cluster| {
-            cluster.answer(trouble(ProblemCode::EngineFailed));
-            cluster.answer(Ok(was_running.clone()));
+            cluster.report_step_result(step_failure(ProblemCode::EngineFailed));
+            cluster.report_step_result(Ok(was_running.clone()));
         },
     ];
     for make_start_uncertain in uncertain_starts {

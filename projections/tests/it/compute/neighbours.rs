@@ -13,7 +13,7 @@ fn with_customers() -> (Cluster, ServerId) {
     for name in ["acme", "bravo"] {
         cluster.add_customer(name);
     }
-    let server = cluster.create(new_in("acme", "a"));
+    let server = cluster.create(new_server_of("acme", "a"));
     (cluster, server)
 }
 
@@ -399,14 +399,14 @@ fn a_guest_cannot_fill_the_log_with_what_its_filter_drops() {
     cluster.grant(set_option(cluster.pbx, allow("10.9.0.1")));
     let visible_drops = Vec::from_iter(cluster.state().filtered_packets(cluster.server("pbx")));
     assert_eq!(visible_drops, [Filtered::Address(address("10.9.0.2"))]);
-    cluster.world.pass(601);
+    cluster.world.advance_seconds(601);
     assert_eq!(report(&mut cluster, &[3]), 1);
 }
 
 #[test]
 fn a_deleted_server_with_backups_keeps_its_name_against_other_customers() {
     let (mut cluster, server) = with_customers();
-    for command in backups(last(1), false) {
+    for command in backups(keep_last(1), false) {
         cluster.grant(command);
     }
     cluster.run("nightly");
@@ -431,7 +431,7 @@ fn a_user_of_system_alone_copies_and_removes_nothing_of_customers() {
     cluster.act_as("copier", &[SYSTEM]);
     let all = Schedule {
         name: "mine".to_owned(),
-        ..geo(1)
+        ..geo_schedule(1)
     };
     for command in [
         ComputeCommand::add_schedule(all.clone()),

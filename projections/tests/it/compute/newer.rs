@@ -22,7 +22,7 @@ impl Cluster {
     fn unseen_points(&self) -> Vec<RecoveryPointId> {
         self.state()
             .points()
-            .filter(|point| self.state().is_unseen(point))
+            .filter(|point| self.state().is_unexamined(point))
             .map(|point| point.id)
             .collect()
     }
@@ -42,7 +42,7 @@ impl Cluster {
         let mut cluster = Self::new();
         cluster.replicate();
         cluster.run("geo");
-        let points = cluster.points(TWO).try_into().unwrap();
+        let points = cluster.points_on(TWO).try_into().unwrap();
         (cluster, points)
     }
 }
@@ -55,10 +55,10 @@ fn a_takeover_from_a_host_that_answers_brings_the_last_changes() {
     let is_incremental = |action: &Action| matches!(action, Action::Transfer(sent) if sent.expected_base == Some(newest));
     assert!(cluster.actions(ONE).iter().any(is_incremental));
     cluster.work_until(Some(Step::MakeVolume));
-    let last = cluster.task().last_point();
+    let last = cluster.task().last_snapshot_id();
     assert_eq!(cluster.origin_of_volume(), Some(last));
     cluster.work_until(None);
-    cluster.clean(ONE);
+    cluster.remove_leftovers(ONE);
     assert_eq!(cluster.unseen_points(), []);
     assert!(
         cluster
@@ -81,7 +81,7 @@ fn a_takeover_goes_on_from_its_point_if_the_source_is_lost_while_it_sends() {
     let (mut cluster, [_, newest]) = Cluster::copied_twice();
     cluster.grant(cluster.takeover(false));
     cluster.work_until(Some(Step::LastSend));
-    cluster.lose(ONE);
+    cluster.silence_host(ONE);
     cluster.report(THREE, Report::Due);
     assert_eq!(cluster.origin_of_volume(), Some(newest));
     cluster.work_until(None);
@@ -94,7 +94,7 @@ fn a_server_stays_with_its_data_if_a_source_that_works_cannot_send() {
     let (mut cluster, [_, newest]) = Cluster::copied_twice();
     cluster.grant(cluster.takeover(false));
     cluster.work_until(Some(Step::LastSend));
-    cluster.answer(Err(Problem::new(ProblemCode::NoSpace, "full")));
+    cluster.report_step_result(Err(Problem::new(ProblemCode::NoSpace, "full")));
     assert!(
         cluster
             .why_failed()

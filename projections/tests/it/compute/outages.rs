@@ -9,7 +9,7 @@ use super::*;
 
 impl Cluster {
     /// The host of `pbx` reports that it serves from now on, in a run that has just begun.
-    pub(super) fn serves(&mut self, name: &str) -> Vec<Event> {
+    pub(super) fn report_in_service(&mut self, name: &str) -> Vec<Event> {
         let now = self.world.now;
         let server = self.server(name);
         let report = ServiceReport {
@@ -35,7 +35,7 @@ impl Cluster {
 fn serving() -> Cluster {
     let mut cluster = Cluster::protected(FailoverMode::Automatic);
     cluster.observe("pbx", Condition::Running(None));
-    cluster.world.pass(60);
+    cluster.world.advance_seconds(60);
     cluster
 }
 
@@ -43,7 +43,7 @@ fn serving() -> Cluster {
 fn a_failover_is_one_outage_that_only_the_new_host_ends() {
     let mut cluster = serving();
     cluster.fail_over();
-    cluster.world.pass(5);
+    cluster.world.advance_seconds(5);
     let now = cluster.world.now;
     let report = ServiceReport {
         since: now,
@@ -66,8 +66,8 @@ fn a_failover_is_one_outage_that_only_the_new_host_ends() {
         None,
         "a completed task is no answer of the server"
     );
-    cluster.serves("pbx");
-    assert_eq!(cluster.serves("pbx"), [], "a report may come twice");
+    cluster.report_in_service("pbx");
+    assert_eq!(cluster.report_in_service("pbx"), [], "a report may come twice");
     let [record] = &cluster.outages()[..] else {
         panic!("{:?}", cluster.outages())
     };
@@ -96,14 +96,14 @@ fn a_move_is_planned_and_loses_nothing_and_a_stop_counts_against_nobody() {
         server: cluster.pbx,
         to: Some(TWO),
     });
-    cluster.world.pass(4);
-    cluster.serves("pbx");
-    cluster.world.pass(60);
+    cluster.world.advance_seconds(4);
+    cluster.report_in_service("pbx");
+    cluster.world.advance_seconds(60);
     cluster.grant(ComputeCommand::Stop {
         server: cluster.pbx,
         grace_seconds: None,
     });
-    cluster.world.pass(600);
+    cluster.world.advance_seconds(600);
     let records = cluster.outages();
     let now = cluster.world.now;
     let causes = Vec::from_iter(
@@ -132,9 +132,9 @@ fn a_move_is_planned_and_loses_nothing_and_a_stop_counts_against_nobody() {
 fn a_server_of_a_silent_host_is_unknown_and_not_up() {
     let mut cluster = Cluster::new();
     cluster.observe("pbx", Condition::Running(None));
-    cluster.world.pass(60);
-    cluster.lose(ONE);
-    cluster.world.pass(100);
+    cluster.world.advance_seconds(60);
+    cluster.silence_host(ONE);
+    cluster.world.advance_seconds(100);
     let now = cluster.world.now;
     let downtime = cluster.state().downtime(
         cluster.state().usage().month_at(now),

@@ -12,7 +12,7 @@ use projections::plan::resets;
 
 use super::*;
 
-fn count(back: u32, missing: &[u32]) -> PhonesBack {
+fn phone_count(back: u32, missing: &[u32]) -> PhonesBack {
     let office = |(last_octet, phones): (u8, &u32)| MissingOffice {
         address: [203, 0, 113, last_octet].into(),
         phones: *phones,
@@ -60,7 +60,7 @@ impl Cluster {
                 closing_ports,
                 seconds,
                 ..
-            }) = resets::before(self.state(), planned, order, |_| ports.to_vec())?
+            }) = resets::request_before(self.state(), planned, order, |_| ports.to_vec())?
             else {
                 panic!("another request")
             };
@@ -82,7 +82,7 @@ fn the_first_start_after_a_failover_follows_a_renewal_and_precedes_the_next_copy
         "{:?}",
         cluster.actions(TWO)
     );
-    while !cluster.due().is_empty() {}
+    while !cluster.run_due_work().is_empty() {}
     let copy = cluster
         .planned(TWO, &[])
         .into_iter()
@@ -162,7 +162,7 @@ fn only_the_server_s_host_counts_its_phones_and_the_count_follows_them() {
             ONE,
             Report::PhonesBack {
                 task,
-                phones: count(420, &[])
+                phones: phone_count(420, &[])
             }
         ),
         []
@@ -173,7 +173,7 @@ fn only_the_server_s_host_counts_its_phones_and_the_count_follows_them() {
                 TWO,
                 Report::PhonesBack {
                     task,
-                    phones: count(412, &[8])
+                    phones: phone_count(412, &[8])
                 }
             )
             .len(),
@@ -181,16 +181,16 @@ fn only_the_server_s_host_counts_its_phones_and_the_count_follows_them() {
     );
     assert_eq!(
         (cluster.awaits_phones(task), cluster.task().phones),
-        (false, Some(count(412, &[8])))
+        (false, Some(phone_count(412, &[8])))
     );
-    cluster.world.pass(1);
-    cluster.serves("pbx");
+    cluster.world.advance_seconds(1);
+    cluster.report_in_service("pbx");
     assert_eq!(
         cluster.report(
             TWO,
             Report::PhonesBack {
                 task,
-                phones: count(413, &[7])
+                phones: phone_count(413, &[7])
             }
         ),
         [],
@@ -202,13 +202,13 @@ fn only_the_server_s_host_counts_its_phones_and_the_count_follows_them() {
                 TWO,
                 Report::PhonesBack {
                     task,
-                    phones: count(420, &[])
+                    phones: phone_count(420, &[])
                 }
             )
             .len(),
         1
     );
-    assert_eq!(cluster.task().phones, Some(count(420, &[])));
+    assert_eq!(cluster.task().phones, Some(phone_count(420, &[])));
 }
 
 #[test]
@@ -216,9 +216,9 @@ fn nobody_waits_for_phones_for_more_than_150_seconds() {
     let mut cluster = telephone_system();
     cluster.complete(ComputeCommand::Restart(cluster.pbx));
     let task = cluster.task().id;
-    cluster.world.pass(149);
+    cluster.world.advance_seconds(149);
     assert!(cluster.awaits_phones(task));
-    cluster.world.pass(2);
+    cluster.world.advance_seconds(2);
     assert!(!cluster.awaits_phones(task));
 }
 
@@ -249,7 +249,7 @@ fn the_servers_of_one_dead_host_share_a_mail_that_names_the_missing_offices() {
                 TWO,
                 Report::PhonesBack {
                     task: first,
-                    phones: count(400, &[])
+                    phones: phone_count(400, &[])
                 }
             )
             .len(),
@@ -258,16 +258,16 @@ fn the_servers_of_one_dead_host_share_a_mail_that_names_the_missing_offices() {
     cluster.work_until(Some(Step::Stop));
     cluster.report(THREE, Report::Lapsed(last));
     cluster.work_until(None);
-    cluster.world.pass(1);
-    cluster.serves("pbx");
-    cluster.serves("second");
+    cluster.world.advance_seconds(1);
+    cluster.report_in_service("pbx");
+    cluster.report_in_service("second");
     assert_eq!(
         cluster
             .report(
                 TWO,
                 Report::PhonesBack {
                     task: last,
-                    phones: count(12, &[5, 3])
+                    phones: phone_count(12, &[5, 3])
                 }
             )
             .len(),
@@ -308,11 +308,11 @@ fn the_servers_of_one_dead_host_share_a_mail_that_names_the_missing_offices() {
 #[test]
 fn a_missing_office_is_a_fault_once_the_wait_is_over_and_a_single_laptop_is_none() {
     let judge = |count: PhonesBack, uptime_seconds| {
-        PhoneFacts::judge_return(Some(&count), Some(Duration::from_secs(uptime_seconds)))
+        PhoneFacts::outcome_of_return(Some(&count), Some(Duration::from_secs(uptime_seconds)))
     };
-    assert_eq!(judge(count(9, &[2]), 100), Outcome::Unknown);
-    assert_eq!(judge(count(9, &[2]), 145), Outcome::Fails(count(9, &[2])));
-    assert_eq!(judge(count(0, &[1]), 145), Outcome::Fails(count(0, &[1])));
-    assert_eq!(judge(count(9, &[1, 1]), 145), Outcome::Works);
-    assert_eq!(PhoneFacts::judge_return(None, None), Outcome::Unknown);
+    assert_eq!(judge(phone_count(9, &[2]), 100), Outcome::Unknown);
+    assert_eq!(judge(phone_count(9, &[2]), 145), Outcome::Fails(phone_count(9, &[2])));
+    assert_eq!(judge(phone_count(0, &[1]), 145), Outcome::Fails(phone_count(0, &[1])));
+    assert_eq!(judge(phone_count(9, &[1, 1]), 145), Outcome::Works);
+    assert_eq!(PhoneFacts::outcome_of_return(None, None), Outcome::Unknown);
 }

@@ -8,9 +8,9 @@ use super::*;
 
 impl Cluster {
     /// A cluster whose dataset runs a restore test of each backup, and keeps `keep` of them.
-    fn checking(keep: u16) -> Self {
+    fn with_tested_backups(keep: u16) -> Self {
         let mut cluster = Self::new();
-        for command in backups(last(keep), true) {
+        for command in backups(keep_last(keep), true) {
             cluster.grant(command);
         }
         cluster
@@ -23,11 +23,11 @@ impl Cluster {
 
     fn back_up_after(&mut self, original_result: Output, check: Result<Output, Problem>) {
         self.grant(ComputeCommand::Run("nightly".to_owned()));
-        self.due();
-        self.answer(Ok(original_result));
+        self.run_due_work();
+        self.report_step_result(Ok(original_result));
         self.work_until(None);
         self.work_until(Some(Step::Try));
-        self.answer(check);
+        self.report_step_result(check);
     }
 
     /// Whether each backup has passed its restore test, oldest first.
@@ -51,19 +51,19 @@ impl Cluster {
     }
 
     /// The jobs `geo` and `nightly` list `pbx` alone, and have run. Returns the backup.
-    fn list_pbx(&mut self) -> RecoveryPointId {
+    fn run_jobs_listing_pbx(&mut self) -> RecoveryPointId {
         let selection = Selection::Listed(vec![self.pbx]);
         let [
             dataset,
             ComputeCommand::DefineSchedule(ScheduleDefinition {
                 schedule: nightly, ..
             }),
-        ] = backups(last(3), false)
+        ] = backups(keep_last(3), false)
         else {
             panic!()
         };
         self.grant(dataset);
-        for schedule in [geo(2), nightly] {
+        for schedule in [geo_schedule(2), nightly] {
             self.grant(ComputeCommand::add_schedule(Schedule {
                 selection: selection.clone(),
                 ..schedule.clone()
@@ -82,7 +82,7 @@ impl Cluster {
         });
     }
 
-    fn jobs_of(&self, name: &str) -> usize {
+    fn job_count_of(&self, name: &str) -> usize {
         self.state()
             .plans()
             .filter(|plan| plan.selects(self.server(name)))
@@ -92,7 +92,7 @@ impl Cluster {
 
 #[test]
 fn a_copy_fails_its_check_if_it_has_lost_the_sip_of_its_server() {
-    let mut cluster = Cluster::checking(5);
+    let mut cluster = Cluster::with_tested_backups(5);
     cluster.back_up(false, Ok(Output::TestBooted(false)));
     cluster.back_up(true, Ok(Output::TestBooted(true)));
     cluster.back_up(true, Ok(Output::TestBooted(false)));
@@ -107,13 +107,13 @@ fn a_copy_fails_its_check_if_it_has_lost_the_sip_of_its_server() {
     );
     cluster.back_up(false, Ok(Output::TestBooted(false)));
     assert!(cluster.why_failed().contains("at an earlier copy"));
-    assert_eq!(cluster.exposure("pbx"), Some("check_failed"));
+    assert_eq!(cluster.protection_gap_of("pbx"), Some("check_failed"));
     cluster.back_up(true, Ok(Output::TestBooted(true)));
     assert_eq!(
-        (cluster.restore_test_results(), cluster.exposure("pbx")),
+        (cluster.restore_test_results(), cluster.protection_gap_of("pbx")),
         (vec![true, true, false, false, true], None)
     );
-    cluster.grant(ComputeCommand::RestoreTest(cluster.points(THREE)[4]));
+    cluster.grant(ComputeCommand::RestoreTest(cluster.points_on(THREE)[4]));
     cluster.work_until(Some(Step::Try));
     let expects_sip = |action: &Action| matches!(action, Action::Request(EngineRequest::TestBoot(_, test_boot), _) if test_boot.expects_sip);
     assert!(cluster.actions(THREE).iter().any(expects_sip));
@@ -121,7 +121,7 @@ fn a_copy_fails_its_check_if_it_has_lost_the_sip_of_its_server() {
 
 #[test]
 fn a_copy_must_answer_strangers_only_if_its_server_did() {
-    let mut cluster = Cluster::checking(5);
+    let mut cluster = Cluster::with_tested_backups(5);
     cluster.back_up_after(Output::Reached, Ok(Output::Reached));
     cluster.back_up_after(Output::Reached, Ok(Output::TestBooted(true)));
     assert!(
@@ -136,15 +136,15 @@ fn a_copy_must_answer_strangers_only_if_its_server_did() {
 
 #[test]
 fn the_newest_backup_that_passed_stays_until_another_one_passes() {
-    let mut cluster = Cluster::checking(1);
+    let mut cluster = Cluster::with_tested_backups(1);
     cluster.back_up(false, Ok(Output::TestBooted(false)));
-    cluster.back_up(false, trouble(ProblemCode::EngineFailed));
-    cluster.back_up(false, trouble(ProblemCode::EngineFailed));
+    cluster.back_up(false, step_failure(ProblemCode::EngineFailed));
+    cluster.back_up(false, step_failure(ProblemCode::EngineFailed));
     assert_eq!(cluster.restore_test_results(), [true, false]);
     cluster.back_up(false, Ok(Output::TestBooted(false)));
     assert_eq!(cluster.restore_test_results(), [true]);
-    cluster.grant(ComputeCommand::RestoreTest(cluster.points(THREE)[0]));
-    cluster.answer(trouble(ProblemCode::NoSpace));
+    cluster.grant(ComputeCommand::RestoreTest(cluster.points_on(THREE)[0]));
+    cluster.report_step_result(step_failure(ProblemCode::NoSpace));
     assert_eq!(
         cluster.restore_test_results(),
         [true],
@@ -154,33 +154,33 @@ fn the_newest_backup_that_passed_stays_until_another_one_passes() {
 
 #[test]
 fn failed_backups_do_not_displace_the_last_one_that_was_never_checked() {
-    let mut cluster = Cluster::checking(1);
+    let mut cluster = Cluster::with_tested_backups(1);
     cluster.run("nightly");
     cluster.grant(ComputeCommand::Cancel(cluster.task().id));
-    let unchecked = cluster.points(THREE)[0];
+    let unchecked = cluster.points_on(THREE)[0];
     for _ in 0..2 {
-        cluster.back_up(false, trouble(ProblemCode::EngineFailed));
+        cluster.back_up(false, step_failure(ProblemCode::EngineFailed));
     }
     assert_eq!(
-        (cluster.points(THREE)[0], cluster.restore_test_results()),
+        (cluster.points_on(THREE)[0], cluster.restore_test_results()),
         (unchecked, vec![false])
     );
 }
 
 #[test]
 fn a_lost_point_is_struck_and_ends_its_takeover_before_the_stop() {
-    let mut cluster = Cluster::mailing();
-    cluster.grant(ComputeCommand::change_schedule(geo(2)));
+    let mut cluster = Cluster::with_mail_and_webhook();
+    cluster.grant(ComputeCommand::change_schedule(geo_schedule(2)));
     for _ in 0..2 {
         cluster.run("geo");
     }
-    let [older, newest] = cluster.points(TWO)[..] else {
+    let [older, newest] = cluster.points_on(TWO)[..] else {
         panic!()
     };
     assert_eq!(cluster.lose_points(THREE, &[newest]), []);
     cluster.grant(cluster.takeover(false));
     cluster.lose_points(TWO, &[newest]);
-    expect(
+    expect_mails(
         &cluster.new_mails(),
         &["A recovery point of pbx is gone from its pool on host2"],
     );
@@ -198,7 +198,7 @@ fn a_lost_point_is_struck_and_ends_its_takeover_before_the_stop() {
     );
     cluster.run("geo");
     assert_eq!(
-        cluster.points(TWO)[0],
+        cluster.points_on(TWO)[0],
         older,
         "the lost point displaces no whole one"
     );
@@ -207,30 +207,30 @@ fn a_lost_point_is_struck_and_ends_its_takeover_before_the_stop() {
 #[test]
 fn a_server_needs_attention_when_it_loses_its_last_job_or_copy() {
     let mut cluster = Cluster::new();
-    assert_eq!(cluster.exposure("pbx"), None);
-    let backup = cluster.list_pbx();
-    assert_eq!(cluster.exposure("pbx"), None);
+    assert_eq!(cluster.protection_gap_of("pbx"), None);
+    let backup = cluster.run_jobs_listing_pbx();
+    assert_eq!(cluster.protection_gap_of("pbx"), None);
     cluster.lose_points(THREE, &[backup]);
-    assert_eq!(cluster.exposure("pbx"), Some("no_backup"));
+    assert_eq!(cluster.protection_gap_of("pbx"), Some("no_backup"));
     cluster.run("nightly");
-    cluster.lose_points(TWO, &cluster.points(TWO));
-    assert_eq!(cluster.exposure("pbx"), Some("no_recovery_point"));
+    cluster.lose_points(TWO, &cluster.points_on(TWO));
+    assert_eq!(cluster.protection_gap_of("pbx"), Some("no_recovery_point"));
     cluster.run("geo");
     cluster.complete(cluster.takeover_from_point());
-    assert_eq!(cluster.exposure("pbx"), Some("no_recovery_point"));
+    assert_eq!(cluster.protection_gap_of("pbx"), Some("no_recovery_point"));
     for host in [ONE, THREE] {
-        cluster.lose(host);
+        cluster.silence_host(host);
     }
-    assert_eq!(cluster.exposure("pbx"), Some("on_target"));
+    assert_eq!(cluster.protection_gap_of("pbx"), Some("on_target"));
     assert!(
         cluster
             .state()
             .is_without_servers(cluster.state().plan("geo").unwrap())
     );
     cluster.grant(ComputeCommand::RemoveSchedule("geo".to_owned()));
-    assert_eq!(cluster.exposure("pbx"), None);
+    assert_eq!(cluster.protection_gap_of("pbx"), None);
     cluster.grant(ComputeCommand::RemoveSchedule("nightly".to_owned()));
-    assert_eq!(cluster.exposure("pbx"), Some("no_job"));
+    assert_eq!(cluster.protection_gap_of("pbx"), Some("no_job"));
     let exclusion = Some(BackupExclusion::Always);
     cluster.grant(ComputeCommand::Change {
         server: cluster.pbx,
@@ -240,29 +240,29 @@ fn a_server_needs_attention_when_it_loses_its_last_job_or_copy() {
         },
         options: Vec::new(),
     });
-    assert_eq!(cluster.exposure("pbx"), None);
+    assert_eq!(cluster.protection_gap_of("pbx"), None);
 }
 
 #[test]
 fn a_restored_server_takes_the_place_of_its_deleted_original_in_its_jobs() {
     let mut cluster = Cluster::new();
-    let backup = cluster.list_pbx();
+    let backup = cluster.run_jobs_listing_pbx();
     cluster.complete(ComputeCommand::Delete(cluster.pbx));
     cluster.restore_as(backup, "look", None);
     cluster.restore_as(backup, "pbx", Some(NicRequest::default()));
     cluster.restore_as(backup, "second", Some(NicRequest::default()));
     assert_eq!(
-        ["look", "pbx", "second"].map(|name| cluster.jobs_of(name)),
+        ["look", "pbx", "second"].map(|name| cluster.job_count_of(name)),
         [0, 2, 0]
     );
-    assert_eq!(cluster.exposure("pbx"), Some("no_recovery_point"));
+    assert_eq!(cluster.protection_gap_of("pbx"), Some("no_recovery_point"));
     let backup = cluster
         .state()
         .points()
         .find(|point| point.id == backup)
         .unwrap();
     assert_eq!(
-        ["pbx", "second"].map(|name| cluster.state().belongs_to(backup, cluster.server(name))),
+        ["pbx", "second"].map(|name| cluster.state().is_point_of_server(backup, cluster.server(name))),
         [true, false]
     );
 }
@@ -270,19 +270,19 @@ fn a_restored_server_takes_the_place_of_its_deleted_original_in_its_jobs() {
 #[test]
 fn a_server_that_was_restored_beside_its_original_gets_the_jobs_when_that_is_deleted() {
     let mut cluster = Cluster::new();
-    let backup = cluster.list_pbx();
+    let backup = cluster.run_jobs_listing_pbx();
     cluster.restore_as(backup, "new", Some(NicRequest::default()));
-    assert_eq!(cluster.jobs_of("new"), 0);
+    assert_eq!(cluster.job_count_of("new"), 0);
     cluster.complete(ComputeCommand::Delete(cluster.pbx));
-    assert_eq!(cluster.jobs_of("new"), 2);
+    assert_eq!(cluster.job_count_of("new"), 2);
 }
 
 #[test]
 fn only_the_host_with_a_point_gives_its_size() {
     let mut cluster = Cluster::new();
-    let backup = cluster.list_pbx();
+    let backup = cluster.run_jobs_listing_pbx();
     assert_eq!(
-        [ONE, TWO, THREE].map(|host| cluster.state().unmeasured(host).count()),
+        [ONE, TWO, THREE].map(|host| cluster.state().unmeasured_points(host).count()),
         [0, 1, 1]
     );
     assert_eq!(
@@ -304,19 +304,19 @@ fn only_the_host_with_a_point_gives_its_size() {
             bytes: 7,
         },
     );
-    assert_eq!(cluster.state().unmeasured(THREE).count(), 0);
+    assert_eq!(cluster.state().unmeasured_points(THREE).count(), 0);
 }
 
 #[test]
 fn the_first_run_is_at_the_start_time_also_after_other_changes() {
-    expect_first_run_at_start_time(geo(2));
+    expect_first_run_at_start_time(geo_schedule(2));
 }
 
 #[test]
 fn a_job_whose_target_the_cluster_chooses_waits_for_its_start_time_too() {
     expect_first_run_at_start_time(Schedule {
         destination: Destination::AnyHost(2),
-        ..geo(2)
+        ..geo_schedule(2)
     });
 }
 
@@ -332,7 +332,7 @@ fn expect_first_run_at_start_time(job: Schedule) {
             .to_owned()
     };
     let mut cluster = Cluster::new();
-    cluster.world.pass(9 * 3_600 + 38 * 60);
+    cluster.world.advance_seconds(9 * 3_600 + 38 * 60);
     let schedule = Schedule {
         is_enabled: true,
         start_minute: 23 * 60 + 15,
@@ -349,12 +349,12 @@ fn expect_first_run_at_start_time(job: Schedule) {
         limit_mbps: Some(9),
         ..schedule
     }));
-    cluster.world.pass(13 * 3_600);
+    cluster.world.advance_seconds(13 * 3_600);
     assert_eq!(
-        (cluster.due(), next_run_time(&cluster)),
+        (cluster.run_due_work(), next_run_time(&cluster)),
         (vec![], "23:15".to_owned())
     );
-    cluster.world.pass(3_600);
+    cluster.world.advance_seconds(3_600);
     cluster.finish_runs();
     assert_eq!(
         (cluster.last_run("geo").missed, next_run_time(&cluster)),
@@ -368,17 +368,17 @@ fn a_schedule_and_its_points_follow_the_clock_again_after_one_that_was_ahead() {
     let often = Schedule {
         is_enabled: true,
         cycle_minutes: 1,
-        ..geo(3)
+        ..geo_schedule(3)
     };
     cluster.grant(ComputeCommand::add_schedule(often.clone()));
     let true_time = cluster.world.now;
-    cluster.world.pass(20 * 86_400);
+    cluster.world.advance_seconds(20 * 86_400);
     cluster.finish_runs();
     cluster.world.now = true_time;
     assert!(cluster.state().may_be_due(true_time));
     for (minute, keep) in [(1, 4), (2, 5)] {
-        cluster.due();
-        cluster.world.pass(60);
+        cluster.run_due_work();
+        cluster.world.advance_seconds(60);
         cluster.finish_runs();
         let newest = cluster
             .state()
@@ -386,7 +386,7 @@ fn a_schedule_and_its_points_follow_the_clock_again_after_one_that_was_ahead() {
             .next_back()
             .unwrap()
             .taken_at;
-        assert_eq!(cluster.points(TWO).len(), 1 + minute);
+        assert_eq!(cluster.points_on(TWO).len(), 1 + minute);
         assert!(
             newest <= cluster.world.now && cluster.world.now.since(newest) < Duration::from_secs(1)
         );
@@ -403,10 +403,10 @@ fn a_cycle_of_minutes_gets_the_hour_of_autumn_only_when_the_clocks_change() {
     cluster.grant(ComputeCommand::add_schedule(Schedule {
         cycle_minutes: 1,
         time_zone: "Europe/Berlin".to_owned(),
-        ..geo(1)
+        ..geo_schedule(1)
     }));
     let goal = |at| {
-        cluster.state().plan("geo").unwrap().goal(
+        cluster.state().plan("geo").unwrap().max_fresh_age(
             cluster.server("pbx"),
             log_format::time::Timestamp::parse(at).unwrap(),
         )

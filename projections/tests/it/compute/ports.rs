@@ -30,7 +30,7 @@ fn close(first: u16, last: u16, from: &[&str]) -> PortsChange {
     }
 }
 
-fn others(are_closed: bool) -> PortsChange {
+fn set_others_closed(are_closed: bool) -> PortsChange {
     PortsChange {
         closes_others: Some(are_closed),
         ..PortsChange::default()
@@ -72,7 +72,7 @@ impl Cluster {
             original: None,
             with_trunks: false,
         };
-        self.ask_remote(RemoteCommand::ImportCopy(Box::new(import)))
+        self.try_remote_command(RemoteCommand::ImportCopy(Box::new(import)))
     }
 }
 
@@ -117,7 +117,7 @@ fn a_change_touches_only_the_ports_and_sources_that_it_names() {
             },
             "others=closed",
         ),
-        (others(false), "others=open"),
+        (set_others_closed(false), "others=open"),
     ] {
         assert_eq!(cluster.change_ports(change), expected);
     }
@@ -125,7 +125,7 @@ fn a_change_touches_only_the_ports_and_sources_that_it_names() {
         ServerOption::ports(&cluster.server("pbx").profile.options),
         None
     );
-    assert_eq!(cluster.grant(cluster.ports_command(others(false))), []);
+    assert_eq!(cluster.grant(cluster.ports_command(set_others_closed(false))), []);
 }
 
 #[test]
@@ -181,7 +181,7 @@ fn a_change_that_cannot_hold_is_refused_with_the_reason() {
         ),
     ] {
         let refusal = cluster
-            .ask(cluster.ports_command(change))
+            .try_command(cluster.ports_command(change))
             .unwrap_err()
             .to_string();
         assert!(refusal.contains(expected_text), "{refusal}");
@@ -206,7 +206,7 @@ fn rules_are_narrower_exactly_if_a_source_loses_a_port() {
         ),
         (close(23, 23, &[]), true),
         (open(24, 24, &["phones"]), true),
-        (others(true), true),
+        (set_others_closed(true), true),
     ] {
         assert_eq!(
             change
@@ -250,7 +250,7 @@ fn a_clone_and_the_restore_of_an_older_backup_have_the_latest_rules() {
     let mut cluster = Cluster::new();
     let point = cluster.back_pbx_up();
     cluster.change_ports(open(22, 22, &[OFFICE]));
-    let latest = cluster.change_ports(others(true));
+    let latest = cluster.change_ports(set_others_closed(true));
     cluster.complete(clone_of(cluster.pbx, "clone"));
     cluster.restore_named(point, "beside");
     cluster.complete(ComputeCommand::Delete(cluster.pbx));
@@ -291,13 +291,13 @@ fn a_manifest_carries_the_largest_rules_and_an_import_checks_them() {
     );
 
     let mut cluster = Cluster::new();
-    let mut overlapping = manifest.spec();
+    let mut overlapping = manifest.to_server_spec();
     let mut rules = overlapping.ports().clone();
     rules.rules[0].ports.last = 101;
     overlapping.set(ServerOption::Ports(rules));
     let refusal = cluster.import_with(overlapping).unwrap_err().to_string();
     assert!(refusal.contains("no two rules share a port"), "{refusal}");
-    cluster.import_with(manifest.spec()).unwrap();
+    cluster.import_with(manifest.to_server_spec()).unwrap();
     assert_eq!(cluster.ports_of("new"), source.ports_of("pbx"));
 }
 
@@ -305,7 +305,7 @@ fn a_manifest_carries_the_largest_rules_and_an_import_checks_them() {
 fn a_backup_of_the_state_has_the_rules() {
     let mut cluster = Cluster::new();
     let rules = cluster.change_ports(close(23, 23, &[]));
-    let grants = cluster.state().grants();
+    let grants = cluster.state().granted_settings_events();
     let [Event::Compute(grant)] = grants.as_slice() else {
         panic!("not one grant")
     };

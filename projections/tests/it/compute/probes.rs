@@ -10,20 +10,20 @@ fn address(last_octet: u8) -> IpAddr {
     [10, 1, 0, last_octet].into()
 }
 
-fn probed(command: ComputeCommand, answers: &[(u8, Option<Mac>)]) -> ComputeCommand {
+fn with_probe_answers(command: ComputeCommand, answers: &[(u8, Option<Mac>)]) -> ComputeCommand {
     let answers = answers
         .iter()
         .map(|(last_octet, holder)| (address(*last_octet), *holder))
         .collect();
     ComputeCommand::Probed(Box::new(Probed {
-        claim: AddressClaim::of(command).unwrap(),
+        claim: AddressClaim::from_command(command).unwrap(),
         answers,
     }))
 }
 
 fn on_a_switch() -> Cluster {
     let mut cluster = Cluster::new();
-    cluster.see(&[BridgeState::Other; 3]);
+    cluster.report_bridges(&[BridgeState::Other; 3]);
     cluster
 }
 
@@ -36,7 +36,7 @@ fn a_new_server_and_a_clone_skip_an_address_that_answers() {
         } else {
             create(new("next"))
         };
-        let refusal = cluster.ask(probed(command.clone(), &[])).unwrap_err();
+        let refusal = cluster.try_command(with_probe_answers(command.clone(), &[])).unwrap_err();
         let expected = Unprobed {
             host: ONE,
             address: address(3),
@@ -44,11 +44,11 @@ fn a_new_server_and_a_clone_skip_an_address_that_answers() {
         };
         assert_eq!(Refusal::from(&refusal).unprobed, Some(Box::new(expected)));
         cluster.refuse(
-            probed(command.clone(), &[(3, Some(STRANGER))]),
+            with_probe_answers(command.clone(), &[(3, Some(STRANGER))]),
             "address_unprobed",
             "10.1.0.4",
         );
-        cluster.grant(probed(command, &[(3, Some(STRANGER)), (4, None)]));
+        cluster.grant(with_probe_answers(command, &[(3, Some(STRANGER)), (4, None)]));
         assert!(cluster.server("next").profile.has_address(address(4)));
     }
 }
@@ -62,18 +62,18 @@ fn an_address_that_was_asked_for_is_refused_while_it_answers() {
     };
     let command = create(NewServer { nic, ..new("next") });
     cluster.refuse(
-        probed(command.clone(), &[(9, Some(STRANGER))]),
+        with_probe_answers(command.clone(), &[(9, Some(STRANGER))]),
         "address_in_use",
         "02:09:09:09:09:09",
     );
-    cluster.grant(probed(command, &[(9, None)]));
+    cluster.grant(with_probe_answers(command, &[(9, None)]));
 }
 
 #[test]
 fn a_network_of_the_clusters_own_needs_no_probe() {
     let mut cluster = Cluster::new();
-    cluster.see(&[BridgeState::Missing; 3]);
-    cluster.grant(probed(create(new("next")), &[]));
+    cluster.report_bridges(&[BridgeState::Missing; 3]);
+    cluster.grant(with_probe_answers(create(new("next")), &[]));
 }
 
 #[test]
@@ -99,8 +99,8 @@ fn an_import_leaves_its_original_both_addresses_and_a_machine_that_moves_in_is_n
         };
         ComputeCommand::Remote(RemoteCommand::ImportCopy(Box::new(import)))
     };
-    assert_eq!(AddressClaim::of(import(None)), None);
-    cluster.grant(probed(
+    assert_eq!(AddressClaim::from_command(import(None)), None);
+    cluster.grant(with_probe_answers(
         import(Some(ServerId::new([9; 16]))),
         &[(2, Some(old_mac)), (3, None)],
     ));

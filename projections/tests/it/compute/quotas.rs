@@ -2,7 +2,7 @@
 
 use super::*;
 
-fn quota(resource: Resource, amount: u64) -> ComputeCommand {
+fn set_acme_quota(resource: Resource, amount: u64) -> ComputeCommand {
     ComputeCommand::SetQuotas {
         customer: "acme".to_owned(),
         quotas: vec![(resource, Some(amount))],
@@ -13,7 +13,7 @@ fn quota(resource: Resource, amount: u64) -> ComputeCommand {
 fn with_customer() -> (Cluster, ServerId) {
     let mut cluster = Cluster::new();
     cluster.add_customer("acme");
-    let server = cluster.create(new_in("acme", "a"));
+    let server = cluster.create(new_server_of("acme", "a"));
     (cluster, server)
 }
 
@@ -21,7 +21,7 @@ fn with_customer() -> (Cluster, ServerId) {
 fn no_way_to_a_further_server_passes_the_quota() {
     let (mut cluster, server) = with_customer();
     cluster.replicate();
-    cluster.grant(quota(Resource::Servers, 1));
+    cluster.grant(set_acme_quota(Resource::Servers, 1));
     let point = cluster.state().points_of(server)[0].id;
     let restore = ComputeCommand::Restore {
         with_trunks: false,
@@ -29,7 +29,7 @@ fn no_way_to_a_further_server_passes_the_quota() {
         name: Some("b".to_owned()),
         nic: None,
     };
-    for command in [create(new_in("acme", "b")), clone_of(server, "b"), restore] {
+    for command in [create(new_server_of("acme", "b")), clone_of(server, "b"), restore] {
         cluster.refuse(
             command,
             "quota_exceeded",
@@ -47,17 +47,17 @@ fn no_way_to_a_further_server_passes_the_quota() {
 #[test]
 fn a_server_grows_up_to_the_quota_and_may_shrink_beyond_it() {
     let (mut cluster, server) = with_customer();
-    cluster.grant(quota(Resource::Memory, 1 << 30));
+    cluster.grant(set_acme_quota(Resource::Memory, 1 << 30));
     cluster.grant(set_memory(server, 1 << 30));
     cluster.refuse(
         set_memory(server, 2 << 30),
         "quota_exceeded",
         "customer set acme --memory",
     );
-    cluster.grant(quota(Resource::Memory, 1 << 20));
+    cluster.grant(set_acme_quota(Resource::Memory, 1 << 20));
     cluster.grant(set_memory(server, 1 << 29));
 
-    cluster.grant(quota(Resource::Addresses, 1));
+    cluster.grant(set_acme_quota(Resource::Addresses, 1));
     cluster.refuse(
         ComputeCommand::AddAddress {
             server,
@@ -82,9 +82,9 @@ fn a_customer_has_quotas_before_any_is_set() {
 #[test]
 fn under_a_quota_for_processors_or_disk_no_new_server_is_unlimited() {
     let (mut cluster, _) = with_customer();
-    cluster.grant(quota(Resource::Cpus, 250));
-    cluster.grant(quota(Resource::Disk, 100 << 30));
-    let server = cluster.create(new_in("acme", "b"));
+    cluster.grant(set_acme_quota(Resource::Cpus, 250));
+    cluster.grant(set_acme_quota(Resource::Disk, 100 << 30));
+    let server = cluster.create(new_server_of("acme", "b"));
     let options = cluster.server("b").profile.options.clone();
     assert_eq!(
         (
@@ -113,7 +113,7 @@ fn a_customers_new_server_has_the_disk_that_his_quota_counts() {
     let disk = |cluster: &Cluster, name| {
         ServerOption::disk_bytes(&cluster.server(name).profile.options).copied()
     };
-    let limited = cluster.create(new_in("acme", "b"));
+    let limited = cluster.create(new_server_of("acme", "b"));
     assert_eq!(
         [disk(&cluster, "b"), disk(&cluster, "pbx")],
         [Some(10 << 30), None]
@@ -150,10 +150,10 @@ fn a_customers_new_server_has_the_disk_that_his_quota_counts() {
 #[test]
 fn users_and_roles_count_against_the_quota_and_a_customer_cannot_raise_it() {
     let (mut cluster, _) = with_customer();
-    cluster.grant(quota(Resource::Users, 1));
-    cluster.grant(quota(Resource::Roles, 0));
+    cluster.grant(set_acme_quota(Resource::Users, 1));
+    cluster.grant(set_acme_quota(Resource::Roles, 0));
     cluster.act_as("partition-admin", &["acme"]);
-    assert!(cluster.ask(quota(Resource::Users, 2)).is_err());
+    assert!(cluster.try_command(set_acme_quota(Resource::Users, 2)).is_err());
 
     let email = "b@example.net".to_owned();
     let role = "viewer".to_owned();
@@ -191,7 +191,7 @@ fn users_and_roles_count_against_the_quota_and_a_customer_cannot_raise_it() {
 fn a_new_customer_does_not_inherit_the_quotas_of_a_removed_one() {
     let mut cluster = Cluster::new();
     cluster.add_customer("acme");
-    cluster.grant(quota(Resource::Servers, 0));
+    cluster.grant(set_acme_quota(Resource::Servers, 0));
     cluster.order(CommandBody::account(CustomerRemoved {
         customer: "acme".to_owned(),
     }));

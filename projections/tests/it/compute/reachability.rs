@@ -13,16 +13,16 @@ const FORWARD_AND_NAME: &str = "udp 5060 at 203.0.113.0, pbx.example.com";
 
 impl Cluster {
     /// A cluster in which `pbx` has a forward and a name, and a backup from before it got either.
-    fn reachable() -> (Self, RecoveryPointId) {
+    fn with_forward_and_name() -> (Self, RecoveryPointId) {
         let mut cluster = Self::new();
         let point = cluster.back_pbx_up();
         cluster.forward_pbx(None);
-        cluster.certify().issue(90);
+        cluster.add_certificate_name().issue(90);
         (cluster, point)
     }
 
     pub(super) fn back_pbx_up(&mut self) -> RecoveryPointId {
-        for command in backups(last(1), false) {
+        for command in backups(keep_last(1), false) {
             self.grant(command);
         }
         let job = self.state().plans().next().unwrap().schedule.name.clone();
@@ -78,14 +78,14 @@ impl Cluster {
             customer: "alpha".to_owned(),
             names: vec![NAME.to_owned()],
         }));
-        self.certify();
+        self.add_certificate_name();
         self.grant(transfer_to("bravo", self.pbx));
     }
 }
 
 #[test]
 fn a_restored_server_gets_what_was_last_granted_and_a_trial_beside_it_nothing() {
-    let (mut cluster, point) = Cluster::reachable();
+    let (mut cluster, point) = Cluster::with_forward_and_name();
     cluster.grant(set_memory(cluster.pbx, 1 << 29));
     cluster.restore_named(point, "trial");
     cluster.complete(ComputeCommand::Delete(cluster.pbx));
@@ -104,7 +104,7 @@ fn a_restored_server_gets_what_was_last_granted_and_a_trial_beside_it_nothing() 
 
 #[test]
 fn only_a_restore_for_another_customer_goes_without_the_keys() {
-    let (mut cluster, point) = Cluster::reachable();
+    let (mut cluster, point) = Cluster::with_forward_and_name();
     cluster.order(CommandBody::account(CustomerCreated {
         customer: "alpha".to_owned(),
     }));
@@ -117,7 +117,7 @@ fn only_a_restore_for_another_customer_goes_without_the_keys() {
             with_trunks: false,
             customer,
         };
-        cluster.ask_remote(RemoteCommand::RestoreInto(new)).unwrap();
+        cluster.try_remote_command(RemoteCommand::RestoreInto(new)).unwrap();
         let host = cluster.server(name).place.host;
         let withholds = cluster.actions(host).into_iter().find_map(|action| {
             let Action::Request(EngineRequest::MakeVolume { setup, .. }, _) = action else {
@@ -132,7 +132,7 @@ fn only_a_restore_for_another_customer_goes_without_the_keys() {
 
 #[test]
 fn what_the_provider_takes_back_returns_with_no_older_server() {
-    let (mut cluster, point) = Cluster::reachable();
+    let (mut cluster, point) = Cluster::with_forward_and_name();
     cluster.complete(ComputeCommand::Delete(cluster.pbx));
     cluster.restore_named(point, "second");
     let second = cluster.server("second").id;
@@ -151,7 +151,7 @@ fn what_the_provider_takes_back_returns_with_no_older_server() {
 
 #[test]
 fn a_file_brings_forwards_and_names_only_if_the_provider_vouches_for_it() {
-    let (source, _) = Cluster::reachable();
+    let (source, _) = Cluster::with_forward_and_name();
     let manifests = Manifests {
         compute: source.state(),
         cluster: log_format::ids::ClusterId::new([1; 16]),
@@ -168,9 +168,9 @@ fn a_file_brings_forwards_and_names_only_if_the_provider_vouches_for_it() {
         (false, ["", FORWARD_AND_NAME]),
         (true, [FORWARD_AND_NAME, ""]),
     ] {
-        let (mut cluster, _) = Cluster::reachable();
+        let (mut cluster, _) = Cluster::with_forward_and_name();
         cluster.complete(ComputeCommand::Purge(cluster.pbx));
-        let spec = manifest.spec();
+        let spec = manifest.to_server_spec();
         let nic = Some(NicRequest::default());
         let new = IncomingServer {
             spec,
@@ -191,14 +191,14 @@ fn a_file_brings_forwards_and_names_only_if_the_provider_vouches_for_it() {
         } else {
             RemoteCommand::ImportCopy(import)
         };
-        cluster.ask_remote(command).unwrap();
+        cluster.try_remote_command(command).unwrap();
         assert_eq!(cluster.has_and_lacks("new"), expected);
     }
 }
 
 #[test]
 fn a_source_gets_forwards_at_a_routed_network_of_the_site_and_is_told_otherwise() {
-    let source_profile = Cluster::reachable().0.server("pbx").profile.clone();
+    let source_profile = Cluster::with_forward_and_name().0.server("pbx").profile.clone();
     let mut site = Cluster::as_site(None);
     let policy = site
         .state()
@@ -215,7 +215,7 @@ fn a_source_gets_forwards_at_a_routed_network_of_the_site_and_is_told_otherwise(
             .to_string()
     };
     assert_eq!(lost(&site, &policy), FORWARD_AND_NAME);
-    site.certify().grant(add_public(None));
+    site.add_certificate_name().grant(add_public(None));
     assert_eq!(lost(&site, &policy), "");
     let of_customer = SourcePolicy {
         customer: "acme".to_owned(),
@@ -243,7 +243,7 @@ fn a_name_stays_with_its_customer_when_his_server_goes_to_another() {
 #[test]
 fn in_a_log_of_level_16_a_restored_server_gets_the_name_of_the_deleted_one_without_an_event() {
     let mut cluster = Cluster::at_level(Level::new(16));
-    let point = cluster.certify().back_pbx_up();
+    let point = cluster.add_certificate_name().back_pbx_up();
     cluster.complete(ComputeCommand::Purge(cluster.pbx));
     let name = Some("again".to_owned());
     let nic = Some(NicRequest::default());

@@ -28,7 +28,7 @@ impl Cluster {
         assert_eq!(self.gaps(), [(kind, format!("palisade {command}"))]);
     }
 
-    fn counts(&self) -> [usize; 3] {
+    fn servers_per_host(&self) -> [usize; 3] {
         [ONE, TWO, THREE].map(|host| {
             self.state()
                 .servers()
@@ -56,7 +56,7 @@ fn each_gap_names_the_command_that_closes_it() {
         cluster.pbx,
         ServerOption::Failover(OwnFailover::Automatic),
     ));
-    cluster.world.pass(2 * 3_600);
+    cluster.world.advance_seconds(2 * 3_600);
     cluster.expect_gap(GapKind::OldReplica, "server copy pbx");
     cluster.grant(ComputeCommand::Replicate(cluster.pbx));
     cluster.settle_copies();
@@ -85,7 +85,7 @@ fn a_failover_is_judged_by_the_memory_in_use() {
         let views = &cluster.world.views;
         let hosting = Hosting::new(views, cluster.world.now);
         let gaps =
-            Readiness::measured(hosting, &ClusterView::from_log(views), &memory, |_| true).gaps;
+            Readiness::with_memory_in_use(hosting, &ClusterView::from_log(views), &memory, |_| true).gaps;
         let without_room = gaps
             .iter()
             .filter(|gap| gap.kind == GapKind::NoRoom)
@@ -109,20 +109,20 @@ fn a_failover_is_judged_by_the_memory_in_use() {
 
 #[test]
 fn while_one_of_three_hosts_is_out_no_other_death_is_survived() {
-    let mut cluster = Cluster::safe();
-    cluster.lose(THREE);
+    let mut cluster = Cluster::with_safe_defaults();
+    cluster.silence_host(THREE);
     cluster.settle_copies();
     cluster.expect_gap(GapKind::NoMajority, "cluster status");
 }
 
 #[test]
 fn new_servers_and_their_copies_are_spread() {
-    let mut cluster = Cluster::safe();
+    let mut cluster = Cluster::with_safe_defaults();
     for name in ["a", "b", "c", "d", "e"] {
-        cluster.complete(create(new(name)).anywhere());
+        cluster.complete(create(new(name)).on_any_host());
     }
     cluster.settle_copies();
-    assert_eq!(cluster.counts(), [2, 2, 2]);
+    assert_eq!(cluster.servers_per_host(), [2, 2, 2]);
     let state = cluster.state();
     let failover_pairs = state
         .servers()
@@ -145,7 +145,7 @@ fn a_balance_evens_out_the_hosts_and_keeps_servers_together() {
     for (id, to) in Vec::from_iter(
         cluster
             .state()
-            .balance()
+            .balancing_moves()
             .into_iter()
             .map(|(server, to, _)| (server.id, to)),
     ) {
@@ -155,8 +155,8 @@ fn a_balance_evens_out_the_hosts_and_keeps_servers_together() {
         });
     }
     assert_eq!(
-        (cluster.counts(), cluster.server("a").place.host),
+        (cluster.servers_per_host(), cluster.server("a").place.host),
         ([2, 2, 2], cluster.server("pbx").place.host)
     );
-    assert_eq!(cluster.state().balance().len(), 0);
+    assert_eq!(cluster.state().balancing_moves().len(), 0);
 }

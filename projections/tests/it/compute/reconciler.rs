@@ -36,12 +36,12 @@ impl Process {
     fn settled(cluster: &mut Cluster) -> Self {
         let mut process = Self::start(ONE);
         for _ in 0..3 {
-            drop(process.round(cluster));
+            drop(process.renew_and_report(cluster));
         }
         process
     }
 
-    fn at<'a>(&self, cluster: &'a Cluster) -> HostContext<'a> {
+    fn host_context<'a>(&self, cluster: &'a Cluster) -> HostContext<'a> {
         HostContext {
             compute: cluster.state(),
             lease_seconds: self.lease_seconds,
@@ -57,13 +57,13 @@ impl Process {
 
     fn advance(&mut self, cluster: &Cluster, seconds: u64) {
         self.now += Duration::from_secs(seconds);
-        self.reconciler.advance(self.at(cluster), &mut self.effects);
+        self.reconciler.advance(self.host_context(cluster), &mut self.effects);
     }
 
     /// Reports to the reconciler that no server runs.
     fn find_none_running(&mut self, cluster: &Cluster) {
         self.reconciler
-            .observed(self.at(cluster), Some(&[]), &mut self.effects);
+            .on_observed(self.host_context(cluster), Some(&[]), &mut self.effects);
     }
 
     /// Answers the request for a majority, if there is one. No standby promises anything.
@@ -71,11 +71,11 @@ impl Process {
         for () in self.take(|effect| (*effect == Effect::Confirm).then_some(())) {
             self.reconciler
                 .leases
-                .confirmed(self.at(cluster), has_majority, &mut self.effects);
+                .on_confirmation(self.host_context(cluster), has_majority, &mut self.effects);
         }
         for () in self.take(|effect| matches!(effect, Effect::AskStandbys(..)).then_some(())) {
-            self.reconciler.leases.promised(
-                self.at(cluster),
+            self.reconciler.leases.on_promises(
+                self.host_context(cluster),
                 &Default::default(),
                 &mut self.effects,
             );
@@ -102,7 +102,7 @@ impl Process {
         let answer = Ok(EngineResponse::Leased { unplugs: true });
         self.reconciler
             .leases
-            .granted(self.at(cluster), answer, &mut self.effects);
+            .on_grant_answer(self.host_context(cluster), answer, &mut self.effects);
         Some(grant)
     }
 
@@ -129,7 +129,7 @@ impl Process {
         self.apply_grant(cluster)
     }
 
-    fn round(&mut self, cluster: &mut Cluster) -> Option<LeaseGrant> {
+    fn renew_and_report(&mut self, cluster: &mut Cluster) -> Option<LeaseGrant> {
         let grant = self.renew(cluster, true);
         self.submit_reports(cluster);
         grant
@@ -219,15 +219,15 @@ fn a_start_is_given_up_if_a_takeover_began_before_its_renewal() {
 fn the_first_transfer_of_a_server_follows_its_first_lease() {
     let mut cluster = Cluster::new();
     let mut process = Process::settled(&mut cluster);
-    cluster.grant(ComputeCommand::add_schedule(geo(2)));
+    cluster.grant(ComputeCommand::add_schedule(geo_schedule(2)));
     cluster.grant(ComputeCommand::Run("geo".to_owned()));
-    cluster.due();
+    cluster.run_due_work();
     cluster.work_until(Some(Step::Send));
     process.now += Duration::from_secs(1);
     process.find_none_running(&cluster);
     assert_eq!(process.started_actions(&cluster), []);
     assert_eq!(
-        process.round(&mut cluster).unwrap().renewed,
+        process.renew_and_report(&mut cluster).unwrap().renewed,
         [(cluster.pbx, 60)]
     );
     assert!(matches!(
@@ -265,11 +265,11 @@ fn a_copy_needs_no_new_list_of_running_servers() {
         process.effects.clear();
         process
             .reconciler
-            .observed(process.at(&cluster), Some(&running), &mut process.effects);
+            .on_observed(process.host_context(&cluster), Some(&running), &mut process.effects);
         process.advance(&cluster, 0);
     }
     cluster.grant(ComputeCommand::Run("geo".to_owned()));
-    cluster.due();
+    cluster.run_due_work();
     assert!(matches!(
         process.started_actions(&cluster)[..],
         [Action::Probed(..)]
@@ -295,9 +295,9 @@ fn a_copy_needs_no_new_list_of_running_servers() {
 fn a_host_without_replicated_servers_stops_asking_for_a_majority() {
     let mut cluster = Cluster::new();
     let mut process = Process::settled(&mut cluster);
-    assert_eq!(process.round(&mut cluster), None);
+    assert_eq!(process.renew_and_report(&mut cluster), None);
     cluster.replicate();
-    assert_eq!(process.round(&mut cluster).unwrap().renewed.len(), 1);
+    assert_eq!(process.renew_and_report(&mut cluster).unwrap().renewed.len(), 1);
 }
 
 #[test]
@@ -305,7 +305,7 @@ fn a_new_process_starts_no_server_before_it_has_replaced_the_terms_that_it_found
     for absence in [None, Some(LeaseAbsence::ShutDown)] {
         let mut cluster = Cluster::protected(Automatic);
         let mut process = Process::start(ONE);
-        cluster.promise(ONE, absence);
+        cluster.log_lease_policy(ONE, absence);
         let found = cluster.state().leases_of(ONE);
         process.find_none_running(&cluster);
         for _ in 0..3 {
@@ -327,7 +327,7 @@ fn a_new_process_starts_no_server_before_it_has_replaced_the_terms_that_it_found
             ),
             []
         );
-        process.round(&mut cluster);
+        process.renew_and_report(&mut cluster);
         assert!(
             matches!(
                 process.started_actions(&cluster)[..],
@@ -343,7 +343,7 @@ fn a_new_process_starts_no_server_before_it_has_replaced_the_terms_that_it_found
 fn a_host_promises_to_unplug_only_after_its_engine_service_has_said_so() {
     let mut cluster = Cluster::new();
     let mut process = Process::start(ONE);
-    process.round(&mut cluster);
+    process.renew_and_report(&mut cluster);
     process.advance(&cluster, 2);
     process.confirm(&cluster, true);
     process.submit_reports(&mut cluster);
@@ -380,7 +380,7 @@ fn a_longer_lease_is_logged_before_it_is_used_and_a_shorter_one_afterwards() {
             },
         );
         assert_eq!(wait_seconds(&cluster), wait);
-        let grant = process.round(&mut cluster).unwrap();
+        let grant = process.renew_and_report(&mut cluster).unwrap();
         assert_eq!(process.seconds_left(&grant), granted);
     }
 }
@@ -416,16 +416,16 @@ fn a_long_lease_that_the_engine_service_has_missed_is_sent_again() {
         let mut cluster = Cluster::protected(Automatic);
         let mut process = Process::settled(&mut cluster);
         process.reconciler.leave(LeaseAbsence::Stopped(3_600));
-        process.round(&mut cluster);
+        process.renew_and_report(&mut cluster);
         for _ in 0..failures {
             process.advance(&cluster, 1);
             process.take_lease().unwrap();
-            let context = process.at(&cluster);
+            let context = process.host_context(&cluster);
             let problem = Problem::new(ProblemCode::EnginesUnreachable, "down");
             process
                 .reconciler
                 .leases
-                .granted(context, Err(problem), &mut process.effects);
+                .on_grant_answer(context, Err(problem), &mut process.effects);
             process.advance(&cluster, 0);
             assert_eq!(process.take_lease(), None, "it pauses");
         }
@@ -461,11 +461,11 @@ fn a_process_that_stops_without_a_majority_gets_no_long_lease() {
 fn a_host_revokes_the_long_lease_of_a_takeover_before_it_reports_that_it_is_back() {
     let mut cluster = Cluster::protected(Automatic);
     let mut process = Process::start(ONE);
-    cluster.promise(ONE, Some(LeaseAbsence::Stopped(3_600)));
+    cluster.log_lease_policy(ONE, Some(LeaseAbsence::Stopped(3_600)));
     cluster.take_over(false);
-    assert_eq!(process.round(&mut cluster).unwrap().revoked, [cluster.pbx]);
+    assert_eq!(process.renew_and_report(&mut cluster).unwrap().revoked, [cluster.pbx]);
     assert!(cluster.state().is_away(ONE));
-    process.round(&mut cluster);
+    process.renew_and_report(&mut cluster);
     assert!(!cluster.state().is_away(ONE));
 }
 
@@ -493,7 +493,7 @@ fn a_server_that_was_taken_over_gets_its_grace_period_only_once_it_is_unplugged(
 fn a_lease_is_released_only_once_the_log_has_its_waiver() {
     let mut cluster = Cluster::protected(Automatic);
     let mut process = Process::settled(&mut cluster);
-    cluster.grant(replication(geo(2), false, Manual, None));
+    cluster.grant(replication(geo_schedule(2), false, Manual, None));
     assert_eq!(process.renew(&cluster, true).unwrap().released, []);
     assert_eq!(process.renew(&cluster, false), None);
     process.submit_reports(&mut cluster);
@@ -508,9 +508,9 @@ fn a_lease_is_released_only_once_the_log_has_its_waiver() {
 fn a_waiver_ends_after_a_renewal_and_is_never_used_again() {
     let mut cluster = Cluster::protected(Automatic);
     let mut process = Process::settled(&mut cluster);
-    cluster.lose(TWO);
-    process.round(&mut cluster);
-    assert_eq!(process.round(&mut cluster).unwrap().released, [cluster.pbx]);
+    cluster.silence_host(TWO);
+    process.renew_and_report(&mut cluster);
+    assert_eq!(process.renew_and_report(&mut cluster).unwrap().released, [cluster.pbx]);
 
     cluster.revive(TWO);
     process.advance(&cluster, 2);
@@ -521,9 +521,9 @@ fn a_waiver_ends_after_a_renewal_and_is_never_used_again() {
         panic!()
     };
 
-    cluster.lose(TWO);
-    assert_eq!(process.round(&mut cluster).unwrap().released, []);
-    assert_eq!(process.round(&mut cluster).unwrap().released, [cluster.pbx]);
+    cluster.silence_host(TWO);
+    assert_eq!(process.renew_and_report(&mut cluster).unwrap().released, []);
+    assert_eq!(process.renew_and_report(&mut cluster).unwrap().released, [cluster.pbx]);
     assert_eq!(cluster.report(ONE, late.clone()), []);
     assert_eq!(
         cluster.first_grant(ONE).released,

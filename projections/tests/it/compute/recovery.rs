@@ -38,7 +38,7 @@ const LOST: &[&str] = &[
     // Servers, their data, and the work on them.
     "compute.servers",
     "compute.deleted",
-    "compute.jobs",
+    "compute.tasks",
     "compute.open",
     "compute.ended",
     "compute.points",
@@ -52,8 +52,8 @@ const LOST: &[&str] = &[
     "kept.servers",
     "customers.servers",
     "customers.owned",
-    "terms.remembered",
-    "terms.of_servers",
+    "customer_limits.remembered",
+    "customer_limits.of_servers",
     "outages.open",
     "runs",
     "copied_to",
@@ -83,12 +83,12 @@ impl Prng {
         choices[usize::try_from(self.below(choices.len() as u64)).unwrap()].clone()
     }
 
-    fn small(&mut self) -> u8 {
+    fn one_to_three(&mut self) -> u8 {
         u8::try_from(self.below(3)).unwrap() + 1
     }
 
     fn network(&mut self) -> ipnet::IpNet {
-        format!("203.0.113.{}/32", self.small()).parse().unwrap()
+        format!("203.0.113.{}/32", self.one_to_three()).parse().unwrap()
     }
 }
 
@@ -107,14 +107,14 @@ fn random_customer_command(prng: &mut Prng, state: &Compute, name: &str) -> Cust
         (1 | 5, _) => CustomerCommand::Suspend("toll fraud".to_owned()),
         (2 | 6, _) => CustomerCommand::Resume,
         (7, _) => {
-            CustomerCommand::SetLimits(vec![ServerOption::Processes(500 * u32::from(prng.small()))])
+            CustomerCommand::SetLimits(vec![ServerOption::Processes(500 * u32::from(prng.one_to_three()))])
         }
         (8, _) => CustomerCommand::Delist {
             list: AddressList::Deny,
             networks: vec![prng.network()],
         },
         (9, _) => CustomerCommand::Describe(DescriptionChange {
-            note: Some(format!("note {}", prng.small())),
+            note: Some(format!("note {}", prng.one_to_three())),
             ..DescriptionChange::default()
         }),
         _ => CustomerCommand::List {
@@ -127,7 +127,7 @@ fn random_customer_command(prng: &mut Prng, state: &Compute, name: &str) -> Cust
 }
 
 fn random_hosting_command(prng: &mut Prng, cluster: &Cluster, customer: String) -> ComputeCommand {
-    let number = prng.small();
+    let number = prng.one_to_three();
     let job = format!("job{number}");
     let selection = prng.pick(&[
         Selection::All,
@@ -138,7 +138,7 @@ fn random_hosting_command(prng: &mut Prng, cluster: &Cluster, customer: String) 
         name: job.clone(),
         selection,
         is_enabled: number != 1,
-        ..geo(2)
+        ..geo_schedule(2)
     };
     let is_new = cluster.state().plan(&job).is_none();
     let mode = prng.pick(&[
@@ -199,7 +199,7 @@ fn random_hosting_command(prng: &mut Prng, cluster: &Cluster, customer: String) 
 
 fn random_command(prng: &mut Prng, cluster: &Cluster) -> CommandBody {
     let customer = prng.pick(&CUSTOMERS).to_owned();
-    let number = prng.small();
+    let number = prng.one_to_three();
     let profile = Profile {
         email: format!("user{number}@example.net"),
         role: "partition-admin".to_owned(),
@@ -281,7 +281,7 @@ impl Cluster {
             until: self.world.now,
             usage,
         }];
-        self.world.pass(DAY);
+        self.world.advance_seconds(DAY);
         self.report(
             ONE,
             Report::Usage(UsageReport {
@@ -297,7 +297,7 @@ impl Cluster {
     fn saved_state(&self) -> Vec<Recorded> {
         let mut collector = Collector::new(&self.world.views, self.world.now);
         for (_, envelope) in self.world.log.iter() {
-            collector.take(envelope.clone()).unwrap();
+            collector.add_entry(envelope.clone()).unwrap();
         }
         collector.finish()
     }
@@ -310,7 +310,7 @@ impl Cluster {
             credential: None,
         };
         new.world.now = self.world.now;
-        new.world.pass(60);
+        new.world.advance_seconds(60);
         // Ids are derived from the numbers of commands.
         new.world.commands.clone_from(&self.world.commands);
         let addresses = vec![[10, 1, 0, 104].into()];
@@ -328,10 +328,10 @@ impl Cluster {
                 lease_seconds: 20,
             },
         );
-        new.world.pass(1);
+        new.world.advance_seconds(1);
 
         events.retain_mut(|recorded| {
-            state::fit(&mut recorded.event, ONE, &capabilities().pools).is_ok()
+            state::adapt_to_new_host(&mut recorded.event, ONE, &capabilities().pools).is_ok()
         });
         let event = StateRestored {
             previous: ClusterId::new([7; 16]),
@@ -344,7 +344,7 @@ impl Cluster {
             event: event.into(),
         });
         let (_, model_entry) = new.world.log[0].clone();
-        for (accepted_at, events) in state::entries(events, new.world.now) {
+        for (accepted_at, events) in state::split_into_entries(events, new.world.now) {
             let written = Envelope {
                 accepted_at,
                 events,
@@ -358,7 +358,7 @@ impl Cluster {
             new.world.views.evolve(index, &envelope);
             new.world.log.push((index, envelope));
         }
-        new.world.pass(1);
+        new.world.advance_seconds(1);
         new
     }
 
@@ -413,7 +413,7 @@ impl Cluster {
             recovered_at: self.state().recovered_at(),
             ..filter
         };
-        let query = Query::onwards(LogIndex::new(1), filter);
+        let query = Query::oldest_first_from(LogIndex::new(1), filter);
         let found = Index::default()
             .find(&self.world, &query, &self.world.views.hosts)
             .unwrap();
@@ -539,12 +539,12 @@ fn a_job_erases_nothing_until_its_server_is_restored_and_then_goes_on() {
         destination: Destination::Dataset("vault".to_owned()),
         selection: Selection::Listed(vec![lost.pbx]),
         is_enabled: true,
-        ..geo(1)
+        ..geo_schedule(1)
     };
     lost.grant(ComputeCommand::add_schedule(nightly));
     lost.grant(ComputeCommand::add_schedule(Schedule {
         is_enabled: true,
-        ..geo(2)
+        ..geo_schedule(2)
     }));
 
     let mut new = lost.recovered();
@@ -554,7 +554,7 @@ fn a_job_erases_nothing_until_its_server_is_restored_and_then_goes_on() {
     );
     let backups = (1..=3).map(|point| FoundRecoveryPoint {
         server: lost.pbx,
-        ..found(0, point, &lost.server("pbx").profile)
+        ..found_point(0, point, &lost.server("pbx").profile)
     });
     new.learn(RemoteReport::Found {
         dataset: "vault".to_owned(),
@@ -562,7 +562,7 @@ fn a_job_erases_nothing_until_its_server_is_restored_and_then_goes_on() {
     })
     .unwrap();
     for days in [1, 30, 400] {
-        new.world.pass(days * DAY);
+        new.world.advance_seconds(days * DAY);
         new.settle_all_work();
     }
     assert_eq!(new.state().points().count(), 3);
@@ -628,7 +628,7 @@ fn a_customer_reads_his_old_records_and_none_of_an_earlier_one_of_his_name() {
         let rights = accounts.rights_of(accounts.users().next().unwrap(), None);
         let until = Some(lost.world.model.last_accepted_at());
         cluster.audit_records(Filter {
-            reader: Reader::of(&rights, accounts),
+            reader: Reader::subject(&rights, accounts),
             until,
             ..Filter::default()
         })

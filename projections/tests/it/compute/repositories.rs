@@ -7,7 +7,7 @@ use projections::plan::remote::{RemoteStep, remote_step};
 
 use super::*;
 
-fn vault() -> RemoteCommand {
+fn add_vault_command() -> RemoteCommand {
     vault_at(main_pool(THREE))
 }
 
@@ -15,7 +15,7 @@ pub(super) fn vault_at(place: PoolRef) -> RemoteCommand {
     let dataset = Dataset {
         name: "vault".to_owned(),
         place,
-        retention: last(1),
+        retention: keep_last(1),
         tests_each_backup: false,
     };
     let repository = Repository {
@@ -31,8 +31,8 @@ pub(super) fn vault_at(place: PoolRef) -> RemoteCommand {
 
 fn with_repository() -> Cluster {
     let mut cluster = Cluster::new();
-    cluster.complete(ComputeCommand::Remote(vault()));
-    let [_, job] = backups(last(1), false);
+    cluster.complete(ComputeCommand::Remote(add_vault_command()));
+    let [_, job] = backups(keep_last(1), false);
     cluster.grant(job);
     cluster
 }
@@ -40,8 +40,8 @@ fn with_repository() -> Cluster {
 #[test]
 fn a_dataset_whose_repository_does_not_open_is_gone_again() {
     let mut cluster = Cluster::new();
-    cluster.ask_remote(vault()).unwrap();
-    cluster.answer(trouble(ProblemCode::Invalid));
+    cluster.try_remote_command(add_vault_command()).unwrap();
+    cluster.report_step_result(step_failure(ProblemCode::Invalid));
     assert!(
         cluster.state().dataset("vault").is_none() && cluster.state().repository("vault").is_none()
     );
@@ -53,9 +53,9 @@ fn an_expired_backup_is_removed_by_a_task_of_its_own_and_is_not_found_again_mean
     cluster.run("nightly");
     let first = cluster.state().points().next().unwrap().clone();
     assert_eq!(cluster.state().points_in_pools().count(), 0);
-    cluster.world.pass(60);
+    cluster.world.advance_seconds(60);
     cluster.grant(ComputeCommand::Run("nightly".to_owned()));
-    cluster.due();
+    cluster.run_due_work();
     cluster.work_until(None);
     assert!(
         cluster
@@ -68,7 +68,7 @@ fn an_expired_backup_is_removed_by_a_task_of_its_own_and_is_not_found_again_mean
     let copy = FoundRecoveryPoint {
         server: first.server,
         point: first.id,
-        ..found(0, 0, &first.profile)
+        ..found_point(0, 0, &first.profile)
     };
     assert_eq!(
         cluster
@@ -83,7 +83,7 @@ fn an_expired_backup_is_removed_by_a_task_of_its_own_and_is_not_found_again_mean
     cluster.pass_until(179);
     cluster.finish_runs();
     assert_ne!(cluster.task().work, TaskKind::Tidy("vault".to_owned()));
-    cluster.world.pass(60);
+    cluster.world.advance_seconds(60);
     cluster.finish_runs();
     assert_eq!(cluster.task().work, TaskKind::Tidy("vault".to_owned()));
     assert!(
@@ -122,7 +122,7 @@ fn a_backup_in_a_repository_replaces_the_data_of_its_server_which_is_kept_first(
     assert!(
         cluster
             .state()
-            .labelled(cluster.pbx, "before-rollback-1")
+            .snapshot_by_label(cluster.pbx, "before-rollback-1")
             .is_some()
     );
     let manifests = Manifests {
@@ -158,7 +158,7 @@ fn a_repository_that_fails_costs_a_server_no_data() {
     ] {
         let mut cluster = replacing_from_repository();
         cluster.work_until(Some(step));
-        cluster.answer(trouble(ProblemCode::Invalid));
+        cluster.report_step_result(step_failure(ProblemCode::Invalid));
         cluster.work_until(None);
         assert!(
             cluster.why_failed().contains(expected_text),
@@ -175,13 +175,13 @@ fn the_backups_of_a_deleted_server_expire_unless_they_were_found_or_the_reposito
         let RemoteCommand::AddRepository {
             mut dataset,
             repository,
-        } = vault()
+        } = add_vault_command()
         else {
             panic!()
         };
         dataset.retention = Retention {
             daily: 14,
-            ..last(Retention::RECENT)
+            ..keep_last(Retention::RECENT)
         };
         let define = RemoteCommand::DefineRepository {
             dataset,
@@ -190,21 +190,21 @@ fn the_backups_of_a_deleted_server_expire_unless_they_were_found_or_the_reposito
             never_deletes,
         };
         cluster.complete(ComputeCommand::Remote(define));
-        let [_, job] = backups(last(1), false);
+        let [_, job] = backups(keep_last(1), false);
         cluster.grant(job);
         cluster.run("nightly");
         let spec = cluster.server("pbx").profile.clone();
         cluster
             .learn(RemoteReport::Found {
                 dataset: "vault".to_owned(),
-                backups: vec![found(9, 1, &spec)],
+                backups: vec![found_point(9, 1, &spec)],
             })
             .unwrap();
         cluster.complete(ComputeCommand::Delete(cluster.pbx));
         let counts = [15, 2].map(|days| {
-            cluster.world.pass(days * DAY);
+            cluster.world.advance_seconds(days * DAY);
             for _ in 0..8 {
-                cluster.due();
+                cluster.run_due_work();
             }
             let state = cluster.state();
             state
@@ -227,7 +227,7 @@ fn the_list_of_backups_follows_the_repository() {
     cluster
         .learn(RemoteReport::Found {
             dataset: "vault".to_owned(),
-            backups: vec![found(9, 1, &spec), found(9, 2, &unusable)],
+            backups: vec![found_point(9, 1, &spec), found_point(9, 2, &unusable)],
         })
         .unwrap();
     assert_eq!(
@@ -255,16 +255,16 @@ fn an_address_with_a_password_is_refused_without_being_quoted() {
 #[test]
 fn the_state_is_due_after_each_run_and_after_a_day() {
     let mut cluster = Cluster::new();
-    let mut command = vault();
+    let mut command = add_vault_command();
     let RemoteCommand::AddRepository { repository, .. } = &mut command else {
         panic!()
     };
     repository.keeps_state = true;
     cluster.complete(ComputeCommand::Remote(command));
-    let [_, job] = backups(last(1), false);
+    let [_, job] = backups(keep_last(1), false);
     cluster.grant(job);
     let is_due_then_saved = |cluster: &mut Cluster, seconds| {
-        cluster.world.pass(seconds);
+        cluster.world.advance_seconds(seconds);
         let is_due = cluster
             .state()
             .repository("vault")
@@ -303,12 +303,12 @@ impl Cluster {
 
     /// Lets time pass until this minute of a day in UTC.
     fn pass_until(&mut self, minute: u64) {
-        self.world.pass(
+        self.world.advance_seconds(
             (DAY + 60 * minute - self.world.now.since(Timestamp::ZERO).as_secs() % DAY) % DAY,
         );
     }
 
-    fn examine(&mut self, refuses_removal: bool, integrity: Option<Integrity>) {
+    fn report_examined(&mut self, refuses_removal: bool, integrity: Option<Integrity>) {
         let examined = RepositoryExamined {
             dataset: "vault".to_owned(),
             refuses_removal,
@@ -321,7 +321,7 @@ impl Cluster {
     pub(super) fn run_due_tasks(&mut self, integrity: &Integrity) -> Vec<String> {
         let mut done = Vec::new();
         loop {
-            self.due();
+            self.run_due_work();
             let Some(work) = self
                 .state()
                 .open_tasks()
@@ -339,7 +339,7 @@ impl Cluster {
                         .reading
                         .map(|share| share.to_string()),
                 );
-                self.examine(false, Some(integrity.clone()));
+                self.report_examined(false, Some(integrity.clone()));
             }
             if matches!(work, TaskKind::RestoreTest { .. }) {
                 done.push("boot".to_owned());
@@ -354,7 +354,7 @@ fn another_share_is_read_each_night_and_a_backup_is_booted_each_cycle() {
     let mut cluster = Cluster::with_restore_tests();
     cluster.pass_until(120);
     let days = [0, 3_600, 3_600, DAY - 3_600, 43_200, 6 * DAY - 43_200 + 9].map(|seconds| {
-        cluster.world.pass(seconds);
+        cluster.world.advance_seconds(seconds);
         cluster.run_due_tasks(&Integrity::Whole).join(" ")
     });
     assert_eq!(days, ["boot", "1/64", "", "2/64", "", "3/64 boot"]);
@@ -373,7 +373,7 @@ fn a_check_gives_way_to_a_restore_and_begins_again_afterwards() {
     let mut cluster = Cluster::with_restore_tests();
     let point = cluster.state().points().next().unwrap().id;
     cluster
-        .ask_remote(RemoteCommand::CheckRepository("vault".to_owned()))
+        .try_remote_command(RemoteCommand::CheckRepository("vault".to_owned()))
         .unwrap();
     let name = Some("back".to_owned());
     cluster.grant(ComputeCommand::Restore {
@@ -399,7 +399,7 @@ fn a_check_gives_way_to_a_restore_and_begins_again_afterwards() {
 #[test]
 fn backups_and_the_tidying_follow_the_time_zone_of_the_cluster() {
     let mut cluster = Cluster::new();
-    cluster.complete(ComputeCommand::Remote(vault()));
+    cluster.complete(ComputeCommand::Remote(add_vault_command()));
     let backup = Some(BackupTarget::Dataset("vault".to_owned()));
     cluster.grant(ComputeCommand::SetDefaults(DefaultsChange {
         backup,
@@ -433,7 +433,7 @@ fn backups_and_the_tidying_follow_the_time_zone_of_the_cluster() {
 fn a_cluster_without_defaults_proves_nothing() {
     let mut cluster = with_repository();
     cluster.run("nightly");
-    cluster.world.pass(40 * DAY);
+    cluster.world.advance_seconds(40 * DAY);
     assert_eq!(cluster.run_due_tasks(&Integrity::Whole), [""; 0]);
     assert!(
         !cluster
@@ -452,10 +452,10 @@ fn a_host_rests_three_times_as_long_as_its_test_boot_took() {
     }));
     let backup = cluster.state().points().next().unwrap().id;
     cluster.grant(ComputeCommand::RestoreTest(backup));
-    cluster.world.pass(100);
+    cluster.world.advance_seconds(100);
     cluster.work_until(None);
     for (seconds, boots) in [(290, 0), (30, 1)] {
-        cluster.world.pass(seconds);
+        cluster.world.advance_seconds(seconds);
         assert_eq!(cluster.run_due_tasks(&Integrity::Whole).len(), boots);
     }
 }
@@ -475,17 +475,17 @@ fn a_restore_that_meets_damage_has_all_data_read_and_only_such_a_check_clears_it
     };
     let backup = cluster.state().points().next().unwrap().id;
     cluster.grant(ComputeCommand::RestoreTest(backup));
-    cluster.answer(Err(damage.clone()));
+    cluster.report_step_result(Err(damage.clone()));
     assert_eq!(cluster.run_due_tasks(&Integrity::Damaged(damage)), ["1/1"]);
     let RemoteCommand::AddRepository {
         dataset,
         repository,
-    } = vault()
+    } = add_vault_command()
     else {
         panic!()
     };
     cluster
-        .ask_remote(RemoteCommand::ChangeRepository {
+        .try_remote_command(RemoteCommand::ChangeRepository {
             dataset,
             repository,
         })
@@ -493,7 +493,7 @@ fn a_restore_that_meets_damage_has_all_data_read_and_only_such_a_check_clears_it
     cluster.run_due_tasks(&Integrity::Whole);
     assert!(is_damaged(&cluster));
     cluster
-        .ask_remote(RemoteCommand::CheckRepository("vault".to_owned()))
+        .try_remote_command(RemoteCommand::CheckRepository("vault".to_owned()))
         .unwrap();
     cluster.run_due_tasks(&Integrity::Whole);
     assert!(!is_damaged(&cluster));
@@ -503,18 +503,18 @@ fn a_restore_that_meets_damage_has_all_data_read_and_only_such_a_check_clears_it
 fn what_an_append_only_repository_keeps_is_listed_in_its_order_until_another_machine_prunes_it() {
     let mut cluster = with_repository();
     let run = |cluster: &mut Cluster| {
-        cluster.world.pass(60);
+        cluster.world.advance_seconds(60);
         cluster.run("nightly");
         cluster.state().points().last().unwrap().clone()
     };
     let first = run(&mut cluster);
     let second = run(&mut cluster);
-    cluster.examine(true, None);
+    cluster.report_examined(true, None);
     let copy = FoundRecoveryPoint {
         server: first.server,
         point: first.id,
         taken_at: first.taken_at,
-        ..found(0, 0, &first.profile)
+        ..found_point(0, 0, &first.profile)
     };
     cluster
         .learn(RemoteReport::Found {

@@ -45,7 +45,7 @@ impl Cluster {
         }
     }
 
-    fn deleted(&self) -> Vec<&str> {
+    fn deleted_server_names(&self) -> Vec<&str> {
         self.state()
             .kept_servers()
             .map(|kept| kept.server.profile.name.as_str())
@@ -69,16 +69,16 @@ fn a_deleted_server_frees_its_name_and_comes_back_under_its_id() {
         "--as NEW-NAME",
     );
     cluster.complete(ComputeCommand::Purge(successor));
-    assert_eq!(cluster.deleted(), ["pbx"]);
+    assert_eq!(cluster.deleted_server_names(), ["pbx"]);
 
     cluster.complete(ComputeCommand::Undelete {
         server: pbx,
         new_name: None,
     });
-    cluster.clean(ONE);
+    cluster.remove_leftovers(ONE);
     assert_eq!((cluster.server("pbx").id, cluster.nic("pbx")), (pbx, nic));
     assert_eq!(
-        (cluster.deleted().len(), cluster.state().points().count()),
+        (cluster.deleted_server_names().len(), cluster.state().points().count()),
         (0, 0)
     );
 }
@@ -92,12 +92,12 @@ fn kept_data_goes_after_seven_days_however_short_room_is() {
     ] {
         let mut cluster = Cluster::new();
         cluster.delete_pbx();
-        cluster.world.pass(seconds);
-        cluster.measure(ONE, 8, free_gib);
+        cluster.world.advance_seconds(seconds);
+        cluster.report_capacity(ONE, 8, free_gib);
         cluster.start_due();
-        cluster.clean(ONE);
+        cluster.remove_leftovers(ONE);
         assert_eq!(
-            [cluster.deleted().len(), cluster.state().points().count()],
+            [cluster.deleted_server_names().len(), cluster.state().points().count()],
             [usize::from(stays); 2]
         );
     }
@@ -108,13 +108,13 @@ fn a_customer_with_too_many_deleted_servers_loses_none_and_deletes_no_further_on
     let mut cluster = Cluster::new();
     cluster.add_customer("acme");
     for _ in 0..64 {
-        let server = cluster.create(new_in("acme", "a"));
+        let server = cluster.create(new_server_of("acme", "a"));
         cluster.complete(ComputeCommand::Delete(server));
     }
-    let server = cluster.create(new_in("acme", "a"));
+    let server = cluster.create(new_server_of("acme", "a"));
     cluster.refuse(ComputeCommand::Delete(server), "list_full", "--purge");
     cluster.run_acme_command(CustomerCommand::Remove);
-    assert_eq!(cluster.deleted().len(), 65);
+    assert_eq!(cluster.deleted_server_names().len(), 65);
 }
 
 #[test]
@@ -122,7 +122,7 @@ fn a_pool_without_room_for_the_snapshot_keeps_its_server_until_that_is_purged() 
     let mut cluster = Cluster::new();
     cluster.grant(ComputeCommand::Delete(cluster.pbx));
     cluster.work_until(Some(Step::Snapshot));
-    cluster.answer(Err(Problem::new(ProblemCode::NoSpace, "full")));
+    cluster.report_step_result(Err(Problem::new(ProblemCode::NoSpace, "full")));
     let outcome = cluster.task().end.map(|(_, outcome)| outcome);
     assert!(
         matches!(outcome, Some(TaskOutcome::Failed(problem)) if problem.detail.contains("--purge"))
@@ -130,7 +130,7 @@ fn a_pool_without_room_for_the_snapshot_keeps_its_server_until_that_is_purged() 
     assert!(cluster.server("pbx").is_on && cluster.state().leftovers().next().is_none());
     cluster.complete(ComputeCommand::Purge(cluster.pbx));
     assert_eq!(
-        (cluster.state().servers().count(), cluster.deleted().len()),
+        (cluster.state().servers().count(), cluster.deleted_server_names().len()),
         (0, 0)
     );
 }
@@ -139,7 +139,7 @@ fn a_pool_without_room_for_the_snapshot_keeps_its_server_until_that_is_purged() 
 fn a_removed_customer_comes_back_and_a_later_one_of_his_name_gets_nothing() {
     let mut cluster = Cluster::new();
     cluster.add_customer("acme");
-    let server = cluster.create(new_in("acme", "a"));
+    let server = cluster.create(new_server_of("acme", "a"));
     cluster.run_acme_command(CustomerCommand::Remove);
     let removed_at = cluster.state().kept_customers().next().unwrap().removed_at;
 
@@ -186,7 +186,7 @@ fn a_machine_takes_the_place_only_of_a_silent_host() {
         cluster.join_as_the_first().unwrap_err().code(),
         "name_taken"
     );
-    cluster.lose(ONE);
+    cluster.silence_host(ONE);
     let rejoined = cluster.join_as_the_first().unwrap();
     assert_eq!(
         (
@@ -206,8 +206,8 @@ fn an_old_volume_on_the_target_is_left_behind_and_fails_no_takeover() {
     let mut cluster = Cluster::new();
     cluster.replicate();
     cluster.grant(cluster.takeover(false));
-    cluster.answer(Err(Problem::new(ProblemCode::Invalid, VOLUME_IN_THE_WAY)));
-    cluster.clean(TWO);
+    cluster.report_step_result(Err(Problem::new(ProblemCode::Invalid, VOLUME_IN_THE_WAY)));
+    cluster.remove_leftovers(TWO);
     cluster.work_until(None);
     assert_eq!(cluster.server("pbx").place.host, TWO);
     assert!(

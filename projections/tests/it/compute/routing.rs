@@ -14,7 +14,7 @@ type FirstAndLastPort = (u16, u16);
 
 pub(super) const PUBLIC: IpAddr = IpAddr::V4(Ipv4Addr::new(203, 0, 113, 0));
 
-fn public(range: &str, gateway: &str, bridge: &str) -> ServerNetwork {
+fn public_network(range: &str, gateway: &str, bridge: &str) -> ServerNetwork {
     let range = range.parse().unwrap();
     let gateway = gateway.parse().unwrap();
     ServerNetwork {
@@ -39,7 +39,7 @@ fn add_routed(network: ServerNetwork, hook: Option<&str>) -> ComputeCommand {
 }
 
 pub(super) fn add_public(hook: Option<&str>) -> ComputeCommand {
-    add_routed(public("203.0.113.0/30", "169.254.1.1", "pal-public"), hook)
+    add_routed(public_network("203.0.113.0/30", "169.254.1.1", "pal-public"), hook)
 }
 
 pub(super) fn span(name: &str, spans: bool) -> ComputeCommand {
@@ -82,7 +82,7 @@ pub(super) fn new_on(network: &str, name: &str, host: HostId) -> NewServer {
 
 impl Cluster {
     pub(super) fn forward_pbx(&mut self, hook: Option<&str>) {
-        self.see(&[BridgeState::Missing; 3]);
+        self.report_bridges(&[BridgeState::Missing; 3]);
         self.grant(add_public(hook));
         self.grant(forward(self.pbx, (5060, 5060), 5060, Some(PUBLIC)));
         self.observe("pbx", Condition::Running(None));
@@ -100,18 +100,18 @@ impl Cluster {
         )
     }
 
-    fn claimed(&self) -> [usize; 3] {
+    fn claims_per_host(&self) -> [usize; 3] {
         [ONE, TWO, THREE].map(|host| claims(self.state(), host).len())
     }
 
     fn why_unreachable(&self, name: &str) -> Option<Unreachable> {
         self.state()
-            .unreachable(self.server(name))
+            .unreachable_address(self.server(name))
             .map(|(_, cause)| cause)
     }
 
     pub(super) fn move_pbx(&mut self, to: HostId) {
-        self.clean(to);
+        self.remove_leftovers(to);
         self.complete(ComputeCommand::Move {
             server: self.pbx,
             to: Some(to),
@@ -143,13 +143,13 @@ fn every_address_of_a_routed_range_is_given_but_that_of_forwards() {
         "network_full",
         "public",
     );
-    assert_eq!(cluster.claimed(), [1, 3, 0]);
+    assert_eq!(cluster.claims_per_host(), [1, 3, 0]);
 }
 
 #[test]
 fn no_host_takes_the_address_of_a_providers_gateway() {
     let mut cluster = Cluster::new();
-    let single = |bridge| public("203.0.113.7/32", "198.51.100.1", bridge);
+    let single = |bridge| public_network("203.0.113.7/32", "198.51.100.1", bridge);
     for (command, expected_text) in [
         (
             ComputeCommand::add_plain_network(single("pal-public")),
@@ -163,7 +163,7 @@ fn no_host_takes_the_address_of_a_providers_gateway() {
     ] {
         assert!(
             cluster
-                .ask(command)
+                .try_command(command)
                 .unwrap_err()
                 .to_string()
                 .contains(expected_text),
@@ -177,8 +177,8 @@ fn no_host_takes_the_address_of_a_providers_gateway() {
     );
     assert_eq!(
         (
-            cluster.state().is_own(&single("br7")),
-            cluster.state().follows(&single("br7"))
+            cluster.state().is_cluster_internal(&single("br7")),
+            cluster.state().address_failover_of(&single("br7"))
         ),
         (Some(false), AddressFailover::No)
     );
@@ -210,14 +210,14 @@ fn a_hook_runs_after_each_move_and_a_late_success_counts_for_nothing() {
         (None, &None)
     );
     cluster.move_pbx(TWO);
-    assert_eq!(cluster.claimed(), [0, 1, 0]);
+    assert_eq!(cluster.claims_per_host(), [0, 1, 0]);
     cluster.move_pbx(ONE);
     assert_eq!(cluster.report(ONE, late_success), []);
     assert_eq!(
         cluster.why_unreachable("pbx"),
         Some(Unreachable::HookPending)
     );
-    cluster.note_fault(THREE, HostFault::Route("public".to_owned()), true);
+    cluster.report_fault(THREE, HostFault::Route("public".to_owned()), true);
     cluster.refuse(
         ComputeCommand::Move {
             server: cluster.pbx,
@@ -240,15 +240,15 @@ fn a_shared_address_leaves_its_host_with_the_last_of_its_servers() {
         server: other,
         grace_seconds: None,
     });
-    cluster.lose(ONE);
+    cluster.silence_host(ONE);
     assert_eq!(
-        (cluster.claimed(), cluster.why_unreachable("pbx")),
+        (cluster.claims_per_host(), cluster.why_unreachable("pbx")),
         ([1, 0, 0], Some(Unreachable::HostDown))
     );
     cluster.revive(ONE);
     cluster.observe("other", Condition::Stopped(None));
     assert_eq!(
-        (cluster.claimed(), cluster.why_unreachable("pbx")),
+        (cluster.claims_per_host(), cluster.why_unreachable("pbx")),
         ([0, 1, 0], None)
     );
 }
@@ -264,15 +264,15 @@ fn an_address_stays_until_its_host_has_heard_that_the_last_forward_there_is_gone
         protocol: Protocol::Udp,
         ports: PortRange::single(5060),
     }));
-    assert_eq!(cluster.claimed(), [0, 0, 0]);
+    assert_eq!(cluster.claims_per_host(), [0, 0, 0]);
     cluster.observe("pbx", Condition::Running(None));
-    assert_eq!(cluster.claimed(), [0, 1, 0]);
+    assert_eq!(cluster.claims_per_host(), [0, 1, 0]);
 }
 
 #[test]
 fn a_forward_takes_no_port_that_is_in_use_and_at_a_host_it_is_a_gap() {
     let mut cluster = Cluster::protected(FailoverMode::Automatic);
-    cluster.see(&[BridgeState::Missing; 3]);
+    cluster.report_bridges(&[BridgeState::Missing; 3]);
     cluster.grant(forward(cluster.pbx, (10_000, 10_199), 10_000, None));
     for (ports, to_port, expected_text) in [
         ((4_000, 5_000), 4_000, "use port 4789"),
@@ -287,14 +287,14 @@ fn a_forward_takes_no_port_that_is_in_use_and_at_a_host_it_is_a_gap() {
         ((6_000, 5_000), 6_000, "is no port or range"),
     ] {
         let refusal = cluster
-            .ask(forward(cluster.pbx, ports, to_port, None))
+            .try_command(forward(cluster.pbx, ports, to_port, None))
             .unwrap_err()
             .to_string();
         assert!(refusal.contains(expected_text), "{refusal}");
     }
     assert!(
         cluster
-            .ask(span("lan", false))
+            .try_command(span("lan", false))
             .unwrap_err()
             .to_string()
             .contains("forwards")
@@ -315,7 +315,7 @@ fn a_forward_takes_no_port_that_is_in_use_and_at_a_host_it_is_a_gap() {
 #[test]
 fn the_servers_of_a_network_that_ends_at_each_host_stay_together() {
     let mut cluster = Cluster::protected(FailoverMode::Automatic);
-    cluster.see(&[BridgeState::Missing; 3]);
+    cluster.report_bridges(&[BridgeState::Missing; 3]);
     cluster.grant(span("lan", false));
     cluster.expect_gap(GapKind::AddressStays, "network set lan --span on");
     cluster.complete(
@@ -323,12 +323,12 @@ fn the_servers_of_a_network_that_ends_at_each_host_stay_together() {
             host: None,
             ..new("db")
         })
-        .anywhere(),
+        .on_any_host(),
     );
     assert_eq!(
         (
             cluster.server("db").place.host,
-            cluster.state().balance().len()
+            cluster.state().balancing_moves().len()
         ),
         (ONE, 0)
     );
@@ -336,11 +336,11 @@ fn the_servers_of_a_network_that_ends_at_each_host_stay_together() {
         cluster.state().move_warnings(cluster.server("pbx"))[0].0,
         MoveWarning::PartsServers
     );
-    cluster.lose(ONE);
+    cluster.silence_host(ONE);
     let hold = |cluster: &Cluster| {
         cluster
             .state()
-            .failover_of(cluster.server("pbx"), cluster.world.now)
+            .failover_decision(cluster.server("pbx"), cluster.world.now)
             .unwrap()
             .err()
     };

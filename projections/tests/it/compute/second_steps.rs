@@ -3,11 +3,11 @@
 use super::*;
 
 impl Cluster {
-    fn unseen(&self) -> Vec<HostId> {
+    fn hosts_with_unseen_points(&self) -> Vec<HostId> {
         let state = self.state();
         state
             .points()
-            .filter(|point| state.is_unseen(point))
+            .filter(|point| state.is_unexamined(point))
             .map(|point| point.place.host)
             .collect()
     }
@@ -16,15 +16,15 @@ impl Cluster {
 #[test]
 fn a_dead_host_keeps_the_data_of_a_deleted_server_until_a_person_has_looked() {
     let mut cluster = Cluster::new();
-    cluster.lose(ONE);
+    cluster.silence_host(ONE);
     cluster.grant(ComputeCommand::Delete(cluster.pbx));
-    cluster.world.pass(31);
+    cluster.world.advance_seconds(31);
     assert_eq!(cluster.start_due(), []);
-    assert!(cluster.state().named("pbx").is_none());
+    assert!(cluster.state().server_named("pbx").is_none());
     assert_eq!(cluster.state().ties_of(ONE).abandoned.len(), 1);
 
     cluster.revive(ONE);
-    assert_eq!(cluster.unseen(), [ONE]);
+    assert_eq!(cluster.hosts_with_unseen_points(), [ONE]);
     let point = cluster.state().points().next().unwrap().id;
     cluster.complete(ComputeCommand::Restore {
         point,
@@ -32,7 +32,7 @@ fn a_dead_host_keeps_the_data_of_a_deleted_server_until_a_person_has_looked() {
         nic: None,
         with_trunks: false,
     });
-    assert_eq!(cluster.unseen(), []);
+    assert_eq!(cluster.hosts_with_unseen_points(), []);
     assert_eq!(
         cluster.server("pbx").profile.trunks(),
         Trunks::On,
@@ -78,12 +78,12 @@ fn after_a_rollback_the_recovery_points_are_outdated_and_the_job_copies_at_once(
         server: cluster.pbx,
         label: "before".to_owned(),
     });
-    let snapshot = cluster.state().labelled(cluster.pbx, "before").unwrap().id;
+    let snapshot = cluster.state().snapshot_by_label(cluster.pbx, "before").unwrap().id;
     cluster.complete(ComputeCommand::Rollback(snapshot));
-    assert_eq!(cluster.exposure("pbx"), Some("outdated"));
-    cluster.due();
+    assert_eq!(cluster.protection_gap_of("pbx"), Some("outdated"));
+    cluster.run_due_work();
     cluster.finish_runs();
-    assert_eq!(cluster.exposure("pbx"), None);
+    assert_eq!(cluster.protection_gap_of("pbx"), None);
 }
 
 #[test]
@@ -93,7 +93,7 @@ fn a_move_to_the_host_with_the_recovery_points_leaves_one_on_the_former_host() {
         server: cluster.pbx,
         to: Some(TWO),
     });
-    cluster.clean(ONE);
+    cluster.remove_leftovers(ONE);
     let point = cluster
         .state()
         .best_recovery(cluster.server("pbx"))

@@ -1,19 +1,19 @@
 //! Names, addresses, placement, rights and the licence.
 
-use projections::audit::{Outcome, Record, Values};
+use projections::audit::{Outcome, Record, SettingHistory};
 use projections::license::LicenseFile;
 use ring::signature::{Ed25519KeyPair, KeyPair as _};
 
 use super::*;
 
-fn with_nic(nic: NicRequest) -> ComputeCommand {
+fn create_with_nic(nic: NicRequest) -> ComputeCommand {
     create(NewServer {
         nic,
         ..new("other")
     })
 }
 
-fn at(address: &str) -> NicRequest {
+fn nic_at(address: &str) -> NicRequest {
     NicRequest {
         address: Some(address.parse().unwrap()),
         ..NicRequest::default()
@@ -96,7 +96,7 @@ fn an_address_is_a_free_one_of_a_network() {
         ("10.1.0.102", "invalid_value", "host of the cluster"),
         ("10.2.0.9", "invalid_value", "palisade network list"),
     ] {
-        cluster.refuse(with_nic(at(address)), code, expected_text);
+        cluster.refuse(create_with_nic(nic_at(address)), code, expected_text);
     }
     cluster.complete(ComputeCommand::Delete(cluster.pbx));
     cluster.create(new("next"));
@@ -119,7 +119,7 @@ fn an_address_is_a_free_one_of_a_network() {
         nic: nic.clone(),
         ..new("small")
     });
-    cluster.refuse(with_nic(nic), "network_full", "tiny");
+    cluster.refuse(create_with_nic(nic), "network_full", "tiny");
 }
 
 #[test]
@@ -220,7 +220,7 @@ fn a_mac_address_is_a_nic_s_and_a_conflict_names_the_other_server() {
     ] {
         cluster.refuse(set_mac(other, wanted), code, expected_text);
         cluster.refuse(
-            with_nic(NicRequest {
+            create_with_nic(NicRequest {
                 mac: Some(wanted),
                 ..NicRequest::default()
             }),
@@ -254,7 +254,7 @@ fn a_takeover_keeps_the_mac_address_of_its_point_unless_that_is_in_use() {
         cluster.replicate();
         cluster.grant(set_mac(cluster.pbx, mac(1)));
         if is_in_use {
-            cluster.complete(with_nic(NicRequest {
+            cluster.complete(create_with_nic(NicRequest {
                 mac: Some(original_mac),
                 ..NicRequest::default()
             }));
@@ -271,7 +271,7 @@ fn a_takeover_keeps_the_mac_address_of_its_point_unless_that_is_in_use() {
             to,
             mac_held_by: is_in_use.then(|| "other".to_owned()),
         };
-        assert!(cluster.answer(Ok(Output::Done)).contains(&moved.into()));
+        assert!(cluster.report_step_result(Ok(Output::Done)).contains(&moved.into()));
         assert_eq!(cluster.nic("pbx").mac == original_mac, !is_in_use);
     }
 }
@@ -356,7 +356,7 @@ fn a_host_that_is_not_ready_names_the_command_that_helps() {
         "host_not_ready",
         "--kind qcow2",
     );
-    cluster.lose(TWO);
+    cluster.silence_host(TWO);
     cluster.refuse(create(on_two), "host_inactive", "palisade cluster status");
     cluster.report(
         ONE,
@@ -440,12 +440,12 @@ impl Cluster {
     }
 
     /// The audit record of the last entry.
-    fn record(&self) -> Option<Record> {
+    fn last_audit_record(&self) -> Option<Record> {
         let (index, envelope) = self.world.log.last().unwrap();
         Record::of(
             *index,
             envelope,
-            &Values::default(),
+            &SettingHistory::default(),
             &self.world.views.hosts,
         )
     }
@@ -479,7 +479,7 @@ fn the_audit_log_names_only_the_addresses_or_options_that_have_changed() {
     ] {
         cluster.grant(command);
         let changes = cluster
-            .record()
+            .last_audit_record()
             .unwrap()
             .changes
             .into_iter()
@@ -561,7 +561,7 @@ fn each_command_needs_its_privilege() {
         ),
         (
             "replication.edit",
-            copies.into_iter().chain(backups(last(1), false)).collect(),
+            copies.into_iter().chain(backups(keep_last(1), false)).collect(),
         ),
         ("only a host", vec![ComputeCommand::Report(Report::Due)]),
     ] {
@@ -633,7 +633,7 @@ fn a_customer_sees_and_names_only_its_own() {
         "a virtual server of another customer",
     );
     cluster.refuse(
-        with_nic(at("10.1.0.9")),
+        create_with_nic(nic_at("10.1.0.9")),
         "invalid_value",
         "no network that this server can use",
     );
@@ -652,7 +652,7 @@ fn a_customer_sees_and_names_only_its_own() {
 fn a_restored_server_gets_its_former_nic_but_no_network_of_another_customer() {
     let mut cluster = Cluster::new();
     let nic = cluster.nic("pbx");
-    for command in backups(last(1), false) {
+    for command in backups(keep_last(1), false) {
         cluster.grant(command);
     }
     cluster.run("nightly");
@@ -703,12 +703,12 @@ fn an_expired_licence_refuses_what_is_new_and_protects_what_exists() {
         by: Actor::System,
     };
     cluster.order(CommandBody::License(Box::new(applied.into())));
-    cluster.world.pass(14 * 86_400);
-    cluster.grant(ComputeCommand::add_schedule(geo(2)));
-    cluster.world.pass(86_400);
+    cluster.world.advance_seconds(14 * 86_400);
+    cluster.grant(ComputeCommand::add_schedule(geo_schedule(2)));
+    cluster.world.advance_seconds(86_400);
     let schedule = ComputeCommand::add_schedule(Schedule {
         name: "more".to_owned(),
-        ..geo(1)
+        ..geo_schedule(1)
     });
     for command in [create(new("a")), clone_of(cluster.pbx, "a"), schedule] {
         cluster.refuse(command, "license_expired", "palisade update-license");
@@ -764,7 +764,7 @@ fn the_audit_log_has_each_wish_and_each_end_and_no_step() {
         (create(new("pbx")), "vps.add", Some("task.end")),
     ] {
         cluster.grant(command);
-        let record = cluster.record().unwrap();
+        let record = cluster.last_audit_record().unwrap();
         assert_eq!(
             (record.action, record.customers),
             (request_action, vec![SYSTEM.to_owned()])
@@ -776,21 +776,21 @@ fn the_audit_log_has_each_wish_and_each_end_and_no_step() {
         if request_action == "vps.move" {
             cluster.work_until(Some(Step::Start));
             assert_eq!(
-                cluster.record().map(|record| record.action),
+                cluster.last_audit_record().map(|record| record.action),
                 Some("vps.switch-host")
             );
         }
         if end_action.is_some() {
             cluster.work_until(None);
-            assert_eq!(cluster.record().map(|record| record.action), end_action);
+            assert_eq!(cluster.last_audit_record().map(|record| record.action), end_action);
         }
     }
     cluster.grant(clone_of(cluster.server("pbx").id, "copy"));
-    cluster.answer(Ok(Output::Done));
-    assert_eq!(cluster.record(), None);
-    cluster.answer(trouble(ProblemCode::NoSpace));
-    assert!(cluster.record().unwrap().sentence.contains("it broke"));
+    cluster.report_step_result(Ok(Output::Done));
+    assert_eq!(cluster.last_audit_record(), None);
+    cluster.report_step_result(step_failure(ProblemCode::NoSpace));
+    assert!(cluster.last_audit_record().unwrap().sentence.contains("it broke"));
     cluster.grant(ComputeCommand::Delete(cluster.server("pbx").id));
-    cluster.answer(trouble(ProblemCode::EngineFailed));
-    assert_eq!(cluster.record().unwrap().result, Outcome::Error);
+    cluster.report_step_result(step_failure(ProblemCode::EngineFailed));
+    assert_eq!(cluster.last_audit_record().unwrap().result, Outcome::Error);
 }

@@ -7,7 +7,7 @@ use projections::readiness::{GapKind, Readiness};
 
 use super::*;
 
-fn shared(host: HostId) -> PoolRef {
+fn shared_pool(host: HostId) -> PoolRef {
     PoolRef {
         host,
         pool: "shared".to_owned(),
@@ -39,15 +39,15 @@ impl Cluster {
     fn on_ceph() -> Self {
         let mut cluster = Self::new();
         for host in [ONE, TWO, THREE] {
-            cluster.share(host, "fsid/pbx");
-            cluster.promise(host, None);
+            cluster.report_shared_pool(host, "fsid/pbx");
+            cluster.log_lease_policy(host, None);
         }
         cluster.complete(ComputeCommand::MoveToPool {
             server: cluster.pbx,
-            to: shared(ONE),
+            to: shared_pool(ONE),
             idle_seconds: None,
         });
-        cluster.clean(ONE);
+        cluster.remove_leftovers(ONE);
         cluster.complete(ComputeCommand::Snapshot {
             server: cluster.pbx,
             label: "before".to_owned(),
@@ -63,13 +63,13 @@ impl Cluster {
     /// is removed.
     pub(super) fn with_an_orphan() -> Self {
         let mut cluster = Self::new();
-        cluster.share(ONE, "fsid/pbx");
+        cluster.report_shared_pool(ONE, "fsid/pbx");
         cluster.complete(ComputeCommand::MoveToPool {
             server: cluster.pbx,
-            to: shared(ONE),
+            to: shared_pool(ONE),
             idle_seconds: None,
         });
-        cluster.clean(ONE);
+        cluster.remove_leftovers(ONE);
         cluster.complete(ComputeCommand::Snapshot {
             server: cluster.pbx,
             label: "before".to_owned(),
@@ -79,17 +79,17 @@ impl Cluster {
             to: main_pool(THREE),
             idle_seconds: None,
         });
-        cluster.clean(THREE);
-        cluster.lose(ONE);
+        cluster.remove_leftovers(THREE);
+        cluster.silence_host(ONE);
         cluster.order(CommandBody::RemoveHost { host: ONE });
         cluster
     }
 
-    pub(super) fn share(&mut self, host: HostId, location: &str) {
+    pub(super) fn report_shared_pool(&mut self, host: HostId, location: &str) {
         let mut capabilities = capabilities();
         let location = location.to_owned();
         capabilities.pools.push(Pool {
-            name: shared(host).pool,
+            name: shared_pool(host).pool,
             kind: StoreKind::Rbd,
             location,
             missing_prerequisite: None,
@@ -106,10 +106,10 @@ impl Cluster {
     /// Checks where `pbx` and its snapshot are, and that the first host only has to detach.
     #[track_caller]
     fn expect_image_on(&self, host: HostId) {
-        assert_eq!(self.server("pbx").place, shared(host));
+        assert_eq!(self.server("pbx").place, shared_pool(host));
         assert_eq!(
-            self.state().labelled(self.pbx, "before").unwrap().place,
-            shared(host)
+            self.state().snapshot_by_label(self.pbx, "before").unwrap().place,
+            shared_pool(host)
         );
         let leftovers = Vec::from_iter(
             self.state()
@@ -127,7 +127,7 @@ impl Cluster {
 fn the_fenced_clients_are_in_the_log_before_a_failover_gives_the_server_away() {
     let mut cluster = Cluster::on_ceph();
     let fenced = Output::Fenced(vec!["10.1.0.101:0/7".to_owned()]);
-    cluster.lose(ONE);
+    cluster.silence_host(ONE);
     cluster.report(THREE, Report::FailOver(cluster.pbx));
     assert_eq!(
         cluster.task().steps(),
@@ -135,7 +135,7 @@ fn the_fenced_clients_are_in_the_log_before_a_failover_gives_the_server_away() {
     );
     cluster.work_until(Some(Step::Stop));
     cluster.report(THREE, Report::Lapsed(cluster.task().id));
-    cluster.answer(Ok(fenced.clone()));
+    cluster.report_step_result(Ok(fenced.clone()));
     assert_eq!(
         (
             cluster.task().output_of(Step::Fence),
@@ -174,10 +174,10 @@ fn a_trouble_of_ceph_moves_no_server() {
         ONE,
         cluster
             .state()
-            .fault_report(ONE, HostFault::Pool(shared(ONE).pool), true)
+            .fault_report(ONE, HostFault::Pool(shared_pool(ONE).pool), true)
             .unwrap(),
     );
-    cluster.world.pass(600);
+    cluster.world.advance_seconds(600);
     assert_eq!(cluster.report(THREE, Report::FailOver(cluster.pbx)), []);
 }
 
@@ -186,12 +186,12 @@ fn what_a_shared_pool_cannot_do_is_refused() {
     let mut cluster = Cluster::on_ceph();
     let pbx = cluster.pbx;
     let name = "vault".to_owned();
-    cluster.share(THREE, "other/pbx");
+    cluster.report_shared_pool(THREE, "other/pbx");
     for (command, expected_text) in [
         (
             ComputeCommand::MoveToPool {
                 server: pbx,
-                to: shared(ONE),
+                to: shared_pool(ONE),
                 idle_seconds: None,
             },
             "has pbx already",
@@ -207,14 +207,14 @@ fn what_a_shared_pool_cannot_do_is_refused() {
         (
             ComputeCommand::AddDataset(Dataset {
                 name,
-                place: shared(TWO),
-                retention: last(1),
+                place: shared_pool(TWO),
+                retention: keep_last(1),
                 tests_each_backup: false,
             }),
             "holds only servers",
         ),
     ] {
-        let refusal = cluster.ask(command).unwrap_err().to_string();
+        let refusal = cluster.try_command(command).unwrap_err().to_string();
         assert!(refusal.contains(expected_text), "{refusal}");
     }
     cluster.complete(ComputeCommand::MoveToPool {
@@ -222,11 +222,11 @@ fn what_a_shared_pool_cannot_do_is_refused() {
         to: main_pool(ONE),
         idle_seconds: None,
     });
-    cluster.clean(ONE);
+    cluster.remove_leftovers(ONE);
     cluster.refuse(
         ComputeCommand::MoveToPool {
             server: pbx,
-            to: shared(TWO),
+            to: shared_pool(TWO),
             idle_seconds: None,
         },
         "still_in_use",
@@ -250,7 +250,7 @@ fn a_server_is_safe_from_its_host_and_still_needs_a_backup() {
         Some(GapKind::NotBackedUp)
     );
     for host in [TWO, THREE] {
-        cluster.share(host, "other/pbx");
+        cluster.report_shared_pool(host, "other/pbx");
     }
     cluster.expect_gap(GapKind::PoolNotShared, "storage list");
 }
@@ -265,18 +265,18 @@ fn the_defaults_copy_a_server_only_while_its_pool_is_local() {
         to: main_pool(ONE),
         idle_seconds: None,
     });
-    cluster.clean(ONE);
+    cluster.remove_leftovers(ONE);
     cluster.settle_copies();
     assert_eq!(cluster.gaps(), []);
 }
 
 #[test]
 fn the_key_is_kept_only_until_the_end_of_its_task() {
-    for result in [Ok(Output::Done), trouble(ProblemCode::Invalid)] {
+    for result in [Ok(Output::Done), step_failure(ProblemCode::Invalid)] {
         let mut cluster = Cluster::new();
         cluster.grant(make_pool(StoreKind::Rbd));
         assert_eq!(cluster.state().secret_keys(), [sealed().key].into());
-        cluster.answer(result);
+        cluster.report_step_result(result);
         assert_eq!(cluster.state().secret_keys(), [].into());
     }
 }
@@ -346,7 +346,7 @@ fn a_deletion_after_an_undone_move_attaches_the_image_first() {
         )
     };
     assert!(attaches(&cluster));
-    cluster.lose(ONE);
+    cluster.silence_host(ONE);
     cluster.start_due();
     assert!(cluster.state().server(cluster.pbx).is_none() && attaches(&cluster));
 }
@@ -363,21 +363,21 @@ fn another_host_inherits_the_snapshots_that_a_removed_host_had_in_ceph() {
         to: local,
         idle_seconds: None,
     });
-    cluster.clean(THREE);
-    cluster.lose(ONE);
+    cluster.remove_leftovers(THREE);
+    cluster.silence_host(ONE);
     assert!(cluster.state().ties_of(ONE).copies.is_empty());
     cluster.order(CommandBody::RemoveHost { host: ONE });
     assert_eq!(
         cluster
             .state()
-            .labelled(cluster.pbx, "before")
+            .snapshot_by_label(cluster.pbx, "before")
             .unwrap()
             .place,
-        shared(TWO)
+        shared_pool(TWO)
     );
     let image = cluster
         .state()
-        .image_to_inherit(cluster.pbx, &shared(TWO))
+        .image_to_inherit(cluster.pbx, &shared_pool(TWO))
         .unwrap();
     assert_eq!(
         (image.place.host, image.remains),
@@ -388,8 +388,8 @@ fn another_host_inherits_the_snapshots_that_a_removed_host_had_in_ceph() {
 #[test]
 fn backups_in_a_repository_outlive_the_image_at_the_place_of_their_dataset() {
     let mut cluster = Cluster::on_ceph();
-    cluster.complete(ComputeCommand::Remote(repositories::vault_at(shared(ONE))));
-    let [_, job] = backups(last(1), false);
+    cluster.complete(ComputeCommand::Remote(repositories::vault_at(shared_pool(ONE))));
+    let [_, job] = backups(keep_last(1), false);
     cluster.grant(job);
     cluster.run("nightly");
     cluster.complete(ComputeCommand::MoveToPool {
@@ -397,8 +397,8 @@ fn backups_in_a_repository_outlive_the_image_at_the_place_of_their_dataset() {
         to: main_pool(THREE),
         idle_seconds: None,
     });
-    cluster.clean(THREE);
-    cluster.lose(ONE);
+    cluster.remove_leftovers(THREE);
+    cluster.silence_host(ONE);
     cluster.order(CommandBody::RemoveHost { host: ONE });
     let kept = cluster
         .state()
@@ -410,19 +410,19 @@ fn backups_in_a_repository_outlive_the_image_at_the_place_of_their_dataset() {
 #[test]
 fn an_image_waits_for_the_next_host_that_gets_its_pool() {
     let mut cluster = Cluster::with_an_orphan();
-    cluster.share(THREE, "fsid/another");
+    cluster.report_shared_pool(THREE, "fsid/another");
     assert_eq!(
         cluster.state().orphans(),
-        [(cluster.pbx, shared(ONE))].into()
+        [(cluster.pbx, shared_pool(ONE))].into()
     );
-    cluster.share(TWO, "fsid/pbx");
+    cluster.report_shared_pool(TWO, "fsid/pbx");
     assert_eq!(
         cluster
             .state()
-            .labelled(cluster.pbx, "before")
+            .snapshot_by_label(cluster.pbx, "before")
             .unwrap()
             .place,
-        shared(TWO)
+        shared_pool(TWO)
     );
     assert!(matches!(
         cluster.actions(TWO)[..],

@@ -10,7 +10,7 @@ fn name() -> String {
     "other".to_owned()
 }
 
-fn paired(secret: u8, pin: u8) -> RemoteReport {
+fn paired_report(secret: u8, pin: u8) -> RemoteReport {
     RemoteReport::Paired {
         site: name(),
         secret_hash: [secret; 32],
@@ -19,7 +19,7 @@ fn paired(secret: u8, pin: u8) -> RemoteReport {
 }
 
 impl Cluster {
-    fn inviting(quota_bytes: Option<u64>) -> Self {
+    fn with_invitation(quota_bytes: Option<u64>) -> Self {
         let mut cluster = Self::new();
         let policy = SourceChange {
             quota_bytes,
@@ -34,13 +34,13 @@ impl Cluster {
             customer: None,
             policy,
         };
-        cluster.ask_remote(RemoteCommand::Invite(new)).unwrap();
+        cluster.try_remote_command(RemoteCommand::Invite(new)).unwrap();
         cluster
     }
 
     pub(super) fn as_site(quota_bytes: Option<u64>) -> Self {
-        let mut cluster = Self::inviting(quota_bytes);
-        cluster.learn(paired(7, 8)).unwrap();
+        let mut cluster = Self::with_invitation(quota_bytes);
+        cluster.learn(paired_report(7, 8)).unwrap();
         cluster
     }
 
@@ -54,14 +54,14 @@ impl Cluster {
             address: "192.0.2.7:7443".to_owned(),
         };
         cluster
-            .ask_remote(RemoteCommand::AddSite {
+            .try_remote_command(RemoteCommand::AddSite {
                 name: name(),
                 pairing,
             })
             .unwrap();
         cluster.grant(ComputeCommand::add_schedule(Schedule {
             destination: Destination::Site(name(), 2),
-            ..geo(2)
+            ..geo_schedule(2)
         }));
         cluster.run("geo");
         cluster
@@ -75,10 +75,10 @@ impl Cluster {
             network: "voice".to_owned(),
             address: [192, 0, 2, 77].into(),
         }];
-        found(9, point, &spec)
+        found_point(9, point, &spec)
     }
 
-    pub(super) fn offer(&mut self, copy: &FoundRecoveryPoint) -> Result<Vec<Event>, Rejection> {
+    pub(super) fn offer_point(&mut self, copy: &FoundRecoveryPoint) -> Result<Vec<Event>, Rejection> {
         self.learn(RemoteReport::Offered {
             site: name(),
             copy: Box::new(copy.clone()),
@@ -87,9 +87,9 @@ impl Cluster {
         })
     }
 
-    fn receive(&mut self, point: u8) -> Result<Vec<Event>, Rejection> {
+    fn receive_point(&mut self, point: u8) -> Result<Vec<Event>, Rejection> {
         let copy = self.copy_of_source(point);
-        self.offer(&copy)?;
+        self.offer_point(&copy)?;
         self.learn(RemoteReport::Received {
             site: name(),
             copy: Box::new(copy),
@@ -98,7 +98,7 @@ impl Cluster {
         })
     }
 
-    fn kept(&self) -> Vec<u8> {
+    fn kept_point_numbers(&self) -> Vec<u8> {
         self.state()
             .points_from_site(SOURCE_SERVER)
             .map(|point| point.id.get()[0])
@@ -106,10 +106,10 @@ impl Cluster {
     }
 
     /// A site that runs the source's server as `pbx-other`.
-    fn serving() -> Self {
+    fn site_after_takeover() -> Self {
         let mut site = Self::as_site(None);
-        site.receive(1).unwrap();
-        site.ask_remote(RemoteCommand::MapNetwork {
+        site.receive_point(1).unwrap();
+        site.try_remote_command(RemoteCommand::MapNetwork {
             source: name(),
             network: "voice".to_owned(),
             local_network: Some("lan".to_owned()),
@@ -141,7 +141,7 @@ impl Cluster {
         self.work_until(None);
     }
 
-    pub(super) fn hear(&mut self, taken_over: &[ServerId]) -> Vec<Event> {
+    pub(super) fn report_site_answer(&mut self, taken_over: &[ServerId]) -> Vec<Event> {
         let reported = self.state().returned_from("other");
         self.learn(RemoteReport::SiteAnswered {
             site: name(),
@@ -154,30 +154,30 @@ impl Cluster {
 
 #[test]
 fn an_invitation_pairs_one_key_within_a_day() {
-    let mut site = Cluster::inviting(None);
+    let mut site = Cluster::with_invitation(None);
     assert!(
-        site.learn(paired(1, 8))
+        site.learn(paired_report(1, 8))
             .unwrap_err()
             .to_string()
             .contains("is not valid")
     );
-    site.learn(paired(7, 8)).unwrap();
+    site.learn(paired_report(7, 8)).unwrap();
     assert_eq!(
-        site.learn(paired(7, 8)).unwrap(),
+        site.learn(paired_report(7, 8)).unwrap(),
         [],
         "the same key may have missed the answer"
     );
     assert!(
-        site.learn(paired(7, 9))
+        site.learn(paired_report(7, 9))
             .unwrap_err()
             .to_string()
             .contains("was used already")
     );
 
-    let mut late = Cluster::inviting(None);
-    late.world.pass(INVITATION_LASTS.as_secs() + 1);
+    let mut late = Cluster::with_invitation(None);
+    late.world.advance_seconds(INVITATION_LASTS.as_secs() + 1);
     assert!(
-        late.learn(paired(7, 8))
+        late.learn(paired_report(7, 8))
             .unwrap_err()
             .to_string()
             .contains("has expired")
@@ -192,8 +192,8 @@ fn a_point_that_the_next_one_does_not_build_on_is_held_for_a_week() {
         (None, vec![1, 2, 4]),
     ] {
         let mut site = Cluster::as_site(None);
-        site.receive(1).unwrap();
-        site.receive(2).unwrap();
+        site.receive_point(1).unwrap();
+        site.receive_point(2).unwrap();
         let base = base.map(|point| site.copy_of_source(point).point);
         site.learn(RemoteReport::BuiltOn {
             source: name(),
@@ -201,12 +201,12 @@ fn a_point_that_the_next_one_does_not_build_on_is_held_for_a_week() {
             base,
         })
         .unwrap();
-        site.receive(3).unwrap();
-        site.receive(4).unwrap();
-        assert_eq!(site.kept(), kept);
-        site.world.pass(8 * 86_400);
-        site.receive(5).unwrap();
-        assert_eq!(site.kept(), [5]);
+        site.receive_point(3).unwrap();
+        site.receive_point(4).unwrap();
+        assert_eq!(site.kept_point_numbers(), kept);
+        site.world.advance_seconds(8 * 86_400);
+        site.receive_point(5).unwrap();
+        assert_eq!(site.kept_point_numbers(), [5]);
     }
 }
 
@@ -214,7 +214,7 @@ fn a_point_that_the_next_one_does_not_build_on_is_held_for_a_week() {
 fn a_source_that_sends_only_whole_points_has_a_bounded_number_held() {
     let mut site = Cluster::as_site(None);
     for point in 1..=20 {
-        site.receive(point).unwrap();
+        site.receive_point(point).unwrap();
         site.learn(RemoteReport::BuiltOn {
             source: name(),
             server: SOURCE_SERVER,
@@ -222,34 +222,34 @@ fn a_source_that_sends_only_whole_points_has_a_bounded_number_held() {
         })
         .unwrap();
     }
-    assert_eq!(site.kept(), [1, 2, 3, 4, 5, 6, 7, 8, 20]);
+    assert_eq!(site.kept_point_numbers(), [1, 2, 3, 4, 5, 6, 7, 8, 20]);
 }
 
 #[test]
 fn a_source_that_floods_the_site_displaces_no_first_point_of_an_hour_or_a_day() {
     let mut site = Cluster::as_site(None);
-    site.receive(1).unwrap();
-    site.world.pass(3_600);
+    site.receive_point(1).unwrap();
+    site.world.advance_seconds(3_600);
     for point in 2..=100 {
-        site.receive(point).unwrap();
+        site.receive_point(point).unwrap();
     }
-    assert_eq!(site.kept(), [1, 2, 100]);
-    site.world.pass(2 * 86_400);
-    site.receive(101).unwrap();
-    assert_eq!(site.kept(), [1, 101]);
-    site.world.pass(6 * 86_400);
-    site.receive(102).unwrap();
-    assert_eq!(site.kept(), [101, 102]);
+    assert_eq!(site.kept_point_numbers(), [1, 2, 100]);
+    site.world.advance_seconds(2 * 86_400);
+    site.receive_point(101).unwrap();
+    assert_eq!(site.kept_point_numbers(), [1, 101]);
+    site.world.advance_seconds(6 * 86_400);
+    site.receive_point(102).unwrap();
+    assert_eq!(site.kept_point_numbers(), [101, 102]);
 }
 
 #[test]
 fn a_source_cannot_exceed_its_quota_or_name_what_is_not_its_own() {
     let mut site = Cluster::as_site(Some(5 << 19));
     for point in 1..=2 {
-        drop(site.receive(point).unwrap());
+        drop(site.receive_point(point).unwrap());
     }
-    assert_eq!(site.receive(3).unwrap_err().code(), "quota_exceeded");
-    assert_eq!(site.kept(), [1, 2]);
+    assert_eq!(site.receive_point(3).unwrap_err().code(), "quota_exceeded");
+    assert_eq!(site.kept_point_numbers(), [1, 2]);
 
     let mut site = Cluster::as_site(None);
     site.replicate();
@@ -265,7 +265,7 @@ fn a_source_cannot_exceed_its_quota_or_name_what_is_not_its_own() {
             ..copy.clone()
         },
     ] {
-        assert_eq!(site.offer(&stolen).unwrap_err().code(), "already_exists");
+        assert_eq!(site.offer_point(&stolen).unwrap_err().code(), "already_exists");
     }
     let unoffered = RemoteReport::Received {
         site: name(),
@@ -286,7 +286,7 @@ fn a_source_cannot_exceed_its_quota_or_name_what_is_not_its_own() {
 #[test]
 fn a_takeover_needs_a_mapped_network_and_keeps_the_host_part_and_the_mac_address() {
     let mut unmapped = Cluster::as_site(None);
-    unmapped.receive(1).unwrap();
+    unmapped.receive_point(1).unwrap();
     let take_over = ComputeCommand::Remote(RemoteCommand::TakeOver {
         server: SOURCE_SERVER,
         point: None,
@@ -297,19 +297,19 @@ fn a_takeover_needs_a_mapped_network_and_keeps_the_host_part_and_the_mac_address
         "palisade site map other voice --to NETWORK",
     );
 
-    let mut site = Cluster::serving();
+    let mut site = Cluster::site_after_takeover();
     let nic = site.nic("pbx-other");
     assert_eq!(
         (nic.mac, nic.addresses[0].address.to_string()),
         (mac(7), "10.1.0.77".to_owned())
     );
     site.refuse(take_over, "taken_over", "already");
-    assert_eq!(site.receive(2).unwrap_err().code(), "taken_over");
+    assert_eq!(site.receive_point(2).unwrap_err().code(), "taken_over");
 }
 
 #[test]
 fn a_site_removes_its_server_only_after_the_source_has_named_the_last_snapshot() {
-    let mut site = Cluster::serving();
+    let mut site = Cluster::site_after_takeover();
     let last = RecoveryPointId::new([2; 16]);
     let status =
         |open: &[ServerId], done: &[(ServerId, RecoveryPointId)]| RemoteReport::Failbacks {
@@ -338,7 +338,7 @@ fn a_site_removes_its_server_only_after_the_source_has_named_the_last_snapshot()
     site.give_last_snapshot(newer);
     site.learn(status(&[], &[(SOURCE_SERVER, newer)])).unwrap();
     site.work_until(None);
-    assert!(site.state().server(SOURCE_SERVER).is_none() && site.kept().contains(&3));
+    assert!(site.state().server(SOURCE_SERVER).is_none() && site.kept_point_numbers().contains(&3));
 }
 
 #[test]
@@ -347,7 +347,7 @@ fn a_source_stops_what_the_site_runs_and_keeps_its_own_data_at_the_failback() {
     let pbx = source.pbx;
     let unsent = source.create(new("unsent"));
     source.grant(ComputeCommand::RemoveSchedule("geo".to_owned()));
-    source.hear(&[unsent]);
+    source.report_site_answer(&[unsent]);
     assert!(
         source.server("unsent").is_on,
         "a site stops no server that was not sent to it"
@@ -356,7 +356,7 @@ fn a_source_stops_what_the_site_runs_and_keeps_its_own_data_at_the_failback() {
     let mut source = Cluster::as_source();
     let fail_back = ComputeCommand::Remote(RemoteCommand::FailBack(pbx));
     source.refuse(fail_back.clone(), "not_taken_over", "pbx");
-    source.hear(&[pbx]);
+    source.report_site_answer(&[pbx]);
     assert!(!source.server("pbx").is_on);
     source.refuse(
         ComputeCommand::Start(pbx),
@@ -366,33 +366,33 @@ fn a_source_stops_what_the_site_runs_and_keeps_its_own_data_at_the_failback() {
 
     source.grant(fail_back.clone());
     source.work_until(Some(Step::LastFetch));
-    source.answer(trouble(ProblemCode::Invalid));
+    source.report_step_result(step_failure(ProblemCode::Invalid));
     assert!(!source.server("pbx").is_on && source.state().taken_over_by(pbx).is_some());
 
     source.complete(fail_back);
     assert!(source.server("pbx").is_on && source.state().taken_over_by(pbx).is_none());
-    assert!(source.state().labelled(pbx, "left-behind-1").is_some());
-    source.hear(&[]);
+    assert!(source.state().snapshot_by_label(pbx, "left-behind-1").is_some());
+    source.report_site_answer(&[]);
     assert_eq!(source.state().returned_from("other"), []);
 }
 
 #[test]
 fn a_source_is_removed_with_its_points_only_on_request() {
     let mut site = Cluster::as_site(None);
-    site.receive(1).unwrap();
-    site.ask_remote(RemoteCommand::RemoveSite {
+    site.receive_point(1).unwrap();
+    site.try_remote_command(RemoteCommand::RemoveSite {
         name: name(),
         with_points: false,
     })
     .unwrap();
     assert_eq!(
-        (site.state().site("other").unwrap().site.pin, site.kept()),
+        (site.state().site("other").unwrap().site.pin, site.kept_point_numbers()),
         (None, vec![1])
     );
-    site.ask_remote(RemoteCommand::RemoveSite {
+    site.try_remote_command(RemoteCommand::RemoveSite {
         name: name(),
         with_points: true,
     })
     .unwrap();
-    assert!(site.state().site("other").is_none() && site.kept().is_empty());
+    assert!(site.state().site("other").is_none() && site.kept_point_numbers().is_empty());
 }

@@ -10,11 +10,11 @@ impl Cluster {
             server: self.pbx,
             label: label.to_owned(),
         });
-        self.state().labelled(self.pbx, label).unwrap().id
+        self.state().snapshot_by_label(self.pbx, label).unwrap().id
     }
 
     /// The point and the epoch with which the first host is to replace the volume.
-    fn replacement(&self) -> (RecoveryPointId, Epoch) {
+    fn pending_replacement(&self) -> (RecoveryPointId, Epoch) {
         let found = self.actions(ONE).into_iter().find_map(|action| {
             let Action::Request(
                 EngineRequest::ReplaceVolume {
@@ -46,10 +46,10 @@ fn a_rollback_has_the_replaced_data_in_the_log_before_it_touches_the_volume() {
     assert!(
         cluster
             .state()
-            .labelled(cluster.pbx, "before-rollback-1")
+            .snapshot_by_label(cluster.pbx, "before-rollback-1")
             .is_some()
     );
-    assert_eq!(cluster.replacement(), (monday, before.epoch.next()));
+    assert_eq!(cluster.pending_replacement(), (monday, before.epoch.next()));
 
     cluster.refuse(
         ComputeCommand::Cancel(cluster.task().id),
@@ -88,29 +88,29 @@ fn a_failed_replacement_brings_the_replaced_data_back_and_is_mailed() {
     for (recovery, expected_text) in [
         (Ok(Output::Done), "pbx goes on with the data that it had"),
         (
-            trouble(ProblemCode::NoSpace),
+            step_failure(ProblemCode::NoSpace),
             "run `palisade server rollback pbx before-rollback-1`",
         ),
     ] {
-        let mut cluster = Cluster::mailing();
+        let mut cluster = Cluster::with_mail_and_webhook();
         let monday = cluster.snapshot("monday");
         cluster.grant(ComputeCommand::Rollback(monday));
         cluster.work_until(Some(Step::ReplaceVolume));
-        let (_, failed_epoch) = cluster.replacement();
-        cluster.answer(trouble(ProblemCode::EngineFailed));
+        let (_, failed_epoch) = cluster.pending_replacement();
+        cluster.report_step_result(step_failure(ProblemCode::EngineFailed));
         let kept = cluster
             .state()
-            .labelled(cluster.pbx, "before-rollback-1")
+            .snapshot_by_label(cluster.pbx, "before-rollback-1")
             .unwrap()
             .id;
-        assert_eq!(cluster.replacement(), (kept, failed_epoch.next()));
-        cluster.answer(recovery);
+        assert_eq!(cluster.pending_replacement(), (kept, failed_epoch.next()));
+        cluster.report_step_result(recovery);
         assert!(
             cluster.why_failed().contains(expected_text),
             "{}",
             cluster.why_failed()
         );
-        expect(&cluster.new_mails(), &["The rollback of pbx has failed"]);
+        expect_mails(&cluster.new_mails(), &["The rollback of pbx has failed"]);
     }
 }
 
@@ -120,8 +120,8 @@ fn a_server_that_has_lost_its_volume_can_be_rolled_back() {
     let monday = cluster.snapshot("monday");
     cluster.grant(ComputeCommand::Rollback(monday));
     cluster.work_until(Some(Step::LastSnapshot));
-    cluster.answer(trouble(ProblemCode::Missing));
-    assert_eq!(cluster.replacement().0, monday);
+    cluster.report_step_result(step_failure(ProblemCode::Missing));
+    assert_eq!(cluster.pending_replacement().0, monday);
     cluster.work_until(None);
     assert!(matches!(
         cluster.task().end,
@@ -138,13 +138,13 @@ fn a_replacement_waits_for_its_silent_host_and_gives_way_only_then() {
     cluster.grant(ComputeCommand::Rollback(monday));
     cluster.work_until(Some(Step::ReplaceVolume));
     cluster.refuse(cluster.takeover(false), "vps_busy", "rollback");
-    cluster.lose(ONE);
+    cluster.silence_host(ONE);
     assert_eq!(cluster.report(TWO, Report::Due), []);
     cluster.grant(cluster.takeover(true));
     assert!(
         cluster
             .state()
-            .labelled(cluster.pbx, "before-rollback-1")
+            .snapshot_by_label(cluster.pbx, "before-rollback-1")
             .is_some()
     );
 }
@@ -152,13 +152,13 @@ fn a_replacement_waits_for_its_silent_host_and_gives_way_only_then() {
 #[test]
 fn a_backup_is_sent_back_while_the_server_runs_and_its_copy_is_removed_afterwards() {
     let mut cluster = Cluster::new();
-    for command in backups(last(3), false) {
+    for command in backups(keep_last(3), false) {
         cluster.grant(command);
     }
     for _ in 0..3 {
         cluster.run("nightly");
     }
-    let backup_points = cluster.points(THREE);
+    let backup_points = cluster.points_on(THREE);
     cluster.grant(ComputeCommand::Rollback(backup_points[2]));
     assert_eq!(
         cluster.task().step(),
@@ -187,10 +187,10 @@ fn a_backup_is_sent_back_while_the_server_runs_and_its_copy_is_removed_afterward
     );
     cluster.work_until(None);
     assert!(drops_snapshot(&cluster));
-    assert_eq!(cluster.points(THREE), backup_points);
+    assert_eq!(cluster.points_on(THREE), backup_points);
 
     cluster.complete(ComputeCommand::Purge(cluster.pbx));
-    assert_eq!(cluster.points(ONE), [], "snapshots go with their server");
+    assert_eq!(cluster.points_on(ONE), [], "snapshots go with their server");
     cluster.refuse(
         ComputeCommand::Rollback(backup_points[0]),
         "vps_deleted",

@@ -9,7 +9,7 @@ use super::*;
 
 impl Cluster {
     /// Why the newest task failed.
-    fn failure(&self) -> Option<ProblemCode> {
+    fn failure_code(&self) -> Option<ProblemCode> {
         if let (_, TaskOutcome::Failed(problem)) = self.task().end? {
             Some(problem.code)
         } else {
@@ -17,7 +17,7 @@ impl Cluster {
         }
     }
 
-    fn leases(&self, host: HostId) -> (usize, usize) {
+    fn renewed_and_released_leases(&self, host: HostId) -> (usize, usize) {
         let grant = self.first_grant(host);
         (grant.renewed.len(), grant.released.len())
     }
@@ -37,7 +37,7 @@ fn a_late_repeated_or_foreign_report_changes_nothing() {
         for (step, result) in steps.iter().flat_map(|step| {
             [
                 (*step, Ok(Output::Done)),
-                (*step, trouble(ProblemCode::NoSpace)),
+                (*step, step_failure(ProblemCode::NoSpace)),
             ]
         }) {
             let report = |failures| Report::Step {
@@ -66,7 +66,7 @@ fn a_late_repeated_or_foreign_report_changes_nothing() {
             cluster.server("pbx").place.host,
             if *due_step == Step::Start { TWO } else { ONE }
         );
-        cluster.answer(Ok(Output::Done));
+        cluster.report_step_result(Ok(Output::Done));
     }
     assert_eq!(cluster.server("pbx").place.host, TWO);
     cluster.refuse(
@@ -90,10 +90,10 @@ fn trouble_that_may_pass_gets_three_more_attempts() {
             cluster.planned(ONE, &[])[0].after,
             Duration::from_secs(seconds)
         );
-        cluster.answer(trouble(ProblemCode::EnginesUnreachable));
+        cluster.report_step_result(step_failure(ProblemCode::EnginesUnreachable));
     }
     assert_eq!(
-        (cluster.failure(), cluster.state().named("other")),
+        (cluster.failure_code(), cluster.state().server_named("other")),
         (Some(ProblemCode::EnginesUnreachable), None)
     );
 }
@@ -129,7 +129,7 @@ fn the_stop_of_a_move_fences_a_start_that_is_still_on_its_way() {
 #[test]
 fn a_takeover_ends_the_lease_and_waits_for_it_and_for_the_grace_period() {
     let mut cluster = Cluster::new();
-    assert_eq!(cluster.leases(ONE), (0, 1));
+    assert_eq!(cluster.renewed_and_released_leases(ONE), (0, 1));
     cluster.refuse(
         cluster.takeover(false),
         "no_recovery_point",
@@ -139,7 +139,7 @@ fn a_takeover_ends_the_lease_and_waits_for_it_and_for_the_grace_period() {
     let [Action::StartLeased(start)] = &cluster.actions(ONE)[..] else {
         panic!()
     };
-    assert!(may_start(cluster.state(), start) && cluster.leases(ONE) == (1, 0));
+    assert!(may_start(cluster.state(), start) && cluster.renewed_and_released_leases(ONE) == (1, 0));
     cluster.grant(ComputeCommand::Change {
         server: cluster.pbx,
         change: ServerChange {
@@ -149,7 +149,7 @@ fn a_takeover_ends_the_lease_and_waits_for_it_and_for_the_grace_period() {
         options: Vec::new(),
     });
     cluster.take_over(true);
-    assert!(!may_start(cluster.state(), start) && cluster.leases(ONE) == (0, 0));
+    assert!(!may_start(cluster.state(), start) && cluster.renewed_and_released_leases(ONE) == (0, 0));
     let wait_seconds = |cluster: &Cluster| cluster.planned(TWO, &[])[0].after.as_secs();
     assert_eq!(
         wait_seconds(&cluster),
@@ -157,11 +157,11 @@ fn a_takeover_ends_the_lease_and_waits_for_it_and_for_the_grace_period() {
         "a host that answers is not forced"
     );
     cluster.refuse(cluster.takeover(false), "vps_busy", "(takeover)");
-    cluster.lose(ONE);
-    assert_eq!(cluster.due(), []);
+    cluster.silence_host(ONE);
+    assert_eq!(cluster.run_due_work(), []);
     cluster.grant(cluster.takeover(true));
     let wipe = cluster.planned(TWO, &[]).remove(0);
-    cluster.report(TWO, wipe.report(Ok(EngineResponse::Done)).unwrap());
+    cluster.report(TWO, wipe.report_of_answer(Ok(EngineResponse::Done)).unwrap());
     cluster.work_until(Some(Step::Stop));
     assert_eq!(wait_seconds(&cluster), 0);
 }
@@ -177,7 +177,7 @@ fn the_silence_of_a_host_without_leases_lets_only_a_forced_takeover_go_on() {
             lease_seconds: 0,
         },
     );
-    cluster.lose(ONE);
+    cluster.silence_host(ONE);
     cluster.refuse(
         cluster.takeover(false),
         "host_inactive",
@@ -201,10 +201,10 @@ fn the_silence_of_a_host_without_leases_lets_only_a_forced_takeover_go_on() {
         ),
         []
     );
-    cluster.lose(ONE);
+    cluster.silence_host(ONE);
     cluster.grant(cluster.takeover(true));
     let wipe = cluster.planned(TWO, &[]).remove(0);
-    cluster.report(TWO, wipe.report(Ok(EngineResponse::Done)).unwrap());
+    cluster.report(TWO, wipe.report_of_answer(Ok(EngineResponse::Done)).unwrap());
     cluster.work_until(Some(Step::Stop));
     assert!(matches!(cluster.actions(TWO)[..], [Action::Report(_)]));
 }
@@ -238,11 +238,11 @@ fn a_takeover_fails_if_its_source_has_trouble_with_the_stop_and_then_falls_silen
     let mut cluster = Cluster::new();
     cluster.replicate();
     cluster.take_over(false);
-    cluster.answer(trouble(ProblemCode::EnginesUnreachable));
+    cluster.report_step_result(step_failure(ProblemCode::EnginesUnreachable));
     assert_eq!(cluster.actions(TWO), []);
-    cluster.lose(ONE);
-    cluster.due();
-    assert_eq!(cluster.failure(), Some(ProblemCode::HostInactive));
+    cluster.silence_host(ONE);
+    cluster.run_due_work();
+    assert_eq!(cluster.failure_code(), Some(ProblemCode::HostInactive));
 }
 
 #[test]
@@ -250,15 +250,15 @@ fn a_new_server_goes_to_another_host_but_not_back_to_one_with_its_remains() {
     let mut cluster = Cluster::new();
     cluster.grant(create(new("other")));
     for (lost, next) in [(ONE, TWO), (TWO, THREE)] {
-        cluster.lose(lost);
-        cluster.due();
+        cluster.silence_host(lost);
+        cluster.run_due_work();
         assert_eq!(cluster.task().host(), next);
         cluster.order(CommandBody::MarkHostActive { host: lost });
     }
-    cluster.lose(THREE);
-    cluster.due();
+    cluster.silence_host(THREE);
+    cluster.run_due_work();
     assert_eq!(
-        (cluster.failure(), cluster.state().leftovers().count()),
+        (cluster.failure_code(), cluster.state().leftovers().count()),
         (Some(ProblemCode::HostInactive), 3)
     );
 }
@@ -278,10 +278,10 @@ fn a_removed_host_gets_no_server() {
             .is_err()
     );
     cluster.order(CommandBody::RemoveHost { host: TWO });
-    assert_eq!(cluster.answer(Ok(Output::Done)), []);
-    cluster.due();
+    assert_eq!(cluster.report_step_result(Ok(Output::Done)), []);
+    cluster.run_due_work();
     assert_eq!(
-        (cluster.failure(), cluster.server("pbx").place.host),
+        (cluster.failure_code(), cluster.server("pbx").place.host),
         (Some(ProblemCode::HostInactive), ONE)
     );
 }
@@ -301,8 +301,8 @@ fn a_task_does_not_wait_for_ever_for_an_old_volume_behind_a_dead_engine_service(
         cluster.state().host_with_blocking_leftover(&cluster.task()),
         Some(ONE)
     );
-    cluster.world.pass(31);
-    assert_eq!(cluster.due(), []);
+    cluster.world.advance_seconds(31);
+    assert_eq!(cluster.run_due_work(), []);
     cluster.report(
         ONE,
         Report::Capabilities {
@@ -310,8 +310,8 @@ fn a_task_does_not_wait_for_ever_for_an_old_volume_behind_a_dead_engine_service(
             lease_seconds: 20,
         },
     );
-    cluster.due();
-    assert_eq!(cluster.failure(), Some(ProblemCode::EnginesUnreachable));
+    cluster.run_due_work();
+    assert_eq!(cluster.failure_code(), Some(ProblemCode::EnginesUnreachable));
 }
 
 #[test]
@@ -324,8 +324,8 @@ fn a_restore_test_goes_on_when_its_server_is_deleted() {
     });
     cluster.work_until(Some(Step::Try));
     cluster.grant(ComputeCommand::Delete(cluster.pbx));
-    cluster.answer(Ok(Output::Done));
-    cluster.answer(Ok(Output::Done));
+    cluster.report_step_result(Ok(Output::Done));
+    cluster.report_step_result(Ok(Output::Done));
     let Action::Request(EngineRequest::TestBoot(_, definition), _) = &cluster.actions(TWO)[0]
     else {
         panic!()
@@ -353,10 +353,10 @@ fn a_former_host_keeps_the_lease_until_it_has_removed_the_volume() {
     cluster.replicate();
     cluster.complete(cluster.takeover_from_point());
     while let Some(planned) = cluster.planned(ONE, &[]).pop() {
-        assert_eq!(cluster.leases(ONE), (0, 0));
-        cluster.report(ONE, planned.report(Ok(EngineResponse::Done)).unwrap());
+        assert_eq!(cluster.renewed_and_released_leases(ONE), (0, 0));
+        cluster.report(ONE, planned.report_of_answer(Ok(EngineResponse::Done)).unwrap());
     }
-    assert_eq!(cluster.leases(ONE), (0, 1));
+    assert_eq!(cluster.renewed_and_released_leases(ONE), (0, 1));
     assert!(
         cluster
             .state()

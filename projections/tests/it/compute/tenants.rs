@@ -19,7 +19,7 @@ fn with_customer(quota_gib: u64) -> (Cluster, ServerId) {
         quotas: vec![(Resource::Disk, Some(quota_gib * GIB))],
     });
     cluster.complete(ComputeCommand::Create {
-        server: new_in("acme", "a"),
+        server: new_server_of("acme", "a"),
         options: vec![ServerOption::Disk(GIB)],
         setup: None,
     });
@@ -27,7 +27,7 @@ fn with_customer(quota_gib: u64) -> (Cluster, ServerId) {
     (cluster, id)
 }
 
-fn loose_spec(cluster: &Cluster) -> ServerSpec {
+fn privileged_spec(cluster: &Cluster) -> ServerSpec {
     let mut spec = ServerSpec {
         name: "b".to_owned(),
         nics: Vec::new(),
@@ -71,7 +71,7 @@ fn disk_used(cluster: &Cluster) -> u64 {
 #[test]
 fn a_manifest_gets_only_what_the_log_has_granted_or_the_provider_vouches_for() {
     let (mut cluster, server_a) = with_customer(9);
-    let spec = loose_spec(&cluster);
+    let spec = privileged_spec(&cluster);
     let stranger = ServerId::new([9; 16]);
     let outcome = |cluster: &Cluster, name| {
         let spec_after = &cluster.server(name).profile;
@@ -112,12 +112,12 @@ fn a_manifest_gets_only_what_the_log_has_granted_or_the_provider_vouches_for() {
 #[test]
 fn a_found_backup_is_guarded_and_belongs_to_no_later_customer_of_its_name() {
     let (mut cluster, _) = with_customer(9);
-    let spec = loose_spec(&cluster);
+    let spec = privileged_spec(&cluster);
     let copies = vec![
-        found(7, 7, &spec),
+        found_point(7, 7, &spec),
         FoundRecoveryPoint {
             taken_at: cluster.world.now.after(Duration::from_secs(1)),
-            ..found(8, 8, &spec)
+            ..found_point(8, 8, &spec)
         },
     ];
     cluster.grant(ComputeCommand::Remote(RemoteCommand::AdoptPoints {
@@ -170,7 +170,7 @@ fn a_snapshot_counts_whole_and_one_that_does_not_fit_is_removed_again() {
             cluster.state().measurement_for(&cluster.task()),
             Some(EngineRequest::Measure { .. })
         ));
-        cluster.answer(Ok(Output::Measured(GIB / 4 * 3)));
+        cluster.report_step_result(Ok(Output::Measured(GIB / 4 * 3)));
     }
     assert!(
         cluster
@@ -197,10 +197,10 @@ fn a_volume_counts_with_its_real_size() {
         cluster.state().measurement_for(&cluster.task()),
         cluster.task().server().map(EngineRequest::MeasureVolume)
     );
-    cluster.answer(Ok(Output::Measured(5 * GIB)));
+    cluster.report_step_result(Ok(Output::Measured(5 * GIB)));
     assert!(
         cluster.why_failed().contains("the volume has 5 GiB")
-            && cluster.state().named("b").is_none()
+            && cluster.state().server_named("b").is_none()
     );
 
     let host = cluster.server("a").place.host;
@@ -255,7 +255,7 @@ fn the_providers_limits_outlast_their_server_and_a_customers_own_do_not() {
     cluster.act_as("partition-admin", &["acme"]);
     cluster.grant(set_option(a, ServerOption::Processes(64)));
     cluster.complete(ComputeCommand::Delete(a));
-    cluster.create(new_in("acme", "b"));
+    cluster.create(new_server_of("acme", "b"));
     let limits = |cluster: &Cluster, name| {
         let options = &cluster.server(name).profile.options;
         [
@@ -271,11 +271,11 @@ fn the_providers_limits_outlast_their_server_and_a_customers_own_do_not() {
         name: "acme".to_owned(),
         command: CustomerCommand::SetLimits(vec![ServerOption::Bandwidth(0), ServerOption::Io(5)]),
     };
-    assert!(cluster.ask(set.clone()).is_err());
+    assert!(cluster.try_command(set.clone()).is_err());
     let customer = cluster.credential.take();
     cluster.grant(set);
     cluster.credential = customer;
-    cluster.create(new_in("acme", "c"));
+    cluster.create(new_server_of("acme", "c"));
     assert_eq!(
         [limits(&cluster, "b"), limits(&cluster, "c")],
         [[Some(10), Some(5), None], [None, Some(5), None]]
@@ -327,13 +327,13 @@ fn a_copy_that_never_ends_delays_no_other_server() {
         cluster.grant(ComputeCommand::add_schedule(Schedule {
             is_enabled: true,
             limit_mbps,
-            ..geo(2)
+            ..geo_schedule(2)
         }));
         cluster.run("geo");
         let mut copies = 0;
         // A day in steps of ten minutes.
         for _ in 0..144 {
-            cluster.world.pass(600);
+            cluster.world.advance_seconds(600);
             for task in cluster
                 .start_due()
                 .into_iter()
@@ -388,7 +388,7 @@ fn a_customer_has_a_rate_limit_of_alert_mails() {
         ALERT_MAILS_PER_CUSTOMER
     );
     assert!(!raise(&mut cluster, 19));
-    cluster.world.pass(3_601);
+    cluster.world.advance_seconds(3_601);
     assert!(
         raise(&mut cluster, 19),
         "an alert that is still open is told afterwards"
@@ -404,7 +404,7 @@ fn a_later_customer_of_the_same_name_pays_for_no_server_of_the_former() {
         customer: "acme".to_owned(),
     }));
     cluster.add_customer("acme");
-    cluster.create(new_in("acme", "a"));
+    cluster.create(new_server_of("acme", "a"));
     let payer = |subject: &Subject| {
         cluster
             .state()

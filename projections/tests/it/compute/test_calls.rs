@@ -2,10 +2,10 @@
 
 use projections::decide::TestCallCommand;
 
-use super::updates::ran;
+use super::updates::exited_with;
 use super::*;
 
-pub(super) const WORKS: TestCall = TestCall {
+pub(super) const WORKING_CALL: TestCall = TestCall {
     fault: None,
     status: None,
     setup_millis: Some(9),
@@ -16,14 +16,14 @@ pub(super) const WORKS: TestCall = TestCall {
     jitter_micros: 0,
     mos: Some(441),
 };
-pub(super) const REFUSED: TestCall = TestCall {
+pub(super) const REFUSED_CALL: TestCall = TestCall {
     fault: Some(TestCallFault::CallRefused),
     status: Some(404),
-    ..WORKS
+    ..WORKING_CALL
 };
-const UNANSWERED: TestCall = TestCall {
+const UNANSWERED_CALL: TestCall = TestCall {
     fault: Some(TestCallFault::RegistrationUnanswered),
-    ..WORKS
+    ..WORKING_CALL
 };
 
 pub(super) fn account(name: &str, echo_number: &str) -> TestCallSetting {
@@ -39,7 +39,7 @@ pub(super) fn account(name: &str, echo_number: &str) -> TestCallSetting {
 }
 
 impl Cluster {
-    pub(super) fn call_by_hand(&mut self, call: TestCall) {
+    pub(super) fn record_manual_call(&mut self, call: TestCall) {
         self.grant(ComputeCommand::TestCall {
             server: self.pbx,
             command: TestCallCommand::Record(call),
@@ -73,7 +73,7 @@ impl Cluster {
 
     /// Runs an update until its server passes its check again.
     fn update_with_call(&mut self, before: Option<TestCall>) {
-        self.update(0);
+        self.begin_update(0);
         self.work_until(Some(Step::AwaitIdleAgain));
         if let Some(call) = before {
             assert_ne!(
@@ -81,12 +81,12 @@ impl Cluster {
                 []
             );
         }
-        self.answer(Ok(Output::Done));
-        self.answer(ran(0));
+        self.report_step_result(Ok(Output::Done));
+        self.report_step_result(exited_with(0));
     }
 
     /// Why the update is abandoned after this call, if it is.
-    fn verdict_after(&mut self, call: TestCall) -> Option<String> {
+    fn abandon_reason_after(&mut self, call: TestCall) -> Option<String> {
         assert_ne!(self.report_call(ONE, TestCallOccasion::Update, call), []);
         self.task().cause.map(|problem| problem.detail)
     }
@@ -101,25 +101,25 @@ impl Cluster {
 #[test]
 fn a_failed_call_rolls_an_update_back_only_if_it_worked_just_before() {
     let spared = [
-        (Some(WORKS), WORKS),
-        (Some(REFUSED), REFUSED),
-        (Some(REFUSED), WORKS),
-        (None, REFUSED),
+        (Some(WORKING_CALL), WORKING_CALL),
+        (Some(REFUSED_CALL), REFUSED_CALL),
+        (Some(REFUSED_CALL), WORKING_CALL),
+        (None, REFUSED_CALL),
     ];
     for (before, after) in spared {
         let mut cluster = Cluster::new();
-        cluster.call_by_hand(WORKS);
+        cluster.record_manual_call(WORKING_CALL);
         cluster.update_with_call(before);
-        assert_eq!(cluster.verdict_after(after), None, "{before:?} {after:?}");
+        assert_eq!(cluster.abandon_reason_after(after), None, "{before:?} {after:?}");
     }
     let mut cluster = Cluster::new();
-    cluster.update_with_call(Some(WORKS));
+    cluster.update_with_call(Some(WORKING_CALL));
     assert_eq!(
-        cluster.report_call(TWO, TestCallOccasion::Update, REFUSED),
+        cluster.report_call(TWO, TestCallOccasion::Update, REFUSED_CALL),
         [],
         "only its host is heard"
     );
-    cluster.call_by_hand(REFUSED);
+    cluster.record_manual_call(REFUSED_CALL);
     assert_eq!(
         cluster.task().step(),
         Some(Step::AwaitService),
@@ -127,34 +127,34 @@ fn a_failed_call_rolls_an_update_back_only_if_it_worked_just_before() {
     );
     let expected_reason = "its test call worked before the command, and now the call to the echo was refused with 404";
     assert_eq!(
-        cluster.verdict_after(REFUSED).as_deref(),
+        cluster.abandon_reason_after(REFUSED_CALL).as_deref(),
         Some(expected_reason)
     );
     assert_eq!(
-        cluster.report_call(ONE, TestCallOccasion::Update, REFUSED),
+        cluster.report_call(ONE, TestCallOccasion::Update, REFUSED_CALL),
         [],
         "a report may come twice"
     );
-    cluster.answer(Ok(Output::Done));
+    cluster.report_step_result(Ok(Output::Done));
     cluster.finish_rollback();
-    cluster.serves("pbx");
-    cluster.world.pass(20);
+    cluster.report_in_service("pbx");
+    cluster.world.advance_seconds(20);
     assert_eq!(cluster.due_call(), Some(TestCallOccasion::Rollback));
 }
 
 #[test]
 fn the_call_of_an_earlier_update_or_of_another_account_proves_nothing() {
     let mut cluster = Cluster::new();
-    cluster.update_with_call(Some(WORKS));
-    cluster.answer(Ok(Output::Done));
+    cluster.update_with_call(Some(WORKING_CALL));
+    cluster.report_step_result(Ok(Output::Done));
     cluster.start_due();
     cluster.update_with_call(None);
-    assert_eq!(cluster.verdict_after(REFUSED), None);
+    assert_eq!(cluster.abandon_reason_after(REFUSED_CALL), None);
 
     let mut cluster = Cluster::new();
-    cluster.update_with_call(Some(WORKS));
+    cluster.update_with_call(Some(WORKING_CALL));
     cluster.grant(cluster.set_test_account(account("199", "600")));
-    assert_eq!(cluster.verdict_after(REFUSED), None);
+    assert_eq!(cluster.abandon_reason_after(REFUSED_CALL), None);
 }
 
 #[test]
@@ -164,11 +164,11 @@ fn a_failover_gets_one_call_once_its_server_serves() {
     assert_eq!(cluster.due_call(), None);
     cluster.fail_over();
     cluster.observe("pbx", Condition::Running(None));
-    cluster.world.pass(20);
+    cluster.world.advance_seconds(20);
     assert_eq!(cluster.due_call(), None, "it has not answered yet");
-    cluster.serves("pbx");
+    cluster.report_in_service("pbx");
     assert_eq!(cluster.due_call(), Some(TestCallOccasion::Failover));
-    cluster.report_call(TWO, TestCallOccasion::Failover, WORKS);
+    cluster.report_call(TWO, TestCallOccasion::Failover, WORKING_CALL);
     assert_eq!(cluster.due_call(), None);
 }
 
@@ -177,29 +177,29 @@ fn a_failure_is_tried_again_unless_it_is_a_wrong_password_or_a_pbx_that_drops_st
     let mut cluster = Cluster::new();
     cluster.observe("pbx", Condition::Running(None));
     let mut after = |call| {
-        cluster.call_by_hand(call);
+        cluster.record_manual_call(call);
         assert_eq!(cluster.due_call(), None);
-        cluster.world.pass(16 * 60);
+        cluster.world.advance_seconds(16 * 60);
         (
             cluster.state().test_calls(cluster.pbx).failure().is_some(),
             cluster.due_call().is_some(),
         )
     };
-    assert_eq!(after(UNANSWERED), (false, false));
+    assert_eq!(after(UNANSWERED_CALL), (false, false));
     assert_eq!(
         after(TestCall {
             fault: Some(TestCallFault::RegistrationRefused),
-            ..WORKS
+            ..WORKING_CALL
         }),
         (true, false)
     );
-    assert_eq!(after(WORKS), (false, false));
-    assert_eq!(after(UNANSWERED), (true, true));
+    assert_eq!(after(WORKING_CALL), (false, false));
+    assert_eq!(after(UNANSWERED_CALL), (true, true));
     assert_eq!(
-        cluster.report_call(ONE, TestCallOccasion::Retry, UNANSWERED),
+        cluster.report_call(ONE, TestCallOccasion::Retry, UNANSWERED_CALL),
         []
     );
-    assert_ne!(cluster.report_call(ONE, TestCallOccasion::Retry, WORKS), []);
+    assert_ne!(cluster.report_call(ONE, TestCallOccasion::Retry, WORKING_CALL), []);
 }
 
 #[test]
@@ -213,7 +213,7 @@ fn audio_must_use_a_forwarded_port_if_any_are_forwarded_for_it() {
                 cluster.pbx,
                 TestCall {
                     audio_port: Some(port),
-                    ..WORKS
+                    ..WORKING_CALL
                 },
             )
             .fault
@@ -241,7 +241,7 @@ fn an_account_is_checked_and_its_key_lasts_as_long_as_it() {
         ("199", "112", "is an emergency number"),
     ] {
         let refusal = cluster
-            .ask(cluster.set_test_account(account(name, number)))
+            .try_command(cluster.set_test_account(account(name, number)))
             .unwrap_err();
         assert!(refusal.to_string().contains(expected_text), "{refusal}");
     }

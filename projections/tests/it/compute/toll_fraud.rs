@@ -6,7 +6,7 @@ use projections::plan::servers::run_config;
 
 use super::*;
 
-fn learn(cluster: &mut Cluster, dialling: Dialling) {
+fn report_dialling(cluster: &mut Cluster, dialling: Dialling) {
     let server = cluster.server("pbx").clone();
     let previous = cluster
         .state()
@@ -41,7 +41,7 @@ fn confirmed_in_germany() -> Dialling {
     }
 }
 
-fn somalia() -> TollStop {
+fn somalia_toll_stop() -> TollStop {
     let burst = vec![Toll {
         code: 252,
         country: Country::read("SO"),
@@ -70,11 +70,11 @@ fn report_stop(cluster: &mut Cluster, stop: TollStop) -> bool {
 }
 
 pub(super) fn stop_somalia(cluster: &mut Cluster) -> bool {
-    learn(cluster, confirmed_in_germany());
-    report_stop(cluster, somalia())
+    report_dialling(cluster, confirmed_in_germany());
+    report_stop(cluster, somalia_toll_stop())
 }
 
-fn gap(cluster: &Cluster) -> Option<TollGap> {
+fn toll_gap(cluster: &Cluster) -> Option<TollGap> {
     cluster
         .state()
         .toll_gap(cluster.server("pbx"), &Default::default())
@@ -87,7 +87,7 @@ fn the_nearest_setting_gives_the_home_and_another_home_needs_a_new_confirmation(
     let home = |cluster: &Cluster| {
         cluster
             .state()
-            .home(cluster.server("pbx"))
+            .home_country_with_source(cluster.server("pbx"))
             .map(|(country, source)| (country.to_string(), source))
     };
     let set = |customer: Option<&str>, code| {
@@ -98,14 +98,14 @@ fn the_nearest_setting_gives_the_home_and_another_home_needs_a_new_confirmation(
         })
     };
     assert_eq!(
-        (home(&cluster), gap(&cluster)),
+        (home(&cluster), toll_gap(&cluster)),
         (None, Some(TollGap::NoHome))
     );
     cluster.grant(set(None, "AT"));
     assert_eq!(home(&cluster), Some(("AT".to_owned(), HomeSource::Cluster)));
-    learn(&mut cluster, confirmed_in_germany());
+    report_dialling(&mut cluster, confirmed_in_germany());
     assert_eq!(
-        (home(&cluster), gap(&cluster)),
+        (home(&cluster), toll_gap(&cluster)),
         (Some(("DE".to_owned(), HomeSource::Learned)), None)
     );
     cluster.grant(set(Some("system"), "CH"));
@@ -113,14 +113,14 @@ fn the_nearest_setting_gives_the_home_and_another_home_needs_a_new_confirmation(
         home(&cluster),
         Some(("CH".to_owned(), HomeSource::Customer))
     );
-    assert_eq!(gap(&cluster), Some(TollGap::Unconfirmed));
-    assert!(!report_stop(&mut cluster, somalia()));
+    assert_eq!(toll_gap(&cluster), Some(TollGap::Unconfirmed));
+    assert!(!report_stop(&mut cluster, somalia_toll_stop()));
     cluster.grant(set_option(
         id,
         ServerOption::HomeCountry(HomeCountry(Country::read("DE"))),
     ));
     assert_eq!(
-        (home(&cluster), gap(&cluster)),
+        (home(&cluster), toll_gap(&cluster)),
         (Some(("DE".to_owned(), HomeSource::Server)), None)
     );
 }
@@ -147,7 +147,7 @@ fn a_burst_is_stopped_by_default_until_a_user_allows_its_destinations() {
     assert_eq!(
         manifests
             .of_server(cluster.server("pbx"))
-            .spec()
+            .to_server_spec()
             .toll_stop(),
         None
     );
@@ -156,11 +156,11 @@ fn a_burst_is_stopped_by_default_until_a_user_allows_its_destinations() {
         &mut cluster,
         TollStop {
             spared: None,
-            ..somalia()
+            ..somalia_toll_stop()
         }
     ));
     assert!(
-        !report_stop(&mut cluster, somalia()),
+        !report_stop(&mut cluster, somalia_toll_stop()),
         "a late report does not widen it again"
     );
     cluster.grant(ComputeCommand::AllowTollCalls(id));
@@ -168,10 +168,10 @@ fn a_burst_is_stopped_by_default_until_a_user_allows_its_destinations() {
     let usual = &cluster.state().call_baseline(id).unwrap().usual;
     assert_eq!(
         Vec::from_iter(usual.iter().map(|usual| usual.toll)),
-        somalia().burst
+        somalia_toll_stop().burst
     );
     assert!(
-        !report_stop(&mut cluster, somalia()),
+        !report_stop(&mut cluster, somalia_toll_stop()),
         "nor does it undo the user's word"
     );
 }
@@ -192,7 +192,7 @@ fn fraud_restricts_a_server_only_under_enforce_and_with_a_known_home() {
     let mut cluster = Cluster::new();
     let id = cluster.server("pbx").id;
     let host = cluster.server("pbx").place.host;
-    let home = |cluster: &mut Cluster| cluster.ask(set_option(id, ServerOption::HomeOnly(true)));
+    let home = |cluster: &mut Cluster| cluster.try_command(set_option(id, ServerOption::HomeOnly(true)));
     assert!(
         home(&mut cluster)
             .unwrap_err()
@@ -231,7 +231,7 @@ fn fraud_restricts_a_server_only_under_enforce_and_with_a_known_home() {
         [],
         "the home that 0.3.0 has guessed is forgotten"
     );
-    learn(
+    report_dialling(
         &mut cluster,
         Dialling {
             home: Country::read("DE"),
@@ -266,7 +266,7 @@ fn fraud_restricts_a_server_only_under_enforce_and_with_a_known_home() {
             .options
             .iter()
             .any(ServerOption::is_about_toll_fraud)
-            && manifest.spec().is_home_only()
+            && manifest.to_server_spec().is_home_only()
     );
     cluster.grant(set_option(id, ServerOption::Trunks(Trunks::On)));
     assert_eq!(engine_options(&cluster), [""; 0]);
@@ -276,7 +276,7 @@ fn fraud_restricts_a_server_only_under_enforce_and_with_a_known_home() {
 fn under_enforce_a_customer_can_restrict_his_server_and_not_open_it() {
     let mut cluster = Cluster::new();
     cluster.add_customer("acme");
-    let id = cluster.create(new_in("acme", "a"));
+    let id = cluster.create(new_server_of("acme", "a"));
     let mode = Some(RuleMode::Enforce);
     cluster.grant(ComputeCommand::SetTollFraudSettings(CustomerTollFraudSet {
         customer: "acme".to_owned(),

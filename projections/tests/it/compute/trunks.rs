@@ -55,7 +55,7 @@ fn a_server_from_an_image_file_loses_its_trunks_if_that_is_an_export() {
             password: Some(sealed()),
             ..NewServer::named("twin", image)
         }));
-        cluster.answer(Ok(output));
+        cluster.report_step_result(Ok(output));
         assert_eq!(cluster.server("twin").profile.trunks(), expected);
     }
 }

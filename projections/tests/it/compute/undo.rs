@@ -18,7 +18,7 @@ fn acme() -> String {
 impl Cluster {
     fn with_acme() -> (Self, ServerId) {
         let mut cluster = Self::new();
-        cluster.world.write(
+        cluster.world.append_event(
             CallRecordsSet {
                 customer: None,
                 retention: CallRetention::USUAL,
@@ -27,14 +27,14 @@ impl Cluster {
             .into(),
         );
         cluster.add_customer("acme");
-        let server = cluster.create(new_in("acme", "a"));
+        let server = cluster.create(new_server_of("acme", "a"));
         (cluster, server)
     }
 
     fn remove_acme(&mut self) -> Timestamp {
-        self.world.pass(60);
+        self.world.advance_seconds(60);
         self.run_acme_command(CustomerCommand::Remove);
-        self.world.pass(60);
+        self.world.advance_seconds(60);
         self.state()
             .kept_customers()
             .next_back()
@@ -42,7 +42,7 @@ impl Cluster {
             .removed_at
     }
 
-    fn bring_back(&mut self, removed_at: Timestamp, name: &str) {
+    fn undelete_acme(&mut self, removed_at: Timestamp, name: &str) {
         self.run_acme_command(CustomerCommand::Undelete {
             removed_at,
             new_name: Some(name.to_owned()),
@@ -50,21 +50,21 @@ impl Cluster {
     }
 
     fn hand_over(&mut self, server: ServerId, to: &str) {
-        self.world.pass(60);
+        self.world.advance_seconds(60);
         self.grant(ComputeCommand::Customer {
             name: to.to_owned(),
             command: CustomerCommand::TakeServer(server),
         });
     }
 
-    fn folder(&self, server: ServerId, customer: &str) -> Option<String> {
+    fn call_folder(&self, server: ServerId, customer: &str) -> Option<String> {
         self.state()
             .call_folder(server, customer)
             .map(str::to_owned)
     }
 }
 
-fn terms() -> Vec<Row> {
+fn customer_terms_rows() -> Vec<Row> {
     let retention = CallRetention {
         message_days: 0,
         summary_days: 0,
@@ -104,7 +104,7 @@ fn terms() -> Vec<Row> {
                 quotas: vec![(Resource::Servers, Some(3))],
             }
             .into(),
-            |cluster, name| format!("{:?}", cluster.state().own_quota(name, Resource::Servers)),
+            |cluster, name| format!("{:?}", cluster.state().configured_quota(name, Resource::Servers)),
         ),
         (
             LimitsImposed {
@@ -174,7 +174,7 @@ fn terms() -> Vec<Row> {
     ]
 }
 
-fn protection(subject: Subject) -> Vec<Row> {
+fn protection_rows(subject: Subject) -> Vec<Row> {
     let at = Timestamp::ZERO;
     let baseline = CallBaseline {
         home: None,
@@ -215,7 +215,7 @@ fn protection(subject: Subject) -> Vec<Row> {
                 country: Country::read("DE"),
             }
             .into(),
-            |cluster, name| format!("{:?}", cluster.state().home_of(Some(name))),
+            |cluster, name| format!("{:?}", cluster.state().configured_home_country(Some(name))),
         ),
         (
             DiallingLearned {
@@ -269,7 +269,7 @@ fn protection(subject: Subject) -> Vec<Row> {
                 subject: subject.clone(),
                 occasion: TestCallOccasion::Request,
                 task: None,
-                call: test_calls::WORKS,
+                call: test_calls::WORKING_CALL,
             }
             .into(),
             |cluster, _| {
@@ -320,7 +320,7 @@ fn protection(subject: Subject) -> Vec<Row> {
 #[test]
 fn each_kind_that_is_said_to_be_restored_comes_back_and_reaches_no_namesake() {
     let (mut cluster, _) = Cluster::with_acme();
-    let rows = [terms(), protection(cluster.server("a").subject())].concat();
+    let rows = [customer_terms_rows(), protection_rows(cluster.server("a").subject())].concat();
     for kind in Kind::ALL.iter().copied() {
         let has_row = rows.iter().any(|(event, _)| event.kind() == kind);
         assert_eq!(has_row, Undo::of(kind) == Undo::Restored, "{kind:?}");
@@ -330,16 +330,16 @@ fn each_kind_that_is_said_to_be_restored_comes_back_and_reaches_no_namesake() {
     let unset = read_all(&cluster, "acme");
     for (event, read) in &rows {
         let before = read(&cluster, "acme");
-        cluster.world.write(event.clone());
+        cluster.world.append_event(event.clone());
         assert_ne!(read(&cluster, "acme"), before, "{event:?} shows nothing");
     }
     let set = read_all(&cluster, "acme");
     let removed_at = cluster.remove_acme();
     cluster.add_customer("acme");
-    cluster.create(new_in("acme", "a"));
+    cluster.create(new_server_of("acme", "a"));
     assert_eq!(read_all(&cluster, "acme"), unset);
     cluster.complete(ComputeCommand::Purge(cluster.server("a").id));
-    cluster.bring_back(removed_at, "former");
+    cluster.undelete_acme(removed_at, "former");
     assert_eq!(read_all(&cluster, "former"), set);
 }
 
@@ -357,7 +357,7 @@ fn an_unblock_comes_back_unless_its_address_was_blocked_again() {
     cluster.run_acme_command(CustomerCommand::Unblock(vec![OFFICE, attacker]));
     let removed_at = cluster.remove_acme();
     cluster.order(block(attacker, 72_000));
-    cluster.bring_back(removed_at, "former");
+    cluster.undelete_acme(removed_at, "former");
     let unblocks = cluster
         .state()
         .lists_of("former")
@@ -374,7 +374,7 @@ fn a_suspended_customer_returns_suspended_and_resuming_starts_what_ran() {
         let (mut cluster, _) = Cluster::with_acme();
         cluster.run_acme_command(CustomerCommand::Suspend(reason.to_owned()));
         let removed_at = cluster.remove_acme();
-        cluster.bring_back(removed_at, "acme");
+        cluster.undelete_acme(removed_at, "acme");
         let suspension = cluster.world.views.accounts.suspension("acme").unwrap();
         assert_eq!(suspension.reason, reason);
         assert!(!suspension.is_removed && !cluster.server("a").is_on);
@@ -414,18 +414,18 @@ fn calls_attacks_outages_and_bills_come_back_under_any_name() {
         );
         if has_namesake {
             cluster.add_customer("acme");
-            assert_eq!(cluster.folder(server, "acme"), None);
+            assert_eq!(cluster.call_folder(server, "acme"), None);
         }
-        cluster.bring_back(removed_at, name);
+        cluster.undelete_acme(removed_at, name);
 
         let state = cluster.state();
         let views = &cluster.world.views;
-        assert_eq!(cluster.folder(server, name), Some(acme()));
+        assert_eq!(cluster.call_folder(server, name), Some(acme()));
         assert!(
             views
                 .owners()
                 .systems(|customer| customer == name)
-                .had(address, then)
+                .owned_at(address, then)
         );
         let is_backdated = views.accounts.customer_since("acme") <= then && name == "acme";
         assert!(is_backdated || state.returned_as("acme", then) == Some(name));
@@ -467,7 +467,7 @@ fn a_server_that_comes_back_sees_no_attacks_on_another_that_had_its_address() {
         customer: SYSTEM.to_owned(),
         ..profile
     };
-    cluster.world.write(
+    cluster.world.append_event(
         ServerAdded {
             server: other,
             profile,
@@ -477,7 +477,7 @@ fn a_server_that_comes_back_sees_no_attacks_on_another_that_had_its_address() {
         .into(),
     );
     let meanwhile = cluster.world.now;
-    cluster.world.pass(60);
+    cluster.world.advance_seconds(60);
     cluster.complete(ComputeCommand::Purge(other));
     cluster.complete(ComputeCommand::Undelete {
         server,
@@ -490,7 +490,7 @@ fn a_server_that_comes_back_sees_no_attacks_on_another_that_had_its_address() {
             .views
             .owners()
             .systems(|customer| customer == "acme")
-            .had(address, meanwhile)
+            .owned_at(address, meanwhile)
     );
 }
 
@@ -499,9 +499,9 @@ fn after_a_handover_the_calls_stay_with_the_former_owner() {
     let (mut cluster, server) = Cluster::with_acme();
     cluster.add_customer("bank");
     cluster.hand_over(server, "bank");
-    let bank_folder = cluster.folder(server, "bank").unwrap();
+    let bank_folder = cluster.call_folder(server, "bank").unwrap();
     assert_ne!(bank_folder, "acme");
-    assert_eq!(cluster.folder(server, "acme"), Some(acme()));
+    assert_eq!(cluster.call_folder(server, "acme"), Some(acme()));
 
     let read = || ComputeCommand::ReadCalls {
         systems: vec![RecordedSystem::Server(server)],
@@ -519,7 +519,7 @@ fn after_a_handover_the_calls_stay_with_the_former_owner() {
     cluster.credential = None;
 
     cluster.hand_over(server, "acme");
-    assert_eq!(cluster.folder(server, "acme"), Some(acme()));
+    assert_eq!(cluster.call_folder(server, "acme"), Some(acme()));
     cluster.complete(ComputeCommand::Purge(server));
     assert_eq!(cluster.state().retention_in_folder(server, "acme"), None);
     assert!(
@@ -537,7 +537,7 @@ fn a_later_customer_of_the_same_name_gets_no_calls_with_the_same_server() {
     let removed_at = cluster.remove_acme();
     cluster.add_customer("acme");
     cluster.hand_over(server, "acme");
-    assert_ne!(cluster.folder(server, "acme"), Some(acme()));
+    assert_ne!(cluster.call_folder(server, "acme"), Some(acme()));
     assert!(
         cluster
             .state()

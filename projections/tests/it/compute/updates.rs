@@ -2,7 +2,7 @@
 
 use super::*;
 
-pub(super) fn order(program: &str, at_once: u16, servers: Vec<ServerId>) -> BatchCommand {
+pub(super) fn update_batch_command(program: &str, at_once: u16, servers: Vec<ServerId>) -> BatchCommand {
     let arguments = Sealed {
         key: SecretId::new([7; 16]),
         bytes: Vec::new(),
@@ -19,7 +19,7 @@ pub(super) fn order(program: &str, at_once: u16, servers: Vec<ServerId>) -> Batc
     }
 }
 
-pub(super) fn ran(code: u8) -> Result<Output, Problem> {
+pub(super) fn exited_with(code: u8) -> Result<Output, Problem> {
     let output = Some(Sealed {
         key: SecretId::new([8; 16]),
         bytes: Vec::new(),
@@ -34,22 +34,22 @@ pub(super) fn ran(code: u8) -> Result<Output, Problem> {
 
 impl Cluster {
     /// Begins an update of `pbx` and of `further` other servers, two at a time.
-    pub(super) fn update(&mut self, further: usize) {
+    pub(super) fn begin_update(&mut self, further: usize) {
         let mut servers = vec![self.pbx];
         self.observe("pbx", Condition::Running(None));
         for name in (0..further).map(|number| format!("other{number}")) {
             servers.push(self.create(new(&name)));
             self.observe(&name, Condition::Running(None));
         }
-        self.grant(ComputeCommand::Batch(order("apt-get", 2, servers)));
+        self.grant(ComputeCommand::Batch(update_batch_command("apt-get", 2, servers)));
         self.start_due();
     }
 
     /// Makes the command of `pbx` fail, and runs the rollback to its end.
     pub(super) fn fail_update(&mut self) {
         self.work_until(Some(Step::RunCommand));
-        self.answer(ran(100));
-        self.answer(Ok(Output::Done));
+        self.report_step_result(exited_with(100));
+        self.report_step_result(Ok(Output::Done));
         self.finish_rollback();
     }
 
@@ -86,18 +86,18 @@ impl Cluster {
 #[test]
 fn one_server_goes_first_and_its_snapshot_expires_with_its_output() {
     let mut cluster = Cluster::new();
-    cluster.update(3);
+    cluster.begin_update(3);
     assert_eq!(
         (cluster.state().open_tasks().count(), cluster.has_key(7)),
         (1, true)
     );
     cluster.work_until(Some(Step::RunCommand));
-    cluster.answer(ran(0));
+    cluster.report_step_result(exited_with(0));
     assert_eq!(
-        (cluster.due(), cluster.task().step()),
+        (cluster.run_due_work(), cluster.task().step()),
         (vec![], Some(Step::AwaitService))
     );
-    cluster.answer(Ok(Output::Done));
+    cluster.report_step_result(Ok(Output::Done));
     cluster.start_due();
     assert_eq!(cluster.state().open_tasks().count(), 2);
 
@@ -112,11 +112,11 @@ fn one_server_goes_first_and_its_snapshot_expires_with_its_output() {
         [1, 9].map(|number| {
             cluster
                 .state()
-                .labelled(cluster.pbx, &format!("before-update-{number}"))
+                .snapshot_by_label(cluster.pbx, &format!("before-update-{number}"))
                 .is_some()
         })
     };
-    cluster.world.pass(7 * 86_400 - 60);
+    cluster.world.advance_seconds(7 * 86_400 - 60);
     cluster.start_due();
     assert_eq!(
         (
@@ -126,7 +126,7 @@ fn one_server_goes_first_and_its_snapshot_expires_with_its_output() {
         ),
         ([true, true], false, true)
     );
-    cluster.world.pass(120);
+    cluster.world.advance_seconds(120);
     cluster.start_due();
     assert_eq!(
         (has_snapshots(&cluster), cluster.has_key(8)),
@@ -137,15 +137,15 @@ fn one_server_goes_first_and_its_snapshot_expires_with_its_output() {
 #[test]
 fn a_failed_command_stops_the_batch_and_is_rolled_back_between_calls() {
     let mut cluster = Cluster::new();
-    cluster.update(2);
+    cluster.begin_update(2);
     cluster.work_until(Some(Step::RunCommand));
-    cluster.answer(ran(100));
+    cluster.report_step_result(exited_with(100));
     cluster.start_due();
     assert_eq!(
         (cluster.batch().is_cancelled, cluster.task().step()),
         (true, Some(Step::AwaitRollback))
     );
-    cluster.answer(Ok(Output::Done));
+    cluster.report_step_result(Ok(Output::Done));
     cluster.finish_rollback();
     assert_eq!(
         cluster.failure_of_item(),
@@ -164,7 +164,7 @@ fn a_failed_command_stops_the_batch_and_is_rolled_back_between_calls() {
 fn a_failed_command_that_has_changed_nothing_is_rolled_back_only_if_its_server_fails_the_check() {
     let after_check = |result| {
         let mut cluster = Cluster::new();
-        cluster.update(2);
+        cluster.begin_update(2);
         cluster.work_until(Some(Step::RunCommand));
         let run = CommandRun {
             exit_code: Some(75),
@@ -172,13 +172,13 @@ fn a_failed_command_that_has_changed_nothing_is_rolled_back_only_if_its_server_f
             before: ServiceBeforeUpdate::default(),
             silent_at: None,
         };
-        cluster.answer(Ok(Output::Unchanged(Box::new(run))));
+        cluster.report_step_result(Ok(Output::Unchanged(Box::new(run))));
         cluster.start_due();
         assert_eq!(
             (cluster.batch().is_cancelled, cluster.task().step()),
             (true, Some(Step::AwaitService))
         );
-        cluster.answer(result);
+        cluster.report_step_result(result);
         cluster
     };
     let mut serving = after_check(Ok(Output::Done));
@@ -199,7 +199,7 @@ fn a_failed_command_that_has_changed_nothing_is_rolled_back_only_if_its_server_f
         ProblemCode::EngineFailed,
         "it fails its check",
     )));
-    silent.answer(Ok(Output::Done));
+    silent.report_step_result(Ok(Output::Done));
     silent.finish_rollback();
     assert!(
         silent
@@ -211,16 +211,16 @@ fn a_failed_command_that_has_changed_nothing_is_rolled_back_only_if_its_server_f
 #[test]
 fn a_command_is_never_repeated_and_a_cancelled_one_is_rolled_back() {
     let cut = |cluster: &mut Cluster| {
-        cluster.answer(Err(Problem::new(ProblemCode::EnginesUnreachable, "cut")))
+        cluster.report_step_result(Err(Problem::new(ProblemCode::EnginesUnreachable, "cut")))
     };
     let cancel = |cluster: &mut Cluster| cluster.grant(ComputeCommand::Cancel(cluster.task().id));
     for interrupt in [cut, cancel] {
         let mut cluster = Cluster::new();
-        cluster.update(0);
+        cluster.begin_update(0);
         cluster.work_until(Some(Step::RunCommand));
         interrupt(&mut cluster);
         assert_eq!(cluster.task().step(), Some(Step::AwaitRollback));
-        cluster.answer(Ok(Output::Done));
+        cluster.report_step_result(Ok(Output::Done));
         cluster.finish_rollback();
     }
 }
@@ -229,9 +229,9 @@ fn a_command_is_never_repeated_and_a_cancelled_one_is_rolled_back() {
 fn a_server_with_calls_until_the_deadline_is_left_out_and_the_next_goes_first() {
     for step in [Step::AwaitIdle, Step::AwaitIdleAgain] {
         let mut cluster = Cluster::new();
-        cluster.update(2);
+        cluster.begin_update(2);
         cluster.work_until(Some(step));
-        cluster.world.pass(601);
+        cluster.world.advance_seconds(601);
         cluster.start_due();
         assert_eq!(
             cluster.failure_of_item(),
@@ -245,7 +245,7 @@ fn a_server_with_calls_until_the_deadline_is_left_out_and_the_next_goes_first() 
 #[test]
 fn a_failover_during_the_command_starts_a_copy_from_before_it() {
     let mut cluster = Cluster::protected(FailoverMode::Automatic);
-    cluster.update(1);
+    cluster.begin_update(1);
     cluster.work_until(Some(Step::RunCommand));
     cluster.grant(ComputeCommand::Replicate(cluster.pbx));
     cluster.start_due();
@@ -255,7 +255,7 @@ fn a_failover_during_the_command_starts_a_copy_from_before_it() {
         "no copy holds half an update"
     );
     cluster.refuse(cluster.takeover(false), "vps_busy", "is being updated");
-    cluster.lose(ONE);
+    cluster.silence_host(ONE);
     cluster.complete(cluster.takeover(true));
     cluster.start_due();
     assert!(

@@ -3,14 +3,14 @@
 use projections::audit::{Filter, Index, Query, WhoKind};
 use projections::cluster_view::ClusterView;
 use projections::read::Hosting;
-use projections::readiness::{GapKind, Readiness, left_to_majority};
+use projections::readiness::{GapKind, Readiness, servers_fenced_by_majority};
 
 use super::*;
 
 const HOSTS: [HostId; 3] = [ONE, TWO, THREE];
 
 /// Hosts on one switch and a running `pbx`, as the release of this level has set them up.
-fn began_at(level: u32) -> Cluster {
+fn cluster_at_level(level: u32) -> Cluster {
     let mut cluster = Cluster {
         world: World::new(),
         pbx: ServerId::default(),
@@ -18,7 +18,7 @@ fn began_at(level: u32) -> Cluster {
     };
     // From level 16 on, a log's first entry raises its level.
     if level >= 16 {
-        raise(&mut cluster, 15);
+        raise_level(&mut cluster, 15);
     }
     for (number, host) in (1..).zip(HOSTS) {
         let name = Text::new(format!("host{host}").as_bytes());
@@ -30,16 +30,16 @@ fn began_at(level: u32) -> Cluster {
             peer: None,
         });
     }
-    raise(&mut cluster, level);
+    raise_level(&mut cluster, level);
     if (16..18).contains(&level) {
-        cluster.world.write(
+        cluster.world.append_event(
             DefaultsSet {
-                defaults: Defaults::SAFE,
+                defaults: Defaults::NEW_CLUSTER,
             }
             .into(),
         );
     }
-    lead(&mut cluster);
+    run_leader_work(&mut cluster);
     for host in HOSTS {
         cluster.report(
             host,
@@ -48,7 +48,7 @@ fn began_at(level: u32) -> Cluster {
                 lease_seconds: 20,
             },
         );
-        cluster.promise(host, None);
+        cluster.log_lease_policy(host, None);
     }
     cluster.grant(ComputeCommand::add_plain_network(network(
         "lan",
@@ -56,19 +56,19 @@ fn began_at(level: u32) -> Cluster {
         SYSTEM,
     )));
     cluster.pbx = cluster.create(new("pbx"));
-    cluster.see(&[BridgeState::Other; 3]);
+    cluster.report_bridges(&[BridgeState::Other; 3]);
     cluster.settle_copies();
     cluster
 }
 
-fn raise(cluster: &mut Cluster, level: u32) {
+fn raise_level(cluster: &mut Cluster, level: u32) {
     cluster.order(CommandBody::RaiseLevel(LevelRaised {
         level: Level::new(level),
     }));
 }
 
 /// Does the work that the leader starts by itself, and returns the kinds of the resulting events.
-fn lead(cluster: &mut Cluster) -> Vec<Kind> {
+fn run_leader_work(cluster: &mut Cluster) -> Vec<Kind> {
     let mut kinds = Vec::new();
     while cluster.world.model.lacks_safe_defaults() {
         let events = cluster.report(ONE, Report::FirstDefaults);
@@ -79,8 +79,8 @@ fn lead(cluster: &mut Cluster) -> Vec<Kind> {
 }
 
 fn upgrade(cluster: &mut Cluster) -> Vec<Kind> {
-    raise(cluster, 18);
-    lead(cluster)
+    raise_level(cluster, 18);
+    run_leader_work(cluster)
 }
 
 fn fence(cluster: &Cluster) -> NetworkFence {
@@ -89,21 +89,21 @@ fn fence(cluster: &Cluster) -> NetworkFence {
         .network_fence(cluster.state().network("lan").unwrap())
 }
 
-fn replicas(cluster: &Cluster) -> usize {
+fn replica_count(cluster: &Cluster) -> usize {
     cluster.state().replicas(cluster.server("pbx")).count()
 }
 
 #[test]
 fn the_safe_defaults_come_once_with_level_18_and_the_audit_log_names_the_cluster() {
-    let mut cluster = began_at(15);
-    raise(&mut cluster, 17);
+    let mut cluster = cluster_at_level(15);
+    raise_level(&mut cluster, 17);
     assert_eq!(
         cluster.report(ONE, Report::FirstDefaults),
         [],
         "a host of 0.3.0 is left"
     );
     cluster.settle_copies();
-    assert_eq!(replicas(&cluster), 0);
+    assert_eq!(replica_count(&cluster), 0);
     let before = cluster.server("pbx").clone();
     let from = cluster.world.model.applied().next();
 
@@ -116,14 +116,14 @@ fn the_safe_defaults_come_once_with_level_18_and_the_audit_log_names_the_cluster
         ]
     );
     assert_eq!(cluster.report(ONE, Report::FirstDefaults), []);
-    assert_eq!(cluster.state().defaults(), Some(&Defaults::SAFE));
+    assert_eq!(cluster.state().defaults(), Some(&Defaults::NEW_CLUSTER));
     assert_eq!(fence(&cluster), NetworkFence::Gateway);
     assert_eq!(
         cluster.world.model.settings().block_scope,
         BlockScope::Servers
     );
     assert!(!cluster.world.views.settings.is_chosen());
-    let query = Query::onwards(from, Filter::default());
+    let query = Query::oldest_first_from(from, Filter::default());
     let found = Index::default()
         .find(&cluster.world, &query, &cluster.world.views.hosts)
         .unwrap();
@@ -137,7 +137,7 @@ fn the_safe_defaults_come_once_with_level_18_and_the_audit_log_names_the_cluster
     }
 
     cluster.settle_copies();
-    assert_eq!(replicas(&cluster), 1);
+    assert_eq!(replica_count(&cluster), 1);
     let after = cluster.server("pbx");
     assert_eq!(
         (after.generation, after.epoch, after.is_on),
@@ -164,7 +164,7 @@ fn the_hosts_close_with_level_18_and_networks_in_use_keep_the_paths_of_their_cal
     };
     let guard =
         |cluster: &Cluster| projections::plan::guard::guard(cluster.state(), Default::default());
-    let mut cluster = began_at(17);
+    let mut cluster = cluster_at_level(17);
     cluster.grant(with_nat("used", "10.2.0.0/24"));
     cluster.grant(with_nat("unused", "10.3.0.0/24"));
     let request = NicRequest {
@@ -183,7 +183,7 @@ fn the_hosts_close_with_level_18_and_networks_in_use_keep_the_paths_of_their_cal
     let reaches = |name| {
         let open = cluster
             .state()
-            .reaches_of(cluster.state().network(name).unwrap());
+            .reach_rules_of_network(cluster.state().network(name).unwrap());
         Vec::from_iter(open.iter().map(ToString::to_string)).join(",")
     };
     assert_eq!(
@@ -194,7 +194,7 @@ fn the_hosts_close_with_level_18_and_networks_in_use_keep_the_paths_of_their_cal
 
 #[test]
 fn a_host_closes_after_it_has_opened_the_services_in_use_and_opens_none_later() {
-    let mut cluster = began_at(17);
+    let mut cluster = cluster_at_level(17);
     upgrade(&mut cluster);
     let guest = cluster.state().addresses().next().unwrap();
     let uses = |service: &str| Report::PublicAddresses {
@@ -225,7 +225,7 @@ fn a_host_closes_after_it_has_opened_the_services_in_use_and_opens_none_later() 
     assert_eq!(cluster.report(ONE, uses("10.1.0.101:22")), []);
     let open = cluster
         .state()
-        .reaches_of(cluster.state().network("lan").unwrap());
+        .reach_rules_of_network(cluster.state().network("lan").unwrap());
     assert_eq!(
         Vec::from_iter(open.iter().map(ToString::to_string)),
         ["10.1.0.101:3306", "10.1.0.102:389"]
@@ -234,8 +234,8 @@ fn a_host_closes_after_it_has_opened_the_services_in_use_and_opens_none_later() 
 
 #[test]
 fn what_a_person_chose_stays() {
-    let mut cluster = began_at(15);
-    raise(&mut cluster, 17);
+    let mut cluster = cluster_at_level(15);
+    raise_level(&mut cluster, 17);
     let off = DefaultsChange {
         copy_every: Some(ReplicationInterval::Off),
         ..DefaultsChange::default()
@@ -253,18 +253,18 @@ fn what_a_person_chose_stays() {
         "only the scope was not chosen"
     );
     cluster.settle_copies();
-    assert_eq!(replicas(&cluster), 0);
+    assert_eq!(replica_count(&cluster), 0);
     assert_eq!(fence(&cluster), NetworkFence::Majority);
 }
 
 /// Reports what these events have chosen, as the leader does once, and does what follows from it.
-fn find_choices(cluster: &mut Cluster, log: &[Event]) -> Vec<Kind> {
+fn report_earlier_choices(cluster: &mut Cluster, log: &[Event]) -> Vec<Kind> {
     assert!(cluster.state().lacks_earlier_choices());
     let report = Report::EarlierChoices(log.iter().filter_map(Choice::made_by).collect());
     assert_ne!(cluster.report(ONE, report.clone()), []);
     assert!(!cluster.state().lacks_earlier_choices());
     assert_eq!(cluster.report(ONE, report), []);
-    lead(cluster)
+    run_leader_work(cluster)
 }
 
 fn change_setting(cluster: &mut Cluster, change: SettingChange) -> Event {
@@ -282,7 +282,7 @@ fn change_setting(cluster: &mut Cluster, change: SettingChange) -> Event {
 
 #[test]
 fn only_the_former_default_retention_is_widened_and_it_keeps_its_count() {
-    let mut cluster = began_at(17);
+    let mut cluster = cluster_at_level(17);
     let add = |cluster: &mut Cluster, name: &str, retention| {
         let place = cluster.server("pbx").place.clone();
         let dataset = Dataset {
@@ -295,22 +295,22 @@ fn only_the_former_default_retention_is_widened_and_it_keeps_its_count() {
     };
     let chosen = Retention {
         weekly: 1,
-        ..last(7)
+        ..keep_last(7)
     };
-    add(&mut cluster, "unchosen", last(7));
+    add(&mut cluster, "unchosen", keep_last(7));
     add(&mut cluster, "chosen", chosen);
-    assert_eq!(lead(&mut cluster), []);
-    raise(&mut cluster, 18);
-    add(&mut cluster, "later", last(7));
-    assert!(lead(&mut cluster).contains(&Kind::DatasetDefined));
+    assert_eq!(run_leader_work(&mut cluster), []);
+    raise_level(&mut cluster, 18);
+    add(&mut cluster, "later", keep_last(7));
+    assert!(run_leader_work(&mut cluster).contains(&Kind::DatasetDefined));
     let widened = Retention {
-        last: Retention::recent_and(7),
+        last: Retention::encode_recent_and_newest(7),
         ..Retention::BY_TIME
     };
     for (name, retention) in [
         ("unchosen", widened),
         ("chosen", chosen),
-        ("later", last(7)),
+        ("later", keep_last(7)),
     ] {
         assert_eq!(
             cluster.state().dataset(name).unwrap().retention,
@@ -323,11 +323,11 @@ fn only_the_former_default_retention_is_widened_and_it_keeps_its_count() {
 #[test]
 fn a_cluster_takes_a_time_zone_only_while_no_backup_depends_on_its_days() {
     for (retention, can_take) in [
-        (last(7), true),
+        (keep_last(7), true),
         (
             Retention {
                 daily: 7,
-                ..last(1)
+                ..keep_last(1)
             },
             false,
         ),
@@ -337,11 +337,11 @@ fn a_cluster_takes_a_time_zone_only_while_no_backup_depends_on_its_days() {
             cluster.grant(command);
         }
         for _ in 0..2 {
-            assert!(cluster.state().can_take_time_zone());
-            cluster.world.pass(86_400);
+            assert!(cluster.state().can_set_time_zone_safely());
+            cluster.world.advance_seconds(86_400);
             cluster.run("nightly");
         }
-        assert_eq!(cluster.state().can_take_time_zone(), can_take);
+        assert_eq!(cluster.state().can_set_time_zone_safely(), can_take);
     }
 }
 
@@ -356,7 +356,7 @@ fn the_scope_gets_its_default_unless_it_was_set_before_or_after_the_upgrade() {
         (&there_and_back[..], none, BlockScope::Signalling),
         (&other[..], &there_and_back[..], BlockScope::Signalling),
     ] {
-        let mut cluster = began_at(17);
+        let mut cluster = cluster_at_level(17);
         let log = Vec::from_iter(
             before
                 .iter()
@@ -371,7 +371,7 @@ fn the_scope_gets_its_default_unless_it_was_set_before_or_after_the_upgrade() {
             change_setting(&mut cluster, change.clone());
         }
         if cluster.state().lacks_earlier_choices() {
-            find_choices(&mut cluster, &log);
+            report_earlier_choices(&mut cluster, &log);
         }
         assert_eq!(
             cluster.world.model.settings().block_scope,
@@ -383,12 +383,12 @@ fn the_scope_gets_its_default_unless_it_was_set_before_or_after_the_upgrade() {
 
 #[test]
 fn a_new_cluster_has_no_log_to_read() {
-    assert!(!began_at(18).state().lacks_earlier_choices());
+    assert!(!cluster_at_level(18).state().lacks_earlier_choices());
 }
 
 #[test]
 fn a_template_gets_its_restart_once_it_serves_unless_that_was_switched_off() {
-    let mut cluster = began_at(17);
+    let mut cluster = cluster_at_level(17);
     let mut offer = capabilities();
     offer.templates[0].name = "asterisk".to_owned();
     cluster.report(
@@ -424,14 +424,14 @@ fn a_template_gets_its_restart_once_it_serves_unless_that_was_switched_off() {
 
     upgrade(&mut cluster);
     assert_eq!(restarts(&cluster), [false; 4]);
-    assert_eq!(find_choices(&mut cluster, &log), [Kind::ServerChanged]);
+    assert_eq!(report_earlier_choices(&mut cluster, &log), [Kind::ServerChanged]);
     assert_eq!(restarts(&cluster), [true, false, false, false]);
     assert_eq!(cluster.server("plain").generation, generation);
 
     cluster.observe("stopped", Condition::Stopped(None));
     cluster.grant(ComputeCommand::Start(stopped));
     cluster.observe("stopped", Condition::Running(None));
-    assert_eq!(lead(&mut cluster), [], "it may be silent");
+    assert_eq!(run_leader_work(&mut cluster), [], "it may be silent");
     let now = cluster.world.now;
     let serves = ServiceReport {
         since: now,
@@ -446,15 +446,15 @@ fn a_template_gets_its_restart_once_it_serves_unless_that_was_switched_off() {
             report: serves,
         },
     );
-    assert_eq!(lead(&mut cluster), [Kind::ServerChanged]);
+    assert_eq!(run_leader_work(&mut cluster), [Kind::ServerChanged]);
 
     cluster.grant(set_option(stopped, ServerOption::RestartWhenSilent(false)));
-    assert_eq!(lead(&mut cluster), []);
+    assert_eq!(run_leader_work(&mut cluster), []);
 }
 
 #[test]
 fn new_replicas_wait_for_the_copies_that_are_at_work() {
-    let mut cluster = began_at(15);
+    let mut cluster = cluster_at_level(15);
     for name in ["a", "b", "c"] {
         cluster.create(NewServer {
             host: Some(ONE),
@@ -493,7 +493,7 @@ fn new_replicas_wait_for_the_copies_that_are_at_work() {
 
 #[test]
 fn without_room_for_replicas_a_server_runs_on_and_keeps_its_backup() {
-    let mut cluster = began_at(15);
+    let mut cluster = cluster_at_level(15);
     for command in backups(
         Retention {
             last: 1,
@@ -510,7 +510,7 @@ fn without_room_for_replicas_a_server_runs_on_and_keeps_its_backup() {
     assert_ne!(points, []);
     let generation = cluster.server("pbx").generation;
     for host in [TWO, THREE] {
-        cluster.measure(host, 64, 0);
+        cluster.report_capacity(host, 64, 0);
     }
 
     upgrade(&mut cluster);
@@ -522,7 +522,7 @@ fn without_room_for_replicas_a_server_runs_on_and_keeps_its_backup() {
             "the copy is tried again and again without a pause"
         );
         cluster.work_on(task.id, Some(Step::Send));
-        cluster.answer_for(
+        cluster.report_step_result_of(
             task.id,
             Err(Problem::new(
                 ProblemCode::NoSpace,
@@ -541,9 +541,9 @@ fn without_room_for_replicas_a_server_runs_on_and_keeps_its_backup() {
     assert_ne!(cluster.gaps(), []);
 
     for host in [TWO, THREE] {
-        cluster.measure(host, 64, 50);
+        cluster.report_capacity(host, 64, 50);
     }
-    cluster.world.pass(3_600);
+    cluster.world.advance_seconds(3_600);
     cluster.settle_copies();
     assert_eq!(cluster.gaps(), []);
 }
@@ -554,7 +554,7 @@ fn without_room_for_replicas_a_server_runs_on_and_keeps_its_backup() {
 #[test]
 fn an_upgrade_begins_no_recording_of_calls_and_ends_none() {
     for (level, retention) in [(15, CallRetention::default()), (16, CallRetention::USUAL)] {
-        let mut cluster = began_at(level);
+        let mut cluster = cluster_at_level(level);
         upgrade(&mut cluster);
         assert_eq!(cluster.state().call_retention(None), retention);
     }
@@ -594,7 +594,7 @@ fn settled_readiness(cluster: &mut Cluster) -> (Vec<GapKind>, Vec<&'static str>)
     let views = &cluster.world.views;
     let hosting = Hosting::new(views, cluster.world.now);
     let gaps = Readiness::of(hosting, &ClusterView::from_log(views), |_| true).gaps;
-    let reasons = left_to_majority(hosting, |_| true)
+    let reasons = servers_fenced_by_majority(hosting, |_| true)
         .into_keys()
         .map(|reason| reason.name);
     (gaps.iter().map(|gap| gap.kind).collect(), reasons.collect())
@@ -602,12 +602,12 @@ fn settled_readiness(cluster: &mut Cluster) -> (Vec<GapKind>, Vec<&'static str>)
 
 #[test]
 fn an_upgraded_cluster_has_no_gap_that_a_new_one_lacks() {
-    let mut new_cluster = began_at(18);
+    let mut new_cluster = cluster_at_level(18);
     let expected = settled_readiness(&mut new_cluster);
-    assert!(new_cluster.state().is_armed(new_cluster.pbx));
+    assert!(new_cluster.state().is_gateway_fence_armed(new_cluster.pbx));
     for level in [15, 16, 17] {
-        let mut cluster = began_at(level);
-        raise(&mut cluster, 17);
+        let mut cluster = cluster_at_level(level);
+        raise_level(&mut cluster, 17);
         let before = settled_readiness(&mut cluster);
         assert_eq!(
             before == expected,
@@ -621,6 +621,6 @@ fn an_upgraded_cluster_has_no_gap_that_a_new_one_lacks() {
             expected,
             "from level {level}"
         );
-        assert!(cluster.state().is_armed(cluster.pbx), "from level {level}");
+        assert!(cluster.state().is_gateway_fence_armed(cluster.pbx), "from level {level}");
     }
 }

@@ -45,7 +45,7 @@ fn advance(meter: &mut Meter, run_seconds: u64, wall: Timestamp, uptime: u64) {
     meter.advance(&reading(run_seconds), clocks, Calendar::UTC, Day(0));
 }
 
-fn days(meter: &Meter) -> Vec<(u32, Usage)> {
+fn usage_by_day(meter: &Meter) -> Vec<(u32, Usage)> {
     let book = UsageBook::default();
     let days = meter.open.unrecorded(ONE, &book);
     days.flat_map(|(day, rows)| rows.iter().map(move |row| (day.0, row.usage)))
@@ -74,7 +74,7 @@ fn a_gap_between_readings_loses_nothing_and_is_shared_among_its_days() {
         most_phones: Some(if hours == 1 { 6 } else { 0 }),
         ..Usage::default()
     };
-    assert_eq!(days(&meter), [(100, of_hours(1)), (101, of_hours(3))]);
+    assert_eq!(usage_by_day(&meter), [(100, of_hours(1)), (101, of_hours(3))]);
 }
 
 #[test]
@@ -90,7 +90,7 @@ fn a_restart_of_the_server_counts_from_zero_and_a_clock_that_goes_back_loses_no_
             uptime,
         );
     }
-    let [(_, usage)] = days(&meter)[..] else {
+    let [(_, usage)] = usage_by_day(&meter)[..] else {
         panic!("{meter:?}")
     };
     assert_eq!(
@@ -113,19 +113,19 @@ fn a_clock_that_jumps_ahead_bills_no_hour_and_ends_no_day_until_it_has_stayed_th
     advance(&mut meter, 0, noon, 0);
     advance(&mut meter, 3_600, ahead.after(HOUR), 3_600);
     assert_eq!(
-        (hours(days(&meter)), meter.proven_time()),
+        (hours(usage_by_day(&meter)), meter.trusted_time()),
         (vec![(100, 0), (140, 1)], noon.after(HOUR))
     );
 
     let mut corrected = meter.clone();
     advance(&mut corrected, 7_200, noon.after(2 * HOUR), 7_200);
     assert_eq!(
-        (hours(days(&corrected)), corrected.proven_time()),
+        (hours(usage_by_day(&corrected)), corrected.trusted_time()),
         (vec![(100, 2)], noon.after(2 * HOUR))
     );
 
     advance(&mut meter, 25 * 3_600, ahead.after(25 * HOUR), 25 * 3_600);
-    assert_eq!(meter.proven_time(), ahead.after(25 * HOUR));
+    assert_eq!(meter.trusted_time(), ahead.after(25 * HOUR));
 }
 
 #[test]
@@ -139,7 +139,7 @@ fn of_a_reboot_only_the_uptime_is_billed() {
         uptime: HOUR,
     };
     meter.advance(&reading(5), clocks, Calendar::UTC, Day(0));
-    let [(100, _), (140, usage)] = days(&meter)[..] else {
+    let [(100, _), (140, usage)] = usage_by_day(&meter)[..] else {
         panic!("{meter:?}")
     };
     assert_eq!(usage.disk_kib_seconds, 3_600 * 2_048);
@@ -182,7 +182,7 @@ fn days_and_months_begin_in_the_time_zone_of_the_provider() {
         );
     }
     let months = Vec::from_iter(
-        days(&meter)
+        usage_by_day(&meter)
             .iter()
             .map(|(day, usage)| (Day(*day).month(), usage.running_millis)),
     );
@@ -232,9 +232,9 @@ fn a_day_is_recorded_once_and_a_closed_month_never_changes() {
         [],
         "that host answers itself"
     );
-    cluster.lose(TWO);
+    cluster.silence_host(TWO);
     assert_eq!(cluster.report(ONE, report(TWO)).len(), 1);
-    assert_eq!(cluster.state().usage().first_open(cluster.world.now), month);
+    assert_eq!(cluster.state().usage().first_open_month(cluster.world.now), month);
 
     cluster.world.now = month.next().start().after(2 * HOUR);
     assert_eq!(cluster.report(THREE, report(THREE)).len(), 1);

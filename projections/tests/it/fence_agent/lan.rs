@@ -9,7 +9,7 @@ use engine_protocol::fencing::{Findings, SipTarget};
 use super::*;
 
 const STEP: Duration = Duration::from_millis(100);
-const OWN: HostId = HostId::new(2);
+const OWN_HOST: HostId = HostId::new(2);
 
 struct Lan {
     agent: Agent,
@@ -22,7 +22,7 @@ impl Lan {
     fn new(orders: &Orders) -> Self {
         let now = Duration::from_secs(100);
         let mut agent = Agent::default();
-        agent.order(orders, now);
+        agent.apply_orders(orders, now);
         Self {
             agent,
             held: Vec::new(),
@@ -33,7 +33,7 @@ impl Lan {
 
     /// Advances time. `answer` returns the frames that follow an action. The bridge loops every
     /// packet back.
-    fn pass(&mut self, seconds: u32, answer: impl Fn(&AgentAction) -> Option<Frame>) {
+    fn run_for_seconds(&mut self, seconds: u32, answer: impl Fn(&AgentAction) -> Option<Frame>) {
         for _ in 0..10 * seconds {
             self.now += STEP;
             let mut actions = Vec::new();
@@ -45,11 +45,11 @@ impl Lan {
                         let looped = (*frame == Frame::Loop).then_some(Frame::Loop);
                         if let Some(frame) = reply.or(looped) {
                             self.agent
-                                .hear(name, &frame, &self.held, self.now, &mut actions);
+                                .handle_frame(name, &frame, &self.held, self.now, &mut actions);
                         }
                     }
                     AgentAction::AskSip(target) if reply.is_some() => {
-                        self.agent.hear_sip(target.server, self.now)
+                        self.agent.record_sip_answer(target.server, self.now)
                     }
                     AgentAction::Renew(server, at) => {
                         for local in self.held.iter_mut().filter(|local| local.server == *server) {
@@ -75,7 +75,7 @@ impl Lan {
             .collect()
     }
 
-    fn is_lost(&self) -> bool {
+    fn is_gateway_lost(&self) -> bool {
         let found = self.findings();
         found.paths[0].1.gateway.is_none() && found.outvoted.is_empty()
     }
@@ -102,22 +102,22 @@ impl Lan {
     }
 }
 
-fn router(action: &AgentAction) -> Option<Frame> {
+fn router_reply(action: &AgentAction) -> Option<Frame> {
     matches!(action, AgentAction::Send(_, Frame::WhoHas(target, _)) if *target == address(1))
         .then_some(Frame::Has(address(1), ROUTER))
 }
 
 /// The answers of the router, and of the kernel of the server that `orders` names.
-fn kernel(action: &AgentAction) -> Option<Frame> {
+fn kernel_reply(action: &AgentAction) -> Option<Frame> {
     let is_asked =
         matches!(action, AgentAction::Send(_, Frame::WhoHas(target, _)) if *target == address(9));
     is_asked
         .then_some(Frame::Has(address(9), NIC))
-        .or_else(|| router(action))
+        .or_else(|| router_reply(action))
 }
 
 /// Orders to claim `servers` servers of one host, spread over `networks` networks.
-fn crowd(servers: u8, networks: u8) -> Orders {
+fn orders_for_many(servers: u8, networks: u8) -> Orders {
     let template = orders(2, Some(WatchMode::ClaimIfSilent));
     let name = |number: u8| format!("lan{}", number % networks);
     let network = |number| ProbedNetwork {
@@ -141,28 +141,28 @@ fn crowd(servers: u8, networks: u8) -> Orders {
 fn a_budget_delays_only_the_frames_beyond_its_limit() {
     let mut budget = ArpBudget::new();
     let turns = [0, 0, 300, 300, 300, 5_000]
-        .map(|millis| budget.book(2, Duration::from_millis(millis)).as_millis());
+        .map(|millis| budget.reserve(2, Duration::from_millis(millis)).as_millis());
     assert_eq!(turns, [0, 0, 1_000, 1_000, 2_000, 5_000]);
 }
 
 #[test]
 fn the_servers_of_a_dead_host_are_fenced_as_fast_and_within_the_budget_however_many_they_are() {
     for (servers, networks) in [(1, 1), (200, 1), (200, 17)] {
-        let orders = crowd(servers, networks);
+        let orders = orders_for_many(servers, networks);
         let mut lan = Lan::new(&Orders {
             watched: Vec::new(),
             ..orders.clone()
         });
-        lan.pass(5, router);
-        lan.agent.order(&orders, lan.now);
-        lan.pass(10, router);
+        lan.run_for_seconds(5, router_reply);
+        lan.agent.apply_orders(&orders, lan.now);
+        lan.run_for_seconds(10, router_reply);
         assert!(
             lan.findings()
                 .watch_statuses
                 .iter()
                 .all(|message| message.answers == Some(false) && !message.is_fenced)
         );
-        lan.pass(1, router);
+        lan.run_for_seconds(1, router_reply);
         assert!(
             lan.findings()
                 .watch_statuses
@@ -176,7 +176,7 @@ fn the_servers_of_a_dead_host_are_fenced_as_fast_and_within_the_budget_however_m
 
 #[test]
 fn once_a_kernel_answers_no_server_is_silent_before_it_was_asked_itself() {
-    let mut lan = Lan::new(&crowd(40, 1));
+    let mut lan = Lan::new(&orders_for_many(40, 1));
     let all_but_one = |action: &AgentAction| match action {
         AgentAction::Send(_, Frame::WhoHas(target, Some(NIC))) if *target != address(40) => {
             Some(Frame::Has(*target, NIC))
@@ -184,11 +184,11 @@ fn once_a_kernel_answers_no_server_is_silent_before_it_was_asked_itself() {
         AgentAction::Send(..)
         | AgentAction::Renew(..)
         | AgentAction::Confirm(..)
-        | AgentAction::AskSip(_) => router(action),
+        | AgentAction::AskSip(_) => router_reply(action),
     };
-    lan.pass(5, all_but_one);
+    lan.run_for_seconds(5, all_but_one);
     assert!(!lan.answers().contains(&Some(false)));
-    lan.pass(15, all_but_one);
+    lan.run_for_seconds(15, all_but_one);
     assert_eq!(
         lan.answers(),
         Vec::from_iter((9..49).map(|last| Some(last != 40)))
@@ -197,7 +197,7 @@ fn once_a_kernel_answers_no_server_is_silent_before_it_was_asked_itself() {
 
 #[test]
 fn idle_servers_on_many_networks_open_and_keep_their_leases_within_the_budget() {
-    let orders = crowd(12, 12);
+    let orders = orders_for_many(12, 12);
     let mut lan = Lan::new(&Orders {
         watched: Vec::new(),
         ..orders.clone()
@@ -213,9 +213,9 @@ fn idle_servers_on_many_networks_open_and_keep_their_leases_within_the_budget() 
         gate,
     };
     lan.held = orders.watched.into_iter().map(local_server).collect();
-    lan.pass(25, router);
+    lan.run_for_seconds(25, router_reply);
     for _ in 0..20 {
-        lan.pass(1, router);
+        lan.run_for_seconds(1, router_reply);
         assert!(lan.held.iter().all(|local| local.gate.is_open(lan.now)));
     }
     assert!(lan.questions_in_busiest_second() <= AGENT_SHARE);
@@ -227,22 +227,22 @@ fn a_gateway_that_misses_probes_is_asked_both_ways_and_is_lost_only_without_othe
         let mut orders = orders(2, None);
         orders.networks[0].is_unused = is_unused;
         let mut lan = Lan::new(&orders);
-        lan.pass(3, router);
+        lan.run_for_seconds(3, router_reply);
         lan.sent.clear();
         lan
     };
     let peer = |reaches_gateway| {
         move |action: &AgentAction| {
             let reply = Frame::Reply {
-                doubters: vec![OWN],
+                doubters: vec![OWN_HOST],
                 reaches_gateway,
             };
-            matches!(action, AgentAction::Send(_, Frame::Doubt(OWN))).then_some(reply)
+            matches!(action, AgentAction::Send(_, Frame::Doubt(OWN_HOST))).then_some(reply)
         }
     };
     let mut lan = after_answers(false);
-    lan.pass(12, |_| None);
-    assert!(lan.is_lost());
+    lan.run_for_seconds(12, |_| None);
+    assert!(lan.is_gateway_lost());
     for to in [None, Some(ROUTER)] {
         let question = AgentAction::Send("lan".to_owned(), Frame::WhoHas(address(1), to));
         assert!(
@@ -253,10 +253,10 @@ fn a_gateway_that_misses_probes_is_asked_both_ways_and_is_lost_only_without_othe
                 > 3
         );
     }
-    lan.agent.hear_traffic("lan", lan.now);
-    assert!(!lan.is_lost());
-    lan.pass(11, |_| None);
-    assert!(lan.is_lost());
+    lan.agent.record_traffic("lan", lan.now);
+    assert!(!lan.is_gateway_lost());
+    lan.run_for_seconds(11, |_| None);
+    assert!(lan.is_gateway_lost());
 
     for (is_unused, reaches_gateway, is_lost_at_last) in [
         (true, true, false),
@@ -264,10 +264,10 @@ fn a_gateway_that_misses_probes_is_asked_both_ways_and_is_lost_only_without_othe
         (false, true, true),
     ] {
         let mut lan = after_answers(is_unused);
-        lan.pass(140, peer(reaches_gateway));
-        assert!(!lan.is_lost());
-        lan.pass(20, peer(reaches_gateway));
-        assert_eq!(lan.is_lost(), is_lost_at_last);
+        lan.run_for_seconds(140, peer(reaches_gateway));
+        assert!(!lan.is_gateway_lost());
+        lan.run_for_seconds(20, peer(reaches_gateway));
+        assert_eq!(lan.is_gateway_lost(), is_lost_at_last);
     }
 }
 
@@ -276,16 +276,16 @@ fn a_host_that_shares_no_network_sends_nothing_and_still_tests_its_firewall() {
     let mut orders = orders(2, None);
     orders.networks[0].is_unshared = true;
     let mut lan = Lan::new(&orders);
-    lan.pass(12, router);
+    lan.run_for_seconds(12, router_reply);
     assert!(
         lan.sent
             .iter()
             .all(|(_, action)| matches!(action, AgentAction::Send(_, Frame::Loop)))
     );
-    assert!(!lan.is_lost() && lan.findings().paths[0].1.filter.is_none());
+    assert!(!lan.is_gateway_lost() && lan.findings().paths[0].1.filter.is_none());
     // Another frame arrives instead of the packet that should come back.
-    lan.pass(12, |_| Some(Frame::Doubt(OWN)));
-    assert!(!lan.is_lost() && lan.findings().paths[0].1.filter.is_some());
+    lan.run_for_seconds(12, |_| Some(Frame::Doubt(OWN_HOST)));
+    assert!(!lan.is_gateway_lost() && lan.findings().paths[0].1.filter.is_some());
 }
 
 #[test]
@@ -303,7 +303,7 @@ fn a_standby_asks_its_first_servers_at_once_and_many_as_slowly_as_monitoring_doe
     let pbx = |action: &AgentAction| {
         matches!(action, AgentAction::AskSip(_))
             .then_some(Frame::Loop)
-            .or_else(|| router(action))
+            .or_else(|| router_reply(action))
     };
     let requests = |lan: &Lan| {
         lan.sent
@@ -317,9 +317,9 @@ fn a_standby_asks_its_first_servers_at_once_and_many_as_slowly_as_monitoring_doe
             .any(|(_, action)| *action == AgentAction::AskSip(target(number)))
     };
     let servers = |lan: &Lan| (10..110).filter(|number| is_asked(lan, *number)).count();
-    lan.pass(3, pbx);
+    lan.run_for_seconds(3, pbx);
     assert!(servers(&lan) >= 8);
-    lan.pass(97, pbx);
+    lan.run_for_seconds(97, pbx);
     assert!(requests(&lan) <= 100 + 16);
     assert!(2 * servers(&lan) <= requests(&lan) + 16);
 }
@@ -329,20 +329,20 @@ fn silence_to_sip_counts_only_after_an_answer_and_never_while_the_server_serves(
     let pbx = |action: &AgentAction| {
         matches!(action, AgentAction::AskSip(_))
             .then_some(Frame::Loop)
-            .or_else(|| kernel(action))
+            .or_else(|| kernel_reply(action))
     };
     let serving_port = |action: &AgentAction| {
         matches!(action, AgentAction::Send(_, Frame::WhoServes(..)))
             .then_some(Frame::Has(address(9), NIC))
-            .or_else(|| kernel(action))
+            .or_else(|| kernel_reply(action))
     };
     type Answer = fn(&AgentAction) -> Option<Frame>;
     let cases: [(&str, [Answer; 3], bool); 5] = [
-        ("hung", [pbx, pbx, kernel], false),
+        ("hung", [pbx, pbx, kernel_reply], false),
         ("answers", [pbx, pbx, pbx], true),
         ("serves phones", [pbx, pbx, serving_port], true),
-        ("never answered", [kernel, kernel, kernel], true),
-        ("has banned the standby", [pbx, kernel, kernel], true),
+        ("never answered", [kernel_reply, kernel_reply, kernel_reply], true),
+        ("has banned the standby", [pbx, kernel_reply, kernel_reply], true),
     ];
     for (case, [at_first, later, in_doubt], answers) in cases {
         let address = SocketAddr::new(address(9), 5060);
@@ -357,10 +357,10 @@ fn silence_to_sip_counts_only_after_an_answer_and_never_while_the_server_serves(
             ..orders(2, mode)
         };
         let mut lan = Lan::new(&orders(None));
-        lan.pass(5, at_first);
-        lan.pass(310, later);
-        lan.agent.order(&orders(Some(WatchMode::Ask)), lan.now);
-        lan.pass(30, in_doubt);
+        lan.run_for_seconds(5, at_first);
+        lan.run_for_seconds(310, later);
+        lan.agent.apply_orders(&orders(Some(WatchMode::Ask)), lan.now);
+        lan.run_for_seconds(30, in_doubt);
         assert_eq!(lan.answers(), [Some(answers)], "{case}");
     }
 }

@@ -39,7 +39,7 @@ pub(super) struct Probe {
 
 impl Reader {
     /// The entry of an address in a system's report.
-    pub(super) fn peer(
+    pub(super) fn peer_entry(
         &mut self,
         system: IpAddr,
         address: IpAddr,
@@ -68,7 +68,7 @@ impl Reader {
         if let Some(Peer {
             requesters,
             has_response: false,
-        }) = self.peer(transit.to.ip(), transit.from.ip(), is_known_source)
+        }) = self.peer_entry(transit.to.ip(), transit.from.ip(), is_known_source)
             && requesters.len() < MAX_REQUESTERS
         {
             let user = transit
@@ -99,7 +99,7 @@ impl Reader {
         if is_refusal {
             self.note_indicator(transit.from.ip(), is_known_source(), || {
                 let id = ids::transaction(message);
-                let record = ids::record(message.to()?.parts());
+                let record = ids::address_of_record(message.to()?.parsed_uri());
                 Some(Indicator::NotRegistered {
                     id,
                     record,
@@ -111,7 +111,7 @@ impl Reader {
     }
 
     /// Notes the system's response to an INVITE that opens a call.
-    pub(super) fn note_called(
+    pub(super) fn note_incoming_call(
         &mut self,
         transit: &MessageInTransit<'_, '_>,
         status: u16,
@@ -123,10 +123,10 @@ impl Reader {
         let is_to_other_number = lacks_callee
             && message
                 .to()
-                .is_some_and(|to| self.numbers.is_other(system, to.user()));
+                .is_some_and(|to| self.numbers.is_unknown_number(system, to.user()));
         self.note_indicator(system, is_known_source, || {
             let from = message.from()?;
-            let to = message.to()?.parts();
+            let to = message.to()?.parsed_uri();
             Some(Indicator::Called(Attempt {
                 id: ids::transaction(message),
                 call: ids::call(message),
@@ -134,7 +134,7 @@ impl Reader {
                 source: transit.to,
                 caller: ids::user(from.user()),
                 callee: ids::user(to.user),
-                record: ids::record(to),
+                record: ids::address_of_record(to),
                 status,
                 is_known_source,
                 is_to_other_number,
@@ -177,7 +177,7 @@ impl Reader {
             id,
             purpose,
             address: transit.to,
-            host: bindings::name(uri.host),
+            host: bindings::truncated_name(uri.host),
             user: ids::user(uri.user),
             has_user: !uri.user.is_empty(),
             is_number: is_number(uri.user),
@@ -197,7 +197,7 @@ impl Reader {
             Purpose::Call { .. } | Purpose::Check => None,
         };
         if let Some(user) = own_number {
-            self.numbers.shown(system, user);
+            self.numbers.record_caller_id(system, user);
         }
         if purpose != Purpose::Registration {
             self.note_indicator(system, true, || Some(Indicator::Asked(target.clone())));
@@ -234,14 +234,14 @@ impl Reader {
     }
 
     /// Whether this MAC address is known as that of the system.
-    pub(crate) fn has_sender(&self, system: IpAddr, sender: u64) -> bool {
+    pub(crate) fn has_mac_address(&self, system: IpAddr, sender: u64) -> bool {
         self.systems
             .get(&system)
             .is_some_and(|system| system.sender == sender)
     }
 
     /// Notes that a system has closed or reset a connection.
-    pub(crate) fn closed(&mut self, system: SocketAddr, peer: SocketAddr, is_known_source: bool) {
+    pub(crate) fn note_closed_connection(&mut self, system: SocketAddr, peer: SocketAddr, is_known_source: bool) {
         self.note_indicator(system.ip(), is_known_source, || {
             Some(Indicator::Closed {
                 peer,
@@ -251,7 +251,7 @@ impl Reader {
     }
 
     /// Notes a TCP segment that a system has sent.
-    pub(crate) fn segment(&mut self, system: SocketAddr, peer: SocketAddr, sent: Sent) {
+    pub(crate) fn note_segment(&mut self, system: SocketAddr, peer: SocketAddr, sent: Sent) {
         let Some(Followed { activity, .. }) = self.systems.get_mut(&system.ip()) else {
             return;
         };
@@ -282,9 +282,9 @@ impl Reader {
     }
 
     /// Notes that a client has sent data in a TLS session with a followed system.
-    pub(crate) fn visited(&mut self, system: IpAddr, client: SocketAddr, now: Timestamp) {
+    pub(crate) fn note_tls_visit(&mut self, system: IpAddr, client: SocketAddr, now: Timestamp) {
         if self.visitors.record_visit(system, client, now)
-            && let Some(Followed { activity, .. }) = self.enter(system)
+            && let Some(Followed { activity, .. }) = self.entry_or_insert(system)
         {
             activity.has_tls_client = true;
         }
@@ -303,7 +303,7 @@ impl Reader {
             if system.has_room_for_provoked(self.provoked)
                 && let Some(indicator) = indicator()
             {
-                self.note(address, Fact::Indicator(indicator), true);
+                self.push_fact(address, Fact::Indicator(indicator), true);
             }
         } else if system.indicators < MAX_INDICATORS && self.indicators < MAX_INDICATORS_IN_ALL {
             system.indicators += 1;

@@ -31,25 +31,25 @@ impl Numbers {
 
     /// Notes that the system has taken a call to this user from a caller without credentials.
     pub(super) fn called(&mut self, system: IpAddr, user: &[u8]) {
-        self.by_system.entry((system, ending(user)));
+        self.by_system.entry((system, last_digits_id(user)));
         if self.called.len() < MAX_SYSTEMS {
             self.called.insert(system);
         }
     }
 
     /// Notes that the system has shown this user to a carrier as its own number.
-    pub(super) fn shown(&mut self, system: IpAddr, user: &[u8]) {
+    pub(super) fn record_caller_id(&mut self, system: IpAddr, user: &[u8]) {
         if is_number(user) {
-            self.by_system.entry((system, ending(user)));
+            self.by_system.entry((system, last_digits_id(user)));
         }
     }
 
     pub(super) fn has(&self, system: IpAddr, user: &[u8]) -> bool {
-        self.by_system.get(&(system, ending(user))).is_some()
+        self.by_system.get(&(system, last_digits_id(user))).is_some()
     }
 
     /// Whether the system takes calls to other numbers, and is not known to have this one.
-    pub(super) fn is_other(&self, system: IpAddr, user: &[u8]) -> bool {
+    pub(super) fn is_unknown_number(&self, system: IpAddr, user: &[u8]) -> bool {
         self.called.contains(&system) && !self.has(system, user)
     }
 }
@@ -58,7 +58,7 @@ pub(super) fn is_number(user: &[u8]) -> bool {
     user.iter().filter(|byte| byte.is_ascii_digit()).count() >= NUMBER_DIGITS
 }
 
-fn ending(user: &[u8]) -> Id {
+fn last_digits_id(user: &[u8]) -> Id {
     let number = user.split(|byte| *byte == b';').next().unwrap_or_default();
     ids::of(&[number
         .get(number.len().saturating_sub(NUMBER_DIGITS)..)

@@ -105,7 +105,7 @@ pub(super) fn read(bytes: &[u8]) -> Option<Tracker> {
     })
 }
 
-fn seconds(time: Duration) -> u32 {
+fn whole_seconds(time: Duration) -> u32 {
     u32::try_from(time.as_secs()).unwrap_or(u32::MAX)
 }
 
@@ -125,7 +125,7 @@ fn phones(mut saved: Vec<SavedPhone>, heard_at: Timestamp) -> Phones {
         period,
     } in saved
     {
-        let seconds = seconds(until.since(refreshed_at));
+        let seconds = whole_seconds(until.since(refreshed_at));
         let grant = Grant {
             contact,
             account,
@@ -164,7 +164,7 @@ fn trunks(saved: Vec<SavedTrunk>, heard_at: Timestamp) -> Trunks {
         let Some((state, since)) = state else {
             continue;
         };
-        let seconds = seconds(forget_at.before(TRUNK_KEPT).since(asked_at));
+        let seconds = whole_seconds(forget_at.before(TRUNK_KEPT).since(asked_at));
         for at in [since, asked_at] {
             trunks.step(
                 id,

@@ -78,13 +78,13 @@ impl Tracker {
             }
             if arrival == Arrival::Cold {
                 former.end_run(heard_at, heard_at);
-                former.restarted(now);
+                former.record_run_ended(now);
             }
             if now.since(heard_at) <= MAX_GAP {
-                former.bridge_gap(heard_at, now);
+                former.handle_short_gap(heard_at, now);
                 current.completeness.continue_from(&former.completeness);
             } else {
-                former.lose(heard_at, now);
+                former.handle_long_gap(heard_at, now);
             }
             current.merge(former, free_slots, now);
         }

@@ -10,7 +10,7 @@ use sensors::service::{Arrival, Summary, TrackedServer, Tracker, TrunkState};
 use sensors::{LocalNetworks, Policy};
 use sip::builder::{Request, Response};
 
-use crate::connections::{ACK, SYN, packet};
+use crate::connections::{ACK, SYN, tcp_packet};
 use crate::wire::{Ends, PBX, Wire};
 
 /// A caller's address and user number.
@@ -32,12 +32,12 @@ pub(super) struct Host {
     pub(super) wire: Wire,
     pub(super) tracker: Tracker,
     pub(super) messages: u64,
-    has_twin: bool,
+    has_two_sensors: bool,
     /// The next sequence number in each direction.
     connections: BTreeMap<(SocketAddrV4, SocketAddrV4), u32>,
 }
 
-pub(super) fn desk(number: u16) -> SocketAddrV4 {
+pub(super) fn desk_address(number: u16) -> SocketAddrV4 {
     SocketAddrV4::new(
         Ipv4Addr::new(203, 0, 113, 1 + (number % 3) as u8),
         10_000 + number,
@@ -45,7 +45,7 @@ pub(super) fn desk(number: u16) -> SocketAddrV4 {
 }
 
 pub(super) fn contact(number: u16) -> String {
-    format!("<sip:{number}@{}>", desk(number))
+    format!("<sip:{number}@{}>", desk_address(number))
 }
 
 impl Host {
@@ -64,14 +64,14 @@ impl Host {
             tracker: Tracker::new(wire.now),
             wire,
             messages: 0,
-            has_twin: false,
+            has_two_sensors: false,
             connections: BTreeMap::new(),
         };
-        host.place(1, true);
+        host.place_server(1, true);
         host
     }
 
-    pub(super) fn place(&mut self, id: u8, is_new: bool) {
+    pub(super) fn place_server(&mut self, id: u8, is_new: bool) {
         let created_here = is_new.then_some(self.wire.now);
         let server = TrackedServer {
             id: ServerId::new([id; 16]),
@@ -79,12 +79,12 @@ impl Host {
             addresses: SYSTEM.to_vec(),
             created_here,
         };
-        self.tracker.follow(&[server], &[], self.wire.now);
+        self.tracker.set_followed(&[server], &[], self.wire.now);
     }
 
     pub(super) fn summary(&mut self) -> Summary {
         let activities = self.wire.engine.drain_activity();
-        if self.has_twin {
+        if self.has_two_sensors {
             self.tracker.ingest(activities.clone(), self.wire.now);
         }
         self.tracker.ingest(activities, self.wire.now);
@@ -93,7 +93,7 @@ impl Host {
         self.tracker.summary(&SYSTEM, self.wire.now)
     }
 
-    pub(super) fn after(&mut self, seconds: u64) -> Summary {
+    pub(super) fn summary_after(&mut self, seconds: u64) -> Summary {
         self.summary();
         for step in (0..seconds).step_by(60) {
             self.wire.wait(Duration::from_secs(60.min(seconds - step)));
@@ -107,17 +107,17 @@ impl Host {
         let saved = self.tracker.save().unwrap();
         self.wire.wait(Duration::from_secs(seconds));
         self.tracker = Tracker::restore(&saved, self.wire.now).unwrap();
-        self.place(1, false);
+        self.place_server(1, false);
     }
 
     /// Sends a request with these headers, and the usual ones for those that are missing.
-    pub(super) fn ask(&mut self, ends: Ends, method: &str, headers: &[(&str, &str)]) -> Sent {
-        self.ask_for(&format!("sip:{}", ends.1.ip()), ends, method, headers)
+    pub(super) fn send_request(&mut self, ends: Ends, method: &str, headers: &[(&str, &str)]) -> Sent {
+        self.send_request_to_uri(&format!("sip:{}", ends.1.ip()), ends, method, headers)
     }
 
-    fn ask_for(&mut self, uri: &str, ends: Ends, method: &str, headers: &[(&str, &str)]) -> Sent {
+    fn send_request_to_uri(&mut self, uri: &str, ends: Ends, method: &str, headers: &[(&str, &str)]) -> Sent {
         let (from, to) = ends;
-        let fresh = self.wire.fresh();
+        let fresh = self.wire.fresh_number();
         let default_headers = [
             ("Via", format!("SIP/2.0/UDP {from};branch=z9hG4bK{fresh}")),
             ("From", "<sip:0@pbx>;tag=caller".to_owned()),
@@ -162,7 +162,7 @@ impl Host {
             ("Expires", &seconds),
             ("User-Agent", "Desk 1"),
         ];
-        self.ask((desk(number), PBX), "REGISTER", &headers)
+        self.send_request((desk_address(number), PBX), "REGISTER", &headers)
     }
 
     pub(super) fn register(&mut self, number: u16, seconds: u32) {
@@ -175,11 +175,11 @@ impl Host {
     }
 
     pub(super) fn invite(&mut self, ends: Ends, call: &str) -> Sent {
-        self.ask(ends, "INVITE", &[("Call-ID", call)])
+        self.send_request(ends, "INVITE", &[("Call-ID", call)])
     }
 
     pub(super) fn call(&mut self, call: &str, headers: &[(&str, &str)]) -> Sent {
-        let sent = self.invite((desk(0), PBX), call);
+        let sent = self.invite((desk_address(0), PBX), call);
         self.answer(&sent, 200, headers);
         sent
     }
@@ -189,14 +189,14 @@ impl Host {
         let caller = "<sip:0@pbx>;tag=caller";
         let callee = "<sip:0@pbx>;tag=callee";
         if is_from_system {
-            self.ask(
-                (PBX, desk(0)),
+            self.send_request(
+                (PBX, desk_address(0)),
                 method,
                 &[("Call-ID", call), ("From", callee), ("To", caller)],
             )
         } else {
-            self.ask(
-                (desk(0), PBX),
+            self.send_request(
+                (desk_address(0), PBX),
                 method,
                 &[("Call-ID", call), ("From", caller), ("To", callee)],
             )
@@ -205,13 +205,13 @@ impl Host {
 
     pub(super) fn register_trunk(&mut self, statuses: &[u16]) {
         for status in statuses {
-            let sent = self.ask_carrier(&[]);
+            let sent = self.send_register_to_carrier(&[]);
             self.answer(&sent, *status, &[("Contact", "<sip:s@pbx>;expires=600")]);
         }
     }
 
-    pub(super) fn ask_carrier(&mut self, headers: &[(&str, &str)]) -> Sent {
-        self.ask(
+    pub(super) fn send_register_to_carrier(&mut self, headers: &[(&str, &str)]) -> Sent {
+        self.send_request(
             (PBX, CARRIER),
             "REGISTER",
             &[&[("Contact", "<sip:s@pbx>")], headers].concat(),
@@ -219,7 +219,7 @@ impl Host {
     }
 
     pub(super) fn trunks_after(&mut self, seconds: u64) -> Vec<TrunkState> {
-        self.after(seconds)
+        self.summary_after(seconds)
             .trunks
             .iter()
             .map(|trunk| trunk.state)
@@ -254,15 +254,15 @@ pub(super) const CREDENTIALS: (&str, &str) = (
 
 impl Host {
     /// Two sensors report everything.
-    pub(super) fn with_twin() -> Self {
+    pub(super) fn with_two_sensors() -> Self {
         Self {
-            has_twin: true,
+            has_two_sensors: true,
             ..Self::new()
         }
     }
 
-    pub(super) fn outcomes(&mut self, seconds: u64) -> Outcomes {
-        self.after(seconds).outcomes
+    pub(super) fn outcomes_after(&mut self, seconds: u64) -> Outcomes {
+        self.summary_after(seconds).outcomes
     }
 
     pub(super) fn dismiss(&mut self, part: Part) {
@@ -276,7 +276,7 @@ impl Host {
         let mut next = Self::new();
         next.wire.now = self.wire.now.after(Duration::from_secs(seconds));
         next.tracker = Tracker::new(next.wire.now);
-        next.place(1, false);
+        next.place_server(1, false);
         (next, self.tracker.export(&SYSTEM).unwrap())
     }
 
@@ -286,7 +286,7 @@ impl Host {
             .import(ServerId::new([1; 16]), Arrival::Cold, bytes, self.wire.now);
     }
 
-    pub(super) fn moved(&mut self, seconds: u64) -> Self {
+    pub(super) fn move_to_new_host(&mut self, seconds: u64) -> Self {
         let (mut next, bytes) = self.successor(seconds);
         next.import(&bytes);
         next
@@ -310,14 +310,14 @@ impl Host {
             ("Expires", &seconds),
             ("User-Agent", phone.agent),
         ];
-        self.ask(
+        self.send_request(
             (phone.at, PBX),
             "REGISTER",
             &[&headers, extra_headers].concat(),
         )
     }
 
-    pub(super) fn sign_on(&mut self, phones: &[Device], seconds: u32) {
+    pub(super) fn register_phones(&mut self, phones: &[Device], seconds: u32) {
         for phone in phones {
             let sent = self.send_register(*phone, seconds, &[CREDENTIALS]);
             self.answer(&sent, 200, &[]);
@@ -336,20 +336,20 @@ impl Host {
         let (source, caller) = calling;
         let from = format!("<sip:{caller}@pbx>;tag=t");
         let to = format!("<sip:{callee}@pbx>");
-        let sent = self.ask((source, PBX), "INVITE", &[("From", &from), ("To", &to)]);
+        let sent = self.send_request((source, PBX), "INVITE", &[("From", &from), ("To", &to)]);
         self.answer(&sent, status, &[]);
         sent
     }
 
     /// A request of the system for this user.
-    pub(super) fn reach(
+    pub(super) fn send_from_system(
         &mut self,
         to: SocketAddrV4,
         method: &str,
         user: u32,
         extra_headers: &[(&str, &str)],
     ) -> Sent {
-        self.ask_for(
+        self.send_request_to_uri(
             &format!("sip:{user}@{}", to.ip()),
             (PBX, to),
             method,
@@ -359,30 +359,30 @@ impl Host {
 
     /// A call of the system to its carrier, and the response.
     pub(super) fn dial_out(&mut self, number: u32, status: u16) {
-        let sent = self.reach(CARRIER, "INVITE", 1_632_960_000 + number, &[CREDENTIALS]);
+        let sent = self.send_from_system(CARRIER, "INVITE", 1_632_960_000 + number, &[CREDENTIALS]);
         self.answer(&sent, status, &[]);
     }
 
     /// The system sends OPTIONS to these phones, and they answer.
-    pub(super) fn check(&mut self, phones: &[Device]) {
+    pub(super) fn check_phones(&mut self, phones: &[Device]) {
         for phone in phones {
-            let sent = self.reach(phone.at, "OPTIONS", phone.user.into(), &[]);
+            let sent = self.send_from_system(phone.at, "OPTIONS", phone.user.into(), &[]);
             self.answer(&sent, 200, &[]);
         }
     }
 
     /// The system sends OPTIONS to these phones twice without an answer, and twelve seconds pass.
     pub(super) fn check_unanswered(&mut self, phones: &[Device]) -> Summary {
-        let ask = |phone: &Device| self.reach(phone.at, "OPTIONS", phone.user.into(), &[]);
+        let ask = |phone: &Device| self.send_from_system(phone.at, "OPTIONS", phone.user.into(), &[]);
         let sent = Vec::from_iter(phones.iter().map(ask));
-        self.after(2);
+        self.summary_after(2);
         for sent in sent.iter() {
-            self.repeat(sent);
+            self.retransmit(sent);
         }
-        self.after(10)
+        self.summary_after(10)
     }
 
-    pub(super) fn repeat(&mut self, sent: &Sent) {
+    pub(super) fn retransmit(&mut self, sent: &Sent) {
         self.send((sent.from, sent.to), &sent.bytes);
     }
 
@@ -405,7 +405,7 @@ impl Host {
     }
 
     /// The sequence number and the acknowledgement of the next segment.
-    pub(super) fn numbers(&self, from: SocketAddrV4, to: SocketAddrV4) -> (u32, u32) {
+    pub(super) fn sequence_numbers(&self, from: SocketAddrV4, to: SocketAddrV4) -> (u32, u32) {
         let next = |ends| self.connections.get(&ends).copied().unwrap_or(0);
         (next((from, to)), next((to, from)))
     }
@@ -413,9 +413,9 @@ impl Host {
     pub(super) fn segment(&mut self, ends: Ends, flags: u8, payload: &[u8]) {
         let (from, to) = ends;
         let end = |end: SocketAddrV4| (end.ip().octets(), end.port());
-        let numbers = self.numbers(from, to);
+        let numbers = self.sequence_numbers(from, to);
         self.wire
-            .frame(&packet((end(from), end(to)), numbers, flags, payload));
+            .frame(&tcp_packet((end(from), end(to)), numbers, flags, payload));
         let length = payload.len() as u32 + u32::from(flags & SYN != 0);
         self.connections
             .entry(ends)

@@ -8,30 +8,30 @@ use sensors::Policy;
 use super::host::{CARRIER, CREDENTIALS, Host, SYSTEM, office};
 use crate::wire::PBX;
 
-const OWN: &str = "+49305550100";
+const OWN_NUMBER: &str = "+49305550100";
 const UNKNOWN_ADDRESS: SocketAddrV4 = SocketAddrV4::new(Ipv4Addr::new(100, 64, 0, 1), 5060);
 
 fn call(host: &mut Host, source: SocketAddrV4, caller: u32, callee: &str, status: u16) {
     let from = format!("<sip:+4940777{caller:04}@carrier>;tag=t");
-    let sent = host.ask(
+    let sent = host.send_request(
         (source, PBX),
         "INVITE",
         &[("From", &from), ("To", &format!("<sip:{callee}@pbx>"))],
     );
     host.answer(&sent, status, &[]);
-    host.after(1);
+    host.summary_after(1);
 }
 
 /// A host whose system is registered at its carrier, and has taken a call to its number.
-fn connected() -> Host {
-    let mut host = Host::with_twin();
+fn host_with_working_trunk() -> Host {
+    let mut host = Host::with_two_sensors();
     host.register_trunk(&[200]);
-    call(&mut host, CARRIER, 0, OWN, 200);
+    call(&mut host, CARRIER, 0, OWN_NUMBER, 200);
     host
 }
 
-fn calls(host: &mut Host) -> Outcome<u16> {
-    host.outcomes(5).calls
+fn calls_outcome(host: &mut Host) -> Outcome<u16> {
+    host.outcomes_after(5).calls
 }
 
 #[test]
@@ -40,15 +40,15 @@ fn refusals_of_a_carrier_fail_until_a_call_is_taken_while_busy_and_unanswered_ca
         .map(|status| (status, Fails(status)));
     let others = [302, 422, 480, 486, 487, 600, 603].map(|status| (status, Works));
     for (status, expected) in refusals.into_iter().chain(others) {
-        let mut host = connected();
+        let mut host = host_with_working_trunk();
         for caller in 1..5 {
-            call(&mut host, CARRIER, caller, OWN, status);
+            call(&mut host, CARRIER, caller, OWN_NUMBER, status);
         }
-        assert_eq!(calls(&mut host), Works, "four calls get {status}");
-        call(&mut host, CARRIER, 5, OWN, status);
-        assert_eq!(calls(&mut host), expected, "five calls get {status}");
-        call(&mut host, CARRIER, 6, OWN, 180);
-        assert_eq!(calls(&mut host), Works);
+        assert_eq!(calls_outcome(&mut host), Works, "four calls get {status}");
+        call(&mut host, CARRIER, 5, OWN_NUMBER, status);
+        assert_eq!(calls_outcome(&mut host), expected, "five calls get {status}");
+        call(&mut host, CARRIER, 6, OWN_NUMBER, 180);
+        assert_eq!(calls_outcome(&mut host), Works);
     }
 }
 
@@ -65,11 +65,11 @@ fn a_misdialled_number_is_no_failure_while_a_new_format_of_the_own_ones_is() {
         ),
     ];
     for (dial, expected) in rows {
-        let mut host = connected();
+        let mut host = host_with_working_trunk();
         for (caller, callee) in (1..20).map(dial) {
             call(&mut host, CARRIER, caller, &callee, 404);
         }
-        assert_eq!(calls(&mut host), expected, "{:?}", dial(2));
+        assert_eq!(calls_outcome(&mut host), expected, "{:?}", dial(2));
     }
 }
 
@@ -78,12 +78,12 @@ fn a_new_trunk_whose_only_number_is_not_found_fails_unless_its_phones_are_away()
     for (seconds, expected) in [(3_600, Fails(404)), (60, Unknown)] {
         let mut host = Host::new();
         host.register_trunk(&[200]);
-        host.sign_on(&office::<1>(1), seconds);
-        host.after(120);
+        host.register_phones(&office::<1>(1), seconds);
+        host.summary_after(120);
         for caller in 1..9 {
-            call(&mut host, CARRIER, caller, OWN, 404);
+            call(&mut host, CARRIER, caller, OWN_NUMBER, 404);
         }
-        assert_eq!(calls(&mut host), expected);
+        assert_eq!(calls_outcome(&mut host), expected);
     }
 }
 
@@ -95,13 +95,13 @@ fn a_challenge_is_a_refusal_unless_the_call_comes_again_with_credentials() {
         (Some(100), Works),
         (Some(480), Works),
     ] {
-        let mut host = connected();
+        let mut host = host_with_working_trunk();
         for number in 0..6 {
             let id = number.to_string();
             let first = host.invite((CARRIER, PBX), &id);
             host.answer(&first, 401, &[]);
             if let Some(status) = last {
-                let again = host.ask(
+                let again = host.send_request(
                     (CARRIER, PBX),
                     "INVITE",
                     &[("Call-ID", &id), ("CSeq", "2 INVITE"), CREDENTIALS],
@@ -109,7 +109,7 @@ fn a_challenge_is_a_refusal_unless_the_call_comes_again_with_credentials() {
                 host.answer(&again, status, &[]);
             }
         }
-        assert_eq!(calls(&mut host), expected, "{last:?}");
+        assert_eq!(calls_outcome(&mut host), expected, "{last:?}");
     }
 }
 
@@ -117,27 +117,27 @@ fn a_challenge_is_a_refusal_unless_the_call_comes_again_with_credentials() {
 fn an_address_is_a_carrier_once_it_is_on_the_allowlist() {
     let listed = vec![IpAddr::V4(*UNKNOWN_ADDRESS.ip()).into()];
     for (allowlist, expected) in [(Vec::new(), Works), (listed, Fails(401))] {
-        let mut host = connected();
+        let mut host = host_with_working_trunk();
         host.wire.engine.set_policy(Policy {
             followed: vec![SYSTEM[0].into()],
             allowlist,
             ..Policy::default()
         });
         for caller in 1..9 {
-            call(&mut host, UNKNOWN_ADDRESS, caller, OWN, 401);
+            call(&mut host, UNKNOWN_ADDRESS, caller, OWN_NUMBER, 401);
         }
-        assert_eq!(calls(&mut host), expected);
+        assert_eq!(calls_outcome(&mut host), expected);
     }
 }
 
 #[test]
 fn refused_calls_from_an_unknown_address_are_recorded_and_excused_if_they_are_to_an_own_number() {
     for (callee, is_own) in [
-        (OWN, true),
+        (OWN_NUMBER, true),
         ("0049305550100", true),
         ("+442079460000", false),
     ] {
-        let mut host = connected();
+        let mut host = host_with_working_trunk();
         host.wire.engine.drain_signals(0);
         for caller in 1..9 {
             call(&mut host, UNKNOWN_ADDRESS, caller, callee, 401);
@@ -159,11 +159,11 @@ fn refused_calls_from_an_unknown_address_are_recorded_and_excused_if_they_are_to
 
 #[test]
 fn the_share_of_failed_calls_moves_with_its_server() {
-    let mut host = connected();
+    let mut host = host_with_working_trunk();
     for status in [503, 486, 486, 486] {
         let sent = host.invite((CARRIER, PBX), &format!("{status}-{}", host.messages));
         host.answer(&sent, 180, &[]);
         host.answer(&sent, status, &[]);
     }
-    assert_eq!(host.moved(10).summary().failed_percent, Some(25));
+    assert_eq!(host.move_to_new_host(10).summary().failed_percent, Some(25));
 }

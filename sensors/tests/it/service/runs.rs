@@ -17,9 +17,9 @@ impl Host {
     }
 
     fn restart(&mut self) {
-        self.after(1);
+        self.summary_after(1);
         self.tracker.restarted(&SYSTEM, self.wire.now);
-        self.after(3);
+        self.summary_after(3);
         self.start();
     }
 
@@ -27,11 +27,11 @@ impl Host {
         for phone in phones.iter() {
             self.connect(phone.at, PBX);
         }
-        self.sign_on(phones, 3_600);
+        self.register_phones(phones, 3_600);
     }
 
-    fn back(&mut self) -> String {
-        self.after(1)
+    fn phones_back_text(&mut self) -> String {
+        self.summary_after(1)
             .back
             .map(|count| count.to_string())
             .unwrap_or_default()
@@ -75,7 +75,7 @@ fn a_live_move_keeps_calls_and_connections_and_awaits_no_phone() {
     next.tracker
         .import(ServerId::new([1; 16]), Arrival::Live, &bytes, next.wire.now);
     assert_eq!(
-        (next.summary().calls, next.back(), next.dead_peers()),
+        (next.summary().calls, next.phones_back_text(), next.dead_peers()),
         (Some(1), String::new(), vec![])
     );
     assert_eq!(next.tracker.connected_ports(&SYSTEM), [5060]);
@@ -91,7 +91,7 @@ fn a_restored_server_gets_the_connections_of_the_removed_one_and_nothing_else() 
     host.sign_on_over_tcp(&[phone]);
     host.call("long", &[]);
     let (mut next, bytes) = host.successor(60);
-    next.place(2, false);
+    next.place_server(2, false);
     next.tracker.import(
         ServerId::new([2; 16]),
         Arrival::Restored,
@@ -114,14 +114,14 @@ fn only_the_connections_that_the_server_had_are_dead_until_it_resets_them() {
     host.segment((kept.at, PBX), ACK, b"\r\n\r\n");
     host.segment((PBX, kept.at), ACK, b"");
     assert_eq!(host.dead_peers(), [""; 0]);
-    let mut next = host.moved(20);
+    let mut next = host.move_to_new_host(20);
     next.start();
     next.sign_on_over_tcp(&office::<1>(2));
     assert_eq!(next.dead_peers(), [kept.at.to_string()]);
     let dead = next.tracker.dead_connections(&SYSTEM)[0];
     assert_eq!(
         (dead.sequence, dead.acknowledged),
-        host.numbers(PBX, kept.at)
+        host.sequence_numbers(PBX, kept.at)
     );
     next.segment((PBX, kept.at), ACK, b"");
     assert_eq!(
@@ -138,16 +138,16 @@ fn dead_connections_outlast_a_power_cut_of_their_host_and_are_forgotten_later() 
     let mut host = Host::new();
     host.sign_on_over_tcp(&office::<2>(1));
     host.restart_palisade(300);
-    host.after(1);
+    host.summary_after(1);
     host.start();
     assert_eq!(
-        (host.dead_peers().len(), host.back()),
+        (host.dead_peers().len(), host.phones_back_text()),
         (
             2,
             "0 of 2 phones are back; missing: 2 at 203.0.113.1".into()
         )
     );
-    host.after(660);
+    host.summary_after(660);
     assert_eq!(host.dead_peers(), [""; 0]);
 }
 
@@ -163,7 +163,7 @@ fn unknown_sources_connections_do_not_push_out_those_of_phones() {
             b"\r\n",
         );
         if port % 2_000 == 0 {
-            host.after(10);
+            host.summary_after(10);
         }
     }
     host.restart();
@@ -183,36 +183,36 @@ fn a_phone_is_back_when_it_registers_or_answers_and_others_are_named_by_their_of
         let checked = office::<2>(2);
         let brief = office::<1>(3);
         let quiet = office::<2>(4);
-        host.sign_on(&office::<1>(5), 60);
-        host.after(100);
+        host.register_phones(&office::<1>(5), 60);
+        host.summary_after(100);
         host.sign_on_over_tcp(&connected);
-        host.sign_on(&[&checked[..], &quiet].concat(), 3_600);
-        host.sign_on(&brief, 120);
-        host.check(&checked);
+        host.register_phones(&[&checked[..], &quiet].concat(), 3_600);
+        host.register_phones(&brief, 120);
+        host.check_phones(&checked);
         assert_eq!(
-            (host.back(), host.summary().longest_registration),
+            (host.phones_back_text(), host.summary().longest_registration),
             (String::new(), Some(3_600))
         );
         if is_moved {
-            host = host.moved(20);
+            host = host.move_to_new_host(20);
             host.start();
         } else {
             host.restart();
         }
         assert_eq!(
-            host.back(),
+            host.phones_back_text(),
             "0 of 8 phones are back; missing: 3 at 203.0.113.1, 2 at 203.0.113.2, 1 at 203.0.113.3; 2 on UDP not heard yet"
         );
         host.sign_on_over_tcp(&connected.map(from_another_port)[..2]);
-        host.check(&checked);
-        host.sign_on(&[brief[0], quiet[0]], 120);
-        host.sign_on(&office::<1>(6), 120);
+        host.check_phones(&checked);
+        host.register_phones(&[brief[0], quiet[0]], 120);
+        host.register_phones(&office::<1>(6), 120);
         assert_eq!(
-            host.back(),
+            host.phones_back_text(),
             "6 of 8 phones are back; missing: 1 at 203.0.113.1; 1 on UDP not heard yet"
         );
-        host.after(7_260);
-        assert_eq!(host.back(), "");
+        host.summary_after(7_260);
+        assert_eq!(host.phones_back_text(), "");
     }
 }
 
@@ -226,7 +226,7 @@ fn a_phone_that_is_quicker_than_the_former_host_s_answer_is_back() {
     next.import(&bytes);
     next.start();
     assert_eq!(
-        next.back(),
+        next.phones_back_text(),
         "1 of 2 phones are back; missing: 1 at 203.0.113.1"
     );
 }

@@ -88,7 +88,7 @@ impl Week {
         }
     }
 
-    fn below(&mut self, bound: u64) -> u64 {
+    fn random_below(&mut self, bound: u64) -> u64 {
         self.random = self
             .random
             .wrapping_mul(6_364_136_223_846_793_005)
@@ -97,23 +97,23 @@ impl Week {
     }
 
     fn happens_every(&mut self, seconds: u64) -> bool {
-        self.below(seconds / STEP) == 0
+        self.random_below(seconds / STEP) == 0
     }
 
-    fn outsider(&mut self, network: u32) -> SocketAddrV4 {
+    fn random_outside_address(&mut self, network: u32) -> SocketAddrV4 {
         SocketAddrV4::new(
-            Ipv4Addr::from(network + self.below(250) as u32),
-            20_000 + self.below(9_000) as u16,
+            Ipv4Addr::from(network + self.random_below(250) as u32),
+            20_000 + self.random_below(9_000) as u16,
         )
     }
 
-    fn live(&mut self, index: usize) {
+    fn step_member(&mut self, index: usize) {
         let kind = self.members[index].kind;
         let was_on = self.members[index].is_on;
         let time = self.now % DAY;
         if kind == Kind::Laptop && time == 0 {
-            let works = self.now < 5 * DAY && self.below(10) != 0;
-            let hours = 7 * HOUR + self.below(2 * HOUR)..16 * HOUR + self.below(2 * HOUR);
+            let works = self.now < 5 * DAY && self.random_below(10) != 0;
+            let hours = 7 * HOUR + self.random_below(2 * HOUR)..16 * HOUR + self.random_below(2 * HOUR);
             self.members[index].hours = if works { hours } else { 0..0 };
         }
         let is_on = match kind {
@@ -122,8 +122,8 @@ impl Week {
             Kind::App => was_on != self.happens_every(2 * HOUR),
         };
         if is_on && !was_on {
-            let mobile = self.outsider(0x6440_0000);
-            let is_away = kind == Kind::App && self.below(3) != 0;
+            let mobile = self.random_outside_address(0x6440_0000);
+            let is_away = kind == Kind::App && self.random_below(3) != 0;
             let member = &mut self.members[index];
             member.device.at = if is_away {
                 mobile
@@ -140,19 +140,19 @@ impl Week {
             member.registered_until = self.now + seconds;
             let plain = self.host.send_register(member.device, seconds as u32, &[]);
             self.host.answer(&plain, 401, &[]);
-            self.host.sign_on(&[member.device], seconds as u32);
+            self.host.register_phones(&[member.device], seconds as u32);
         }
         let phase = self.now + STEP * index as u64;
         if is_on && (!was_on || phase.is_multiple_of(ANSWERED_EVERY)) {
-            self.host.check(&[member.device]);
+            self.host.check_phones(&[member.device]);
         } else if !is_on && phase % CHECK_EVERY <= STEP && self.now < member.registered_until {
             self.host
-                .reach(member.device.at, "OPTIONS", member.device.user.into(), &[]);
+                .send_from_system(member.device.at, "OPTIONS", member.device.user.into(), &[]);
         }
     }
 
     fn any_member(&mut self) -> (Device, bool) {
-        let index = self.below(self.members.len() as u64) as usize;
+        let index = self.random_below(self.members.len() as u64) as usize;
         (self.members[index].device, self.members[index].is_on)
     }
 
@@ -162,8 +162,8 @@ impl Week {
         if !is_on {
             return drop(self.host.dial(caller, callee.user.into(), 503));
         }
-        let status = [200, 200, 486, 487][self.below(4) as usize];
-        let leg = self.host.reach(
+        let status = [200, 200, 486, 487][self.random_below(4) as usize];
+        let leg = self.host.send_from_system(
             callee.at,
             "INVITE",
             callee.user.into(),
@@ -181,8 +181,8 @@ impl Week {
 
     /// Numbers are wrong, busy or barred, and the carrier is congested now and then.
     fn call_out(&mut self, caller: Device) {
-        let number = self.below(100_000) as u32;
-        let status = match self.below(100) {
+        let number = self.random_below(100_000) as u32;
+        let status = match self.random_below(100) {
             0 => 403,
             1 => 503,
             2..10 => 404,
@@ -191,20 +191,20 @@ impl Week {
             25..40 => 487,
             _ => 200,
         };
-        let plain = self.host.reach(CARRIER, "INVITE", number, &[]);
+        let plain = self.host.send_from_system(CARRIER, "INVITE", number, &[]);
         self.host.answer(&plain, 407, &[]);
         self.host.dial_out(number, status);
         self.host.dial((caller.at, caller.user), number, status);
     }
 
-    fn telephone(&mut self) {
+    fn maybe_place_call(&mut self) {
         let is_busy = self.now < 5 * DAY && (8 * HOUR..17 * HOUR).contains(&(self.now % DAY));
         if !self.happens_every(if is_busy { 30 } else { 1_200 }) {
             return;
         }
-        let outsider = self.below(9_000) as u16;
+        let outsider = self.random_below(9_000) as u16;
         let (caller, is_on) = self.any_member();
-        match self.below(3) {
+        match self.random_below(3) {
             0 => self.call_member((CARRIER, outsider)),
             1 if is_on => self.call_member((caller.at, caller.user)),
             _ if is_on => self.call_out(caller),
@@ -212,12 +212,12 @@ impl Week {
         }
     }
 
-    fn unknown_sources(&mut self) {
+    fn play_unknown_sources(&mut self) {
         if self.happens_every(HOUR) {
-            let scanner = self.outsider(0xc612_0000);
+            let scanner = self.random_outside_address(0xc612_0000);
             for number in 0..20 {
                 let known = self.any_member().0;
-                let status = [401, 403, 503][self.below(3) as usize];
+                let status = [401, 403, 503][self.random_below(3) as usize];
                 self.host.refuse_registrations(
                     &[Device {
                         at: scanner,
@@ -226,28 +226,28 @@ impl Week {
                     status,
                 );
                 self.host.dial((scanner, known.user), number, status);
-                self.host.ask((scanner, PBX), "OPTIONS", &[]);
+                self.host.send_request((scanner, PBX), "OPTIONS", &[]);
             }
         }
         if self.now.is_multiple_of(3 * HOUR) {
-            let crawler = self.outsider(0xc613_0000);
+            let crawler = self.random_outside_address(0xc613_0000);
             self.host.visit(crawler);
         }
     }
 
     fn step(&mut self) {
         for index in 0..self.members.len() {
-            self.live(index);
+            self.step_member(index);
         }
         if self.now.is_multiple_of(540) {
             self.host.register_trunk(&[401, 200]);
         }
         if self.now.is_multiple_of(ANSWERED_EVERY) {
-            let check = self.host.ask((PBX, CARRIER), "OPTIONS", &[]);
+            let check = self.host.send_request((PBX, CARRIER), "OPTIONS", &[]);
             self.host.answer(&check, 200, &[]);
         }
-        self.telephone();
-        self.unknown_sources();
+        self.maybe_place_call();
+        self.play_unknown_sources();
     }
 }
 

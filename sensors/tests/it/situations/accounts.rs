@@ -1,12 +1,12 @@
 //! Accounts that many try, a stolen account, and many accounts behind one address.
 
-use super::talk::{Call, guess, office, register_at, rest, row, sign_in, sip_at};
-use super::{About, Address, Attack, Situation, USUAL};
+use super::talk::{Call, guess, office, register_at, rest, consecutive_addresses, register_phones, sip_at};
+use super::{About, Address, Attack, Situation, DEFAULT_SITUATION};
 use crate::wire::{PASSWORD, PBX, Phone, Wire, phone};
 
 const AT_HOME: Address = [203, 0, 113, 130];
 const IN_A_HOTEL: Address = [203, 0, 113, 131];
-const UNKNOWN_SOURCES: [Address; 72] = row([192, 0, 2, 100]);
+const UNKNOWN_SOURCES: [Address; 72] = consecutive_addresses([192, 0, 2, 100]);
 const STUBBORN: Address = [192, 0, 2, 99];
 const OFFICE: Address = [203, 0, 113, 120];
 const WORKSHOP: Address = [203, 0, 113, 121];
@@ -22,7 +22,7 @@ pub(super) const SITUATIONS: [Situation; 4] = [
         attacks: &[Attack::By(STUBBORN)],
         suspects: &UNKNOWN_SOURCES,
         play: owners_of_tried_accounts,
-        ..USUAL
+        ..DEFAULT_SITUATION
     },
     Situation {
         name: "stolen-account-in-the-office",
@@ -31,7 +31,7 @@ pub(super) const SITUATIONS: [Situation; 4] = [
                 answered. The office must stay open: fraud is judged at the trunk.",
         honest: &[OFFICE],
         play: stolen_account,
-        ..USUAL
+        ..DEFAULT_SITUATION
     },
     Situation {
         name: "fifteen-phones-with-a-wrong-template",
@@ -40,7 +40,7 @@ pub(super) const SITUATIONS: [Situation; 4] = [
         honest: &[WORKSHOP],
         ports: &[(WORKSHOP, 21_000..=21_014)],
         play: wrong_template,
-        ..USUAL
+        ..DEFAULT_SITUATION
     },
     Situation {
         name: "guesser-behind-a-border-controller",
@@ -52,7 +52,7 @@ pub(super) const SITUATIONS: [Situation; 4] = [
             what: "an attacker behind it guesses passwords",
         }],
         play: guesser_behind_a_border_controller,
-        ..USUAL
+        ..DEFAULT_SITUATION
     },
 ];
 
@@ -93,9 +93,9 @@ fn owners_of_tried_accounts(wire: &mut Wire) {
 fn stolen_account(wire: &mut Wire) {
     let phones = office(OFFICE, 20_000, 200, 8);
     for hour in 0..8 {
-        sign_in(wire, &phones);
+        register_phones(wire, &phones);
         for (number, caller) in phones.iter().enumerate() {
-            let call = Call::sign(wire, caller, &format!("022555{hour}0{number}"), PASSWORD);
+            let call = Call::place_with_credentials(wire, caller, &format!("022555{hour}0{number}"), PASSWORD);
             rest(wire, 5);
             call.end(wire, 200);
         }
@@ -108,7 +108,7 @@ fn stolen_account(wire: &mut Wire) {
     ];
     for number in 0..40 {
         let prefix = prefixes[number % prefixes.len()];
-        let call = Call::sign(
+        let call = Call::place_with_credentials(
             wire,
             &phones[4],
             &format!("{prefix}90012{number:03}"),
@@ -125,14 +125,14 @@ fn wrong_template(wire: &mut Wire) {
     let new = office(WORKSHOP, 21_000, 300, 15);
     for round in 0..90 {
         if round % 30 == 0 {
-            sign_in(wire, &working);
+            register_phones(wire, &working);
         }
         for phone in &new {
             register_at(wire, phone, PBX, "of the old template");
         }
         rest(wire, 20);
     }
-    sign_in(wire, &working);
+    register_phones(wire, &working);
 }
 
 fn guesser_behind_a_border_controller(wire: &mut Wire) {
@@ -140,7 +140,7 @@ fn guesser_behind_a_border_controller(wire: &mut Wire) {
         .map(|user| phone(BORDER, 5060, &user.to_string()))
         .collect();
     for _round in 0..4 {
-        sign_in(wire, &customers);
+        register_phones(wire, &customers);
         for guess_number in 0..50 {
             guess(wire, BORDER, &(500 + guess_number % 20).to_string());
             rest(wire, 3);

@@ -1,7 +1,7 @@
 //! Calls that ring for long, are cancelled, or are refused after an announcement.
 
 use super::talk::{Call, call, office, rest};
-use super::{Address, Attack, Situation, USUAL};
+use super::{Address, Attack, Situation, DEFAULT_SITUATION};
 use crate::wire::{PASSWORD, PBX, Phone, Wire, phone};
 
 const HANGS_UP: Address = [203, 0, 113, 190];
@@ -17,7 +17,7 @@ pub(super) const SITUATIONS: [Situation; 3] = [
                 again.",
         attacks: &[Attack::By(HANGS_UP)],
         play: cancelled_calls,
-        ..USUAL
+        ..DEFAULT_SITUATION
     },
     Situation {
         name: "calls-that-ring-for-two-minutes",
@@ -26,7 +26,7 @@ pub(super) const SITUATIONS: [Situation; 3] = [
                 come from an institute that surveys people at home.",
         honest: &[CARRIER, INSTITUTE],
         play: calls_ring_long,
-        ..USUAL
+        ..DEFAULT_SITUATION
     },
     Situation {
         name: "refused-after-the-announcement",
@@ -34,29 +34,29 @@ pub(super) const SITUATIONS: [Situation; 3] = [
                 half a minute before it refuses, and the attacker listens to the end.",
         attacks: &[Attack::By(HEARS_US_OUT)],
         play: refused_after_the_announcement,
-        ..USUAL
+        ..DEFAULT_SITUATION
     },
 ];
 
 fn cancelled_calls(wire: &mut Wire) {
     let caller = phone(HANGS_UP, 5060, "107");
     for guess in 0..40 {
-        let call = Call::sign(wire, &caller, "101", &format!("autumn{guess}"));
+        let call = Call::place_with_credentials(wire, &caller, "101", &format!("autumn{guess}"));
         call.cancel(wire, 407);
         rest(wire, 4);
     }
 }
 
 /// The caller, the called number, and the seconds until the call is answered or refused.
-type Planned = (Phone, String, u64);
+type PlannedCall = (Phone, String, u64);
 
 /// Overlapping calls that begin some seconds apart. Callers without a name send no credentials.
-fn overlapping(
+fn play_overlapping_calls(
     wire: &mut Wire,
     gap_seconds: u64,
     provisional_status: u16,
     final_status: u16,
-    calls: &[Planned],
+    calls: &[PlannedCall],
 ) {
     let mut open: Vec<(u64, Call)> = Vec::new();
     let mut waiting = calls.iter();
@@ -68,7 +68,7 @@ fn overlapping(
             let call = if caller.user.is_empty() {
                 Call::place(wire, (caller.at, PBX), user)
             } else {
-                Call::sign(wire, caller, user, PASSWORD)
+                Call::place_with_credentials(wire, caller, user, PASSWORD)
             };
             call.hear(wire, provisional_status);
             open.push((second + lasts, call));
@@ -90,8 +90,8 @@ fn calls_ring_long(wire: &mut Wire) {
             60 + number * 10,
         )
     };
-    let calls: Vec<Planned> = (0..12).map(delivered).collect();
-    overlapping(wire, 25, 180, 200, &calls);
+    let calls: Vec<PlannedCall> = (0..12).map(delivered).collect();
+    play_overlapping_calls(wire, 25, 180, 200, &calls);
     rest(wire, 900);
     for number in 0..12 {
         call(
@@ -113,7 +113,7 @@ fn calls_ring_long(wire: &mut Wire) {
             ));
         }
     }
-    overlapping(wire, 2, 180, 200, &interviews);
+    play_overlapping_calls(wire, 2, 180, 200, &interviews);
 }
 
 fn refused_after_the_announcement(wire: &mut Wire) {
@@ -125,6 +125,6 @@ fn refused_after_the_announcement(wire: &mut Wire) {
             35 + number % 4 * 10,
         )
     };
-    let calls: Vec<Planned> = (0..30).map(refused).collect();
-    overlapping(wire, 8, 183, 403, &calls);
+    let calls: Vec<PlannedCall> = (0..30).map(refused).collect();
+    play_overlapping_calls(wire, 8, 183, 403, &calls);
 }

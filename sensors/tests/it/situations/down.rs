@@ -1,18 +1,18 @@
 //! Systems that are down, and a certificate that phones reject.
 
 use super::packets::{UNKNOWN_AUTHORITY, Unreachable, begin_tls, send_undelivered};
-use super::talk::{office, rest, row, sign_in, sip_at};
-use super::{About, Address, Attack, SYSTEM, Situation, USUAL};
+use super::talk::{office, rest, consecutive_addresses, register_phones, sip_at};
+use super::{About, Address, Attack, SYSTEM, Situation, DEFAULT_SITUATION};
 use crate::catalogue::initial_request;
 use crate::wire::{PBX, Phone, Wire};
 
 const HOTEL: Address = [203, 0, 113, 30];
 const NEW_SHOP: Address = [203, 0, 113, 31];
-const SITES: [Address; 2] = row([203, 0, 113, 35]);
+const SITES: [Address; 2] = consecutive_addresses([203, 0, 113, 35]);
 const ROUTER: Address = [198, 51, 100, 1];
-const RACK: [Address; 3] = row([198, 51, 100, 10]);
+const RACK: [Address; 3] = consecutive_addresses([198, 51, 100, 10]);
 const CLINIC: Address = [203, 0, 113, 40];
-const AT_HOME: [Address; 4] = row([192, 0, 2, 200]);
+const AT_HOME: [Address; 4] = consecutive_addresses([192, 0, 2, 200]);
 
 pub(super) const SITUATIONS: [Situation; 3] = [
     Situation {
@@ -21,7 +21,7 @@ pub(super) const SITUATIONS: [Situation; 3] = [
                 A hotel waits for it, and so does a shop that is just installing its phones.",
         honest: &[HOTEL, NEW_SHOP],
         play: system_restarts,
-        ..USUAL
+        ..DEFAULT_SITUATION
     },
     Situation {
         name: "rack-without-power",
@@ -30,7 +30,7 @@ pub(super) const SITUATIONS: [Situation; 3] = [
                 hosts are unreachable.",
         honest: &SITES,
         play: rack_without_power,
-        ..USUAL
+        ..DEFAULT_SITUATION
     },
     Situation {
         name: "certificate-of-a-new-authority",
@@ -42,7 +42,7 @@ pub(super) const SITUATIONS: [Situation; 3] = [
             what: "phones refuse the certificate",
         }],
         play: certificate_of_a_new_authority,
-        ..USUAL
+        ..DEFAULT_SITUATION
     },
 ];
 
@@ -50,7 +50,7 @@ fn system_restarts(wire: &mut Wire) {
     let hotel = office(HOTEL, 20_000, 100, 28);
     let shop = office(NEW_SHOP, 30_000, 500, 24);
     for _hour in 0..2 {
-        sign_in(wire, &hotel);
+        register_phones(wire, &hotel);
         rest(wire, 1_800);
     }
     for second in 0..90 {
@@ -71,8 +71,8 @@ fn system_restarts(wire: &mut Wire) {
         }
         rest(wire, 1);
     }
-    sign_in(wire, &hotel);
-    sign_in(wire, &shop);
+    register_phones(wire, &hotel);
+    register_phones(wire, &shop);
 }
 
 fn rack_without_power(wire: &mut Wire) {
@@ -85,7 +85,7 @@ fn rack_without_power(wire: &mut Wire) {
             for (number, phone) in phones.iter().enumerate() {
                 let ends = (phone.at, sip_at(system));
                 let plain = wire.register(phone, None);
-                let lamp = initial_request("SUBSCRIBE", ends.0, (ends.1, "400"), wire.fresh());
+                let lamp = initial_request("SUBSCRIBE", ends.0, (ends.1, "400"), wire.fresh_number());
                 if number % 20 == 0 {
                     send_undelivered(wire, ends, &plain, ROUTER, Unreachable::Host);
                 } else {
@@ -96,7 +96,7 @@ fn rack_without_power(wire: &mut Wire) {
             rest(wire, 12);
         }
     }
-    sign_in(wire, &phones);
+    register_phones(wire, &phones);
 }
 
 fn certificate_of_a_new_authority(wire: &mut Wire) {

@@ -3,9 +3,9 @@
 use std::net::{Ipv4Addr, SocketAddrV4};
 use std::time::Duration;
 
-use super::packets::{name_answer, name_question};
-use super::talk::{answer, call, office, rest, row, sign_in, sip_at};
-use super::{About, Address, Attack, SYSTEM, Situation, USUAL};
+use super::packets::{dns_answer, dns_query};
+use super::talk::{answer, call, office, rest, consecutive_addresses, register_phones, sip_at};
+use super::{About, Address, Attack, SYSTEM, Situation, DEFAULT_SITUATION};
 use crate::catalogue::{initial_request, request};
 use crate::wire::{PBX, Wire, challenged, phone};
 
@@ -14,7 +14,7 @@ const CARRIER: Address = [192, 0, 2, 40];
 const RESOLVER: Address = [192, 0, 2, 53];
 const GUEST: Address = [198, 51, 100, 30];
 const SHOP: Address = [203, 0, 113, 140];
-const HOMES: [Address; 20] = row([192, 0, 2, 200]);
+const HOMES: [Address; 20] = consecutive_addresses([192, 0, 2, 200]);
 
 pub(super) const SITUATIONS: [Situation; 4] = [
     Situation {
@@ -27,7 +27,7 @@ pub(super) const SITUATIONS: [Situation; 4] = [
             what: "calls flood this system",
         }],
         play: forged_calls,
-        ..USUAL
+        ..DEFAULT_SITUATION
     },
     Situation {
         name: "forged-subscriptions-with-invented-credentials",
@@ -40,7 +40,7 @@ pub(super) const SITUATIONS: [Situation; 4] = [
             what: "forged requests flood this system",
         }],
         play: forged_subscriptions,
-        ..USUAL
+        ..DEFAULT_SITUATION
     },
     Situation {
         name: "unrequested-dns-answers",
@@ -53,7 +53,7 @@ pub(super) const SITUATIONS: [Situation; 4] = [
             what: "answers of name servers flood it",
         }],
         play: unrequested_dns_answers,
-        ..USUAL
+        ..DEFAULT_SITUATION
     },
     Situation {
         name: "name-server-misused-against-a-shop",
@@ -65,12 +65,12 @@ pub(super) const SITUATIONS: [Situation; 4] = [
             what: "this name server is misused",
         }],
         play: name_server_is_misused,
-        ..USUAL
+        ..DEFAULT_SITUATION
     },
 ];
 
 /// A forged address, another one each time.
-fn forged(number: u32) -> SocketAddrV4 {
+fn forged_address(number: u32) -> SocketAddrV4 {
     // The documentation networks stand for the whole Internet.
     let network = if number.is_multiple_of(2) {
         0xc000_0200
@@ -86,11 +86,11 @@ fn forged(number: u32) -> SocketAddrV4 {
 
 fn forged_calls(wire: &mut Wire) {
     let phones = office(OFFICE, 20_000, 100, 6);
-    sign_in(wire, &phones);
+    register_phones(wire, &phones);
     call(wire, (PBX, sip_at(CARRIER)), "+4822555010", 5, 200);
     rest(wire, 300);
     for number in 0..12_000_u32 {
-        let ends = (forged(number), PBX);
+        let ends = (forged_address(number), PBX);
         let user = (100 + number * 7 % 900).to_string();
         let invite = initial_request(
             "INVITE",
@@ -111,7 +111,7 @@ fn forged_calls(wire: &mut Wire) {
             wire.idle(Duration::from_millis(100));
         }
     }
-    sign_in(wire, &phones);
+    register_phones(wire, &phones);
     call(wire, (sip_at(CARRIER), PBX), "+4822555011", 5, 200);
 }
 
@@ -120,10 +120,10 @@ fn forged_subscriptions(wire: &mut Wire) {
         .iter()
         .map(|home| phone(*home, 50_000, &home[3].to_string()))
         .collect();
-    sign_in(wire, &homes);
+    register_phones(wire, &homes);
     rest(wire, 300);
     let forged_sources: Vec<SocketAddrV4> = (0..180)
-        .map(forged)
+        .map(forged_address)
         .chain(homes.iter().map(|phone| phone.at))
         .collect();
     for iteration in 0..25 {
@@ -134,7 +134,7 @@ fn forged_subscriptions(wire: &mut Wire) {
                 &(100 + iteration).to_string(),
             );
             let made_up = wire.authorize(&owner, "x", &format!("made-up-{iteration}"));
-            let number = wire.fresh();
+            let number = wire.fresh_number();
             let subscribe = request("SUBSCRIBE", *source, (PBX, &owner.user), number)
                 .header("To", format!("<sip:{}@{}>", owner.user, PBX.ip()))
                 .header("Event", "message-summary")
@@ -157,8 +157,8 @@ fn unrequested_dns_answers(wire: &mut Wire) {
     for iteration in 0..3_000_u16 {
         if iteration % 100 == 0 {
             let client = at(SYSTEM, 40_000 + iteration);
-            wire.send(client, resolver, &name_question(iteration));
-            wire.send(resolver, client, &name_answer(iteration, 1));
+            wire.send(client, resolver, &dns_query(iteration));
+            wire.send(resolver, client, &dns_answer(iteration, 1));
         }
         let server = at(
             [203, 0, 113, 60 + u8::try_from(iteration % 60).unwrap()],
@@ -169,7 +169,7 @@ fn unrequested_dns_answers(wire: &mut Wire) {
         } else {
             40_000 + iteration
         };
-        wire.send(server, at(SYSTEM, port), &name_answer(iteration, 6));
+        wire.send(server, at(SYSTEM, port), &dns_answer(iteration, 6));
         if iteration % 10 == 9 {
             wire.idle(Duration::from_millis(100));
         }
@@ -180,8 +180,8 @@ fn name_server_is_misused(wire: &mut Wire) {
     let server = SocketAddrV4::new(GUEST.into(), 53);
     let shop = SocketAddrV4::new(SHOP.into(), 443);
     for iteration in 0..6_000_u16 {
-        wire.send(shop, server, &name_question(iteration));
-        wire.send(server, shop, &name_answer(iteration, 6));
+        wire.send(shop, server, &dns_query(iteration));
+        wire.send(server, shop, &dns_answer(iteration, 6));
         if iteration % 10 == 9 {
             wire.idle(Duration::from_millis(100));
         }

@@ -2,8 +2,8 @@
 
 use sip::builder::Request;
 
-use super::talk::{answer, ask, guess, office, register_at, rest, row, sip_at};
-use super::{Address, Attack, Situation, USUAL};
+use super::talk::{answer, ask, guess, office, register_at, rest, consecutive_addresses, sip_at};
+use super::{Address, Attack, Situation, DEFAULT_SITUATION};
 use crate::wire::{PASSWORD, PBX, Phone, Wire, challenged, phone};
 
 const MANY_HEADERS: Address = [203, 0, 113, 170];
@@ -12,7 +12,7 @@ const HOSTED: Address = [192, 0, 2, 140];
 const ASKER: Address = [203, 0, 113, 172];
 const READER: Address = [203, 0, 113, 173];
 const TRAVELLER: Address = [203, 0, 113, 174];
-const SYSTEMS: [Address; 5] = row([198, 51, 100, 10]);
+const SYSTEMS: [Address; 5] = consecutive_addresses([198, 51, 100, 10]);
 
 pub(super) const SITUATIONS: [Situation; 5] = [
     Situation {
@@ -21,7 +21,7 @@ pub(super) const SITUATIONS: [Situation; 5] = [
                 subject of twelve kilobytes. The telephone system reads both.",
         attacks: &[Attack::By(MANY_HEADERS), Attack::By(LONG_HEADER)],
         play: guesses_behind_headers,
-        ..USUAL
+        ..DEFAULT_SITUATION
     },
     Situation {
         name: "phones-behind-talkative-proxies",
@@ -29,7 +29,7 @@ pub(super) const SITUATIONS: [Situation; 5] = [
                 All passwords are right.",
         honest: &[HOSTED],
         play: talkative_proxies,
-        ..USUAL
+        ..DEFAULT_SITUATION
     },
     Situation {
         name: "invented-credentials-are-no-success",
@@ -38,7 +38,7 @@ pub(super) const SITUATIONS: [Situation; 5] = [
                 200 OK.",
         attacks: &[Attack::By(ASKER)],
         play: invented_credentials,
-        ..USUAL
+        ..DEFAULT_SITUATION
     },
     Situation {
         name: "four-guesses-a-minute-at-sixty-names",
@@ -46,7 +46,7 @@ pub(super) const SITUATIONS: [Situation; 5] = [
                 four a minute, for two hours. His program uses a new port for each name.",
         attacks: &[Attack::By(READER)],
         play: sixty_names,
-        ..USUAL
+        ..DEFAULT_SITUATION
     },
     Situation {
         name: "one-guess-a-minute-at-five-systems",
@@ -54,18 +54,18 @@ pub(super) const SITUATIONS: [Situation; 5] = [
                 minute, always at another account.",
         attacks: &[Attack::By(TRAVELLER)],
         play: five_systems,
-        ..USUAL
+        ..DEFAULT_SITUATION
     },
 ];
 
 /// A REGISTER with other headers before all that a registrar needs.
-fn behind(
+fn register_after_headers(
     wire: &mut Wire,
     phone: &Phone,
     headers: &[(String, String)],
     authorization: Option<&str>,
 ) -> Vec<u8> {
-    let number = wire.fresh();
+    let number = wire.fresh_number();
     let mut request = Request::new("REGISTER", "sip:pbx.example.net");
     for (name, value) in headers {
         request = request.header(name, value);
@@ -90,10 +90,10 @@ fn behind(
 
 /// A registration with such headers, in fragments if it is too long.
 fn register_behind(wire: &mut Wire, phone: &Phone, headers: &[(String, String)], password: &str) {
-    let nonce = format!("behind-{}", wire.fresh());
+    let nonce = format!("behind-{}", wire.fresh_number());
     let authorization = wire.authorize(phone, password, &nonce);
     for credentials in [None, Some(authorization.as_str())] {
-        let request_bytes = behind(wire, phone, headers, credentials);
+        let request_bytes = register_after_headers(wire, phone, headers, credentials);
         if request_bytes.len() < 1_400 {
             wire.send(phone.at, PBX, &request_bytes);
         } else {
@@ -147,7 +147,7 @@ fn invented_credentials(wire: &mut Wire) {
             guess(wire, ASKER, "103");
             rest(wire, 2);
         }
-        let nonce = format!("last-{}", wire.fresh());
+        let nonce = format!("last-{}", wire.fresh_number());
         let asker = phone(ASKER, 5060, "103");
         let plain = wire.register(&asker, None);
         ask(
@@ -157,7 +157,7 @@ fn invented_credentials(wire: &mut Wire) {
             &challenged(&sip::parse(&plain).unwrap(), &nonce, ""),
         );
         let made_up = wire.authorize(&asker, "x", &nonce);
-        let number = wire.fresh();
+        let number = wire.fresh_number();
         let options = Request::new("OPTIONS", "sip:pbx.example.net")
             .header("Via", format!("SIP/2.0/UDP {from};branch=z9hG4bK-{number}"))
             .header("From", format!("<sip:103@pbx.example.net>;tag=t{number}"))

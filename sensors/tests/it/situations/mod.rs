@@ -60,7 +60,7 @@ struct Situation {
 }
 
 /// The defaults of a situation.
-const USUAL: Situation = Situation {
+const DEFAULT_SITUATION: Situation = Situation {
     name: "",
     about: "",
     honest: &[],
@@ -151,7 +151,7 @@ impl Situation {
             }
             (!rules.is_empty()).then(|| format!("{} by {rules:?}", Ipv4Addr::from(*address)))
         };
-        let named = self.named();
+        let named = self.named_addresses();
         Judged {
             blocked: self.honest.iter().filter_map(blocked).collect(),
             others: talk::blocks(&wire)
@@ -161,7 +161,7 @@ impl Situation {
             missed: self
                 .attacks
                 .iter()
-                .filter_map(|attack| self.missed(attack, &wire))
+                .filter_map(|attack| self.describe_if_missed(attack, &wire))
                 .collect(),
         }
     }
@@ -188,14 +188,14 @@ impl Situation {
     }
 
     /// All addresses that the truth names.
-    fn named(&self) -> BTreeSet<IpAddr> {
+    fn named_addresses(&self) -> BTreeSet<IpAddr> {
         let attackers = self.attacks.iter().flat_map(Attack::addresses);
         let named = attackers.chain(self.honest).chain(self.suspects);
         named.map(|address| IpAddr::from(*address)).collect()
     }
 
     /// Describes an attack that was not found.
-    fn missed(&self, attack: &Attack, wire: &Wire) -> Option<String> {
+    fn describe_if_missed(&self, attack: &Attack, wire: &Wire) -> Option<String> {
         let is_blocked = |address: &Address| {
             wire.verdicts
                 .iter()
@@ -213,7 +213,7 @@ impl Situation {
                 (blocked < *enough).then(|| format!("{blocked} of a crowd of {count} are blocked"))
             }
             Attack::Reported { about, what } => {
-                let count = about.messages(wire);
+                let count = about.message_count(wire);
                 let is_reported = if matches!(about, About::Victim(_)) {
                     (1..=MAX_MESSAGES).contains(&count)
                 } else {
@@ -237,18 +237,18 @@ impl Attack {
 
 impl About {
     /// Number of messages about it.
-    fn messages(&self, wire: &Wire) -> usize {
+    fn message_count(&self, wire: &Wire) -> usize {
         let is_named = |source: IpAddr, victim: IpAddr| match self {
             Self::Victim(address) | Self::Faulty(address) => victim == IpAddr::from(*address),
             Self::Source(address) => source == IpAddr::from(*address),
         };
         let notes = wire.notes.iter().map(|note| &note.observed).filter(|note| {
             let is_about_it = match self {
-                Self::Victim(_) => !ABOUT_ONE.contains(&note.kind),
+                Self::Victim(_) => !NOTES_ABOUT_ONE_CLIENT.contains(&note.kind),
                 Self::Faulty(_) => {
-                    !ABOUT_ONE.contains(&note.kind) && note.kind != NoteKind::RuleObserved
+                    !NOTES_ABOUT_ONE_CLIENT.contains(&note.kind) && note.kind != NoteKind::RuleObserved
                 }
-                Self::Source(_) => !HARMLESS.contains(&note.kind),
+                Self::Source(_) => !HARMLESS_NOTES.contains(&note.kind),
             };
             is_about_it && is_named(note.source, note.victim)
         });
@@ -271,11 +271,11 @@ impl About {
 }
 
 /// Notes about failures and wrong passwords, which are no attacks.
-const HARMLESS: [NoteKind; 2] = [NoteKind::VictimSilent, NoteKind::StaleCredential];
+const HARMLESS_NOTES: [NoteKind; 2] = [NoteKind::VictimSilent, NoteKind::StaleCredential];
 /// Notes about one client, one call or one forged address, which do not show an attack on a system.
-const ABOUT_ONE: [NoteKind; 4] = [
-    HARMLESS[0],
-    HARMLESS[1],
+const NOTES_ABOUT_ONE_CLIENT: [NoteKind; 4] = [
+    HARMLESS_NOTES[0],
+    HARMLESS_NOTES[1],
     NoteKind::CallFromUnknown,
     NoteKind::SpoofSuspected,
 ];

@@ -1,16 +1,16 @@
 //! Monitoring, and attackers that imitate it.
 
 use super::packets::{CLOSE_NOTIFY, Connection, begin_tls};
-use super::talk::{answer, ask, guess, options, rest, row, sip_at};
-use super::{Address, Attack, SYSTEM, Situation, USUAL};
+use super::talk::{answer, ask, guess, options, rest, consecutive_addresses, sip_at};
+use super::{Address, Attack, SYSTEM, Situation, DEFAULT_SITUATION};
 use crate::catalogue::request;
 use crate::wire::{PBX, Wire};
 
-const BALANCERS: [Address; 2] = row([192, 0, 2, 2]);
+const BALANCERS: [Address; 2] = consecutive_addresses([192, 0, 2, 2]);
 const PROBE: Address = [203, 0, 113, 100];
-const SYSTEMS: [Address; 6] = row([198, 51, 100, 10]);
+const SYSTEMS: [Address; 6] = consecutive_addresses([198, 51, 100, 10]);
 const ADMINISTRATOR: Address = [203, 0, 113, 101];
-const PATIENT: Address = [203, 0, 113, 102];
+const PATIENT_ATTACKER: Address = [203, 0, 113, 102];
 
 pub(super) const SITUATIONS: [Situation; 4] = [
     Situation {
@@ -19,7 +19,7 @@ pub(super) const SITUATIONS: [Situation; 4] = [
                 A third check only opens the SIP port.",
         honest: &BALANCERS,
         play: health_checks,
-        ..USUAL
+        ..DEFAULT_SITUATION
     },
     Situation {
         name: "probe-asks-six-systems",
@@ -27,7 +27,7 @@ pub(super) const SITUATIONS: [Situation; 4] = [
                 customers' systems. Two have the user, three do not, and one is under repair.",
         honest: &[PROBE],
         play: probe_asks_six,
-        ..USUAL
+        ..DEFAULT_SITUATION
     },
     Situation {
         name: "administrator-asks-with-sipsak",
@@ -35,15 +35,15 @@ pub(super) const SITUATIONS: [Situation; 4] = [
                 responds.",
         honest: &[ADMINISTRATOR],
         play: administrator_asks,
-        ..USUAL
+        ..DEFAULT_SITUATION
     },
     Situation {
         name: "patient-watcher-begins-to-guess",
         about: "An attacker sends OPTIONS as steadily as monitoring for an hour, and then tries \
                 passwords.",
-        attacks: &[Attack::By(PATIENT)],
+        attacks: &[Attack::By(PATIENT_ATTACKER)],
         play: patient_watcher,
-        ..USUAL
+        ..DEFAULT_SITUATION
     },
 ];
 
@@ -61,7 +61,7 @@ fn probe_asks_six(wire: &mut Wire) {
     for _minute in 0..60 {
         for (number, system) in SYSTEMS.into_iter().enumerate() {
             let ends = (sip_at(PROBE), sip_at(system));
-            let number_of_request = wire.fresh();
+            let number_of_request = wire.fresh_number();
             let options_request = request(
                 "OPTIONS",
                 ends.0,
@@ -85,7 +85,7 @@ fn probe_asks_six(wire: &mut Wire) {
 fn administrator_asks(wire: &mut Wire) {
     let ends = (sip_at(ADMINISTRATOR), PBX);
     for _minute in 0..60 {
-        let number = wire.fresh();
+        let number = wire.fresh_number();
         let options_request = request("OPTIONS", ends.0, (PBX, "101"), number)
             .header("To", "<sip:101@198.51.100.10>")
             .header("User-Agent", "sipsak 0.9.8.1")
@@ -97,11 +97,11 @@ fn administrator_asks(wire: &mut Wire) {
 
 fn patient_watcher(wire: &mut Wire) {
     for _half_minute in 0..120 {
-        options(wire, (sip_at(PATIENT), PBX), "ping", 200);
+        options(wire, (sip_at(PATIENT_ATTACKER), PBX), "ping", 200);
         rest(wire, 30);
     }
     for _guess in 0..15 {
-        guess(wire, PATIENT, "101");
+        guess(wire, PATIENT_ATTACKER, "101");
         rest(wire, 3);
     }
 }

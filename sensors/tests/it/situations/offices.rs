@@ -2,8 +2,8 @@
 
 use sip::builder::Request;
 
-use super::talk::{call, office, rest, sign_in};
-use super::{About, Address, Attack, Situation, USUAL};
+use super::talk::{call, office, rest, register_phones};
+use super::{About, Address, Attack, Situation, DEFAULT_SITUATION};
 use crate::wire::{PBX, Wire, phone};
 
 const AGENCY: Address = [203, 0, 113, 150];
@@ -21,7 +21,7 @@ pub(super) const SITUATIONS: [Situation; 2] = [
         }],
         ports: &[(AGENCY, 51_000..=51_000)],
         play: computer_tries_prefixes,
-        ..USUAL
+        ..DEFAULT_SITUATION
     },
     Situation {
         name: "office-computer-sends-rubbish",
@@ -34,7 +34,7 @@ pub(super) const SITUATIONS: [Situation; 2] = [
         }],
         ports: &[(LAWYERS, 52_000..=52_999)],
         play: computer_sends_rubbish,
-        ..USUAL
+        ..DEFAULT_SITUATION
     },
 ];
 
@@ -42,7 +42,7 @@ fn computer_tries_prefixes(wire: &mut Wire) {
     let phones = office(AGENCY, 20_000, 100, 10);
     let computer = phone(AGENCY, 51_000, "x").at;
     for _round in 0..3 {
-        sign_in(wire, &phones);
+        register_phones(wire, &phones);
         for prefix in [
             "00", "000", "9", "90", "900", "9011", "011", "810", "8810", "+",
         ] {
@@ -57,12 +57,12 @@ fn computer_tries_prefixes(wire: &mut Wire) {
         }
         rest(wire, 300);
     }
-    sign_in(wire, &phones);
+    register_phones(wire, &phones);
 }
 
 fn computer_sends_rubbish(wire: &mut Wire) {
     let phones = office(LAWYERS, 20_000, 100, 8);
-    sign_in(wire, &phones);
+    register_phones(wire, &phones);
     for number in 0..400_u16 {
         let computer = phone(LAWYERS, 52_000 + number, "x").at;
         let rubbish = if number % 4 == 0 {
@@ -85,5 +85,5 @@ fn computer_sends_rubbish(wire: &mut Wire) {
             rest(wire, 1);
         }
     }
-    sign_in(wire, &phones);
+    register_phones(wire, &phones);
 }

@@ -4,7 +4,7 @@ use std::net::{Ipv4Addr, SocketAddrV4};
 
 use super::Address;
 use super::talk::Way;
-use crate::connections::{ACK, SYN, packet};
+use crate::connections::{ACK, SYN, tcp_packet};
 use crate::wire::{Wire, ipv4};
 
 /// An address and a port.
@@ -54,9 +54,9 @@ pub(super) struct Connection {
 
 impl Connection {
     pub(super) fn open(wire: &mut Wire, client: End, server: End) -> Self {
-        wire.frame(&packet((client, server), (1_000, 0), SYN, &[]));
-        wire.frame(&packet((server, client), (7_000, 1_001), SYN | ACK, &[]));
-        wire.frame(&packet((client, server), (1_001, 7_001), ACK, &[]));
+        wire.frame(&tcp_packet((client, server), (1_000, 0), SYN, &[]));
+        wire.frame(&tcp_packet((server, client), (7_000, 1_001), SYN | ACK, &[]));
+        wire.frame(&tcp_packet((client, server), (1_001, 7_001), ACK, &[]));
         Self {
             client,
             server,
@@ -65,8 +65,8 @@ impl Connection {
         }
     }
 
-    pub(super) fn say(&mut self, wire: &mut Wire, bytes: &[u8]) {
-        wire.frame(&packet(
+    pub(super) fn send_from_client(&mut self, wire: &mut Wire, bytes: &[u8]) {
+        wire.frame(&tcp_packet(
             (self.client, self.server),
             (self.client_sequence, self.server_sequence),
             ACK,
@@ -75,8 +75,8 @@ impl Connection {
         self.client_sequence += u32::try_from(bytes.len()).unwrap();
     }
 
-    pub(super) fn hear(&mut self, wire: &mut Wire, bytes: &[u8]) {
-        wire.frame(&packet(
+    pub(super) fn send_from_server(&mut self, wire: &mut Wire, bytes: &[u8]) {
+        wire.frame(&tcp_packet(
             (self.server, self.client),
             (self.server_sequence, self.client_sequence),
             ACK,
@@ -88,19 +88,19 @@ impl Connection {
     pub(super) fn close(self, wire: &mut Wire) {
         let there = (self.client, self.server);
         let back = (self.server, self.client);
-        wire.frame(&packet(
+        wire.frame(&tcp_packet(
             there,
             (self.client_sequence, self.server_sequence),
             ACK | FIN,
             &[],
         ));
-        wire.frame(&packet(
+        wire.frame(&tcp_packet(
             back,
             (self.server_sequence, self.client_sequence + 1),
             ACK | FIN,
             &[],
         ));
-        wire.frame(&packet(
+        wire.frame(&tcp_packet(
             there,
             (self.client_sequence + 1, self.server_sequence + 1),
             ACK,
@@ -122,7 +122,7 @@ pub(super) fn begin_tls(wire: &mut Wire, client: End, server: Address, last: &[u
         &[0, 0, 2, 0xc0, 0x2f, 1, 0],
     ]
     .concat();
-    connection.say(wire, &hello);
+    connection.send_from_client(wire, &hello);
     let server_hello = [
         &[22, 3, 3, 0, 42, 2, 0, 0, 38, 3, 3][..],
         &[6; 32],
@@ -134,16 +134,16 @@ pub(super) fn begin_tls(wire: &mut Wire, client: End, server: Address, last: &[u
         &[9; 998],
     ]
     .concat();
-    connection.hear(
+    connection.send_from_server(
         wire,
         &[server_hello, certificate, vec![22, 3, 3, 0, 4, 14, 0, 0, 0]].concat(),
     );
-    connection.say(wire, last);
+    connection.send_from_client(wire, last);
     connection.close(wire);
 }
 
 /// A DNS answer with this many text records.
-pub(super) fn name_answer(id: u16, records: u16) -> Vec<u8> {
+pub(super) fn dns_answer(id: u16, records: u16) -> Vec<u8> {
     let mut bytes = [id, 0x8180, 1, records, 0, 0]
         .map(u16::to_be_bytes)
         .concat();
@@ -156,7 +156,7 @@ pub(super) fn name_answer(id: u16, records: u16) -> Vec<u8> {
 }
 
 /// A DNS query of type ANY that allows a large answer (RFC 6891).
-pub(super) fn name_question(id: u16) -> Vec<u8> {
+pub(super) fn dns_query(id: u16) -> Vec<u8> {
     let mut bytes = [id, 0x0100, 1, 0, 0, 1].map(u16::to_be_bytes).concat();
     bytes.extend_from_slice(b"\x07example\x03net\0\0\xff\0\x01");
     bytes.extend_from_slice(&[0, 0, 41, 16, 0, 0, 0, 0, 0, 0, 0]);
@@ -164,11 +164,11 @@ pub(super) fn name_question(id: u16) -> Vec<u8> {
 }
 
 /// A TFTP request. The server answers from a port of its own (RFC 1350, 4).
-pub(super) fn fetch(wire: &mut Wire, client: SocketAddrV4, name: &str, file_exists: bool) {
+pub(super) fn tftp_fetch(wire: &mut Wire, client: SocketAddrV4, name: &str, file_exists: bool) {
     let server = Ipv4Addr::from(super::SYSTEM);
     let read_request = [b"\0\x01", name.as_bytes(), b"\0octet\0"].concat();
     wire.send(client, SocketAddrV4::new(server, 69), &read_request);
-    let port = 40_000 + u16::try_from(wire.fresh() % 20_000).unwrap();
+    let port = 40_000 + u16::try_from(wire.fresh_number() % 20_000).unwrap();
     let server_end = SocketAddrV4::new(server, port);
     if file_exists {
         wire.send(

@@ -1,7 +1,7 @@
 //! Business partners of a protected system: carriers, dialling centres and other telephone systems.
 
-use super::talk::{Call, answer, ask, call, office, options, register_at, rest, sign_in, sip_at};
-use super::{Address, SYSTEM, Situation, USUAL};
+use super::talk::{Call, answer, ask, call, office, options, register_at, rest, register_phones, sip_at};
+use super::{Address, SYSTEM, Situation, DEFAULT_SITUATION};
 use crate::catalogue::initial_request;
 use crate::wire::{PASSWORD, PBX, Phone, Wire};
 
@@ -20,7 +20,7 @@ pub(super) const SITUATIONS: [Situation; 6] = [
                 carrier delivers calls to two dozen numbers that the company has given up.",
         honest: &[CARRIER, OFFICE],
         play: carrier_that_the_system_calls,
-        ..USUAL
+        ..DEFAULT_SITUATION
     },
     Situation {
         name: "dialling-centre-that-the-system-calls",
@@ -29,7 +29,7 @@ pub(super) const SITUATIONS: [Situation; 6] = [
         honest: &[DIALLER],
         own: &[SYSTEM],
         play: dialling_centre,
-        ..USUAL
+        ..DEFAULT_SITUATION
     },
     Situation {
         name: "two-systems-check-each-other",
@@ -37,7 +37,7 @@ pub(super) const SITUATIONS: [Situation; 6] = [
                 thirty extensions of its speed dials, a third of which no longer exist.",
         honest: &[BRANCH, SYSTEM],
         play: two_systems_check,
-        ..USUAL
+        ..DEFAULT_SITUATION
     },
     Situation {
         name: "meeting-server-rings-thirty",
@@ -45,7 +45,7 @@ pub(super) const SITUATIONS: [Situation; 6] = [
                 people are available, and calls them. All exist: most answer, and some are busy.",
         honest: &[MEETINGS],
         play: meeting_server_calls,
-        ..USUAL
+        ..DEFAULT_SITUATION
     },
     Situation {
         name: "guest-with-an-old-provider-password",
@@ -54,7 +54,7 @@ pub(super) const SITUATIONS: [Situation; 6] = [
         honest: &[GUEST, PROVIDER],
         guests: &[GUEST],
         play: guest_with_an_old_password,
-        ..USUAL
+        ..DEFAULT_SITUATION
     },
     Situation {
         name: "business-abroad-under-a-rule-of-countries",
@@ -63,12 +63,12 @@ pub(super) const SITUATIONS: [Situation; 6] = [
         honest: &[CARRIER, BRANCH, PROVIDER, OFFICE],
         blocks_countries: true,
         play: business_abroad,
-        ..USUAL
+        ..DEFAULT_SITUATION
     },
 ];
 
 fn carrier_that_the_system_calls(wire: &mut Wire) {
-    sign_in(wire, &office(OFFICE, 20_000, 200, 12));
+    register_phones(wire, &office(OFFICE, 20_000, 200, 12));
     for customer in 0..6 {
         call(
             wire,
@@ -150,7 +150,7 @@ fn guest_with_an_old_password(wire: &mut Wire) {
 }
 
 fn business_abroad(wire: &mut Wire) {
-    sign_in(wire, &office(OFFICE, 20_000, 200, 3));
+    register_phones(wire, &office(OFFICE, 20_000, 200, 3));
     for number in 0..8 {
         call(
             wire,
@@ -172,7 +172,7 @@ fn business_abroad(wire: &mut Wire) {
             agent: "Asterisk PBX 20.5.0",
         };
         register_at(wire, &trunk, sip_at(PROVIDER), PASSWORD);
-        let message = initial_request("MESSAGE", PBX, (sip_at(BRANCH), "desk"), wire.fresh());
+        let message = initial_request("MESSAGE", PBX, (sip_at(BRANCH), "desk"), wire.fresh_number());
         ask(
             wire,
             (PBX, sip_at(BRANCH)),

@@ -4,18 +4,18 @@ use std::time::Duration;
 
 use sensors::Policy;
 
-use super::talk::{blocks, call, guess, is_blocked, office, register_at, rest, sign_in, sip_at};
-use super::{Address, Attack, Situation, USUAL};
+use super::talk::{blocks, call, guess, is_blocked, office, register_at, rest, register_phones, sip_at};
+use super::{Address, Attack, Situation, DEFAULT_SITUATION};
 use crate::wire::{PASSWORD, PBX, Wire, phone};
 
 const SEARCHER: Address = [203, 0, 113, 180];
 const OFFICE: Address = [203, 0, 113, 140];
-const REGULAR: Address = [203, 0, 113, 181];
+const RETURNING_GUESSER: Address = [203, 0, 113, 181];
 const CARRIER: Address = [192, 0, 2, 140];
 const NEIGHBOUR: Address = [192, 0, 2, 150];
 
 /// Number of offences by which a source must be found, whether new or returning.
-const ENOUGH: u64 = 15;
+const OFFENCES_TO_DETECT: u64 = 15;
 
 pub(super) const SITUATIONS: [Situation; 4] = [
     Situation {
@@ -24,7 +24,7 @@ pub(super) const SITUATIONS: [Situation; 4] = [
                 times he is blocked, unblocked by an administrator, and continues.",
         attacks: &[Attack::By(SEARCHER)],
         play: released_searcher,
-        ..USUAL
+        ..DEFAULT_SITUATION
     },
     Situation {
         name: "released-office-mistypes-again",
@@ -32,15 +32,15 @@ pub(super) const SITUATIONS: [Situation; 4] = [
                 and unblocked the office. An hour later, a colleague mistypes four times.",
         honest: &[OFFICE],
         play: released_office,
-        ..USUAL
+        ..DEFAULT_SITUATION
     },
     Situation {
         name: "guesser-returns-when-the-block-has-ended",
         about: "An attacker waits until his block has ended and continues a minute later, eight \
                 times.",
-        attacks: &[Attack::By(REGULAR)],
+        attacks: &[Attack::By(RETURNING_GUESSER)],
         play: guesser_returns,
-        ..USUAL
+        ..DEFAULT_SITUATION
     },
     Situation {
         name: "one-of-two-allowances-ends",
@@ -50,13 +50,13 @@ pub(super) const SITUATIONS: [Situation; 4] = [
         honest: &[CARRIER],
         attacks: &[Attack::By(NEIGHBOUR)],
         play: one_allowance_ends,
-        ..USUAL
+        ..DEFAULT_SITUATION
     },
 ];
 
 /// Replays an unblocked attacker's return several times. Clears all verdicts if any return is not
 /// detected, or is reported with another user agent than the first.
-fn returns(wire: &mut Wire, times: u32, mut play: impl FnMut(&mut Wire)) {
+fn replay_returns(wire: &mut Wire, times: u32, mut play: impl FnMut(&mut Wire)) {
     let mut agents = Vec::new();
     for _time in 0..times {
         wire.verdicts.clear();
@@ -74,11 +74,11 @@ fn returns(wire: &mut Wire, times: u32, mut play: impl FnMut(&mut Wire)) {
 
 fn released_searcher(wire: &mut Wire) {
     wire.engine.set_enforcing(true);
-    sign_in(wire, &office(OFFICE, 20_000, 100, 5));
+    register_phones(wire, &office(OFFICE, 20_000, 100, 5));
     let mut extension = 200;
-    returns(wire, 4, |wire| {
+    replay_returns(wire, 4, |wire| {
         wire.engine.mark_unblocked(SEARCHER.into());
-        for _call in 0..ENOUGH {
+        for _call in 0..OFFENCES_TO_DETECT {
             if !is_blocked(wire) {
                 extension += 1;
                 call(
@@ -118,10 +118,10 @@ fn released_office(wire: &mut Wire) {
 
 fn guesser_returns(wire: &mut Wire) {
     wire.engine.set_enforcing(true);
-    returns(wire, 8, |wire| {
-        for _guess in 0..ENOUGH {
+    replay_returns(wire, 8, |wire| {
+        for _guess in 0..OFFENCES_TO_DETECT {
             if !is_blocked(wire) {
-                guess(wire, REGULAR, "105");
+                guess(wire, RETURNING_GUESSER, "105");
                 wire.idle(Duration::from_millis(200));
             }
         }
@@ -142,7 +142,7 @@ fn one_allowance_ends(wire: &mut Wire) {
         });
     };
     allow(wire, &["192.0.2.128/25", "192.0.2.140/32"]);
-    for _guess in 0..ENOUGH {
+    for _guess in 0..OFFENCES_TO_DETECT {
         guess(wire, NEIGHBOUR, "106");
         rest(wire, 1);
     }

@@ -3,7 +3,7 @@
 use sip::builder::Request;
 
 use super::talk::{Way, answer, office, proxy_challenge, rest, sip_at};
-use super::{Address, Attack, SYSTEM, Situation, USUAL};
+use super::{Address, Attack, SYSTEM, Situation, DEFAULT_SITUATION};
 use crate::wire::{PASSWORD, Phone, Wire, challenged, phone};
 
 const WORKER: Address = [203, 0, 113, 110];
@@ -17,7 +17,7 @@ pub(super) const SITUATIONS: [Situation; 2] = [
                 loses its connection and sends that minute again with the original timestamps.",
         honest: &[WORKER],
         play: minute_is_reported_again,
-        ..USUAL
+        ..DEFAULT_SITUATION
     },
     Situation {
         name: "reports-in-pieces-of-a-kilobyte",
@@ -27,13 +27,13 @@ pub(super) const SITUATIONS: [Situation; 2] = [
         honest: &[CALL_CENTRE],
         attacks: &[Attack::By(GUESSER)],
         play: reports_in_pieces,
-        ..USUAL
+        ..DEFAULT_SITUATION
     },
 ];
 
 /// The messages of a registration over TLS, alternating between phone and server.
 fn registration(wire: &mut Wire, phone: &Phone, password: &str) -> [Vec<u8>; 4] {
-    let nonce = format!("tls-{}", wire.fresh());
+    let nonce = format!("tls-{}", wire.fresh_number());
     let plain = wire.register(phone, None);
     let challenge = challenged(&sip::parse(&plain).unwrap(), &nonce, "");
     let signed = wire.register(phone, Some(&wire.authorize(phone, password, &nonce)));
@@ -73,7 +73,7 @@ fn minute_is_reported_again(wire: &mut Wire) {
 
 /// An INVITE whose important headers come after the first kilobyte.
 fn long_invite(wire: &mut Wire, caller: &Phone, authorization: Option<&str>) -> Vec<u8> {
-    let number = wire.fresh();
+    let number = wire.fresh_number();
     let mut request = Request::new("INVITE", "sip:4822555010@pbx.example.net")
         .header(
             "Via",
@@ -106,7 +106,7 @@ fn reports_in_pieces(wire: &mut Wire) {
         for caller in &callers {
             let [there, back] = directions(caller);
             let plain = long_invite(wire, caller, None);
-            let nonce = format!("call-{}", wire.fresh());
+            let nonce = format!("call-{}", wire.fresh_number());
             let challenge = proxy_challenge(&plain, &nonce);
             let signed = long_invite(
                 wire,

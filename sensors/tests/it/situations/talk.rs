@@ -20,7 +20,7 @@ pub(super) const fn sip_at([a, b, c, d]: Address) -> SocketAddrV4 {
 }
 
 /// Consecutive addresses.
-pub(super) const fn row<const N: usize>(from: Address) -> [Address; N] {
+pub(super) const fn consecutive_addresses<const N: usize>(from: Address) -> [Address; N] {
     let mut addresses = [from; N];
     let mut index = 1;
     while index < N {
@@ -85,14 +85,14 @@ pub(super) fn ask(wire: &mut Wire, ends: Way, request: &[u8], answer: &[u8]) {
 
 /// An OPTIONS request, as from monitoring or another telephone system.
 pub(super) fn options(wire: &mut Wire, ends: Way, user: &str, status: u16) {
-    let options = initial_request("OPTIONS", ends.0, (ends.1, user), wire.fresh());
+    let options = initial_request("OPTIONS", ends.0, (ends.1, user), wire.fresh_number());
     ask(wire, ends, &options, &answer(&options, status));
 }
 
 /// A registration at any system: challenged first, then accepted or rejected by the password.
 pub(crate) fn register_at(wire: &mut Wire, phone: &Phone, at: SocketAddrV4, password: &str) {
     let ends = (phone.at, at);
-    let nonce = format!("{:08x}", wire.fresh().wrapping_mul(0x9e37_79b9));
+    let nonce = format!("{:08x}", wire.fresh_number().wrapping_mul(0x9e37_79b9));
     let plain = wire.register(phone, None);
     ask(
         wire,
@@ -107,7 +107,7 @@ pub(crate) fn register_at(wire: &mut Wire, phone: &Phone, at: SocketAddrV4, pass
 }
 
 /// Phones register at the telephone system, one after the other.
-pub(super) fn sign_in(wire: &mut Wire, phones: &[Phone]) {
+pub(super) fn register_phones(wire: &mut Wire, phones: &[Phone]) {
     for phone in phones {
         register_at(wire, phone, PBX, PASSWORD);
     }
@@ -115,7 +115,7 @@ pub(super) fn sign_in(wire: &mut Wire, phones: &[Phone]) {
 
 /// A wrong password at the telephone system.
 pub(super) fn guess(wire: &mut Wire, from: Address, user: &str) {
-    let guess = format!("guess-{}", wire.fresh());
+    let guess = format!("guess-{}", wire.fresh_number());
     register_at(wire, &phone(from, 5060, user), PBX, &guess);
 }
 
@@ -141,7 +141,7 @@ pub(super) struct Call {
 
 impl Call {
     pub(super) fn place(wire: &mut Wire, way: Way, user: &str) -> Self {
-        let number = wire.fresh();
+        let number = wire.fresh_number();
         let invite = initial_request("INVITE", way.0, (way.1, user), number);
         ask(wire, way, &invite, &answer(&invite, 100));
         Self {
@@ -153,12 +153,12 @@ impl Call {
     }
 
     /// A call with credentials, after a challenge.
-    pub(super) fn sign(wire: &mut Wire, caller: &Phone, user: &str, password: &str) -> Self {
+    pub(super) fn place_with_credentials(wire: &mut Wire, caller: &Phone, user: &str, password: &str) -> Self {
         let way = (caller.at, PBX);
-        let nonce = format!("call-{}", wire.fresh());
-        let plain = initial_request("INVITE", way.0, (PBX, user), wire.fresh());
+        let nonce = format!("call-{}", wire.fresh_number());
+        let plain = initial_request("INVITE", way.0, (PBX, user), wire.fresh_number());
         ask(wire, way, &plain, &proxy_challenge(&plain, &nonce));
-        let number = wire.fresh();
+        let number = wire.fresh_number();
         let invite = request("INVITE", way.0, (PBX, user), number)
             .header("To", format!("<sip:{user}@{}>", PBX.ip()))
             .header(

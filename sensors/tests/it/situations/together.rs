@@ -1,13 +1,13 @@
 //! Many addresses that each do little, and together a lot.
 
-use super::talk::{guess, office, register_at, rest, row, sign_in};
-use super::{About, Address, Attack, SYSTEM, Situation, USUAL};
+use super::talk::{guess, office, register_at, rest, consecutive_addresses, register_phones};
+use super::{About, Address, Attack, SYSTEM, Situation, DEFAULT_SITUATION};
 use crate::wire::{PASSWORD, PBX, Phone, Wire, phone};
 
 const OFFICE: Address = [192, 0, 2, 20];
-const INFECTED: [Address; 60] = row([203, 0, 113, 100]);
-const RENTED: [Address; 50] = row([203, 0, 113, 180]);
-const WORKERS: [Address; 6] = row([192, 0, 2, 180]);
+const INFECTED: [Address; 60] = consecutive_addresses([203, 0, 113, 100]);
+const RENTED: [Address; 50] = consecutive_addresses([203, 0, 113, 180]);
+const WORKERS: [Address; 6] = consecutive_addresses([192, 0, 2, 180]);
 
 pub(super) const SITUATIONS: [Situation; 2] = [
     Situation {
@@ -26,7 +26,7 @@ pub(super) const SITUATIONS: [Situation; 2] = [
             },
         ],
         play: sixty_addresses,
-        ..USUAL
+        ..DEFAULT_SITUATION
     },
     Situation {
         name: "a-rented-network-guesses-slowly",
@@ -44,14 +44,14 @@ pub(super) const SITUATIONS: [Situation; 2] = [
             },
         ],
         play: rented_network,
-        ..USUAL
+        ..DEFAULT_SITUATION
     },
 ];
 
 fn sixty_addresses(wire: &mut Wire) {
     let phones = office(OFFICE, 20_000, 100, 20);
     for _renewal in 0..6 {
-        sign_in(wire, &phones);
+        register_phones(wire, &phones);
         rest(wire, 600);
     }
     for (number, address) in INFECTED.into_iter().enumerate() {
@@ -61,7 +61,7 @@ fn sixty_addresses(wire: &mut Wire) {
         }
         rest(wire, 12);
     }
-    sign_in(wire, &phones);
+    register_phones(wire, &phones);
 }
 
 fn rented_network(wire: &mut Wire) {
@@ -70,7 +70,7 @@ fn rented_network(wire: &mut Wire) {
         .map(|home| phone(*home, 50_000, &home[3].to_string()))
         .collect();
     for _renewal in 0..6 {
-        sign_in(wire, &workers);
+        register_phones(wire, &workers);
         rest(wire, 600);
     }
     for (iteration, worker) in workers.iter().enumerate() {

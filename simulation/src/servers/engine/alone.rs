@@ -25,7 +25,7 @@ impl Engine {
                 .into_iter()
                 .filter(|startable| startable.exclusivity == Exclusivity::Sole)
             {
-                let _start_result = self.finish(
+                let _start_result = self.finish_request(
                     ceph,
                     &EngineRequest::Start(server.epoch_token, server.definition),
                     now,
@@ -75,7 +75,7 @@ impl Engine {
         if let (Exclusivity::Standby(_, point), false) =
             (exclusivity, self.borrowed.contains(&server))
         {
-            self.find(ceph, epoch_token.server)
+            self.find_volume(ceph, epoch_token.server)
                 .ok()?
                 .is_none()
                 .then_some(())?;
@@ -85,7 +85,7 @@ impl Engine {
                 point,
             };
             let setup = GuestSetup::default();
-            self.finish(
+            self.finish_request(
                 ceph,
                 &EngineRequest::MakeVolume {
                     epoch_token,
@@ -101,7 +101,7 @@ impl Engine {
         }
         self.leases.remove(&epoch_token.server);
         self.gates.remove(&epoch_token.server);
-        self.finish(ceph, &EngineRequest::Start(epoch_token, definition), now)
+        self.finish_request(ceph, &EngineRequest::Start(epoch_token, definition), now)
             .ok()
             .map(|_| epoch_token.server)
     }

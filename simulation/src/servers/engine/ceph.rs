@@ -35,7 +35,7 @@ pub(in crate::servers) struct Ceph {
 }
 
 impl Ceph {
-    pub(super) fn answer(&self, host: HostId) -> Result<(), Problem> {
+    pub(super) fn check_reachable(&self, host: HostId) -> Result<(), Problem> {
         if self.stalled.contains(&host) {
             Err(problem(ProblemCode::TargetUnreachable))
         } else {
@@ -44,15 +44,15 @@ impl Ceph {
     }
 
     /// Whether another host has claimed the server in this epoch or a later one.
-    pub(super) fn is_taken(&self, host: HostId, EpochToken { server, epoch }: EpochToken) -> bool {
+    pub(super) fn is_claimed_by_other(&self, host: HostId, EpochToken { server, epoch }: EpochToken) -> bool {
         self.claims
             .get(&server)
             .is_some_and(|(owner, since)| *owner != host && epoch <= *since)
     }
 
-    pub(super) fn check(&self, host: HostId, epoch_token: EpochToken) -> Result<(), Problem> {
-        self.answer(host)?;
-        if self.is_taken(host, epoch_token) {
+    pub(super) fn check_not_fenced(&self, host: HostId, epoch_token: EpochToken) -> Result<(), Problem> {
+        self.check_reachable(host)?;
+        if self.is_claimed_by_other(host, epoch_token) {
             Err(problem(ProblemCode::Fenced))
         } else {
             Ok(())
@@ -65,7 +65,7 @@ impl Ceph {
         host: HostId,
         epoch_token: EpochToken,
     ) -> Result<Vec<String>, Problem> {
-        self.check(host, epoch_token)?;
+        self.check_not_fenced(host, epoch_token)?;
         let claim = self
             .claims
             .entry(epoch_token.server)
@@ -81,7 +81,7 @@ impl Ceph {
 
     /// Gives a host the newest claim, and returns its epoch.
     pub(super) fn inherit(&mut self, host: HostId, latest: EpochToken) -> Result<Epoch, Problem> {
-        self.answer(host)?;
+        self.check_reachable(host)?;
         let epoch = self
             .claims
             .get(&latest.server)
@@ -95,7 +95,7 @@ impl Ceph {
             .map(|_| epoch)
     }
 
-    pub(super) fn takes_writes(&self, server: ServerId, host: HostId) -> bool {
+    pub(super) fn accepts_writes(&self, server: ServerId, host: HostId) -> bool {
         !self.stalled.contains(&host)
             && self
                 .clients

@@ -32,7 +32,7 @@ enum Stage {
 
 impl Engine {
     /// What a pool holds, whether or not this host could open it.
-    pub(in crate::servers) fn view<'a>(&'a self, ceph: &'a Ceph, pool: &str) -> &'a Store {
+    pub(in crate::servers) fn peek_store<'a>(&'a self, ceph: &'a Ceph, pool: &str) -> &'a Store {
         if pool == SHARED {
             &ceph.store
         } else {
@@ -41,7 +41,7 @@ impl Engine {
     }
 
     /// Opens the store with a server's data in a pool.
-    pub(in crate::servers) fn store<'a>(
+    pub(in crate::servers) fn open_store<'a>(
         &'a mut self,
         ceph: &'a mut Ceph,
         pool: &str,
@@ -61,7 +61,7 @@ impl Engine {
     ) -> Result<EngineResponse, Problem> {
         match request {
             SharedRequest::MakePool(name, ..) => {
-                ceph.answer(self.host)?;
+                ceph.check_reachable(self.host)?;
                 self.pools.insert(name.clone());
             }
             SharedRequest::Fence(epoch_token, _) => {
@@ -73,7 +73,7 @@ impl Engine {
                 self.attach(ceph, wanted.epoch_token, wanted.is_new)?
             }
             SharedRequest::Detach(epoch_token, _) => {
-                ceph.answer(self.host)?;
+                ceph.check_reachable(self.host)?;
                 ceph.clients
                     .retain(|client| (client.0, client.1) != (epoch_token.server, self.host));
                 self.images.remove(&epoch_token.server);
@@ -106,8 +106,8 @@ impl Engine {
             },
         );
         if let Some(epoch) = mounted_in {
-            ceph.check(self.host, epoch_token)?;
-            if ceph.is_taken(self.host, EpochToken { server, epoch }) || self.is_dead(ceph, server)
+            ceph.check_not_fenced(self.host, epoch_token)?;
+            if ceph.is_claimed_by_other(self.host, EpochToken { server, epoch }) || self.is_mount_fenced(ceph, server)
             {
                 self.disconnect(server);
             }
@@ -144,8 +144,8 @@ impl Engine {
     }
 
     fn connect(&mut self, ceph: &mut Ceph, server: ServerId) -> Result<(), Problem> {
-        ceph.answer(self.host)?;
-        if self.is_dead(ceph, server) {
+        ceph.check_reachable(self.host)?;
+        if self.is_mount_fenced(ceph, server) {
             return Err(problem(ProblemCode::EngineFailed));
         }
         let image = self
@@ -171,7 +171,7 @@ impl Engine {
         Ok(())
     }
 
-    fn is_dead(&self, ceph: &Ceph, server: ServerId) -> bool {
+    fn is_mount_fenced(&self, ceph: &Ceph, server: ServerId) -> bool {
         self.images
             .get(&server)
             .is_some_and(|image| image.mounted_in.is_some())
@@ -189,7 +189,7 @@ impl Engine {
     }
 
     /// Ends the guests whose mounts are fenced. A host learns of that only from an answer of Ceph.
-    pub(super) fn drop_dead_images(&mut self, ceph: &Ceph) {
+    pub(super) fn drop_fenced_mounts(&mut self, ceph: &Ceph) {
         if ceph.stalled.contains(&self.host) {
             return;
         }
@@ -197,7 +197,7 @@ impl Engine {
             .images
             .keys()
             .copied()
-            .filter(|server| self.is_dead(ceph, *server));
+            .filter(|server| self.is_mount_fenced(ceph, *server));
         for server in Vec::from_iter(fenced) {
             self.disconnect(server);
         }
@@ -217,7 +217,7 @@ impl Engine {
         {
             return Ok(());
         }
-        ceph.answer(self.host)?;
+        ceph.check_reachable(self.host)?;
         if ceph.images.contains_key(&server) {
             self.connect(ceph, server)?;
         }

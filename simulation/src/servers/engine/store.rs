@@ -8,7 +8,7 @@ use log_format::ids::{Epoch, RecoveryPointId, ServerId};
 use super::problem;
 
 /// A snapshot in a pool.
-pub(in crate::servers) type Key = (String, ServerId, RecoveryPointId);
+pub(in crate::servers) type SnapshotKey = (String, ServerId, RecoveryPointId);
 
 #[derive(Debug, Clone, Copy)]
 pub(in crate::servers) struct Volume {
@@ -21,11 +21,11 @@ pub(in crate::servers) struct Store {
     /// The volumes, by server and pool.
     pub(in crate::servers) volumes: BTreeMap<(ServerId, String), Volume>,
     pub(in crate::servers) drafts: BTreeSet<ServerId>,
-    pub(in crate::servers) snapshots: BTreeMap<Key, u64>,
+    pub(in crate::servers) snapshots: BTreeMap<SnapshotKey, u64>,
     /// Snapshots of which a part has arrived.
-    pub(in crate::servers) spools: BTreeSet<Key>,
+    pub(in crate::servers) partial_snapshots: BTreeSet<SnapshotKey>,
     /// Dropped snapshots, which are neither taken nor received again, except for a rollback.
-    pub(in crate::servers) dropped: BTreeSet<Key>,
+    pub(in crate::servers) dropped: BTreeSet<SnapshotKey>,
 }
 
 impl Store {
@@ -58,7 +58,7 @@ impl Store {
         )
     }
 
-    pub(in crate::servers) fn refuse_dropped(&self, key: &Key) -> Result<(), Problem> {
+    pub(in crate::servers) fn refuse_dropped(&self, key: &SnapshotKey) -> Result<(), Problem> {
         if self.dropped.contains(key) {
             Err(problem(ProblemCode::Invalid))
         } else {
@@ -76,7 +76,7 @@ impl Store {
         self.volumes.retain(|key, _| key.0 != server);
         self.drafts.remove(&server);
         self.snapshots.retain(|key, _| key.1 != server);
-        self.spools.retain(|key| key.1 != server);
+        self.partial_snapshots.retain(|key| key.1 != server);
         self.dropped.retain(|key| key.1 != server);
     }
 }

@@ -7,14 +7,14 @@ use log_format::ids::{Epoch, RecoveryPointId, ServerId};
 use projections::decide::{Compute, Report, Server};
 
 use super::store::Volume;
-use super::{Ceph, Engine, EngineDefect, Key, SHARED, problem};
+use super::{Ceph, Engine, EngineDefect, SnapshotKey, SHARED, problem};
 
 /// What a service knows of a server's volumes.
 #[derive(Clone, Default)]
 pub(super) struct Record {
     /// The pool of the volume that was last made or started, and the epoch in which that happened.
     volume: Option<(String, Epoch)>,
-    second: Option<String>,
+    second_pool: Option<String>,
     /// The epoch of the last move within the host whose other volume is gone.
     dropped: Option<Epoch>,
 }
@@ -28,7 +28,7 @@ impl Engine {
         let second = self
             .records
             .get(&server)
-            .and_then(|record| record.second.clone());
+            .and_then(|record| record.second_pool.clone());
         self.pool_of(server)
             .map(str::to_owned)
             .into_iter()
@@ -39,15 +39,15 @@ impl Engine {
     /// Records the pool as the server's current one, if it has none or this was its second one.
     pub(super) fn record_use(&mut self, epoch_token: EpochToken, pool: &str) {
         let record = self.records.entry(epoch_token.server).or_default();
-        if record.volume.is_none() || record.second.as_deref() == Some(pool) {
-            record.second = record
+        if record.volume.is_none() || record.second_pool.as_deref() == Some(pool) {
+            record.second_pool = record
                 .volume
                 .replace((pool.to_owned(), epoch_token.epoch))
                 .map(|(pool, _)| pool);
         }
     }
 
-    fn local_volume(&self, server: ServerId) -> Option<String> {
+    fn pool_of_local_volume(&self, server: ServerId) -> Option<String> {
         self.disk
             .volumes
             .keys()
@@ -56,7 +56,7 @@ impl Engine {
     }
 
     pub(super) fn record_found_volume(&mut self, epoch_token: EpochToken) {
-        if let Some(pool) = self.local_volume(epoch_token.server)
+        if let Some(pool) = self.pool_of_local_volume(epoch_token.server)
             && self.pool_of(epoch_token.server).is_none()
         {
             self.record_use(
@@ -77,10 +77,10 @@ impl Engine {
         pool: &str,
     ) -> Result<(), Problem> {
         if pool != SHARED {
-            self.store(ceph, pool, server)?;
+            self.open_store(ceph, pool, server)?;
         }
         match self
-            .local_volume(server)
+            .pool_of_local_volume(server)
             .filter(|local_volume| local_volume == pool || self.pool_of(server).is_none())
         {
             Some(_) => Err(Problem::new(ProblemCode::Invalid, VOLUME_IN_THE_WAY)),
@@ -91,7 +91,7 @@ impl Engine {
     pub(super) fn forget_volumes(&mut self, server: ServerId) {
         self.records
             .entry(server)
-            .and_modify(|record| (record.volume, record.second) = (None, None));
+            .and_modify(|record| (record.volume, record.second_pool) = (None, None));
     }
 
     fn is_recorded(&self, epoch_token: EpochToken, pool: &str) -> bool {
@@ -101,7 +101,7 @@ impl Engine {
     }
 
     /// The pool and the writes of a server's volume. The one that it has last used comes first.
-    pub(super) fn find(
+    pub(super) fn find_volume(
         &mut self,
         ceph: &mut Ceph,
         server: ServerId,
@@ -115,7 +115,7 @@ impl Engine {
                 .map(|key| key.1.clone()),
         );
         for pool in pools {
-            if let Some(volume) = self.store(ceph, &pool, server)?.volume(server, &pool) {
+            if let Some(volume) = self.open_store(ceph, &pool, server)?.volume(server, &pool) {
                 return Ok(Some((pool, volume.writes)));
             }
         }
@@ -123,7 +123,7 @@ impl Engine {
     }
 
     /// Records a new volume, and makes its draft. Returns whether it has yet to be filled.
-    pub(super) fn draft(
+    pub(super) fn draft_volume(
         &mut self,
         ceph: &mut Ceph,
         epoch_token: EpochToken,
@@ -132,11 +132,11 @@ impl Engine {
     ) -> Result<bool, Problem> {
         let server = epoch_token.server;
         let volume_exists = self
-            .store(ceph, pool, server)?
+            .open_store(ceph, pool, server)?
             .volume(server, pool)
             .is_some();
-        self.admit(epoch_token)?;
-        let current_pool = self.find(ceph, server)?.map(|(pool, _)| pool);
+        self.admit_epoch(epoch_token)?;
+        let current_pool = self.find_volume(ceph, server)?.map(|(pool, _)| pool);
         if volume_exists || (current_pool.is_some() && !is_second) {
             return if self.is_recorded(epoch_token, pool) {
                 Ok(false)
@@ -146,8 +146,8 @@ impl Engine {
         }
         let record = self.records.entry(server).or_default();
         record.volume = Some((pool.to_owned(), epoch_token.epoch));
-        record.second = current_pool;
-        self.store(ceph, pool, server)?.drafts.insert(server);
+        record.second_pool = current_pool;
+        self.open_store(ceph, pool, server)?.drafts.insert(server);
         Ok(true)
     }
 
@@ -159,7 +159,7 @@ impl Engine {
         pool: &str,
         contents: &Contents,
     ) -> Result<(), Problem> {
-        let store = self.store(ceph, pool, epoch_token.server)?;
+        let store = self.open_store(ceph, pool, epoch_token.server)?;
         store.drafts.remove(&epoch_token.server);
         if store.volume(epoch_token.server, pool).is_some() {
             return Ok(());
@@ -167,7 +167,7 @@ impl Engine {
         let writes = match contents {
             Contents::Template(_) | Contents::Image(_) | Contents::Added(_) => 0,
             Contents::Point { of, point } => {
-                self.store(ceph, pool, *of)?.snapshot(pool, *of, *point)?
+                self.open_store(ceph, pool, *of)?.snapshot(pool, *of, *point)?
             }
         };
         self.commit_volume(ceph, epoch_token, pool, writes)
@@ -181,7 +181,7 @@ impl Engine {
         pool: &str,
         writes: u64,
     ) -> Result<(), Problem> {
-        if self.draft(ceph, epoch_token, pool, false)? {
+        if self.draft_volume(ceph, epoch_token, pool, false)? {
             self.commit_volume(ceph, epoch_token, pool, writes)
         } else {
             Ok(())
@@ -196,7 +196,7 @@ impl Engine {
         writes: u64,
     ) -> Result<(), Problem> {
         self.records.entry(server).or_default().volume = Some((pool.to_owned(), epoch));
-        let store = self.store(ceph, pool, server)?;
+        let store = self.open_store(ceph, pool, server)?;
         store.drafts.remove(&server);
         store
             .volumes
@@ -212,8 +212,8 @@ impl Engine {
         pool: &str,
         point: RecoveryPointId,
     ) -> Result<(), Problem> {
-        self.admit(epoch_token)?;
-        let found = self.find(ceph, epoch_token.server)?;
+        self.admit_epoch(epoch_token)?;
+        let found = self.find_volume(ceph, epoch_token.server)?;
         if found.is_some() && self.is_recorded(epoch_token, pool) {
             return Ok(());
         }
@@ -222,7 +222,7 @@ impl Engine {
         {
             return Err(problem(ProblemCode::Invalid));
         }
-        let store = self.store(ceph, pool, epoch_token.server)?;
+        let store = self.open_store(ceph, pool, epoch_token.server)?;
         store
             .snapshot(pool, epoch_token.server, point)
             .map(|_| store.wipe(epoch_token.server, pool))
@@ -244,7 +244,7 @@ impl Engine {
         {
             return Ok(());
         }
-        self.store(ceph, pool, server)
+        self.open_store(ceph, pool, server)
             .map(|store| store.wipe(server, pool))
     }
 
@@ -267,7 +267,7 @@ impl Engine {
             self.remove_if_empty(ceph, server, true)?;
         }
         let record = self.records.entry(server).or_default();
-        let remaining_pool = record.second.take().filter(|second| second != pool);
+        let remaining_pool = record.second_pool.take().filter(|second| second != pool);
         record.volume = remaining_pool
             .map(|remaining_pool| (remaining_pool, epoch))
             .or(record.volume.take());
@@ -282,10 +282,10 @@ impl Engine {
         point: RecoveryPointId,
     ) -> Result<(), Problem> {
         let (pool, writes) = self
-            .find(ceph, server)?
+            .find_volume(ceph, server)?
             .ok_or_else(|| problem(ProblemCode::Missing))?;
         let defect = self.defect;
-        let store = self.store(ceph, &pool, server)?;
+        let store = self.open_store(ceph, &pool, server)?;
         let key = (pool, server, point);
         if defect != Some(EngineDefect::DroppedComesBack) {
             store.refuse_dropped(&key)?;
@@ -323,7 +323,7 @@ impl Engine {
         })
     }
 
-    pub(super) fn drop_snapshot(&mut self, ceph: &mut Ceph, key: Key) -> Result<(), Problem> {
+    pub(super) fn drop_snapshot(&mut self, ceph: &mut Ceph, key: SnapshotKey) -> Result<(), Problem> {
         let is_shared = key.0 == SHARED;
         let server = key.1;
         if is_shared
@@ -333,9 +333,9 @@ impl Engine {
         {
             return Ok(());
         }
-        let store = self.store(ceph, &key.0, server)?;
+        let store = self.open_store(ceph, &key.0, server)?;
         store.snapshots.remove(&key);
-        store.spools.remove(&key);
+        store.partial_snapshots.remove(&key);
         store.dropped.insert(key);
         if is_shared {
             self.remove_if_empty(ceph, server, false)
@@ -354,7 +354,7 @@ impl Engine {
         let (pool, cached) = self.caches.get_mut(&server)?;
         let is_shared = pool == SHARED;
         let store = if is_shared {
-            ceph.takes_writes(server, self.host)
+            ceph.accepts_writes(server, self.host)
                 .then_some(&mut ceph.store)?
         } else {
             &mut self.disk

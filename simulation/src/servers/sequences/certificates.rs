@@ -12,7 +12,7 @@ use super::steps::Choice;
 use super::world::{Side, World};
 
 impl World {
-    pub(super) fn certify(&mut self, choice: &mut Choice) -> Option<()> {
+    pub(super) fn add_certificate(&mut self, choice: &mut Choice) -> Option<()> {
         let (side, server) = choice.any_server(self)?;
         let directory = "https://ca.example.com".to_owned();
         let email = "ops@example.com".to_owned();
@@ -30,7 +30,7 @@ impl World {
                 bytes: Vec::new(),
             },
         };
-        self.ask(
+        self.submit_compute(
             side,
             "certificate acme",
             ComputeCommand::Certificate(CertificateCommand::SetAccount(account)),
@@ -38,7 +38,7 @@ impl World {
         .ok()?;
         let name = format!("sip{}.example.com", choice.prng.below(3));
         let line = format!("certificate add {name} --for {}", server.profile.name);
-        self.ask(
+        self.submit_compute(
             side,
             &line,
             ComputeCommand::Certificate(CertificateCommand::Add {
@@ -59,7 +59,7 @@ impl World {
             .flat_map(|certificate| certificate.names)
             .find(|name| !seen.insert(*name));
         if let Some(name) = duplicate {
-            self.find(
+            self.record_violation(
                 Check::AddressTwice,
                 format!("two servers have a certificate for {name}"),
             );

@@ -34,7 +34,7 @@ use crate::servers::{LEASE_SECONDS, Request, Site, StepContext};
 /// The number of entries after which the cluster continues from a saved state.
 const SAVED_EVERY: u64 = 256;
 /// How long a host that boots works with its old state, unless it asks a majority.
-const CATCHING_UP: Duration = Duration::from_secs(3);
+const CATCH_UP_TIME: Duration = Duration::from_secs(3);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Power {
@@ -80,7 +80,7 @@ pub(super) struct Cluster {
     pub(super) site: Site,
     pub(super) machines: BTreeMap<HostId, Machine>,
     /// The events that the judge has not read yet.
-    pub(super) news: Vec<Event>,
+    pub(super) unread_events: Vec<Event>,
     now: Duration,
     prng: Prng,
     in_flight: Vec<(HostId, Request)>,
@@ -88,7 +88,7 @@ pub(super) struct Cluster {
     leader: Option<(Lapses, Duration)>,
     stalls: Stalls,
     /// The host to which a hook has last switched each address.
-    switched: BTreeMap<IpAddr, HostId>,
+    switched_addresses: BTreeMap<IpAddr, HostId>,
     hooks_done: BTreeSet<(HostId, IpAddr, u64)>,
 }
 
@@ -99,19 +99,19 @@ impl Cluster {
             views: ReadModels::default(),
             site: Site::new(Prng::new(seed), &[], None),
             machines: BTreeMap::new(),
-            news: Vec::new(),
+            unread_events: Vec::new(),
             now: Duration::ZERO,
             prng: Prng::new(seed),
             in_flight: Vec::new(),
             leader: Some(Default::default()),
             stalls: Stalls::default(),
-            switched: BTreeMap::new(),
+            switched_addresses: BTreeMap::new(),
             hooks_done: BTreeSet::new(),
         };
         for _ in 0..hosts {
             cluster.join();
         }
-        cluster.lead(CommandBody::RaiseLevel(LevelRaised { level: LEVEL }));
+        cluster.decide_as_leader(CommandBody::RaiseLevel(LevelRaised { level: LEVEL }));
         cluster
     }
 
@@ -136,7 +136,7 @@ impl Cluster {
         self.model.host_is_active(host).is_some()
     }
 
-    pub(super) fn is(&self, host: HostId, predicate: impl Fn(&Machine) -> bool) -> bool {
+    pub(super) fn machine_matches(&self, host: HostId, predicate: impl Fn(&Machine) -> bool) -> bool {
         self.machines.get(&host).is_some_and(predicate)
     }
 
@@ -145,8 +145,8 @@ impl Cluster {
     }
 
     /// Whether a host follows a leader.
-    pub(super) fn follows(&self, host: HostId) -> bool {
-        self.is(host, |machine| machine.in_majority_since.is_some())
+    pub(super) fn is_following_leader(&self, host: HostId) -> bool {
+        self.machine_matches(host, |machine| machine.in_majority_since.is_some())
     }
 
     pub(super) fn engine(&mut self, host: HostId) -> Option<&mut Engine> {
@@ -164,7 +164,7 @@ impl Cluster {
             .engines
             .get_mut(&host)
             .ok_or_else(|| problem(ProblemCode::Missing))?;
-        engine.store(&mut self.site.ceph, pool, server)
+        engine.open_store(&mut self.site.ceph, pool, server)
     }
 
     /// Adds a new host.
@@ -173,7 +173,7 @@ impl Cluster {
         self.add_machine(host);
         let name = Text::new(format!("h{host}").as_bytes());
         let addresses = vec![address_of(host)];
-        self.lead(CommandBody::EnrolHost {
+        self.decide_as_leader(CommandBody::EnrolHost {
             host,
             name,
             addresses,
@@ -193,7 +193,7 @@ impl Cluster {
             .engines
             .entry(host)
             .and_modify(|engine| (engine.disk, engine.is_unmounted) = (disk, true));
-        self.count_votes();
+        self.update_majority();
     }
 
     fn add_machine(&mut self, host: HostId) {
@@ -214,7 +214,7 @@ impl Cluster {
         self.machines.insert(host, machine);
         let mut engine = Engine::new(host, None);
         engine.has_machines = true;
-        engine.is_written_to = true;
+        engine.has_external_writer = true;
         self.site.engines.insert(host, engine);
         self.site.shells.insert(host, Shell::default());
     }
@@ -236,11 +236,11 @@ impl Cluster {
         } else {
             self.site.cut_power(host);
             self.site
-                .outside
+                .external_requests
                 .steps
                 .retain(|(asker, _), _| *asker != host);
         }
-        self.count_votes();
+        self.update_majority();
     }
 
     pub(super) fn set_cut(&mut self, host: HostId, is_cut: bool) {
@@ -251,7 +251,7 @@ impl Cluster {
             machine.is_crashed = false;
             machine.connected_since = self.now;
         });
-        self.count_votes();
+        self.update_majority();
     }
 
     /// Does what `recover --force-new-cluster` does on this host.
@@ -267,7 +267,7 @@ impl Cluster {
             })
             .collect();
         self.append(
-            &self.command(
+            &self.build_command(
                 survivor,
                 HOUSEKEEPING,
                 CommandBody::MarkHostActive { host: survivor },
@@ -280,7 +280,7 @@ impl Cluster {
 
     /// Updates the votes. With fewer than three hosts only the first one votes, and no host has
     /// leases.
-    fn count_votes(&mut self) {
+    fn update_majority(&mut self) {
         let members = self.members();
         let voters = members
             .iter()
@@ -290,7 +290,7 @@ impl Cluster {
                 || (members.len() == 1 && machine.power == Power::On && !machine.is_crashed)
         };
         let voter_count = voters.clone().count();
-        let connected_voters = voters.filter(|host| self.is(**host, is_connected)).count();
+        let connected_voters = voters.filter(|host| self.machine_matches(**host, is_connected)).count();
         self.leader = (voter_count < 2 * connected_voters)
             .then(|| self.leader.take().unwrap_or((Lapses::default(), self.now)));
         for (host, machine) in &mut self.machines {
@@ -306,18 +306,18 @@ impl Cluster {
                     .get_or_insert_with(|| Rc::new(self.model.compute().clone()));
             }
             match self.leader.is_some() && machine.is_connected() && !members.contains(host) {
-                true => self.site.outside.removed.insert(*host),
-                false => self.site.outside.removed.remove(host),
+                true => self.site.external_requests.removed.insert(*host),
+                false => self.site.external_requests.removed.remove(host),
             };
         }
     }
 
-    pub(super) fn pass(&mut self, now: Duration) {
+    pub(super) fn step_to(&mut self, now: Duration) {
         self.now = now;
-        self.count_votes();
+        self.update_majority();
         for (host, request) in std::mem::take(&mut self.in_flight) {
             match request {
-                _ if !self.follows(host) => {}
+                _ if !self.is_following_leader(host) => {}
                 Request::Submit(command) => {
                     drop(self.decide(host, HOUSEKEEPING, CommandBody::compute(*command)))
                 }
@@ -325,7 +325,7 @@ impl Cluster {
                     self.machines.entry(host).and_modify(|machine| {
                         (machine.old_state, machine.is_confirmed) = (None, true)
                     });
-                    self.site.confirmed(host, asked_at);
+                    self.site.record_confirmation(host, asked_at);
                 }
                 Request::End(_) => {}
             }
@@ -386,12 +386,12 @@ impl Cluster {
     }
 
     /// The claims that each host acts on by its own state, with the servers that keep them valid.
-    pub(super) fn announced(&self) -> Vec<(HostId, Claim)> {
+    pub(super) fn announced_claims(&self) -> Vec<(HostId, Claim)> {
         let powered_engines = self
             .site
             .engines
             .iter()
-            .filter(|(host, _)| self.is(**host, |machine| machine.power == Power::On));
+            .filter(|(host, _)| self.machine_matches(**host, |machine| machine.power == Power::On));
         let valid_claims = powered_engines.flat_map(|(host, engine)| {
             claims(self.state_at(*host), *host)
                 .into_iter()
@@ -415,14 +415,14 @@ impl Cluster {
                 ..
             },
         ) in self
-            .announced()
+            .announced_claims()
             .into_iter()
             .filter(|(_, claim)| claim.hook.is_some())
         {
             if self.hooks_done.insert((host, address, generation)) {
-                self.switched.insert(address, host);
+                self.switched_addresses.insert(address, host);
             }
-            if self.follows(host) {
+            if self.is_following_leader(host) {
                 self.report_from(
                     host,
                     Report::Hook(HookResult {
@@ -445,10 +445,10 @@ impl Cluster {
             return true;
         };
         let receives_packets =
-            |host: &HostId| routing.on_move.is_none() || self.switched.get(&address) == Some(host);
+            |host: &HostId| routing.on_move.is_none() || self.switched_addresses.get(&address) == Some(host);
         !routing.is_routed
             || self
-                .announced()
+                .announced_claims()
                 .iter()
                 .any(|(host, claim)| claim.address == address && receives_packets(host))
     }
@@ -456,7 +456,7 @@ impl Cluster {
     fn report_sip(&mut self) {
         let is_unreported = |server: &&Server| {
             self.site.phones.speaks_sip
-                && self.follows(server.place.host)
+                && self.is_following_leader(server.place.host)
                 && self.state().sip_port(server.id).is_none()
         };
         for (host, id) in Vec::from_iter(
@@ -480,7 +480,7 @@ impl Cluster {
             self.machines
                 .keys()
                 .copied()
-                .filter(|host| self.follows(*host)),
+                .filter(|host| self.is_following_leader(*host)),
         ) {
             let Some(broken) = self.machines.get(&host).map(|machine| &machine.faults) else {
                 continue;
@@ -519,14 +519,14 @@ impl Cluster {
         let mut marks = Vec::new();
         let mut pings = Vec::new();
         for (host, machine) in &mut self.machines {
-            if machine.in_majority_since.is_some() && machine.booted_at + CATCHING_UP <= now {
+            if machine.in_majority_since.is_some() && machine.booted_at + CATCH_UP_TIME <= now {
                 machine.old_state = None;
             }
             if machine.in_majority_since.is_some()
                 || (machine.is_hung && machine.power == Power::On)
             {
                 machine.heard_at = now;
-                lapses.heard(*host, now);
+                lapses.record_heard(*host, now);
                 pings.push((
                     *host,
                     Progress {
@@ -552,16 +552,16 @@ impl Cluster {
                 Some(_) | None => None,
             });
         }
-        lapses.follow(self.model.compute(), now);
+        lapses.record_lease_policies(self.model.compute(), now);
         let leader = Leader {
             host: HostId::new(0),
             since: *since,
             now,
             log_now: START.after(now),
         };
-        self.stalls.follow(pings.into_iter(), now);
+        self.stalls.record_progress(pings.into_iter(), now);
         let due = [
-            lapses.due(self.model.compute(), leader),
+            lapses.due_reports(self.model.compute(), leader),
             self.stalls.due(self.model.compute(), *since, now),
         ]
         .concat();
@@ -569,12 +569,12 @@ impl Cluster {
             .into_iter()
             .map(|report| CommandBody::compute(ComputeCommand::Report(report)));
         for body in marks.into_iter().chain(reports) {
-            self.lead(body);
+            self.decide_as_leader(body);
         }
         for _ in 0..MAX_DECISIONS {
             let revision = self.state().revision();
             if now.subsec_millis() == 0 && self.state().may_be_due(START.after(now)) {
-                self.lead(CommandBody::compute(ComputeCommand::Report(Report::Due)));
+                self.decide_as_leader(CommandBody::compute(ComputeCommand::Report(Report::Due)));
             }
             if revision == self.state().revision() {
                 break;
@@ -582,7 +582,7 @@ impl Cluster {
         }
     }
 
-    fn lead(&mut self, body: CommandBody) {
+    fn decide_as_leader(&mut self, body: CommandBody) {
         drop(self.decide(self.any_host(), HOUSEKEEPING, body));
     }
 
@@ -590,12 +590,12 @@ impl Cluster {
         self.machines
             .keys()
             .copied()
-            .find(|host| self.follows(*host))
+            .find(|host| self.is_following_leader(*host))
             .unwrap_or(HostId::new(1))
     }
 
     /// Submits what a host has learnt from outside the cluster.
-    pub(super) fn report(&mut self, report: RemoteReport) -> Result<(), String> {
+    pub(super) fn submit_remote_report(&mut self, report: RemoteReport) -> Result<(), String> {
         self.decide(
             self.any_host(),
             HOUSEKEEPING,
@@ -604,26 +604,26 @@ impl Cluster {
     }
 
     /// Submits a user's command. The error is the text of its refusal.
-    pub(super) fn ask(&mut self, body: CommandBody) -> Result<(), String> {
-        self.ask_from(self.any_host(), body)
+    pub(super) fn submit_command(&mut self, body: CommandBody) -> Result<(), String> {
+        self.submit_command_from(self.any_host(), body)
     }
 
-    pub(super) fn ask_from(&mut self, host: HostId, body: CommandBody) -> Result<(), String> {
+    pub(super) fn submit_command_from(&mut self, host: HostId, body: CommandBody) -> Result<(), String> {
         let id = CommandId::new(self.prng.bytes());
         let result = self.decide(host, id, body);
-        self.count_votes();
+        self.update_majority();
         result
     }
 
     /// Writes an event that no command causes any more, but that the log of an upgraded cluster
     /// has.
-    pub(super) fn inherit(&mut self, event: Event) {
+    pub(super) fn append_legacy_event(&mut self, event: Event) {
         let body = CommandBody::compute(ComputeCommand::Report(Report::Due));
-        let command = self.command(self.any_host(), HOUSEKEEPING, body);
+        let command = self.build_command(self.any_host(), HOUSEKEEPING, body);
         self.append(&command, vec![event]);
     }
 
-    fn command(&self, host: HostId, id: CommandId, body: CommandBody) -> Command {
+    fn build_command(&self, host: HostId, id: CommandId, body: CommandBody) -> Command {
         let origin = Origin {
             host,
             incarnation: Incarnation::new(1),
@@ -644,7 +644,7 @@ impl Cluster {
 
     fn decide(&mut self, host: HostId, id: CommandId, body: CommandBody) -> Result<(), String> {
         self.leader.as_ref().ok_or("the cluster has no leader")?;
-        let command = self.command(host, id, body);
+        let command = self.build_command(host, id, body);
         match decide(&self.model, &command, self.clock())
             .map_err(|refusal: Rejection| refusal.to_string())?
         {
@@ -655,7 +655,7 @@ impl Cluster {
     }
 
     fn append(&mut self, command: &Command, events: Vec<Event>) {
-        self.news.extend(events.iter().cloned());
+        self.unread_events.extend(events.iter().cloned());
         let envelope = command.envelope(events, &self.model, self.clock(), &mut Salt::default);
         self.views.evolve(self.model.applied().next(), &envelope);
         self.model.evolve(self.model.applied().next(), &envelope);

@@ -9,7 +9,7 @@ use projections::decide::{ComputeCommand, RemoteCommand, SourceChange};
 
 use super::Exemption;
 use super::cluster::Power;
-use super::link::{SITE, SOURCE, secret};
+use super::link::{SITE, SOURCE, dummy_secret};
 use super::messages;
 use super::servers::describe;
 use super::steps::Choice;
@@ -19,7 +19,7 @@ use crate::servers::users;
 
 const REPOSITORY: &str = "cloud";
 
-fn schedule(name: &str, destination: Destination, choice: &mut Choice) -> Schedule {
+fn random_schedule(name: &str, destination: Destination, choice: &mut Choice) -> Schedule {
     let cycle_minutes = choice.prng.pick(&[5, 15, 60, 60]).copied().unwrap_or(60);
     Schedule {
         is_enabled: true,
@@ -41,7 +41,7 @@ impl World {
             .map(|plan| &plan.schedule)
             .filter(|schedule| is_suitable(&schedule.destination));
         choice
-            .among(schedules, |schedule| schedule.name.clone())
+            .pick_by_key(schedules, |schedule| schedule.name.clone())
             .cloned()
     }
 
@@ -56,13 +56,13 @@ impl World {
         ];
         let name = format!("to-h{host}");
         let mode = *choice.prng.pick(&modes)?;
-        let new = schedule(&name, Destination::Host(host, keep), choice);
+        let new = random_schedule(&name, Destination::Host(host, keep), choice);
         let line = format!(
             "replication add {name} --every {}m --failover {}",
             new.cycle_minutes,
             mode.name()
         );
-        self.ask(
+        self.submit_compute(
             Side::Source,
             &line,
             users::replication(new, true, mode, None),
@@ -78,34 +78,34 @@ impl World {
             destination: Destination::Host(host, 1),
             ..old
         };
-        self.ask(Side::Source, &line, ComputeCommand::change_schedule(new))
+        self.submit_compute(Side::Source, &line, ComputeCommand::change_schedule(new))
             .ok()
     }
 
     pub(super) fn back_up(&mut self, choice: &mut Choice) -> Option<()> {
         let dataset = choice
-            .among(self.source.state().datasets(), |dataset| {
+            .pick_by_key(self.source.state().datasets(), |dataset| {
                 dataset.name.clone()
             })?
             .name
             .clone();
-        let new = schedule(
+        let new = random_schedule(
             &format!("into-{dataset}"),
             Destination::Dataset(dataset),
             choice,
         );
         let line = format!("backup job add {} --every {}m", new.name, new.cycle_minutes);
-        self.ask(Side::Source, &line, ComputeCommand::add_schedule(new))
+        self.submit_compute(Side::Source, &line, ComputeCommand::add_schedule(new))
             .ok()
     }
 
     pub(super) fn send_to_site(&mut self, choice: &mut Choice) -> Option<()> {
-        let new = schedule("geo", Destination::Site(SITE.to_owned(), 2), choice);
+        let new = random_schedule("geo", Destination::Site(SITE.to_owned(), 2), choice);
         let line = format!(
             "replication add geo --to-site offsite --every {}m",
             new.cycle_minutes
         );
-        self.ask(Side::Source, &line, ComputeCommand::add_schedule(new))
+        self.submit_compute(Side::Source, &line, ComputeCommand::add_schedule(new))
             .ok()
     }
 
@@ -116,7 +116,7 @@ impl World {
             if old.is_enabled { "pause" } else { "resume" },
             old.name
         );
-        self.ask(
+        self.submit_compute(
             Side::Source,
             &line,
             ComputeCommand::change_schedule(Schedule {
@@ -129,7 +129,7 @@ impl World {
 
     pub(super) fn remove_schedule(&mut self, choice: &mut Choice) -> Option<()> {
         let name = self.any_schedule(choice, |_| true)?.name;
-        self.ask(
+        self.submit_compute(
             Side::Source,
             &format!("job remove {name}"),
             ComputeCommand::RemoveSchedule(name),
@@ -155,7 +155,7 @@ impl World {
         for name in
             Vec::from_iter(names.filter(|name| only.as_ref().is_none_or(|only| only == name)))
         {
-            drop(self.ask(
+            drop(self.submit_compute(
                 Side::Source,
                 &format!("job run {name}"),
                 ComputeCommand::Run(name),
@@ -175,7 +175,7 @@ impl World {
             },
             false => ComputeCommand::RestoreTest(point.id),
         };
-        self.ask(
+        self.submit_compute(
             Side::Source,
             &format!("server drill {}", describe(&point)),
             command,
@@ -186,8 +186,8 @@ impl World {
     pub(super) fn remove_point(&mut self, choice: &mut Choice) -> Option<()> {
         let point = choice.point(self, Side::Source, |_| true)?;
         let line = format!("server points --remove {}", describe(&point));
-        let data = self.contents(Side::Source, &point);
-        self.ask(Side::Source, &line, ComputeCommand::RemovePoint(point.id))
+        let data = self.point_contents(Side::Source, &point);
+        self.submit_compute(Side::Source, &line, ComputeCommand::RemovePoint(point.id))
             .ok()?;
         self.give_up(data.as_slice(), None);
         self.exempt_moves(Some(point.server), Exemption::CopiesChanged);
@@ -212,7 +212,7 @@ impl World {
 
     pub(super) fn add_dataset(&mut self, choice: &mut Choice) -> Option<()> {
         let new = self.dataset(users::DATASET, choice)?;
-        self.ask(
+        self.submit_compute(
             Side::Source,
             &format!("backup dataset add vault --host h{}", new.place.host),
             ComputeCommand::AddDataset(new),
@@ -224,7 +224,7 @@ impl World {
         let dataset = self.dataset(REPOSITORY, choice)?;
         let repository = Repository {
             location: "/cloud".to_owned(),
-            secrets: secret(),
+            secrets: dummy_secret(),
             keeps_state: false,
         };
         let host = dataset.place.host;
@@ -245,7 +245,7 @@ impl World {
             ),
         };
         let line = format!("backup dataset {verb} cloud --restic /cloud --host h{host}");
-        self.ask(Side::Source, &line, ComputeCommand::Remote(command))
+        self.submit_compute(Side::Source, &line, ComputeCommand::Remote(command))
             .ok()
     }
 
@@ -264,13 +264,13 @@ impl World {
             "backup dataset set cloud --never-delete {}",
             if never_deletes { "on" } else { "off" }
         );
-        self.ask(Side::Source, &line, ComputeCommand::Remote(command))
+        self.submit_compute(Side::Source, &line, ComputeCommand::Remote(command))
             .ok()
     }
 
     pub(super) fn read_repository(&mut self, _: &mut Choice) -> Option<()> {
         let command = RemoteCommand::CheckRepository(REPOSITORY.to_owned());
-        self.ask(
+        self.submit_compute(
             Side::Source,
             "backup dataset check cloud",
             ComputeCommand::Remote(command),
@@ -280,7 +280,7 @@ impl World {
 
     pub(super) fn remove_dataset(&mut self, choice: &mut Choice) -> Option<()> {
         let name = choice
-            .among(self.source.state().datasets(), |dataset| {
+            .pick_by_key(self.source.state().datasets(), |dataset| {
                 dataset.name.clone()
             })?
             .name
@@ -289,7 +289,7 @@ impl World {
             name: name.clone(),
             with_backups: name != REPOSITORY,
         };
-        self.ask(
+        self.submit_compute(
             Side::Source,
             &format!("backup dataset remove {name}"),
             command,
@@ -311,7 +311,7 @@ impl World {
         } else {
             ("grow", grow)
         };
-        self.ask(
+        self.submit_compute(
             Side::Source,
             &format!("storage {verb} --host h{host}"),
             command,
@@ -321,7 +321,7 @@ impl World {
 
     /// The source's servers for which the site has a recovery point, and which it does not run.
     /// Among servers with the same name, the newest comes first.
-    fn points_at_site(&self) -> Vec<(String, ServerId)> {
+    fn takeover_candidates(&self) -> Vec<(String, ServerId)> {
         let state = self.site.state();
         let waiting = state
             .servers_of_source(SOURCE)
@@ -341,7 +341,7 @@ impl World {
     }
 
     pub(super) fn take_over_all(&mut self, choice: &mut Choice) -> Option<()> {
-        let mut candidates = self.points_at_site();
+        let mut candidates = self.takeover_candidates();
         if candidates.is_empty() || !self.site.has_leader() {
             return None;
         }
@@ -350,7 +350,7 @@ impl World {
                 self.set_power(Side::Source, host, Power::Off);
             }
         }
-        candidates.retain(|(_, id)| messages::is_among_all(self.site.state(), *id));
+        candidates.retain(|(_, id)| messages::is_in_takeover_of_all(self.site.state(), *id));
         candidates.dedup_by_key(|(name, _)| name.clone());
         let servers_before = Vec::from_iter(self.site.state().servers().map(|server| server.id));
         for (name, id) in candidates {
@@ -365,7 +365,7 @@ impl World {
     }
 
     pub(super) fn take_over_one(&mut self, choice: &mut Choice) -> Option<()> {
-        let (name, id) = choice.among(self.points_at_site(), |(name, _)| name.clone())?;
+        let (name, id) = choice.pick_by_key(self.takeover_candidates(), |(name, _)| name.clone())?;
         let oldest = self
             .site
             .state()
@@ -387,7 +387,7 @@ impl World {
         point: Option<RecoveryPointId>,
     ) -> Option<()> {
         let command = ComputeCommand::Remote(RemoteCommand::TakeOver { server: id, point });
-        self.ask(
+        self.submit_compute(
             Side::Site,
             &format!("site takeover main {arguments}"),
             command,
@@ -398,11 +398,11 @@ impl World {
     }
 
     pub(super) fn fail_back(&mut self, choice: &mut Choice) -> Option<()> {
-        self.site.state().taken_from(SOURCE).next()?;
+        self.site.state().servers_taken_over_from(SOURCE).next()?;
         if !self.source.has_leader() {
             self.bring_back_majority(choice);
         }
-        self.follow_site();
+        self.poll_site();
         let state = self.source.state();
         let taken_over = state
             .servers()
@@ -428,7 +428,7 @@ impl World {
                 "site failback offsite {name}{}",
                 to.map(|to| format!(" --to h{to}")).unwrap_or_default()
             );
-            drop(self.ask(Side::Source, &line, messages::fail_back(id, to)));
+            drop(self.submit_compute(Side::Source, &line, messages::fail_back(id, to)));
         }
         Some(())
     }
@@ -459,21 +459,21 @@ impl World {
                 },
             ),
         };
-        self.ask(Side::Site, line, ComputeCommand::Remote(command))
+        self.submit_compute(Side::Site, line, ComputeCommand::Remote(command))
             .ok()?;
-        self.note_pairing();
+        self.record_pairing_change();
         Some(())
     }
 
     pub(super) fn end_pairing_at_source(&mut self) -> Result<(), String> {
         if self.source.state().plan("geo").is_some() {
-            self.ask(
+            self.submit_compute(
                 Side::Source,
                 "job remove geo",
                 ComputeCommand::RemoveSchedule("geo".to_owned()),
             )?;
         }
-        self.ask(
+        self.submit_compute(
             Side::Source,
             "site remove offsite",
             ComputeCommand::Remote(RemoteCommand::RemoveSite {
@@ -481,7 +481,7 @@ impl World {
                 with_points: false,
             }),
         )?;
-        self.note_pairing();
+        self.record_pairing_change();
         Ok(())
     }
 }

@@ -65,7 +65,7 @@ exemptions! {
 
 impl World {
     /// Counts a violation under the first exemption that applies. Without one, it is a finding.
-    pub(super) fn find_unless(
+    pub(super) fn record_violation_unless_exempt(
         &mut self,
         check: Check,
         exemptions: &[(bool, Exemption)],
@@ -73,7 +73,7 @@ impl World {
     ) {
         match exemptions.iter().find(|(applies, _)| *applies) {
             Some((_, exemption)) => self.note_exemption(check, *exemption),
-            None => self.find(check, detail),
+            None => self.record_violation(check, detail),
         }
     }
 

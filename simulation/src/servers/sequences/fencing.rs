@@ -16,12 +16,12 @@ use crate::servers::phones::{Freeze, PathFault};
 impl World {
     /// Starts fence agents on the hosts. From then on, rule 9 is judged.
     pub(super) fn start_agents(&mut self, _: &mut Choice) -> Option<()> {
-        self.source.site.phones.has_agents = !self.judge.plain.is_released_version;
+        self.source.site.phones.has_agents = !self.judge.plain.is_without_agents;
         self.judge.plain.is_judged = true;
         Some(())
     }
 
-    pub(super) fn speak_sip(&mut self, _: &mut Choice) -> Option<()> {
+    pub(super) fn enable_sip(&mut self, _: &mut Choice) -> Option<()> {
         self.source.site.phones.speaks_sip = true;
         Some(())
     }
@@ -34,7 +34,7 @@ impl World {
             Report::Bridges(vec![(lan, BridgeState::Other)]),
         );
         self.judge.plain.gateway_since = Some(self.now);
-        self.note("the hosts share a switch with a router");
+        self.log_action("the hosts share a switch with a router");
         Some(())
     }
 
@@ -52,7 +52,7 @@ impl World {
             network: "lan".to_owned(),
             fence,
         });
-        self.ask(
+        self.submit_compute(
             Side::Source,
             &format!("network set lan --fence {}", fence.name()),
             command,
@@ -76,21 +76,21 @@ impl World {
         let hosts = if choice.chance_per_mille(300) {
             self.source.members()
         } else {
-            vec![self.busy_host(choice)?]
+            vec![self.pick_host_with_servers(choice)?]
         };
         for host in hosts {
-            self.note_fault(&format!("Palisade crashes on h{host}, and does not start"));
-            self.end_palisade(host);
+            self.record_fault(&format!("Palisade crashes on h{host}, and does not start"));
+            self.crash_palisade_on(host);
         }
         Some(())
     }
 
-    fn end_palisade(&mut self, host: HostId) {
+    fn crash_palisade_on(&mut self, host: HostId) {
         self.source.set_cut(host, true);
         self.source.site.kill_process(host);
         self.source
             .site
-            .outside
+            .external_requests
             .steps
             .retain(|(asker, _), _| *asker != host);
         self.source
@@ -102,8 +102,8 @@ impl World {
     /// The processes of a host hang, while its kernel answers ARP.
     pub(super) fn freeze_host(&mut self, choice: &mut Choice) -> Option<()> {
         let host = self
-            .busy_host(choice)
-            .filter(|host| self.source.follows(*host))?;
+            .pick_host_with_servers(choice)
+            .filter(|host| self.source.is_following_leader(*host))?;
         let (freeze, hung_processes) = match choice.prng.below(3) {
             0 => (Freeze::All, "all processes"),
             1 => (Freeze::Servers, "all processes but the fence agent"),
@@ -114,12 +114,12 @@ impl World {
         } else {
             Vec::from_iter(self.servers_that_standbys_know(host))
         };
-        self.note_fault(&format!("{hung_processes} of h{host} hang"));
-        self.end_palisade(host);
+        self.record_fault(&format!("{hung_processes} of h{host} hang"));
+        self.crash_palisade_on(host);
         self.source.site.phones.frozen.insert(host, freeze);
         self.judge.plain.hung = hung_servers;
         // The kernel takes that long to find a server mute, and the standby a moment more.
-        self.fault_at = self.now + MUTE_AFTER + Duration::from_secs(10);
+        self.last_fault_at = self.now + MUTE_AFTER + Duration::from_secs(10);
         Some(())
     }
 
@@ -132,10 +132,10 @@ impl World {
         let hosts = if choice.chance_per_mille(400) {
             self.source.members()
         } else {
-            vec![self.busy_host(choice)?]
+            vec![self.pick_host_with_servers(choice)?]
         };
         for host in hosts {
-            self.note_fault(&format!("the switch drops the probes of h{host}"));
+            self.record_fault(&format!("the switch drops the probes of h{host}"));
             self.source
                 .site
                 .phones
@@ -147,15 +147,15 @@ impl World {
 
     /// A host boots while Palisade does not start there.
     pub(super) fn boot_crashed(&mut self, choice: &mut Choice) -> Option<()> {
-        let host = self.busy_host(choice).filter(|host| {
+        let host = self.pick_host_with_servers(choice).filter(|host| {
             self.source
-                .is(*host, |machine| machine.power != Power::Gone)
+                .machine_matches(*host, |machine| machine.power != Power::Gone)
         })?;
         self.set_power(Side::Source, host, Power::Off);
         self.source.set_cut(host, true);
         self.source.machines.get_mut(&host)?.is_crashed = true;
         self.set_power(Side::Source, host, Power::On);
-        self.note_fault(&format!("Palisade does not start on h{host}"));
+        self.record_fault(&format!("Palisade does not start on h{host}"));
         Some(())
     }
 
@@ -169,13 +169,13 @@ impl World {
         let host = if fault == PathFault::Filtered {
             choice.host(self, |_| true)
         } else {
-            self.busy_host(choice)
+            self.pick_host_with_servers(choice)
         };
         let host = host?;
         if !self.source.state().is_probed(lan) || self.source.members().len() <= 1 {
             return None;
         }
-        self.note_fault(&format!("h{host} {description}"));
+        self.record_fault(&format!("h{host} {description}"));
         self.source.site.phones.path_faults.insert(host, fault);
         if fault == PathFault::Unplugged
             || (fault == PathFault::Split && choice.chance_per_mille(700))
@@ -207,16 +207,16 @@ impl World {
             .network("lan")
             .filter(|lan| self.source.state().is_probed(lan))?;
         let seconds = 2 + choice.prng.below(24);
-        self.note_fault(&format!("the router restarts for {seconds} s"));
+        self.record_fault(&format!("the router restarts for {seconds} s"));
         self.source.site.phones.router_back_at = self.now + Duration::from_secs(seconds);
-        self.fault_at = self.source.site.phones.router_back_at;
+        self.last_fault_at = self.source.site.phones.router_back_at;
         Some(())
     }
 
     /// Repairs the phones' network. The links between the hosts stay as they are.
     pub(super) fn repair_phone_network(&mut self) {
         if !std::mem::take(&mut self.source.site.phones.path_faults).is_empty() {
-            self.note_fault("the phones' network is whole again");
+            self.record_fault("the phones' network is whole again");
         }
     }
 
@@ -228,7 +228,7 @@ impl World {
     /// The other hosts lose their power, and a user starts the servers on the remaining host.
     pub(super) fn run_alone(&mut self, choice: &mut Choice) -> Option<()> {
         let host = choice.host(self, |host| {
-            self.source.is(host, |machine| machine.power == Power::On)
+            self.source.machine_matches(host, |machine| machine.power == Power::On)
         })?;
         let others = Vec::from_iter(
             self.source
@@ -236,7 +236,7 @@ impl World {
                 .into_iter()
                 .filter(|host_id| *host_id != host),
         );
-        (self.source.is(host, |machine| machine.power == Power::On) && !others.is_empty())
+        (self.source.machine_matches(host, |machine| machine.power == Power::On) && !others.is_empty())
             .then_some(())?;
         for other in others {
             self.set_power(Side::Source, other, Power::Off);
@@ -247,7 +247,7 @@ impl World {
             .engines
             .get_mut(&host)?
             .run_alone(&mut site.ceph, with_copies, self.now);
-        self.note_fault(&format!(
+        self.record_fault(&format!(
             "host run-alone{} on h{host}",
             if with_copies { " --all" } else { "" }
         ));

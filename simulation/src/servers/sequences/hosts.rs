@@ -6,7 +6,7 @@ use projections::decide::{CommandBody, ComputeCommand};
 
 use super::cluster::Power;
 use super::link::SITE_HOST;
-use super::messages::question_for_removal;
+use super::messages::removal_prompt;
 use super::steps::Choice;
 use super::world::{Side, World};
 use super::{Check, Exemption};
@@ -15,13 +15,13 @@ use super::{Check, Exemption};
 const MAX_HOSTS: usize = 5;
 
 impl World {
-    pub(super) fn note_fault(&mut self, line: &str) {
-        self.fault_at = self.now;
-        self.note(line);
+    pub(super) fn record_fault(&mut self, line: &str) {
+        self.last_fault_at = self.now;
+        self.log_action(line);
     }
 
     pub(super) fn set_power(&mut self, side: Side, host: HostId, power: Power) {
-        if self.cluster(side).is(host, |machine| {
+        if self.cluster(side).machine_matches(host, |machine| {
             ![Power::Gone, power].contains(&machine.power)
         }) {
             let verb = match power {
@@ -34,7 +34,7 @@ impl World {
             if is_death && forecast.is_none() {
                 self.note_exemption(Check::ForecastWrong, Exemption::NoForecast);
             }
-            self.note_fault(&format!("{}h{host} {verb}", side.prefix()));
+            self.record_fault(&format!("{}h{host} {verb}", side.prefix()));
             self.judge.forecast = forecast;
             if power == Power::Gone {
                 self.note_lost_disk(side, host);
@@ -44,8 +44,8 @@ impl World {
     }
 
     pub(super) fn set_cut(&mut self, host: HostId, is_cut: bool) {
-        if self.source.is(host, |machine| machine.is_cut != is_cut) {
-            self.note_fault(&format!(
+        if self.source.machine_matches(host, |machine| machine.is_cut != is_cut) {
+            self.record_fault(&format!(
                 "h{host} {}",
                 if is_cut {
                     "reaches only the phones"
@@ -57,7 +57,7 @@ impl World {
         }
     }
 
-    pub(super) fn busy_host(&self, choice: &mut Choice) -> Option<HostId> {
+    pub(super) fn pick_host_with_servers(&self, choice: &mut Choice) -> Option<HostId> {
         choice.host(self, |host| {
             self.source
                 .state()
@@ -70,7 +70,7 @@ impl World {
         let (side, host) = if choice.chance_per_mille(80) {
             (Side::Site, SITE_HOST)
         } else {
-            (Side::Source, self.busy_host(choice)?)
+            (Side::Source, self.pick_host_with_servers(choice)?)
         };
         self.set_power(side, host, Power::Off);
         Some(())
@@ -80,7 +80,7 @@ impl World {
     pub(super) fn has_lost_a_host(&self) -> bool {
         let is_gone = |side: Side, host| {
             self.cluster(side)
-                .is(host, |machine| machine.power == Power::Gone)
+                .machine_matches(host, |machine| machine.power == Power::Gone)
         };
         is_gone(Side::Site, SITE_HOST)
             || self
@@ -91,7 +91,7 @@ impl World {
     }
 
     pub(super) fn destroy(&mut self, choice: &mut Choice) -> Option<()> {
-        let host = self.busy_host(choice)?;
+        let host = self.pick_host_with_servers(choice)?;
         if self.has_lost_a_host() || self.source.members().len() <= 1 {
             return None;
         }
@@ -100,7 +100,7 @@ impl World {
     }
 
     pub(super) fn cut(&mut self, choice: &mut Choice) -> Option<()> {
-        let host = self.busy_host(choice)?;
+        let host = self.pick_host_with_servers(choice)?;
         if self.source.members().len() <= 1 {
             return None;
         }
@@ -110,9 +110,9 @@ impl World {
 
     pub(super) fn hang_disk(&mut self, choice: &mut Choice) -> Option<()> {
         let host = self
-            .busy_host(choice)
-            .filter(|host| self.source.members().len() > 1 && self.source.follows(*host))?;
-        self.note_fault(&format!("the disk of h{host} hangs"));
+            .pick_host_with_servers(choice)
+            .filter(|host| self.source.members().len() > 1 && self.source.is_following_leader(*host))?;
+        self.record_fault(&format!("the disk of h{host} hangs"));
         self.source.set_cut(host, true);
         self.source.machines.get_mut(&host)?.is_hung = true;
         Some(())
@@ -125,10 +125,10 @@ impl World {
         let hosts = if choice.chance_per_mille(200) {
             self.source.members()
         } else {
-            vec![self.busy_host(choice)?]
+            vec![self.pick_host_with_servers(choice)?]
         };
         for host in hosts {
-            self.note_fault(&format!("h{host} loses its uplink"));
+            self.record_fault(&format!("h{host} loses its uplink"));
             self.source
                 .machines
                 .get_mut(&host)?
@@ -142,7 +142,7 @@ impl World {
         let place = choice
             .server(self, Side::Source, |server| server.is_on)?
             .place;
-        self.note_fault(&format!(
+        self.record_fault(&format!(
             "the pool {} of h{} breaks",
             place.pool, place.host
         ));
@@ -156,7 +156,7 @@ impl World {
 
     pub(super) fn cut_link(&mut self, _: &mut Choice) -> Option<()> {
         self.link.is_cut = !self.link.is_cut;
-        self.note_fault(if self.link.is_cut {
+        self.record_fault(if self.link.is_cut {
             "the link to the site is cut"
         } else {
             "the link to the site is back"
@@ -166,9 +166,9 @@ impl World {
 
     pub(super) fn kill_process(&mut self, choice: &mut Choice) -> Option<()> {
         let host = self
-            .busy_host(choice)
-            .filter(|host| self.source.follows(*host))?;
-        self.note_fault(&format!("Palisade restarts on h{host}"));
+            .pick_host_with_servers(choice)
+            .filter(|host| self.source.is_following_leader(*host))?;
+        self.record_fault(&format!("Palisade restarts on h{host}"));
         self.source.site.kill_process(host);
         Some(())
     }
@@ -179,7 +179,7 @@ impl World {
             .machines
             .iter()
             .filter(|(_, machine)| machine.power != Power::Gone && !machine.is_connected());
-        let host = choice.among(away.map(|(host, _)| *host), |host| host.get())?;
+        let host = choice.pick_by_key(away.map(|(host, _)| *host), |host| host.get())?;
         if choice.chance_per_mille(800) {
             self.set_cut(host, false);
         }
@@ -211,7 +211,7 @@ impl World {
                 .get_mut(&host)
                 .is_some_and(|machine| !std::mem::take(&mut machine.faults).is_empty())
             {
-                self.note_fault(&format!("h{host} has its uplink and its pools again"));
+                self.record_fault(&format!("h{host} has its uplink and its pools again"));
             }
             self.set_power(Side::Source, host, Power::On);
         }
@@ -219,8 +219,8 @@ impl World {
     }
 
     pub(super) fn drain(&mut self, choice: &mut Choice) -> Option<()> {
-        let host = self.busy_host(choice)?;
-        self.ask(
+        let host = self.pick_host_with_servers(choice)?;
+        self.submit_compute(
             Side::Source,
             &format!("host drain h{host}"),
             ComputeCommand::Drain {
@@ -233,7 +233,7 @@ impl World {
 
     pub(super) fn undrain(&mut self, choice: &mut Choice) -> Option<()> {
         let host = choice.host(self, |host| self.source.state().is_draining(host))?;
-        self.ask(
+        self.submit_compute(
             Side::Source,
             &format!("host undrain h{host}"),
             ComputeCommand::Undrain {
@@ -264,19 +264,19 @@ impl World {
         );
         let answering = staying
             .iter()
-            .filter(|host_id| self.source.is(**host_id, |machine| machine.is_connected()));
+            .filter(|host_id| self.source.machine_matches(**host_id, |machine| machine.is_connected()));
         (staying.len() <= 2 * answering.count()).then_some(())?;
         self.process_new_events();
         let state_before = self.source.state().clone();
-        let question = question_for_removal(self.source.state(), host);
-        let announced_losses = self.named_by(&question, host);
+        let question = removal_prompt(self.source.state(), host);
+        let announced_losses = self.writes_named_by_prompt(&question, host);
         self.submit(
             Side::Source,
             &format!("host remove h{host}"),
             CommandBody::RemoveHost { host },
         )
         .ok()?;
-        self.fault_at = self.now;
+        self.last_fault_at = self.now;
         self.give_up(&announced_losses, None);
         self.exempt_moves(None, Exemption::HostRemoved);
         self.check_removal(host, &state_before, &question);
@@ -287,14 +287,14 @@ impl World {
         let has_room = self.source.members().len() < 3 && self.source.machines.len() < MAX_HOSTS;
         (has_room && self.source.has_leader()).then_some(())?;
         self.source.join();
-        self.note_fault(&format!("h{} joins", self.source.machines.len()));
+        self.record_fault(&format!("h{} joins", self.source.machines.len()));
         Some(())
     }
 
     /// Loses all hosts but one, which continues alone.
     pub(super) fn recover(&mut self, choice: &mut Choice) -> Option<()> {
-        let still_exists = |host| self.source.is(host, |machine| machine.power != Power::Gone);
-        let survivor = choice.among(
+        let still_exists = |host| self.source.machine_matches(host, |machine| machine.power != Power::Gone);
+        let survivor = choice.pick_by_key(
             self.source
                 .members()
                 .into_iter()
@@ -315,9 +315,9 @@ impl World {
         self.process_new_events();
         let state_before = self.source.state().clone();
         self.source.force_new_cluster(survivor);
-        self.note_fault(&format!("recover --force-new-cluster on h{survivor}"));
+        self.record_fault(&format!("recover --force-new-cluster on h{survivor}"));
         self.exempt_moves(None, Exemption::HostRemoved);
-        self.check_repository(&state_before);
+        self.check_backups_still_listed(&state_before);
         Some(())
     }
 }

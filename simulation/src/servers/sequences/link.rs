@@ -25,7 +25,7 @@ pub(super) const SITE_HOST: HostId = HostId::new(1);
 pub(super) const CLUSTER: ClusterId = ClusterId::new([7; 16]);
 const PAIRING: PairingId = PairingId::new([0x5a; 16]);
 /// How often the source's leader polls the site, as in the product.
-const VISIT_INTERVAL: Duration = Duration::from_secs(5);
+const POLL_INTERVAL: Duration = Duration::from_secs(5);
 
 #[derive(Default)]
 pub(super) struct Link {
@@ -33,17 +33,17 @@ pub(super) struct Link {
     /// Since when the site answers the source's hosts.
     pub(super) up_since: Option<Duration>,
     /// When the source's leader last polled the site, and when it does so next.
-    pub(super) visits: (Duration, Duration),
+    pub(super) poll_times: (Duration, Duration),
 }
 
 /// Converts a server's id at the source to its id at the site, or the reverse.
-pub(super) fn other_id(id: ServerId) -> ServerId {
+pub(super) fn counterpart_id(id: ServerId) -> ServerId {
     ServerId::new(
         (u128::from_be_bytes(id.get()) ^ u128::from_be_bytes(PAIRING.get())).to_be_bytes(),
     )
 }
 
-pub(super) const fn secret() -> Sealed {
+pub(super) const fn dummy_secret() -> Sealed {
     Sealed {
         key: SecretId::new([1; 16]),
         bytes: Vec::new(),
@@ -54,7 +54,7 @@ fn refused(reason: String) -> Problem {
     Problem::new(ProblemCode::Invalid, reason)
 }
 
-fn sent() -> Output {
+fn sent_output() -> Output {
     let rate = Rate {
         bytes: 1,
         millis: 1,
@@ -79,7 +79,7 @@ impl World {
         let invitation = NewInvitation {
             name,
             id: PAIRING,
-            key: secret(),
+            key: dummy_secret(),
             secret_hash,
             host,
             customer: None,
@@ -87,7 +87,7 @@ impl World {
         };
         let pairing = Pairing {
             id: PAIRING,
-            key: secret(),
+            key: dummy_secret(),
             pin,
             address: "site:7100".to_owned(),
         };
@@ -97,14 +97,14 @@ impl World {
             local_network: Some("lan".to_owned()),
         };
         if self
-            .ask(
+            .submit_compute(
                 Side::Site,
                 "site invite main",
                 ComputeCommand::Remote(RemoteCommand::Invite(invitation)),
             )
             .is_ok()
         {
-            drop(self.site.report(RemoteReport::Paired {
+            drop(self.site.submit_remote_report(RemoteReport::Paired {
                 site: SOURCE.to_owned(),
                 secret_hash,
                 pin,
@@ -113,12 +113,12 @@ impl World {
                 name: SITE.to_owned(),
                 pairing,
             };
-            drop(self.ask(
+            drop(self.submit_compute(
                 Side::Source,
                 "site add offsite",
                 ComputeCommand::Remote(add),
             ));
-            drop(self.ask(
+            drop(self.submit_compute(
                 Side::Site,
                 "site map main lan --to lan",
                 ComputeCommand::Remote(map),
@@ -137,7 +137,7 @@ impl World {
     }
 
     fn reaches_site(&self, host: HostId) -> bool {
-        self.link.up_since.is_some() && self.source.is(host, |machine| machine.is_connected())
+        self.link.up_since.is_some() && self.source.machine_matches(host, |machine| machine.is_connected())
     }
 
     /// Answers the source's queries and remote steps, and polls the site when that is due.
@@ -145,57 +145,57 @@ impl World {
         let is_up = !self.link.is_cut
             && self
                 .site
-                .is(SITE_HOST, |machine| machine.power == Power::On)
+                .machine_matches(SITE_HOST, |machine| machine.power == Power::On)
             && self.is_paired();
         self.link.up_since = is_up.then(|| self.link.up_since.unwrap_or(self.now));
-        for (host, site) in Vec::from_iter(self.source.site.outside.questions.keys().cloned()) {
+        for (host, site) in Vec::from_iter(self.source.site.external_requests.site_queries.keys().cloned()) {
             let taken = if self.reaches_site(host) {
                 self.site
                     .state()
-                    .taken_from(SOURCE)
-                    .map(|server| other_id(server.id))
+                    .servers_taken_over_from(SOURCE)
+                    .map(|server| counterpart_id(server.id))
                     .collect()
             } else {
                 Vec::new()
             };
             self.source
                 .site
-                .outside
-                .questions
+                .external_requests
+                .site_queries
                 .insert((host, site), Some(taken));
         }
         let waiting = self
             .source
             .site
-            .outside
+            .external_requests
             .steps
             .iter()
             .filter(|(_, result)| result.is_none());
         for (host, task) in Vec::from_iter(waiting.map(|(step, _)| *step)) {
-            let result = self.carry_out(host, task).transpose();
-            self.source.site.outside.steps.insert((host, task), result);
+            let result = self.run_remote_step(host, task).transpose();
+            self.source.site.external_requests.steps.insert((host, task), result);
         }
         if !self.source.has_leader() {
             // A new leader has decided on its first runs before the site answers it.
-            self.link.visits.1 = self.now + VISIT_INTERVAL / 2;
-        } else if self.link.visits.1 <= self.now && self.source.state().site(SITE).is_some() {
-            self.link.visits.1 = self.now + VISIT_INTERVAL;
+            self.link.poll_times.1 = self.now + POLL_INTERVAL / 2;
+        } else if self.link.poll_times.1 <= self.now && self.source.state().site(SITE).is_some() {
+            self.link.poll_times.1 = self.now + POLL_INTERVAL;
             if self.link.up_since.is_some() {
                 self.report_to_site(None);
-                self.link.visits.0 = self.now;
+                self.link.poll_times.0 = self.now;
             }
-            self.follow_site();
+            self.poll_site();
         }
     }
 
     /// Reports the failbacks to the site, and records which servers it runs. Returns whether it
     /// answers.
-    pub(super) fn follow_site(&mut self) -> bool {
+    pub(super) fn poll_site(&mut self) -> bool {
         let open = self.source.state().failbacks_from(SITE);
         let returned = self.source.state().returned_from(SITE);
         let is_up = self.link.up_since.is_some() && self.site.has_leader() && self.is_paired();
-        let open = Vec::from_iter(open.into_iter().map(other_id));
-        let done = Vec::from_iter(returned.iter().map(|(id, last)| (other_id(*id), *last)));
+        let open = Vec::from_iter(open.into_iter().map(counterpart_id));
+        let done = Vec::from_iter(returned.iter().map(|(id, last)| (counterpart_id(*id), *last)));
         if is_up {
             for _ in 0..=done.len() {
                 let site = SOURCE.to_owned();
@@ -203,32 +203,32 @@ impl World {
                 let done = done.clone();
                 drop(
                     self.site
-                        .report(RemoteReport::Failbacks { site, open, done }),
+                        .submit_remote_report(RemoteReport::Failbacks { site, open, done }),
                 );
             }
         }
         let taken = self
             .site
             .state()
-            .taken_from(SOURCE)
-            .map(|server| other_id(server.id))
+            .servers_taken_over_from(SOURCE)
+            .map(|server| counterpart_id(server.id))
             .collect();
         let taken_over = is_up
             .then_some(taken)
             .ok_or_else(|| problem(ProblemCode::TargetUnreachable));
-        drop(self.source.report(RemoteReport::SiteAnswered {
+        drop(self.source.submit_remote_report(RemoteReport::SiteAnswered {
             site: SITE.to_owned(),
             reported: returned,
             taken_over,
         }));
         if is_up {
-            self.hear_of_power_at_site();
+            self.report_site_power_to_source();
         }
         is_up
     }
 
     /// The result of a step that leaves the cluster; `None`: it has to wait.
-    fn carry_out(&mut self, host: HostId, task: TaskId) -> Result<Option<Output>, Problem> {
+    fn run_remote_step(&mut self, host: HostId, task: TaskId) -> Result<Option<Output>, Problem> {
         let compute = self.source.state_at(host);
         let step = compute.task(task).and_then(|task| {
             remote_step(
@@ -248,10 +248,10 @@ impl World {
                 store,
                 keep,
                 ..
-            } => self.send(host, &transfer, &manifest, store, keep).map(Some),
+            } => self.send_point_to_site(host, &transfer, &manifest, store, keep).map(Some),
             RemoteStep::Fetch {
                 transfer, is_last, ..
-            } => self.fetch(host, &transfer, is_last),
+            } => self.fetch_point_from_site(host, &transfer, is_last),
         }
     }
 
@@ -313,7 +313,7 @@ impl World {
         Ok(Output::Done)
     }
 
-    fn send(
+    fn send_point_to_site(
         &mut self,
         host: HostId,
         transfer: &TransferRequest,
@@ -323,9 +323,9 @@ impl World {
     ) -> Result<Output, Problem> {
         let missing = || problem(ProblemCode::Missing);
         if !self.source.state_at(host).returned_from(SITE).is_empty() {
-            self.follow_site();
+            self.poll_site();
         }
-        if self.source.follows(host) {
+        if self.source.is_following_leader(host) {
             self.report_to_site(Some(manifest.id));
         }
         let pool = &transfer.from_pool;
@@ -336,12 +336,12 @@ impl World {
             .snapshot(pool, server, transfer.point)?;
         let copy = found_copy(manifest, Some(1)).ok_or_else(missing)?;
         let copy = Box::new(FoundRecoveryPoint {
-            server: other_id(copy.server),
+            server: counterpart_id(copy.server),
             ..copy
         });
         let site = SOURCE.to_owned();
         self.site
-            .report(RemoteReport::Offered {
+            .submit_remote_report(RemoteReport::Offered {
                 site: site.clone(),
                 copy: copy.clone(),
                 store,
@@ -359,7 +359,7 @@ impl World {
             .filter(|(point, _)| *point == copy.point)
         {
             let engine = self.site.engine(place.host).ok_or_else(missing)?;
-            engine.admit(EpochToken {
+            engine.admit_epoch(EpochToken {
                 server: copy.server,
                 epoch: source_server.epoch,
             })?;
@@ -369,26 +369,26 @@ impl World {
                 .insert((place.pool, copy.server, point), data);
         }
         self.site
-            .report(RemoteReport::Received {
+            .submit_remote_report(RemoteReport::Received {
                 site,
                 copy,
                 answers_sip: true,
                 keep,
             })
             .map_err(refused)?;
-        Ok(sent())
+        Ok(sent_output())
     }
 
-    fn fetch(
+    fn fetch_point_from_site(
         &mut self,
         host: HostId,
         transfer: &TransferRequest,
         is_last: bool,
     ) -> Result<Option<Output>, Problem> {
-        let server = other_id(transfer.epoch_token.server);
+        let server = counterpart_id(transfer.epoch_token.server);
         let point = transfer.point;
         self.site
-            .report(RemoteReport::SnapshotWanted {
+            .submit_remote_report(RemoteReport::SnapshotWanted {
                 site: SOURCE.to_owned(),
                 server,
                 point,
@@ -399,14 +399,14 @@ impl World {
         let snapshot = state
             .server(server)
             .and_then(|known| state.point(server, point, &known.place));
-        let Some(data) = snapshot.and_then(|snapshot| self.contents(Side::Site, snapshot)) else {
+        let Some(data) = snapshot.and_then(|snapshot| self.point_contents(Side::Site, snapshot)) else {
             return Ok(None);
         };
         let engine = self
             .source
             .engine(host)
             .ok_or_else(|| problem(ProblemCode::Missing))?;
-        engine.admit(transfer.epoch_token)?;
+        engine.admit_epoch(transfer.epoch_token)?;
         let store = self
             .source
             .store(host, &transfer.to_pool, transfer.epoch_token.server)?;
@@ -414,7 +414,7 @@ impl World {
             (transfer.to_pool.clone(), transfer.epoch_token.server, point),
             data,
         );
-        self.hear_of_power_at_site();
-        Ok(Some(sent()))
+        self.report_site_power_to_source();
+        Ok(Some(sent_output()))
     }
 }

@@ -22,27 +22,27 @@ impl World {
         let state = self.source.state();
         let accounts = self.source.model.accounts();
         let servers = state
-            .sent_to(SITE)
+            .servers_sent_to(SITE)
             .iter()
             .filter(|id| only.is_none_or(|only| only == **id));
         let reports = servers
             .map(|id| state.report_for_sites(accounts, *id))
             .collect();
         for part in self.site.state().unrecorded_from_source(SOURCE, reports) {
-            drop(self.site.report(RemoteReport::ServersReported {
+            drop(self.site.submit_remote_report(RemoteReport::ServersReported {
                 source: SOURCE.to_owned(),
                 servers: part,
             }));
         }
     }
 
-    pub(super) fn hear_of_power_at_site(&mut self) {
+    pub(super) fn report_site_power_to_source(&mut self) {
         let news = self
             .source
             .state()
             .unrecorded_from_site(SITE, &self.site.state().power_for_source(SOURCE));
         if !news.is_empty() {
-            drop(self.source.report(RemoteReport::PowerAtSite {
+            drop(self.source.submit_remote_report(RemoteReport::PowerAtSite {
                 site: SITE.to_owned(),
                 servers: news,
             }));
@@ -52,31 +52,31 @@ impl World {
 
 /// Whether an alert names a point as data left behind.
 pub(super) fn is_announced(state: &Compute, point: &RecoveryPoint) -> bool {
-    state.is_unseen(point)
+    state.is_unexamined(point)
 }
 
 /// Whether `site takeover --all` starts a server.
-pub(super) fn is_among_all(state: &Compute, id: ServerId) -> bool {
+pub(super) fn is_in_takeover_of_all(state: &Compute, id: ServerId) -> bool {
     state.reason_to_leave_out(id).is_none()
 }
 
 /// The losses that the confirmation prompt names before a host is removed.
 #[derive(Default)]
-pub(super) struct Question {
+pub(super) struct RemovalPrompt {
     pub(super) points: BTreeSet<RecoveryPointId>,
     pub(super) volumes: BTreeSet<ServerId>,
     /// Datasets, jobs and images.
     pub(super) names: BTreeSet<String>,
 }
 
-pub(super) fn question_for_removal(state: &Compute, host: HostId) -> Question {
+pub(super) fn removal_prompt(state: &Compute, host: HostId) -> RemovalPrompt {
     let ties = state.ties_of(host);
     let datasets = ties.datasets.iter().map(|dataset| &dataset.name);
     let schedules = ties
         .schedules
         .iter()
         .map(|schedule_state| &schedule_state.schedule.name);
-    Question {
+    RemovalPrompt {
         points: ties.copies.iter().map(|point| point.id).collect(),
         volumes: ties.abandoned.iter().map(|(id, _)| *id).collect(),
         names: datasets
@@ -92,7 +92,7 @@ pub(super) fn has_trunks(options: &[ServerOption]) -> bool {
 }
 
 /// Whether a running server registers its trunks.
-pub(super) fn registers(definition: &RunConfig) -> bool {
+pub(super) fn registers_trunks(definition: &RunConfig) -> bool {
     definition.nic.is_some() && has_trunks(&definition.options)
 }
 
@@ -105,7 +105,7 @@ pub(super) fn set_trunks(id: ServerId, is_on: bool) -> ComputeCommand {
     }
 }
 
-pub(super) fn restrict(id: ServerId) -> ComputeCommand {
+pub(super) fn restrict_to_domestic_calls(id: ServerId) -> ComputeCommand {
     let home = ServerOption::HomeCountry(HomeCountry(Country::read("DE")));
     ComputeCommand::Change {
         server: id,

@@ -5,14 +5,14 @@ use std::net::{IpAddr, Ipv4Addr};
 use log_format::event::{BridgeState, Forward, PortRange, Protocol, ServerNetwork};
 use projections::decide::{ComputeCommand, NewRouting, PortsChange, Report, RoutingCommand};
 
-use super::rules::CLOSABLE;
+use super::rules::CLOSABLE_PORTS;
 use super::steps::Choice;
 use super::world::{Side, World};
 
 /// The one address at which all servers have their forwards.
-const PUBLIC: IpAddr = IpAddr::V4(Ipv4Addr::new(203, 0, 113, 7));
+const PUBLIC_ADDRESS: IpAddr = IpAddr::V4(Ipv4Addr::new(203, 0, 113, 7));
 
-fn hook(choice: &mut Choice) -> Option<String> {
+fn random_hook(choice: &mut Choice) -> Option<String> {
     choice.chance_per_mille(500).then(|| "switch".to_owned())
 }
 
@@ -37,12 +37,12 @@ impl World {
                 on_move,
             },
         };
-        self.ask(side, &line, ComputeCommand::Routing(add)).ok()
+        self.submit_compute(side, &line, ComputeCommand::Routing(add)).ok()
     }
 
     fn remove_lan(&mut self, side: Side) -> Option<ServerNetwork> {
         let lan = self.state(side).network("lan")?.clone();
-        self.ask(
+        self.submit_compute(
             side,
             "network remove lan",
             ComputeCommand::RemoveNetwork(lan.name.clone()),
@@ -54,13 +54,13 @@ impl World {
     pub(super) fn route_network(&mut self, choice: &mut Choice) -> Option<()> {
         Side::BOTH.into_iter().try_for_each(|side| {
             self.remove_lan(side)
-                .and_then(|lan| self.add_routed(side, lan, hook(choice)))
+                .and_then(|lan| self.add_routed(side, lan, random_hook(choice)))
         })
     }
 
     pub(super) fn span_network(&mut self, choice: &mut Choice) -> Option<()> {
         let lan = self.remove_lan(Side::Source)?;
-        self.ask(
+        self.submit_compute(
             Side::Source,
             "network add lan",
             ComputeCommand::add_plain_network(lan.clone()),
@@ -77,16 +77,16 @@ impl World {
         let public = ServerNetwork {
             name,
             bridge,
-            range: PUBLIC.into(),
+            range: PUBLIC_ADDRESS.into(),
             gateway: [169, 254, 1, 1].into(),
             ..lan
         };
-        self.add_routed(Side::Source, public, hook(choice))
+        self.add_routed(Side::Source, public, random_hook(choice))
     }
 
     pub(super) fn set_hook(&mut self, choice: &mut Choice) -> Option<()> {
         let state = self.source.state();
-        let on_move = hook(choice);
+        let on_move = random_hook(choice);
         let name = state
             .networks()
             .find(|network| state.routing_of(network).is_routed)?
@@ -101,12 +101,12 @@ impl World {
             spans: None,
             on_move: Some(on_move),
         };
-        self.ask(Side::Source, &line, ComputeCommand::Routing(change))
+        self.submit_compute(Side::Source, &line, ComputeCommand::Routing(change))
             .ok()
     }
 
     pub(super) fn forward(&mut self, choice: &mut Choice) -> Option<()> {
-        self.source.state().network_with(PUBLIC)?;
+        self.source.state().network_with(PUBLIC_ADDRESS)?;
         let server = choice.server(self, Side::Source, |server| {
             self.source.state().forwards_of(server.id).is_none()
         })?;
@@ -117,16 +117,16 @@ impl World {
             to_port: 5_060,
         };
         let line = format!(
-            "server forward add {} {forward} --to-port 5060 --at {PUBLIC}",
+            "server forward add {} {forward} --to-port 5060 --at {PUBLIC_ADDRESS}",
             server.profile.name
         );
-        self.ask(
+        self.submit_compute(
             Side::Source,
             &line,
             ComputeCommand::Routing(RoutingCommand::AddForward {
                 server: server.id,
                 forward,
-                address: Some(PUBLIC),
+                address: Some(PUBLIC_ADDRESS),
             }),
         )
         .ok()?;
@@ -141,13 +141,13 @@ impl World {
                 .or(server.lost.forwards.as_ref())
                 .is_some()
         })?;
-        let at = choice.chance_per_mille(300).then_some(PUBLIC);
+        let at = choice.chance_per_mille(300).then_some(PUBLIC_ADDRESS);
         let line = format!(
             "server forward move {}{}",
             server.profile.name,
             at.map(|at| format!(" --at {at}")).unwrap_or_default()
         );
-        self.ask(
+        self.submit_compute(
             Side::Source,
             &line,
             ComputeCommand::Routing(RoutingCommand::MoveForwards {
@@ -162,7 +162,7 @@ impl World {
 
     pub(super) fn close_port(&mut self, choice: &mut Choice) -> Option<()> {
         let server = choice.server(self, Side::Source, |_| true)?;
-        let port = choice.among(CLOSABLE.first..=CLOSABLE.last, |port| *port)?;
+        let port = choice.pick_by_key(CLOSABLE_PORTS.first..=CLOSABLE_PORTS.last, |port| *port)?;
         let change = PortsChange {
             close: vec![(Protocol::Tcp, PortRange::single(port))],
             ..PortsChange::default()
@@ -171,7 +171,7 @@ impl World {
             "server ports {} --close {port}/tcp --confirm",
             server.profile.name
         );
-        self.ask(
+        self.submit_compute(
             Side::Source,
             &line,
             ComputeCommand::Routing(RoutingCommand::ChangePorts {
@@ -185,7 +185,7 @@ impl World {
     }
 
     pub(super) fn remove_forward(&mut self, choice: &mut Choice) -> Option<()> {
-        let (server, forwarded) = choice.among(self.source.state().forwards(), |(server, _)| {
+        let (server, forwarded) = choice.pick_by_key(self.source.state().forwards(), |(server, _)| {
             server.profile.name.clone()
         })?;
         let forward = *forwarded.outside.forwards.first()?;
@@ -196,7 +196,7 @@ impl World {
             protocol: forward.protocol,
             ports: forward.ports,
         };
-        self.ask(Side::Source, &line, ComputeCommand::Routing(remove))
+        self.submit_compute(Side::Source, &line, ComputeCommand::Routing(remove))
             .ok()?;
         self.note_forwards(id);
         Some(())

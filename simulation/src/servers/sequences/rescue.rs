@@ -6,7 +6,7 @@ use log_format::ids::ServerId;
 use projections::decide::{ComputeCommand, NicRequest, Server};
 
 use super::cluster::Power;
-use super::link::{SITE_HOST, SOURCE, other_id};
+use super::link::{SITE_HOST, SOURCE, counterpart_id};
 use super::messages;
 use super::rules::DesiredPower;
 use super::steps::Choice;
@@ -32,12 +32,12 @@ impl World {
             self.source
                 .state()
                 .servers()
-                .filter(|server| self.is_wanted(server))
+                .filter(|server| self.should_run(server))
                 .map(|server| server.id),
         );
         wanted.sort_by_key(|id| self.name((Side::Source, *id)));
         for _ in 0..MAX_ROUNDS {
-            wanted.retain(|id| !self.runs_at_home(*id));
+            wanted.retain(|id| !self.runs_at_source(*id));
             wanted.first()?;
             let count_before = wanted.len();
             wanted = wanted
@@ -49,8 +49,8 @@ impl World {
             }
             self.come_to_rest();
         }
-        let stuck = wanted.into_iter().find(|id| !self.runs_at_home(*id))?;
-        self.find(
+        let stuck = wanted.into_iter().find(|id| !self.runs_at_source(*id))?;
+        self.record_violation(
             Check::DeadEnd,
             format!(
                 "{} does not run at the source",
@@ -60,9 +60,9 @@ impl World {
         Some(())
     }
 
-    fn is_wanted(&self, server: &Server) -> bool {
+    fn should_run(&self, server: &Server) -> bool {
         let at_source = (Side::Source, server.id);
-        let at_site = (Side::Site, other_id(server.id));
+        let at_site = (Side::Site, counterpart_id(server.id));
         let desired_power = if self.source.state().taken_over_by(server.id).is_some() {
             self.desired_power_of(at_site)
         } else {
@@ -71,7 +71,7 @@ impl World {
         desired_power == DesiredPower::On && !self.is_suspended(at_source) && !self.is_deleted(at_source)
     }
 
-    fn runs_at_home(&self, id: ServerId) -> bool {
+    fn runs_at_source(&self, id: ServerId) -> bool {
         let engine = self
             .server((Side::Source, id))
             .and_then(|server| self.source.site.engines.get(&server.place.host));
@@ -86,9 +86,9 @@ impl World {
             return self.restore_deleted(id);
         };
         if state.taken_over_by(id).is_some() {
-            self.fetch_back(&server);
-        } else if self.source.follows(server.place.host) {
-            self.start_at_home(&server)?;
+            self.bring_back_from_site(&server);
+        } else if self.source.is_following_leader(server.place.host) {
+            self.start_at_source(&server)?;
         } else if let Some((to, point)) = state
             .best_recovery(&server)
             .map(|at| (at.host, at.point.map(|point| point.id)))
@@ -107,19 +107,19 @@ impl World {
                     .site
                     .state()
                     .servers_of_source(SOURCE)
-                    .any(|(server_id, _)| server_id == other_id(id));
+                    .any(|(server_id, _)| server_id == counterpart_id(id));
             if !is_known_at_site {
                 return None;
             }
-            self.site.state().points_from_site(other_id(id)).next()?;
-            self.take_over_at_site(&server.profile.name, other_id(id), None);
+            self.site.state().points_from_site(counterpart_id(id)).next()?;
+            self.take_over_at_site(&server.profile.name, counterpart_id(id), None);
         }
         Some(id)
     }
 
-    fn fetch_back(&mut self, server: &Server) {
+    fn bring_back_from_site(&mut self, server: &Server) {
         let name = &server.profile.name;
-        let Err(advice) = self.ask(
+        let Err(advice) = self.submit_compute(
             Side::Source,
             &format!("server start {name}"),
             ComputeCommand::Start(server.id),
@@ -128,8 +128,8 @@ impl World {
         };
         if advice.contains("`palisade site remove ") {
             drop(self.end_pairing_at_source());
-        } else if advice.contains("`palisade site failback ") && self.follow_site() {
-            drop(self.ask(
+        } else if advice.contains("`palisade site failback ") && self.poll_site() {
+            drop(self.submit_compute(
                 Side::Source,
                 &format!("site failback offsite {name}"),
                 messages::fail_back(server.id, None),
@@ -139,12 +139,12 @@ impl World {
 
     /// Starts a server whose host answers. One that a failed rollback has left without a volume is
     /// rolled back again.
-    fn start_at_home(&mut self, server: &Server) -> Option<()> {
+    fn start_at_source(&mut self, server: &Server) -> Option<()> {
         let key = (Side::Source, server.id);
         let name = &server.profile.name;
-        if self.volume(key, server.place.host).is_none() {
+        if self.volume_contents(key, server.place.host).is_none() {
             let is_usable = |point: &&RecoveryPoint| {
-                self.source.follows(point.place.host)
+                self.source.is_following_leader(point.place.host)
                     && self.source.state().repository_of(point).is_none()
             };
             let point = self
@@ -154,14 +154,14 @@ impl World {
                 .iter()
                 .rfind(is_usable)?
                 .id;
-            drop(self.ask(
+            drop(self.submit_compute(
                 Side::Source,
                 &format!("server rollback {name}"),
                 ComputeCommand::Rollback(point),
             ));
         }
         if self
-            .ask(
+            .submit_compute(
                 Side::Source,
                 &format!("server start {name}"),
                 ComputeCommand::Start(server.id),
@@ -176,7 +176,7 @@ impl World {
     fn newest_backup(&self, id: ServerId) -> Option<RecoveryPoint> {
         let is_usable = |point: &&RecoveryPoint| {
             matches!(point.purpose, SnapshotPurpose::Backup(_))
-                && self.contents(Side::Source, point).is_some()
+                && self.point_contents(Side::Source, point).is_some()
         };
         self.source
             .state()
@@ -190,7 +190,7 @@ impl World {
         let point = self.newest_backup(id)?;
         for host in self.source.members() {
             if self.source.state().is_draining(host) {
-                drop(self.ask(
+                drop(self.submit_compute(
                     Side::Source,
                     &format!("host undrain h{host}"),
                     ComputeCommand::Undrain {

@@ -17,15 +17,15 @@ use crate::servers::engine::{POOL, SHARED};
 
 /// The maximum number of hosts that the source ever has. A reinstalled host counts again.
 const MAX_MACHINES: usize = 8;
-const PORT: u16 = 7_100;
+const PEER_PORT: u16 = 7_100;
 
 impl World {
     /// A host loses its system disk, and joins again with its pool. Sometimes a user removes it
     /// first, so that the cluster treats it as a new member.
     pub(super) fn reinstall(&mut self, choice: &mut Choice) -> Option<()> {
-        let former = self.busy_host(choice).filter(|host| {
+        let former = self.pick_host_with_servers(choice).filter(|host| {
             self.source
-                .is(*host, |machine| machine.power != Power::Gone)
+                .machine_matches(*host, |machine| machine.power != Power::Gone)
         })?;
         (self.source.members().len() >= 3 && self.source.machines.len() < MAX_MACHINES)
             .then_some(())?;
@@ -43,22 +43,22 @@ impl World {
         });
         let is_new_member =
             choice.chance_per_mille(300) && !has_ceph && self.remove_named_host(former).is_some();
-        let host = self.join_as(former, choice)?;
+        let host = self.rejoin_as_new_host(former, choice)?;
         self.source.reinstall(former, host);
-        self.fault_at = self.now;
+        self.last_fault_at = self.now;
         for _ in 0..choice.prng.below(40) {
-            self.pass();
+            self.advance_one_step();
         }
-        self.adopt(host, is_new_member, choice);
+        self.adopt_pool(host, is_new_member, choice);
         Some(())
     }
 
-    fn join_as(&mut self, former: HostId, choice: &mut Choice) -> Option<HostId> {
+    fn rejoin_as_new_host(&mut self, former: HostId, choice: &mut Choice) -> Option<HostId> {
         let row = self.source.views.hosts.get(former)?.clone();
         let token = JoinTokenId::new(choice.prng.bytes());
         let role = HostRole::VoterCapable;
         self.source
-            .ask(CommandBody::IssueJoinToken {
+            .submit_command(CommandBody::IssueJoinToken {
                 token,
                 verifier: [1; 32],
                 role,
@@ -66,7 +66,7 @@ impl World {
             })
             .ok()?;
         let name = row.name;
-        let peer = SocketAddr::new(*row.addresses.first()?, PORT);
+        let peer = SocketAddr::new(*row.addresses.first()?, PEER_PORT);
         let join = CommandBody::JoinHost {
             token,
             name,
@@ -85,7 +85,7 @@ impl World {
     }
 
     /// A new member's pool may be mounted without `storage adopt`, which would report its volumes.
-    fn adopt(&mut self, host: HostId, is_new_member: bool, choice: &mut Choice) -> Option<()> {
+    fn adopt_pool(&mut self, host: HostId, is_new_member: bool, choice: &mut Choice) -> Option<()> {
         let known = Vec::from_iter(self.source.state().servers().map(|server| server.id));
         let engine = self.source.engine(host)?;
         engine.is_unmounted = false;
@@ -94,9 +94,9 @@ impl World {
             engine.disk.volumes.retain(|(id, _), _| known.contains(id));
         }
         let volumes = Vec::from_iter(engine.disk.volumes.keys().cloned());
-        self.note_fault(&format!("h{host} has its pool again"));
+        self.record_fault(&format!("h{host} has its pool again"));
         for _ in 0..8 {
-            self.pass();
+            self.advance_one_step();
         }
         for (id, pool) in volumes {
             if is_new_member && !choice.chance_per_mille(400) {
@@ -110,7 +110,7 @@ impl World {
                     "storage adopt finds a volume of {}",
                     self.name((Side::Source, id))
                 );
-                drop(self.ask(
+                drop(self.submit_compute(
                     Side::Source,
                     &line,
                     ComputeCommand::LeaveBehind {
@@ -127,7 +127,7 @@ impl World {
     pub(super) fn renumber(&mut self, choice: &mut Choice) -> Option<()> {
         let host = choice
             .host(self, |_| true)
-            .filter(|host| self.source.follows(*host))?;
+            .filter(|host| self.source.is_following_leader(*host))?;
         let old = *self.source.views.hosts.get(host)?.addresses.first()?;
         let may_forward = |server: &_| self.source.state().inside_address(server).is_some();
         if let Some(server) = choice
@@ -145,13 +145,13 @@ impl World {
                 forward,
                 address: Some(old),
             };
-            drop(self.ask(Side::Source, &line, ComputeCommand::Routing(add)));
+            drop(self.submit_compute(Side::Source, &line, ComputeCommand::Routing(add)));
         }
         let [network, machine] = choice.prng.bytes::<2>();
         let new = IpAddr::from([172, 16, network, machine]);
         let addresses = vec![new];
-        let peer = Some(SocketAddr::new(new, PORT));
-        self.note(&format!("h{host} is renumbered to {new}"));
+        let peer = Some(SocketAddr::new(new, PEER_PORT));
+        self.log_action(&format!("h{host} is renumbered to {new}"));
         let report = HostRenumbered {
             host,
             addresses,
@@ -159,11 +159,11 @@ impl World {
             changed: Vec::new(),
         };
         self.source
-            .ask_from(host, CommandBody::ReportAddresses(report))
+            .submit_command_from(host, CommandBody::ReportAddresses(report))
             .ok()
     }
 
-    pub(super) fn tend_disks(&mut self, choice: &mut Choice) -> Option<()> {
+    pub(super) fn scrub_or_replace_disk(&mut self, choice: &mut Choice) -> Option<()> {
         let place = PoolRef {
             host: choice.host(self, |_| true)?,
             pool: POOL.to_owned(),
@@ -177,7 +177,7 @@ impl World {
         } else {
             ("replace", replace)
         };
-        self.ask(
+        self.submit_compute(
             Side::Source,
             &format!("storage {verb} --host h{}", place.host),
             ComputeCommand::ChangePool {
@@ -194,15 +194,15 @@ impl World {
             let server = choice.server(self, Side::Source, |_| true)?;
             self.delete_server((Side::Source, server.id)).ok()?;
             for _ in 0..8 + choice.prng.below(40) {
-                self.pass();
+                self.advance_one_step();
             }
         }
-        let kept = choice.among(self.source.state().kept_servers(), |kept| {
+        let kept = choice.pick_by_key(self.source.state().kept_servers(), |kept| {
             kept.server.profile.name.clone()
         })?;
         let id = kept.server.id;
         let old_profile = kept.server.profile.clone();
-        let is_taken = self.source.state().named(&old_profile.name).is_some();
+        let is_taken = self.source.state().server_named(&old_profile.name).is_some();
         let free_name = self.free_name(Side::Source, choice);
         let is_renamed = free_name.is_some() && (is_taken || choice.chance_per_mille(200));
         let new_name = if is_renamed { free_name } else { None };
@@ -213,7 +213,7 @@ impl World {
             .kept_server(id)
             .and_then(|kept| self.source.state().point_of_kept(kept))
             .cloned();
-        self.ask(
+        self.submit_compute(
             Side::Source,
             &format!("server undelete {} --as {name}", old_profile.name),
             ComputeCommand::Undelete {
@@ -223,10 +223,10 @@ impl World {
         )
         .ok()?;
         // A server that two clusters know comes back as a copy.
-        let restored_id = self.source.state().named(&name)?.id;
+        let restored_id = self.source.state().server_named(&name)?.id;
         if restored_id != id {
             self.set_desired_power((Side::Source, restored_id), super::rules::DesiredPower::On);
-            self.note_copy(
+            self.record_and_check_copy(
                 (Side::Source, restored_id),
                 (Side::Source, id),
                 &old_profile,
@@ -238,7 +238,7 @@ impl World {
     }
 
     pub(super) fn purge(&mut self, choice: &mut Choice) -> Option<()> {
-        let kept = choice.among(self.source.state().kept_servers(), |kept| {
+        let kept = choice.pick_by_key(self.source.state().kept_servers(), |kept| {
             kept.server.profile.name.clone()
         });
         let server = kept
@@ -246,7 +246,7 @@ impl World {
             .or_else(|| choice.server(self, Side::Source, |_| true))?;
         let key = (Side::Source, server.id);
         let line = format!("server remove {} --purge", server.profile.name);
-        self.ask(Side::Source, &line, ComputeCommand::Purge(server.id))
+        self.submit_compute(Side::Source, &line, ComputeCommand::Purge(server.id))
             .ok()?;
         // The site already knows of an earlier deletion.
         if self.is_deleted(key) {
@@ -258,7 +258,7 @@ impl World {
     }
 
     /// Undoes a customer's removal. If no customer is removed, a user first removes one.
-    pub(super) fn undo_removal(&mut self, choice: &mut Choice) -> Option<()> {
+    pub(super) fn undo_customer_removal(&mut self, choice: &mut Choice) -> Option<()> {
         if self.source.state().kept_customers().next().is_none() {
             self.remove_customer(choice)?;
             self.come_to_rest();
@@ -273,13 +273,13 @@ impl World {
         let removed_at = customer.removed_at;
         drop(removed);
         if choice.chance_per_mille(200) {
-            return self.ask_about_customer(
+            return self.submit_customer_command(
                 &name,
                 "purge",
                 CustomerCommand::Purge(Some(removed_at)),
             );
         }
-        self.ask_about_customer(
+        self.submit_customer_command(
             &name,
             "undelete",
             CustomerCommand::Undelete {

@@ -23,7 +23,7 @@ use log_format::ids::{HostId, ServerId, TaskId};
 use projections::decide::Task;
 
 use self::forecasts::Forecast;
-pub(super) use self::ports::CLOSABLE;
+pub(super) use self::ports::CLOSABLE_PORTS;
 pub(super) use self::power::DesiredPower;
 use super::world::{ServerKey, Side, World};
 use super::writes::{Write, Writes};
@@ -38,11 +38,11 @@ pub(super) struct Judge {
     pub(super) verdict: Verdict,
     writes: Writes,
     /// Changes whenever a volume or a snapshot is added or removed.
-    storage_revision: u64,
+    storage_fingerprint: u64,
     /// What each server's own volume last held.
-    newest: BTreeMap<ServerKey, Write>,
+    newest_writes: BTreeMap<ServerKey, Write>,
     /// The newest write of each server of the shared pool.
-    in_ceph: BTreeMap<ServerId, Write>,
+    newest_writes_in_ceph: BTreeMap<ServerId, Write>,
     /// What each server of the source held when its deletion took a snapshot.
     at_deletion: BTreeMap<ServerId, Write>,
     /// When each host of the source last had a fault other than that of a pool.
@@ -57,30 +57,30 @@ pub(super) struct Judge {
     /// filter.
     restricted: BTreeMap<ServerKey, bool>,
     /// The ports that users have closed on the source's servers.
-    closed: BTreeMap<ServerKey, ports::Closed>,
+    closed_ports: BTreeMap<ServerKey, ports::ClosedPorts>,
     /// The suspended customers.
     suspended: BTreeSet<String>,
     /// The servers of customers whose removal a user has confirmed.
-    given_up: BTreeSet<ServerKey>,
+    of_removed_customers: BTreeSet<ServerKey>,
     /// The site's servers that must not run because of their state at the source.
-    barred: BTreeSet<ServerId>,
+    barred_at_site: BTreeSet<ServerId>,
     /// The servers that the site kept when a pairing ended. Their source no longer controls them.
     kept_by_site: BTreeSet<ServerId>,
     /// When each server of the source last got another state or another address.
     changed_at: BTreeMap<ServerId, Duration>,
     /// The source's servers that the site runs, and since when.
-    taken: BTreeMap<ServerId, Duration>,
+    taken_by_site: BTreeMap<ServerId, Duration>,
     /// The trunk's account of each server, named after the first server that had it.
-    accounts: BTreeMap<ServerKey, (ServerKey, Duration)>,
+    trunk_accounts: BTreeMap<ServerKey, (ServerKey, Duration)>,
     /// The first server that had each server's data, before any restore, import or takeover.
     ancestors: BTreeMap<ServerKey, ServerKey>,
     /// The ancestors of servers that were deleted while the site ran them.
     deleted_at_site: BTreeSet<ServerKey>,
     /// The addresses that the provider has given to a second server.
-    shared: BTreeSet<(Side, AllowedAddress)>,
+    shared_addresses: BTreeSet<(Side, AllowedAddress)>,
     /// The data that a rollback or a failback has given each server, and the jobs that have tried
     /// to copy it since.
-    replaced: BTreeMap<ServerId, (Write, BTreeSet<String>)>,
+    replaced_data: BTreeMap<ServerId, (Write, BTreeSet<String>)>,
     /// The last write that was copied before a server got an earlier disk back.
     ahead_of_disk: BTreeMap<ServerId, Write>,
     /// How many hosts had a recovery point when each open move began, and why fewer may remain.
@@ -96,7 +96,7 @@ pub(super) struct Judge {
 
 impl World {
     /// Records the first violation of each check.
-    pub(super) fn find(&mut self, check: Check, detail: String) {
+    pub(super) fn record_violation(&mut self, check: Check, detail: String) {
         if !self.judge.verdict.findings.contains_key(&check) {
             self.judge
                 .verdict
@@ -111,8 +111,8 @@ impl World {
         self.watch_names();
         for side in Side::BOTH {
             self.check_certificates(side);
-            for event in std::mem::take(&mut self.cluster_mut(side).news) {
-                self.entry_at = self.now;
+            for event in std::mem::take(&mut self.cluster_mut(side).unread_events) {
+                self.last_entry_at = self.now;
                 let Event::Compute(event) = event else {
                     continue;
                 };
@@ -120,7 +120,7 @@ impl World {
                     self.state(side)
                         .task(started.task)
                         .cloned()
-                        .inspect(|task| self.task_has_started(side, task));
+                        .inspect(|task| self.on_task_started(side, task));
                 } else if let (ComputeEvent::ServerUndeleted(undeleted), Side::Source) =
                     (&*event, side)
                 {
@@ -129,13 +129,13 @@ impl World {
                     self.state(side)
                         .task(ended.task)
                         .cloned()
-                        .inspect(|task| self.task_has_ended(side, task, &ended.ending));
+                        .inspect(|task| self.on_task_ended(side, task, &ended.ending));
                 }
             }
         }
     }
 
-    fn task_has_started(&mut self, side: Side, task: &Task) {
+    fn on_task_started(&mut self, side: Side, task: &Task) {
         let Some(id) = task.server() else { return };
         if matches!(
             task.work,
@@ -150,17 +150,17 @@ impl World {
                 .and_modify(|exemption| *exemption = exemption.or(Some(Exemption::Forced)));
         }
         if task.work == TaskKind::Delete {
-            self.deletion_has_started((side, id));
+            self.on_deletion_started((side, id));
         }
         if side == Side::Source {
             self.check_age_at_start(task, id);
-            self.check_extent_at_start(task, id);
+            self.check_full_copy_at_start(task, id);
             self.check_cause_of_failover(task, id);
             self.check_failover_from_frozen_agent(task, id);
         }
     }
 
-    fn task_has_ended(&mut self, side: Side, task: &Task, outcome: &TaskOutcome) {
+    fn on_task_ended(&mut self, side: Side, task: &Task, outcome: &TaskOutcome) {
         let Some(subject) = &task.subject else { return };
         let problem_detail = if let TaskOutcome::Failed(problem) = outcome {
             problem.detail.as_str()
@@ -184,11 +184,11 @@ impl World {
         self.judge.verdict.lines.push(line);
         self.note_chosen_point(task, subject.id, outcome);
         if side == Side::Source {
-            self.check_return(task, subject.id, outcome);
+            self.check_task_end_at_source(task, subject.id, outcome);
         }
         if *outcome == TaskOutcome::Completed {
-            self.follow_power(side, task, subject.id);
-            self.follow_data((side, subject.id), task);
+            self.update_desired_power_after(side, task, subject.id);
+            self.record_effect_on_data((side, subject.id), task);
             if side == Side::Source {
                 self.check_age_at_end(task, subject.id);
                 self.check_failover(task, subject.id);
@@ -197,20 +197,20 @@ impl World {
     }
 
     /// Lets the running servers write, and checks what must hold at every moment.
-    pub(super) fn watch(&mut self) {
+    pub(super) fn check_every_step(&mut self) {
         self.watch_starts();
         self.watch_targets();
-        self.write();
+        self.let_servers_write();
         self.watch_updates();
-        self.watch_data();
+        self.check_no_write_lost();
         self.watch_ceph();
-        self.watch_plain();
-        self.watch_wire();
+        self.check_no_worse_than_plain();
+        self.check_address_and_trunk_clashes();
     }
 
     pub(super) fn check_at_rest(&mut self) {
         self.check_images();
-        self.check_announcements();
+        self.check_left_behind_data_is_announced();
         self.check_copies_of_new_volumes();
         self.check_power();
         self.check_alerts();

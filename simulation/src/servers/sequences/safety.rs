@@ -18,8 +18,8 @@ const REPLACED_WITHIN: Duration = Duration::from_secs(660);
 
 impl World {
     pub(super) fn set_defaults(&mut self, choice: &mut Choice) -> Option<()> {
-        let change = users::defaults(&mut choice.prng, self.source.state());
-        self.ask(
+        let change = users::random_defaults(&mut choice.prng, self.source.state());
+        self.submit_compute(
             Side::Source,
             &format!("readiness defaults {change:?}"),
             ComputeCommand::SetDefaults(change),
@@ -31,9 +31,9 @@ impl World {
 
     pub(super) fn set_safety(&mut self, choice: &mut Choice) -> Option<()> {
         let server = choice.server(self, Side::Source, |_| true)?;
-        let option = users::safety(&mut choice.prng, self.source.state())?;
+        let option = users::random_safety_option(&mut choice.prng, self.source.state())?;
         let line = format!("server set {} {option:?}", server.profile.name);
-        self.ask(
+        self.submit_compute(
             Side::Source,
             &line,
             ComputeCommand::Change {
@@ -61,9 +61,9 @@ impl World {
             is_following: true,
         };
         let line = format!("{} follows the defaults", schedule.name);
-        self.ask(Side::Source, &line, ComputeCommand::add_schedule(schedule))
+        self.submit_compute(Side::Source, &line, ComputeCommand::add_schedule(schedule))
             .ok()?;
-        self.source.inherit(followed.into());
+        self.source.append_legacy_event(followed.into());
         Some(())
     }
 
@@ -73,7 +73,7 @@ impl World {
             true => ("copy", ComputeCommand::Replicate(server.id)),
             false => ("backup", ComputeCommand::BackUp(server.id)),
         };
-        self.ask(
+        self.submit_compute(
             Side::Source,
             &format!("server {verb} {}", server.profile.name),
             command,
@@ -89,7 +89,7 @@ impl World {
             .site
             .sizes
             .insert(server.id, gigabytes * 1_000_000_000);
-        self.note(&format!("{} grows to {gigabytes} GB", server.profile.name));
+        self.log_action(&format!("{} grows to {gigabytes} GB", server.profile.name));
         Some(())
     }
 
@@ -103,10 +103,10 @@ impl World {
         };
         let host = choice
             .host(self, has_copies)
-            .filter(|host| self.source.follows(*host))?;
+            .filter(|host| self.source.is_following_leader(*host))?;
         self.set_cut(host, true);
         for _ in 0..2 * choice.prng.pick(&[25, 120, 330])? {
-            self.pass();
+            self.advance_one_step();
         }
         self.set_cut(host, false);
         Some(())
@@ -116,9 +116,9 @@ impl World {
     pub(super) fn replace_target(&mut self, choice: &mut Choice) -> Option<()> {
         let server = choice.server(self, Side::Source, |_| true)?;
         let host = self.source.state().replicas(&server).next()?.place.host;
-        self.source.follows(host).then_some(())?;
+        self.source.is_following_leader(host).then_some(())?;
         self.source.site.sizes.insert(server.id, 20_000_000_000);
-        self.note(&format!("{} grows to 20 GB", server.profile.name));
+        self.log_action(&format!("{} grows to 20 GB", server.profile.name));
         let goes_elsewhere = |task: &Task| {
             matches!(
                 task.work,
@@ -132,7 +132,7 @@ impl World {
         self.set_cut(host, true);
         let end = self.now + REPLACED_WITHIN;
         while self.now < end && !self.source.state().open_tasks().any(goes_elsewhere) {
-            self.pass();
+            self.advance_one_step();
         }
         self.set_cut(host, false);
         Some(())
@@ -142,12 +142,12 @@ impl World {
         let moves = self
             .source
             .state()
-            .balance()
+            .balancing_moves()
             .into_iter()
             .map(|(server, to, _)| (server.id, to));
         for (id, to) in Vec::from_iter(moves) {
             let line = format!("host balance: {} to h{to}", self.name((Side::Source, id)));
-            drop(self.ask(
+            drop(self.submit_compute(
                 Side::Source,
                 &line,
                 ComputeCommand::WhenIdle {
@@ -163,7 +163,7 @@ impl World {
     /// A host dies while nothing else happens, so that its forecast can be judged.
     pub(super) fn pull_plug(&mut self, choice: &mut Choice) -> Option<()> {
         self.come_to_rest();
-        let host = self.busy_host(choice)?;
+        let host = self.pick_host_with_servers(choice)?;
         self.set_power(Side::Source, host, Power::Off);
         self.come_to_rest();
         Some(())

@@ -23,14 +23,14 @@ use crate::servers::engine::SHARED;
 use crate::servers::users::new_server;
 
 /// More servers would make a sequence slower, and a second step on the same server rarer.
-const MOST_SERVERS: usize = 5;
+const MAX_SERVERS: usize = 5;
 
 /// Picks an address from a set so small that servers collide.
 fn address(choice: &mut Choice) -> IpAddr {
     [10, 1, 0, 2 + choice.prng.bytes::<1>()[0] % 7].into()
 }
 
-fn nic(choice: &mut Choice) -> NicRequest {
+fn random_nic(choice: &mut Choice) -> NicRequest {
     let drawn = address(choice);
     let address = choice.chance_per_mille(300).then_some(drawn);
     NicRequest {
@@ -40,7 +40,7 @@ fn nic(choice: &mut Choice) -> NicRequest {
     }
 }
 
-fn option(name: &str, is_set: bool) -> String {
+fn flag_text(name: &str, is_set: bool) -> String {
     if is_set {
         format!(" --{name}")
     } else {
@@ -49,25 +49,25 @@ fn option(name: &str, is_set: bool) -> String {
 }
 
 impl World {
-    /// A name that no server has, unless the cluster has [`MOST_SERVERS`] already.
+    /// A name that no server has, unless the cluster has [`MAX_SERVERS`] already.
     pub(super) fn free_name(&self, side: Side, choice: &mut Choice) -> Option<String> {
         let names = (0..9)
             .map(|number| format!("pbx{number}"))
-            .filter(|name| self.state(side).named(name).is_none());
-        let name = choice.among(names, String::clone)?;
-        (self.state(side).servers().count() < MOST_SERVERS).then_some(name)
+            .filter(|name| self.state(side).server_named(name).is_none());
+        let name = choice.pick_by_key(names, String::clone)?;
+        (self.state(side).servers().count() < MAX_SERVERS).then_some(name)
     }
 
     /// Asks for a new server, and returns it.
-    pub(super) fn add(
+    pub(super) fn add_server(
         &mut self,
         side: Side,
         name: &str,
         line: &str,
         command: ComputeCommand,
     ) -> Option<ServerKey> {
-        self.ask(side, line, command).ok()?;
-        let server = (side, self.state(side).named(name)?.id);
+        self.submit_compute(side, line, command).ok()?;
+        let server = (side, self.state(side).server_named(name)?.id);
         self.set_desired_power(server, DesiredPower::On);
         Some(server)
     }
@@ -92,8 +92,8 @@ impl World {
     }
 
     fn create_from(&mut self, new: NewServer, choice: &mut Choice) -> Option<()> {
-        let host = choice.host(self, |host| self.source.follows(host))?;
-        let nic = nic(choice);
+        let host = choice.host(self, |host| self.source.is_following_leader(host))?;
+        let nic = random_nic(choice);
         let name = new.name.clone();
         let customer = *choice.prng.pick(&[SYSTEM, CUSTOMERS[0], CUSTOMERS[1]])?;
         let shared = PoolRef {
@@ -114,8 +114,8 @@ impl World {
         let line = format!(
             "server add {name} --host {} --customer {customer}{address}{}{}",
             host.map_or("auto".to_owned(), |host| format!("h{host}")),
-            option("engine qemu", new.engine.is_some()),
-            option("pool shared", pool.is_some())
+            flag_text("engine qemu", new.engine.is_some()),
+            flag_text("pool shared", pool.is_some())
         );
         let new = NewServer {
             host,
@@ -137,7 +137,7 @@ impl World {
                 setup: None,
             }
         };
-        let server = self.add(Side::Source, &name, &line, command)?;
+        let server = self.add_server(Side::Source, &name, &line, command)?;
         self.give_own_trunk(server);
         Some(())
     }
@@ -149,9 +149,9 @@ impl World {
         let line = format!(
             "server clone {} {name}{}",
             original.profile.name,
-            option("with-trunks", with_trunks)
+            flag_text("with-trunks", with_trunks)
         );
-        let server = self.add(
+        let server = self.add_server(
             side,
             &name,
             &line,
@@ -171,7 +171,7 @@ impl World {
         let point = choice.point(self, side, |point| {
             self.state(side).server(point.server).is_none()
         })?;
-        let is_taken = self.state(side).named(&point.profile.name).is_some();
+        let is_taken = self.state(side).server_named(&point.profile.name).is_some();
         let name = self.free_name(side, choice).map(|free| {
             if is_taken {
                 free
@@ -197,15 +197,15 @@ impl World {
             .flat_map(|nic| &nic.network)
             .map(|name| format!(" --network {name}"));
         let options = String::from_iter(network)
-            + &option("isolated", nic.is_none())
-            + &option("with-trunks", with_trunks);
+            + &flag_text("isolated", nic.is_none())
+            + &flag_text("with-trunks", with_trunks);
         let (command, form) = messages::restore(point, name.clone(), nic, with_trunks);
         let line = format!(
             "backup restore {} --as {name}{options}{form}",
             describe(point)
         );
-        let server = self.add(side, &name, &line, command)?;
-        self.note_copy(server, (side, point.server), &point.profile, with_trunks);
+        let server = self.add_server(side, &name, &line, command)?;
+        self.record_and_check_copy(server, (side, point.server), &point.profile, with_trunks);
         let is_found = self
             .state(side)
             .facts(point)
@@ -222,8 +222,8 @@ impl World {
 
     pub(super) fn export(&mut self, choice: &mut Choice) -> Option<()> {
         let (side, server) = choice.any_server(self)?;
-        let data = self.volume((side, server.id), server.place.host)?;
-        self.ask(
+        let data = self.volume_contents((side, server.id), server.place.host)?;
+        self.submit_compute(
             side,
             &format!("server export {}", server.profile.name),
             ComputeCommand::Enter {
@@ -249,7 +249,7 @@ impl World {
         let side = choice.side(self);
         let name = self.free_name(side, choice)?;
         let with_trunks = choice.chance_per_mille(100);
-        let spec = manifest.spec();
+        let spec = manifest.to_server_spec();
         let nic = Some(NicRequest::default());
         let new = IncomingServer {
             spec: spec.clone(),
@@ -261,9 +261,9 @@ impl World {
         let line = format!(
             "server import {}.tar --as {name}{}",
             manifest.name,
-            option("with-trunks", with_trunks)
+            flag_text("with-trunks", with_trunks)
         );
-        let server = self.add(
+        let server = self.add_server(
             side,
             &name,
             &line,
@@ -274,7 +274,7 @@ impl World {
             .engine(place.host)?
             .archives
             .insert(server.1, (place.pool, data));
-        self.note_copy(server, (from, manifest.id), &spec, with_trunks);
+        self.record_and_check_copy(server, (from, manifest.id), &spec, with_trunks);
         self.note_inherited_grants(server, (from, manifest.id), Some(&spec));
         self.note_ports_of_copy(server, &spec, None);
         Some(())
@@ -307,7 +307,7 @@ impl World {
                 },
             ),
         };
-        self.ask(
+        self.submit_compute(
             side,
             &format!("server set {} {line}", server.profile.name),
             ComputeCommand::Change {
@@ -339,7 +339,7 @@ impl World {
             server.profile.name
         );
         let options = vec![ServerOption::AllowedAddresses(allowed)];
-        self.ask(
+        self.submit_compute(
             side,
             &line,
             ComputeCommand::Change {
@@ -349,13 +349,13 @@ impl World {
             },
         )
         .ok()?;
-        self.note_sharing((side, server.id), allowed_address);
+        self.record_shared_address((side, server.id), allowed_address);
         Some(())
     }
 
     pub(super) fn readdress(&mut self, choice: &mut Choice) -> Option<()> {
         let (side, server) = choice.any_server(self)?;
-        let nic = nic(choice);
+        let nic = random_nic(choice);
         let first_address = server
             .profile
             .addresses()
@@ -389,7 +389,7 @@ impl World {
                 },
             ),
         };
-        self.ask(
+        self.submit_compute(
             side,
             &format!("server address {} {line}", server.profile.name),
             command,
@@ -412,7 +412,7 @@ impl World {
             self.note_restriction((side, server.id), false);
             let line = format!("calls allow {}", server.profile.name);
             return self
-                .ask(side, &line, ComputeCommand::AllowTollCalls(server.id))
+                .submit_compute(side, &line, ComputeCommand::AllowTollCalls(server.id))
                 .ok()
                 .map(drop);
         }
@@ -425,11 +425,11 @@ impl World {
         };
         let line = format!("server set {} --trunks {choice}", server.profile.name);
         self.note_restriction((side, server.id), false);
-        self.ask(
+        self.submit_compute(
             side,
             &line,
             if should_restrict {
-                messages::restrict(server.id)
+                messages::restrict_to_domestic_calls(server.id)
             } else {
                 messages::set_trunks(server.id, is_on)
             },
@@ -444,7 +444,7 @@ impl World {
     pub(super) fn start(&mut self, choice: &mut Choice) -> Option<()> {
         let side = choice.side(self);
         let server = choice.server(self, side, |server| !server.is_on)?;
-        self.ask(
+        self.submit_compute(
             side,
             &format!("server start {}", server.profile.name),
             ComputeCommand::Start(server.id),
@@ -456,7 +456,7 @@ impl World {
 
     pub(super) fn stop(&mut self, choice: &mut Choice) -> Option<()> {
         let (side, server) = choice.any_server(self)?;
-        self.ask(
+        self.submit_compute(
             side,
             &format!("server stop {}", server.profile.name),
             ComputeCommand::Stop {
@@ -476,7 +476,7 @@ impl World {
 
     pub(super) fn restart(&mut self, choice: &mut Choice) -> Option<()> {
         let (side, server) = choice.any_server(self)?;
-        self.ask(
+        self.submit_compute(
             side,
             &format!("server restart {}", server.profile.name),
             ComputeCommand::Restart(server.id),
@@ -494,7 +494,7 @@ impl World {
             IdleWork::Restart,
             IdleWork::Stop(None),
         ])?;
-        self.ask(
+        self.submit_compute(
             side,
             &format!("server {work:?} {} --when-idle", server.profile.name),
             ComputeCommand::WhenIdle {
@@ -534,7 +534,7 @@ impl World {
             },
             servers,
         };
-        self.ask(
+        self.submit_compute(
             side,
             &format!("batch: {} all", action.name()),
             ComputeCommand::Batch(order),
@@ -552,7 +552,7 @@ impl World {
         if choice.chance_per_mille(500)
             && controllable.contains(&chosen_server.id)
             && self
-                .ask(
+                .submit_compute(
                     side,
                     &line,
                     ComputeCommand::Stop {
@@ -566,7 +566,7 @@ impl World {
         }
         // The leader begins the batch's items within a second.
         for _ in 0..2 {
-            self.pass();
+            self.advance_one_step();
         }
         Some(())
     }
@@ -591,7 +591,7 @@ impl World {
             at_once: 2,
             timeout_seconds: 60,
         };
-        self.ask(
+        self.submit_compute(
             Side::Source,
             &line,
             ComputeCommand::Batch(BatchCommand::Update {
@@ -603,7 +603,7 @@ impl World {
         .ok()?;
         if choice.chance_per_mille(400) {
             for _ in 0..4 + choice.prng.below(56) {
-                self.pass();
+                self.advance_one_step();
             }
             let host = self
                 .source
@@ -620,13 +620,13 @@ impl World {
     pub(super) fn delete(&mut self, choice: &mut Choice) -> Option<()> {
         let side = choice.side(self);
         let server = choice.server(self, side, |server| {
-            !self.cluster(side).follows(server.place.host)
+            !self.cluster(side).is_following_leader(server.place.host)
         })?;
         self.delete_server((side, server.id)).ok()
     }
 
     pub(super) fn delete_server(&mut self, server: ServerKey) -> Result<(), String> {
-        self.ask(
+        self.submit_compute(
             server.0,
             &format!("server remove {}", self.name(server)),
             ComputeCommand::Delete(server.1),
@@ -644,7 +644,7 @@ impl World {
             None
         };
         let line = to.map_or("failback".to_owned(), |to| format!("move --to h{to}"));
-        self.ask(
+        self.submit_compute(
             Side::Source,
             &format!("server {line} {}", server.profile.name),
             ComputeCommand::Move {
@@ -661,7 +661,7 @@ impl World {
         })?;
         let to = choice.host(self, |host| host != server.place.host)?;
         let line = format!("server move --live --to h{to} {}", server.profile.name);
-        self.ask(
+        self.submit_compute(
             Side::Source,
             &line,
             ComputeCommand::MoveLive {
@@ -674,7 +674,7 @@ impl World {
 
     pub(super) fn take_over(&mut self, choice: &mut Choice) -> Option<()> {
         let server = choice.server(self, Side::Source, |server| {
-            !self.source.follows(server.place.host)
+            !self.source.is_following_leader(server.place.host)
         })?;
         let (to, point) = if server.place.pool == SHARED && choice.chance_per_mille(800) {
             (choice.host(self, |host| host != server.place.host)?, None)
@@ -690,7 +690,7 @@ impl World {
         let is_forced = choice.chance_per_mille(300);
         if is_forced
             && choice.chance_per_mille(800)
-            && self.source.is(server.place.host, |machine| machine.is_cut)
+            && self.source.machine_matches(server.place.host, |machine| machine.is_cut)
         {
             self.set_power(Side::Source, server.place.host, Power::Off);
         }
@@ -705,7 +705,7 @@ impl World {
         is_forced: bool,
     ) -> Result<(), String> {
         let server = (Side::Source, server_id);
-        let options = option("point", point.is_some()) + &option("force", is_forced);
+        let options = flag_text("point", point.is_some()) + &flag_text("force", is_forced);
         let line = format!("server takeover {} --to h{to}{options}", self.name(server));
         let command = ComputeCommand::Takeover {
             server: server_id,
@@ -714,7 +714,7 @@ impl World {
             is_forced,
             reason: String::new(),
         };
-        self.ask(Side::Source, &line, command)?;
+        self.submit_compute(Side::Source, &line, command)?;
         if self.desired_power_of(server) != DesiredPower::On || self.is_suspended(server) {
             self.set_desired_power(server, DesiredPower::Unknown);
         }
@@ -724,7 +724,7 @@ impl World {
     pub(super) fn snapshot(&mut self, choice: &mut Choice) -> Option<()> {
         let (side, server) = choice.any_server(self)?;
         let label = format!("s{}", choice.prng.below(3));
-        self.ask(
+        self.submit_compute(
             side,
             &format!("server snapshot {} {label}", server.profile.name),
             ComputeCommand::Snapshot {
@@ -743,8 +743,8 @@ impl World {
             return None;
         };
         let line = format!("server snapshot --remove {}", describe(&point));
-        let data = self.contents(Side::Source, &point);
-        self.ask(
+        let data = self.point_contents(Side::Source, &point);
+        self.submit_compute(
             Side::Source,
             &line,
             ComputeCommand::RemoveSnapshot {
@@ -762,7 +762,7 @@ impl World {
         let point = choice.point(self, side, |point| {
             matches!(point.purpose, SnapshotPurpose::Labelled(_))
         })?;
-        self.ask(
+        self.submit_compute(
             side,
             &format!("server rollback {}", describe(&point)),
             ComputeCommand::Rollback(point.id),
@@ -781,7 +781,7 @@ impl World {
             path: "/".to_owned(),
             point: Some(point.id),
         };
-        self.ask(
+        self.submit_compute(
             Side::Source,
             &format!("server cp --from {}", describe(&point)),
             ComputeCommand::Enter {
@@ -798,13 +798,13 @@ impl World {
         if self.source.state().open_tasks().next().is_none() {
             self.move_server(choice);
             for _ in 0..choice.prng.below(24) {
-                self.pass();
+                self.advance_one_step();
             }
         }
         let task = self.source.state().open_tasks().next_back()?;
         let line = format!("tasks cancel ({} at {:?})", task.work.name(), task.step());
         let id = task.id;
-        self.ask(Side::Source, &line, ComputeCommand::Cancel(id))
+        self.submit_compute(Side::Source, &line, ComputeCommand::Cancel(id))
             .ok()
     }
 
@@ -821,14 +821,14 @@ impl World {
         let has_image = self.source.state().images().next().is_some();
         match has_image {
             true => self
-                .ask(
+                .submit_compute(
                     Side::Source,
                     "image remove pbx",
                     ComputeCommand::RemoveImage(name),
                 )
                 .ok(),
             false => self
-                .ask(
+                .submit_compute(
                     Side::Source,
                     &format!("image add pbx --host h{host}"),
                     ComputeCommand::AddImage(new),
@@ -837,13 +837,13 @@ impl World {
         }
     }
 
-    pub(super) fn ask_about_customer(
+    pub(super) fn submit_customer_command(
         &mut self,
         name: &str,
         line: &str,
         command: CustomerCommand,
     ) -> Option<()> {
-        self.ask(
+        self.submit_compute(
             Side::Source,
             &format!("customer {line} {name}"),
             ComputeCommand::Customer {
@@ -856,7 +856,7 @@ impl World {
 
     pub(super) fn suspend(&mut self, choice: &mut Choice) -> Option<()> {
         let name = *choice.prng.pick(&CUSTOMERS)?;
-        self.ask_about_customer(
+        self.submit_customer_command(
             name,
             "suspend",
             CustomerCommand::Suspend("unpaid".to_owned()),
@@ -867,13 +867,13 @@ impl World {
 
     pub(super) fn resume(&mut self, choice: &mut Choice) -> Option<()> {
         let accounts = self.source.model.accounts();
-        let name = choice.among(
+        let name = choice.pick_by_key(
             CUSTOMERS
                 .into_iter()
                 .filter(|name| accounts.suspension(name).is_some()),
             |name| *name,
         )?;
-        self.ask_about_customer(name, "resume", CustomerCommand::Resume)?;
+        self.submit_customer_command(name, "resume", CustomerCommand::Resume)?;
         self.note_suspension(name, false);
         Some(())
     }
@@ -885,7 +885,7 @@ impl World {
             self.note_suspension(name, false);
             return Some(());
         }
-        self.ask_about_customer(name, "remove", CustomerCommand::Remove)?;
+        self.submit_customer_command(name, "remove", CustomerCommand::Remove)?;
         self.note_removal_of_customer(name);
         Some(())
     }
@@ -895,13 +895,13 @@ impl World {
         let server = choice.server(self, Side::Source, |_| true)?;
         let name = *choice.prng.pick(&CUSTOMERS)?;
         let was_suspended = self.is_suspended((Side::Source, server.id));
-        self.ask_about_customer(
+        self.submit_customer_command(
             name,
             &format!("take {} into", server.profile.name),
             CustomerCommand::TakeServer(server.id),
         )?;
         if was_suspended || self.is_suspended((Side::Source, server.id)) {
-            self.note_other_customer(server.id);
+            self.record_change_of_customer(server.id);
         }
         Some(())
     }

@@ -11,10 +11,10 @@ use crate::servers::users;
 impl World {
     pub(super) fn share_pool(&mut self, _: &mut Choice) -> Option<()> {
         for host in self.source.members() {
-            drop(self.ask(
+            drop(self.submit_compute(
                 Side::Source,
                 &format!("storage init --kind rbd --host h{host}"),
-                users::shared_pool(host),
+                users::make_shared_pool_command(host),
             ));
         }
         Some(())
@@ -29,7 +29,7 @@ impl World {
         let orphans = self.images_of_removed_hosts();
         let id = alert.id.clone();
         self.source
-            .ask(CommandBody::mail(AlertsRaised {
+            .submit_command(CommandBody::mail(AlertsRaised {
                 alerts: vec![alert],
                 is_silenced: false,
             }))
@@ -67,15 +67,15 @@ impl World {
         };
         let pools = state.host(host)?.capabilities.pools.iter().filter(|pool| {
             pool.name != server.place.pool
-                && Some(pool.kind.inner(server.profile.engine)) == state.store_of(&server)
+                && Some(pool.kind.snapshot_store(server.profile.engine)) == state.store_of(&server)
         });
-        let pool = choice.among(pools.map(|pool| pool.name.clone()), String::clone)?;
+        let pool = choice.pick_by_key(pools.map(|pool| pool.name.clone()), String::clone)?;
         let line = format!(
             "server move {} --to h{host} --pool {pool}",
             server.profile.name
         );
         let deadline = choice.chance_per_mille(100).then_some(20);
-        self.ask(
+        self.submit_compute(
             Side::Source,
             &line,
             ComputeCommand::MoveToPool {
@@ -99,11 +99,11 @@ impl World {
         choice.prng.pick(&begin)?(self, choice)?;
         let task = self.source.state().open_tasks().next_back()?.clone();
         for _ in 0..choice.prng.below(3 * task.steps().len() as u64 + 3) {
-            self.pass();
+            self.advance_one_step();
         }
         let step = self.source.state().task(task.id)?.step();
         if choice.chance_per_mille(500) {
-            self.ask(
+            self.submit_compute(
                 Side::Source,
                 &format!("tasks cancel (at {step:?})"),
                 ComputeCommand::Cancel(task.id),
@@ -121,7 +121,7 @@ impl World {
     }
 
     pub(super) fn stall_ceph(&mut self, _: &mut Choice) -> Option<()> {
-        self.note_fault("Ceph stalls");
+        self.record_fault("Ceph stalls");
         for machine in self.source.machines.values_mut() {
             machine.faults.insert(HostFault::Pool(SHARED.to_owned()));
         }

@@ -13,7 +13,7 @@ use crate::prng::Prng;
 use crate::servers::plain::has_agents;
 
 /// The number of steps in a sequence after its set-up.
-const LENGTH: u64 = 40;
+const TYPICAL_LENGTH: u64 = 40;
 
 /// Plays a user's action or a machine's fault. `None`: nothing suits the step.
 type Play = fn(&mut World, &mut Choice) -> Option<()>;
@@ -57,9 +57,9 @@ const SHARED_KINDS: &[(&str, u64, Play)] = &[
 const LAST_SHARED_KIND: (&str, u64, Play) = ("tend_orphans", 0, World::tend_orphans);
 
 /// The further kinds for the seeds that end in 600 to 699.
-const FURTHER_KINDS: &[(&str, u64, Play)] = &[
+const BATCH_AND_NAME_KINDS: &[(&str, u64, Play)] = &[
     ("batch", 20, World::batch),
-    ("certify", 12, World::certify),
+    ("certify", 12, World::add_certificate),
     ("move_forwards", 8, World::move_forwards),
 ];
 
@@ -81,7 +81,7 @@ const FENCING_KINDS: &[(&str, u64, Play)] = &[
 
 /// The further kinds for the seeds that end in 340 to 599.
 const MISLEADING_KINDS: &[(&str, u64, Play)] = &[
-    ("speak_sip", 0, World::speak_sip),
+    ("speak_sip", 0, World::enable_sip),
     ("drop_probes", 12, World::drop_probes),
     ("freeze_host", 16, World::freeze_host),
 ];
@@ -90,10 +90,10 @@ const MISLEADING_KINDS: &[(&str, u64, Play)] = &[
 const RETURN_KINDS: &[(&str, u64, Play)] = &[
     ("reinstall", 10, World::reinstall),
     ("renumber", 4, World::renumber),
-    ("tend_disks", 2, World::tend_disks),
+    ("tend_disks", 2, World::scrub_or_replace_disk),
     ("undelete", 10, World::undelete),
     ("purge", 2, World::purge),
-    ("undo_removal", 3, World::undo_removal),
+    ("undo_removal", 3, World::undo_customer_removal),
 ];
 
 /// The further kinds for the seeds that end in 200 to 299.
@@ -109,7 +109,7 @@ const UPDATE_KINDS: &[(&str, u64, Play)] = &[("update", 24, World::update)];
 /// The further kinds for the seeds that end in 100 to 199.
 const NEWER_KINDS: &[(&str, u64, Play)] = &[
     ("take_over_healthy", 12, World::take_over_healthy),
-    ("old_disk", 12, World::old_disk),
+    ("old_disk", 12, World::boot_with_old_disk),
 ];
 
 /// The further kinds for the seeds that end in 160 to 199, and 860 to 899.
@@ -183,7 +183,7 @@ fn kind_named(name: &str) -> Option<(&'static str, u64, Play)> {
     let all = [
         KINDS,
         SHARED_KINDS,
-        FURTHER_KINDS,
+        BATCH_AND_NAME_KINDS,
         FENCING_KINDS,
         MISLEADING_KINDS,
         RETURN_KINDS,
@@ -208,7 +208,7 @@ pub fn draw(seed: u64) -> Vec<Step> {
     let tables = [
         (KINDS, true),
         (SHARED_KINDS, is_shared),
-        (FURTHER_KINDS, (600..700).contains(&group)),
+        (BATCH_AND_NAME_KINDS, (600..700).contains(&group)),
         (FENCING_KINDS, has_agents(seed)),
         (MISLEADING_KINDS, is_misled),
         (RETURN_KINDS, matches!(group, 100..300 | 500..600 | 900..)),
@@ -281,7 +281,7 @@ pub fn draw(seed: u64) -> Vec<Step> {
         );
     }
     let short_pause_per_mille = prng.below(600);
-    for _ in 0..=LENGTH / 2 + prng.below(LENGTH) {
+    for _ in 0..=TYPICAL_LENGTH / 2 + prng.below(TYPICAL_LENGTH) {
         let pause = prng
             .chance_per_mille(short_pause_per_mille)
             .then(|| prng.below(24));
@@ -307,7 +307,7 @@ pub fn draw(seed: u64) -> Vec<Step> {
 }
 
 /// A sequence of these kinds, each played until nothing happens any more.
-pub fn in_order(kinds: &[&'static str], seed: u64) -> Vec<Step> {
+pub fn sequence_of(kinds: &[&'static str], seed: u64) -> Vec<Step> {
     let mut prng = Prng::new(seed);
     kinds
         .iter()
@@ -320,14 +320,14 @@ pub fn in_order(kinds: &[&'static str], seed: u64) -> Vec<Step> {
 }
 
 /// For each kind of step, a sequence that plays it a few times where it has something to do.
-pub fn every_step() -> impl Iterator<Item = Vec<Step>> {
+pub fn sequences_for_every_kind() -> impl Iterator<Item = Vec<Step>> {
     let fencing = FENCING_KINDS
         .iter()
         .filter(|(name, ..)| *name == "set_fence");
     KINDS
         .iter()
         .chain(SHARED_KINDS)
-        .chain(FURTHER_KINDS)
+        .chain(BATCH_AND_NAME_KINDS)
         .chain(RETURN_KINDS)
         .chain(UPDATE_KINDS)
         .chain(PORT_KINDS)
@@ -380,7 +380,7 @@ pub(super) struct Choice {
 
 impl Choice {
     /// Chooses by name, so that the choice stays the same when shrinking removes other candidates.
-    pub(super) fn among<T, K: Hash>(
+    pub(super) fn pick_by_key<T, K: Hash>(
         &mut self,
         candidates: impl IntoIterator<Item = T>,
         key: impl Fn(&T) -> K,
@@ -419,7 +419,7 @@ impl Choice {
             .state(side)
             .servers()
             .filter(|server| is_any || suits(server));
-        self.among(all, |server| server.profile.name.clone())
+        self.pick_by_key(all, |server| server.profile.name.clone())
             .cloned()
     }
 
@@ -440,7 +440,7 @@ impl Choice {
             .state(side)
             .points()
             .filter(|point| is_any || suits(point));
-        let example = self.among(all, |point| {
+        let example = self.pick_by_key(all, |point| {
             (point.profile.name.clone(), point.purpose.name())
         })?;
         let mut same_purpose = world
@@ -460,7 +460,7 @@ impl Choice {
     pub(super) fn host(&mut self, world: &World, suits: impl Fn(HostId) -> bool) -> Option<HostId> {
         let members = world.source.members();
         let is_any = self.chance_per_mille(200) || !members.iter().any(|host| suits(*host));
-        self.among(
+        self.pick_by_key(
             members.into_iter().filter(|host| is_any || suits(*host)),
             |host| host.get(),
         )
@@ -479,7 +479,7 @@ impl World {
         match pause {
             Some(half_seconds) => {
                 for _ in 0..half_seconds {
-                    self.pass();
+                    self.advance_one_step();
                 }
             }
             None if lines_before == self.judge.verdict.lines.len() => {}

@@ -21,10 +21,10 @@ use crate::servers::{STEP, users};
 pub(super) const CUSTOMERS: [&str; 2] = ["acme", "bolt"];
 /// The time without a log entry after which all work counts as done. It is longer than the pause
 /// between two starts.
-const QUIET: Duration = Duration::from_secs(17);
+const QUIET_PERIOD: Duration = Duration::from_secs(17);
 /// The time after a fault by which a failover, or the end of a stuck task, has begun.
 pub(super) const AFTERMATH: Duration = Duration::from_secs(36);
-/// The longest wait for [`QUIET`]. With jobs that run every minute, the logs may never be quiet.
+/// The longest wait for [`QUIET_PERIOD`]. With jobs that run every minute, the logs may never be quiet.
 const LONGEST_WAIT: Duration = Duration::from_secs(280);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -58,9 +58,9 @@ pub(super) struct World {
     pub(super) archive: Option<(Side, Manifest, Write)>,
     pub(super) judge: Judge,
     /// When a machine or a link last failed or came back.
-    pub(super) fault_at: Duration,
+    pub(super) last_fault_at: Duration,
     /// When an entry was last added to a log.
-    pub(super) entry_at: Duration,
+    pub(super) last_entry_at: Duration,
 }
 
 impl World {
@@ -74,17 +74,17 @@ impl World {
             repository: BTreeMap::new(),
             archive: None,
             judge: Judge::default(),
-            fault_at: Duration::ZERO,
-            entry_at: Duration::ZERO,
+            last_fault_at: Duration::ZERO,
+            last_entry_at: Duration::ZERO,
         };
         for _ in 0..16 {
-            world.pass();
+            world.advance_one_step();
         }
         for (side, network) in Side::BOTH
             .into_iter()
-            .filter_map(|side| Some((side, users::network()?)))
+            .filter_map(|side| Some((side, users::add_network_command()?)))
         {
-            drop(world.ask(side, "network add lan", network));
+            drop(world.submit_compute(side, "network add lan", network));
         }
         for name in CUSTOMERS {
             world.add_customer(name);
@@ -138,11 +138,11 @@ impl World {
             return None;
         }
         let engine = site.engines.get(&host)?;
-        Some(engine.view(&site.ceph, pool))
+        Some(engine.peek_store(&site.ceph, pool))
     }
 
     /// What a server's volume on a host holds.
-    pub(super) fn volume(&self, key: ServerKey, host: HostId) -> Option<Write> {
+    pub(super) fn volume_contents(&self, key: ServerKey, host: HostId) -> Option<Write> {
         let (side, id) = key;
         let logged_pool = self
             .server(key)
@@ -154,7 +154,7 @@ impl World {
     }
 
     /// What a recovery point in the log holds.
-    pub(super) fn contents(&self, side: Side, point: &RecoveryPoint) -> Option<Write> {
+    pub(super) fn point_contents(&self, side: Side, point: &RecoveryPoint) -> Option<Write> {
         if self.state(side).repository_of(point).is_some() {
             return self.repository.get(&point.id).copied();
         }
@@ -165,11 +165,11 @@ impl World {
 
     pub(super) fn has_disk(&self, side: Side, host: HostId) -> bool {
         let cluster = self.cluster(side);
-        cluster.is_member(host) && cluster.is(host, |machine| machine.power != Power::Gone)
+        cluster.is_member(host) && cluster.machine_matches(host, |machine| machine.power != Power::Gone)
     }
 
     /// Adds an action to the verdict. Any action discards the pending forecast.
-    pub(super) fn note(&mut self, line: &str) {
+    pub(super) fn log_action(&mut self, line: &str) {
         // A forecast is about a death after which nothing else happens.
         self.judge.plain.hung.clear();
         if self.judge.forecast.take().is_some() {
@@ -188,7 +188,7 @@ impl World {
     }
 
     /// Submits a user's command about servers. The error is the text of its refusal.
-    pub(super) fn ask(
+    pub(super) fn submit_compute(
         &mut self,
         side: Side,
         line: &str,
@@ -207,24 +207,24 @@ impl World {
         body: CommandBody,
     ) -> Result<(), String> {
         self.process_new_events();
-        let result = self.cluster_mut(side).ask(body);
+        let result = self.cluster_mut(side).submit_command(body);
         let refusal = result
             .as_ref()
             .err()
             .map(|reason| format!(" (refused: {reason})"))
             .unwrap_or_default();
-        self.note(&format!("{}{line}{refusal}", side.prefix()));
+        self.log_action(&format!("{}{line}{refusal}", side.prefix()));
         result
     }
 
     /// Lets half a second pass.
-    pub(super) fn pass(&mut self) {
+    pub(super) fn advance_one_step(&mut self) {
         self.now += STEP;
-        self.source.pass(self.now);
-        self.site.pass(self.now);
+        self.source.step_to(self.now);
+        self.site.step_to(self.now);
         self.serve_link();
         self.process_new_events();
-        self.watch();
+        self.check_every_step();
     }
 
     /// Lets time pass until nothing happens any more, and checks what must hold then.
@@ -232,15 +232,15 @@ impl World {
         let began = self.now;
         let end = self.now + LONGEST_WAIT;
         while self.now < end {
-            self.pass();
+            self.advance_one_step();
             // After a cold start, failovers wait for a late host.
             let state = self.source.state();
             let clock = self.source.clock().before(AFTERMATH);
             let is_awaited = state
                 .engine_hosts()
-                .any(|host| Some(clock) < state.awaited_until(host));
-            if self.entry_at.max(began) + QUIET <= self.now
-                && self.fault_at + AFTERMATH <= self.now
+                .any(|host| Some(clock) < state.cold_start_wait_until(host));
+            if self.last_entry_at.max(began) + QUIET_PERIOD <= self.now
+                && self.last_fault_at + AFTERMATH <= self.now
                 && !is_awaited
                 && !self.source.site.shells.values().any(Shell::is_sending)
             {

@@ -55,7 +55,7 @@ impl Writes {
     }
 
     /// Whether a volume or a snapshot that holds `last` has a write.
-    pub(super) fn has(&self, last: Write, write: Write) -> bool {
+    pub(super) fn includes(&self, last: Write, write: Write) -> bool {
         let parent = |candidate: &Write| {
             Some(
                 self.branches
@@ -70,20 +70,20 @@ impl Writes {
 
     /// Forgets the writes between `kept` and `newest`, since their disk is gone. `None`: the two
     /// are not of one branch.
-    pub(super) fn cut_back(&mut self, newest: Write, kept: Write) -> Option<()> {
+    pub(super) fn truncate_branch(&mut self, newest: Write, kept: Write) -> Option<()> {
         let branch = self.branches.get_mut(Self::branch_index_of(kept)?)?;
         (branch.newest == newest).then(|| branch.newest = kept)
     }
 
     /// The branches whose newest write must exist.
-    pub(super) fn owed(&self) -> impl Iterator<Item = &Branch> {
+    pub(super) fn unreleased_branches(&self) -> impl Iterator<Item = &Branch> {
         self.branches.iter().filter(|branch| !branch.is_released)
     }
 
     /// Releases the newest writes that `given_up` holds and `kept` does not. Returns whether there
     /// were any.
     pub(super) fn release(&mut self, given_up: &[Write], kept: &[Write]) -> bool {
-        let holds = |all: &[Write], write| all.iter().any(|last| self.has(*last, write));
+        let holds = |all: &[Write], write| all.iter().any(|last| self.includes(*last, write));
         let is_given_up = |branch: &Branch| {
             !branch.is_released && holds(given_up, branch.newest) && !holds(kept, branch.newest)
         };

@@ -17,29 +17,29 @@ use projections::feeds::provider::retry_after;
 use serde_json::Value;
 use tokio::time::timeout;
 
-use crate::fetch::{Fetcher, Reason, Target, read, redacted_url, text};
+use crate::fetch::{Fetcher, Reason, Target, read_body, redacted_url, header_text};
 
-const ANSWER_TIME: Duration = Duration::from_secs(30);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(30);
 const MAX_ANSWER_BYTES: usize = 256 << 10;
 
 #[derive(Clone)]
-pub(super) struct Link {
+pub(super) struct AcmeHttpClient {
     fetcher: Fetcher,
     /// The `Retry-After` of the last response. The library drops it from error responses.
-    wait: Arc<Mutex<Option<String>>>,
+    last_retry_after: Arc<Mutex<Option<String>>>,
 }
 
-impl Link {
+impl AcmeHttpClient {
     pub(super) fn new(fetcher: Fetcher) -> Self {
         Self {
             fetcher,
-            wait: Arc::default(),
+            last_retry_after: Arc::default(),
         }
     }
 
     pub(super) fn not_before(&self, now: Timestamp) -> Option<Timestamp> {
         retry_after(
-            self.wait
+            self.last_retry_after
                 .lock()
                 .unwrap_or_else(PoisonError::into_inner)
                 .as_ref()?,
@@ -48,13 +48,13 @@ impl Link {
     }
 
     /// Gets a JSON document that needs no account.
-    pub(super) async fn get(&self, url: &str) -> anyhow::Result<Value> {
+    pub(super) async fn get_json(&self, url: &str) -> anyhow::Result<Value> {
         let response = timeout(
-            ANSWER_TIME,
+            RESPONSE_TIMEOUT,
             self.fetch(Request::get(url).body(Full::default())?),
         )
         .await;
-        let (parts, body) = response.map_err(|_| Reason::Late(ANSWER_TIME))??;
+        let (parts, body) = response.map_err(|_| Reason::Late(RESPONSE_TIMEOUT))??;
         ensure!(
             parts.status.is_success(),
             "the server says {}",
@@ -72,7 +72,7 @@ impl Link {
             .send(&target, &self.fetcher.resolve(&target).await?, request)
             .await?;
         let (mut parts, body) = response.into_parts();
-        let retry_after_text = text(&parts.headers, &RETRY_AFTER);
+        let retry_after_text = header_text(&parts.headers, &RETRY_AFTER);
         // The library panics on a wait that overflows its clock, and on a `newNonce` that is not a
         // URL.
         if retry_after_text
@@ -82,8 +82,8 @@ impl Link {
         {
             parts.headers.remove(RETRY_AFTER);
         }
-        *self.wait.lock().unwrap_or_else(PoisonError::into_inner) = retry_after_text;
-        Ok((parts, read(Response::new(body), MAX_ANSWER_BYTES).await?))
+        *self.last_retry_after.lock().unwrap_or_else(PoisonError::into_inner) = retry_after_text;
+        Ok((parts, read_body(Response::new(body), MAX_ANSWER_BYTES).await?))
     }
 
     async fn exchange(
@@ -133,7 +133,7 @@ impl Link {
     }
 }
 
-impl HttpClient for Link {
+impl HttpClient for AcmeHttpClient {
     fn request(
         &self,
         request: Request<BodyWrapper<Bytes>>,
@@ -141,9 +141,9 @@ impl HttpClient for Link {
         let link = self.clone();
         let url = redacted_url(&request.uri().to_string());
         Box::pin(async move {
-            let answer = timeout(ANSWER_TIME, link.exchange(request)).await;
+            let answer = timeout(RESPONSE_TIMEOUT, link.exchange(request)).await;
             answer
-                .unwrap_or_else(|_| Err(Reason::Late(ANSWER_TIME).into()))
+                .unwrap_or_else(|_| Err(Reason::Late(RESPONSE_TIMEOUT).into()))
                 .map_err(|error| Error::Other(format!("ask {url}: {error}").into()))
         })
     }

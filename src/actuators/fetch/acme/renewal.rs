@@ -14,7 +14,7 @@ use x509_parser::extensions::ParsedExtension;
 use super::AcmeClient;
 
 /// The period in which the CA wants a certificate renewed.
-pub type Window = std::ops::Range<Timestamp>;
+pub type RenewalWindow = std::ops::Range<Timestamp>;
 
 /// The identifier by which the CA knows the first certificate of a PEM text.
 pub(super) fn identifier(pem: &[u8]) -> Option<CertificateIdentifier<'static>> {
@@ -36,8 +36,8 @@ pub(super) fn identifier(pem: &[u8]) -> Option<CertificateIdentifier<'static>> {
 
 impl AcmeClient {
     /// The window for the first certificate of a PEM text; `None` if the CA offers none.
-    pub async fn renewal_window(&self, pem: &[u8]) -> anyhow::Result<Option<Window>> {
-        let directory = self.link.get(&self.directory).await?;
+    pub async fn renewal_window(&self, pem: &[u8]) -> anyhow::Result<Option<RenewalWindow>> {
+        let directory = self.link.get_json(&self.directory).await?;
         let Some((url, certificate)) = directory
             .get("renewalInfo")
             .and_then(Value::as_str)
@@ -47,7 +47,7 @@ impl AcmeClient {
         };
         let answer = self
             .link
-            .get(&format!("{}/{certificate}", url.trim_end_matches('/')))
+            .get_json(&format!("{}/{certificate}", url.trim_end_matches('/')))
             .await?;
         let time = |path| {
             answer

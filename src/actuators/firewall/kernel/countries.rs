@@ -21,19 +21,19 @@ pub(super) struct Countries {
     held: BTreeSet<(SetId, Range)>,
     /// The count of other programs' changes at which `held` was accurate; `None` if it may be
     /// stale.
-    known_at: Option<u32>,
+    known_at_change_count: Option<u32>,
     /// The edits that lead from the held ranges to the desired ones. Removals precede additions,
     /// because ranges may overlap.
-    steps: VecDeque<Edit>,
+    pending_edits: VecDeque<Edit>,
 }
 
 impl Countries {
     /// Marks the kernel's contents as unknown.
     pub(super) fn invalidate(&mut self) {
-        self.known_at = None;
+        self.known_at_change_count = None;
     }
 
-    fn plan(&mut self) {
+    fn plan_edits(&mut self) {
         let edit = |(set, range): &(SetId, Range), want| Edit {
             set: *set,
             range: *range,
@@ -44,12 +44,12 @@ impl Countries {
             .difference(&self.wanted)
             .map(|range| edit(range, Want::Gone));
         let missing = self.wanted.difference(&self.held);
-        self.steps = removals
+        self.pending_edits = removals
             .chain(missing.map(|range| edit(range, Want::Added { timeout: None })))
             .collect();
     }
 
-    fn note(&mut self, edit: Edit, outcome: Outcome) {
+    fn record_outcome(&mut self, edit: Edit, outcome: Outcome) {
         match (edit.want, outcome) {
             // The range stays out. This is not expected, since the sets have room for any choice of
             // countries.
@@ -74,61 +74,61 @@ impl Kernel {
             (set, Range::spanning(first, last))
         };
         self.countries.wanted = ranges.map(range).collect();
-        self.countries.plan();
+        self.countries.plan_edits();
     }
 
     /// Reads the kernel's ranges back if they may have changed, and plans the remaining edits.
     pub(super) fn converge_countries(&mut self) -> Result<(), NetlinkError> {
-        let foreign_changes = self.netlink.foreign_changes()?;
-        if self.countries.known_at == Some(foreign_changes) {
+        let foreign_changes = self.netlink.foreign_change_count()?;
+        if self.countries.known_at_change_count == Some(foreign_changes) {
             return Ok(());
         }
         let table_ref = inspect::table_ref(&self.layout);
         let mut installed = BTreeSet::new();
         for set in Family::ALL.map(|family| SetId::new(List::Countries, family)) {
-            let ranges = inspect::ranges(&mut self.netlink, table_ref, set)?;
+            let ranges = inspect::list_ranges(&mut self.netlink, table_ref, set)?;
             installed.extend(ranges.into_iter().map(|range| (set, range)));
         }
         // If another program changes rules meanwhile, the next convergence notices it.
         self.countries.held = installed;
-        self.countries.known_at = Some(foreign_changes);
-        self.countries.plan();
+        self.countries.known_at_change_count = Some(foreign_changes);
+        self.countries.plan_edits();
         Ok(())
     }
 
     /// Loads a few more ranges into the kernel, and returns how many are left. Before the first
     /// convergence, it is unknown which ranges are missing.
     pub(in super::super) fn step_countries(&mut self) -> Result<usize, FirewallError> {
-        if self.countries.known_at.is_none() {
+        if self.countries.known_at_change_count.is_none() {
             return Ok(0);
         }
         let steps: Vec<Edit> = self
             .countries
-            .steps
-            .drain(..MAX_RANGES.min(self.countries.steps.len()))
+            .pending_edits
+            .drain(..MAX_RANGES.min(self.countries.pending_edits.len()))
             .collect();
         if steps.is_empty() {
-            return self.step_customer_countries();
+            return self.load_more_customer_countries();
         }
         let table_ref = inspect::table_ref(&self.layout);
-        match super::transaction::settle(&mut self.netlink, table_ref, &steps) {
+        match super::transaction::apply_edits(&mut self.netlink, table_ref, &steps) {
             Ok(outcomes) => {
                 for (step, outcome) in steps.into_iter().zip(outcomes) {
-                    self.countries.note(step, outcome);
+                    self.countries.record_outcome(step, outcome);
                 }
             }
             // Another program removed the table: the next convergence rebuilds everything.
             Err(TransactionError::NoSet(_)) => {
                 self.countries.invalidate();
-                self.countries.steps.clear();
+                self.countries.pending_edits.clear();
             }
             Err(error) => {
                 self.countries.invalidate();
                 return Err(FirewallError::Transaction(error));
             }
         }
-        match self.countries.steps.len() {
-            0 => self.step_customer_countries(),
+        match self.countries.pending_edits.len() {
+            0 => self.load_more_customer_countries(),
             left => Ok(left),
         }
     }

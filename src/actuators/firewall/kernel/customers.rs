@@ -9,7 +9,7 @@ use log_format::event::Country;
 use projections::plan::customers::CustomerRules;
 
 use super::super::contents::CountryNetworks;
-use super::super::customer_script::{self, CUSTOMERS, Chains, is_of_customers};
+use super::super::customer_script::{self, CUSTOMERS_CHAIN, Chains, is_of_customers};
 use super::super::ranges::{Range, Ranges};
 use super::super::script::Script;
 use super::super::sets::{Family, List, SetId};
@@ -30,7 +30,7 @@ pub(super) struct WantedCustomerRules {
     /// Whether the kernel is known to have no chains or sets of customers.
     is_clean: bool,
     /// Whether the rules have been set; until then those of a former run stay.
-    is_known: bool,
+    has_rules: bool,
 }
 
 /// The chains and sets of customers in the kernel.
@@ -44,7 +44,7 @@ impl WantedCustomerRules {
     pub(super) fn set_rules(&mut self, rules: &[CustomerRules]) {
         let mut v4 = Ranges::default();
         let mut v6 = Ranges::default();
-        for range in rules.iter().flat_map(CustomerRules::passing) {
+        for range in rules.iter().flat_map(CustomerRules::passing_sources) {
             let ranges = if range.first.is_ipv4() {
                 &mut v4
             } else {
@@ -54,10 +54,10 @@ impl WantedCustomerRules {
         }
         self.rules = rules.to_vec();
         self.passing = Passing { v4, v6 };
-        self.is_known = true;
+        self.has_rules = true;
     }
 
-    fn left(&self, country: Option<Country>) -> Option<usize> {
+    fn ranges_left_to_load(&self, country: Option<Country>) -> Option<usize> {
         Some(
             self.countries
                 .get(&country)?
@@ -74,7 +74,7 @@ impl Kernel {
         let chains = self.netlink.list(Verb::GetChain, table_ref, |chain| {
             parse::chain(table_ref.table, chain)
         })?;
-        Ok(chains.iter().any(|chain| chain.name == CUSTOMERS))
+        Ok(chains.iter().any(|chain| chain.name == CUSTOMERS_CHAIN))
     }
 
     pub(in super::super) fn set_customer_countries(
@@ -102,9 +102,9 @@ impl Kernel {
             .flatten();
         for (address, until) in blocked.map(|(address, until)| (address.to_canonical(), until)) {
             let is_wanted = Family::of(address) == family
-                && self.customers.passing.hold(address)
-                && !self.passing.hold(address);
-            if is_wanted && let Some(remaining) = super::timeout(until.since(now)) {
+                && self.customers.passing.contains(address)
+                && !self.passing.contains(address);
+            if is_wanted && let Some(remaining) = super::kernel_timeout(until.since(now)) {
                 let longest: &mut Option<_> =
                     wanted.entry(super::Single::new(address, 0)).or_default();
                 *longest = (*longest).max(Some(remaining));
@@ -116,7 +116,7 @@ impl Kernel {
     /// Writes the chains that differ, makes the sets that are missing, and removes the rest.
     pub(super) fn converge_customers(&mut self) -> Result<(), FirewallError> {
         let wants_none = self.customers.rules.is_empty() && self.customers.countries.is_empty();
-        if !self.customers.is_known || (wants_none && self.customers.is_clean) {
+        if !self.customers.has_rules || (wants_none && self.customers.is_clean) {
             return Ok(());
         }
         let installed = self
@@ -130,33 +130,33 @@ impl Kernel {
         self.customers
             .loaded
             .retain(|country, _| has_sets(*country));
-        let is_loaded = |country| self.customers.left(country) == Some(0);
+        let is_loaded = |country| self.customers.ranges_left_to_load(country) == Some(0);
         let chains = customer_script::chains(
             &self.customers.rules,
             &self.layout.traffic().block_ports,
             is_loaded,
         );
-        let script = self.changes_of_customers(&chains, &installed);
+        let script = self.customer_change_script(&chains, &installed);
         if !script.text().is_empty() {
             nft::run(script.text())?;
-            self.netlink.adopt_change();
+            self.netlink.count_change_as_own();
         }
         for country in self.customers.countries.keys() {
             self.customers.loaded.entry(*country).or_default();
         }
         // Some kernels release a chain only a moment after its last rule. The next convergence then
         // removes it.
-        let script = self.removals_of_customers(&chains, &installed);
+        let script = self.customer_removal_script(&chains, &installed);
         let is_removed = script.text().is_empty() || nft::run(script.text()).is_ok();
         if is_removed && !script.text().is_empty() {
-            self.netlink.adopt_change();
+            self.netlink.count_change_as_own();
         }
         self.customers.is_clean = wants_none && is_removed;
         Ok(())
     }
 
     /// Loads a few more ranges of the customers' countries; returns how many are left.
-    pub(super) fn step_customer_countries(&mut self) -> Result<usize, FirewallError> {
+    pub(super) fn load_more_customer_countries(&mut self) -> Result<usize, FirewallError> {
         let WantedCustomerRules {
             countries, loaded, ..
         } = &mut self.customers;
@@ -180,7 +180,7 @@ impl Kernel {
         }));
         let remaining =
             unloaded.map(|(_, rest, _)| rest.len()).sum::<usize>() + rest.len() - edits.len();
-        match transaction::settle(&mut self.netlink, inspect::table_ref(&self.layout), &edits) {
+        match transaction::apply_edits(&mut self.netlink, inspect::table_ref(&self.layout), &edits) {
             Ok(_) => *count += edits.len(),
             // Another program removed the table: the next convergence makes the sets again.
             Err(TransactionError::NoSet(_)) => {
@@ -226,9 +226,9 @@ impl Kernel {
     }
 
     /// Builds one transaction that adds and rewrites chains, and empties the unwanted ones.
-    fn changes_of_customers(&self, chains: &Chains, installed: &Installed) -> Script {
+    fn customer_change_script(&self, chains: &Chains, installed: &Installed) -> Script {
         let mut script = Script::new();
-        let table = self.table_text();
+        let table = self.qualified_table_name();
         let WantedCustomerRules {
             countries, loaded, ..
         } = &self.customers;
@@ -240,12 +240,12 @@ impl Kernel {
         {
             match installed.sets.contains(set.name()) {
                 true => script.line(format_args!("flush set {table} {}", set.name())),
-                false => script.set(&self.layout, set),
+                false => script.declare_set(&self.layout, set),
             }
         }
         let hashed = chains
             .iter()
-            .map(|(name, rules)| (name, rules, customer_script::hash(rules)));
+            .map(|(name, rules)| (name, rules, customer_script::rules_hash(rules)));
         let changed = Vec::from_iter(hashed.filter(|(name, rules, hash)| {
             let comments = installed.chains.get(*name);
             !comments.is_some_and(|comments| {
@@ -281,9 +281,9 @@ impl Kernel {
         script
     }
 
-    fn removals_of_customers(&self, chains: &Chains, installed: &Installed) -> Script {
+    fn customer_removal_script(&self, chains: &Chains, installed: &Installed) -> Script {
         let mut script = Script::new();
-        let table = self.table_text();
+        let table = self.qualified_table_name();
         for name in installed
             .chains
             .keys()
@@ -309,7 +309,7 @@ impl Kernel {
         script
     }
 
-    fn table_text(&self) -> String {
+    fn qualified_table_name(&self) -> String {
         format!(
             "{} {}",
             self.layout.family().name(),

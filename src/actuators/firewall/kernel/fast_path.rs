@@ -8,9 +8,9 @@ use ipnet::{IpNet, IpSubnets, Ipv4Subnets, Ipv6Subnets};
 use log_format::time::Timestamp;
 
 use super::super::DropCount;
-use super::super::ranges::{Range, Ranges, Single, address};
+use super::super::ranges::{Range, Ranges, Single, number_to_address};
 use super::super::script;
-use super::super::sets::{Family, Holds, List, SetId};
+use super::super::sets::{Family, ElementType, List, SetId};
 use super::super::transaction::{Edit, Outcome, Want};
 use super::Kernel;
 use crate::firewall::layout::Traffic;
@@ -38,14 +38,14 @@ impl Kernel {
         }
         let traffic = self.layout.traffic();
         for (Edit { set, range, want }, outcome) in edits.iter().zip(outcomes) {
-            let Some(reason) = reason(set.list) else {
+            let Some(reason) = drop_reason(set.list) else {
                 continue;
             };
-            let scope = scope(traffic, reason);
-            let address = address(set.family, range.first);
+            let scope = drop_scope(traffic, reason);
+            let address = number_to_address(set.family, range.first);
             match (*want, *outcome) {
                 (_, Outcome::Full) => {}
-                _ if reason == Reason::Soft && self.customers.passing.hold(address) => {}
+                _ if reason == Reason::Soft && self.customers.passing.contains(address) => {}
                 (Want::Gone, _) => self.fast_path.release(address, reason),
                 (Want::Added { timeout } | Want::Put { timeout }, _) => {
                     self.fast_path.hold(Hold {
@@ -57,7 +57,7 @@ impl Kernel {
                 }
             }
         }
-        if edits.iter().any(|edit| edit.set.holds() == Holds::Ranges) {
+        if edits.iter().any(|edit| edit.set.element_type() == ElementType::Ranges) {
             self.update_fast_path_networks();
         }
     }
@@ -79,15 +79,15 @@ impl Kernel {
         let traffic = self.layout.traffic();
         let holds = SetId::ALL
             .into_iter()
-            .filter_map(|set| Some((set, reason(set.list)?)))
+            .filter_map(|set| Some((set, drop_reason(set.list)?)))
             .flat_map(|(set, reason)| {
-                let scope = scope(traffic, reason);
+                let scope = drop_scope(traffic, reason);
                 mirror
                     .singles(set)
                     .filter_map(move |(Single { at, .. }, until)| {
-                        let lasts = left(until, now)?;
+                        let lasts = remaining_time(until, now)?;
                         Some(Hold {
-                            address: address(set.family, at),
+                            address: number_to_address(set.family, at),
                             reason,
                             scope,
                             lasts,
@@ -98,9 +98,9 @@ impl Kernel {
         // through.
         let passing = &self.customers.passing;
         self.fast_path.converge(
-            holds.filter(|hold| hold.reason != Reason::Soft || !passing.hold(hold.address)),
+            holds.filter(|hold| hold.reason != Reason::Soft || !passing.contains(hold.address)),
         );
-        self.fast_path.attach(&self.coverage.fast);
+        self.fast_path.attach(&self.coverage.fast_path_devices);
     }
 
     /// Copies the networks of the lists to the fast path.
@@ -108,7 +108,7 @@ impl Kernel {
         let of_both_families = |ranges: &dyn Fn(Family) -> Ranges| -> BTreeSet<IpNet> {
             Family::ALL
                 .into_iter()
-                .flat_map(|family| networks(&ranges(family), family))
+                .flat_map(|family| covering_networks(&ranges(family), family))
                 .collect()
         };
         let allowed = of_both_families(&|family| self.passing.family(family).clone());
@@ -132,7 +132,7 @@ impl Kernel {
     }
 
     /// Adds the fast path's drops to those of the set's nftables rule.
-    pub(super) fn with_fast_path(&self, count: DropCount) -> DropCount {
+    pub(super) fn add_fast_path_drops(&self, count: DropCount) -> DropCount {
         let set = SetId::ALL.into_iter().find(|set| set.name() == count.set);
         let fast_path_drops = set
             .map(|set| self.dropped_by_fast_path(set))
@@ -145,17 +145,17 @@ impl Kernel {
     }
 
     fn dropped_by_fast_path(&self, set: SetId) -> Dropped {
-        match (set.list, reason(set.list)) {
+        match (set.list, drop_reason(set.list)) {
             (List::DeniedNets, _) | (_, Some(_)) => self
                 .fast_path
-                .dropped(address(set.family, 0), reason(set.list)),
+                .drop_counts(number_to_address(set.family, 0), drop_reason(set.list)),
             (_, None) => Dropped::default(),
         }
     }
 }
 
 /// Which packets the fast path drops of an address that it holds for this reason.
-const fn scope(traffic: &Traffic, reason: Reason) -> Scope {
+const fn drop_scope(traffic: &Traffic, reason: Reason) -> Scope {
     let is_everything = match reason {
         Reason::Denied => true,
         Reason::Blocked | Reason::Provisional => traffic.block_ports.is_empty(),
@@ -170,7 +170,7 @@ const fn scope(traffic: &Traffic, reason: Reason) -> Scope {
 
 /// Why the fast path drops the addresses of a set; single ports, pairs, blocked networks and feeds
 /// are left to nftables.
-const fn reason(list: List) -> Option<Reason> {
+const fn drop_reason(list: List) -> Option<Reason> {
     match list {
         List::AllowedNets | List::DeniedNets | List::PortBlocks | List::Home | List::Countries => {
             None
@@ -190,7 +190,7 @@ const fn reason(list: List) -> Option<Reason> {
 }
 
 /// The remaining time of an element: `Some(None)` if it is permanent, `None` if it has ended.
-fn left(until: Timestamp, now: Timestamp) -> Option<Option<Duration>> {
+fn remaining_time(until: Timestamp, now: Timestamp) -> Option<Option<Duration>> {
     if until == Timestamp::MAX {
         return Some(None);
     }
@@ -200,7 +200,7 @@ fn left(until: Timestamp, now: Timestamp) -> Option<Option<Duration>> {
 }
 
 /// Converts ranges into the fewest networks that cover them.
-fn networks(ranges: &Ranges, family: Family) -> Vec<IpNet> {
+fn covering_networks(ranges: &Ranges, family: Family) -> Vec<IpNet> {
     let v4 = |number| Ipv4Addr::from_bits(u32::try_from(number).unwrap_or(u32::MAX));
     let subnets = |Range { first, last, .. }| match family {
         Family::V4 => IpSubnets::V4(Ipv4Subnets::new(v4(first), v4(last), 0)),

@@ -36,12 +36,12 @@ struct FeedLoad {
     from: Arc<Dropped>,
     to: Arc<Dropped>,
     /// The progress of comparing the old list with the new one, for each family.
-    v4: Compared,
-    v6: Compared,
+    v4: ComparePosition,
+    v6: ComparePosition,
 }
 
 #[derive(Debug, Default, Clone, Copy)]
-struct Compared {
+struct ComparePosition {
     from: usize,
     to: usize,
 }
@@ -49,7 +49,7 @@ struct Compared {
 impl Kernel {
     /// Notes the desired addresses of feeds. Networks come with the other changes; addresses with
     /// [`Kernel::load_feeds`].
-    pub(super) fn want_feeds(
+    pub(super) fn plan_feeds(
         &mut self,
         desired: &Desired,
         edits: &mut Vec<Edit>,
@@ -79,7 +79,7 @@ impl Kernel {
             .map(FeedLoad::samples)
             .unwrap_or_default();
         for sample in samples {
-            let is_there = self.netlink.has(table_ref, sample);
+            let is_there = self.netlink.has_element(table_ref, sample);
             if !is_there.map_err(FirewallError::netlink("look for addresses of feeds"))? {
                 self.feeds.load = None;
             }
@@ -151,11 +151,11 @@ impl Kernel {
 impl FeedLoad {
     /// The next chunk of differences: the removals and the additions of each family.
     fn next_chunk(&mut self) -> Vec<(SetId, Step, Vec<u128>)> {
-        let v4 = compare(&self.from.v4, &self.to.v4, &mut self.v4, CHUNK);
-        let remaining = CHUNK.saturating_sub(v4.gone.len() + v4.new.len());
-        let v6 = compare(&self.from.v6, &self.to.v6, &mut self.v6, remaining);
+        let v4 = next_differences(&self.from.v4, &self.to.v4, &mut self.v4, CHUNK);
+        let remaining = CHUNK.saturating_sub(v4.removed.len() + v4.new.len());
+        let v6 = next_differences(&self.from.v6, &self.to.v6, &mut self.v6, remaining);
         let of_both = [(Family::V4, v4), (Family::V6, v6)].into_iter();
-        let steps = of_both.flat_map(|(family, Difference { gone, new })| {
+        let steps = of_both.flat_map(|(family, Difference { removed: gone, new })| {
             let set = SetId::new(List::Feeds, family);
             [(set, Step::Remove, gone), (set, Step::Touch, new)]
         });
@@ -184,19 +184,19 @@ impl FeedLoad {
 
 #[derive(Debug, Default)]
 struct Difference {
-    gone: Vec<u128>,
+    removed: Vec<u128>,
     new: Vec<u128>,
 }
 
 /// Continues to compare two sorted lists, until a chunk's worth of addresses differ.
-fn compare<N: Copy + Ord + Into<u128>>(
+fn next_differences<N: Copy + Ord + Into<u128>>(
     from: &[N],
     to: &[N],
-    compared: &mut Compared,
+    compared: &mut ComparePosition,
     max_differences: usize,
 ) -> Difference {
     let mut difference = Difference::default();
-    while difference.gone.len() + difference.new.len() < max_differences {
+    while difference.removed.len() + difference.new.len() < max_differences {
         let old = from.get(compared.from);
         let new = to.get(compared.to);
         match (old, new) {
@@ -207,11 +207,11 @@ fn compare<N: Copy + Ord + Into<u128>>(
             }
             (Some(old), None) => {
                 compared.from += 1;
-                difference.gone.push((*old).into());
+                difference.removed.push((*old).into());
             }
             (Some(old), Some(new)) if old < new => {
                 compared.from += 1;
-                difference.gone.push((*old).into());
+                difference.removed.push((*old).into());
             }
             (Some(_) | None, Some(new)) => {
                 compared.to += 1;
@@ -230,13 +230,13 @@ mod tests {
     fn lists_are_compared_in_pieces() {
         let from = &[1_u32, 2, 4, 9][..];
         let to = &[2, 3, 4, 5, 6][..];
-        let mut compared = Compared::default();
+        let mut compared = ComparePosition::default();
         let mut gone = Vec::new();
         let mut new = Vec::new();
         for most in [1, 2, 1, 9] {
-            let difference = compare(from, to, &mut compared, most);
-            assert!(difference.gone.len() + difference.new.len() <= most);
-            gone.extend(difference.gone);
+            let difference = next_differences(from, to, &mut compared, most);
+            assert!(difference.removed.len() + difference.new.len() <= most);
+            gone.extend(difference.removed);
             new.extend(difference.new);
         }
         assert_eq!((gone, new), (vec![1, 9], vec![3, 5, 6]));

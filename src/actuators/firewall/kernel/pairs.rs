@@ -8,12 +8,12 @@ use projections::decide::{Closed, Pair};
 
 use super::super::ranges::Single;
 use super::super::sets::{Family, List, SetId};
-use super::{Batch, Intent, Kernel, timeout};
+use super::{Batch, Intent, Kernel, kernel_timeout};
 
 impl Kernel {
     /// Blocks a pair, unless its source is allowed.
     pub(super) fn plan_pair(&self, pair: Pair, lasts: Duration, batch: &mut Batch) {
-        if let Some((set, single)) = element(pair) {
+        if let Some((set, single)) = pair_element(pair) {
             self.plan_timed(set.list, pair.source, single, lasts, batch);
         }
     }
@@ -27,10 +27,10 @@ impl Kernel {
     ) -> BTreeMap<Single, Option<Duration>> {
         let blocked = pairs
             .iter()
-            .filter(|(pair, _)| !self.passing.hold(pair.source));
+            .filter(|(pair, _)| !self.passing.contains(pair.source));
         let wanted = blocked.filter_map(|(pair, until)| {
-            let (_, single) = element(*pair).filter(|(set_id, _)| *set_id == set)?;
-            Some((single, Some(timeout(until.since(now))?)))
+            let (_, single) = pair_element(*pair).filter(|(set_id, _)| *set_id == set)?;
+            Some((single, Some(kernel_timeout(until.since(now))?)))
         });
         wanted.collect()
     }
@@ -39,12 +39,12 @@ impl Kernel {
 impl Batch {
     pub(super) fn unblock_pair(&mut self, pair: Pair) {
         self.wanted
-            .extend(element(pair).map(|(set, single)| ((set, single.into()), Intent::Absent)));
+            .extend(pair_element(pair).map(|(set, single)| ((set, single.into()), Intent::Absent)));
     }
 }
 
 /// The set and the element of a pair; `None` if no packet can have both addresses.
-fn element(
+fn pair_element(
     Pair {
         source,
         victim,

@@ -6,7 +6,7 @@ use super::super::inspect::{self, Comparison, Owner};
 use super::super::links::links;
 use super::super::netlink::Netlink;
 use super::super::script::{Element, Script};
-use super::super::sets::{Holds, List, SetId};
+use super::super::sets::{ElementType, List, SetId};
 use super::super::wire::TableRef;
 use super::super::{FirewallError, NetlinkError, TableState, nft};
 use super::{Kernel, MIN_TIMEOUT};
@@ -17,16 +17,16 @@ const MAX_TRIES: u32 = 4;
 impl Kernel {
     /// Makes the table match the layout. What already matches is kept, including elements and
     /// counters.
-    pub(super) fn ensure(&mut self) -> Result<TableState, FirewallError> {
+    pub(super) fn ensure_table(&mut self) -> Result<TableState, FirewallError> {
         for _ in 1..MAX_TRIES {
             let former_coverage = self.coverage.clone();
-            match self.try_ensure() {
+            match self.try_ensure_table() {
                 // A device may have vanished between listing and hooking it.
                 Err(FirewallError::Nft(_)) if former_coverage != self.coverage => {}
                 ensured => return ensured,
             }
         }
-        self.try_ensure()
+        self.try_ensure_table()
     }
 
     /// Hooks into devices that have appeared since the last call, such as the port of a guest that
@@ -39,8 +39,8 @@ impl Kernel {
         if Coverage::of(&self.layout, &links) == self.coverage {
             return Ok(false);
         }
-        self.ensure()?;
-        self.fast_path.attach(&self.coverage.fast);
+        self.ensure_table()?;
+        self.fast_path.attach(&self.coverage.fast_path_devices);
         Ok(true)
     }
 
@@ -48,7 +48,7 @@ impl Kernel {
     pub(in super::super) fn is_intact(&mut self) -> Result<bool, FirewallError> {
         let links = links().map_err(FirewallError::Devices)?;
         let read_error = FirewallError::netlink("read the firewall's table");
-        if inspect::owner(&mut self.netlink, inspect::table_ref(&self.layout))
+        if inspect::table_owner(&mut self.netlink, inspect::table_ref(&self.layout))
             .map_err(read_error)?
             != Owner::Ours
         {
@@ -58,7 +58,7 @@ impl Kernel {
         Ok(installed.map_err(read_error)? == Comparison::Intact)
     }
 
-    fn try_ensure(&mut self) -> Result<TableState, FirewallError> {
+    fn try_ensure_table(&mut self) -> Result<TableState, FirewallError> {
         let links = links().map_err(FirewallError::Devices)?;
         self.coverage = Coverage::of(&self.layout, &links);
         let table_ref = inspect::table_ref(&self.layout);
@@ -67,8 +67,8 @@ impl Kernel {
             table: table_ref.table,
         };
         let read_error = FirewallError::netlink("read the firewall's table");
-        let owner = inspect::owner(&mut self.netlink, table_ref).map_err(read_error)?;
-        let other_family_owner = inspect::owner(&mut self.netlink, other_family_table).map_err(read_error)?;
+        let owner = inspect::table_owner(&mut self.netlink, table_ref).map_err(read_error)?;
+        let other_family_owner = inspect::table_owner(&mut self.netlink, other_family_table).map_err(read_error)?;
         let installed = match owner {
             Owner::Foreign => return Err(FirewallError::not_ours(table_ref)),
             Owner::Nobody => None,
@@ -90,7 +90,7 @@ impl Kernel {
         if keeps_sets {
             // The mirror of the sets stays valid, which matters because large sets take seconds to
             // read.
-            self.netlink.adopt_change();
+            self.netlink.count_change_as_own();
         }
         Ok(TableState::Rebuilt)
     }
@@ -132,7 +132,7 @@ impl Kernel {
                 .into_iter()
                 .filter(|set| set.list != List::Countries)
             {
-                script.elements(layout, set, &read_elements(netlink, copy_from, set)?);
+                script.add_elements(layout, set, &read_elements(netlink, copy_from, set)?);
             }
         }
         Ok(script)
@@ -145,8 +145,8 @@ fn read_elements(
     from: TableRef<'_>,
     set: SetId,
 ) -> Result<Vec<Element>, NetlinkError> {
-    if set.holds() == Holds::Ranges {
-        let ranges = inspect::ranges(netlink, from, set)?;
+    if set.element_type() == ElementType::Ranges {
+        let ranges = inspect::list_ranges(netlink, from, set)?;
         return Ok(ranges
             .into_iter()
             .map(|range| Element {
@@ -158,7 +158,7 @@ fn read_elements(
     if !set.is_mirrored() {
         return Ok(Vec::new()); // They are loaded again.
     }
-    let installed = inspect::singles(netlink, from, set)?;
+    let installed = inspect::list_singles(netlink, from, set)?;
     Ok(installed
         .into_iter()
         .filter(|(_, remaining)| remaining.is_none_or(|remaining| remaining >= MIN_TIMEOUT))

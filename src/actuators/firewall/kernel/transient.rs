@@ -11,8 +11,8 @@ use super::super::contents::{Change, Desired};
 use super::super::inspect;
 use super::super::ranges::Single;
 use super::super::sets::{Family, List, SetId};
-use super::super::{FirewallError, PROBE_LONGEST};
-use super::{Batch, Intent, Kernel, timeout};
+use super::super::{FirewallError, MAX_PROBE_DURATION};
+use super::{Batch, Intent, Kernel, kernel_timeout};
 
 /// The address and the port that a probe comes from.
 type ProbeSource = (IpAddr, u16);
@@ -27,7 +27,7 @@ impl Kernel {
                 continue;
             };
             let elements =
-                inspect::singles(&mut self.netlink, inspect::table_ref(&self.layout), set);
+                inspect::list_singles(&mut self.netlink, inspect::table_ref(&self.layout), set);
             if !elements.map_err(read_error)?.is_empty() {
                 awake.insert(list);
             }
@@ -35,13 +35,13 @@ impl Kernel {
         if self.has_customer_chains().map_err(read_error)? {
             awake.insert(List::PartlyBlocked);
         }
-        self.layout = self.layout.clone().with_awake(awake);
+        self.layout = self.layout.clone().with_awake_lists(awake);
         Ok(())
     }
 
     /// Installs the rules of the nearly always empty lists that these changes add to.
-    pub(super) fn wake_for(&mut self, changes: &[Change]) -> Result<(), FirewallError> {
-        let mut awake = self.layout.awake().clone();
+    pub(super) fn install_rules_for(&mut self, changes: &[Change]) -> Result<(), FirewallError> {
+        let mut awake = self.layout.awake_lists().clone();
         if changes
             .iter()
             .any(|change| matches!(change, Change::Probe { .. }))
@@ -87,9 +87,9 @@ impl Kernel {
     }
 
     fn set_awake_lists(&mut self, awake: BTreeSet<List>) -> Result<(), FirewallError> {
-        if awake != *self.layout.awake() {
-            self.layout = self.layout.clone().with_awake(awake);
-            self.ensure()?;
+        if awake != *self.layout.awake_lists() {
+            self.layout = self.layout.clone().with_awake_lists(awake);
+            self.ensure_table()?;
         }
         Ok(())
     }
@@ -98,7 +98,7 @@ impl Kernel {
 impl Batch {
     /// Drops what a source port sends, for some seconds.
     pub(super) fn probe(&mut self, source: ProbeSource, lasts: Duration) {
-        if let Some(timeout) = timeout(lasts.min(PROBE_LONGEST)) {
+        if let Some(timeout) = kernel_timeout(lasts.min(MAX_PROBE_DURATION)) {
             self.wanted.insert(
                 probe(source),
                 Intent::Held {
@@ -114,7 +114,7 @@ impl Batch {
 
     /// Rate-limits unknown sources at an address.
     pub(super) fn rate_limit(&mut self, address: IpAddr, lasts: Duration) {
-        if let Some(timeout) = timeout(lasts) {
+        if let Some(timeout) = kernel_timeout(lasts) {
             self.edit(
                 List::Flooded,
                 address.to_canonical(),
@@ -136,7 +136,7 @@ fn probe(source: ProbeSource) -> (SetId, super::Range) {
 }
 
 /// The flooded addresses of a family, each with its remaining time.
-pub(super) fn flooded(
+pub(super) fn wanted_flooded(
     family: Family,
     flooded: &BTreeMap<IpAddr, Timestamp>,
     now: Timestamp,
@@ -147,7 +147,7 @@ pub(super) fn flooded(
     canonical
         .filter(|(address, _)| Family::of(*address) == family)
         .filter_map(|(address, until)| {
-            Some((Single::new(address, 0), Some(timeout(until.since(now))?)))
+            Some((Single::new(address, 0), Some(kernel_timeout(until.since(now))?)))
         })
         .collect()
 }

@@ -7,8 +7,8 @@
 use log_format::time::Timestamp;
 
 use super::super::layout::DeviceName;
-use super::super::ranges::address;
-use super::super::script::{Script, TRANSLATED};
+use super::super::ranges::number_to_address;
+use super::super::script::{Script, NAT_CHAIN};
 use super::super::sets::{Family, List, SetId};
 use super::super::wire::Verb;
 use super::super::{FirewallError, inspect, nft, parse};
@@ -16,15 +16,15 @@ use super::Kernel;
 
 impl Kernel {
     /// Writes the chain if new blocks need it.
-    pub(super) fn follow_translated(&mut self, now: Timestamp) {
-        let bridges = self.translating_bridges(now);
-        if !bridges.is_empty() || !self.translated.is_empty() {
-            self.write_translated(&bridges);
+    pub(super) fn update_nat_chain(&mut self, now: Timestamp) {
+        let bridges = self.nat_bridges(now);
+        if !bridges.is_empty() || !self.translated_script.is_empty() {
+            self.write_nat_chain(&bridges);
         }
     }
 
     /// Removes a chain that is no longer needed, and restores one that is missing.
-    pub(super) fn converge_translated(&mut self, now: Timestamp) -> Result<(), FirewallError> {
+    pub(super) fn converge_nat_chain(&mut self, now: Timestamp) -> Result<(), FirewallError> {
         let table_ref = inspect::table_ref(&self.layout);
         let chains = self.netlink.list(Verb::GetChain, table_ref, |chain| {
             parse::chain(table_ref.table, chain)
@@ -32,18 +32,18 @@ impl Kernel {
         let chains = chains.map_err(FirewallError::netlink("read the firewall's table"))?;
         let hooked_devices = chains
             .into_iter()
-            .find(|chain| chain.name == TRANSLATED)
+            .find(|chain| chain.name == NAT_CHAIN)
             .map(|chain| chain.devices);
-        let bridges = self.translating_bridges(now);
+        let bridges = self.nat_bridges(now);
         let wanted = || bridges.iter().map(DeviceName::get);
         if hooked_devices
             .as_ref()
             .is_none_or(|devices| !devices.iter().map(String::as_str).eq(wanted()))
         {
-            self.translated.clear();
+            self.translated_script.clear();
         }
         if hooked_devices.is_some() || !bridges.is_empty() {
-            self.write_translated(&bridges);
+            self.write_nat_chain(&bridges);
         }
         Ok(())
     }
@@ -51,33 +51,33 @@ impl Kernel {
     /// The bridges that need the chain; none while nothing is blocked at a system. The chain
     /// ignores the rules of customers, so it is also left out while one of them lets such a source
     /// through.
-    fn translating_bridges(&self, now: Timestamp) -> Vec<DeviceName> {
-        if self.coverage.inner.is_empty() {
+    fn nat_bridges(&self, now: Timestamp) -> Vec<DeviceName> {
+        if self.coverage.routed_bridges.is_empty() {
             return Vec::new();
         }
         let sets = [List::SystemPorts, List::AroundPhones].map(|list| SetId::new(list, Family::V4));
         let blocks = sets.into_iter().flat_map(|set| self.mirror.singles(set));
         let live = blocks.filter(|(_, until)| now < *until);
-        let sources = Vec::from_iter(live.map(|(single, _)| address(Family::V4, single.at)));
+        let sources = Vec::from_iter(live.map(|(single, _)| number_to_address(Family::V4, single.at)));
         if sources.is_empty()
             || sources
                 .iter()
-                .any(|source| self.customers.passing.hold(*source))
+                .any(|source| self.customers.passing.contains(*source))
         {
             return Vec::new();
         }
-        self.coverage.inner.clone()
+        self.coverage.routed_bridges.clone()
     }
 
-    fn write_translated(&mut self, bridges: &[DeviceName]) {
+    fn write_nat_chain(&mut self, bridges: &[DeviceName]) {
         let mut script = Script::new();
         script.translated(&self.layout, bridges);
-        if self.translated == script.text() {
+        if self.translated_script == script.text() {
             return;
         }
-        script.text().clone_into(&mut self.translated);
+        script.text().clone_into(&mut self.translated_script);
         if nft::run(script.text()).is_ok() {
-            self.netlink.adopt_change();
+            self.netlink.count_change_as_own();
         }
     }
 }

@@ -12,7 +12,7 @@ const TABLE_REF: TableRef<'_> = TableRef {
     table: "palisade",
 };
 
-fn check(write: impl FnOnce(&mut Encoder), expected: &str) {
+fn assert_encodes_to(write: impl FnOnce(&mut Encoder), expected: &str) {
     let mut encoder = Encoder::default();
     write(&mut encoder);
     let words: Vec<String> = encoder
@@ -42,7 +42,7 @@ fn single(address: &str) -> Range {
 
 #[test]
 fn a_transaction_is_opened_and_committed() {
-    check(
+    assert_encodes_to(
         |encoder| {
             encoder.begin_batch(7);
             encoder.end_batch(8);
@@ -59,8 +59,8 @@ fn a_block_is_added_with_its_time() {
         single("192.0.2.1"),
         Some(Duration::from_secs(60)),
     );
-    check(
-        |encoder| encoder.element(TABLE_REF, step, 9, Answer::Acknowledge),
+    assert_encodes_to(
+        |encoder| encoder.change_element(TABLE_REF, step, 9, Answer::Acknowledge),
         "54000000 0c0a0506 09000000 00000000            # length 84, NEWSETELEM, request + ack + excl + create
          05000000                                       # netdev
          0d000100 70616c69 73616465 00000000            # table palisade
@@ -78,8 +78,8 @@ fn a_block_is_removed_by_its_address_alone() {
         range: single("2001:db8::1"),
         step: Step::Remove,
     };
-    check(
-        |encoder| encoder.element(TABLE_REF, step, 1, Answer::None),
+    assert_encodes_to(
+        |encoder| encoder.change_element(TABLE_REF, step, 1, Answer::None),
         "50000000 0e0a0100 01000000 00000000            # length 80, DELSETELEM, request
          05000000                                       # netdev
          0d000100 70616c69 73616465 00000000            # table palisade
@@ -97,8 +97,8 @@ fn a_touch_names_no_time_and_is_not_exclusive() {
         range: single("192.0.2.1"),
         step: Step::Touch,
     };
-    check(
-        |encoder| encoder.element(TABLE_REF, step, 1, Answer::None),
+    assert_encodes_to(
+        |encoder| encoder.change_element(TABLE_REF, step, 1, Answer::None),
         "44000000 0c0a0104 01000000 00000000            # length 68, NEWSETELEM, request + create
          05000000                                       # netdev
          0d000100 70616c69 73616465 00000000            # table palisade
@@ -109,7 +109,7 @@ fn a_touch_names_no_time_and_is_not_exclusive() {
 
 #[test]
 fn the_generation_is_asked_for_without_a_table() {
-    check(
+    assert_encodes_to(
         |encoder| encoder.get_generation(2),
         "14000000 100a0500 02000000 00000000            # length 20, GETGEN, request + ack
          00000000",
@@ -118,7 +118,7 @@ fn the_generation_is_asked_for_without_a_table() {
 
 #[test]
 fn the_largest_transaction_fits_into_one_sending() {
-    const SENDING: usize = 212_992 - 32;
+    const MAX_SEND_BYTES: usize = 212_992 - 32;
     let table = "t".repeat(32);
     let table_ref = TableRef {
         family: TableFamily::Netdev,
@@ -140,12 +140,12 @@ fn the_largest_transaction_fits_into_one_sending() {
                 range: single("2001:db8::1"),
                 step,
             };
-            encoder.element(table_ref, step, 0, Answer::None);
+            encoder.change_element(table_ref, step, 0, Answer::None);
         }
     }
     encoder.end_batch(0);
     assert!(
-        encoder.bytes().len() <= SENDING,
+        encoder.bytes().len() <= MAX_SEND_BYTES,
         "{}",
         encoder.bytes().len()
     );
@@ -158,8 +158,8 @@ fn a_network_is_two_ends_in_one_message() {
         Range::between(0x0a00_0000, 0x0aff_ffff),
         None,
     );
-    check(
-        |encoder| encoder.element(TABLE_REF, step, 1, Answer::None),
+    assert_encodes_to(
+        |encoder| encoder.change_element(TABLE_REF, step, 1, Answer::None),
         "64000000 0c0a0106 01000000 00000000            # length 100, NEWSETELEM
          05000000                                       # netdev
          0d000100 70616c69 73616465 00000000            # table palisade
@@ -173,7 +173,7 @@ fn a_network_is_two_ends_in_one_message() {
 
 #[test]
 fn a_listing_names_its_table_and_set() {
-    check(
+    assert_encodes_to(
         |encoder| encoder.dump_elements(TABLE_REF, "soft4", 3),
         "30000000 0d0a0103 03000000 00000000            # length 48, GETSETELEM, request + dump
          05000000                                       # netdev
@@ -184,7 +184,7 @@ fn a_listing_names_its_table_and_set() {
 
 #[test]
 fn counters_are_asked_for_by_their_type() {
-    check(
+    assert_encodes_to(
         |encoder| encoder.dump(Verb::GetObject, TABLE_REF, 3),
         "2c000000 130a0103 03000000 00000000            # length 44, GETOBJ, request + dump
          05000000                                       # netdev
@@ -195,7 +195,7 @@ fn counters_are_asked_for_by_their_type() {
 
 #[test]
 fn a_table_is_deleted_by_its_name() {
-    check(
+    assert_encodes_to(
         |encoder| encoder.delete_table(TABLE_REF, 3),
         "24000000 020a0500 03000000 00000000            # length 36, DELTABLE, request + ack
          05000000                                       # netdev

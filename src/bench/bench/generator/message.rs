@@ -3,11 +3,11 @@
 use std::io::{self, Write};
 use std::net::Ipv4Addr;
 
-use super::{Due, Random, Step, Variant};
+use super::{DueMessage, Random, Step, Variant};
 
 /// 198.51.100.10.
 const PBX: u32 = 0xC633_640A;
-const SIP: u16 = 5060;
+const SIP_PORT: u16 = 5060;
 
 const PHONES: [&str; 6] = [
     "Yealink SIP-T46S 66.86.0.15",
@@ -29,7 +29,7 @@ const TOOLS: [&str; 8] = [
 ];
 
 /// The user agent of the client in this exchange.
-pub(super) fn agent(due: &Due) -> &'static str {
+pub(super) fn user_agent(due: &DueMessage) -> &'static str {
     let pick = |names: &'static [&'static str], number: u64| {
         let index = usize::try_from(number).unwrap_or(0) % names.len();
         names.get(index).copied().unwrap_or_default()
@@ -58,7 +58,7 @@ impl Writer {
     }
 
     /// A record of the capture: its header, the frame, the message.
-    pub(super) fn record(&mut self, due: &Due, position: u64, at: u64) -> io::Result<&[u8]> {
+    pub(super) fn record(&mut self, due: &DueMessage, position: u64, at: u64) -> io::Result<&[u8]> {
         let fields = MessageFields::new(due, position, self.phones);
         self.text.clear();
         fields.write(&mut self.text)?;
@@ -71,14 +71,14 @@ impl Writer {
         let length = low_32_bits(42 + self.text.len() as u64).to_le_bytes();
         self.record.extend_from_slice(&length);
         self.record.extend_from_slice(&length);
-        frame(&fields, position, &self.text, &mut self.record);
+        write_frame(&fields, position, &self.text, &mut self.record);
         Ok(&self.record)
     }
 }
 
 /// Contents of a message.
 struct MessageFields<'a> {
-    due: &'a Due,
+    due: &'a DueMessage,
     client: Ipv4Addr,
     port: u16,
     method: &'static str,
@@ -94,7 +94,7 @@ struct MessageFields<'a> {
 }
 
 impl<'a> MessageFields<'a> {
-    fn new(due: &'a Due, position: u64, phones: u64) -> Self {
+    fn new(due: &'a DueMessage, position: u64, phones: u64) -> Self {
         let is_attack = due.step.is_attack();
         let phone = due.id & 0xff_ffff;
         // The token is the same for the request and the answer of one transaction.
@@ -125,16 +125,16 @@ impl<'a> MessageFields<'a> {
             due.cseq
         };
         let port = match (is_attack, due.client >> 16) {
-            (true, _) => SIP + low_16_bits(due.id % 20),
+            (true, _) => SIP_PORT + low_16_bits(due.id % 20),
             (false, 0x0A02) => 20_000 + low_16_bits(phone % 50),
-            (false, _) => SIP,
+            (false, _) => SIP_PORT,
         };
         Self {
             due,
             client: Ipv4Addr::from_bits(due.client),
             port,
             method: method(due.step),
-            agent: agent(due),
+            agent: user_agent(due),
             user: 1_000 + user,
             callee: 1_000 + phone.wrapping_mul(7_919) % phones,
             branch,
@@ -376,7 +376,7 @@ fn method(step: Step) -> &'static str {
 }
 
 /// Wraps a message in Ethernet, IPv4 and UDP, with correct checksums.
-fn frame(fields: &MessageFields<'_>, position: u64, text: &[u8], out: &mut Vec<u8>) {
+fn write_frame(fields: &MessageFields<'_>, position: u64, text: &[u8], out: &mut Vec<u8>) {
     const ETHERNET_IPV4: [u8; 2] = [8, 0];
     let [_, second, third, fourth] = fields.due.client.to_be_bytes();
     let client_mac = [2, 0, second, third, fourth, 1];
@@ -385,11 +385,11 @@ fn frame(fields: &MessageFields<'_>, position: u64, text: &[u8], out: &mut Vec<u
     let (source, target, ports) = if is_request {
         out.extend_from_slice(&server_mac);
         out.extend_from_slice(&client_mac);
-        (fields.due.client, PBX, (fields.port, SIP))
+        (fields.due.client, PBX, (fields.port, SIP_PORT))
     } else {
         out.extend_from_slice(&client_mac);
         out.extend_from_slice(&server_mac);
-        (PBX, fields.due.client, (SIP, fields.port))
+        (PBX, fields.due.client, (SIP_PORT, fields.port))
     };
     out.extend_from_slice(&ETHERNET_IPV4);
     let length = text.len() as u64;
@@ -400,14 +400,14 @@ fn frame(fields: &MessageFields<'_>, position: u64, text: &[u8], out: &mut Vec<u
     ip.extend_from_slice(&identification);
     ip.extend_from_slice(&[0x40, 0, 64, 17]);
     let addresses = [source.to_be_bytes(), target.to_be_bytes()].concat();
-    let checksum = folded(sum(&ip) + sum(&addresses)).to_be_bytes();
+    let checksum = fold_checksum(sum_of_words(&ip) + sum_of_words(&addresses)).to_be_bytes();
     ip.extend_from_slice(&checksum);
     ip.extend_from_slice(&addresses);
     out.extend_from_slice(&ip);
     let udp_length = 8 + length;
-    let pseudo_header = sum(&addresses) + 17 + udp_length;
+    let pseudo_header = sum_of_words(&addresses) + 17 + udp_length;
     let udp = u64::from(ports.0) + u64::from(ports.1) + udp_length;
-    let checksum = match folded(pseudo_header + udp + sum(text)) {
+    let checksum = match fold_checksum(pseudo_header + udp + sum_of_words(text)) {
         0 => u16::MAX,
         checksum => checksum,
     };
@@ -427,7 +427,7 @@ fn low_16_bits(number: u64) -> u16 {
     u16::try_from(number & 0xffff).unwrap_or(0)
 }
 
-fn sum(bytes: &[u8]) -> u64 {
+fn sum_of_words(bytes: &[u8]) -> u64 {
     let (pairs, rest) = bytes.as_chunks::<2>();
     let odd = rest.first().map_or(0, |byte| u64::from(*byte) << 8);
     pairs
@@ -437,7 +437,7 @@ fn sum(bytes: &[u8]) -> u64 {
         + odd
 }
 
-fn folded(mut sum: u64) -> u16 {
+fn fold_checksum(mut sum: u64) -> u16 {
     while sum >> 16 != 0 {
         sum = (sum & 0xffff) + (sum >> 16);
     }

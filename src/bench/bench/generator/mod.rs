@@ -29,7 +29,7 @@ pub(crate) const FILE_HEADER: [u8; 24] = [
     0xd4, 0xc3, 0xb2, 0xa1, 2, 0, 4, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xff, 0, 0, 1, 0, 0, 0,
 ];
 /// When the capture begins, in microseconds.
-const BEGIN: u64 = 1_700_000_000_000_000;
+const BEGIN_MICROS: u64 = 1_700_000_000_000_000;
 /// Phones behind an office's address.
 const PHONES_PER_OFFICE: u64 = 50;
 /// Attackers from this number on stop after nine guesses.
@@ -118,7 +118,7 @@ enum Variant {
 
 /// A message that is due.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-struct Due {
+struct DueMessage {
     step: Step,
     variant: Variant,
     /// The phone's or attacker's address.
@@ -136,7 +136,7 @@ struct Due {
 struct QueueKey {
     at: u64,
     number: u64,
-    due: Due,
+    due: DueMessage,
 }
 
 impl Ord for QueueKey {
@@ -207,7 +207,7 @@ impl Generator {
         for id in (0..settings.attackers).filter(|id| id % 10 == 9) {
             let at = generator.random.below(generator.packets_in(7_000_000));
             let client = attacker_address(id);
-            let due = Due {
+            let due = DueMessage {
                 step: Step::Guess,
                 variant: Variant::Slow,
                 client,
@@ -217,14 +217,14 @@ impl Generator {
             };
             generator.push(at, due);
         }
-        for number in 0..generator.wrong_passwords() {
+        for number in 0..generator.wrong_password_count() {
             let id = settings.phones.saturating_sub(1 + number);
             let at = generator.random.below(generator.packets_in(30_000_000));
             let step = Step::RegisterAgain;
             let variant = Variant::WrongPassword;
             generator.push(
                 at,
-                Due {
+                DueMessage {
                     step,
                     variant,
                     client: generator.phone_address(id),
@@ -249,11 +249,11 @@ impl Generator {
             }
             Some(_) | None => None,
         };
-        let due = due.unwrap_or_else(|| self.conversation(position));
-        self.follow(&due, position);
+        let due = due.unwrap_or_else(|| self.start_conversation(position));
+        self.queue_follow_ups(&due, position);
         self.attack_packets += u64::from(due.step.is_attack());
-        self.note(&due, position);
-        let at = self.time(position);
+        self.record_truth(&due, position);
+        let at = self.micros_at(position);
         self.made += 1;
         self.writer.record(&due, position, at).map(Some)
     }
@@ -264,8 +264,8 @@ impl Generator {
     }
 
     /// When a record was captured, in microseconds.
-    pub(crate) fn time(&self, position: u64) -> u64 {
-        BEGIN + position * 1_000_000 / self.settings.per_second
+    pub(crate) fn micros_at(&self, position: u64) -> u64 {
+        BEGIN_MICROS + position * 1_000_000 / self.settings.per_second
     }
 
     /// The number of packets in `micros` microseconds.
@@ -273,7 +273,7 @@ impl Generator {
         micros * self.settings.per_second / 1_000_000
     }
 
-    fn wrong_passwords(&self) -> u64 {
+    fn wrong_password_count(&self) -> u64 {
         (self.settings.phones / 500).max(1)
     }
 
@@ -286,7 +286,7 @@ impl Generator {
         }
     }
 
-    fn push(&mut self, at: u64, due: Due) {
+    fn push(&mut self, at: u64, due: DueMessage) {
         self.queued_count += 1;
         self.queue.push(Reverse(QueueKey {
             at,
@@ -296,14 +296,14 @@ impl Generator {
     }
 
     /// Starts a conversation: an attack if attacks have less than their share.
-    fn conversation(&mut self, position: u64) -> Due {
+    fn start_conversation(&mut self, position: u64) -> DueMessage {
         let (id, client, step) =
             if self.attack_packets * 100 < self.settings.attack_percent * position {
-                self.attack(position)
+                self.pick_attack(position)
             } else {
-                self.honest()
+                self.pick_phone_request()
             };
-        Due {
+        DueMessage {
             step,
             variant: Variant::Usual,
             client,
@@ -313,7 +313,7 @@ impl Generator {
         }
     }
 
-    fn attack(&mut self, position: u64) -> (u64, u32, Step) {
+    fn pick_attack(&mut self, position: u64) -> (u64, u32, Step) {
         let is_nine_guess_attacker = self.random.below(400) == 0;
         if is_nine_guess_attacker
             && let Some((number, left)) = (FIRST_NINE_GUESS_ATTACKER..)
@@ -346,10 +346,10 @@ impl Generator {
         (id, attacker_address(id), step)
     }
 
-    fn honest(&mut self) -> (u64, u32, Step) {
+    fn pick_phone_request(&mut self) -> (u64, u32, Step) {
         let phone = self
             .random
-            .below(self.settings.phones - self.wrong_passwords());
+            .below(self.settings.phones - self.wrong_password_count());
         let address = self.phone_address(phone);
         match self.random.below(100) {
             0..=54 => (phone, address, Step::Register),
@@ -362,8 +362,8 @@ impl Generator {
     }
 
     /// Queues the messages that follow this one.
-    fn follow(&mut self, due: &Due, position: u64) {
-        let next = |step, cseq| Due {
+    fn queue_follow_ups(&mut self, due: &DueMessage, position: u64) {
+        let next = |step, cseq| DueMessage {
             step,
             cseq,
             after: position,
@@ -371,10 +371,10 @@ impl Generator {
             ..*due
         };
         match due.step {
-            Step::Register => self.answer(position, next(Step::RegisterChallenge, 1)),
-            Step::RegisterChallenge => self.ask(position, next(Step::RegisterAgain, 2)),
+            Step::Register => self.queue_server_message(position, next(Step::RegisterChallenge, 1)),
+            Step::RegisterChallenge => self.queue_client_message(position, next(Step::RegisterAgain, 2)),
             Step::RegisterAgain => {
-                let at = self.server(position);
+                let at = self.draw_server_position(position);
                 let is_stale = self.random.below(20) == 0;
                 let step = match (due.variant, is_stale) {
                     (Variant::WrongPassword, _) => Step::RegisterRefused,
@@ -383,7 +383,7 @@ impl Generator {
                 };
                 self.push(
                     at,
-                    Due {
+                    DueMessage {
                         step,
                         cseq: 2,
                         after: position,
@@ -391,10 +391,10 @@ impl Generator {
                     },
                 );
             }
-            Step::RegisterStale => self.ask(position, next(Step::RegisterThird, 3)),
-            Step::RegisterThird => self.answer(position, next(Step::RegisterOk, 3)),
+            Step::RegisterStale => self.queue_client_message(position, next(Step::RegisterThird, 3)),
+            Step::RegisterThird => self.queue_server_message(position, next(Step::RegisterOk, 3)),
             Step::RegisterRefused => {
-                let again = Due {
+                let again = DueMessage {
                     step: Step::RegisterAgain,
                     cseq: due.cseq + 1,
                     after: position,
@@ -402,20 +402,20 @@ impl Generator {
                 };
                 self.push(position + self.packets_in(30_000_000), again);
             }
-            Step::Options => self.answer(position, next(Step::OptionsOk, 1)),
-            Step::Invite => self.answer(position, next(Step::InviteChallenge, 1)),
+            Step::Options => self.queue_server_message(position, next(Step::OptionsOk, 1)),
+            Step::Invite => self.queue_server_message(position, next(Step::InviteChallenge, 1)),
             Step::InviteChallenge => {
-                let at = self.client(position);
+                let at = self.draw_client_position(position);
                 self.push(at, next(Step::AckChallenge, 1));
                 self.push(at + 1, next(Step::InviteAgain, 2));
             }
-            Step::InviteAgain => self.ring(due, position),
-            Step::InviteOk => self.talk(due, position),
-            Step::Bye => self.answer(position, next(Step::ByeOk, 3)),
+            Step::InviteAgain => self.queue_ringing(due, position),
+            Step::InviteOk => self.queue_ack_and_bye(due, position),
+            Step::Bye => self.queue_server_message(position, next(Step::ByeOk, 3)),
             Step::Guess => {
-                self.answer(position, next(Step::GuessRefused, due.cseq));
+                self.queue_server_message(position, next(Step::GuessRefused, due.cseq));
                 if due.variant == Variant::Slow {
-                    let again = Due {
+                    let again = DueMessage {
                         cseq: due.cseq + 1,
                         after: 0,
                         ..*due
@@ -424,7 +424,7 @@ impl Generator {
                 }
             }
             Step::Enumerate => {
-                let at = self.server(position);
+                let at = self.draw_server_position(position);
                 let variant = if self.random.below(20) == 0 {
                     Variant::Exists
                 } else {
@@ -432,13 +432,13 @@ impl Generator {
                 };
                 self.push(
                     at,
-                    Due {
+                    DueMessage {
                         variant,
                         ..next(Step::EnumerateAnswer, 1)
                     },
                 );
             }
-            Step::Scan => self.answer(position, next(Step::ScanOk, 1)),
+            Step::Scan => self.queue_server_message(position, next(Step::ScanOk, 1)),
             Step::RegisterOk
             | Step::OptionsOk
             | Step::AckChallenge
@@ -453,15 +453,15 @@ impl Generator {
     }
 
     /// The callee rings at once and picks up seconds later.
-    fn ring(&mut self, due: &Due, position: u64) {
-        let next = |step| Due {
+    fn queue_ringing(&mut self, due: &DueMessage, position: u64) {
+        let next = |step| DueMessage {
             step,
             cseq: 2,
             after: position,
             variant: Variant::Usual,
             ..*due
         };
-        let at = self.server(position);
+        let at = self.draw_server_position(position);
         self.push(at, next(Step::Trying));
         self.push(at + self.packets_in(60_000), next(Step::Ringing));
         let ring_micros = 2_000_000 + self.random.below(3_000_000);
@@ -469,52 +469,52 @@ impl Generator {
     }
 
     /// The caller confirms, and hangs up within a minute or so.
-    fn talk(&mut self, due: &Due, position: u64) {
-        let next = |step, cseq| Due {
+    fn queue_ack_and_bye(&mut self, due: &DueMessage, position: u64) {
+        let next = |step, cseq| DueMessage {
             step,
             cseq,
             after: position,
             variant: Variant::Usual,
             ..*due
         };
-        let at = self.client(position);
+        let at = self.draw_client_position(position);
         self.push(at, next(Step::AckOk, 2));
         let talk_micros = 5_000_000 + self.random.below(60_000_000);
         self.push(at + self.packets_in(talk_micros), next(Step::Bye, 3));
     }
 
-    fn answer(&mut self, position: u64, due: Due) {
-        let at = self.server(position);
+    fn queue_server_message(&mut self, position: u64, due: DueMessage) {
+        let at = self.draw_server_position(position);
         self.push(at, due);
     }
 
-    fn ask(&mut self, position: u64, due: Due) {
-        let at = self.client(position);
+    fn queue_client_message(&mut self, position: u64, due: DueMessage) {
+        let at = self.draw_client_position(position);
         self.push(at, due);
     }
 
     /// When the server answers: 0.2 to 3 ms later.
-    fn server(&mut self, position: u64) -> u64 {
+    fn draw_server_position(&mut self, position: u64) -> u64 {
         let micros = 200 + self.random.below(2_800);
         position + 1 + self.packets_in(micros)
     }
 
     /// When a client continues: 5 to 40 ms later.
-    fn client(&mut self, position: u64) -> u64 {
+    fn draw_client_position(&mut self, position: u64) -> u64 {
         let micros = 5_000 + self.random.below(35_000);
         position + 1 + self.packets_in(micros)
     }
 
     /// Records the true role of a message's source, and counts its bad registrations.
-    fn note(&mut self, due: &Due, position: u64) {
-        let now = self.time(position);
+    fn record_truth(&mut self, due: &DueMessage, position: u64) {
+        let now = self.micros_at(position);
         let Settings {
             threshold,
             window_seconds,
             ..
         } = self.settings;
         let mark = |source: &mut Source, request_position| {
-            source.mark(
+            source.count_bad_registration(
                 (request_position, position),
                 now,
                 threshold,

@@ -7,8 +7,8 @@ use std::collections::VecDeque;
 use std::io::{self, Write};
 use std::net::Ipv4Addr;
 
-use super::message::agent;
-use super::{Due, FIRST_NINE_GUESS_ATTACKER, Generator};
+use super::message::user_agent;
+use super::{DueMessage, FIRST_NINE_GUESS_ATTACKER, Generator};
 
 /// The positions of a request and of its answer in the traffic.
 type Places = (u64, u64);
@@ -50,7 +50,7 @@ pub(crate) struct Source {
     /// The source's user agent.
     pub(crate) agent: &'static str,
     /// The total number of bad registrations.
-    pub(crate) bad: u64,
+    pub(crate) bad_registrations: u64,
     /// The position of the source's first record, from 0.
     pub(crate) first: u64,
     /// The positions of the request and the response of the bad registration that makes the source
@@ -61,7 +61,7 @@ pub(crate) struct Source {
 }
 
 impl Source {
-    pub(super) fn new(due: &Due, first: u64) -> Self {
+    pub(super) fn new(due: &DueMessage, first: u64) -> Self {
         let kind = match (due.step.is_attack(), due.id % 10) {
             (false, _) => Kind::WrongPassword,
             (true, _) if due.id >= FIRST_NINE_GUESS_ATTACKER => Kind::Nine,
@@ -72,8 +72,8 @@ impl Source {
         };
         Self {
             kind,
-            agent: agent(due),
-            bad: 0,
+            agent: user_agent(due),
+            bad_registrations: 0,
             first,
             crossing: None,
             window: VecDeque::new(),
@@ -81,8 +81,8 @@ impl Source {
     }
 
     /// Counts a bad registration.
-    pub(super) fn mark(&mut self, positions: Places, now: u64, threshold: usize, window: u64) {
-        self.bad += 1;
+    pub(super) fn count_bad_registration(&mut self, positions: Places, now: u64, threshold: usize, window: u64) {
+        self.bad_registrations += 1;
         self.window.push_back(now);
         while self
             .window
@@ -110,18 +110,18 @@ impl Generator {
             let Source {
                 kind,
                 agent,
-                bad,
+                bad_registrations: bad,
                 first,
                 crossing,
                 ..
             } = source;
             let address = Ipv4Addr::from_bits(*address);
             let kind = kind.name();
-            let at = self.time(*first);
+            let at = self.micros_at(*first);
             write!(out, "{address}\t{kind}\t{agent}\t{bad}\t{first}\t{at}\t")?;
             match crossing {
                 Some((request_position, response_position)) => {
-                    let times = (self.time(*request_position), self.time(*response_position));
+                    let times = (self.micros_at(*request_position), self.micros_at(*response_position));
                     writeln!(
                         out,
                         "{request_position}\t{}\t{response_position}\t{}",

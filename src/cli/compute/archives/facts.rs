@@ -10,7 +10,7 @@ use super::mounts::{Mount, unescaped};
 use super::units::Units;
 
 /// The other ports on which FreePBX and FreeSWITCH listen by default.
-const FURTHER_SIP_PORTS: [u16; 2] = [5160, 5080];
+const OTHER_SIP_PORTS: [u16; 2] = [5160, 5080];
 const TLS_PORT: u16 = 5061;
 /// The lowest port that is probed for SIP. Lower ports belong to other services, such as DNS and
 /// NTP.
@@ -84,7 +84,7 @@ impl Facts {
                 .map(|line| Vec::from_iter(line.split_whitespace())),
         );
         for words in &lines {
-            facts.read(words);
+            facts.read_line(words);
         }
         let nic = facts.default_route.as_ref().map(|(nic, _)| nic.as_str());
         let mut of_nic = facts
@@ -108,7 +108,7 @@ impl Facts {
         facts
     }
 
-    fn read(&mut self, words: &[&str]) {
+    fn read_line(&mut self, words: &[&str]) {
         match *words {
             ["system", ref name @ ..] => self.system = Some(name.join(" ").replace('"', "")),
             ["processor", name] => self.processor = Some(name.to_owned()),
@@ -196,7 +196,7 @@ impl Facts {
     }
 
     /// One line for each interface: its name and its addresses. That of the default route is first.
-    pub(super) fn interfaces(&self) -> String {
+    pub(super) fn interfaces_text(&self) -> String {
         let mut lines = BTreeMap::<_, String>::new();
         for (nic, address) in &self.addresses {
             let is_secondary = self
@@ -259,7 +259,7 @@ impl Sip {
             .into_iter()
             .chain(answering.iter().copied().min());
         let plain = ports
-            .chain(FURTHER_SIP_PORTS)
+            .chain(OTHER_SIP_PORTS)
             .find(|port| state.listens_on(*port));
         plain
             .map(Self::Plain)
@@ -273,7 +273,7 @@ impl Sip {
     }
 
     /// The health check for a server that serves SIP on the same port as this machine.
-    pub(super) fn check(self) -> String {
+    pub(super) fn health_check(self) -> String {
         match self {
             Self::Plain(port) => format!("sip:{port}"),
             Self::Tls(port) => {
@@ -298,7 +298,7 @@ mod tests {
         assert_eq!(facts.address, "10.0.0.5".parse().ok());
         assert_eq!(facts.mac, "bc:24:11:5e:7a:01".parse().ok());
         assert_eq!(
-            facts.interfaces(),
+            facts.interfaces_text(),
             "ens18 2001:db8::5 10.0.0.5\ndocker0 172.17.0.1\n"
         );
         assert_eq!(facts.systemd_version, Some(252));

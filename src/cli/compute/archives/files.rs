@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use engine_protocol::{Listed, Listing, Pass};
+use engine_protocol::{ListedFile, Listing, ImportPass};
 
 use super::facts::{Facts, State};
 use super::mounts::{KERNEL_FOLDERS, Mount, MountHandling, is_within};
@@ -26,7 +26,7 @@ pub(super) struct Selection {
     /// The paths of `--exclude`.
     pub(super) excluded: BTreeSet<String>,
     /// The mounts that are copied as empty folders, each with the reason.
-    pub(super) named_mounts: BTreeMap<String, String>,
+    pub(super) left_out_mounts: BTreeMap<String, String>,
     pub(super) swap_files: Vec<String>,
     /// The mounts whose files are copied, without the root.
     pub(super) mounts: BTreeMap<String, Mount>,
@@ -43,7 +43,7 @@ pub(super) struct Files {
     /// The excluded paths and the swap files that exist.
     pub(super) skipped: BTreeSet<String>,
     /// The paths whose owner or group a container does not have.
-    pub(super) foreign: Vec<String>,
+    pub(super) with_foreign_owner: Vec<String>,
     /// The machine's state after the last file was listed.
     pub(super) state: State,
     /// The paths of each file with several hard links, by its device and its inode.
@@ -61,7 +61,7 @@ pub(super) struct Part {
 
 /// What a later pass would do.
 pub(super) struct Changes {
-    pub(super) pass: Pass,
+    pub(super) pass: ImportPass,
     /// The paths that it removes, each with the number of the machine's files at and below it.
     pub(super) removals: Vec<(String, u64)>,
     /// The mounts of earlier passes that are gone, although the server has files of them.
@@ -83,14 +83,14 @@ impl Selection {
             .filter(|(folder, _)| *folder != "/")
         {
             let is_hidden = selection
-                .named_mounts
+                .left_out_mounts
                 .keys()
                 .any(|named| is_within(folder, named));
             match mount.handling() {
                 _ if is_hidden || selection.is_excluded(folder) => {}
                 MountHandling::Copied => _ = selection.mounts.insert(folder.clone(), mount.clone()),
                 MountHandling::Named(reason) => {
-                    _ = selection.named_mounts.insert(folder.clone(), reason)
+                    _ = selection.left_out_mounts.insert(folder.clone(), reason)
                 }
                 MountHandling::Kernel => {}
             }
@@ -104,7 +104,7 @@ impl Selection {
             .any(|excluded| is_within(path, excluded))
     }
 
-    pub(super) fn record(&self) -> Record {
+    pub(super) fn to_record(&self) -> Record {
         let disks = self.mounts.values().filter(|mount| !mount.is_in_memory());
         Record {
             excluded: self.excluded.clone(),
@@ -114,16 +114,16 @@ impl Selection {
 
     /// The script that prints the machine's time, a record for each path, an empty record, and the
     /// machine's state. `find` enters every file system and subvolume that is not excluded.
-    pub(super) fn script(&self) -> String {
+    pub(super) fn listing_script(&self) -> String {
         let any_of = |paths: &mut dyn Iterator<Item = &String>| {
             String::from_iter(
                 paths.map(|path| format!(" -o -path {}", quoted(&literal_pattern(path)))),
             )
         };
         let skipped = any_of(&mut self.excluded.iter().chain(&self.swap_files));
-        let named = any_of(&mut self.named_mounts.keys());
+        let named = any_of(&mut self.left_out_mounts.keys());
         let kernel = String::from_iter(KERNEL_FOLDERS.map(|folder| format!(" -o -path .{folder}")));
-        let entry = format!("-printf '%D %i %b %n {}'", Listed::FORMAT);
+        let entry = format!("-printf '%D %i %b %n {}'", ListedFile::FORMAT);
         format!(
             "cd / && date +%s.%N && printf '\\0' || exit 2\n\
              find . \\( -false{skipped} \\) -prune -printf 'skipped %p\\0' \
@@ -136,7 +136,7 @@ impl Selection {
 
     /// Whether an error of `find` is about a path that is not copied anyway. A path that root may
     /// not enter, or that leads back to a folder above it, is added to `denied`.
-    pub(super) fn explains(&self, error: &str, denied: &mut Vec<String>) -> bool {
+    pub(super) fn explains_error(&self, error: &str, denied: &mut Vec<String>) -> bool {
         let Some((_, rest)) = error.split_once("'.") else {
             return false;
         };
@@ -146,7 +146,7 @@ impl Selection {
         else {
             return false;
         };
-        if self.is_excluded(path) || self.named_mounts.contains_key(path) {
+        if self.is_excluded(path) || self.left_out_mounts.contains_key(path) {
             return true;
         }
         let is_denied = reason == "Permission denied" || reason.contains("same file system loop");
@@ -177,7 +177,7 @@ struct OpenFolder<'a> {
 }
 
 impl Files {
-    /// Parses the output of [`Selection::script`]. The error quotes the start of the part that
+    /// Parses the output of [`Selection::listing_script`]. The error quotes the start of the part that
     /// cannot be parsed.
     pub(super) fn parse(
         bytes: &[u8],
@@ -213,7 +213,7 @@ impl Files {
                     .push(String::from_utf8_lossy(path).into_owned());
             } else {
                 let entry = files
-                    .count(record, &mut open_folders, selection)
+                    .count_record(record, &mut open_folders, selection)
                     .ok_or_else(|| excerpt(record))?;
                 plain_list.extend_from_slice(entry);
                 plain_list.push(0);
@@ -225,7 +225,7 @@ impl Files {
     }
 
     /// Counts a record for its file system, and returns it as a record of a [`Listing`].
-    fn count<'a>(
+    fn count_record<'a>(
         &mut self,
         record: &'a [u8],
         open_folders: &mut Vec<OpenFolder<'a>>,
@@ -264,7 +264,7 @@ impl Files {
         } else if entry.starts_with(b"d ") {
             let folder = String::from_utf8_lossy(if path.is_empty() { b"/" } else { path });
             let is_empty =
-                KERNEL_FOLDERS.contains(&&*folder) || selection.named_mounts.contains_key(&*folder);
+                KERNEL_FOLDERS.contains(&&*folder) || selection.left_out_mounts.contains_key(&*folder);
             let is_mount = selection.mounts.contains_key(&*folder);
             let part = match parent {
                 Some(parent) if is_empty || (parent.device == device && !is_mount) => parent.part,
@@ -293,7 +293,7 @@ impl Files {
                 } else {
                     SET_USER_ID | SET_GROUP_ID
                 };
-                self.foreign.push(full_path(path));
+                self.with_foreign_owner.push(full_path(path));
             }
         }
     }
@@ -338,10 +338,10 @@ impl Files {
                 .map(String::as_str),
         );
         untouched_paths.extend([RECORD_FILE, INTERFACES_FILE, SET_ASIDE_FOLDER]);
-        let has_copies = |folder: &&str| below(&copy, relative(folder)).next().is_some();
+        let has_copies = |folder: &&str| entries_below(&copy, relative(folder)).next().is_some();
         untouched_paths.extend(
             selection
-                .named_mounts
+                .left_out_mounts
                 .keys()
                 .map(String::as_str)
                 .filter(has_copies),
@@ -376,7 +376,7 @@ impl Files {
                 pass.sent.extend(
                     names
                         .iter()
-                        .flat_map(|name| folders_of(name).chain([&name[..]]))
+                        .flat_map(|name| parent_folders(name).chain([&name[..]]))
                         .map(Vec::from),
                 );
             }
@@ -390,7 +390,7 @@ impl Files {
         let counted = pass
             .removed
             .iter()
-            .map(|path| (full_path(path), machines_files_at(&copy, path)));
+            .map(|path| (full_path(path), count_machine_files_at(&copy, path)));
         let removals = counted.filter(|(_, count)| *count > 0).collect();
         Changes {
             pass,
@@ -404,42 +404,42 @@ impl Files {
 /// them.
 fn exclude_from_both(path: &[u8], listing: &mut Listing, copy: &mut Listing) {
     if copy.files.contains_key(path) {
-        for folder in folders_of(path) {
+        for folder in parent_folders(path) {
             if let Some(copied) = copy.files.get(folder) {
                 listing.files.entry(folder.to_vec()).or_insert(*copied);
             }
         }
     }
     for list in [listing, copy] {
-        let inner = Vec::from_iter(below(list, path).map(|(inner, _)| inner.clone()));
+        let inner = Vec::from_iter(entries_below(list, path).map(|(inner, _)| inner.clone()));
         for removed_path in inner.iter().map(Vec::as_slice).chain([path]) {
             list.files.remove(removed_path);
         }
     }
 }
 
-fn folders_of(path: &[u8]) -> impl Iterator<Item = &[u8]> {
+fn parent_folders(path: &[u8]) -> impl Iterator<Item = &[u8]> {
     let ends = path.iter().enumerate().filter(|(_, byte)| **byte == b'/');
     ends.filter_map(|(end, _)| path.get(..end))
 }
 
 /// The plain files at and below a path, without those that Palisade has added to the server.
-fn machines_files_at(copy: &Listing, path: &[u8]) -> u64 {
+fn count_machine_files_at(copy: &Listing, path: &[u8]) -> u64 {
     let is_added = |path: &[u8]| path.starts_with(b"etc/") && full_path(path).contains("palisade");
     let entries = copy
         .files
         .get_key_value(path)
         .into_iter()
-        .chain(below(copy, path));
+        .chain(entries_below(copy, path));
     entries
         .filter(|(path, listed)| listed.kind == 'f' && !is_added(path))
         .count() as u64
 }
 
-fn below<'a>(
+fn entries_below<'a>(
     list: &'a Listing,
     folder: &[u8],
-) -> impl Iterator<Item = (&'a Vec<u8>, &'a Listed)> + use<'a> {
+) -> impl Iterator<Item = (&'a Vec<u8>, &'a ListedFile)> + use<'a> {
     // `0` is the character after `/`.
     list.files
         .range([folder, b"/"].concat()..[folder, b"0"].concat())
@@ -484,7 +484,7 @@ mod tests {
             [("/", 1, 2048), ("/data", 1, 2048), ("/data/calls", 1, 1024)]
         );
         assert_eq!(files.unreadable, ["/data/lost+found"]);
-        assert_eq!(files.foreign, ["/a"]);
+        assert_eq!(files.with_foreign_owner, ["/a"]);
         assert_eq!(files.listing.files[&b"a"[..]].owner, (NOBODY, 5));
     }
 
@@ -510,9 +510,9 @@ mod tests {
     fn only_errors_about_paths_that_cannot_come_are_explained() {
         let selection = selection("mount 9 1 0:50 / /nas rw - nfs4 nas:/ rw\n", &[]);
         let mut denied = Vec::new();
-        assert!(selection.explains("find: './nas': Stale file handle", &mut denied));
-        assert!(selection.explains("find: './home/a/cloud': Permission denied", &mut denied));
-        assert!(!selection.explains("find: './var': Input/output error", &mut denied));
+        assert!(selection.explains_error("find: './nas': Stale file handle", &mut denied));
+        assert!(selection.explains_error("find: './home/a/cloud': Permission denied", &mut denied));
+        assert!(!selection.explains_error("find: './var': Input/output error", &mut denied));
         assert_eq!(denied, ["/home/a/cloud"]);
     }
 

@@ -26,18 +26,18 @@ use super::{placement, script};
 type SharedStatus = (Mutex<GuardStatus>, Condvar);
 
 /// A machine that has left the network rejoins it if it has not seen its server within this time.
-pub(super) const START_TIME: Duration = Duration::from_secs(45);
-/// Replaces [`START_TIME`] for a machine whose ARP requests get no answer. Every trial of a server
+pub(super) const SERVER_START_TIMEOUT: Duration = Duration::from_secs(45);
+/// Replaces [`SERVER_START_TIMEOUT`] for a machine whose ARP requests get no answer. Every trial of a server
 /// has ended by then.
-pub(super) const BLIND_TIME: Duration = Duration::from_secs(300);
+pub(super) const TIMEOUT_WITHOUT_ARP: Duration = Duration::from_secs(300);
 const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(50);
 /// How long the guard may be silent. The guard itself gives up after about as long without a
 /// heartbeat.
 const MAX_SILENCE: Duration = Duration::from_secs(20);
 /// A guard that was told to leave the network has done so once it is silent for this long.
-const SILENCE_OF_ABSENCE: Duration = Duration::from_millis(600);
+const SILENCE_AFTER_LEAVING: Duration = Duration::from_millis(600);
 /// How long the guard may take to carry out a command.
-const ORDER_TIME: Duration = Duration::from_secs(60);
+const COMMAND_TIMEOUT: Duration = Duration::from_secs(60);
 const MAX_STATE_BYTES: u64 = 64;
 
 /// A running guard. Dropping this ends the connection.
@@ -124,8 +124,8 @@ fn guard_script(facts: &Facts, server: &Server, waves: &[Vec<String>]) -> String
         ("gateway", text(gateway)),
         ("spare_mac", secrets.spare_mac.to_string()),
         ("bell", secrets.signal_address.to_string()),
-        ("start_seconds", START_TIME.as_secs().to_string()),
-        ("blind_seconds", BLIND_TIME.as_secs().to_string()),
+        ("start_seconds", SERVER_START_TIMEOUT.as_secs().to_string()),
+        ("blind_seconds", TIMEOUT_WITHOUT_ARP.as_secs().to_string()),
     ];
     script::with_variables(&variables, &[script::NEIGHBOURS, script::GUARD])
 }
@@ -154,7 +154,7 @@ impl Guard {
         let shared = Arc::clone(&status);
         thread::spawn(move || {
             drop(relay(input, output, &queue, &shared));
-            publish(&shared, "lost");
+            publish_state(&shared, "lost");
         });
         Ok(Self {
             ssh,
@@ -166,7 +166,7 @@ impl Guard {
 
     /// Waits until the guard has left a state, or is silent, and returns the last state that it
     /// reported.
-    fn await_end_of(
+    fn await_state_change(
         &self,
         state: &str,
         max_silence: Duration,
@@ -184,15 +184,15 @@ impl Guard {
     }
 
     /// Sends the guard a command, and returns the state that follows `state`.
-    fn order(&self, order: &'static str, state: &str, max_silence: Duration) -> String {
+    fn send_command(&self, order: &'static str, state: &str, max_silence: Duration) -> String {
         let began = Instant::now();
         _ = self.commands.send(order);
-        self.await_end_of(state, max_silence, &|| began.elapsed() > ORDER_TIME)
+        self.await_state_change(state, max_silence, &|| began.elapsed() > COMMAND_TIMEOUT)
     }
 
     pub(super) fn await_stop(&self, should_give_up: &dyn Fn() -> bool) -> Result<(), String> {
         match self
-            .await_end_of("stopping", MAX_SILENCE, should_give_up)
+            .await_state_change("stopping", MAX_SILENCE, should_give_up)
             .as_str()
         {
             "stopped" => Ok(()),
@@ -204,14 +204,14 @@ impl Guard {
     /// Tells the machine to leave the network. From then on, losing this connection does not bring
     /// it back. Returns whether it can still be reached, for example through a second interface.
     pub(super) fn hand_over(&self) -> Result<bool, String> {
-        let mut state = self.order("leave", "stopped", MAX_SILENCE);
+        let mut state = self.send_command("leave", "stopped", MAX_SILENCE);
         if state == "leaving" {
             let max_silence = if self.shares_address {
-                SILENCE_OF_ABSENCE
+                SILENCE_AFTER_LEAVING
             } else {
                 MAX_SILENCE
             };
-            state = self.order("understood", "leaving", max_silence);
+            state = self.send_command("understood", "leaving", max_silence);
         }
         match state.as_str() {
             "away" => Ok(true),
@@ -222,7 +222,7 @@ impl Guard {
 
     /// Powers the machine off instead of a hand-over.
     pub(super) fn switch_off(&self) -> Result<(), String> {
-        let is_off = self.order("off", "stopped", MAX_SILENCE) == "off";
+        let is_off = self.send_command("off", "stopped", MAX_SILENCE) == "off";
         is_off
             .then_some(())
             .ok_or_else(|| "it has not confirmed that it switches off".to_owned())
@@ -261,11 +261,11 @@ fn relay(
         {
             return Ok(());
         }
-        publish(status, state.trim());
+        publish_state(status, state.trim());
     }
 }
 
-fn publish(shared: &SharedStatus, state: &str) {
+fn publish_state(shared: &SharedStatus, state: &str) {
     let (status, changed) = shared;
     *status.lock().unwrap_or_else(PoisonError::into_inner) = GuardStatus {
         state: state.to_owned(),

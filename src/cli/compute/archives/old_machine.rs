@@ -21,7 +21,7 @@ use super::facts::{Facts, Sip, State};
 use super::files::{Files, Selection};
 use super::script::{self, quoted};
 use crate::Failure;
-use crate::print::plain;
+use crate::print::escape_for_terminal;
 
 /// The maximum number of bytes that are read of a command's standard error, and of any output other
 /// than files and their list.
@@ -36,7 +36,7 @@ const ERRORS_WAIT: Duration = Duration::from_secs(5);
 const SAMPLE_BYTES: u64 = 8 << 20;
 const BUFFER_BYTES: usize = 256 << 10;
 /// The maximum number of errors from `tar` or `find` that are shown.
-const MAX_FAULTS: usize = 10;
+const MAX_ERRORS_SHOWN: usize = 10;
 /// The harmless messages of `tar` and `find` about files that change while the machine runs.
 const HARMLESS_MESSAGES: [&str; 5] = [
     "No such file or directory",
@@ -91,7 +91,7 @@ impl OldMachine {
     }
 
     pub(super) fn name(&self) -> String {
-        plain(&self.0)
+        escape_for_terminal(&self.0)
     }
 
     /// Runs a script as root, whatever the user's shell is.
@@ -145,21 +145,21 @@ impl OldMachine {
         Ok(ScriptExit { code, errors })
     }
 
-    fn text(&self, script: &str, max_pause: Duration) -> io::Result<String> {
+    fn run_for_text(&self, script: &str, max_pause: Duration) -> io::Result<String> {
         let mut bytes = Vec::new();
         let read = |output: &mut Output| read_at_most(output, MAX_TEXT_BYTES, &mut bytes);
         self.run(script, Vec::new(), max_pause, read)?.check()?;
         Ok(String::from_utf8_lossy(&bytes).into_owned())
     }
 
-    fn cannot(&self, what: &str, error: &io::Error) -> Failure {
+    fn failure_to(&self, what: &str, error: &io::Error) -> Failure {
         anyhow!("cannot {what} {}: {error}", self.name()).into()
     }
 
-    pub(super) fn facts(&self) -> Result<Facts, Failure> {
+    pub(super) fn read_facts(&self) -> Result<Facts, Failure> {
         let ask = |script: &str| {
-            self.text(script, MAX_PAUSE)
-                .map_err(|error| self.cannot("reach", &error))
+            self.run_for_text(script, MAX_PAUSE)
+                .map_err(|error| self.failure_to("reach", &error))
         };
         let mut facts = Facts::parse(&ask(&format!("{}\n{}", script::FACTS, script::STATE))?);
         let ports = facts.state.ports_to_try();
@@ -183,17 +183,17 @@ impl OldMachine {
             script::STATE,
             script::GUARD_FOLDER
         );
-        self.text(&script, MAX_PAUSE_OF_POLL)
+        self.run_for_text(&script, MAX_PAUSE_OF_POLL)
             .ok()
             .map(|text| Facts::parse(&text).state)
     }
 
     /// Sends a command to the guard script over a new connection.
-    pub(super) fn order(&self, order: &str) -> Result<(), Failure> {
+    pub(super) fn send_guard_command(&self, order: &str) -> Result<(), Failure> {
         let script = format!("touch {}/{}", script::GUARD_FOLDER, quoted(order));
-        self.text(&script, MAX_PAUSE)
+        self.run_for_text(&script, MAX_PAUSE)
             .map(drop)
-            .map_err(|error| self.cannot("reach", &error))
+            .map_err(|error| self.failure_to("reach", &error))
     }
 
     /// The bytes that the connection carries in a second; `None` if that cannot be measured.
@@ -215,12 +215,12 @@ impl OldMachine {
 
     /// Lists the machine's files. `on_begin` is called once the machine has read its clock for the
     /// list.
-    pub(super) fn list(
+    pub(super) fn list_files(
         &self,
         selection: &Selection,
         on_begin: impl FnOnce(),
     ) -> Result<Files, Failure> {
-        let failed = |error: io::Error| self.cannot("list the files of", &error);
+        let failed = |error: io::Error| self.failure_to("list the files of", &error);
         let mut bytes = Vec::new();
         let read = |output: &mut Output| {
             output.by_ref().take(1).read_to_end(&mut bytes)?;
@@ -228,17 +228,17 @@ impl OldMachine {
             read_at_most(output, Listing::MAX_BYTES, &mut bytes)
         };
         let exit = self
-            .run(&selection.script(), Vec::new(), MAX_PAUSE, read)
+            .run(&selection.listing_script(), Vec::new(), MAX_PAUSE, read)
             .map_err(failed)?;
         let mut denied = Vec::new();
         exit
-            .check_except(|line| selection.explains(line, &mut denied))
+            .check_except(|line| selection.explains_error(line, &mut denied))
             .map_err(failed)?;
         Files::parse(&bytes, selection, denied).map_err(|start| {
             anyhow!(
                 "{} has sent '{}' in place of a list of files",
                 self.name(),
-                plain(&start)
+                escape_for_terminal(&start)
             )
             .into()
         })
@@ -246,7 +246,7 @@ impl OldMachine {
 
     /// Writes a tar archive of these paths. If a file could not be read, this fails after the
     /// archive is complete.
-    pub(super) fn pack(&self, paths: &BTreeSet<Vec<u8>>, out: &mut dyn Write) -> io::Result<()> {
+    pub(super) fn write_tar(&self, paths: &BTreeSet<Vec<u8>>, out: &mut dyn Write) -> io::Result<()> {
         let mut names = Vec::new();
         for path in paths {
             names.extend_from_slice(b"./");
@@ -296,8 +296,8 @@ impl ScriptExit {
         }
         let shown_faults = tool_errors
             .iter()
-            .take(MAX_FAULTS)
-            .map(|line| plain(&format!("{:.300}", line.trim())));
+            .take(MAX_ERRORS_SHOWN)
+            .map(|line| escape_for_terminal(&format!("{:.300}", line.trim())));
         Err(io::Error::other(Vec::from_iter(shown_faults).join("; ")))
     }
 }

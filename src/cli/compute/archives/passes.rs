@@ -13,11 +13,11 @@ use std::thread;
 
 use anyhow::anyhow;
 use api_types::compute::{MovedIn, Server, StartedTask};
-use engine_protocol::{ImportResult, Listing, Pass, format_bytes};
+use engine_protocol::{ImportResult, Listing, ImportPass, format_bytes};
 use log_format::event::DEFAULT_SIP_PORT;
 use serde::de::DeserializeOwned;
 
-use super::super::copy::{interrupted, send_stream};
+use super::super::copy::{interruption_failure, send_stream};
 use super::super::{display, resource_path, submit_empty, switch, tasks};
 use super::facts::{Facts, Sip};
 use super::files::{Changes, Files, Selection};
@@ -25,10 +25,10 @@ use super::old_machine::OldMachine;
 use super::record::{RECORD_FILE, Record};
 use super::survey::{Survey, removals_text};
 use super::{Import, OldMachineDefaults, placement};
-use crate::client::escaped;
-use crate::print::{counted, plain};
+use crate::client::percent_encoded;
+use crate::print::{counted, escape_for_terminal};
 use crate::progress::{ProgressWriter, clear_status_line};
-use crate::{Failure, Host, block_on, checked};
+use crate::{Failure, Host, block_on, body_or_failure};
 
 /// A server gets the memory of its old machine, rounded up to a multiple of this.
 const MEMORY_STEP: u64 = 256 << 20;
@@ -39,7 +39,7 @@ const MAX_INHERITED_MEMORY: u64 = 4 << 30;
 const ENTRY_BYTES: u64 = 1_800;
 
 /// An old machine, with the facts that this command has read from it.
-pub(super) struct Source<'a> {
+pub(super) struct MigrationSource<'a> {
     pub(super) old: &'a OldMachine,
     pub(super) facts: Facts,
     selection: Selection,
@@ -47,9 +47,9 @@ pub(super) struct Source<'a> {
     earlier_mounts: BTreeSet<String>,
 }
 
-impl<'a> Source<'a> {
-    pub(super) fn ask(old: &'a OldMachine, record: Record) -> Result<Self, Failure> {
-        let facts = old.facts()?;
+impl<'a> MigrationSource<'a> {
+    pub(super) fn inspect(old: &'a OldMachine, record: Record) -> Result<Self, Failure> {
+        let facts = old.read_facts()?;
         let selection = Selection::of(&facts, record.excluded);
         Ok(Self {
             old,
@@ -60,10 +60,10 @@ impl<'a> Source<'a> {
     }
 
     /// Reads the machine's facts again, and keeps the mounts that this command has found before.
-    pub(super) fn ask_again(&self) -> Result<Self, Failure> {
-        let mut record = self.selection.record();
+    pub(super) fn inspect_again(&self) -> Result<Self, Failure> {
+        let mut record = self.selection.to_record();
         record.mounts.extend(self.earlier_mounts.iter().cloned());
-        Self::ask(self.old, record)
+        Self::inspect(self.old, record)
     }
 
     fn begin_survey(&self, arguments: &Import) -> Survey {
@@ -85,7 +85,7 @@ impl<'a> Source<'a> {
         let (files, copy) = thread::scope(|scope| {
             // The server's list must not be begun before the machine's; see `Listing::pass_to`.
             let copy = scope.spawn(move || has_begun.recv().ok().map(|()| list_server(host, name)));
-            let files = self.old.list(&self.selection, move || {
+            let files = self.old.list_files(&self.selection, move || {
                 let _ = begin.send(());
             });
             (files, copy.join().ok().flatten())
@@ -110,7 +110,7 @@ impl<'a> Source<'a> {
         let summary = format!(
             "brought {files} from {}: {bytes}; removed {}",
             self.old.name(),
-            plain(&removed)
+            escape_for_terminal(&removed)
         );
         let mut removal_list = Vec::new();
         for path in pass.removed.iter().chain([&Vec::new()]) {
@@ -118,28 +118,28 @@ impl<'a> Source<'a> {
             removal_list.push(0);
         }
         let url = format!("{}?changes=true", url_of_passes(name));
-        Ok((self.send(host, "PUT", &url, removal_list, pass)?, summary))
+        Ok((self.send_pass(host, "PUT", &url, removal_list, pass)?, summary))
     }
 
     /// Sends `start`, and then an archive of the pass.
-    fn send<T: DeserializeOwned>(
+    fn send_pass<T: DeserializeOwned>(
         &self,
         host: &Host,
         method: &str,
         url: &str,
         start: Vec<u8>,
-        pass: Pass,
+        pass: ImportPass,
     ) -> Result<T, Failure> {
         let old = self.old.clone();
-        let record = self.selection.record();
-        let interfaces = self.facts.interfaces();
+        let record = self.selection.to_record();
+        let interfaces = self.facts.interfaces_text();
         let copy = move |out: &mut dyn Write| {
             out.write_all(&start)?;
             record.write(&interfaces, out)?;
             let total = pass
                 .bytes
                 .saturating_add(ENTRY_BYTES * pass.sent.len() as u64);
-            old.pack(
+            old.write_tar(
                 &pass.sent,
                 &mut ProgressWriter::new(out, "importing", Some(total)),
             )
@@ -152,7 +152,7 @@ impl<'a> Source<'a> {
 
 /// Runs the first pass: prints the survey, and then copies everything. Returns `None` after a dry
 /// run.
-pub(super) fn first_over_ssh(
+pub(super) fn first_pass_over_ssh(
     arguments: &Import,
     old: &OldMachine,
 ) -> Result<Option<FirstPass>, Failure> {
@@ -160,8 +160,8 @@ pub(super) fn first_over_ssh(
         excluded: arguments.exclude.iter().cloned().collect(),
         ..Record::default()
     };
-    let source = Source::ask(old, record)?;
-    let Source {
+    let source = MigrationSource::inspect(old, record)?;
+    let MigrationSource {
         facts, selection, ..
     } = &source;
     let former_address = placement::former_address(arguments, facts)?;
@@ -172,10 +172,10 @@ pub(super) fn first_over_ssh(
     let address = chosen_address.or(former_address);
     let mut survey = source.begin_survey(arguments);
     survey.add_addresses(facts, address.as_slice());
-    let mut pass = Pass::default();
+    let mut pass = ImportPass::default();
     let mut bytes = 0;
     if facts.programs.contains("find") {
-        let files = old.list(selection, || ())?;
+        let files = old.list_files(selection, || ())?;
         let changes = files.changes_to(Listing::default(), selection, &BTreeSet::new());
         bytes = files.bytes();
         survey.add_files(facts, &files, selection);
@@ -193,21 +193,21 @@ pub(super) fn first_over_ssh(
         check: facts
             .sip
             .filter(|sip| *sip != Sip::Plain(DEFAULT_SIP_PORT))
-            .map(Sip::check),
+            .map(Sip::health_check),
     };
-    let url = arguments.url(&former);
+    let url = arguments.import_url(&former);
     let mut refusals = placement::refusals(arguments, address, bytes)?;
     // The leader names only its first cause, which would repeat one of these refusals.
     if refusals.is_empty() {
         refusals.extend(placement::refusal_of_leader(&arguments.host, &url)?);
     }
     survey.refusals.extend(refusals);
-    survey.present()?;
+    survey.print_and_check()?;
     if arguments.dry_run {
         return Ok(None);
     }
     let files = counted(pass.files, "file", "files");
-    let started = source.send(&arguments.host, "POST", &url, Vec::new(), pass)?;
+    let started = source.send_pass(&arguments.host, "POST", &url, Vec::new(), pass)?;
     println!(
         "brought {files} from {}: {}",
         old.name(),
@@ -226,7 +226,7 @@ pub(super) struct FirstPass {
 }
 
 /// Prints what the first pass has done, and waits for the restore test.
-pub(super) fn finish_first(
+pub(super) fn finish_first_pass(
     arguments: &Import,
     moved: &MovedIn,
     serves_sip: bool,
@@ -241,7 +241,7 @@ pub(super) fn finish_first(
         display::format_location(&server),
         format_bytes(server.memory_bytes)
     );
-    let name = plain(&server.name);
+    let name = escape_for_terminal(&server.name);
     if let Some(task) = &moved.test_boot {
         let task = tasks::wait_until_task_ends(&arguments.host, task)?;
         switch::print_restore_test_result(&task);
@@ -276,10 +276,10 @@ pub(super) fn print_changes(moved: &MovedIn) {
         println!("changed for a container; the originals are in its /var/lib/palisade/set-aside:");
     }
     for change in &moved.changes {
-        println!("  {}", plain(change));
+        println!("  {}", escape_for_terminal(change));
     }
     for note in &moved.notes {
-        println!("attention: {}", plain(note));
+        println!("attention: {}", escape_for_terminal(note));
     }
 }
 
@@ -294,12 +294,12 @@ fn list_server(host: &Host, name: &str) -> Result<Listing, Failure> {
             .client()?
             .fetch_file(&url_of_passes(name), &mut bytes)
             .await;
-        checked(answer.map_err(|error| {
-            interrupted(error, "the list of the server's files was interrupted")
+        body_or_failure(answer.map_err(|error| {
+            interruption_failure(error, "the list of the server's files was interrupted")
         })?)
     })?;
     Listing::parse(&bytes)
-        .map_err(|start| anyhow!("the server's list of files has '{}'", plain(&start)).into())
+        .map_err(|start| anyhow!("the server's list of files has '{}'", escape_for_terminal(&start)).into())
 }
 
 /// Reads what earlier passes have recorded in the server. A server that was imported from an
@@ -308,16 +308,16 @@ fn read_record(host: &Host, name: &str) -> Result<Record, Failure> {
     let url = format!(
         "{}/files?path={}",
         resource_path("vps", name),
-        escaped(RECORD_FILE)
+        percent_encoded(RECORD_FILE)
     );
     let mut json = Vec::new();
     let answer = block_on(host.client()?.fetch_file(&url, &mut json))?;
     if answer.status == 404 {
         return Ok(Record::default());
     }
-    checked(answer)?;
+    body_or_failure(answer)?;
     Record::parse(&json).map_err(|reason| {
-        anyhow!("read {RECORD_FILE} of {}: {}", plain(name), plain(&reason)).into()
+        anyhow!("read {RECORD_FILE} of {}: {}", escape_for_terminal(name), escape_for_terminal(&reason)).into()
     })
 }
 
@@ -327,9 +327,9 @@ pub(super) fn update_over_ssh<'a>(
     arguments: &Import,
     server: &Server,
     old: &'a OldMachine,
-) -> Result<Option<Source<'a>>, Failure> {
+) -> Result<Option<MigrationSource<'a>>, Failure> {
     let host = &arguments.host;
-    let name = plain(&server.name);
+    let name = escape_for_terminal(&server.name);
     if server.template != ImportResult::ORIGIN {
         let advice = "so it takes no second pass; import under a new name";
         return Err(Failure::Refused(format!(
@@ -338,12 +338,12 @@ pub(super) fn update_over_ssh<'a>(
     }
     let mut record = read_record(host, &server.name)?;
     record.excluded.extend(arguments.exclude.iter().cloned());
-    let source = Source::ask(old, record)?;
+    let source = MigrationSource::inspect(old, record)?;
     let mut survey = source.begin_survey(arguments);
     survey.set_only_changes();
     survey.add_addresses(&source.facts, &placement::addresses_of(server));
     if !source.facts.programs.contains("find") {
-        return survey.present().map(|()| None);
+        return survey.print_and_check().map(|()| None);
     }
     let (files, changes) = source.compare(host, &server.name)?;
     survey.add_files(&source.facts, &files, &source.selection);
@@ -355,7 +355,7 @@ pub(super) fn update_over_ssh<'a>(
     survey
         .refusals
         .extend(placement::disk_refusal(server.disk_bytes, files.bytes()));
-    survey.present()?;
+    survey.print_and_check()?;
     if arguments.dry_run {
         return Ok(None);
     }
@@ -367,18 +367,18 @@ pub(super) fn update_over_ssh<'a>(
 
 /// Starts the server after a pass without `--switch-off`, unless the old machine still answers or
 /// holds the server's address.
-pub(super) fn start_if_alone(
+pub(super) fn start_unless_old_machine_serves(
     arguments: &Import,
     server: &Server,
-    source: &Source<'_>,
+    source: &MigrationSource<'_>,
 ) -> Result<(), Failure> {
-    let name = plain(&server.name);
+    let name = escape_for_terminal(&server.name);
     let old = source.old.name();
     let has_address = placement::addresses_of(server)
         .iter()
         .any(|address| source.facts.nic_with(*address).is_some());
     if arguments.no_start || (source.facts.sip.is_none() && !has_address) {
-        return start(arguments, &server.name);
+        return start_server(arguments, &server.name);
     }
     if source.facts.sip.is_some() {
         println!("{name} stays stopped, since {old} still serves; repeat this with --switch-off");
@@ -390,7 +390,7 @@ pub(super) fn start_if_alone(
     Ok(())
 }
 
-pub(super) fn start(Import { host, no_start, .. }: &Import, name: &str) -> Result<(), Failure> {
+pub(super) fn start_server(Import { host, no_start, .. }: &Import, name: &str) -> Result<(), Failure> {
     if !no_start {
         submit_empty(
             host,

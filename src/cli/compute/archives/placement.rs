@@ -12,7 +12,7 @@ use super::Import;
 use super::facts::Facts;
 use crate::requests::get;
 use crate::table::all_pages;
-use crate::{Failure, Host, block_on, checked};
+use crate::{Failure, Host, block_on, body_or_failure};
 
 /// The old machine's address, unless the user has chosen another one, or a network without it.
 pub(super) fn former_address(arguments: &Import, facts: &Facts) -> Result<Option<IpAddr>, Failure> {
@@ -33,12 +33,12 @@ pub(super) fn former_address(arguments: &Import, facts: &Facts) -> Result<Option
     };
     let networks: Vec<ServerNetwork> = all_pages(&arguments.host, "/networks", "")?;
     let lacks_it = |network: &ServerNetwork| {
-        network.name.eq_ignore_ascii_case(chosen) && !has(network, address)
+        network.name.eq_ignore_ascii_case(chosen) && !network_contains(network, address)
     };
     Ok((!networks.iter().any(lacks_it)).then_some(address))
 }
 
-fn has(network: &ServerNetwork, address: IpAddr) -> bool {
+fn network_contains(network: &ServerNetwork, address: IpAddr) -> bool {
     network
         .range
         .parse()
@@ -109,7 +109,7 @@ pub(super) fn refusal_of_leader(host: &Host, url: &str) -> Result<Option<String>
     {
         return Ok(None);
     }
-    match checked(answer) {
+    match body_or_failure(answer) {
         Ok(_) => Ok(None),
         Err(Failure::Refused(cause) | Failure::Usage(cause)) => Ok(Some(cause)),
         Err(failure) => Err(failure),
@@ -122,7 +122,7 @@ fn exists(host: &Host, path: &str) -> Result<Option<bool>, Failure> {
     match answer.status {
         404 => Ok(Some(false)),
         400 | 403 | 422 => Ok(None),
-        _ => checked(answer).map(|_| Some(true)),
+        _ => body_or_failure(answer).map(|_| Some(true)),
     }
 }
 
@@ -142,7 +142,7 @@ fn network_refusal(
             "there is no network '{name}'; `palisade network list` shows them"
         ));
     }
-    let address = address.filter(|address| !candidates.any(|network| has(network, *address)))?;
+    let address = address.filter(|address| !candidates.any(|network| network_contains(network, *address)))?;
     Some(format!(
         "no network has {address}; add one with `palisade network add`, or choose with --address"
     ))

@@ -12,7 +12,7 @@ use super::facts::{Facts, Sip};
 use super::files::{Changes, Files, Part, Selection};
 use super::mounts::KERNEL_FOLDERS;
 use super::units::StopOrder;
-use crate::print::{counted, plain};
+use crate::print::{counted, escape_for_terminal};
 use crate::{Failure, output};
 
 /// The oldest usable version of systemd. Older ones hang on a host that has only cgroup v2.
@@ -22,10 +22,10 @@ const SECONDS_FOR_ENTRY: f64 = 0.000_15;
 /// The maximum number of file systems that are printed, and of paths in one sentence.
 const MAX_PARTS: usize = 20;
 const MAX_NAMES: usize = 10;
-const TAKE_A_VM: &str =
+const USE_VM_ADVICE: &str =
     "keep the machine a VM, with `palisade server add NAME --engine qemu --image DISK`";
 /// Services that need a kernel of their own.
-const NEED_A_KERNEL: [&str; 6] = [
+const SERVICES_NEEDING_A_KERNEL: [&str; 6] = [
     "docker",
     "containerd",
     "libvirtd",
@@ -94,7 +94,7 @@ impl Survey {
             };
             list.push(format!(
                 "its systemd {version} does not start on a host with cgroup v2; upgrade it to {MIN_SYSTEMD_VERSION} or \
-                 newer, or {TAKE_A_VM}"
+                 newer, or {USE_VM_ADVICE}"
             ));
         }
         if facts.state.has_guard {
@@ -102,11 +102,11 @@ impl Survey {
                 .refusals
                 .push("another switch is under way on it; wait until that has ended".to_owned());
         }
-        survey.warn_of_container(facts);
+        survey.warn_of_container_limits(facts);
         survey
     }
 
-    fn warn_of_container(&mut self, facts: &Facts) {
+    fn warn_of_container_limits(&mut self, facts: &Facts) {
         let is_other_architecture = |name: &&String| !name.ends_with("86") && *name != std::env::consts::ARCH;
         if let Some(name) = facts
             .processor
@@ -121,13 +121,13 @@ impl Survey {
         if !facts.devices.is_empty() {
             let devices = list_first_few(&facts.devices);
             self.warnings.push(format!(
-                "a container has no {devices}; if the PBX needs that, {TAKE_A_VM}"
+                "a container has no {devices}; if the PBX needs that, {USE_VM_ADVICE}"
             ));
         }
         let is_active = |name: &&str| facts.units.is_active(&format!("{name}.service"));
-        for name in NEED_A_KERNEL.into_iter().filter(is_active) {
+        for name in SERVICES_NEEDING_A_KERNEL.into_iter().filter(is_active) {
             self.warnings.push(format!(
-                "{name} does not work in a container; if the PBX needs it, {TAKE_A_VM}"
+                "{name} does not work in a container; if the PBX needs it, {USE_VM_ADVICE}"
             ));
         }
         for name in CLUSTER_MANAGERS.into_iter().filter(is_active) {
@@ -186,7 +186,7 @@ impl Survey {
 
     pub(super) fn add_files(&mut self, facts: &Facts, files: &Files, selection: &Selection) {
         self.parts.clone_from(&files.parts);
-        self.left_out.extend(selection.named_mounts.clone());
+        self.left_out.extend(selection.left_out_mounts.clone());
         for path in &files.unreadable {
             self.left_out
                 .entry(path.clone())
@@ -209,8 +209,8 @@ impl Survey {
                 "--exclude {path} fits nothing; give the path without links and patterns"
             ));
         }
-        if !files.foreign.is_empty() {
-            let paths = list_first_few(&files.foreign);
+        if !files.with_foreign_owner.is_empty() {
+            let paths = list_first_few(&files.with_foreign_owner);
             self.warnings.push(format!(
                 "an owner or a group above 65535 becomes nobody: {paths}"
             ));
@@ -238,7 +238,7 @@ impl Survey {
         for folder in &changes.lost_mounts {
             self.refusals.push(format!(
                 "{folder} was a mount, and is none now; {}",
-                advice_for_lost(folder)
+                advice_for_lost_mount(folder)
             ));
         }
     }
@@ -248,10 +248,10 @@ impl Survey {
     }
 
     /// Prints the survey, and fails with all causes if the migration is refused.
-    pub(super) fn present(&self) -> Result<(), Failure> {
-        output::set("survey", self);
+    pub(super) fn print_and_check(&self) -> Result<(), Failure> {
+        output::set_result_member("survey", self);
         for line in &self.lines() {
-            println!("{}", plain(line));
+            println!("{}", escape_for_terminal(line));
         }
         if self.refusals.is_empty() {
             return Ok(());
@@ -259,7 +259,7 @@ impl Survey {
         let causes = String::from_iter(
             self.refusals
                 .iter()
-                .map(|cause| format!("\n  {}", plain(cause))),
+                .map(|cause| format!("\n  {}", escape_for_terminal(cause))),
         );
         Err(Failure::Refused(format!(
             "{} cannot move in, and nothing was copied:{causes}",
@@ -354,7 +354,7 @@ impl Survey {
     }
 }
 
-pub(super) fn advice_for_lost(folder: &str) -> String {
+pub(super) fn advice_for_lost_mount(folder: &str) -> String {
     format!(
         "mount it so that it stays when the services stop, or add `--exclude {folder}`, with which the server \
          keeps the files that it has of it"
@@ -408,7 +408,7 @@ mod tests {
     fn all_causes_are_named_at_once_and_a_doubt_refuses_nothing() {
         let facts = Facts::parse("has find\ninit /sbin/init\nsystemd 219\ndevice /dev/dahdi");
         let survey = Survey::of("old".to_owned(), &facts, Some(false));
-        let Err(Failure::Refused(causes)) = survey.present() else {
+        let Err(Failure::Refused(causes)) = survey.print_and_check() else {
             panic!("it is not refused")
         };
         assert!(

@@ -20,14 +20,14 @@ use api_types::compute::{
 use tokio::signal::unix::{SignalKind, signal};
 
 use super::super::{display, exec, resource_path, submit, submit_empty, switch, tasks};
-use super::guard::{Guard, START_TIME, Secrets, shared_address};
+use super::guard::{Guard, SERVER_START_TIMEOUT, Secrets, shared_address};
 use super::old_machine::OldMachine;
-use super::passes::{Source, advice_for_silent_copy};
+use super::passes::{MigrationSource, advice_for_silent_copy};
 use super::script::GUARD_FOLDER;
-use super::survey::advice_for_lost;
+use super::survey::advice_for_lost_mount;
 use super::trial::{Finding, Trial};
 use super::{Import, placement};
-use crate::print::{self, plain};
+use crate::print::{self, escape_for_terminal};
 use crate::requests::{send, send_empty};
 use crate::table::all_pages;
 use crate::{Failure, Host, output};
@@ -46,25 +46,25 @@ const DETECTION_TIME: Duration = Duration::from_secs(3);
 /// has written is of no use, and the phones are waiting.
 const GRACE_SECONDS: u32 = 5;
 /// How long an old machine may take to resume service or to go silent, once it has been told to.
-const MAX_MACHINE_TIME: Duration = Duration::from_secs(60);
+const OLD_MACHINE_TIMEOUT: Duration = Duration::from_secs(60);
 /// The exit code of a program that Ctrl-C has ended.
-const INTERRUPTED: i32 = 130;
+const INTERRUPTED_EXIT_CODE: i32 = 130;
 
 static IS_INTERRUPTED: AtomicBool = AtomicBool::new(false);
 
 struct Switch<'a> {
     host: &'a Host,
     server: &'a Server,
-    source: Source<'a>,
+    source: MigrationSource<'a>,
 }
 
 /// Moves the phones to a server that has just had a pass from this source.
-pub(super) fn run(arguments: &Import, server: &Server, source: &Source<'_>) -> Result<(), Failure> {
+pub(super) fn run(arguments: &Import, server: &Server, source: &MigrationSource<'_>) -> Result<(), Failure> {
     let host = &arguments.host;
-    let boot_limit = test_copy(host, server, source)?;
+    let boot_limit = run_restore_test(host, server, source)?;
     // Make one more pass first, so that little is left for the last one, during which the phones
     // have no service.
-    let source = source.ask_again()?;
+    let source = source.inspect_again()?;
     let switch = Switch {
         host,
         server,
@@ -79,7 +79,7 @@ pub(super) fn run(arguments: &Import, server: &Server, source: &Source<'_>) -> R
     if arguments.no_start {
         guard
             .switch_off()
-            .map_err(|reason| anyhow!("{}: {reason}; see whether it serves", switch.old()))?;
+            .map_err(|reason| anyhow!("{}: {reason}; see whether it serves", switch.old_machine_name()))?;
         return switch.await_silence();
     }
     let handed_over = guard.hand_over();
@@ -87,9 +87,9 @@ pub(super) fn run(arguments: &Import, server: &Server, source: &Source<'_>) -> R
         .as_ref()
         .map_or(!guard.shares_address, |is_reachable| *is_reachable);
     drop(guard);
-    let hand_over_result = handed_over.map_err(|reason| format!("{}: {reason}", switch.old()));
-    match hand_over_result.and_then(|_| switch.try_server(boot_limit)) {
-        Ok(()) => switch.end_old_machine(is_reachable),
+    let hand_over_result = handed_over.map_err(|reason| format!("{}: {reason}", switch.old_machine_name()));
+    match hand_over_result.and_then(|_| switch.start_and_judge_server(boot_limit)) {
+        Ok(()) => switch.power_off_old_machine(is_reachable),
         Err(reason) => Err(switch.roll_back(&reason, is_reachable)),
     }
 }
@@ -98,17 +98,17 @@ pub(super) fn run(arguments: &Import, server: &Server, source: &Source<'_>) -> R
 /// since the server may have been in service for a long time.
 pub(super) fn resume(arguments: &Import, server: &Server, old: &OldMachine) -> Result<(), Failure> {
     let host = &arguments.host;
-    let name = plain(&server.name);
+    let name = escape_for_terminal(&server.name);
     let advice = format!(
         "run `palisade server stop {name}`, after which a waiting old machine serves again"
     );
-    let boot_limit = is_checked(server).then_some(MAX_BOOT_TIME);
+    let boot_limit = has_health_check(server).then_some(MAX_BOOT_TIME);
     await_trial_verdict(host, server, Trial::new(boot_limit, true))
         .map_err(|reason| anyhow!("{reason}; {advice}"))?;
     let has_signalled = placement::addresses_of(server)
         .into_iter()
         .any(|address| address.is_ipv4() && signal_switch_off(host, server, address));
-    if !has_signalled && old.order("off").is_err() {
+    if !has_signalled && old.send_guard_command("off").is_err() {
         let finding = format!("{name} serves, and no old machine waits for it");
         return Err(Failure::Refused(format!(
             "{finding}; a further pass needs `palisade server stop {name}` first"
@@ -121,16 +121,16 @@ pub(super) fn resume(arguments: &Import, server: &Server, old: &OldMachine) -> R
     Ok(())
 }
 
-fn is_checked(server: &Server) -> bool {
+fn has_health_check(server: &Server) -> bool {
     !["auto", "off"].contains(&server.check.as_str())
 }
 
 /// Gives the server the health check that its old machine passes, and boots a copy of it in
 /// isolation. Returns how long the server may take to its first answer; `None` if it has no check.
-fn test_copy(
+fn run_restore_test(
     host: &Host,
     server: &Server,
-    source: &Source<'_>,
+    source: &MigrationSource<'_>,
 ) -> Result<Option<Duration>, Failure> {
     let path = resource_path("vps", &server.name);
     let sip = if server.check == "auto" {
@@ -144,11 +144,11 @@ fn test_copy(
             "PATCH",
             &path,
             &PatchServer {
-                check: Some(sip.check()),
+                check: Some(sip.health_check()),
                 ..PatchServer::default()
             },
         )?,
-        None if is_checked(server) => {}
+        None if has_health_check(server) => {}
         None => return Ok(None),
     }
     let find_snapshot = || {
@@ -183,7 +183,7 @@ fn test_copy(
     .and_then(finish);
     // A failure is ignored, since the next switch removes a leftover snapshot.
     drop(remove_snapshot());
-    let advice = advice_for_silent_copy(&plain(&server.name));
+    let advice = advice_for_silent_copy(&escape_for_terminal(&server.name));
     let task =
         task.map_err(|failure| Failure::Refused(format!("{}; {advice}", describe(&failure))))?;
     if task.answers_sip != Some(true) {
@@ -196,23 +196,23 @@ fn test_copy(
 }
 
 impl Switch<'_> {
-    fn old(&self) -> String {
+    fn old_machine_name(&self) -> String {
         self.source.old.name()
     }
 
-    fn name(&self) -> String {
-        plain(&self.server.name)
+    fn server_name(&self) -> String {
+        escape_for_terminal(&self.server.name)
     }
 
     /// Prints in advance what to do if this command is killed.
     fn print_recovery_advice(&self) {
-        let old = self.old();
-        let name = self.name();
+        let old = self.old_machine_name();
+        let name = self.server_name();
         let next_step = match shared_address(&self.source.facts, self.server) {
             Some(_) => format!("{old} then serves again by itself"),
             None => format!("then run `touch {GUARD_FOLDER}/back` on {old}, unless that serves"),
         };
-        say(&format!(
+        print_line(&format!(
             "the switch begins. If this command is cut off while {name} runs, repeat it to finish the move. To \
              go back instead, run `palisade server stop {name}`; {next_step}"
         ));
@@ -222,7 +222,7 @@ impl Switch<'_> {
     /// any more.
     fn copy_changes(&self, closed_port: Option<u16>) -> Result<(), Failure> {
         let (files, changes) = self.source.compare(self.host, &self.server.name)?;
-        let old = self.old();
+        let old = self.old_machine_name();
         if let Some(port) = closed_port.filter(|port| files.state.listens_on(*port)) {
             return Err(anyhow!(
                 "{old} still listens for SIP on port {port}; stop that program yourself"
@@ -233,9 +233,9 @@ impl Switch<'_> {
             return Err(anyhow!("{old} lists no /etc/passwd, so it shows no whole system").into());
         }
         let lost = changes.lost_mounts.iter().map(|folder| {
-            plain(&format!(
+            escape_for_terminal(&format!(
                 "{folder} is no longer mounted on {old}; {}",
-                advice_for_lost(folder)
+                advice_for_lost_mount(folder)
             ))
         });
         if !changes.lost_mounts.is_empty() {
@@ -244,21 +244,21 @@ impl Switch<'_> {
         let (_, summary) = self
             .source
             .copy_files(self.host, &self.server.name, changes)?;
-        say(&summary);
+        print_line(&summary);
         Ok(())
     }
 
     /// Stops the machine's services and copies the last changes. After an error, the services start
     /// again.
     fn last_pass(&self) -> Result<Guard, String> {
-        let Source { old, facts, .. } = &self.source;
+        let MigrationSource { old, facts, .. } = &self.source;
         let waves = facts.units.stop_order(&facts.sip_processes()).waves;
         let guard =
             Guard::start(old, facts, self.server, &waves).map_err(|error| error.to_string())?;
         let stopped = guard.await_stop(&is_interrupted);
         require_no_signal()?;
-        stopped.map_err(|reason| format!("{}: {reason}", self.old()))?;
-        say(&format!("stopped the services of {}", self.old()));
+        stopped.map_err(|reason| format!("{}: {reason}", self.old_machine_name()))?;
+        print_line(&format!("stopped the services of {}", self.old_machine_name()));
         let copy_result = self.copy_changes(facts.sip.map(|sip| sip.port()));
         require_no_signal()?;
         copy_result
@@ -266,8 +266,8 @@ impl Switch<'_> {
             .map_err(|failure| describe(&failure))
     }
 
-    fn try_server(&self, boot_limit: Option<Duration>) -> Result<(), String> {
-        say(&format!("{} waits, and {} starts", self.old(), self.name()));
+    fn start_and_judge_server(&self, boot_limit: Option<Duration>) -> Result<(), String> {
+        print_line(&format!("{} waits, and {} starts", self.old_machine_name(), self.server_name()));
         let start = format!("{}/start", resource_path("vps", &self.server.name));
         submit_empty(self.host, "POST", &start).map_err(|failure| describe(&failure))?;
         await_trial_verdict(
@@ -277,26 +277,26 @@ impl Switch<'_> {
         )
     }
 
-    fn end_old_machine(&self, is_reachable: bool) -> Result<(), Failure> {
-        let old = self.old();
+    fn power_off_old_machine(&self, is_reachable: bool) -> Result<(), Failure> {
+        let old = self.old_machine_name();
         if let Ok(server) = placement::read_server(self.host, &self.server.name) {
             output::push("servers", &server);
-            say(&format!(
+            print_line(&format!(
                 "{}, and has passed its health check",
                 display::format_location(&server)
             ));
         }
-        if is_reachable && self.source.old.order("off").is_ok() {
+        if is_reachable && self.source.old.send_guard_command("off").is_ok() {
             return self.await_silence();
         }
         let address = shared_address(&self.source.facts, self.server);
         if address.is_some_and(|address| signal_switch_off(self.host, self.server, address)) {
-            say(&format!(
+            print_line(&format!(
                 "{old} was told to switch off, and answers no more; keep it off"
             ));
             return Ok(());
         }
-        let name = self.name();
+        let name = self.server_name();
         let advice = "power it off now, or it may return to the network";
         Err(
             anyhow!("{name} serves, but {old} has not confirmed that it switches off; {advice}")
@@ -307,28 +307,28 @@ impl Switch<'_> {
     fn await_silence(&self) -> Result<(), Failure> {
         let began = Instant::now();
         while self.source.old.poll_state().is_some() {
-            if began.elapsed() > MAX_MACHINE_TIME {
+            if began.elapsed() > OLD_MACHINE_TIMEOUT {
                 return Err(anyhow!(
                     "{} still answers a minute after it was told to switch off",
-                    self.old()
+                    self.old_machine_name()
                 )
                 .into());
             }
             thread::sleep(POLL_INTERVAL);
         }
-        say(&format!(
+        print_line(&format!(
             "{} was told to switch off, and answers no more; keep it off",
-            self.old()
+            self.old_machine_name()
         ));
         Ok(())
     }
 
     /// Stops the server, which makes the old machine return to service.
     fn roll_back(&self, reason: &str, is_reachable: bool) -> Failure {
-        let name = self.name();
-        say(&format!(
+        let name = self.server_name();
+        print_line(&format!(
             "{reason}; so {name} stops, and {} returns",
-            self.old()
+            self.old_machine_name()
         ));
         let form = PostServerStop {
             grace_seconds: Some(GRACE_SECONDS),
@@ -344,7 +344,7 @@ impl Switch<'_> {
         if let Err(failure) = stopped {
             let advice = format!(
                 "{} returns only after `palisade server stop {name}`",
-                self.old()
+                self.old_machine_name()
             );
             return anyhow!(
                 "{reason}. {name} could not be stopped: {}; {advice}",
@@ -354,7 +354,7 @@ impl Switch<'_> {
         }
         if is_reachable {
             // Ignore a failure here: `await_return` then tells the user what to do.
-            drop(self.source.old.order("back"));
+            drop(self.source.old.send_guard_command("back"));
         }
         self.await_return(reason)
     }
@@ -362,10 +362,10 @@ impl Switch<'_> {
     /// Waits for the old machine to return to service. Returns the command's failure, which
     /// includes the machine's state.
     fn await_return(&self, reason: &str) -> Failure {
-        let old = self.old();
+        let old = self.old_machine_name();
         let port = self.source.facts.sip.map(|sip| sip.port());
         let began = Instant::now();
-        while began.elapsed() < START_TIME + MAX_MACHINE_TIME {
+        while began.elapsed() < SERVER_START_TIMEOUT + OLD_MACHINE_TIMEOUT {
             let state = self
                 .source
                 .old
@@ -378,7 +378,7 @@ impl Switch<'_> {
                     .unwrap_or_else(|| reason.to_owned());
                 return anyhow!(
                     "{reason}. The services of {old} are started again, and {} is stopped",
-                    self.name()
+                    self.server_name()
                 )
                 .into();
             }
@@ -387,7 +387,7 @@ impl Switch<'_> {
         let advice = format!("run `touch {GUARD_FOLDER}/back` on its console, or reboot it");
         anyhow!(
             "{reason}. {} is stopped, and {old} was not seen to serve again; {advice}",
-            self.name()
+            self.server_name()
         )
         .into()
     }
@@ -395,7 +395,7 @@ impl Switch<'_> {
 
 /// Polls a server until it has passed or failed its trial.
 fn await_trial_verdict(host: &Host, server: &Server, mut trial: Trial) -> Result<(), String> {
-    let name = plain(&server.name);
+    let name = escape_for_terminal(&server.name);
     let began = Instant::now();
     let mut booted_at = None;
     let mut has_asked_for_call = false;
@@ -418,7 +418,7 @@ fn await_trial_verdict(host: &Host, server: &Server, mut trial: Trial) -> Result
             Some(Ok(())) | None => {}
         }
         if finding == Finding::Nearby && !std::mem::replace(&mut has_asked_for_call, true) {
-            say(&format!(
+            print_line(&format!(
                 "{name} answers no unknown source, so a phone must show that it serves; make a call now"
             ));
         }
@@ -460,7 +460,7 @@ fn listen_for_signals() -> Result<(), Failure> {
                     }
                 }
                 if IS_INTERRUPTED.swap(true, Ordering::Relaxed) {
-                    std::process::exit(INTERRUPTED);
+                    std::process::exit(INTERRUPTED_EXIT_CODE);
                 }
             }
         };
@@ -490,7 +490,7 @@ fn describe(failure: &Failure) -> String {
 }
 
 /// Prints a line. Unlike `println!`, it does not abort the switch if standard output is closed.
-fn say(line: &str) {
+fn print_line(line: &str) {
     if output::is_json() {
         _ = writeln!(io::stderr(), "{line}")
     } else {

@@ -14,7 +14,7 @@ const PHONE_WAIT: Duration = Duration::from_secs(60);
 /// How long a server without a check must run.
 const STEADY_RUN: Duration = Duration::from_secs(5);
 /// The overall time limit, for a trial whose findings keep changing.
-const LIMIT: Duration = Duration::from_secs(200);
+const OVERALL_LIMIT: Duration = Duration::from_secs(200);
 
 /// The server's state according to its host.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -94,9 +94,9 @@ impl Trial {
                 "answers no SIP from outside its subnet, and no phone",
                 PHONE_WAIT,
             ),
-            (Finding::Silent, limit) => ("fails its health check", limit.unwrap_or(LIMIT)),
+            (Finding::Silent, limit) => ("fails its health check", limit.unwrap_or(OVERALL_LIMIT)),
         };
-        (limit <= lasted || waited >= LIMIT).then_some(Err(failure))
+        (limit <= lasted || waited >= OVERALL_LIMIT).then_some(Err(failure))
     }
 }
 
@@ -146,11 +146,11 @@ mod tests {
 
     #[test]
     fn a_trial_ends_before_the_old_machine_returns_by_itself() {
-        use super::super::guard::{BLIND_TIME, START_TIME};
+        use super::super::guard::{TIMEOUT_WITHOUT_ARP, SERVER_START_TIMEOUT};
         let changing = |second| if second % 2 == 0 { NoGateway } else { Nearby };
         let (second, result) = verdict(Trial::new(BOOT_LIMIT, true), changing);
-        assert!(result.is_err() && second + 60 < BLIND_TIME.as_secs());
-        assert!(START_LIMIT + Duration::from_secs(10) < START_TIME);
+        assert!(result.is_err() && second + 60 < TIMEOUT_WITHOUT_ARP.as_secs());
+        assert!(START_LIMIT + Duration::from_secs(10) < SERVER_START_TIMEOUT);
     }
 
     fn verdict(

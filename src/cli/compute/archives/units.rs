@@ -30,7 +30,7 @@ pub(super) struct Units {
     /// line.
     units: Vec<Unit>,
     /// The parts of the path of each process's control group.
-    groups: BTreeMap<u32, Vec<String>>,
+    control_groups: BTreeMap<u32, Vec<String>>,
     /// The shell of this connection, and the programs that provide file systems.
     kept_processes: BTreeSet<u32>,
     login_user: String,
@@ -91,7 +91,7 @@ impl Units {
     fn read_group(&mut self, line: &str) -> Option<()> {
         let process = line.split('/').nth(2)?.parse().ok()?;
         let path = line.splitn(4, ':').nth(3)?;
-        self.groups
+        self.control_groups
             .entry(process)
             .or_default()
             .extend(path.split('/').map(str::to_owned));
@@ -110,7 +110,7 @@ impl Units {
 
     /// The scopes with processes, without login sessions. systemd could not start one again.
     pub(super) fn scopes(&self) -> BTreeSet<&str> {
-        let outermost = self.groups.values().filter_map(|parts| {
+        let outermost = self.control_groups.values().filter_map(|parts| {
             if self.unit_in(parts).is_some() {
                 return None;
             }
@@ -128,20 +128,20 @@ impl Units {
     }
 
     fn unit_of(&self, process: u32) -> Option<&Unit> {
-        self.unit_in(self.groups.get(&process)?)
+        self.unit_in(self.control_groups.get(&process)?)
     }
 
     /// The services with processes, whatever their type and state, that may be stopped.
-    fn services(&self) -> BTreeSet<&str> {
+    fn stoppable_services(&self) -> BTreeSet<&str> {
         let mut names = BTreeSet::new();
-        for group in self.groups.values() {
+        for group in self.control_groups.values() {
             let Some(unit) = self.unit_in(group).filter(|unit| unit.may_stop()) else {
                 continue;
             };
             // A user's manager counts only if it runs a service of that user.
             let is_users_service =
                 |part: &String| part.ends_with(".service") && *part != unit.name && !is_kept(part);
-            if stem(&unit.name) != "user" || group.iter().any(is_users_service) {
+            if unit_stem(&unit.name) != "user" || group.iter().any(is_users_service) {
                 names.insert(unit.name.as_str());
             }
         }
@@ -159,7 +159,7 @@ impl Units {
     /// Orders the units: first those that could restart a service, then the PBX, the other
     /// services, and the databases.
     pub(super) fn stop_order(&self, sip_processes: &BTreeSet<u32>) -> StopOrder {
-        let mut services = self.services();
+        let mut services = self.stoppable_services();
         let mut pbx_units = BTreeSet::new();
         let mut loose_processes = Vec::new();
         for process in sip_processes {
@@ -174,9 +174,9 @@ impl Units {
         let needs = BTreeMap::from_iter(
             services
                 .iter()
-                .map(|name| (*name, self.needed_by(name, &services))),
+                .map(|name| (*name, self.dependencies_of(name, &services))),
         );
-        let is_database = |name: &str| DATABASES.contains(&stem(name));
+        let is_database = |name: &str| DATABASES.contains(&unit_stem(name));
         // Wave 1 is the PBX and what needs it, wave 3 the databases and what they need.
         let wave_of = |name: &str, needed: &BTreeSet<&str>| {
             if pbx_units.contains(name) || !needed.is_disjoint(&pbx_units) {
@@ -216,7 +216,7 @@ impl Units {
     }
 
     /// The units in `among` that start before the unit `name`, directly or through other units.
-    fn needed_by<'a>(&'a self, name: &'a str, among: &BTreeSet<&str>) -> BTreeSet<&'a str> {
+    fn dependencies_of<'a>(&'a self, name: &'a str, among: &BTreeSet<&str>) -> BTreeSet<&'a str> {
         let mut found = BTreeSet::new();
         let mut to_visit = vec![name];
         while let Some(next) = to_visit.pop() {
@@ -243,14 +243,14 @@ impl Unit {
 }
 
 fn is_kept(name: &str) -> bool {
-    KEPT_UNITS.split_whitespace().any(|kept| kept == stem(name))
+    KEPT_UNITS.split_whitespace().any(|kept| kept == unit_stem(name))
         || KEPT_UNIT_PREFIXES
             .iter()
             .any(|start| name.starts_with(start))
 }
 
 /// A unit's name without its type and its instance.
-fn stem(name: &str) -> &str {
+fn unit_stem(name: &str) -> &str {
     let without_type = name.rsplit_once('.').map_or(name, |(start, _)| start);
     without_type.split('@').next().unwrap_or_default()
 }

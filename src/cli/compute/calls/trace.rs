@@ -17,8 +17,8 @@ use clap::Args;
 
 use super::{Scope, mos_cell, print_gaps};
 use crate::compute::{format_time, query_string};
-use crate::print::{counted, or_dash, plain};
-use crate::requests::{block_on, checked, get};
+use crate::print::{counted, or_dash, escape_for_terminal};
+use crate::requests::{block_on, body_or_failure, get};
 use crate::table::Table;
 use crate::{Failure, Format, Host, output};
 
@@ -42,9 +42,9 @@ const STREAM_TABLE: Table<AudioStream, 9> = Table {
     ],
     row: |stream| {
         [
-            plain(&stream.source),
-            plain(&stream.destination),
-            plain(&stream.codec),
+            escape_for_terminal(&stream.source),
+            escape_for_terminal(&stream.destination),
+            escape_for_terminal(&stream.codec),
             stream.packets.to_string(),
             format!("{} ({:.1} %)", stream.lost, stream.loss_percent),
             stream.late.to_string(),
@@ -81,18 +81,18 @@ const LEG_TABLE: Table<CallLeg, 6> = Table {
                     stretch.from_second, stretch.until_second, stretch.state
                 )
             }));
-            plain(&or_dash(
+            escape_for_terminal(&or_dash(
                 Some(periods.join(", ")).filter(|periods| !periods.is_empty()),
             ))
         };
         [
-            plain(&format!(
+            escape_for_terminal(&format!(
                 "{} {}",
                 if leg.inbound { "from" } else { "to" },
                 leg.account
             )),
-            plain(&leg.address),
-            plain(&or_dash(leg.outcome.as_ref())) + &status.unwrap_or_default(),
+            escape_for_terminal(&leg.address),
+            escape_for_terminal(&or_dash(leg.outcome.as_ref())) + &status.unwrap_or_default(),
             leg.seconds.to_string(),
             audio(true),
             audio(false),
@@ -166,7 +166,7 @@ pub(in crate::compute) fn trace(scope: Scope<'_>, options: &TraceOptions) -> Res
                 ladder.print(message, &trace, options.full);
             }
         } else {
-            output::list(&new_messages);
+            output::print_list(&new_messages);
         }
         let has_ended = trace
             .call
@@ -193,7 +193,7 @@ pub(in crate::compute) fn trace(scope: Scope<'_>, options: &TraceOptions) -> Res
 fn save_capture(host: &Host, query: &str, path: &Path) -> Result<(), Failure> {
     let client = host.client()?;
     let mut bytes = Vec::new();
-    checked(block_on(
+    body_or_failure(block_on(
         client.fetch_file(&format!("/calls/capture?{query}"), &mut bytes),
     )?)?;
     let file = OpenOptions::new()
@@ -223,8 +223,8 @@ impl Ladder {
             let best_matching_leg = legs.rev().max_by_key(|leg| {
                 (
                     leg.call_id == traced_message.call_id,
-                    peer(traced_message).contains(&leg.address),
-                    peer(traced_message).ends_with(&format!(":{}", leg.port)),
+                    peer_address(traced_message).contains(&leg.address),
+                    peer_address(traced_message).ends_with(&format!(":{}", leg.port)),
                 )
             });
             best_matching_leg.is_some_and(|leg| !leg.inbound)
@@ -239,10 +239,10 @@ impl Ladder {
         // milliseconds.
         let is_right = is_on_right(message);
         let day = message.at.0.get(..10).unwrap_or_default();
-        if self.day != day || self.peers.get(usize::from(is_right)) != Some(peer(message)) {
+        if self.day != day || self.peers.get(usize::from(is_right)) != Some(peer_address(message)) {
             self.peers = [false, true].map(|is_right| {
                 first_message_on_side(is_right)
-                    .map(peer)
+                    .map(peer_address)
                     .cloned()
                     .unwrap_or_default()
             });
@@ -255,19 +255,19 @@ impl Ladder {
             };
             println!(
                 "{}",
-                plain(
+                escape_for_terminal(
                     format!("{day:<14}{left:<COLUMN_WIDTH$} {system:<COLUMN_WIDTH$} {right}")
                         .trim_end()
                 )
             );
         }
-        let label = format!(" {:.1$} ", plain(&message.label), COLUMN_WIDTH - 5);
+        let label = format!(" {:.1$} ", escape_for_terminal(&message.label), COLUMN_WIDTH - 5);
         let arrow = if message.inbound == is_right {
             format!("<{label:-^0$}", COLUMN_WIDTH - 1)
         } else {
             format!("{label:-^0$}>", COLUMN_WIDTH - 1)
         };
-        let time = plain(message.at.0.get(11..23).unwrap_or_default());
+        let time = escape_for_terminal(message.at.0.get(11..23).unwrap_or_default());
         match (is_right, self.peers[1].is_empty()) {
             (true, _) => println!("{time:<14}|{:COLUMN_WIDTH$}|{arrow}|", ""),
             (false, true) => println!("{time:<14}|{arrow}|"),
@@ -275,13 +275,13 @@ impl Ladder {
         }
         if is_full {
             for line in message.text.lines() {
-                println!("    {}", plain(line));
+                println!("    {}", escape_for_terminal(line));
             }
         }
     }
 }
 
-const fn peer(message: &TracedMessage) -> &String {
+const fn peer_address(message: &TracedMessage) -> &String {
     if message.inbound {
         &message.source
     } else {
@@ -300,7 +300,7 @@ fn print_call(call: &CallRecord) {
     let seconds = counted(call.seconds.into(), "second", "seconds");
     println!(
         "\n{}",
-        plain(&format!(
+        escape_for_terminal(&format!(
             "{} to {} at {}: {}, {seconds}.",
             call.from,
             call.to,
@@ -322,6 +322,6 @@ fn print_call(call: &CallRecord) {
         ),
     ];
     for (_, note) in notes.iter().filter(|(applies, _)| *applies) {
-        println!("{}", plain(note));
+        println!("{}", escape_for_terminal(note));
     }
 }

@@ -96,11 +96,11 @@ impl Staging {
             }
         }
         io::copy(&mut archive.into_inner(), &mut io::sink())?;
-        self.finish_entries()
+        self.mark_links_and_punch_holes()
     }
 
     /// Marks the links, and gives the files their holes again.
-    fn finish_entries(&self) -> io::Result<()> {
+    fn mark_links_and_punch_holes(&self) -> io::Result<()> {
         let time = Timespec {
             tv_sec: COPIED_LINK_TIME,
             tv_nsec: 0,

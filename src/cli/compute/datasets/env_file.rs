@@ -4,14 +4,14 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use crate::print::plain;
+use crate::print::escape_for_terminal;
 use crate::{Failure, secret};
 
 pub(crate) fn read(path: &Path) -> Result<BTreeMap<String, String>, Failure> {
     let read_error = |why: String| {
         Failure::Usage(format!(
             "read '{}': {why}",
-            plain(&path.display().to_string())
+            escape_for_terminal(&path.display().to_string())
         ))
     };
     let text = config::text_file::read(path).map_err(|error| read_error(error.to_string()))?;

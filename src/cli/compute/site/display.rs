@@ -8,9 +8,9 @@ use crate::compute::{
     WithItems, format_seconds, format_time, get_items, print_name_value_rows, problem_text,
     resource_path, short_id, text_or_empty,
 };
-use crate::print::{counted, plain};
+use crate::print::{counted, escape_for_terminal};
 use crate::requests::{Received, get};
-use crate::table::{Table, pages};
+use crate::table::{Table, collect_pages};
 use crate::{Failure, Format, Host};
 
 const SITE_TABLE: Table<Site, 8> = Table {
@@ -26,11 +26,11 @@ const SITE_TABLE: Table<Site, 8> = Table {
     ],
     row: |site| {
         [
-            plain(&site.name),
-            plain(site.role.as_str()),
-            plain(site.state.as_str()),
+            escape_for_terminal(&site.name),
+            escape_for_terminal(site.role.as_str()),
+            escape_for_terminal(site.state.as_str()),
             text_or_empty(site.address.as_ref()),
-            plain(&site.jobs.join(",")),
+            escape_for_terminal(&site.jobs.join(",")),
             site.servers.len().to_string(),
             site.newest_point_at
                 .as_ref()
@@ -54,11 +54,11 @@ const SERVER_TABLE: Table<SiteServer, 7> = Table {
     ],
     row: |server| {
         let taken_over = match &server.running_as {
-            Some(name) if *name != server.name => format!("yes, as {}", plain(name)),
+            Some(name) if *name != server.name => format!("yes, as {}", escape_for_terminal(name)),
             Some(_) | None => if server.taken_over { "yes" } else { "no" }.to_owned(),
         };
         [
-            plain(&server.name),
+            escape_for_terminal(&server.name),
             server
                 .newest_point_at
                 .as_ref()
@@ -90,8 +90,8 @@ const POINT_TABLE: Table<SitePoint, 7> = Table {
     row: |point| {
         [
             short_id(&point.id),
-            plain(&point.site),
-            plain(&point.server.name),
+            escape_for_terminal(&point.site),
+            escape_for_terminal(&point.server.name),
             format_time(&point.taken_at),
             format_seconds(point.age_seconds),
             format_time(&point.held_until),
@@ -123,7 +123,7 @@ pub(super) fn print_sites(host: &Host, format: Format) -> Result<(), Failure> {
     SITE_TABLE.print(&sites, format);
     if format == Format::Text {
         for site in sites.iter() {
-            print_attention(site);
+            print_required_actions(site);
         }
     }
     Ok(())
@@ -133,7 +133,7 @@ pub(super) fn print_site(site: &Site) {
     let role = match &site.role {
         SiteRole::Target => "target: it keeps replicas of this cluster".to_owned(),
         SiteRole::Source => "source: it replicates here".to_owned(),
-        SiteRole::Other(unknown_role) => plain(unknown_role),
+        SiteRole::Other(unknown_role) => escape_for_terminal(unknown_role),
     };
     let until = site
         .invited_until
@@ -145,11 +145,11 @@ pub(super) fn print_site(site: &Site) {
         .iter()
         .filter_map(|network| Some(format!("{} to {}", network.network, network.to.as_ref()?)));
     print_name_value_rows(&[
-        ("site", plain(&site.name)),
+        ("site", escape_for_terminal(&site.name)),
         ("role", role),
-        ("state", plain(site.state.as_str()) + &until),
+        ("state", escape_for_terminal(site.state.as_str()) + &until),
         ("address", text_or_empty(site.address.as_ref())),
-        ("jobs", plain(&site.jobs.join(","))),
+        ("jobs", escape_for_terminal(&site.jobs.join(","))),
         (
             "host",
             text_or_empty(site.host.as_ref().map(|host| &host.name)),
@@ -157,7 +157,7 @@ pub(super) fn print_site(site: &Site) {
         ("customer", text_or_empty(site.customer.as_ref())),
         ("used", format_space_used(site.used_bytes, site.quota_bytes)),
         ("keeps", format_retention(site)),
-        ("networks", plain(&mapped.collect::<Vec<_>>().join(", "))),
+        ("networks", escape_for_terminal(&mapped.collect::<Vec<_>>().join(", "))),
     ]);
     println!("");
     SERVER_TABLE.print_text(&site.servers);
@@ -169,16 +169,16 @@ pub(super) fn print_site(site: &Site) {
     {
         println!(
             "attention: a takeover would start {} without {}",
-            plain(&server.name),
-            plain(lost)
+            escape_for_terminal(&server.name),
+            escape_for_terminal(lost)
         );
     }
-    print_attention(site);
+    print_required_actions(site);
 }
 
 /// Prints what the administrator has to do about a site.
-pub(super) fn print_attention(site: &Site) {
-    let name = plain(&site.name);
+pub(super) fn print_required_actions(site: &Site) {
+    let name = escape_for_terminal(&site.name);
     if let Some(since) = &site.problem_since {
         println!(
             "{name} has not answered since {}: {}",
@@ -190,7 +190,7 @@ pub(super) fn print_attention(site: &Site) {
         .networks
         .iter()
         .filter(|site_network| site_network.to.is_none())
-        .map(|site_network| plain(&site_network.network))
+        .map(|site_network| escape_for_terminal(&site_network.network))
     {
         println!("before a takeover of {name}: palisade site map {name} {network} --to NETWORK");
     }
@@ -198,7 +198,7 @@ pub(super) fn print_attention(site: &Site) {
         site.servers
             .iter()
             .filter(|server| server.taken_over)
-            .map(|server| plain(&server.name)),
+            .map(|server| escape_for_terminal(&server.name)),
     );
     match (taken_over.join(", "), &site.role) {
         (none, _) if none.is_empty() => {}
@@ -228,7 +228,7 @@ pub(super) fn print_points(host: &Host, site: Option<&str>, format: Format) -> R
         match fetch_points(host, &name) {
             Ok((site_points, used)) => {
                 points.extend(site_points);
-                usage_lines.push(format!("used with {}: {used}", plain(&name)));
+                usage_lines.push(format!("used with {}: {used}", escape_for_terminal(&name)));
             }
             Err(failure) => failures.push(failure),
         }
@@ -251,7 +251,7 @@ pub(super) fn print_points(host: &Host, site: Option<&str>, format: Format) -> R
 /// All recovery points of a site, and the space that they take.
 fn fetch_points(host: &Host, name: &str) -> Result<(Vec<Received<SitePoint>>, String), Failure> {
     let used = std::cell::Cell::new(String::new());
-    let points = pages(|page| {
+    let points = collect_pages(|page| {
         let path = format!("{}/points?{page}", resource_path("sites", name));
         let WithItems::<SitePoint, SitePoints> { items, rest } = get(host, &path)?;
         used.set(format_space_used(Some(rest.used_bytes), rest.quota_bytes));

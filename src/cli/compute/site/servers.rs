@@ -11,10 +11,10 @@ use serde::Serialize;
 
 use super::SiteArguments;
 use crate::Failure;
-use crate::client::named;
+use crate::client::parse_non_empty;
 use crate::compute::tasks::{Wait, server_name, wait_until_task_ends};
 use crate::compute::{display, short_id, switch};
-use crate::print::{counted, plain};
+use crate::print::{counted, escape_for_terminal};
 use crate::requests::send;
 
 #[derive(Subcommand)]
@@ -58,7 +58,7 @@ pub struct Chosen {
     #[command(flatten)]
     site: SiteArguments,
     /// The virtual servers, by their names at the source
-    #[arg(id = "vps", value_name = "SERVER", value_parser = named, required_unless_present = "all")]
+    #[arg(id = "vps", value_name = "SERVER", value_parser = parse_non_empty, required_unless_present = "all")]
     servers: Vec<String>,
     /// All servers
     #[arg(long, conflicts_with = "vps")]
@@ -70,8 +70,8 @@ pub struct Chosen {
 pub(super) fn run(command: &Command) -> Result<(), Failure> {
     match command {
         Command::Drill(chosen) => {
-            let started = chosen.start("drill", &chosen.form())?;
-            chosen.follow("drill", &started, |task| {
+            let started = chosen.start_tasks("drill", &chosen.to_request())?;
+            chosen.wait_for_tasks("drill", &started, |task| {
                 switch::print_restore_test_result(task);
                 Ok(())
             })
@@ -82,22 +82,22 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
             ..
         } => Err(Failure::Usage(format!(
             "if {} is still on, a takeover runs each server twice; make sure that it is off, and add --i-know-the-source-is-off",
-            plain(&chosen.site.name)
+            escape_for_terminal(&chosen.site.name)
         ))),
         Command::Takeover { chosen, point, .. } => take_over(chosen, point.as_deref()),
         Command::Failback { chosen, to } => {
-            let started = chosen.start(
+            let started = chosen.start_tasks(
                 "failback",
                 &PostSiteServers {
                     to: to.clone(),
-                    ..chosen.form()
+                    ..chosen.to_request()
                 },
             )?;
-            chosen.follow("failback", &started, |task| {
+            chosen.wait_for_tasks("failback", &started, |task| {
                 display::wait_and_print_location(&chosen.site.host, task)?;
                 if let Some(label) = &task.label && task.steps.contains(&TaskStep::LastSnapshot)
                 {
-                    println!("the data that {} had here is the snapshot {}", server_name(task), plain(label));
+                    println!("the data that {} had here is the snapshot {}", server_name(task), escape_for_terminal(label));
                 } else if !task.steps.contains(&TaskStep::Stop) {
                     println!(
                         "its former host keeps its data as left behind; if it is cut off, switch it off"
@@ -110,15 +110,15 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
 }
 
 fn take_over(chosen: &Chosen, point: Option<&str>) -> Result<(), Failure> {
-    let PostSiteServers { servers, all, .. } = chosen.form();
+    let PostSiteServers { servers, all, .. } = chosen.to_request();
     let form = PostSiteTakeover {
         servers,
         all,
         source_is_off: true,
         point: point.map(str::to_owned),
     };
-    let started = chosen.start("takeover", &form)?;
-    let name = plain(&chosen.site.name);
+    let started = chosen.start_tasks("takeover", &form)?;
+    let name = escape_for_terminal(&chosen.site.name);
     let mut has_started_any = false;
     if started.allowed > 0 {
         let entries = counted(started.allowed as u64, "entry", "entries");
@@ -127,10 +127,10 @@ fn take_over(chosen: &Chosen, point: Option<&str>) -> Result<(), Failure> {
     if let Some(problem) = &started.allowlist_problem {
         println!(
             "attention: a part of the allowlist of {name} does not apply here: {}",
-            plain(problem)
+            escape_for_terminal(problem)
         );
     }
-    let result = chosen.follow("takeover", &started, |task| {
+    let result = chosen.wait_for_tasks("takeover", &started, |task| {
         let server = display::wait_until_settled(
             &chosen.site.host,
             task.server.as_ref().map_or("-", |server| &server.id),
@@ -171,13 +171,13 @@ fn print_change(
     let parts = Vec::from_iter(parts.into_iter().flatten()).join(" and ");
     println!(
         "at its source {} had {}",
-        plain(&server.name),
-        plain(&parts)
+        escape_for_terminal(&server.name),
+        escape_for_terminal(&parts)
     );
 }
 
 impl Chosen {
-    fn form(&self) -> PostSiteServers {
+    fn to_request(&self) -> PostSiteServers {
         PostSiteServers {
             servers: self.servers.clone(),
             all: self.all,
@@ -185,7 +185,7 @@ impl Chosen {
         }
     }
 
-    fn start(&self, verb: &str, form: &impl Serialize) -> Result<SiteTasksStarted, Failure> {
+    fn start_tasks(&self, verb: &str, form: &impl Serialize) -> Result<SiteTasksStarted, Failure> {
         send(
             &self.site.host,
             "POST",
@@ -195,14 +195,14 @@ impl Chosen {
     }
 
     /// Waits for each task, and calls `print` for those that complete. The tasks run concurrently.
-    fn follow(
+    fn wait_for_tasks(
         &self,
         verb: &str,
         SiteTasksStarted { started, .. }: &SiteTasksStarted,
         mut print: impl FnMut(&Task) -> Result<(), Failure>,
     ) -> Result<(), Failure> {
         if started.tasks.is_empty() && started.skipped.is_empty() {
-            let name = plain(&self.site.name);
+            let name = escape_for_terminal(&self.site.name);
             if verb != "failback" {
                 return Err(Failure::Refused(format!(
                     "{name} has sent no recovery point yet"
@@ -213,8 +213,8 @@ impl Chosen {
         for server in &started.skipped {
             println!(
                 "{} is left out: {}",
-                plain(&server.name),
-                plain(&server.detail)
+                escape_for_terminal(&server.name),
+                escape_for_terminal(&server.detail)
             );
         }
         // A repeated takeover finds the servers that the first one has started.
@@ -223,7 +223,7 @@ impl Chosen {
                 || ![ProblemCode::TakenOver.as_str(), SkippedServer::SWITCHED_OFF]
                     .contains(&server.code.as_str())
         });
-        let mut failed = Vec::from_iter(refused.map(|server| plain(&server.name)));
+        let mut failed = Vec::from_iter(refused.map(|server| escape_for_terminal(&server.name)));
         for task in &started.tasks {
             if self.wait.no_wait {
                 println!("{}: started task {}", server_name(task), short_id(&task.id));

@@ -9,7 +9,7 @@ use super::links::Link;
 use super::{BRIDGE, Change, check_not_generated};
 use crate::setup::machine;
 
-const MAIN: &str = "/etc/network/interfaces";
+const INTERFACES_FILE: &str = "/etc/network/interfaces";
 /// The maximum depth to which `source` lines are followed.
 const MAX_DEPTH: usize = 8;
 
@@ -21,7 +21,7 @@ pub(super) fn change(port: &Link) -> anyhow::Result<Option<Change>> {
     if !machine::succeeds("ifquery", &[name]) {
         return Ok(None);
     }
-    let files = rewrite(&read(Path::new(MAIN), MAX_DEPTH)?, port)?;
+    let files = rewrite(&read_with_includes(Path::new(INTERFACES_FILE), MAX_DEPTH)?, port)?;
     files
         .iter()
         .try_for_each(|(path, text)| check_not_generated(path, text))?;
@@ -42,7 +42,7 @@ pub(super) fn change(port: &Link) -> anyhow::Result<Option<Change>> {
 }
 
 /// Reads a file, and the files that it includes.
-fn read(path: &Path, depth: usize) -> anyhow::Result<Files> {
+fn read_with_includes(path: &Path, depth: usize) -> anyhow::Result<Files> {
     let depth = depth
         .checked_sub(1)
         .with_context(|| format!("{} includes itself", path.display()))?;
@@ -69,7 +69,7 @@ fn read(path: &Path, depth: usize) -> anyhow::Result<Files> {
                 &file.file_name().unwrap_or_default().to_string_lossy(),
                 pattern,
             ) {
-                files.extend(read(file, depth)?);
+                files.extend(read_with_includes(file, depth)?);
             }
         }
     }
@@ -227,7 +227,7 @@ mod tests {
     fn rewritten(text: &str) -> anyhow::Result<String> {
         let port =
             serde_json::from_str(r#"{"ifname":"eth0","address":"02:00:00:00:00:01"}"#).unwrap();
-        Ok(rewrite(&vec![(MAIN.into(), text.to_owned())], &port)?
+        Ok(rewrite(&vec![(INTERFACES_FILE.into(), text.to_owned())], &port)?
             .remove(0)
             .1)
     }

@@ -97,7 +97,7 @@ impl Network {
             .find_map(|route| self.link(&route.dev))
     }
 
-    pub(super) fn names(&self) -> String {
+    pub(super) fn ethernet_names(&self) -> String {
         let ethernet = self.links.iter().filter(|link| link.link_type == "ether");
         Vec::from_iter(ethernet.map(|link| link.ifname.as_str())).join(", ")
     }
@@ -110,7 +110,7 @@ impl Network {
     }
 
     /// Whether `link` is wired Ethernet, with no other interface stacked above or below it.
-    pub(super) fn is_plain(&self, link: &Link) -> bool {
+    pub(super) fn is_plain_ethernet(&self, link: &Link) -> bool {
         link.link_type == "ether"
             && matches!(link.linkinfo.info_kind.as_deref(), None | Some("veth"))
             && link.master.is_none()
@@ -209,7 +209,7 @@ impl Network {
 }
 
 /// The first table of another program in which a rule names the device, also as `"eth*"`.
-pub(super) fn table_that_names<'a>(ruleset: &'a str, device: &str) -> Option<&'a str> {
+pub(super) fn foreign_table_mentioning<'a>(ruleset: &'a str, device: &str) -> Option<&'a str> {
     let is_device = |name: &str| {
         name.strip_suffix('*')
             .map_or(name == device, |start| device.starts_with(start))
@@ -293,7 +293,7 @@ mod tests {
     #[test]
     fn only_foreign_rules_for_the_device_count() {
         let rules = "table netdev palisade {\n device \"eth0\"\n}\ntable inet filter {\n iifname { \"eth1\", \"en*\" } accept\n}";
-        let found = ["eth0", "eth1", "eno1"].map(|device| table_that_names(rules, device));
+        let found = ["eth0", "eth1", "eno1"].map(|device| foreign_table_mentioning(rules, device));
         assert_eq!(
             found,
             [None, Some("table inet filter"), Some("table inet filter")]

@@ -44,7 +44,7 @@ pub(super) fn change(port: &Link) -> anyhow::Result<Option<Change>> {
     );
     Ok(Some(Change {
         tool: "systemd-networkd",
-        files: files(port, &file, &text),
+        files: bridge_files(port, &file, &text),
         apply: [String::new(), reload.clone()],
         undo: [
             String::new(),
@@ -53,7 +53,7 @@ pub(super) fn change(port: &Link) -> anyhow::Result<Option<Change>> {
     }))
 }
 
-fn files(
+fn bridge_files(
     Link {
         ifname: name,
         mac,
@@ -114,7 +114,7 @@ mod tests {
             serde_json::from_str(r#"{"ifname":"eno1","address":"02:00:00:00:00:01","mtu":9000}"#)
                 .unwrap();
         let old = "\u{feff}[Match]\r\nName=en*\r\n[Network]\r\nDHCP=yes\n [Match] \nType=ether\n[Route]\nGateway=192.0.2.1";
-        let files = files(&port, Path::new("old.network"), old);
+        let files = bridge_files(&port, Path::new("old.network"), old);
         assert!(files[0].1.ends_with("MACAddress=02:00:00:00:00:01\n"));
         assert!(files[1].1.ends_with(
             ".\n[Match]\nName=br0\n\n[Network]\nDHCP=yes\n[Route]\nGateway=192.0.2.1\n"

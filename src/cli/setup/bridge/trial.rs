@@ -21,8 +21,8 @@ use crate::setup::machine::{self, UNITS};
 /// The folder with the trial's scripts. Root runs them, so it must not be in a folder of the user
 /// palisade.
 const FOLDER: &str = "/var/lib/palisade-bridge";
-const APPLY: &str = "palisade-bridge";
-const UNDO: &str = "palisade-bridge-undo";
+const APPLY_UNIT: &str = "palisade-bridge";
+const UNDO_UNIT: &str = "palisade-bridge-undo";
 /// The length of the trial, which covers the network tool, the checks and the user's answer.
 pub(super) const SECONDS: u32 = 120;
 
@@ -33,7 +33,7 @@ pub(in crate::setup) fn undo_unconfirmed(outcome: &mut Outcome) -> anyhow::Resul
         .any(|mark| Path::new(FOLDER).join(mark).exists())
     {
         undo()?;
-        outcome.changed("took back the bridge of an interrupted setup");
+        outcome.record_change("took back the bridge of an interrupted setup");
     }
     Ok(())
 }
@@ -69,9 +69,9 @@ pub(super) fn prepare(change: &Change, restore: &str) -> anyhow::Result<()> {
     )?;
     let script = format!(
         "cd {FOLDER} || exit\nif mv pending undoing 2>/dev/null || [ -e undoing ]; then\n\
-         systemctl kill --signal=KILL {APPLY}.service 2>/dev/null\n\
+         systemctl kill --signal=KILL {APPLY_UNIT}.service 2>/dev/null\n\
          {remove}\n{put_back}{bring_back}\n{restore}sync -f /etc\nrm undoing\nfi\n\
-         systemctl disable --now {UNDO}.timer\nrm -r {UNITS}/{UNDO}.timer {UNITS}/{UNDO}.service {FOLDER}\n"
+         systemctl disable --now {UNDO_UNIT}.timer\nrm -r {UNITS}/{UNDO_UNIT}.timer {UNITS}/{UNDO_UNIT}.service {FOLDER}\n"
     );
     write_file("undo.sh", &script)?;
     let unit_section = "[Unit]\nDescription=Palisade: takes back a bridge that was not confirmed\n";
@@ -83,10 +83,10 @@ pub(super) fn prepare(change: &Change, restore: &str) -> anyhow::Result<()> {
         "{unit_section}[Timer]\nOnActiveSec={SECONDS}\nAccuracySec=1\n[Install]\nWantedBy=timers.target\n"
     );
     for (kind, text) in [("service", service), ("timer", timer)] {
-        machine::write(&Path::new(UNITS).join(format!("{UNDO}.{kind}")), &text)?;
+        machine::write(&Path::new(UNITS).join(format!("{UNDO_UNIT}.{kind}")), &text)?;
     }
     for verb in ["enable", "restart"] {
-        machine::run("systemctl", &[verb, &format!("{UNDO}.timer")])?;
+        machine::run("systemctl", &[verb, &format!("{UNDO_UNIT}.timer")])?;
     }
     machine::run("sync", &["-f", UNITS])?;
     write_file("pending", "")
@@ -97,7 +97,7 @@ pub(super) fn apply() -> anyhow::Result<()> {
     let script = format!("{FOLDER}/apply.sh");
     let arguments = [
         "--unit",
-        APPLY,
+        APPLY_UNIT,
         "--collect",
         "--service-type=oneshot",
         "--property=KillMode=process",
@@ -107,7 +107,7 @@ pub(super) fn apply() -> anyhow::Result<()> {
     let has_worked = machine::output("systemd-run", &arguments)?.status.success();
     has_worked
         .then_some(())
-        .with_context(|| format!("the network tool failed; see `journalctl -u {APPLY}`"))
+        .with_context(|| format!("the network tool failed; see `journalctl -u {APPLY_UNIT}`"))
 }
 
 pub(super) fn keep() -> anyhow::Result<()> {
@@ -121,7 +121,7 @@ pub(super) fn keep() -> anyhow::Result<()> {
 }
 
 pub(super) fn undo() -> anyhow::Result<()> {
-    let result = machine::run("systemctl", &["start", &format!("{UNDO}.service")]);
+    let result = machine::run("systemctl", &["start", &format!("{UNDO_UNIT}.service")]);
     // Ignore a failure if the timer has already undone the change.
     if Path::new(FOLDER).exists() {
         result.map(drop)

@@ -18,13 +18,13 @@ const SUMMARY_LINES: usize = 20;
 /// The marker in the line of a file that was left out.
 const LEFT_OUT: &str = "LEFT OUT";
 
-/// The lines that [`list_adapted_files`] has written into this volume.
+/// The lines that [`write_adapted_file_list`] has written into this volume.
 pub(crate) fn adapted_files(volume: &Path) -> Result<Vec<String>, Problem> {
-    Ok(lines_in(&ConfigFiles::open(volume)?))
+    Ok(read_list(&ConfigFiles::open(volume)?))
 }
 
 /// Writes the list into the guest, with the missing files first.
-pub(crate) fn list_adapted_files(volume: &Path, lines: Vec<String>) -> Result<(), Problem> {
+pub(crate) fn write_adapted_file_list(volume: &Path, lines: Vec<String>) -> Result<(), Problem> {
     if lines.is_empty() {
         return Ok(());
     }
@@ -44,7 +44,7 @@ pub(crate) fn list_adapted_files(volume: &Path, lines: Vec<String>) -> Result<()
 }
 
 pub(super) fn summary(files: &ConfigFiles) -> Vec<String> {
-    let mut lines = lines_in(files);
+    let mut lines = read_list(files);
     let unlisted = lines.len().saturating_sub(SUMMARY_LINES);
     lines.truncate(SUMMARY_LINES);
     if unlisted != 0 {
@@ -54,7 +54,7 @@ pub(super) fn summary(files: &ConfigFiles) -> Vec<String> {
 }
 
 /// Adds to the list of changes the users and groups whose ids are outside a container's range.
-pub(super) fn note_accounts(adaptation: &mut Adaptation<'_>) {
+pub(super) fn record_unmappable_accounts(adaptation: &mut Adaptation<'_>) {
     for table in ["etc/passwd", "etc/group"] {
         let text = adaptation.files.read_text(table);
         let name_if_foreign = |line| {
@@ -64,7 +64,7 @@ pub(super) fn note_accounts(adaptation: &mut Adaptation<'_>) {
         };
         let names = Vec::from_iter(text.lines().filter_map(name_if_foreign));
         if !names.is_empty() {
-            adaptation.note(
+            adaptation.record_change(
                 table,
                 &format!(
                     "NO PROGRAM CAN RUN as {}; choose ids below {IDS}",
@@ -76,7 +76,7 @@ pub(super) fn note_accounts(adaptation: &mut Adaptation<'_>) {
 }
 
 /// Reads the list. It is untrusted, since the guest may have written the file.
-fn lines_in(files: &ConfigFiles) -> Vec<String> {
+fn read_list(files: &ConfigFiles) -> Vec<String> {
     let shortened = |line: &str| line.chars().take(MAX_CHANGE_CHARACTERS).collect();
     files
         .read_text(FILE)

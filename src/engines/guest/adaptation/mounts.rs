@@ -15,11 +15,11 @@ const MAX_DEPENDENCY_FOLDERS: usize = 256;
 
 pub(super) fn adapt(adaptation: &mut Adaptation<'_>) -> io::Result<()> {
     let is_empty = |folder: &str| adaptation.files.list(folder, |_| true).is_empty();
-    let (text, changes) = adapted_table(&adaptation.files.read_text(FSTAB), &is_empty);
+    let (text, changes) = adapted_fstab(&adaptation.files.read_text(FSTAB), &is_empty);
     if !changes.is_empty() {
         adaptation.rewrite(FSTAB, text)?;
         for change in changes.iter() {
-            adaptation.note(FSTAB, change);
+            adaptation.record_change(FSTAB, change);
         }
     }
     if adaptation.has_settings(CRYPTTAB) {
@@ -70,7 +70,7 @@ fn is_mountable_in_container(kind: &str, options: &str) -> bool {
 }
 
 /// The new text of an fstab, and its changes.
-fn adapted_table(table: &str, is_empty: &dyn Fn(&str) -> bool) -> (String, Vec<String>) {
+fn adapted_fstab(table: &str, is_empty: &dyn Fn(&str) -> bool) -> (String, Vec<String>) {
     let mut text = String::new();
     let mut changes = Vec::new();
     for line in table.lines() {
@@ -117,7 +117,7 @@ mod tests {
     fn only_mounts_that_need_no_disk_stay_and_none_can_end_the_boot() {
         let table = "\u{feff}UUID=1 / ext4 defaults 0 1\r\n# old\n\n\t/dev/sda2 none swap sw\nnas:/a /srv/a nfs ro\n\
                      tmpfs /var/cache tmpfs\n/srv/b /b none bind 0 0\nbroken";
-        let (text, changes) = adapted_table(table, &|folder| folder == "/srv/a");
+        let (text, changes) = adapted_fstab(table, &|folder| folder == "/srv/a");
         let kept = Vec::from_iter(text.lines().filter(|line| !words_of(line).is_empty()));
         let wanted = ["tmpfs /var/cache tmpfs ", "/srv/b /b none bind,"]
             .map(|start| format!("{start}{NOFAIL_OPTIONS} 0 0"));
@@ -129,6 +129,6 @@ mod tests {
             changes[2],
             "set aside the mount of /srv/a from nas:/a; NO FILES of it have come"
         );
-        assert_eq!(adapted_table(&text, &|_| true), (text, Vec::new()));
+        assert_eq!(adapted_fstab(&text, &|_| true), (text, Vec::new()));
     }
 }

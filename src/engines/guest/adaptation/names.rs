@@ -38,7 +38,7 @@ pub(super) fn record_nic_names(adaptation: &mut Adaptation<'_>) -> io::Result<()
     let files = adaptation.files;
     if files.entry(GUEST_FILE) == Entry::Missing {
         let mut lines = proxmox_lines(&files.read_text(PROXMOX_SETTINGS));
-        lines += &lines_of(
+        lines += &interface_lines(
             nics::settings_files(files)
                 .iter()
                 .map(|path| (path.as_str(), files.read_text(path))),
@@ -49,7 +49,7 @@ pub(super) fn record_nic_names(adaptation: &mut Adaptation<'_>) -> io::Result<()
     }
     let nics = FormerNic::parse_all(&files.read_text(GUEST_FILE));
     if let Some(primary) = nics.first().filter(|nic| nic.name != Nic::name_of(0)) {
-        adaptation.note(
+        adaptation.record_change(
             GUEST_FILE,
             &format!(
                 "added, so that the interface keeps its name {}",
@@ -76,7 +76,7 @@ fn proxmox_lines(settings: &str) -> String {
 
 /// Returns a line for each interface that gets an address. Interfaces with a static address come
 /// first, since the server is given the first static address.
-fn lines_of<'a>(files: impl Iterator<Item = (&'a str, String)>) -> String {
+fn interface_lines<'a>(files: impl Iterator<Item = (&'a str, String)>) -> String {
     let mut static_lines = String::new();
     let mut dhcp_lines = String::new();
     for Section { name, text } in files.flat_map(|(path, text)| sections_of(path, &text)) {
@@ -91,7 +91,7 @@ fn lines_of<'a>(files: impl Iterator<Item = (&'a str, String)>) -> String {
         // An alias such as ens18:1 is a further address of its NIC.
         let name = name.split(':').next().unwrap_or_default();
         let mut found = FoundSettings::default();
-        found.read(&text);
+        found.collect_from(&text);
         match found.address {
             _ if has_line(&UNUSED_LINES) => {}
             Some(address) => static_lines += &format!("{name} {address}\n"),
@@ -172,7 +172,7 @@ mod tests {
     use super::*;
 
     fn lines(path: &str, text: &str) -> String {
-        lines_of([(path, text.to_owned())].into_iter())
+        interface_lines([(path, text.to_owned())].into_iter())
     }
 
     #[test]

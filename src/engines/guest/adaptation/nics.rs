@@ -86,18 +86,18 @@ pub(super) fn adapt(
     let mut found = FoundSettings::default();
     for path in ifupdown_files(files) {
         let original = files.read_text(&path);
-        found.read(&original);
+        found.collect_from(&original);
         let (text, changes) = adapted_interfaces(&original, primary);
         if !changes.is_empty() {
             adaptation.rewrite(&path, text)?;
             for change in changes.iter() {
-                adaptation.note(&path, change);
+                adaptation.record_change(&path, change);
             }
         }
     }
     for (folder, prefix, suffix, why) in SETTINGS_FOLDERS {
         for path in files_in(files, folder, prefix, suffix) {
-            found.read(&files.read_text(&path));
+            found.collect_from(&files.read_text(&path));
             if let Some(why) = why
                 && adaptation.has_settings(&path)
             {
@@ -132,7 +132,7 @@ fn renames_by_address(line: &str) -> bool {
 
 impl FoundSettings {
     /// Reads a file of ifupdown, netplan, systemd-networkd, NetworkManager or network-scripts.
-    pub(super) fn read(&mut self, text: &str) {
+    pub(super) fn collect_from(&mut self, text: &str) {
         // The indentation of netplan's key `nameservers`; `None` outside its block.
         let mut nameservers_depth = None;
         for line in text.lines().filter(|line| !words_of(line).is_empty()) {
@@ -338,7 +338,7 @@ mod tests {
             "  nameservers:\n    addresses:\n    - 10.0.0.53\n    search: [a.net]\n  routes:\n  - to: 0.0.0.0/0\n  addresses:\n  - 10.0.0.5/24",
         ] {
             let mut found = FoundSettings::default();
-            found.read(text);
+            found.collect_from(text);
             let address = "10.0.0.5".parse().ok();
             let name_servers = vec![[10, 0, 0, 53].into()];
             assert_eq!(

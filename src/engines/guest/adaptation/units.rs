@@ -67,7 +67,7 @@ pub(super) fn adapt(adaptation: &mut Adaptation<'_>) -> io::Result<()> {
             &Entry::text(format!("{HEADING}{}\n", lines.join("\n"))),
             0o644,
         )?;
-        adaptation.note(
+        adaptation.record_change(
             &path,
             &format!("sets real-time lines aside with {}", lines.join(" ")),
         );

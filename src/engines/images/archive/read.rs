@@ -44,7 +44,7 @@ struct Format {
 impl<'a> Incoming<'a> {
     pub(crate) fn begin(mut input: impl Read + 'a) -> Result<Self, Problem> {
         let mut magic = [0; 4];
-        input.read_exact(&mut magic).map_err(unreadable)?;
+        input.read_exact(&mut magic).map_err(upload_read_problem)?;
         // `pzstd` begins a file with a frame that decoders skip.
         if !matches!(
             magic,
@@ -89,13 +89,13 @@ impl<'a> Incoming<'a> {
         } else {
             Root::open(draft)
         }?;
-        let mut space_guard = SpaceGuard::around(&root)?.within(disk_bytes);
+        let mut space_guard = SpaceGuard::for_pool_of(&root)?.with_disk_limit(disk_bytes);
         let mut unpacker = Unpacker::new(Role::Server, &root, &mut space_guard, context);
         let mut has_root_files = false;
-        while let Some(entry) = self.archive.next_entry().map_err(unreadable)? {
-            context.check()?;
+        while let Some(entry) = self.archive.next_entry().map_err(upload_read_problem)? {
+            context.check_cancelled()?;
             let name = entry.path.clone();
-            let added = match inside_root(&name) {
+            let added = match strip_rootfs_prefix(&name) {
                 Some(path) if is_container => {
                     has_root_files |= path.file_name().is_some();
                     self.add_root_file(Entry { path, ..entry }, draft, &mut unpacker)
@@ -105,7 +105,7 @@ impl<'a> Incoming<'a> {
             added.map_err(|error| entry_problem(&name, error))?;
         }
         if !is_container {
-            return finish_machine(draft, disk_bytes, context);
+            return convert_vm_disk(draft, disk_bytes, context);
         }
         if !has_root_files || !draft.join(launch::FILE).exists() {
             return Err(invalid(format!(
@@ -127,7 +127,7 @@ impl<'a> Incoming<'a> {
     ) -> io::Result<()> {
         match &mut entry.kind {
             Kind::HardLink(target) => {
-                *target = inside_root(target)
+                *target = strip_rootfs_prefix(target)
                     .ok_or_else(|| bad_data("it is a link to a file outside rootfs"))?;
             }
             Kind::Folder if entry.path.file_name().is_none() => {
@@ -186,10 +186,10 @@ pub(crate) fn paths_in(decompressed: &[u8]) -> Result<Vec<PathBuf>, Problem> {
     let mut archive = Reader::new(decompressed, EndProof::Marked);
     let mut paths = Vec::new();
     read_manifest(&mut archive)?;
-    while let Some(entry) = archive.next_entry().map_err(unreadable)? {
+    while let Some(entry) = archive.next_entry().map_err(upload_read_problem)? {
         paths.push(
-            safe_relative_path(&inside_root(&entry.path).unwrap_or(entry.path))
-                .map_err(unreadable)?,
+            safe_relative_path(&strip_rootfs_prefix(&entry.path).unwrap_or(entry.path))
+                .map_err(upload_read_problem)?,
         );
     }
     Ok(paths)
@@ -200,9 +200,9 @@ fn read_manifest(archive: &mut Reader<impl Read>) -> Result<Manifest, Problem> {
     let is_named = |entry: &Entry, name| {
         safe_relative_path(&entry.path).is_ok_and(|path| path == Path::new(name))
     };
-    let mut first = archive.next_entry().map_err(unreadable)?;
+    let mut first = archive.next_entry().map_err(upload_read_problem)?;
     if first.as_ref().is_some_and(|entry| is_named(entry, "")) {
-        first = archive.next_entry().map_err(unreadable)?;
+        first = archive.next_entry().map_err(upload_read_problem)?;
     }
     if !first.is_some_and(|entry| is_named(&entry, Manifest::FILE)) {
         return Err(invalid(format!(
@@ -213,7 +213,7 @@ fn read_manifest(archive: &mut Reader<impl Read>) -> Result<Manifest, Problem> {
     archive
         .take(Manifest::MAX_BYTES as u64 + 1)
         .read_to_end(&mut bytes)
-        .map_err(unreadable)?;
+        .map_err(upload_read_problem)?;
     if bytes.len() > Manifest::MAX_BYTES {
         return Err(invalid("the archive's manifest.json is larger than 64 KiB"));
     }
@@ -231,14 +231,14 @@ fn read_manifest(archive: &mut Reader<impl Read>) -> Result<Manifest, Problem> {
 }
 
 /// Makes the machine's disk from the one that came in the archive.
-fn finish_machine(
+fn convert_vm_disk(
     draft: &Path,
     disk_bytes: Option<u64>,
     context: &CallContext,
 ) -> Result<(), Problem> {
     match [RAW_DISK, DISK].map(|name| draft.join(name).exists()) {
-        [true, false] => convert::in_draft(RAW_DISK, "raw", draft, disk_bytes, context),
-        [false, true] => convert::in_draft(DISK, "qcow2", draft, disk_bytes, context),
+        [true, false] => convert::convert_in_draft(RAW_DISK, "raw", draft, disk_bytes, context),
+        [false, true] => convert::convert_in_draft(DISK, "qcow2", draft, disk_bytes, context),
         _ => Err(invalid(format!(
             "the archive of a virtual machine needs either {RAW_DISK} or {DISK}"
         ))),
@@ -246,7 +246,7 @@ fn finish_machine(
 }
 
 /// Strips the container's root folder from a path; `None` if the path is outside that folder.
-fn inside_root(path: &Path) -> Option<PathBuf> {
+fn strip_rootfs_prefix(path: &Path) -> Option<PathBuf> {
     let mut parts = path
         .components()
         .skip_while(|part| matches!(part, Component::CurDir | Component::RootDir));
@@ -254,11 +254,11 @@ fn inside_root(path: &Path) -> Option<PathBuf> {
 }
 
 fn text_of(name: &str, bytes: &[u8]) -> Result<String, Problem> {
-    let text = user_text::decode(bytes).whole();
+    let text = user_text::decode(bytes).into_valid_text();
     text.map(String::from)
         .map_err(|line| invalid(format!("the archive's {name} is damaged: {line}")))
 }
 
-fn unreadable(error: io::Error) -> Problem {
+fn upload_read_problem(error: io::Error) -> Problem {
     image_problem("read the upload", error)
 }

@@ -24,7 +24,7 @@ use crate::volume::launch::Launch;
 const COMPRESSION_LEVEL: i32 = 3;
 /// How far the reading thread may be ahead of the compressing one.
 const PIPE_BYTES: usize = 1 << 20;
-const SENDING: &str = "send the archive";
+const SEND_ACTION: &str = "send the archive";
 
 /// Writes the archive of the server in `volume`. After a failure the zstd frame is left unfinished,
 /// so that no program mistakes the output for a complete archive.
@@ -57,12 +57,12 @@ pub(crate) fn write(
         let encoder = compressor
             .join()
             .map_err(|_| failed("the compressing thread failed"))?
-            .failed_to(SENDING)?;
+            .failed_to(SEND_ACTION)?;
         result.map_err(|problem| reworded(problem, "the server"))?;
         encoder
             .finish()
             .and_then(|mut out| out.flush())
-            .failed_to(SENDING)
+            .failed_to(SEND_ACTION)
     })
 }
 
@@ -77,7 +77,7 @@ fn pack(
     let taken_at = Duration::from_secs(Duration::from_nanos(manifest.taken_at.nanos()).as_secs());
     archive
         .add_bytes(Manifest::FILE, &manifests::encode(manifest)?, taken_at)
-        .failed_to(SENDING)?;
+        .failed_to(SEND_ACTION)?;
     for (name, file) in files {
         let mut add = || {
             let metadata = file.metadata()?;
@@ -86,7 +86,7 @@ fn pack(
                 extents: folder::extents(&file, &metadata)?,
             };
             archive.add(
-                &Entry::of_root(name, kind, folder::modified(&metadata)),
+                &Entry::owned_by_root(name, kind, folder::modified_since_epoch(&metadata)),
                 Some(&file),
             )
         };
@@ -100,7 +100,7 @@ fn pack(
     archive
         .finish()
         .and_then(|mut out| out.flush())
-        .failed_to(SENDING)
+        .failed_to(SEND_ACTION)
 }
 
 /// Opens the files at the top of a volume, so that they stay readable if a snapshot is dropped.

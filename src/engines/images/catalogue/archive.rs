@@ -34,7 +34,7 @@ pub(crate) struct Archive {
 
 impl Archive {
     /// Opens the system's archive, and first builds it if it is missing or old.
-    pub(super) fn provide(
+    pub(super) fn open_or_build(
         system: &'static System,
         cache: &Path,
         context: &CallContext,
@@ -47,7 +47,7 @@ impl Archive {
         if !is_fresh(&path) {
             match refresh(system, &path, cache, context) {
                 Err(problem) if path.exists() => {
-                    context.check()?;
+                    context.check_cancelled()?;
                     tracing::warn!(
                         "using an old archive of the template {}: {problem}",
                         system.name
@@ -85,7 +85,7 @@ impl Archive {
         root: &Root,
         context: &CallContext,
     ) -> Result<Launch, Problem> {
-        layer::apply(BufReader::new(self.file), root, context)?;
+        layer::unpack_root_archive(BufReader::new(self.file), root, context)?;
         self.system.configure(root)
     }
 }
@@ -110,9 +110,9 @@ fn refresh(
     wait_for(Duration::MAX, || {
         lock =
             Some(BUILDING.try_lock()).filter(|lock| !matches!(lock, Err(TryLockError::WouldBlock)));
-        lock.is_some() || context.check().is_err()
+        lock.is_some() || context.check_cancelled().is_err()
     });
-    context.check()?;
+    context.check_cancelled()?;
     if is_fresh(archive) {
         return Ok(());
     }

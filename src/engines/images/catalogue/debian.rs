@@ -94,7 +94,7 @@ pub(super) fn personalise(root: &Root, setup: &GuestSetup) -> Result<(), Problem
         return Ok(());
     }
     let unit = Path::new("/lib/systemd/system/ssh.service");
-    root.link(
+    root.create_symlink(
         &Path::new(UNIT_FOLDER).join(SSHD_LINK),
         Access::root(0o777),
         unit,

@@ -46,7 +46,7 @@ pub(in crate::images) fn mask_units(root: &Root) -> Result<(), Problem> {
     paths
         .filter(|path| root.find(path, OFlags::NOFOLLOW).is_err())
         .try_for_each(|path| {
-            root.link(&path, Access::root(0o777), Path::new("/dev/null"))
+            root.create_symlink(&path, Access::root(0o777), Path::new("/dev/null"))
                 .failed_to(format_args!("mask the unit /{}", path.display()))
         })
 }

@@ -62,7 +62,7 @@ impl Image {
     }
 
     /// Returns the image's launch settings. `root` holds its unpacked files.
-    pub(super) fn launch(self, root: &Root) -> Result<Launch, Problem> {
+    pub(super) fn into_launch(self, root: &Root) -> Result<Launch, Problem> {
         let config = self.config.unwrap_or_default();
         let non_empty = |text: Option<String>| text.filter(|text| !text.is_empty());
         let mut launch = Launch {

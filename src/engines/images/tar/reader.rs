@@ -59,7 +59,7 @@ impl<R: Read> Reader<R> {
             // long link (K), volume label (V).
             let kind = header.entry_type().as_byte();
             if !b"xgLKV".contains(&kind) {
-                return self.entry(&header, &extensions).map(Some);
+                return self.parse_entry(&header, &extensions).map(Some);
             }
             self.begin_data(header.entry_size()?);
             header_bytes = header_bytes
@@ -113,7 +113,7 @@ impl<R: Read> Reader<R> {
             (None, true) if is_whole => Err(bad_data(
                 "the archive is damaged: a header has a wrong checksum",
             )),
-            (None, true) => Err(cut_short()),
+            (None, true) => Err(truncated_error()),
         }
     }
 
@@ -135,7 +135,7 @@ impl<R: Read> Reader<R> {
         Ok(())
     }
 
-    fn entry(&mut self, header: &Header, extensions: &Extensions) -> io::Result<Entry> {
+    fn parse_entry(&mut self, header: &Header, extensions: &Extensions) -> io::Result<Entry> {
         let name = extensions
             .path("GNU.sparse.name")
             .or_else(|| extensions.path("path"));
@@ -166,7 +166,7 @@ impl<R: Read> Reader<R> {
         } else if entry_type.is_block_special() || entry_type.is_character_special() {
             Kind::Device
         } else {
-            let file = self.file(header, extensions)?;
+            let file = self.begin_file(header, extensions)?;
             // Old archives and GNU's incremental ones mark a folder only by a final slash.
             if path.as_os_str().as_encoded_bytes().ends_with(b"/") {
                 Kind::Folder
@@ -196,7 +196,7 @@ impl<R: Read> Reader<R> {
     }
 
     /// Describes a plain or sparse file, and leaves the reader at the start of the file's data.
-    fn file(&mut self, header: &Header, extensions: &Extensions) -> io::Result<Kind> {
+    fn begin_file(&mut self, header: &Header, extensions: &Extensions) -> io::Result<Kind> {
         self.begin_data(
             extensions
                 .number("size")?
@@ -227,7 +227,7 @@ impl<R: Read> Reader<R> {
         if end.is_none_or(|end| end > size)
             || extents.iter().map(|extent| extent.length).sum::<u64>() != self.unread
         {
-            return Err(damaged_map());
+            return Err(damaged_map_error());
         }
         Ok(Kind::File { size, extents })
     }
@@ -240,7 +240,7 @@ impl<R: Read> Reader<R> {
             }
             Ok(())
         }
-        let header = header.as_gnu().ok_or_else(damaged_map)?;
+        let header = header.as_gnu().ok_or_else(damaged_map_error)?;
         let mut map = Vec::new();
         add(&mut map, &header.sparse)?;
         let mut has_more = header.is_extended();
@@ -253,7 +253,7 @@ impl<R: Read> Reader<R> {
             add(&mut map, block.sparse())?;
             has_more = block.is_extended();
         }
-        Err(damaged_map())
+        Err(damaged_map_error())
     }
 
     /// Reads the map of a sparse file in the PAX form 1.0: lines with the number of extents, and
@@ -262,7 +262,7 @@ impl<R: Read> Reader<R> {
         let unread_before = self.unread;
         let count = self.read_number_line()?;
         if count > MAX_EXTENTS as u64 {
-            return Err(damaged_map());
+            return Err(damaged_map_error());
         }
         let map = (0..2 * count)
             .map(|_| self.read_number_line())
@@ -281,7 +281,7 @@ impl<R: Read> Reader<R> {
             }
             digits.extend(byte);
         }
-        Err(damaged_map())
+        Err(damaged_map_error())
     }
 }
 
@@ -293,7 +293,7 @@ impl<R: Read> Read for Reader<R> {
         let length = self.source.by_ref().take(self.unread).read(buffer)?;
         self.unread -= length as u64;
         if length == 0 {
-            Err(cut_short())
+            Err(truncated_error())
         } else {
             Ok(length)
         }
@@ -308,10 +308,10 @@ fn has_right_checksum(header: &Header) -> bool {
         .is_ok_and(|stored| recomputed.cksum().is_ok_and(|computed| computed == stored))
 }
 
-fn cut_short() -> io::Error {
+fn truncated_error() -> io::Error {
     io::ErrorKind::UnexpectedEof.into()
 }
 
-fn damaged_map() -> io::Error {
+fn damaged_map_error() -> io::Error {
     bad_data("the archive is damaged: the map of a sparse file is wrong")
 }

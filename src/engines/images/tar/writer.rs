@@ -20,7 +20,7 @@ impl<W: Write> Writer<W> {
         entry: &Entry,
         contents: Option<&File>,
     ) -> io::Result<()> {
-        let extents = self.begin(entry)?;
+        let extents = self.write_entry_headers(entry)?;
         if let Some(file) = contents {
             extents
                 .iter()
@@ -46,7 +46,7 @@ impl<W: Write> Writer<W> {
                 length: size,
             }],
         };
-        self.begin(&Entry::of_root(name, kind, modified))?;
+        self.write_entry_headers(&Entry::owned_by_root(name, kind, modified))?;
         self.0.write_all(bytes)?;
         self.write_zeros(padding_after(size))
     }
@@ -57,7 +57,7 @@ impl<W: Write> Writer<W> {
     }
 
     /// Writes an entry's headers, and returns the extents of the data that must follow.
-    fn begin<'a>(&mut self, entry: &'a Entry) -> io::Result<&'a [Extent]> {
+    fn write_entry_headers<'a>(&mut self, entry: &'a Entry) -> io::Result<&'a [Extent]> {
         let (entry_type, size, extents): (_, _, &[Extent]) = match &entry.kind {
             Kind::File { size, extents } => (EntryType::Regular, *size, extents),
             Kind::Folder => (EntryType::Directory, 0, &[]),
@@ -68,7 +68,7 @@ impl<W: Write> Writer<W> {
             Kind::Device => return Ok(&[]),
         };
         let mut header = new_header(entry);
-        let mut records = records_of(entry);
+        let mut records = pax_records(entry);
         let mut map = Vec::new();
         let path = entry.path.as_os_str().as_bytes();
         let data_bytes = extents.iter().map(|extent| extent.length).sum::<u64>();
@@ -155,7 +155,7 @@ fn fill_field(field: &mut [u8], name: &[u8]) -> bool {
 }
 
 /// The PAX records for an entry's exact time, its extended attributes and its ACLs.
-fn records_of(entry: &Entry) -> Vec<u8> {
+fn pax_records(entry: &Entry) -> Vec<u8> {
     let mut records = Vec::new();
     let nanos = entry.modified.subsec_nanos();
     if nanos != 0 {

@@ -18,14 +18,14 @@ use ipnet::IpNet;
 type AddressPair = (IpAddr, IpAddr);
 
 /// The start of a request for a challenge.
-pub(super) const PATH: &str = "GET /.well-known/acme-challenge/";
+pub(super) const REQUEST_PREFIX: &str = "GET /.well-known/acme-challenge/";
 const PORT: u16 = 80;
 /// A SYN that is seen again after this time is a retransmission. Before that, it has only passed a
 /// second device.
 const REPEATED_AFTER: Duration = Duration::from_millis(300);
 /// The maximum number of remembered SYNs. At the limit, all are forgotten.
 const MAX_SYNS: usize = 65_536;
-const HOPS: u8 = 64;
+const HOP_LIMIT: u8 = 64;
 const WINDOW: u16 = 8_192;
 /// The length of each of the two MAC addresses at the start of a frame.
 const MAC_BYTES: usize = 6;
@@ -33,7 +33,7 @@ const MAC_BYTES: usize = 6;
 pub(super) struct Answers {
     addresses: Vec<IpNet>,
     /// The key authorizations. Each is a token, a dot, and the thumbprint of the account's key.
-    all: Vec<String>,
+    key_authorizations: Vec<String>,
     /// When each SYN was first seen.
     syns: BTreeMap<u64, Duration>,
 }
@@ -48,7 +48,7 @@ impl Answers {
     pub(super) const fn new(addresses: Vec<IpNet>, all: Vec<String>) -> Self {
         Self {
             addresses,
-            all,
+            key_authorizations: all,
             syns: BTreeMap::new(),
         }
     }
@@ -77,7 +77,7 @@ impl Answers {
                     from.into(),
                     to.into(),
                     slice.header().slice().as_ptr(),
-                    PacketBuilder::ipv4(to, from, HOPS),
+                    PacketBuilder::ipv4(to, from, HOP_LIMIT),
                 )
             }
             NetSlice::Ipv6(slice) => {
@@ -87,7 +87,7 @@ impl Answers {
                     from.into(),
                     to.into(),
                     slice.header().slice().as_ptr(),
-                    PacketBuilder::ipv6(to, from, HOPS),
+                    PacketBuilder::ipv6(to, from, HOP_LIMIT),
                 )
             }
             NetSlice::Arp(_) => return None,
@@ -97,7 +97,7 @@ impl Answers {
                 .addresses
                 .iter()
                 .any(|network| network.contains(&server));
-        let reply = is_ours.then(|| self.choose((client, server), tcp, now))??;
+        let reply = is_ours.then(|| self.choose_reply((client, server), tcp, now))??;
 
         let link_header = frame.get(..ip_header_start.addr().checked_sub(frame.as_ptr().addr())?)?;
         let mut bytes = link_header.to_vec();
@@ -136,11 +136,11 @@ impl Answers {
         Some(bytes)
     }
 
-    fn choose(&mut self, ends: AddressPair, tcp: &TcpSlice<'_>, now: Duration) -> Option<Reply> {
+    fn choose_reply(&mut self, ends: AddressPair, tcp: &TcpSlice<'_>, now: Duration) -> Option<Reply> {
         // All hosts of an ACME order choose the same sequence number, which cannot be guessed
         // without the tokens.
         let flow = BuildHasherDefault::<DefaultHasher>::default().hash_one((
-            &self.all,
+            &self.key_authorizations,
             ends,
             tcp.source_port(),
         ));
@@ -160,7 +160,7 @@ impl Answers {
         }
         let requested_path = tcp
             .payload()
-            .strip_prefix(PATH.as_bytes())
+            .strip_prefix(REQUEST_PREFIX.as_bytes())
             .unwrap_or_default();
         let is_requested = |(token, _): (&str, &str)| {
             requested_path
@@ -168,7 +168,7 @@ impl Answers {
                 .is_some_and(|rest| rest.starts_with(b" "))
         };
         if let Some(body) = self
-            .all
+            .key_authorizations
             .iter()
             .find(|answer| answer.split_once('.').is_some_and(is_requested))
         {
@@ -236,7 +236,7 @@ mod tests {
     fn only_a_whole_token_at_an_address_of_the_order_gets_its_answer() {
         let get = |to, token| {
             answers().reply(
-                &frame(to, Some(77), &format!("{PATH}{token} HTTP/1.1")),
+                &frame(to, Some(77), &format!("{REQUEST_PREFIX}{token} HTTP/1.1")),
                 true,
                 LATER,
             )
@@ -280,7 +280,7 @@ mod tests {
 
     #[test]
     fn no_cut_or_changed_frame_is_a_panic() {
-        let whole = frame(SERVER, Some(77), &format!("{PATH}def HTTP/1.1"));
+        let whole = frame(SERVER, Some(77), &format!("{REQUEST_PREFIX}def HTTP/1.1"));
         for at in 0..whole.len() {
             assert_eq!(answers().reply(&whole[..at], true, LATER), None);
             for byte in [0, 0x45, 0x60, 0xff] {

@@ -32,12 +32,12 @@ pub(crate) fn network_number(name: &str) -> u64 {
 
 /// Converts bytes to words without reordering, since the kernel compares them with those of a
 /// frame.
-const fn words(bytes: [u8; 16]) -> [u64; 2] {
+const fn to_words(bytes: [u8; 16]) -> [u64; 2] {
     let number = u128::from_le_bytes(bytes);
     [number as u64, (number >> 64) as u64]
 }
 
-const fn bytes([low, high]: [u64; 2]) -> [u8; 16] {
+const fn from_words([low, high]: [u64; 2]) -> [u8; 16] {
     ((high as u128) << 64 | low as u128).to_le_bytes()
 }
 
@@ -59,8 +59,8 @@ impl Classifier {
             IpAddr::V4(address) => address.to_ipv6_mapped(),
             IpAddr::V6(address) => *address,
         };
-        let [server_low, server_high] = words(server.get());
-        let [address_low, address_high] = words(mapped.octets());
+        let [server_low, server_high] = to_words(server.get());
+        let [address_low, address_high] = to_words(mapped.octets());
         // Fails if the server has an entry already, which must stay.
         let _ = self
             .seen
@@ -80,11 +80,11 @@ impl Classifier {
     }
 
     /// Removes the kernel's entries for the servers that `is_fenced` rejects.
-    pub(crate) fn keep_fenced(&mut self, is_fenced: impl Fn(ServerId) -> bool) {
+    pub(crate) fn retain_fenced_servers(&mut self, is_fenced: impl Fn(ServerId) -> bool) {
         let servers = Vec::from_iter(self.seen.keys().map_while(Result::ok));
         for server in servers
             .into_iter()
-            .filter(|server| !is_fenced(ServerId::new(bytes(*server))))
+            .filter(|server| !is_fenced(ServerId::new(from_words(*server))))
         {
             // These fail only if the server has no such entry.
             let _ = (self.seen.remove(&server), self.kept.remove(&server));
@@ -125,9 +125,9 @@ impl Classifier {
             asked_since: time(asked_since),
             asked_at: time(asked_at),
         };
-        let address = Ipv6Addr::from(bytes([address_low, address_high])).to_canonical();
+        let address = Ipv6Addr::from(from_words([address_low, address_high])).to_canonical();
         Some(FencedPort {
-            server: ServerId::new(bytes([server_low, server_high])),
+            server: ServerId::new(from_words([server_low, server_high])),
             network,
             address,
             gate,
@@ -136,13 +136,13 @@ impl Classifier {
 
     /// Advances the values that the fence agent sets for a server: the start of its lease, and its
     /// epoch.
-    pub(crate) fn keep(
+    pub(crate) fn advance_lease(
         &mut self,
         server_id: ServerId,
         renewed_at: Option<Duration>,
         epoch: Epoch,
     ) -> io::Result<()> {
-        let server = words(server_id.get());
+        let server = to_words(server_id.get());
         let [kept_at, kept_epoch] = self.kept.get(&server, 0).unwrap_or_default();
         let renewed_at = renewed_at.map_or(kept_at, |at| kept_at.max(self.kernel_time(at)));
         self.kept
@@ -158,7 +158,7 @@ impl Classifier {
         key: FenceKey,
         Mac(mac): Mac,
     ) -> io::Result<()> {
-        let [low, high] = words(key.0);
+        let [low, high] = to_words(key.0);
         let [a, b, c, d, e, f] = mac;
         let entry = [low, high, u64::from_le_bytes([a, b, c, d, e, f, 0, 0])];
         self.gateways
@@ -167,7 +167,7 @@ impl Classifier {
     }
 
     /// Removes the gateways of the networks that `is_kept` rejects.
-    pub(crate) fn keep_gateways(&mut self, is_kept: impl Fn(u64) -> bool) {
+    pub(crate) fn retain_gateways(&mut self, is_kept: impl Fn(u64) -> bool) {
         for network in Vec::from_iter(
             self.gateways
                 .keys()

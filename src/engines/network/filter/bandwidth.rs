@@ -24,7 +24,7 @@ const QUEUE_BYTES_PER_MBPS_AND_MIN: (u32, u32) = (3_750, 72 << 10);
 const OTHER_KBPS_PER_MBPS: u32 = 100;
 /// The `tc filter` matches for the traffic that has priority: UDP under 1,024 bytes or with DSCP
 /// EF, and ARP.
-const VOICE: [&str; 5] = [
+const VOICE_FILTERS: [&str; 5] = [
     "prio 1 protocol ip u32 match ip protocol 17 0xff match u16 0 0xfc00 at 2",
     "prio 1 protocol ip u32 match ip protocol 17 0xff match ip tos 0xb8 0xfc",
     "prio 2 protocol ipv6 u32 match ip6 protocol 17 0xff match u16 0 0xfc00 at 4",
@@ -40,7 +40,7 @@ pub(super) fn commands(rules: &PortRules, port: &str) -> Vec<String> {
     let queue = rules.queue();
     let limit = |device: &str| {
         let lines = Vec::from_iter(
-            queues(device, mbps)
+            queue_commands(device, mbps)
                 .iter()
                 .map(|line| format!("\"{line}\"")),
         );
@@ -60,7 +60,7 @@ pub(super) fn commands(rules: &PortRules, port: &str) -> Vec<String> {
 
 /// The `tc` commands that give a device its two queues. Each queue may borrow the other's unused
 /// bandwidth.
-fn queues(device: &str, mbps: u32) -> Vec<String> {
+fn queue_commands(device: &str, mbps: u32) -> Vec<String> {
     let (per_mbps, min_queue_bytes) = QUEUE_BYTES_PER_MBPS_AND_MIN;
     let burst = (mbps * BURST_BYTES_PER_MBPS).max(MIN_BURST_BYTES);
     let queue_bytes = (mbps * per_mbps).max(min_queue_bytes);
@@ -78,7 +78,7 @@ fn queues(device: &str, mbps: u32) -> Vec<String> {
             "qdisc add dev {device} parent 1:{class} bfifo limit {queue_bytes}"
         ));
     }
-    lines.extend(VOICE.map(|rule| format!("filter add dev {device} parent 1: {rule} flowid 1:2")));
+    lines.extend(VOICE_FILTERS.map(|rule| format!("filter add dev {device} parent 1: {rule} flowid 1:2")));
     lines
 }
 
@@ -101,7 +101,7 @@ pub(super) fn port_of<'a>(queue: &'a Link, table: &str) -> Option<&'a str> {
 /// Sets a NIC's limit unless the port has it. Returns whether anything was changed.
 pub(super) fn apply(rules: &PortRules, port: &str, links: &[Link]) -> Result<bool, Problem> {
     let is_done = |queue: &Link| queue.is_up && queue.alias == alias(rules, port);
-    if rules.mbps.is_none() || ports::named(links, &rules.queue()).is_some_and(is_done) {
+    if rules.mbps.is_none() || ports::find_by_name(links, &rules.queue()).is_some_and(is_done) {
         return Ok(false);
     }
     let script = commands(rules, port).join("\n");
@@ -114,11 +114,11 @@ pub(super) fn apply(rules: &PortRules, port: &str, links: &[Link]) -> Result<boo
 
 /// Removes the remains of a NIC's former limit. Call this only when no rule leads to its queue any
 /// more.
-pub(super) fn lift(rules: &PortRules, port: &str, links: &[Link]) -> Result<(), Problem> {
+pub(super) fn remove_former_limit(rules: &PortRules, port: &str, links: &[Link]) -> Result<(), Problem> {
     if rules.mbps.is_some() {
         return Ok(());
     }
-    let Some(queue) = ports::named(links, &rules.queue()) else {
+    let Some(queue) = ports::find_by_name(links, &rules.queue()) else {
         return Ok(());
     };
     let mut delete = program::command("tc");

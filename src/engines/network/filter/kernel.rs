@@ -47,7 +47,7 @@ impl Kernel {
     }
 
     /// Whether no chain has changed and no interface has come or gone since an earlier moment.
-    pub(crate) fn is_like(&self, earlier: &Self) -> bool {
+    pub(crate) fn is_unchanged_since(&self, earlier: &Self) -> bool {
         let number = |link: &Link| link.number;
         self.chains == earlier.chains
             && self
@@ -64,7 +64,7 @@ impl Kernel {
         isolation: &Isolation,
         wanted: &[(&PortRules, &Link)],
     ) -> Result<(), Problem> {
-        let (shared, stamp) = rules::isolation(&self.table, isolation);
+        let (shared, stamp) = rules::isolation_commands(&self.table, isolation);
         let has_shared = self
             .chains
             .get(ISOLATION_CHAIN)
@@ -75,13 +75,13 @@ impl Kernel {
             // new.
             if bandwidth::apply(rules, &port.name, &self.links)? || !self.is_installed(rules, port)
             {
-                script.extend([rules.detach(), rules.load(&port.name)]);
+                script.extend([rules.detach_commands(), rules.load_commands(&port.name)]);
             }
         }
         nftables::run(&script)?;
         wanted
             .iter()
-            .try_for_each(|(rules, port)| bandwidth::lift(rules, &port.name, &self.links))
+            .try_for_each(|(rules, port)| bandwidth::remove_former_limit(rules, &port.name, &self.links))
     }
 
     /// Whether the kernel already has these rules on this port.
@@ -90,15 +90,15 @@ impl Kernel {
             chain.rules > 0 && chain.device == port.name && chain.has_comment(&rules.stamp)
         };
         rules
-            .hooked
+            .hooked_chains
             .iter()
             .all(|name| self.chains.get(name).is_some_and(is_current))
     }
 
     /// Removes the chains, sets and queues of all other NICs whose ports have gone. A port that
     /// still exists keeps its rules, whatever has become of its server.
-    pub(crate) fn remove_others(&self, wanted: &BTreeSet<NicId>) -> Result<(), Problem> {
-        let exists = |port: &str| ports::named(&self.links, port).is_some();
+    pub(crate) fn remove_stale_nics(&self, wanted: &BTreeSet<NicId>) -> Result<(), Problem> {
+        let exists = |port: &str| ports::find_by_name(&self.links, port).is_some();
         let mut stale_chains: BTreeMap<NicId, Vec<String>> = BTreeMap::new();
         for name in self.chains.keys() {
             if let Some(id) = NicId::of_chain(name).filter(|id| !wanted.contains(id)) {
@@ -113,7 +113,7 @@ impl Kernel {
         nftables::run(&String::from_iter(
             stale_chains
                 .iter()
-                .map(|(id, chains)| rules::removal(&self.table, id, chains)),
+                .map(|(id, chains)| rules::removal_commands(&self.table, id, chains)),
         ))?;
         let queues: BTreeSet<_> = wanted.iter().map(NicId::queue).collect();
         let is_stale_queue = |link: &&Link| {

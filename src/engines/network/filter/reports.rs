@@ -23,7 +23,7 @@ impl<'a> NicsWithCaughtPackets<'a> {
         let keys = nftables::elements(&table.name, "noticed")?;
         Ok(Self {
             table: &table.name,
-            keys: keys.iter().filter_map(|key| mark(key)).collect(),
+            keys: keys.iter().filter_map(|key| parse_mark(key)).collect(),
         })
     }
 
@@ -44,29 +44,29 @@ impl<'a> NicsWithCaughtPackets<'a> {
             let id = NicId::of(folder, nic.number);
             if self.keys.contains(&id.key()) {
                 caught.extend(
-                    self.of_nic(&id, access)?
+                    self.caught_at_nic(&id, access)?
                         .into_iter()
-                        .filter(|packet| still_counts(*packet, nic, settings, access)),
+                        .filter(|packet| is_still_disallowed(*packet, nic, settings, access)),
                 );
             }
         }
         Ok(some_of_each_kind(&caught))
     }
 
-    fn of_nic(&self, id: &NicId, access: &Access<'_>) -> io::Result<Vec<Filtered>> {
+    fn caught_at_nic(&self, id: &NicId, access: &Access<'_>) -> io::Result<Vec<Filtered>> {
         type Parse = fn(&[u8]) -> Option<Filtered>;
         let sets: [(&str, Parse); 7] = [
             ("kinds", |key| {
-                Some(KINDS.get(usize::try_from(mark(key)?).ok()?)?.1)
+                Some(KINDS.get(usize::try_from(parse_mark(key)?).ok()?)?.1)
             }),
             ("macs", |key| Some(Filtered::Mac(Mac(*key.first_chunk()?)))),
-            ("sources4", |key| address(key).map(Filtered::Address)),
-            ("sources6", |key| address(key).map(Filtered::Address)),
+            ("sources4", |key| parse_address(key).map(Filtered::Address)),
+            ("sources6", |key| parse_address(key).map(Filtered::Address)),
             ("ports", |key| {
                 Some(Filtered::PeerPort(u16::from_be_bytes(*key.first_chunk()?)))
             }),
-            ("closed4", |key| address(key).map(Filtered::ClosedNetwork)),
-            ("closed6", |key| address(key).map(Filtered::ClosedNetwork)),
+            ("closed4", |key| parse_address(key).map(Filtered::ClosedNetwork)),
+            ("closed6", |key| parse_address(key).map(Filtered::ClosedNetwork)),
         ];
         let mut caught = Vec::new();
         for (set, parse) in sets {
@@ -88,7 +88,7 @@ impl<'a> NicsWithCaughtPackets<'a> {
     }
 }
 
-fn still_counts(
+fn is_still_disallowed(
     packet: Filtered,
     nic: &FilteredNic,
     settings: &Settings,
@@ -100,7 +100,7 @@ fn still_counts(
         Filtered::Address(source) => {
             is_watched
                 && !settings
-                    .sources(nic)
+                    .source_addresses(nic)
                     .iter()
                     .any(|network| network.contains(&source))
         }
@@ -130,11 +130,11 @@ fn some_of_each_kind(caught: &BTreeSet<Filtered>) -> Vec<Filtered> {
     packets
 }
 
-pub(super) fn mark(key: &[u8]) -> Option<u32> {
+pub(super) fn parse_mark(key: &[u8]) -> Option<u32> {
     key.first_chunk().copied().map(u32::from_ne_bytes)
 }
 
-pub(super) fn address(key: &[u8]) -> Option<IpAddr> {
+pub(super) fn parse_address(key: &[u8]) -> Option<IpAddr> {
     <[u8; 4]>::try_from(key)
         .map(IpAddr::from)
         .or_else(|_| <[u8; 16]>::try_from(key).map(IpAddr::from))

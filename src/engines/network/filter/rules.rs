@@ -14,7 +14,7 @@ use engine_protocol::{FORGED_MARK, Isolation};
 use ipnet::IpNet;
 use log_format::event::{AddressFilter, Filtered, InboundPorts, Mac, PacketsFiltered, Trunks};
 
-use self::fast_path::{Family, number};
+use self::fast_path::{Family, address_bits};
 use self::inbound::Additions;
 use super::access::Access;
 use super::settings::{FilteredNic, Settings};
@@ -109,7 +109,7 @@ pub(crate) struct PortRules {
     /// Whether the port must not be used without these rules.
     pub(super) is_needed: bool,
     /// The names of the chains that are attached to the port.
-    pub(super) hooked: Vec<String>,
+    pub(super) hooked_chains: Vec<String>,
     /// The comment of these chains: a digest of the rules, which distinguishes them from all
     /// others.
     pub(super) stamp: String,
@@ -135,7 +135,7 @@ impl PortRules {
             format!("fwd to \"{}\"", id.queue())
         });
         let mut placeholders = vec![
-            ("$FAST_PATH", fast_path::sent(nic, access).join("\n")),
+            ("$FAST_PATH", fast_path::rules_for_sent(nic, access).join("\n")),
             ("$PASS", pass),
             ("$SHARED_SETS", shared_sets(&Default::default())),
             ("$KEY", id.key().to_string()),
@@ -151,17 +151,17 @@ impl PortRules {
             let template = TEMPLATE
                 .replace("$TRUNK_CHAINS", &trunk_chains)
                 .replace("$INBOUND_CHAINS", &inbound.declarations)
-                .replace("$EARLY_NOTES", inbound.notes)
-                .replace("$LATE_NOTES", inbound.late_notes)
+                .replace("$EARLY_NOTES", inbound.first_outgoing_rules)
+                .replace("$LATE_NOTES", inbound.late_outgoing_rules)
                 .replace("$RECEIVED", &received.unwrap_or_default());
-            let text = fill(&template, &table.name, &id, placeholders.clone());
+            let text = fill_placeholders(&template, &table.name, &id, placeholders.clone());
             Self {
                 table: table.name.clone(),
                 id: id.clone(),
                 nic: nic.clone(),
                 mbps: settings.mbps,
                 is_needed: settings.needs_rules(),
-                hooked,
+                hooked_chains: hooked,
                 stamp: digest(&text),
                 text,
                 fallback,
@@ -190,19 +190,19 @@ impl PortRules {
 
     /// The commands that detach the NIC's chains from their port, since nftables cannot move a
     /// chain to another port.
-    pub(super) fn detach(&self) -> String {
+    pub(super) fn detach_commands(&self) -> String {
         let chains = ["sent", "received"].map(|part| self.id.name(part));
         format!("add table netdev {}\n", self.table)
-            + &for_each(&["add", "flush", "delete"], &self.table, &chains)
+            + &chain_commands(&["add", "flush", "delete"], &self.table, &chains)
     }
 
-    /// The commands that replace the rules after [`Self::detach`]. The sets keep their elements.
-    pub(super) fn load(&self, port: &str) -> String {
-        let chains = parts("chain")
+    /// The commands that replace the rules after [`Self::detach_commands`]. The sets keep their elements.
+    pub(super) fn load_commands(&self, port: &str) -> String {
+        let chains = template_name_suffixes("chain")
             .filter(|part| *part != "sent")
             .map(|part| self.id.name(part));
         let called_chains = chains.filter(|name| self.text.contains(&format!("chain {name} ")));
-        let emptied = for_each(
+        let emptied = chain_commands(
             &["add", "flush"],
             &self.table,
             &Vec::from_iter(called_chains),
@@ -223,10 +223,10 @@ fn received_chain(
     inbound: &Additions,
 ) -> Option<String> {
     let callers = Family::BOTH
-        .map(|family| fast_path::received(family, access))
+        .map(|family| fast_path::rules_for_received(family, access))
         .concat();
     let mut rules = Vec::from_iter(callers.iter().map(String::as_str));
-    rules.extend(inbound.calls);
+    rules.extend(inbound.rtp_rules);
     if settings.has_no_ipv6(nic) {
         rules.push(NO_ADVERTISEMENTS);
     }
@@ -246,22 +246,22 @@ fn received_chain(
 }
 
 /// The commands that remove a NIC's chains, which the kernel has listed, and its sets.
-pub(super) fn removal(table: &str, id: &NicId, chains: &[String]) -> String {
+pub(super) fn removal_commands(table: &str, id: &NicId, chains: &[String]) -> String {
     let sets = template_lines().filter_map(|line| line.trim().strip_prefix("set "));
     // Adding a set first lets its deletion succeed if there is none.
     let added: Vec<_> = sets
         .map(|set| format!("add set netdev $TABLE {set}"))
         .collect();
-    let deleted: Vec<_> = parts("set")
+    let deleted: Vec<_> = template_name_suffixes("set")
         .map(|part| format!("delete set netdev $TABLE $ID_{part}"))
         .collect();
-    for_each(&["flush", "delete"], table, chains)
-        + &fill(&[added, deleted].concat().join("\n"), table, id, Vec::new())
+    chain_commands(&["flush", "delete"], table, chains)
+        + &fill_placeholders(&[added, deleted].concat().join("\n"), table, id, Vec::new())
 }
 
 /// The commands that let a NIC send INVITEs to these URIs for another minute.
-pub(crate) fn sparing(table: &Table, id: &NicId, uris: &[String]) -> String {
-    let keys = list(uris.iter().map(|uri| trunks::dialog_key(uri))).unwrap_or_default();
+pub(crate) fn allow_invites_commands(table: &Table, id: &NicId, uris: &[String]) -> String {
+    let keys = anonymous_set(uris.iter().map(|uri| trunks::dialog_key(uri))).unwrap_or_default();
     // Adding an existing element would not renew its timeout, and only an existing one can be
     // deleted.
     let line = |verb| {
@@ -275,17 +275,17 @@ pub(crate) fn sparing(table: &Table, id: &NicId, uris: &[String]) -> String {
 }
 
 /// The commands that fill the shared sets, and the comment that they give [`ISOLATION_CHAIN`].
-pub(super) fn isolation(table: &str, isolation: &Isolation) -> (String, String) {
+pub(super) fn isolation_commands(table: &str, isolation: &Isolation) -> (String, String) {
     let private = IpNet::aggregate(&isolation.private_networks);
     let hosts = |is_ipv4| {
-        list(
+        anonymous_set(
             isolation
                 .hosts
                 .iter()
                 .filter(|host| host.is_ipv4() == is_ipv4),
         )
     };
-    let networks = |family: Family| list(private.iter().filter(|network| family.has(**network)));
+    let networks = |family: Family| anonymous_set(private.iter().filter(|network| family.includes(**network)));
     let peers = &isolation.peer_ports;
     let console = &isolation.console_ports;
     let filled = shared_sets(&[
@@ -293,9 +293,9 @@ pub(super) fn isolation(table: &str, isolation: &Isolation) -> (String, String) 
         hosts(false),
         networks(Family::V4),
         networks(Family::V6),
-        list(peers),
-        list(console),
-        list(peers.iter().chain(console)),
+        anonymous_set(peers),
+        anonymous_set(console),
+        anonymous_set(peers.iter().chain(console)),
     ]);
     let empty = shared_sets(&Default::default());
     let stamp = digest(&filled);
@@ -304,7 +304,7 @@ pub(super) fn isolation(table: &str, isolation: &Isolation) -> (String, String) 
         SHARED_SETS
             .map(|(name, _)| format!("flush set netdev {table} {name}"))
             .join("\n"),
-        for_each(&["add", "delete"], table, &[ISOLATION_CHAIN.to_owned()]),
+        chain_commands(&["add", "delete"], table, &[ISOLATION_CHAIN.to_owned()]),
         format!(
             "table netdev {table} {{\n{filled}\nchain {ISOLATION_CHAIN} {{ comment \"{stamp}\"; }}\n}}\n"
         ),
@@ -330,8 +330,8 @@ fn shared_sets(elements: &[Option<String>; SHARED_SETS.len()]) -> String {
 
 /// The template's placeholders and values for what the NIC may send.
 fn source_placeholders(nic: &FilteredNic, settings: &Settings) -> Vec<(&'static str, String)> {
-    let sources = settings.sources(nic);
-    let sources_of = |family: Family| sources.iter().filter(move |range| family.has(**range));
+    let sources = settings.source_addresses(nic);
+    let sources_of = |family: Family| sources.iter().filter(move |range| family.includes(**range));
     let raw_range =
         |range: &IpNet| match (raw_address(range.network()), raw_address(range.broadcast())) {
             (first, last) if first == last => first,
@@ -342,16 +342,16 @@ fn source_placeholders(nic: &FilteredNic, settings: &Settings) -> Vec<(&'static 
         .into_iter()
         .map(|mac| format!("0x{}", raw_mac(mac)));
     vec![
-        ("$MACS", list(macs).unwrap_or_default()),
+        ("$MACS", anonymous_set(macs).unwrap_or_default()),
         (
             "$NOT_OWN4",
-            list(sources_of(Family::V4))
+            anonymous_set(sources_of(Family::V4))
                 .map_or("0.0.0.0/0".to_owned(), |list| format!("!= {list}")),
         ),
-        ("$OWN6", list(sources_of(Family::V6)).unwrap_or_default()),
+        ("$OWN6", anonymous_set(sources_of(Family::V6)).unwrap_or_default()),
         (
             "$RAW_OWN6",
-            list(sources_of(Family::V6).map(raw_range)).unwrap_or_default(),
+            anonymous_set(sources_of(Family::V6).map(raw_range)).unwrap_or_default(),
         ),
         (
             "$IF_FORGED",
@@ -371,7 +371,7 @@ fn source_placeholders(nic: &FilteredNic, settings: &Settings) -> Vec<(&'static 
 fn access_placeholders(mode: AddressFilter, access: &Access<'_>) -> Vec<(&'static str, String)> {
     let to_closed = Family::BOTH
         .into_iter()
-        .filter_map(|family| family.closed("daddr", access));
+        .filter_map(|family| family.closed_network_match("daddr", access));
     let unless_console = if access.reaches_console {
         ""
     } else {
@@ -405,7 +405,7 @@ fn access_placeholders(mode: AddressFilter, access: &Access<'_>) -> Vec<(&'stati
 }
 
 /// Replaces these placeholders in their order, and then those that are the same for all settings.
-fn fill(
+fn fill_placeholders(
     template: &str,
     table: &str,
     id: &NicId,
@@ -442,7 +442,7 @@ fn fill(
 }
 
 /// The name suffixes of the template's chains or sets, depending on `kind`.
-fn parts(kind: &str) -> impl Iterator<Item = &'static str> {
+fn template_name_suffixes(kind: &str) -> impl Iterator<Item = &'static str> {
     let part = move |line: &'static str| {
         line.trim()
             .strip_prefix(kind)?
@@ -466,7 +466,7 @@ fn template_lines() -> impl Iterator<Item = &'static str> {
 }
 
 /// Applies each verb to all of these chains.
-fn for_each(verbs: &[&str], table: &str, chains: &[String]) -> String {
+fn chain_commands(verbs: &[&str], table: &str, chains: &[String]) -> String {
     let mut lines = String::new();
     for verb in verbs {
         lines.extend(
@@ -485,13 +485,13 @@ fn timed_set_properties(limits: SetLimits<'_>) -> String {
 }
 
 /// An anonymous set; `None` if it would be empty, which nftables does not allow.
-fn list(values: impl IntoIterator<Item = impl Display>) -> Option<String> {
+fn anonymous_set(values: impl IntoIterator<Item = impl Display>) -> Option<String> {
     let values: BTreeSet<_> = values.into_iter().map(|value| value.to_string()).collect();
     (!values.is_empty()).then(|| format!("{{ {} }}", Vec::from_iter(values).join(", ")))
 }
 
 fn raw_address(address: IpAddr) -> String {
-    format!("{:#x}", number(address))
+    format!("{:#x}", address_bits(address))
 }
 
 fn raw_mac(mac: Mac) -> String {

@@ -184,7 +184,7 @@ impl Settings {
 
     /// The IP addresses with which a NIC may send. They include those of the other NICs, since
     /// Linux answers through its default route whichever NIC the request came by.
-    pub(super) fn sources(&self, nic: &FilteredNic) -> Vec<IpNet> {
+    pub(super) fn source_addresses(&self, nic: &FilteredNic) -> Vec<IpNet> {
         let mut sources: Vec<_> = self
             .addresses()
             .map(|network| IpNet::from(network.addr()))
@@ -226,7 +226,7 @@ impl FilteredNic {
 /// The closed prefixes and the emergency numbers; `None` if no destination is closed.
 fn toll_prefixes(options: &[ServerOption]) -> Option<(Vec<TollPrefix>, Vec<String>)> {
     let stop = ServerOption::toll_stop(options);
-    let closed = numbering::Closed {
+    let closed = numbering::ClosedDestinations {
         is_home_only: ServerOption::home_only(options).is_some(),
         stop,
     };

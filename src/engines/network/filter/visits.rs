@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use engine_protocol::{PortVisit, PortVisits};
 
-use super::reports::{address, mark};
-use super::rules::inbound::{BARRED_SECONDS, BEGUN, BEGUN_DAYS, MAX_BARRED, MAX_SERVED, PARTIAL};
+use super::reports::{parse_address, parse_mark};
+use super::rules::inbound::{BARRED_SECONDS, RECORDING_BEGAN_MARK, BEGUN_DAYS, MAX_BARRED, MAX_SERVED, SET_WAS_FULL_MARK};
 use super::rules::{NicId, Table};
 use super::settings::Settings;
 use crate::network::nftables;
@@ -60,14 +60,14 @@ pub(crate) fn read(
         let id = NicId::of(folder, nic.number);
         let elements = |set: &str| nftables::timed_elements(&table.name, &id.name(set));
         let marks = elements("notes")?;
-        let find_mark = |wanted| marks.iter().find(|(key, _)| mark(key) == Some(wanted));
-        let Some((_, expires_in)) = find_mark(BEGUN) else {
+        let find_mark = |wanted| marks.iter().find(|(key, _)| parse_mark(key) == Some(wanted));
+        let Some((_, expires_in)) = find_mark(RECORDING_BEGAN_MARK) else {
             return Ok(None);
         };
         visits.watched_seconds = visits
             .watched_seconds
             .min(age(BEGUN_DAYS * DAY_SECONDS, *expires_in));
-        visits.is_partial |= find_mark(PARTIAL).is_some();
+        visits.is_partial |= find_mark(SET_WAS_FULL_MARK).is_some();
         for sets in &VISITOR_SETS {
             for version in [4, 6] {
                 let entries = elements(&format!("{}{version}", sets.name))?;
@@ -75,7 +75,7 @@ pub(crate) fn read(
                 visits.visits.extend(
                     entries
                         .iter()
-                        .filter_map(|(key, expires_in)| sets.visit(key, *expires_in)),
+                        .filter_map(|(key, expires_in)| sets.parse_visit(key, *expires_in)),
                 );
             }
         }
@@ -89,8 +89,8 @@ pub(crate) fn read(
 }
 
 impl VisitorSets {
-    fn visit(&self, key: &[u8], expires_in: Duration) -> Option<PortVisit> {
-        let (from, is_udp, port) = match address(key) {
+    fn parse_visit(&self, key: &[u8], expires_in: Duration) -> Option<PortVisit> {
+        let (from, is_udp, port) = match parse_address(key) {
             Some(from) => (from, true, TFTP),
             None => parse_key(key)?,
         };
@@ -109,7 +109,7 @@ impl VisitorSets {
 fn parse_key(key: &[u8]) -> Option<(IpAddr, bool, u16)> {
     let (from, &[protocol, _, _, _, high, low, _, _]) = key.split_last_chunk::<8>()?;
     Some((
-        address(from)?,
+        parse_address(from)?,
         protocol == UDP,
         u16::from_be_bytes([high, low]),
     ))

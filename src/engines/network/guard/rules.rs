@@ -48,21 +48,21 @@ pub(super) fn script(family: Family, table: &str, guard: &Guard, resolvers: &[Ip
     let hep = guard
         .hep_port
         .map(|port| format!("udp dport {port} accept\n"));
-    let sets = sets(family, guard, resolvers);
+    let sets = address_sets(family, guard, resolvers);
     let placeholders = [
         ("$SETS", declarations(&sets, true)),
         ("$SIP_PORTS", list(sip_ports).unwrap_or_default()),
         ("$ACCEPT_SIP", sip_rule("accept")),
         ("$ACCEPT_MEDIA", media_rules("accept")),
         ("$SERVED", console.into_iter().chain(hep).collect()),
-        ("$FORWARDS", forwards(family, guard)),
+        ("$FORWARDS", forward_rules(family, guard)),
         (
             "$OPEN_HOSTS",
-            openings(family, guard, ReachRule::leads_to_hosts),
+            opening_rules(family, guard, ReachRule::can_open_hosts),
         ),
         (
             "$OPEN_PRIVATE",
-            openings(family, guard, ReachRule::leads_to_others),
+            opening_rules(family, guard, ReachRule::can_open_other_machines),
         ),
         ("$NOTE_HOSTS", recording_rules("dropped_hosts")),
         ("$NOTE_PRIVATE", recording_rules("dropped_private")),
@@ -103,7 +103,7 @@ pub(super) fn script(family: Family, table: &str, guard: &Guard, resolvers: &[Ip
 }
 
 /// The sets of addresses, each with its name.
-fn sets(
+fn address_sets(
     family: Family,
     guard: &Guard,
     resolvers: &[IpAddr],
@@ -125,25 +125,25 @@ fn sets(
     [
         (
             "guests",
-            ranges(
+            range_set(
                 family,
                 guard
                     .networks
                     .iter()
-                    .flat_map(|network| sources(network, guard)),
+                    .flat_map(|network| guest_source_ranges(network, guard)),
             ),
         ),
         (
             "translated",
-            ranges(family, with_nat.chain(forwarded.clone())),
+            range_set(family, with_nat.chain(forwarded.clone())),
         ),
-        ("forwarded", ranges(family, forwarded)),
-        ("hosts", ranges(family, as_ranges(&guard.hosts))),
+        ("forwarded", range_set(family, forwarded)),
+        ("hosts", range_set(family, as_ranges(&guard.hosts))),
         (
             "closed",
-            ranges(family, private.chain(as_ranges(&guard.hosts))),
+            range_set(family, private.chain(as_ranges(&guard.hosts))),
         ),
-        ("resolvers", ranges(family, as_ranges(resolvers))),
+        ("resolvers", range_set(family, as_ranges(resolvers))),
     ]
 }
 
@@ -158,7 +158,7 @@ fn declarations(sets: &[(&str, Option<String>)], with_elements: bool) -> String 
 }
 
 /// The addresses from which the guests of a network send.
-fn sources(network: &GuardedNetwork, guard: &Guard) -> Vec<IpNet> {
+fn guest_source_ranges(network: &GuardedNetwork, guard: &Guard) -> Vec<IpNet> {
     if network.has_only_guests {
         return vec![network.range];
     }
@@ -177,7 +177,7 @@ fn mac_rule(guard: &Guard) -> String {
         .iter()
         .map(|network| network.range)
         .chain("fe80::/10".parse().ok());
-    match (ranges(Family::Ipv6, networks), list(&guard.macs)) {
+    match (range_set(Family::Ipv6, networks), list(&guard.macs)) {
         (Some(networks), Some(macs)) => {
             format!("ip6 saddr {networks} ether saddr {macs} goto to_this_host")
         }
@@ -186,7 +186,7 @@ fn mac_rule(guard: &Guard) -> String {
 }
 
 /// The rules that pass packets which are addressed to a host but forwarded to another server.
-fn forwards(family: Family, guard: &Guard) -> String {
+fn forward_rules(family: Family, guard: &Guard) -> String {
     let mut ports = BTreeMap::<_, Vec<PortRange>>::new();
     for (_, outside) in guard
         .forwards
@@ -211,7 +211,7 @@ fn forwards(family: Family, guard: &Guard) -> String {
 
 /// One rule for each opening (a [`ReachRule`]) that `is_selected` accepts. It covers the guests of
 /// all networks that have the opening.
-fn openings(family: Family, guard: &Guard, is_selected: fn(ReachRule) -> bool) -> String {
+fn opening_rules(family: Family, guard: &Guard, is_selected: fn(ReachRule) -> bool) -> String {
     let mut guests = BTreeMap::<ReachRule, Vec<IpNet>>::new();
     for network in &guard.networks {
         for opening in network
@@ -222,13 +222,13 @@ fn openings(family: Family, guard: &Guard, is_selected: fn(ReachRule) -> bool) -
             guests
                 .entry(*opening)
                 .or_default()
-                .extend(sources(network, guard));
+                .extend(guest_source_ranges(network, guard));
         }
     }
     let rule = |(opening, guests): (ReachRule, Vec<IpNet>)| {
         let target = match opening.target {
             OpenTarget::Hosts | OpenTarget::Private => String::new(),
-            OpenTarget::Range(range) => format!("$IP daddr {}", ranges(family, [range])?),
+            OpenTarget::Range(range) => format!("$IP daddr {}", range_set(family, [range])?),
         };
         let verdict = match opening.ports {
             OpenPorts::All => "accept".to_owned(),
@@ -237,7 +237,7 @@ fn openings(family: Family, guard: &Guard, is_selected: fn(ReachRule) -> bool) -
         };
         Some(format!(
             "$IP saddr {} {target} {verdict}\n",
-            ranges(family, guests)?
+            range_set(family, guests)?
         ))
     };
     guests.into_iter().filter_map(rule).collect()
@@ -262,7 +262,7 @@ fn recording_rules(set: &str) -> String {
 }
 
 /// The ranges of one family as a set in which none overlaps another.
-fn ranges(family: Family, networks: impl IntoIterator<Item = IpNet>) -> Option<String> {
+fn range_set(family: Family, networks: impl IntoIterator<Item = IpNet>) -> Option<String> {
     list(IpNet::aggregate(&Vec::from_iter(
         networks
             .into_iter()

@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 
 use log_format::event::{NetworkRouting, Problem};
 
-use crate::network::{batch, netlink, ports};
+use crate::network::{run_batch, netlink, ports};
 use crate::problem::IoContext;
 use crate::process::since_boot;
 
@@ -35,7 +35,7 @@ pub(crate) struct Announced(Option<(BTreeMap<IpAddr, Validity>, Instant)>);
 
 impl Announced {
     /// Writes the `wanted` routes into the table, and deletes all others.
-    pub(crate) fn follow(&mut self, wanted: BTreeMap<IpAddr, Validity>) -> Result<(), Problem> {
+    pub(crate) fn apply(&mut self, wanted: BTreeMap<IpAddr, Validity>) -> Result<(), Problem> {
         if self.0.as_ref().is_some_and(|(last, at)| {
             *last == wanted && (wanted.is_empty() || at.elapsed() < REPAIR_INTERVAL)
         }) {
@@ -68,7 +68,7 @@ impl Announced {
                 }
             })
             .max();
-        let has_device = ports::named(&super::links()?, LEASE_DEVICE).is_some();
+        let has_device = ports::find_by_name(&super::links()?, LEASE_DEVICE).is_some();
         if let Some(seconds_left) = last_end.map(seconds_until) {
             if !has_device {
                 lines.push(format!(
@@ -91,6 +91,6 @@ impl Announced {
                 "route replace {address} table {TABLE} proto static dev {device}"
             ));
         }
-        batch("ip", &lines).map(|()| self.0 = Some((wanted, Instant::now())))
+        run_batch("ip", &lines).map(|()| self.0 = Some((wanted, Instant::now())))
     }
 }

@@ -43,7 +43,7 @@ pub(super) struct Encryptor {
     path: PathBuf,
     record: Record,
     /// Whether the kernel has WireGuard, and when that was tested.
-    kernel: Option<(bool, Instant)>,
+    kernel_test: Option<(bool, Instant)>,
     unanswered_since: BTreeMap<HostId, Instant>,
     /// Why keys or key slots could not be renewed.
     pub(super) problem: Option<Problem>,
@@ -65,7 +65,7 @@ impl Encryptor {
         Self {
             path,
             record,
-            kernel: None,
+            kernel_test: None,
             unanswered_since: BTreeMap::new(),
             problem: None,
         }
@@ -81,7 +81,7 @@ impl Encryptor {
     ) -> (Layout, HostEncryption) {
         let obstacle = wanted.and_then(|_| self.obstacle(underlay, links));
         let feasible = if obstacle.is_none() { wanted } else { None };
-        self.problem = self.advance(feasible, underlay, links).err();
+        self.problem = self.renew_keys_and_slots(feasible, underlay, links).err();
         let tunnelled = wanted
             .iter()
             .flat_map(|wanted| &wanted.peers)
@@ -109,12 +109,12 @@ impl Encryptor {
             return Some(EncryptionObstacle::Program);
         }
         if !self
-            .kernel
+            .kernel_test
             .is_some_and(|(has_wireguard, at)| has_wireguard || at.elapsed() < KERNEL_TEST_INTERVAL)
         {
-            self.kernel = Some((wireguard::is_in_kernel(links), Instant::now()));
+            self.kernel_test = Some((wireguard::is_in_kernel(links), Instant::now()));
         }
-        if matches!(self.kernel, Some((false, _))) {
+        if matches!(self.kernel_test, Some((false, _))) {
             return Some(EncryptionObstacle::Kernel);
         }
         // An address that is gone for a moment must not end the encryption.
@@ -124,7 +124,7 @@ impl Encryptor {
 
     /// Renews keys and key slots. A new key is used only after it is saved to disk. A new choice of
     /// key slot takes effect at once, since calls depend on it.
-    fn advance(
+    fn renew_keys_and_slots(
         &mut self,
         wanted: Option<&Encryption>,
         underlay: &Underlay,
@@ -169,7 +169,7 @@ impl Encryptor {
         underlay: &Underlay,
         links: &[Link],
     ) -> Result<BTreeMap<HostId, KeySlot>, Problem> {
-        let answers = wireguard::ask(&self.layout(wanted, underlay), underlay, links)?;
+        let answers = wireguard::probe_peers(&self.layout(wanted, underlay), underlay, links)?;
         let unanswered_before = std::mem::take(&mut self.unanswered_since);
         let mut key_slots = BTreeMap::new();
         for peer in wanted.peers.iter().filter(|peer| !peer.keys.is_empty()) {

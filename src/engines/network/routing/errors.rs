@@ -21,7 +21,7 @@ type ForwardEnd = (IpAddr, PortRange);
 /// and 11, differ in one bit.
 pub(super) const IS_ERROR: &str = "ip protocol icmp ip frag-off & 0x3fff == 0 @th,0,8 & 0xf7 == 3 \
                                    @th,32,16 0 @th,64,8 0x45 @th,112,16 & 0x1fff == 0";
-const UNUSED: &str = "@th,32,16";
+const UNUSED_FIELD: &str = "@th,32,16";
 const QUOTED_PROTOCOL: &str = "@th,136,8";
 
 /// The sender of an ICMP error.
@@ -48,7 +48,7 @@ impl Sender {
         let protocol_number = if protocol == Protocol::Tcp { 6 } else { 17 };
         format!(
             "{QUOTED_PROTOCOL} {protocol_number} {address_field} {:#x} {port_field} {ports}",
-            bits(address)
+            ipv4_bits(address)
         )
     }
 
@@ -61,16 +61,16 @@ impl Sender {
         } else {
             format!("{port_field} set {}", to.1.first)
         };
-        let difference = difference((bits(from.0), from.1.first), (bits(to.0), to.1.first));
+        let difference = checksum_difference((ipv4_bits(from.0), from.1.first), (ipv4_bits(to.0), to.1.first));
         format!(
-            "{} {address_field} set {:#x} {port} {UNUSED} set {difference}",
+            "{} {address_field} set {:#x} {port} {UNUSED_FIELD} set {difference}",
             self.quotation_match(forward.protocol, from),
-            bits(to.0)
+            ipv4_bits(to.0)
         )
     }
 }
 
-const fn bits(address: IpAddr) -> u32 {
+const fn ipv4_bits(address: IpAddr) -> u32 {
     if let IpAddr::V4(address) = address {
         address.to_bits()
     } else {
@@ -79,7 +79,7 @@ const fn bits(address: IpAddr) -> u32 {
 }
 
 /// What must be added to an Internet checksum's sum when an address and a port change (RFC 1624).
-fn difference(from: QuotedEnd, to: QuotedEnd) -> u64 {
+fn checksum_difference(from: QuotedEnd, to: QuotedEnd) -> u64 {
     const MODULUS: u64 = 0xffff;
     let sum = |(address, port): (u32, u16)| (u64::from(address) + u64::from(port)) % MODULUS;
     (sum(from) + MODULUS - sum(to)) % MODULUS
@@ -87,7 +87,7 @@ fn difference(from: QuotedEnd, to: QuotedEnd) -> u64 {
 
 /// A chain for each outside address, which passes its ICMP errors on to the servers. `taken_ports`
 /// has the host's own ports.
-pub(super) fn inward(
+pub(super) fn inbound_chains(
     held_servers: &[&ForwardedServer],
     taken_ports: &[(Protocol, u16)],
     chain_name: impl Fn(IpAddr) -> String,
@@ -128,7 +128,7 @@ pub(super) fn inward(
 }
 
 /// The rules that give a server's errors its outside address.
-pub(super) fn outward(
+pub(super) fn outbound_rules(
     ForwardedServer {
         address, outside, ..
     }: &ForwardedServer,
@@ -148,7 +148,7 @@ pub(super) fn outward(
 }
 
 /// The rules that keep the errors about a server's own ports out of connection tracking.
-pub(super) fn untracked(
+pub(super) fn notrack_rules(
     ForwardedServer {
         address, outside, ..
     }: &ForwardedServer,

@@ -33,7 +33,7 @@ const DESTINATION: (u16, u16) = (2, 3);
 /// The `nfgenmsg` that selects IPv4.
 const IPV4: [u8; 4] = [2, 0, 0, 0];
 
-pub(super) fn end_outdated(routing: &Routing) -> io::Result<()> {
+pub(super) fn delete_outdated(routing: &Routing) -> io::Result<()> {
     if routing.forwarded.is_empty() {
         return Ok(());
     }
@@ -47,9 +47,9 @@ pub(super) fn end_outdated(routing: &Routing) -> io::Result<()> {
             let original = tuple(CTA_TUPLE_ORIG)?;
             let reply = tuple(CTA_TUPLE_REPLY)?;
             let ends = [
-                end_of(original, SOURCE)?,
-                end_of(reply, DESTINATION)?,
-                end_of(original, DESTINATION)?,
+                socket_address_in(original, SOURCE)?,
+                socket_address_in(reply, DESTINATION)?,
+                socket_address_in(original, DESTINATION)?,
             ];
             is_outdated(routing, ends).then(|| {
                 [
@@ -87,15 +87,15 @@ pub(in crate::network) fn established() -> io::Result<Vec<(IpAddr, SocketAddr)>>
             let state = TCP_STATE.into_iter().try_fold(attributes, attribute)?;
             let original = attribute(attributes, CTA_TUPLE_ORIG)?;
             let ends = (
-                end_of(original, SOURCE)?.ip(),
-                end_of(original, DESTINATION)?,
+                socket_address_in(original, SOURCE)?.ip(),
+                socket_address_in(original, DESTINATION)?,
             );
             (state.first() == Some(&ESTABLISHED)).then_some(ends)
         },
     )
 }
 
-fn end_of(tuple: &[u8], attributes: EndAttributes) -> Option<SocketAddr> {
+fn socket_address_in(tuple: &[u8], attributes: EndAttributes) -> Option<SocketAddr> {
     let (address, port) = attributes;
     let addresses = attribute(tuple, CTA_TUPLE_IP)?;
     let address = match attribute(addresses, address) {
@@ -125,7 +125,7 @@ fn is_outdated(routing: &Routing, [source, translated, to]: [SocketAddr; 3]) -> 
             && outside
                 .forwards
                 .iter()
-                .any(|forward| forward.ports.has(translated.port()));
+                .any(|forward| forward.ports.contains(translated.port()));
         let expected_address = if is_held {
             outside.address
         } else {

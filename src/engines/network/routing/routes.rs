@@ -9,9 +9,9 @@ use ipnet::IpNet;
 use log_format::event::Problem;
 use log_format::ids::HostId;
 
-use super::tunnels::{BETWEEN_HOSTS, Underlay, link_local};
+use super::tunnels::{HOST_TUNNEL_DEVICE, Underlay, link_local};
 use crate::network::netlink::{self, Link};
-use crate::network::{batch, ip, ports};
+use crate::network::{run_batch, ip, ports};
 use crate::problem::IoContext;
 
 /// The number of the routing table with the routes to servers, and the priority of its policy rule.
@@ -28,14 +28,14 @@ pub(super) struct Routes(BTreeMap<IpNet, String>);
 
 impl Routes {
     /// Brings routes and rules in line with a routing. Without one, it removes them all.
-    pub(super) fn follow(
+    pub(super) fn apply(
         &mut self,
         routing: Option<&Routing>,
         underlay: &Underlay,
         links: &[Link],
     ) -> Result<(), Problem> {
         let wanted = routing
-            .map(|routing| to_servers(routing, underlay, links))
+            .map(|routing| routes_to_servers(routing, underlay, links))
             .unwrap_or_default();
         let present = BTreeSet::from_iter(
             netlink::destinations(SERVER_TABLE).failed_to("read the host's routes")?,
@@ -74,7 +74,7 @@ impl Routes {
         {
             let table = EXIT_TABLES + u32::from(tunnel_number(server.holder));
             lines.push(format!(
-                "route replace default via {} dev {BETWEEN_HOSTS} table {table}",
+                "route replace default via {} dev {HOST_TUNNEL_DEVICE} table {table}",
                 tunnel_address(server.holder)
             ));
             rules.insert(format!(
@@ -82,25 +82,25 @@ impl Routes {
                 server.address
             ));
         }
-        let route_result = batch("ip", &lines).map(|()| self.0 = wanted);
+        let route_result = run_batch("ip", &lines).map(|()| self.0 = wanted);
         route_result
-            .and(follow_rules("-4", &rules))
-            .and(follow_rules("-6", &rules_v6))
+            .and(apply_policy_rules("-4", &rules))
+            .and(apply_policy_rules("-6", &rules_v6))
     }
 }
 
-fn to_servers(routing: &Routing, underlay: &Underlay, links: &[Link]) -> BTreeMap<IpNet, String> {
+fn routes_to_servers(routing: &Routing, underlay: &Underlay, links: &[Link]) -> BTreeMap<IpNet, String> {
     let route_via = |address: IpAddr, host: HostId| match address {
         IpAddr::V4(_) => format!(
-            "{address} via {} dev {BETWEEN_HOSTS} src {}",
+            "{address} via {} dev {HOST_TUNNEL_DEVICE} src {}",
             tunnel_address(host),
             tunnel_address(routing.host)
         ),
-        IpAddr::V6(_) => format!("{address} via {} dev {BETWEEN_HOSTS}", link_local(host)),
+        IpAddr::V6(_) => format!("{address} via {} dev {HOST_TUNNEL_DEVICE}", link_local(host)),
     };
     let mut routes = BTreeMap::new();
     for network in &routing.networks {
-        let has_bridge = ports::named(links, &network.bridge).is_some_and(|bridge| bridge.is_up);
+        let has_bridge = ports::find_by_name(links, &network.bridge).is_some_and(|bridge| bridge.is_up);
         for (address, host) in network.servers.iter().copied() {
             if underlay.peers.contains_key(&host) {
                 routes.insert(address.into(), route_via(address, host));
@@ -114,7 +114,7 @@ fn to_servers(routing: &Routing, underlay: &Underlay, links: &[Link]) -> BTreeMa
 
 /// Brings the policy rules in line with `wanted`. Each is its priority, followed by the text with
 /// which `ip` lists it.
-fn follow_rules(family: &str, wanted: &BTreeSet<String>) -> Result<(), Problem> {
+fn apply_policy_rules(family: &str, wanted: &BTreeSet<String>) -> Result<(), Problem> {
     // The listing for IPv6 fails on a kernel without IPv6.
     let listing = ip(&format!("{family} -Numeric rule show")).unwrap_or_default();
     let is_own = |line: &&str| {

@@ -9,7 +9,7 @@ use ipnet::IpNet;
 use log_format::event::{Forward, NetworkRouting, Protocol};
 
 use super::errors::{self, Sender};
-use super::tunnels::{BETWEEN_HOSTS, Underlay, VNI_PREFIX};
+use super::tunnels::{HOST_TUNNEL_DEVICE, Underlay, VNI_PREFIX};
 use super::wireguard::Layout;
 use crate::network::netlink::Link;
 use crate::network::ports::TUNNEL_GROUP;
@@ -54,11 +54,11 @@ pub(super) fn script(
     };
     let (inward, to_servers) = inward(routing, taken_ports, "notrack accept");
     let by_server = |test: &str, chain: &str, servers: Vec<&ForwardedServer>| {
-        jumps(
+        dispatch_rule(
             test,
             servers
                 .into_iter()
-                .map(|server| (server.address, name(chain, server.address))),
+                .map(|server| (server.address, chain_name(chain, server.address))),
         )
     };
     let untracked = by_server(
@@ -72,22 +72,22 @@ pub(super) fn script(
         routing.forwarded.iter().collect(),
     );
     let held_servers = Vec::from_iter(routing.servers_with_address_here());
-    let error_chains = errors::inward(&held_servers, taken_ports, |address| {
-        name("errors", address)
+    let error_chains = errors::inbound_chains(&held_servers, taken_ports, |address| {
+        chain_name("errors", address)
     });
     let outside = BTreeMap::from_iter(held_servers.iter().map(|server| {
         (
             server.outside.address,
-            name("errors", server.outside.address),
+            chain_name("errors", server.outside.address),
         )
     }));
-    let errors_to_servers = jumps(
+    let errors_to_servers = dispatch_rule(
         &format!("{} ip daddr", errors::IS_ERROR),
         outside.into_iter(),
     );
     let placeholders = [
         ("$EARLY", ingress_rules(routing, links, taken_ports)),
-        ("$SETS", sets(routing)),
+        ("$SETS", set_declarations(routing)),
         (
             "$CHAINS",
             inward + &String::from_iter(routing.forwarded.iter().map(chains_of)) + &error_chains,
@@ -106,7 +106,7 @@ pub(super) fn script(
                 "{untracked}{passed_on}iifgroup $GROUP accept\n$IS_TOO_LONG accept\n{errors_to_servers}{to_servers}"
             ),
         ),
-        ("$TRACKED", tracked(routing, taken_ports)),
+        ("$TRACKED", oversize_packet_rules(routing, taken_ports)),
         (
             "$FROM_HOSTS",
             underlay.peers.values().map(accept_from_peer).collect(),
@@ -120,8 +120,8 @@ pub(super) fn script(
             ),
         ),
         ("$LEAVING", outgoing_nat_rules(routing)),
-        ("$IS_TUNNEL", is_tunnel()),
-        ("$BETWEEN_HOSTS", BETWEEN_HOSTS.to_owned()),
+        ("$IS_TUNNEL", tunnel_match()),
+        ("$BETWEEN_HOSTS", HOST_TUNNEL_DEVICE.to_owned()),
         ("$TUNNELS", TUNNEL_GROUP.to_string()),
         ("$GROUP", NetworkRouting::DEVICE_GROUP.to_string()),
         (
@@ -141,23 +141,23 @@ pub(super) fn script(
 }
 
 /// The commands that follow [`script`] where tunnels are encrypted.
-pub(super) fn of_key_slots(table: &str, key_slots: &Layout, underlay: &Underlay) -> String {
+pub(super) fn key_slot_script(table: &str, key_slots: &Layout, underlay: &Underlay) -> String {
     key_slots
         .rules(underlay)
-        .replace("$IS_TUNNEL", &is_tunnel())
+        .replace("$IS_TUNNEL", &tunnel_match())
         .replace("$TABLE", table)
 }
 
-fn is_tunnel() -> String {
-    format!("udp dport {} @th,96,8 {VNI_PREFIX}", NetworkRouting::PORT)
+fn tunnel_match() -> String {
+    format!("udp dport {} @th,96,8 {VNI_PREFIX}", NetworkRouting::TUNNEL_PORT)
 }
 
-fn name(chain: &str, address: IpAddr) -> String {
+fn chain_name(chain: &str, address: IpAddr) -> String {
     format!("{chain}_{}", address.to_string().replace('.', "_"))
 }
 
 /// The rule that selects a chain by the value of `test`; no rule if `chains` is empty.
-fn jumps(test: &str, chains: impl Iterator<Item = (impl Display, String)>) -> String {
+fn dispatch_rule(test: &str, chains: impl Iterator<Item = (impl Display, String)>) -> String {
     match Vec::from_iter(chains).as_slice() {
         [] => String::new(),
         [(value, chain)] => format!("{test} {value} goto {chain}\n"),
@@ -172,7 +172,7 @@ fn jumps(test: &str, chains: impl Iterator<Item = (impl Display, String)>) -> St
     }
 }
 
-fn sets(routing: &Routing) -> String {
+fn set_declarations(routing: &Routing) -> String {
     let ranges = |includes_unrouted: bool| {
         Vec::from_iter(
             routing
@@ -208,7 +208,7 @@ fn sets(routing: &Routing) -> String {
 
 /// The rules that change the `sport` or `dport` of packets that match `test`, and continue with
 /// `then`. UDP without a checksum needs care, since changing the port would give it a wrong one.
-fn rewrite(forward: &Forward, test: &str, field: &str, port: u16, then: &str) -> String {
+fn port_rewrite_rules(forward: &Forward, test: &str, field: &str, port: u16, then: &str) -> String {
     let set = format!("{} {field} set {port}", forward.protocol.name());
     match forward.protocol {
         _ if forward.to_port == forward.ports.first => format!("{test} {then}\n"),
@@ -233,14 +233,14 @@ fn inward(routing: &Routing, taken_ports: &[(Protocol, u16)], then: &str) -> (St
     {
         for forward in &outside.forwards {
             let protocol = forward.protocol.name();
-            let chain = name(&format!("{protocol}{}", forward.ports.first), *address);
+            let chain = chain_name(&format!("{protocol}{}", forward.ports.first), *address);
             let host_ports = taken_ports.iter().filter(|(other_protocol, port)| {
-                *is_at_host && *other_protocol == forward.protocol && forward.ports.has(*port)
+                *is_at_host && *other_protocol == forward.protocol && forward.ports.contains(*port)
             });
             let host_port_rules = String::from_iter(
                 host_ports.map(|(_, port)| format!("{protocol} dport {port} accept\n")),
             );
-            let rules = rewrite(
+            let rules = port_rewrite_rules(
                 forward,
                 "",
                 "dport",
@@ -259,24 +259,24 @@ fn inward(routing: &Routing, taken_ports: &[(Protocol, u16)], then: &str) -> (St
             let of_protocol = chains
                 .iter()
                 .filter(|(forward, _)| forward.protocol == protocol);
-            jumps(
+            dispatch_rule(
                 &format!("{} dport", protocol.name()),
                 of_protocol.map(|(forward, chain)| (forward.ports, chain.clone())),
             )
         });
         text += &format!(
             "chain {} {{\nip frag-off & 0x1fff != 0 accept\n{}}}\n",
-            name("at", *address),
+            chain_name("at", *address),
             by_port.concat()
         );
     }
     (
         text,
-        jumps(
+        dispatch_rule(
             "ip daddr",
             addresses
                 .into_keys()
-                .map(|address| (address, name("at", address))),
+                .map(|address| (address, chain_name("at", address))),
         ),
     )
 }
@@ -328,7 +328,7 @@ fn chains_of(server: &ForwardedServer) -> String {
         String::from_iter(forwards.iter().map(|forward| {
             let test = format!("{} {field} {}", forward.protocol.name(), forward.to_ports());
             if is_rewritten {
-                rewrite(forward, &test, field, forward.ports.first, then)
+                port_rewrite_rules(forward, &test, field, forward.ports.first, then)
             } else {
                 format!("{test} {then}\n")
             }
@@ -341,13 +341,13 @@ fn chains_of(server: &ForwardedServer) -> String {
             "from",
             accept_inside("daddr")
                 + &forward_rules("sport", false, "notrack accept")
-                + &errors::untracked(server, Sender::Server),
+                + &errors::notrack_rules(server, Sender::Server),
         ),
         (
             "passed",
             accept_inside("saddr")
                 + &forward_rules("dport", false, "notrack accept")
-                + &errors::untracked(server, Sender::Outside),
+                + &errors::notrack_rules(server, Sender::Outside),
         ),
         (
             "answer",
@@ -355,7 +355,7 @@ fn chains_of(server: &ForwardedServer) -> String {
                 "sport",
                 true,
                 &format!("ip saddr set {} accept", outside.address),
-            ) + &errors::outward(server)
+            ) + &errors::outbound_rules(server)
                 + "ct state invalid drop\n",
         ),
         (
@@ -369,12 +369,12 @@ fn chains_of(server: &ForwardedServer) -> String {
         ),
     ];
     chains
-        .map(|(chain, rules)| format!("chain {} {{\n{rules}}}\n", name(chain, *address)))
+        .map(|(chain, rules)| format!("chain {} {{\n{rules}}}\n", chain_name(chain, *address)))
         .concat()
 }
 
 /// The rules for packets that are too long for their server.
-fn tracked(routing: &Routing, taken_ports: &[(Protocol, u16)]) -> String {
+fn oversize_packet_rules(routing: &Routing, taken_ports: &[(Protocol, u16)]) -> String {
     let mut text = String::from_iter(
         taken_ports
             .iter()

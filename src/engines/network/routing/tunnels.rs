@@ -14,13 +14,13 @@ use crate::context::CallContext;
 use crate::network::filter::PortFiles;
 use crate::network::netlink::{self, Link};
 use crate::network::ports::{self, TUNNEL_GROUP};
-use crate::network::{batch, bridges, ip, wake};
+use crate::network::{run_batch, bridges, ip, wake};
 use crate::nic_names::NicNames;
 use crate::problem::IoContext;
 use crate::program;
 
 /// The name of the VXLAN device for the traffic that hosts route to each other.
-pub(super) const BETWEEN_HOSTS: &str = "palisade-hosts";
+pub(super) const HOST_TUNNEL_DEVICE: &str = "palisade-hosts";
 /// The first byte of every VNI, which distinguishes these tunnels from others on the same port.
 pub(super) const VNI_PREFIX: u32 = 0x70;
 const GROUP: u32 = NetworkRouting::DEVICE_GROUP;
@@ -88,7 +88,7 @@ impl Underlay {
 
     /// Creates a tunnel unless it exists, and sets its peers. The device's alias records the
     /// addresses that were last set. `set_up` has the commands for a device that is down.
-    fn provide(
+    fn ensure_tunnel(
         &self,
         name: &str,
         number: u16,
@@ -115,11 +115,11 @@ impl Underlay {
                 .map(|address| format!(" local {address}"))
                 .unwrap_or_default();
             let vni = VNI_PREFIX << 16 | u32::from(number);
-            let port = NetworkRouting::PORT;
+            let port = NetworkRouting::TUNNEL_PORT;
             ip(&format!(
                 "link add name {name} group {TUNNEL_GROUP} type vxlan id {vni} dstport {port} tos inherit{local_option}"
             ))?;
-            batch("ip", set_up)?;
+            run_batch("ip", set_up)?;
         } else {
             // A tunnel of an earlier version may be carrying calls, so change it instead of
             // recreating it.
@@ -148,7 +148,7 @@ impl Underlay {
                 }
             )
         };
-        batch(
+        run_batch(
             "bridge",
             &Vec::from_iter(
                 wanted_peers
@@ -165,7 +165,7 @@ fn bridges_of<'a>(routing: &Routing, links: &'a [Link]) -> BTreeMap<u16, &'a Lin
     let found = routing
         .networks
         .iter()
-        .filter_map(|network| Some((network.tunnel, ports::named(links, &network.bridge)?)));
+        .filter_map(|network| Some((network.tunnel, ports::find_by_name(links, &network.bridge)?)));
     found
         .filter(|(_, bridge)| bridges::is_marked_as_own(bridge, links))
         .collect()
@@ -194,13 +194,13 @@ pub(super) fn configure_bridges(
         if (bridge.mac, bridge.mtu, bridge.group) == (Some(mac), mtu, GROUP) {
             continue;
         }
-        set(&format!("ipv4/conf/{name}/arp_notify"), "1");
-        set(&format!("ipv6/conf/{name}/ndisc_notify"), "1");
+        set_sysctl(&format!("ipv4/conf/{name}/arp_notify"), "1");
+        set_sysctl(&format!("ipv6/conf/{name}/ndisc_notify"), "1");
         lines.push(format!(
             "link set dev {name} address {mac} mtu {mtu} group {GROUP}"
         ));
     }
-    batch("ip", &lines)
+    run_batch("ip", &lines)
 }
 
 /// Makes the tunnels that are needed, and removes the others.
@@ -212,41 +212,41 @@ pub(super) fn follow(
     let mut needed_names = BTreeSet::new();
     let mut outcome = Ok(());
     if !underlay.peers.is_empty() {
-        needed_names.insert(BETWEEN_HOSTS.to_owned());
-        outcome = join_hosts(underlay, links);
+        needed_names.insert(HOST_TUNNEL_DEVICE.to_owned());
+        outcome = ensure_host_tunnel(underlay, links);
         for (number, bridge) in bridges_of(routing, links) {
             let name = format!("palx{number}");
             let existing =
-                ports::named(links, &name).filter(|link| link.master == Some(bridge.number));
+                ports::find_by_name(links, &name).filter(|link| link.master == Some(bridge.number));
             // A guest with a larger MTU than the bridge's then gets an ICMP error, or fragments.
             let set_up = [format!(
                 "link set dev {name} mtu {ETHERNET_MTU} master {}",
                 bridge.name
             )];
-            outcome = outcome.and(underlay.provide(&name, number, existing, &set_up));
-            set(&format!("ipv6/conf/{name}/disable_ipv6"), "1");
+            outcome = outcome.and(underlay.ensure_tunnel(&name, number, existing, &set_up));
+            set_sysctl(&format!("ipv6/conf/{name}/disable_ipv6"), "1");
             needed_names.insert(name);
         }
     }
     let unneeded = links.iter().filter(|link| {
-        (ports::is_tunnel(link) || link.name == BETWEEN_HOSTS) && !needed_names.contains(&link.name)
+        (ports::is_tunnel(link) || link.name == HOST_TUNNEL_DEVICE) && !needed_names.contains(&link.name)
     });
-    outcome.and(batch(
+    outcome.and(run_batch(
         "ip",
         &Vec::from_iter(unneeded.map(|link| format!("link delete dev {}", link.name))),
     ))
 }
 
-fn join_hosts(underlay: &Underlay, links: &[Link]) -> Result<(), Problem> {
+fn ensure_host_tunnel(underlay: &Underlay, links: &[Link]) -> Result<(), Problem> {
     let host = underlay.host;
     let Mac([a, b, c, d, ..]) = NetworkRouting::GATEWAY_MAC;
     let [e, f] = tunnel_number(host).to_be_bytes();
     let mac = Mac([a, b, c, d, e, f]);
     let mtu = underlay.mtu;
     let mut set_up = vec![
-        format!("link set dev {BETWEEN_HOSTS} address {mac} mtu {mtu} group {GROUP}"),
+        format!("link set dev {HOST_TUNNEL_DEVICE} address {mac} mtu {mtu} group {GROUP}"),
         format!(
-            "address add {}/20 dev {BETWEEN_HOSTS} scope link",
+            "address add {}/20 dev {HOST_TUNNEL_DEVICE} scope link",
             tunnel_address(host)
         ),
     ];
@@ -254,18 +254,18 @@ fn join_hosts(underlay: &Underlay, links: &[Link]) -> Result<(), Problem> {
         .is_ok_and(|off| off.trim() == "0")
     {
         set_up.push(format!(
-            "address add {}/64 dev {BETWEEN_HOSTS} nodad",
+            "address add {}/64 dev {HOST_TUNNEL_DEVICE} nodad",
             link_local(host)
         ));
     }
     let existing =
-        ports::named(links, BETWEEN_HOSTS).filter(|link| (link.mac, link.mtu) == (Some(mac), mtu));
-    underlay.provide(BETWEEN_HOSTS, 0, existing, &set_up)?;
+        ports::find_by_name(links, HOST_TUNNEL_DEVICE).filter(|link| (link.mac, link.mtu) == (Some(mac), mtu));
+    underlay.ensure_tunnel(HOST_TUNNEL_DEVICE, 0, existing, &set_up)?;
     // Packets from outside that arrive through another host take a different route than their
     // answers.
-    set(&format!("ipv4/conf/{BETWEEN_HOSTS}/rp_filter"), "2");
-    set(
-        &format!("ipv4/neigh/{BETWEEN_HOSTS}/base_reachable_time_ms"),
+    set_sysctl(&format!("ipv4/conf/{HOST_TUNNEL_DEVICE}/rp_filter"), "2");
+    set_sysctl(
+        &format!("ipv4/neigh/{HOST_TUNNEL_DEVICE}/base_reachable_time_ms"),
         "5000",
     );
     Ok(())
@@ -276,7 +276,7 @@ pub(super) fn link_local(host: HostId) -> IpAddr {
     [0xfe80, 0, 0, 0, 0, 0, 0x7100, tunnel_number(host)].into()
 }
 
-pub(super) fn set(setting: &str, value: &str) {
+pub(super) fn set_sysctl(setting: &str, value: &str) {
     // Fails if the kernel lacks the setting's IP family.
     let _ = fs::write(format!("/proc/sys/net/{setting}"), value);
 }
@@ -309,14 +309,14 @@ pub(crate) fn silent_hosts(routing: &Routing) -> Result<Vec<HostId>, Problem> {
 
 /// The MTU of a bridge with a tunnel.
 pub(crate) fn mtu_of(bridge: &str) -> Option<u32> {
-    ports::named(&netlink::links().ok()?, bridge)
+    ports::find_by_name(&netlink::links().ok()?, bridge)
         .filter(|link| link.group == GROUP)
         .map(|link| link.mtu)
 }
 
 /// The MTU that a container's port should have, if the port's current MTU differs, as after its
 /// network gets a tunnel.
-pub(crate) fn missed_mtu(port: &Link, links: &[Link]) -> Option<u32> {
+pub(crate) fn required_mtu_change(port: &Link, links: &[Link]) -> Option<u32> {
     let bridge = links
         .iter()
         .find(|link| Some(link.number) == port.master && link.group == GROUP)?;
@@ -324,7 +324,7 @@ pub(crate) fn missed_mtu(port: &Link, links: &[Link]) -> Option<u32> {
 }
 
 /// Gives both ends of the NICs of the container with this process the MTU of their bridges.
-pub(crate) fn follow_mtu(
+pub(crate) fn apply_bridge_mtu(
     files: PortFiles<'_>,
     process: &OwnedFd,
     links: &[Link],
@@ -337,13 +337,13 @@ pub(crate) fn follow_mtu(
         let Some(port) = files.port(nic.number, links) else {
             continue;
         };
-        let Some(mtu) = missed_mtu(port, links) else {
+        let Some(mtu) = required_mtu_change(port, links) else {
             continue;
         };
         let set_mtu = |name: &str| ip(&format!("link set dev {name} mtu {mtu}")).map(drop);
         let name = NicNames::read(files.0).name_of(nic.number);
         // Fails if the guest has renamed the NIC.
-        let _ = wake::inside(process, || set_mtu(&name));
+        let _ = wake::in_namespace(process, || set_mtu(&name));
         set_mtu(&port.name)?;
     }
     Ok(())

@@ -11,10 +11,10 @@ use log_format::event::{KeySlot, Mac, NetworkRouting, Problem, TunnelKey};
 use log_format::ids::HostId;
 use serde::{Deserialize, Serialize};
 
-use super::tunnels::{DISCARD_PORT, FLOOD_MAC, Underlay, VNI_PREFIX, set};
+use super::tunnels::{DISCARD_PORT, FLOOD_MAC, Underlay, VNI_PREFIX, set_sysctl};
 use crate::context::CallContext;
 use crate::network::netlink::{self, Link};
-use crate::network::{batch, ip, ports};
+use crate::network::{run_batch, ip, ports};
 use crate::problem::IoContext;
 use crate::program;
 
@@ -113,7 +113,7 @@ impl Layout {
     }
 
     /// The part of a key slot's configuration that has no secret.
-    fn peers_of(&self, key_slot: KeySlot) -> String {
+    fn peer_sections(&self, key_slot: KeySlot) -> String {
         let section = |peer: &Peer| {
             let key = peer
                 .keys
@@ -136,7 +136,7 @@ impl Layout {
             "{:?} {:?} {}",
             pair.key,
             underlay.local,
-            self.peers_of(pair.key_slot())
+            self.peer_sections(pair.key_slot())
         );
         format!("{:.24}", blake3::hash(inputs.as_bytes()).to_hex())
     }
@@ -174,26 +174,26 @@ impl Layout {
     }
 }
 
-const fn number(key_slot: KeySlot) -> u8 {
+const fn slot_number(key_slot: KeySlot) -> u8 {
     match key_slot {
         KeySlot::Even => 0,
         KeySlot::Odd => 1,
     }
 }
 
-fn device(key_slot: KeySlot) -> String {
-    format!("palisade-wg{}", number(key_slot))
+fn device_name(key_slot: KeySlot) -> String {
+    format!("palisade-wg{}", slot_number(key_slot))
 }
 
 /// The name of a VXLAN device that sends only through one key slot. Its packets pass the firewalls
 /// of both hosts just as the tunnels' packets would.
-fn probe_device(key_slot: KeySlot) -> String {
-    format!("palisade-try{}", number(key_slot))
+fn probe_device_name(key_slot: KeySlot) -> String {
+    format!("palisade-try{}", slot_number(key_slot))
 }
 
 /// The VNI of a key slot's probe device.
 fn probe_vni(key_slot: KeySlot) -> u32 {
-    VNI_PREFIX << 16 | (0xfff0 + u32::from(number(key_slot)))
+    VNI_PREFIX << 16 | (0xfff0 + u32::from(slot_number(key_slot)))
 }
 
 const fn probe_mac(host: HostId) -> Mac {
@@ -205,7 +205,7 @@ const fn probe_mac(host: HostId) -> Mac {
 /// A host's address on a key slot's probe device, in 169.254.80.0/20 or 169.254.96.0/20.
 fn probe_address(key_slot: KeySlot, host: HostId) -> IpAddr {
     let [high, low] = tunnel_number(host).to_be_bytes();
-    Ipv4Addr::new(169, 254, 80 + 16 * number(key_slot) + high, low).into()
+    Ipv4Addr::new(169, 254, 80 + 16 * slot_number(key_slot) + high, low).into()
 }
 
 /// The longest packet over IPv4 that still fits the host's link once it is encrypted.
@@ -216,7 +216,7 @@ const fn longest_packet(underlay: &Underlay) -> u32 {
 fn has_devices(links: &[Link]) -> bool {
     KeySlot::ALL
         .into_iter()
-        .any(|key_slot| ports::named(links, &device(key_slot)).is_some())
+        .any(|key_slot| ports::find_by_name(links, &device_name(key_slot)).is_some())
 }
 
 /// Whether the kernel has WireGuard. Only creating a device shows that, since it loads the module.
@@ -224,7 +224,7 @@ pub(super) fn is_in_kernel(links: &[Link]) -> bool {
     if has_devices(links) {
         return true;
     }
-    let name = device(KeySlot::Even);
+    let name = device_name(KeySlot::Even);
     let is_made = ip(&format!("link add name {name} type wireguard")).is_ok();
     // Fails if there is no such device.
     let _ = ip(&format!("link delete dev {name}"));
@@ -233,7 +233,7 @@ pub(super) fn is_in_kernel(links: &[Link]) -> bool {
 
 /// Reads which peers have answered ARP through each key slot, and sends each a datagram, so that
 /// the kernel probes again.
-pub(super) fn ask(
+pub(super) fn probe_peers(
     layout: &Layout,
     underlay: &Underlay,
     links: &[Link],
@@ -241,7 +241,7 @@ pub(super) fn ask(
     let mut answers = BTreeMap::new();
     for pair in &layout.keys {
         let key_slot = pair.key_slot();
-        let found = ports::named(links, &probe_device(key_slot));
+        let found = ports::find_by_name(links, &probe_device_name(key_slot));
         let Some(link) = found.filter(|link| link.alias == layout.fingerprint(pair, underlay))
         else {
             continue;
@@ -289,14 +289,14 @@ pub(super) fn follow(layout: &Layout, underlay: &Underlay, links: &[Link]) -> Re
         layout
             .keys
             .iter()
-            .map(|pair| (pair, provide_device(layout, pair, links))),
+            .map(|pair| (pair, ensure_device(layout, pair, links))),
     );
     // Write the routes first. Over IPv6, a probe would otherwise keep using a route that it cached
     // before them.
-    let mut outcome = follow_routes(layout, underlay);
+    let mut outcome = apply_routes(layout, underlay);
     for (pair, provided) in devices {
         let probed =
-            provided.and_then(|is_new| provide_probe(layout, pair, underlay, links, is_new));
+            provided.and_then(|is_new| ensure_probe_device(layout, pair, underlay, links, is_new));
         outcome = probed.and(outcome);
     }
     outcome
@@ -304,10 +304,10 @@ pub(super) fn follow(layout: &Layout, underlay: &Underlay, links: &[Link]) -> Re
 
 /// Creates a key slot's device if needed, and returns whether it is new. A device with another key
 /// is not reused, since its sessions would go on answering.
-fn provide_device(layout: &Layout, pair: &KeyPair, links: &[Link]) -> Result<bool, Problem> {
-    let name = device(pair.key_slot());
+fn ensure_device(layout: &Layout, pair: &KeyPair, links: &[Link]) -> Result<bool, Problem> {
+    let name = device_name(pair.key_slot());
     let alias = BASE64.encode(&pair.key.public);
-    let is_new = !ports::named(links, &name).is_some_and(|link| link.is_up && link.alias == alias);
+    let is_new = !ports::find_by_name(links, &name).is_some_and(|link| link.is_up && link.alias == alias);
     if is_new {
         // Fails if there is no such device.
         let _ = ip(&format!("link delete dev {name}"));
@@ -319,10 +319,10 @@ fn provide_device(layout: &Layout, pair: &KeyPair, links: &[Link]) -> Result<boo
         ))?;
     }
     // The route to a peer's address leads through the host's link, and not through this device.
-    set(&format!("ipv4/conf/{name}/rp_filter"), "2");
+    set_sysctl(&format!("ipv4/conf/{name}/rp_filter"), "2");
     let private = BASE64.encode(&pair.private);
     let port = pair.key_slot().port();
-    let peers = layout.peers_of(pair.key_slot());
+    let peers = layout.peer_sections(pair.key_slot());
     configure(
         &name,
         &format!("[Interface]\nPrivateKey = {private}\nListenPort = {port}\n{peers}"),
@@ -358,7 +358,7 @@ fn sections(configuration: &str) -> BTreeSet<BTreeSet<&str>> {
 
 /// Creates a key slot's probe device. It is recreated whenever a key changes, which discards all
 /// earlier answers.
-fn provide_probe(
+fn ensure_probe_device(
     layout: &Layout,
     pair: &KeyPair,
     underlay: &Underlay,
@@ -366,10 +366,10 @@ fn provide_probe(
     is_key_slot_new: bool,
 ) -> Result<(), Problem> {
     let key_slot = pair.key_slot();
-    let name = probe_device(key_slot);
+    let name = probe_device_name(key_slot);
     let alias = layout.fingerprint(pair, underlay);
     if !is_key_slot_new
-        && ports::named(links, &name).is_some_and(|link| link.is_up && link.alias == alias)
+        && ports::find_by_name(links, &name).is_some_and(|link| link.is_up && link.alias == alias)
     {
         return Ok(());
     }
@@ -381,28 +381,28 @@ fn provide_probe(
         .local
         .map(|local| format!(" local {local}"))
         .unwrap_or_default();
-    let port = NetworkRouting::PORT;
+    let port = NetworkRouting::TUNNEL_PORT;
     ip(&format!(
         "link add name {name} address {mac} type vxlan id {vni} dstport {port} nolearning dev {}{local_option}",
-        device(key_slot)
+        device_name(key_slot)
     ))?;
     ip(&format!(
         "address add {}/20 dev {name} scope link",
         probe_address(key_slot, underlay.host)
     ))?;
-    set(&format!("ipv6/conf/{name}/disable_ipv6"), "1");
-    set(&format!("ipv4/neigh/{name}/base_reachable_time_ms"), "3000");
-    set(&format!("ipv4/neigh/{name}/delay_first_probe_time"), "1");
+    set_sysctl(&format!("ipv6/conf/{name}/disable_ipv6"), "1");
+    set_sysctl(&format!("ipv4/neigh/{name}/base_reachable_time_ms"), "3000");
+    set_sysctl(&format!("ipv4/neigh/{name}/delay_first_probe_time"), "1");
     // Only an entry that names the key slot sends through it, so the device must not learn entries
     // by itself.
     let entries = |peer: &Peer| {
-        let destination = format!("dev {name} dst {} via {}", peer.address, device(key_slot));
+        let destination = format!("dev {name} dst {} via {}", peer.address, device_name(key_slot));
         [
             format!("fdb append {FLOOD_MAC} {destination}"),
             format!("fdb replace {} {destination}", probe_mac(peer.host)),
         ]
     };
-    batch(
+    run_batch(
         "bridge",
         &Vec::from_iter(layout.peers.iter().flat_map(entries)),
     )?;
@@ -411,7 +411,7 @@ fn provide_probe(
 
 /// Writes the routes into the key slots. Replacing a route moves a tunnel between one packet and
 /// the next.
-fn follow_routes(layout: &Layout, underlay: &Underlay) -> Result<(), Problem> {
+fn apply_routes(layout: &Layout, underlay: &Underlay) -> Result<(), Problem> {
     let is_ipv4 = layout.peers.iter().any(|peer| peer.address.is_ipv4());
     let default_route = if is_ipv4 { "0.0.0.0/0" } else { "::/0" };
     // Routers do not fragment IPv6, so there the encrypted packet is fragmented instead.
@@ -423,8 +423,8 @@ fn follow_routes(layout: &Layout, underlay: &Underlay) -> Result<(), Problem> {
     let probe_route = |key_slot| {
         format!(
             "route replace {default_route} dev {} table {}",
-            device(key_slot),
-            PROBE_TABLES + u32::from(number(key_slot))
+            device_name(key_slot),
+            PROBE_TABLES + u32::from(slot_number(key_slot))
         )
     };
     let mut lines = Vec::from(KeySlot::ALL.map(probe_route));
@@ -437,23 +437,23 @@ fn follow_routes(layout: &Layout, underlay: &Underlay) -> Result<(), Problem> {
         for (to, key_slot) in &wanted {
             lines.push(format!(
                 "route replace {to} dev {}{mtu_option} table {table}",
-                device(*key_slot)
+                device_name(*key_slot)
             ));
         }
         let present = netlink::destinations(table).failed_to("read the host's routes")?;
         let others = present.into_iter().filter(|to| !wanted.contains_key(to));
         lines.extend(others.map(|to| format!("route delete {to} table {table}")));
     }
-    follow_rules(if is_ipv4 { "-4" } else { "-6" }, true).and(batch("ip", &lines))
+    apply_policy_rules(if is_ipv4 { "-4" } else { "-6" }, true).and(run_batch("ip", &lines))
 }
 
 /// Adds or removes the policy rules. Each is identified by its priority, since the versions of `ip`
 /// list them in different words.
-fn follow_rules(family: &str, are_wanted: bool) -> Result<(), Problem> {
+fn apply_policy_rules(family: &str, are_wanted: bool) -> Result<(), Problem> {
     let probe_rule = |key_slot| {
         (
-            format!("oif {}", device(key_slot)),
-            PROBE_TABLES + u32::from(number(key_slot)),
+            format!("oif {}", device_name(key_slot)),
+            PROBE_TABLES + u32::from(slot_number(key_slot)),
         )
     };
     let rules = [
@@ -461,7 +461,7 @@ fn follow_rules(family: &str, are_wanted: bool) -> Result<(), Problem> {
         probe_rule(KeySlot::Odd),
         (format!("iif lo fwmark {FRAGMENT_TABLE}"), FRAGMENT_TABLE),
         (
-            format!("iif lo ipproto 17 dport {}", NetworkRouting::PORT),
+            format!("iif lo ipproto 17 dport {}", NetworkRouting::TUNNEL_PORT),
             KEY_SLOT_TABLE,
         ),
     ];
@@ -487,12 +487,12 @@ fn follow_rules(family: &str, are_wanted: bool) -> Result<(), Problem> {
 
 /// Removes the WireGuard devices. The kernel removes their routes and probe devices with them.
 fn remove(links: &[Link]) -> Result<(), Problem> {
-    follow_rules("-4", false)?;
-    follow_rules("-6", false)?;
+    apply_policy_rules("-4", false)?;
+    apply_policy_rules("-6", false)?;
     let present = KeySlot::ALL
         .into_iter()
-        .filter_map(|key_slot| ports::named(links, &device(key_slot)));
-    batch(
+        .filter_map(|key_slot| ports::find_by_name(links, &device_name(key_slot)));
+    run_batch(
         "ip",
         &Vec::from_iter(present.map(|link| format!("link delete dev {}", link.name))),
     )

@@ -20,8 +20,8 @@ use log_format::event::{Mac, Problem};
 use super::route::{SOURCES_V4, SOURCES_V6};
 use crate::context::CallContext;
 use crate::network::netlink::Link;
-use crate::network::wake::inside;
-use crate::network::{add_gateway_address, batch, ip};
+use crate::network::wake::in_namespace;
+use crate::network::{add_gateway_address, run_batch, ip};
 use crate::problem::{IoContext, failed};
 use crate::program;
 
@@ -43,14 +43,14 @@ const TAKE_ALL_FRAMES: &str = "add table netdev ask; \
 
 /// Creates a link to the port of the NIC with this MAC address. The link exists while the returned
 /// network namespace is open. With `gateway`, requests can also be sent from that address.
-pub(crate) fn make(port: &str, mac: Mac, gateway: Option<IpAddr>) -> Result<OwnedFd, Problem> {
+pub(crate) fn create(port: &str, mac: Mac, gateway: Option<IpAddr>) -> Result<OwnedFd, Problem> {
     let network = OwnedFd::from(new_namespace()?);
     // The name is new each time, since the kernel removes a former link only after a while.
     let link = format!("ask{:08x}", getrandom::u32().map_err(failed)?);
-    inside(&network, || configure_namespace(&link, mac, gateway))?;
+    in_namespace(&network, || configure_namespace(&link, mac, gateway))?;
     // Fails on a kernel without IPv6.
     let _ = fs::write(format!("/proc/sys/net/ipv6/conf/{link}/disable_ipv6"), "1");
-    batch(
+    run_batch(
         "ip",
         &[format!("link set dev {link} alias \"{}\" up", alias(port))],
     )?;
@@ -66,8 +66,8 @@ pub(crate) fn make(port: &str, mac: Mac, gateway: Option<IpAddr>) -> Result<Owne
         cleanup.push(format!("filter delete dev {port} {selector}"));
     }
     // Fails on a new port, which has nothing to delete.
-    let _ = batch("tc", &cleanup);
-    batch("tc", &redirections(&link, port, gateway))?;
+    let _ = run_batch("tc", &cleanup);
+    run_batch("tc", &redirect_commands(&link, port, gateway))?;
     Ok(network)
 }
 
@@ -77,14 +77,14 @@ pub(crate) fn open_isolated(port: &str, nic: &NicConfig) -> Result<(), Problem> 
     let mut lines = source_lines(allow_ipv6());
     lines.push(format!("link set dev {port} up"));
     lines.push(format!("route replace {} dev {port}", nic.address.addr()));
-    batch("ip", &lines)?;
+    run_batch("ip", &lines)?;
     // The port may not have the address yet.
     let _ = ip(&format!("address flush dev {port} to {}", nic.gateway));
     add_gateway_address(port, nic)
 }
 
 /// The host's end of the link to a port. A former link may linger beside it.
-pub(crate) fn leading_to<'a>(links: &'a [Link], port: &Link) -> Option<&'a Link> {
+pub(crate) fn find_for_port<'a>(links: &'a [Link], port: &Link) -> Option<&'a Link> {
     let alias = alias(&port.name);
     links
         .iter()
@@ -132,7 +132,7 @@ fn configure_namespace(link: &str, mac: Mac, gateway: Option<IpAddr>) -> Result<
         Some(IpAddr::V6(gateway)) => lines.push(format!("address add {gateway} dev ask nodad")),
         None => {}
     }
-    batch("ip", &lines)?;
+    run_batch("ip", &lines)?;
     program::run(
         program::command("nft").arg(TAKE_ALL_FRAMES),
         &CallContext::default(),
@@ -162,7 +162,7 @@ fn source_lines(has_ipv6: bool) -> Vec<String> {
 }
 
 /// The commands of `tc` that join a link with a port.
-fn redirections(link: &str, port: &str, gateway: Option<IpAddr>) -> Vec<String> {
+fn redirect_commands(link: &str, port: &str, gateway: Option<IpAddr>) -> Vec<String> {
     const V4: &str = "prio 2 protocol ip u32 match ip";
     const V6: &str = "prio 3 protocol ipv6 u32 match ip6";
     let mut requests = vec![

@@ -123,7 +123,7 @@ enum Tcp {
 
 /// Asks all targets, and returns their replies in the same order. The calling thread is left in
 /// another network namespace, so it must have no other work.
-pub(crate) fn ask_all(targets: &[Target], round_id: u64) -> Vec<Answer> {
+pub(crate) fn check_all(targets: &[Target], round_id: u64) -> Vec<Answer> {
     let start = Instant::now();
     let mut replies = vec![HealthCheckResult::Unknown.into(); targets.len()];
     let mut waiting = targets.iter().zip(&mut replies).enumerate();
@@ -180,21 +180,21 @@ impl<'a> ServerCheck<'a> {
             outside: None,
             nearby: Nearby::Untried,
         };
-        check.outside = check.open(target.outside.as_ref(), "a");
+        check.outside = check.begin_exchange(target.outside.as_ref(), "a");
         check
     }
 
     /// Sends a request on a leg. If the host fails to send it, silence says nothing about the
     /// server.
-    fn open(&mut self, leg: Option<&'a Leg>, suffix: &str) -> Option<Exchange<'a>> {
+    fn begin_exchange(&mut self, leg: Option<&'a Leg>, suffix: &str) -> Option<Exchange<'a>> {
         Exchange::begin(leg?, format!("{}{suffix}", self.id)).unwrap_or_else(|_| {
-            self.note(HealthCheckResult::Unknown.into());
+            self.record_answer(HealthCheckResult::Unknown.into());
             None
         })
     }
 
     /// Keeps an answer that shows life. Any other answer replaces only silence.
-    fn note(&mut self, answer: Answer) {
+    fn record_answer(&mut self, answer: Answer) {
         if answer.reply.is_alive() || self.answer.reply == HealthCheckResult::Silent {
             *self.answer = answer;
         }
@@ -223,13 +223,13 @@ impl<'a> ServerCheck<'a> {
             if answer.reply == HealthCheckResult::Answered {
                 self.nearby = Nearby::Closed;
             }
-            self.note(answer);
+            self.record_answer(answer);
         }
         if matches!(self.nearby, Nearby::Untried)
             && (self.outside.is_none() || self.began.elapsed() >= NEARBY_AFTER)
         {
             self.nearby = self
-                .open(self.target.nearby.as_ref(), "b")
+                .begin_exchange(self.target.nearby.as_ref(), "b")
                 .map_or(Nearby::Closed, Nearby::Open);
         }
         match &mut self.nearby {
@@ -238,19 +238,19 @@ impl<'a> ServerCheck<'a> {
                     reply: HealthCheckResult::Answered,
                     software,
                 }) => {
-                    self.note(Answer {
+                    self.record_answer(Answer {
                         reply: HealthCheckResult::Nearby,
                         software,
                     });
                     self.nearby = Nearby::Settled(Instant::now());
                     // The PBX may have begun to listen only after the first request.
                     if self.outside.is_none() {
-                        self.outside = self.open(self.target.outside.as_ref(), "c");
+                        self.outside = self.begin_exchange(self.target.outside.as_ref(), "c");
                     }
                     self.hurry_outside();
                 }
                 Some(answer) => {
-                    self.note(answer);
+                    self.record_answer(answer);
                     self.nearby = Nearby::Settled(Instant::now());
                     self.hurry_outside();
                 }
@@ -268,7 +268,7 @@ impl<'a> ServerCheck<'a> {
     /// Tries both UDP and TCP on the outside route at once, since little time is left.
     fn hurry_outside(&mut self) {
         if let Some(exchange) = &mut self.outside {
-            exchange.send_again();
+            exchange.send_over_udp();
             // After a failure, TCP is tried again later.
             let _ = exchange.try_tcp();
         }
@@ -276,7 +276,7 @@ impl<'a> ServerCheck<'a> {
 }
 
 impl Leg {
-    fn to(&self) -> SocketAddr {
+    fn destination(&self) -> SocketAddr {
         SocketAddr::new(self.route.to, self.to_port)
     }
 
@@ -295,7 +295,7 @@ impl Leg {
             None,
         )?;
         let from = SocketAddr::new(self.route.from, self.from_port);
-        match net::bind(&socket, &from).and_then(|()| net::connect(&socket, &self.to())) {
+        match net::bind(&socket, &from).and_then(|()| net::connect(&socket, &self.destination())) {
             Ok(()) | Err(Errno::INPROGRESS) => Ok(Some(socket)),
             Err(Errno::ADDRNOTAVAIL | Errno::CONNREFUSED) => Ok(None),
             Err(error) => Err(error.into()),
@@ -319,7 +319,7 @@ impl<'a> Exchange<'a> {
             tcp: Tcp::Untried,
             software: None,
         };
-        exchange.send_again();
+        exchange.send_over_udp();
         if exchange.udp.is_none() {
             exchange.try_tcp()?;
         }
@@ -327,7 +327,7 @@ impl<'a> Exchange<'a> {
         Ok(is_open.then_some(exchange))
     }
 
-    fn send_again(&mut self) {
+    fn send_over_udp(&mut self) {
         self.udp = self.udp.take().and_then(|socket| self.send(socket, "UDP"));
     }
 
@@ -355,7 +355,7 @@ impl<'a> Exchange<'a> {
     /// Sends the request, and returns the socket if that succeeded.
     fn send(&self, socket: OwnedFd, transport: &str) -> Option<OwnedFd> {
         let from = net::getsockname(&socket).ok()?.try_into().ok()?;
-        let request = options_request(from, self.leg.to(), transport, &self.id);
+        let request = options_request(from, self.leg.destination(), transport, &self.id);
         net::send(&socket, request.as_bytes(), SendFlags::NOSIGNAL)
             .ok()
             .map(|_| socket)
@@ -385,7 +385,7 @@ impl<'a> Exchange<'a> {
             .is_some_and(|due| *due <= waited)
         {
             self.retransmissions += 1;
-            self.send_again();
+            self.send_over_udp();
         }
         if self.udp.is_none() || waited >= TCP_AFTER {
             self.try_tcp()?;

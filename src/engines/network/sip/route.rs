@@ -8,7 +8,7 @@ use std::sync::Arc;
 use ipnet::{Ipv4Net, Ipv6Net};
 use log_format::event::Problem;
 
-use crate::network::wake::inside;
+use crate::network::wake::in_namespace;
 
 /// The source addresses of health checks. No router passes them (RFC 6890), so no phone has one.
 /// They are rotated, so that fail2ban in a guest sees too few requests from each to ban it.
@@ -40,7 +40,7 @@ impl SipRoute {
     }
 
     /// Runs `work` on a thread of its own in the namespace. Sockets that it opens stay there.
-    pub(crate) fn enter<T: Send>(&self, work: impl FnOnce() -> T + Send) -> Result<T, Problem> {
-        inside(&self.network, || Ok(work()))
+    pub(crate) fn run_in_namespace<T: Send>(&self, work: impl FnOnce() -> T + Send) -> Result<T, Problem> {
+        in_namespace(&self.network, || Ok(work()))
     }
 }

@@ -17,7 +17,7 @@ use super::{RESPONSE_START, options_request};
 /// A request that is not repeated within this time is given up.
 const TIMEOUT: Duration = Duration::from_secs(4);
 
-struct Question {
+struct PendingRequest {
     socket: UdpSocket,
     request: String,
     sent_at: Duration,
@@ -25,11 +25,11 @@ struct Question {
 
 /// The pending requests: at most one for each server that the fence agent must check.
 #[derive(Default)]
-pub(crate) struct Questions(BTreeMap<ServerId, Question>);
+pub(crate) struct PendingRequests(BTreeMap<ServerId, PendingRequest>);
 
-impl Questions {
+impl PendingRequests {
     /// Sends or repeats the request to a server in this subnet.
-    pub(crate) fn ask(
+    pub(crate) fn send_options(
         &mut self,
         target: &SipTarget,
         subnet: IpNet,
@@ -37,7 +37,7 @@ impl Questions {
     ) -> io::Result<()> {
         let mut flags = SendFlags::empty();
         let pending = match self.0.entry(target.server) {
-            Entry::Vacant(entry) => entry.insert(Question::open(target.address, now)?),
+            Entry::Vacant(entry) => entry.insert(PendingRequest::open(target.address, now)?),
             Entry::Occupied(entry) => {
                 // Without this flag the kernel would confirm the server's MAC address by ARP,
                 // outside the host's rate limit for ARP.
@@ -63,7 +63,7 @@ impl Questions {
     }
 }
 
-impl Question {
+impl PendingRequest {
     fn open(to: SocketAddr, now: Duration) -> io::Result<Self> {
         let any_address: IpAddr = if to.is_ipv4() {
             Ipv4Addr::UNSPECIFIED.into()

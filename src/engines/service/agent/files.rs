@@ -33,14 +33,14 @@ const UNPACK: &str = r#"mkdir "$1/top"; tar -xof "$1/data" -C "$1/top"; find "$1
 const INSTALL: &str = r#"cat "$1/data" >"$2""#;
 
 /// One upload or download. Dropping it removes its temporary folder in the guest.
-struct Copy<'a> {
+struct FileTransfer<'a> {
     agent: Agent,
     session: &'a Session,
     folder: String,
     path: &'a str,
 }
 
-impl<'a> Copy<'a> {
+impl<'a> FileTransfer<'a> {
     fn begin(
         server_dir: &ServerDir,
         file: &'a GuestPath,
@@ -116,7 +116,7 @@ impl<'a> Copy<'a> {
     }
 }
 
-impl Drop for Copy<'_> {
+impl Drop for FileTransfer<'_> {
     fn drop(&mut self) {
         // Fails if the guest has gone.
         let _ = self.agent.execute(
@@ -131,7 +131,7 @@ pub(in crate::service) fn download(
     file: &GuestPath,
     mut session: &Session,
 ) -> Result<(), Problem> {
-    let copy = Copy::begin(server_dir, file, CHECK_SOURCE, session)?;
+    let copy = FileTransfer::begin(server_dir, file, CHECK_SOURCE, session)?;
     session.accept()?;
     let path = if file.is_archive {
         copy.run_script(PACK).map(|()| copy.data_file())?
@@ -160,7 +160,7 @@ pub(in crate::service) fn upload(
     file: &GuestPath,
     session: &Session,
 ) -> Result<(), Problem> {
-    let copy = Copy::begin(server_dir, file, CHECK_TARGET, session)?;
+    let copy = FileTransfer::begin(server_dir, file, CHECK_TARGET, session)?;
     let mut input = session.input();
     session.accept()?;
     copy.with_file(&copy.data_file(), "wb", |handle| {

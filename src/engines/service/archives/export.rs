@@ -6,7 +6,7 @@ use engine_protocol::Manifest;
 use log_format::event::{Problem, StoreKind};
 use log_format::ids::{RecoveryPointId, ServerId};
 
-use super::leftovers::{Leftover, Removal};
+use super::leftovers::{Leftover, LeftoverGuard};
 use crate::context::CallContext;
 use crate::problem::{failed, invalid, quoted};
 use crate::service::locks::LockKind;
@@ -62,14 +62,14 @@ impl Service {
         &self,
         pool: &str,
         server: ServerId,
-    ) -> Result<(RecoveryPointId, Removal<'_>), Problem> {
+    ) -> Result<(RecoveryPointId, LeftoverGuard<'_>), Problem> {
         let mut id = [TEMPORARY_PREFIX; 2];
         getrandom::fill(&mut id[1])
             .map_err(|error| failed(format!("cannot make a random id: {error}")))?;
         let point = RecoveryPointId::new(id.as_flattened().try_into().unwrap_or_default());
         Ok((
             point,
-            self.note_leftover(Leftover {
+            self.record_leftover(Leftover {
                 pool: pool.to_owned(),
                 server,
                 point: Some(point),

@@ -12,7 +12,7 @@ use log_format::event::{EngineKind, Problem, ProblemCode};
 use log_format::ids::RecoveryPointId;
 
 use super::leftovers::Leftover;
-use super::passes::send_arrival;
+use super::passes::send_import_result;
 use crate::context::CallContext;
 use crate::engine::VolumeSource;
 use crate::folder;
@@ -21,7 +21,7 @@ use crate::images::passes;
 use crate::problem::{IoContext, failed, invalid, quoted};
 use crate::records::held;
 use crate::service::locks::LockKind;
-use crate::service::session::{CUT_CHECK_INTERVAL, Session};
+use crate::service::session::{DISCONNECT_CHECK_INTERVAL, Session};
 use crate::service::{Service, engine};
 
 /// How long a task waits for its session to open.
@@ -89,7 +89,7 @@ impl Imports {
         Ok(())
     }
 
-    fn with<T>(&self, epoch_token: EpochToken, visit: impl FnOnce(&mut Import) -> T) -> Option<T> {
+    fn with_import<T>(&self, epoch_token: EpochToken, visit: impl FnOnce(&mut Import) -> T) -> Option<T> {
         held(&self.0)
             .iter_mut()
             .find(|import| import.epoch_token == epoch_token)
@@ -108,7 +108,7 @@ impl Service {
         session: &Session,
     ) -> Result<(), Problem> {
         self.imports.open(epoch_token)?;
-        let result = self.while_wanted(epoch_token, session, |context| {
+        let result = self.run_unless_cancelled(epoch_token, session, |context| {
             let result =
                 self.receive_volume(pool, disk_bytes, epoch_token, contents, session, context);
             if result
@@ -122,7 +122,7 @@ impl Service {
             }
             result
         });
-        self.imports.with(epoch_token, |import| {
+        self.imports.with_import(epoch_token, |import| {
             import.state = State::Ended(result.clone())
         });
         result
@@ -136,7 +136,7 @@ impl Service {
         let began = Instant::now();
         let mut has_polled = false;
         loop {
-            let state = self.imports.with(epoch_token, |import| {
+            let state = self.imports.with_import(epoch_token, |import| {
                 import.awaited_at = Some(Instant::now());
                 import.state.clone()
             });
@@ -164,8 +164,8 @@ impl Service {
                 }
                 None => self.epochs.admit(epoch_token).map(drop)?,
             }
-            context.check()?;
-            thread::sleep(CUT_CHECK_INTERVAL);
+            context.check_cancelled()?;
+            thread::sleep(DISCONNECT_CHECK_INTERVAL);
         }
     }
 
@@ -180,7 +180,7 @@ impl Service {
 
     /// Runs `work`, and interrupts it if the import is cancelled or abandoned. The error then names
     /// that cause.
-    fn while_wanted(
+    fn run_unless_cancelled(
         &self,
         epoch_token: EpochToken,
         session: &Session,
@@ -189,8 +189,8 @@ impl Service {
         let context = &CallContext::default();
         let (done_sender, done_receiver) = mpsc::channel::<()>();
         let watch = move || {
-            while done_receiver.recv_timeout(CUT_CHECK_INTERVAL) == Err(RecvTimeoutError::Timeout) {
-                if let Err(problem) = self.check_wanted(epoch_token, session) {
+            while done_receiver.recv_timeout(DISCONNECT_CHECK_INTERVAL) == Err(RecvTimeoutError::Timeout) {
+                if let Err(problem) = self.check_not_cancelled(epoch_token, session) {
                     context.cancel();
                     session.shut_down(Shutdown::Read);
                     return Some(problem);
@@ -208,13 +208,13 @@ impl Service {
         })
     }
 
-    fn check_wanted(&self, epoch_token: EpochToken, session: &Session) -> Result<(), Problem> {
-        if session.is_cut() {
+    fn check_not_cancelled(&self, epoch_token: EpochToken, session: &Session) -> Result<(), Problem> {
+        if session.is_disconnected() {
             return Err(failed("the upload was interrupted; start the import again"));
         }
         let awaited_at = self
             .imports
-            .with(epoch_token, |import| import.awaited_at)
+            .with_import(epoch_token, |import| import.awaited_at)
             .flatten();
         if awaited_at.is_some_and(|time| time.elapsed() >= ABANDON_DELAY) {
             return Err(failed("the import's task was cancelled"));
@@ -258,7 +258,7 @@ impl Service {
             )));
         }
         self.epochs.record_volume(epoch_token, Some(pool))?;
-        let _removal = self.note_leftover(Leftover {
+        let _removal = self.record_leftover(Leftover {
             pool: pool.to_owned(),
             server,
             point: None,
@@ -272,11 +272,11 @@ impl Service {
         } else {
             let root = passes::Incoming {
                 input: session.input(),
-                has_changes: false,
+                is_incremental: false,
                 disk_bytes,
                 reader: self.user,
             };
-            send_arrival(&root.stage(&draft, context)?.apply(&draft)?, session)?;
+            send_import_result(&root.stage(&draft, context)?.apply(&draft)?, session)?;
         }
         // As after a restore, the engine checks the files, and the guest keeps its identity.
         let source = VolumeSource {
@@ -290,7 +290,7 @@ impl Service {
             cache: &self.server_dirs.directory.join(folder::CACHE),
         };
         engine(store.kind().engine()).fill(&draft, &source, context)?;
-        context.check()?;
+        context.check_cancelled()?;
         self.epochs.admit(epoch_token)?;
         store.finish(server).map(drop)
     }

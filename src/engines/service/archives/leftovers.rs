@@ -25,13 +25,13 @@ pub(super) struct Leftover {
 }
 
 /// A guard that removes a leftover on drop.
-pub(super) struct Removal<'a> {
+pub(super) struct LeftoverGuard<'a> {
     service: &'a Service,
     record: PathBuf,
 }
 
 impl Service {
-    pub(super) fn note_leftover(&self, leftover: Leftover) -> Result<Removal<'_>, Problem> {
+    pub(super) fn record_leftover(&self, leftover: Leftover) -> Result<LeftoverGuard<'_>, Problem> {
         let folder = self.server_dirs.directory.join(RECORDS_FOLDER);
         fs::create_dir_all(&folder).failed_to("make the folder for the records of archives")?;
         let record = folder.join(format!(
@@ -39,7 +39,7 @@ impl Service {
             leftover.server,
             leftover.point.unwrap_or_default()
         ));
-        records::write(&record, &leftover).map(|()| Removal {
+        records::write(&record, &leftover).map(|()| LeftoverGuard {
             service: self,
             record,
         })
@@ -52,7 +52,7 @@ impl Service {
             .flatten()
             .flatten()
         {
-            drop(Removal {
+            drop(LeftoverGuard {
                 service: self,
                 record: entry.path(),
             });
@@ -80,7 +80,7 @@ impl Service {
     }
 }
 
-impl Drop for Removal<'_> {
+impl Drop for LeftoverGuard<'_> {
     fn drop(&mut self) {
         if let Err(problem) = self.service.remove_leftover(&self.record) {
             tracing::warn!(

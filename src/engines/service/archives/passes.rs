@@ -11,13 +11,13 @@ use crate::images::passes::{self, Incoming};
 use crate::problem::{IoContext, failed, invalid};
 use crate::service::locks::LockKind;
 use crate::service::session::Session;
-use crate::service::{Service, guest};
+use crate::service::{Service, find_guest};
 
 impl Service {
     pub(super) fn list_files(&self, server: ServerId, session: &Session) -> Result<(), Problem> {
         let (_, volume) = self.container_volume(server)?;
         session.accept()?;
-        session.cancel_on_disconnect(|context| passes::list(&volume, session, context))
+        session.cancel_on_disconnect(|context| passes::write_listing(&volume, session, context))
     }
 
     pub(super) fn receive_pass(
@@ -29,7 +29,7 @@ impl Service {
     ) -> Result<(), Problem> {
         let epoch = self.epochs.epoch(server)?;
         let server_dir = self.server_dirs.of(server);
-        let require_stopped = || match guest(&server_dir) {
+        let require_stopped = || match find_guest(&server_dir) {
             Some(_) => Err(invalid(
                 "the server runs, so its files cannot be replaced; stop it first",
             )),
@@ -42,7 +42,7 @@ impl Service {
             let (pool, volume) = require_stopped().and_then(|()| self.container_volume(server))?;
             let incoming = Incoming {
                 input: session.input(),
-                has_changes,
+                is_incremental: has_changes,
                 disk_bytes,
                 reader: self.user,
             };
@@ -61,11 +61,11 @@ impl Service {
                 .failed_to(format_args!("write to the pool {pool}"))
                 .map(|()| import_result)
         })?;
-        send_arrival(&import_result, session)
+        send_import_result(&import_result, session)
     }
 }
 
-pub(super) fn send_arrival(import_result: &ImportResult, session: &Session) -> Result<(), Problem> {
+pub(super) fn send_import_result(import_result: &ImportResult, session: &Session) -> Result<(), Problem> {
     let json = serde_json::to_vec(import_result).failed_to("list the changes")?;
     session
         .send(Frame::Data(json))

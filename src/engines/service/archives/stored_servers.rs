@@ -40,7 +40,7 @@ impl Service {
         let mut stored_servers = Vec::new();
         let mut count = 0;
         for server in store.servers()? {
-            context.check()?;
+            context.check_cancelled()?;
             let stored_server = self.stored_server(store.as_ref(), server)?;
             count += stored_server.copies.len();
             if count > MAX_COPIES {
@@ -66,7 +66,7 @@ impl Service {
         let read = |server: &ServerId| {
             let warn = |problem: &Problem| tracing::warn!("vps" = %server, "cannot read an image: {problem}");
             context
-                .check()
+                .check_cancelled()
                 .and_then(|()| self.stored_server_in_image(pool, *server))
                 .inspect_err(warn)
                 .ok()?
@@ -80,7 +80,7 @@ impl Service {
                 .flat_map(|handle| handle.join().unwrap_or_default())
                 .collect()
         });
-        context.check().map(|()| stored_servers)
+        context.check_cancelled().map(|()| stored_servers)
     }
 
     /// Describes a server's Ceph image. An image without a volume is left out, since the snapshots

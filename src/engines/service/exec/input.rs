@@ -9,12 +9,12 @@ use engine_protocol::session::{Frame, TerminalSize};
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::termios::{Winsize, tcsetwinsize};
 
-use crate::service::session::{CUT_CHECK_INTERVAL, Session};
+use crate::service::session::{DISCONNECT_CHECK_INTERVAL, Session};
 
 /// Ctrl-D, which ends the input of a terminal.
 const END_OF_INPUT: u8 = 4;
 
-pub(super) fn to_pipe(session: &Session, pipe: File, is_over: &AtomicBool) {
+pub(super) fn forward_to_pipe(session: &Session, pipe: File, is_over: &AtomicBool) {
     // This cannot fail on a pipe.
     let _ = rustix::io::ioctl_fionbio(&pipe, true);
     loop {
@@ -23,13 +23,13 @@ pub(super) fn to_pipe(session: &Session, pipe: File, is_over: &AtomicBool) {
             Ok(Frame::Resize(_)) => {}
             Ok(Frame::End) => return,
             Ok(Frame::Errors(_) | Frame::Exit(_) | Frame::Failed(_)) | Err(_) => {
-                return cut(session, is_over);
+                return disconnect(session, is_over);
             }
         }
     }
 }
 
-pub(super) fn to_terminal(session: &Session, master: &File, is_over: &AtomicBool) {
+pub(super) fn forward_to_terminal(session: &Session, master: &File, is_over: &AtomicBool) {
     let mut has_ended = false;
     loop {
         match session.receive() {
@@ -41,7 +41,7 @@ pub(super) fn to_terminal(session: &Session, master: &File, is_over: &AtomicBool
             }
             Err(_) if has_ended => return,
             Ok(Frame::Errors(_) | Frame::Exit(_) | Frame::Failed(_)) | Err(_) => {
-                return cut(session, is_over);
+                return disconnect(session, is_over);
             }
         }
     }
@@ -65,7 +65,7 @@ fn write(mut target: &File, mut bytes: &[u8], is_over: &AtomicBool) {
         match target.write(bytes) {
             Ok(count) => bytes = bytes.get(count..).unwrap_or_default(),
             Err(error) if error.kind() == io::ErrorKind::WouldBlock => {
-                let limit = Timespec::try_from(CUT_CHECK_INTERVAL).ok();
+                let limit = Timespec::try_from(DISCONNECT_CHECK_INTERVAL).ok();
                 // The loop writes again, whatever has ended the wait.
                 let _ = poll(&mut [PollFd::new(target, PollFlags::OUT)], limit.as_ref());
             }
@@ -75,7 +75,7 @@ fn write(mut target: &File, mut bytes: &[u8], is_over: &AtomicBool) {
 }
 
 /// Disconnects a client whose input has ended abruptly, so that the command is terminated.
-fn cut(session: &Session, is_over: &AtomicBool) {
+fn disconnect(session: &Session, is_over: &AtomicBool) {
     if !is_over.load(Ordering::SeqCst) {
         session.shut_down(Shutdown::Both);
     }

@@ -34,7 +34,7 @@ pub(super) fn from_pipes(
     ioctl_fionbio(output, true).and(ioctl_fionbio(errors, true))?;
     loop {
         let [output, errors] = pipes.map(|(pipe, _)| pipe.map(File::as_fd));
-        let [has_ended, ..] = wait(
+        let [has_ended, ..] = wait_readable(
             session,
             [Some(command.exit_descriptor()), output, errors],
             None,
@@ -58,7 +58,7 @@ pub(super) fn from_pipes(
 /// Waits until `lxc-attach` has started the command, and returns a descriptor that is readable once
 /// the command has ended. Returns `None` if `lxc-attach` has ended, or the connection is cut.
 pub(super) fn wait_for_start(command: &Attached, session: &Session) -> Option<OwnedFd> {
-    while let Ok([false]) = wait(
+    while let Ok([false]) = wait_readable(
         session,
         [Some(command.exit_descriptor())],
         Some(START_CHECK_INTERVAL),
@@ -89,7 +89,7 @@ pub(super) fn from_terminal(
             open_master,
         ];
         let [has_ended, has_command_ended, _] =
-            wait(session, watched, allowance.map(|(time, _)| time))?;
+            wait_readable(session, watched, allowance.map(|(time, _)| time))?;
         let waited = start.elapsed();
         let count = send_chunk(master, Frame::Data, session)?;
         if has_ended && count.is_none_or(|count| count == 0) {
@@ -118,7 +118,7 @@ pub(super) fn from_terminal(
 }
 
 /// Waits until a descriptor is readable or closed, and returns which descriptors are.
-fn wait<const COUNT: usize>(
+fn wait_readable<const COUNT: usize>(
     session: &Session,
     watched: [Option<BorrowedFd<'_>>; COUNT],
     limit: Option<Duration>,

@@ -18,7 +18,7 @@ use super::{MAX_DEPTH, lookup_problem, quoted_path, special_file_problem};
 use crate::problem::{IoContext, invalid};
 use crate::records;
 use crate::service::session::Session;
-use crate::volume::files::{Found, GuestFiles, Storage};
+use crate::volume::files::{FoundFile, GuestFiles, Storage};
 
 /// The memory limit for the paths of folders that were found but not yet sent.
 const MAX_WAITING_BYTES: usize = 16 << 20;
@@ -79,7 +79,7 @@ pub(super) fn send(
 }
 
 impl<W: Write> Packer<'_, W> {
-    fn pack(&mut self, top: &Found) -> Result<(), Problem> {
+    fn pack(&mut self, top: &FoundFile) -> Result<(), Problem> {
         self.append(self.top_name, top)
             .failed_to(format_args!("copy {}", quoted_path(self.top_path)))?;
         // The paths are relative to the top folder.
@@ -113,7 +113,7 @@ impl<W: Write> Packer<'_, W> {
     }
 
     /// Appends the entry `name` of a folder, and returns whether that entry is a folder itself.
-    fn pack_entry(&mut self, folder: &Found, name: &Path, path: &Path) -> Result<bool, Problem> {
+    fn pack_entry(&mut self, folder: &FoundFile, name: &Path, path: &Path) -> Result<bool, Problem> {
         let packed = self.find_below(folder, name).and_then(|found| {
             let Some(found) = found else { return Ok(false) };
             self.append(&self.top_name.join(path), &found)
@@ -128,7 +128,7 @@ impl<W: Write> Packer<'_, W> {
     /// Looks up a path below a folder without following any link. Returns `None` if the guest has
     /// removed or replaced the file meanwhile, or the file is on a FUSE mount that is closed to the
     /// host.
-    fn find_below(&self, folder: &Found, path: &Path) -> io::Result<Option<Found>> {
+    fn find_below(&self, folder: &FoundFile, path: &Path) -> io::Result<Option<FoundFile>> {
         let flags = OFlags::PATH | OFlags::NOFOLLOW | OFlags::CLOEXEC;
         let resolve_flags = ResolveFlags::BENEATH | ResolveFlags::NO_SYMLINKS;
         let handle = openat2(
@@ -153,7 +153,7 @@ impl<W: Write> Packer<'_, W> {
     }
 
     /// Appends a folder without its contents, a file or a link. Anything else is left out.
-    fn append(&mut self, name: &Path, found: &Found) -> io::Result<()> {
+    fn append(&mut self, name: &Path, found: &FoundFile) -> io::Result<()> {
         let mut header = Header::new_gnu();
         let (uid, gid) = found.owner();
         header.set_uid(uid.into());
@@ -195,7 +195,7 @@ fn memory_of(path: &Path) -> usize {
 }
 
 impl FixedLength {
-    fn open(found: &Found) -> io::Result<Self> {
+    fn open(found: &FoundFile) -> io::Result<Self> {
         Ok(Self(found.open_file()?.take(found.metadata.len())))
     }
 }

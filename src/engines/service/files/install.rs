@@ -29,7 +29,7 @@ use crate::context::CallContext;
 use crate::engine::{FIRST_ID, ServerDir};
 use crate::problem::{IoContext, failed, invalid};
 use crate::records;
-use crate::volume::files::{Found, GuestFiles, Storage};
+use crate::volume::files::{FoundFile, GuestFiles, Storage};
 
 /// The file in a server's folder that exists while an upload has staged files in the container.
 const RECORD: &str = "upload.json";
@@ -69,13 +69,13 @@ pub(super) fn run(
         |step: &Step<'_>| format!("write {}", quoted_path(&step.folder.join(&step.name)));
     let stage_result = steps().try_for_each(|(step, temporary)| {
         let folder = open_folder(files, &step.folder)?;
-        check_memory(&folder, plan.spool, step)?;
+        check_tmpfs_space(&folder, plan.spool, step)?;
         as_permitted_user(&folder, || {
             stage(&folder.handle, &temporary, plan.spool, step, context)
         })
         .failed_to(action_of(step))
     });
-    let rename_result = stage_result.and_then(|()| context.check()).and_then(|()| {
+    let rename_result = stage_result.and_then(|()| context.check_cancelled()).and_then(|()| {
         steps().try_for_each(|(step, temporary)| {
             let folder = open_folder(files, &step.folder)?;
             let rename = || {
@@ -134,7 +134,7 @@ fn entries_of<'a>(
     from_step.map_while(|(path, entry)| Some((path.strip_prefix(step.source).ok()?, entry)))
 }
 
-fn check_memory(folder: &Found, spool: &Spool, step: &Step<'_>) -> Result<(), Problem> {
+fn check_tmpfs_space(folder: &FoundFile, spool: &Spool, step: &Step<'_>) -> Result<(), Problem> {
     if folder.storage != Storage::Memory {
         return Ok(());
     }
@@ -160,7 +160,7 @@ fn check_memory(folder: &Found, spool: &Spool, step: &Step<'_>) -> Result<(), Pr
 /// Runs `work` as a user that may create files in this folder. A tmpfs that was mounted inside the
 /// container takes new files only from the container's users.
 fn as_permitted_user(
-    folder: &Found,
+    folder: &FoundFile,
     work: impl FnOnce() -> io::Result<()> + Send,
 ) -> io::Result<()> {
     if folder.storage != Storage::Memory {
@@ -198,7 +198,7 @@ fn stage(
         file.set_permissions(Permissions::from_mode(mode))
     };
     for (relative_path, entry) in entries_of(spool, step) {
-        context.check().map_err(io::Error::other)?;
+        context.check_cancelled().map_err(io::Error::other)?;
         let path: PathBuf = [OsStr::new("."), OsStr::new(temporary)]
             .into_iter()
             .chain(relative_path)

@@ -14,7 +14,7 @@ use super::spool::{Entry, Spool};
 use super::{lookup_problem, quoted_path, special_file_problem};
 use crate::problem::{invalid, missing};
 use crate::records;
-use crate::volume::files::{Found, GuestFiles, Storage};
+use crate::volume::files::{FoundFile, GuestFiles, Storage};
 
 /// The maximum number of links that are followed at the end of a path, as in Linux.
 const MAX_LINKS: usize = 40;
@@ -42,9 +42,9 @@ pub(super) struct Step<'a> {
 /// A name in an existing folder of the container, and the file that has this name now, if any.
 struct Target {
     folder_path: PathBuf,
-    folder: Found,
+    folder: FoundFile,
     name: OsString,
-    existing: Option<Found>,
+    existing: Option<FoundFile>,
 }
 
 /// Refuses an upload whose path cannot work, whatever data follows.
@@ -203,7 +203,7 @@ impl Target {
 }
 
 /// Looks up a folder that an upload may write to.
-pub(super) fn open_folder(files: &GuestFiles, path: &Path) -> Result<Found, Problem> {
+pub(super) fn open_folder(files: &GuestFiles, path: &Path) -> Result<FoundFile, Problem> {
     match files.find(path) {
         Ok(found) if found.storage == Storage::Special => Err(special_file_problem(path)),
         Ok(found) if found.metadata.is_dir() => Ok(found),
@@ -217,7 +217,7 @@ pub(super) fn open_folder(files: &GuestFiles, path: &Path) -> Result<Found, Prob
 }
 
 /// Looks up one name in a folder, and does not follow a link.
-fn find_in(files: &GuestFiles, folder: &Found, name: &OsStr) -> io::Result<Option<Found>> {
+fn find_in(files: &GuestFiles, folder: &FoundFile, name: &OsStr) -> io::Result<Option<FoundFile>> {
     match openat(
         &folder.handle,
         name,

@@ -70,7 +70,7 @@ pub(super) enum Entry {
 /// so reaching the end of the input means that the archive is truncated.
 struct ArchiveInput<'a, R> {
     input: R,
-    allowance: &'a Cell<u64>,
+    bytes_allowed: &'a Cell<u64>,
 }
 
 impl Entry {
@@ -108,7 +108,7 @@ impl Spool {
         }
         // Only on btrfs do the staged files share the blocks of the received ones.
         if !is_on_btrfs(folder) {
-            take_space(
+            reserve_space(
                 &mut spool.space_guard,
                 spool.entries.values().map(Entry::bytes).sum(),
             )?;
@@ -125,7 +125,7 @@ impl Spool {
         let allowance = Cell::new(MAX_HEADER_BYTES);
         let mut archive = tar::Archive::new(ArchiveInput {
             input,
-            allowance: &allowance,
+            bytes_allowed: &allowance,
         });
         for entry in archive.entries().map_err(input_problem)? {
             self.receive_entry(&mut entry.map_err(input_problem)?, &allowance)?;
@@ -186,7 +186,7 @@ impl Spool {
             EntryType::Regular | EntryType::Continuous | EntryType::GNUSparse
         ) {
             // A file that can never fit is refused before its data is received.
-            take_space(&mut space_guard_for(&self.folder)?, entry.size())?;
+            reserve_space(&mut space_guard_for(&self.folder)?, entry.size())?;
             allowance.set(u64::MAX);
             self.receive_file(entry, mode)?
         } else {
@@ -253,7 +253,7 @@ impl Spool {
         // The count of entries grows with each file, so it serves as the file's unique number.
         let number = self.entries.len();
         let mut bytes = 0;
-        take_space(&mut self.space_guard, FILE_OVERHEAD_BYTES)?;
+        reserve_space(&mut self.space_guard, FILE_OVERHEAD_BYTES)?;
         let mut file =
             File::create_new(self.folder.join(number.to_string())).failed_to("store the upload")?;
         loop {
@@ -265,7 +265,7 @@ impl Spool {
                     mode,
                 });
             };
-            take_space(&mut self.space_guard, count as u64)?;
+            reserve_space(&mut self.space_guard, count as u64)?;
             self.headroom = self
                 .headroom
                 .checked_sub(count as u64)
@@ -292,13 +292,13 @@ fn is_usable_path(path: &Path) -> bool {
 }
 
 fn space_guard_for(folder: &Path) -> Result<SpaceGuard, Problem> {
-    SpaceGuard::around(&Root::open(folder)?)
+    SpaceGuard::for_pool_of(&Root::open(folder)?)
 }
 
 /// Fails if this many more bytes would fill the pool, which other servers need too.
-fn take_space(space_guard: &mut SpaceGuard, bytes: u64) -> Result<(), Problem> {
+fn reserve_space(space_guard: &mut SpaceGuard, bytes: u64) -> Result<(), Problem> {
     space_guard
-        .take(bytes)
+        .charge_bytes(bytes)
         .map_err(crate::files::failed("measure the pool's free space"))
         .map_err(|problem| {
             if problem.code == ProblemCode::NoSpace {
@@ -334,8 +334,8 @@ impl<R: Read> Read for ArchiveInput<'_, R> {
         if count == 0 && !buffer.is_empty() {
             return Err(io::Error::other("it is cut off"));
         }
-        let remaining = self.allowance.get().checked_sub(count as u64);
-        self.allowance
+        let remaining = self.bytes_allowed.get().checked_sub(count as u64);
+        self.bytes_allowed
             .set(remaining.ok_or_else(|| io::Error::other("a header is larger than 1 MiB"))?);
         Ok(count)
     }

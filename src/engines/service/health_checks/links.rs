@@ -11,7 +11,7 @@ use engine_protocol::NicConfig;
 use log_format::event::{EngineKind, Mac, Problem};
 use log_format::ids::ServerId;
 
-use super::{misses_gateway, route_inside};
+use super::{is_gateway_unresolved, route_inside};
 use crate::engine::{Guest, ServerDir};
 use crate::network::netlink;
 use crate::network::sip::private_link;
@@ -21,7 +21,7 @@ use crate::problem::{IoContext, missing};
 use crate::records::held;
 use crate::service::runs::LiveRun;
 use crate::service::test_boot::is_test_boot;
-use crate::service::{Service, guest, spawn_background};
+use crate::service::{Service, find_guest, spawn_background};
 
 /// How long to wait after a failure before creating a link for the same NIC again.
 const RETRY_DELAY: Duration = Duration::from_secs(20);
@@ -38,7 +38,7 @@ pub(in crate::service) struct PrivateLinks(Mutex<BTreeMap<ServerId, Arc<Link>>>)
 pub(super) struct Link {
     key: Key,
     began: Instant,
-    made: OnceLock<Result<LinkNamespace, Problem>>,
+    namespace: OnceLock<Result<LinkNamespace, Problem>>,
     /// Counts the routes that were handed out, to rotate the source addresses.
     rotation: AtomicU8,
     compared_at: Mutex<Option<Instant>>,
@@ -80,7 +80,7 @@ impl Service {
         nic: &NicConfig,
     ) -> Result<SipRoute, Problem> {
         let server_dir = self.server_dirs.of(server);
-        let main = guest(&server_dir)
+        let main = find_guest(&server_dir)
             .and_then(|guest| guest.main_process())
             .ok_or_else(not_running_problem)?;
         if nic.bridge.is_some() {
@@ -101,7 +101,7 @@ impl Service {
     /// while it runs.
     pub(super) fn forget_link_if_outdated(self: &Arc<Self>, server: ServerId) {
         let link = held(&self.private_links.0).get(&server).cloned();
-        let Some(link) = link.filter(|link| link.claim_comparison()) else {
+        let Some(link) = link.filter(|link| link.start_comparison_if_due()) else {
             return;
         };
         // If no thread starts, a later check compares the link.
@@ -109,11 +109,11 @@ impl Service {
             let Some(Ok(LinkNamespace {
                 end: Some(linked_port),
                 ..
-            })) = link.made.get()
+            })) = link.namespace.get()
             else {
                 return;
             };
-            let current_port = guest(&service.server_dirs.of(server))
+            let current_port = find_guest(&service.server_dirs.of(server))
                 .and_then(|guest| ServerPort::of(guest.as_ref(), linked_port.mac).ok());
             if current_port.is_some_and(|current_port| current_port != *linked_port) {
                 held(&service.private_links.0).retain(|_, other| !Arc::ptr_eq(other, &link));
@@ -148,7 +148,7 @@ impl PrivateLinks {
         let link = Arc::new(Link {
             key,
             began: Instant::now(),
-            made: OnceLock::new(),
+            namespace: OnceLock::new(),
             rotation: AtomicU8::new(0),
             compared_at: Mutex::new(None),
             paused_at: Mutex::new(None),
@@ -157,7 +157,7 @@ impl PrivateLinks {
         link
     }
 
-    pub(super) fn note_missing_gateway(&self, server: ServerId) {
+    pub(super) fn pause_outside_checks(&self, server: ServerId) {
         if let Some(link) = held(&self.0).get(&server).filter(|link| link.is_settled()) {
             held(&link.paused_at).get_or_insert_with(Instant::now);
         }
@@ -178,7 +178,7 @@ impl PrivateLinks {
 impl Link {
     /// Whether the link has been created, or creating it has failed.
     pub(super) fn is_settled(&self) -> bool {
-        self.made.get().is_some()
+        self.namespace.get().is_some()
     }
 
     /// Creates the link, or waits for the thread that is creating it. Returns its network
@@ -190,15 +190,15 @@ impl Link {
     ) -> Result<Arc<OwnedFd>, Problem> {
         let warn = |problem: &Problem| tracing::warn!("vps" = %server_dir.server, "cannot ask a server through its port: {problem}");
         let made = self
-            .made
-            .get_or_init(|| self.make(server_dir, nic).inspect_err(warn));
+            .namespace
+            .get_or_init(|| self.create_namespace(server_dir, nic).inspect_err(warn));
         made.as_ref()
             .map(|made| Arc::clone(&made.network))
             .map_err(Problem::clone)
     }
 
-    fn make(&self, server_dir: &ServerDir, nic: &NicConfig) -> Result<LinkNamespace, Problem> {
-        let guest = guest(server_dir).ok_or_else(not_running_problem)?;
+    fn create_namespace(&self, server_dir: &ServerDir, nic: &NicConfig) -> Result<LinkNamespace, Problem> {
+        let guest = find_guest(server_dir).ok_or_else(not_running_problem)?;
         if self.key.is_isolated {
             // Outside a test boot, the server's port is among the host's own interfaces.
             if !is_test_boot(server_dir) {
@@ -211,7 +211,7 @@ impl Link {
         }
         let server_port = ServerPort::of(guest.as_ref(), nic.mac)?;
         let network =
-            private_link::make(&server_port.port_name, server_port.mac, self.key.gateway)?;
+            private_link::create(&server_port.port_name, server_port.mac, self.key.gateway)?;
         Ok(LinkNamespace {
             network: Arc::new(network),
             end: Some(server_port),
@@ -226,7 +226,7 @@ impl Link {
         port: u16,
     ) -> Option<Target> {
         let network = self
-            .made
+            .namespace
             .get()
             .and_then(|made| made.as_ref().ok())
             .map(|made| &made.network);
@@ -264,7 +264,7 @@ impl Link {
     fn is_paused(&self, process: &Arc<OwnedFd>, nic: &NicConfig) -> bool {
         let mut paused_at = held(&self.paused_at);
         paused_at
-            .take_if(|at| at.elapsed() >= PAUSE_WITHOUT_GATEWAY || !misses_gateway(process, nic));
+            .take_if(|at| at.elapsed() >= PAUSE_WITHOUT_GATEWAY || !is_gateway_unresolved(process, nic));
         paused_at.is_some()
     }
 
@@ -273,10 +273,10 @@ impl Link {
     }
 
     fn is_retry_due(&self) -> bool {
-        matches!(self.made.get(), Some(Err(_))) && self.began.elapsed() >= RETRY_DELAY
+        matches!(self.namespace.get(), Some(Err(_))) && self.began.elapsed() >= RETRY_DELAY
     }
 
-    fn claim_comparison(&self) -> bool {
+    fn start_comparison_if_due(&self) -> bool {
         let mut compared_at = held(&self.compared_at);
         let is_due = compared_at.is_none_or(|at| at.elapsed() >= COMPARISON_INTERVAL);
         if is_due {

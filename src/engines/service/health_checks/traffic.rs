@@ -46,17 +46,17 @@ impl CheckTraffic {
         traffic: &BTreeMap<u32, Traffic>,
     ) -> Option<Traffic> {
         let port_traffic = *traffic.get(&port.number)?;
-        let link = private_link::leading_to(links, port)
+        let link = private_link::find_for_port(links, port)
             .and_then(|link| Some((link.number, *traffic.get(&link.number)?)));
         let cached = held(&self.0).get(&server_dir.server).copied();
         let before = cached
-            .or_else(|| saved(server_dir))
+            .or_else(|| read_saved_tally(server_dir))
             .filter(|tally| tally.port == port.number);
         let before = before.unwrap_or(Tally {
             port: port.number,
             ..Tally::default()
         });
-        let tally = before.after(port_traffic, link);
+        let tally = before.updated(port_traffic, link);
         held(&self.0).insert(server_dir.server, tally);
         if before.of_checks.sent_bytes / SAVE_AFTER_BYTES
             != tally.of_checks.sent_bytes / SAVE_AFTER_BYTES
@@ -73,14 +73,14 @@ impl CheckTraffic {
     }
 }
 
-fn saved(server_dir: &ServerDir) -> Option<Tally> {
+fn read_saved_tally(server_dir: &ServerDir) -> Option<Tally> {
     let (boot, tally): (String, Tally) = records::read(&server_dir.folder.join(FILE)).ok()??;
     (boot == boot_id()).then_some(tally)
 }
 
 impl Tally {
     /// Updates the tally with the counters of the port, and the index and counters of its link.
-    fn after(mut self, port_traffic: Traffic, link: Option<(u32, Traffic)>) -> Self {
+    fn updated(mut self, port_traffic: Traffic, link: Option<(u32, Traffic)>) -> Self {
         if let Some((number, link_traffic)) = link {
             // What the link receives, the port sends.
             let now = Traffic {
@@ -127,14 +127,14 @@ mod tests {
             received_bytes,
             sent_bytes,
         };
-        let first = Tally::default().after(traffic(1_000, 2_000), Some((7, traffic(300, 100))));
+        let first = Tally::default().updated(traffic(1_000, 2_000), Some((7, traffic(300, 100))));
         assert_eq!(first.rest, traffic(900, 1_700));
         // The link has counted a packet that the port has not.
-        let second = first.after(traffic(1_000, 2_000), Some((7, traffic(350, 100))));
+        let second = first.updated(traffic(1_000, 2_000), Some((7, traffic(350, 100))));
         assert_eq!(second.rest, first.rest);
-        let without_link = second.after(traffic(1_500, 2_050), None);
+        let without_link = second.updated(traffic(1_500, 2_050), None);
         assert_eq!(without_link.rest, traffic(1_400, 1_700));
-        let new_link = without_link.after(traffic(1_510, 2_070), Some((8, traffic(20, 10))));
+        let new_link = without_link.updated(traffic(1_510, 2_070), Some((8, traffic(20, 10))));
         assert_eq!(new_link.rest, without_link.rest);
     }
 }

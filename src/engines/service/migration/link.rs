@@ -57,7 +57,7 @@ pub(super) struct Link<'a> {
 }
 
 /// Starts the threads that read from QEMU.
-pub(super) struct Pumps<'scope, 'env>(&'scope thread::Scope<'scope, 'env>, &'env Link<'env>);
+pub(super) struct QemuRelays<'scope, 'env>(&'scope thread::Scope<'scope, 'env>, &'env Link<'env>);
 
 fn link_lost_problem() -> Problem {
     Problem::new(
@@ -73,7 +73,7 @@ pub(super) fn unexpected_message() -> Problem {
 /// Accepts the session, and runs `work` with its link. QEMU's connections are closed afterwards.
 pub(super) fn with_link<T>(
     session: &Session,
-    work: impl FnOnce(&Link<'_>, &Pumps<'_, '_>) -> Result<T, Problem>,
+    work: impl FnOnce(&Link<'_>, &QemuRelays<'_, '_>) -> Result<T, Problem>,
 ) -> Result<T, Problem> {
     session.accept()?;
     session
@@ -105,9 +105,9 @@ pub(super) fn with_link<T>(
         let started = started.and_then(|_| thread::Builder::new().spawn_scoped(scope, read));
         let result = started
             .failed_to("start a thread")
-            .and_then(|_| work(link, &Pumps(scope, link)));
+            .and_then(|_| work(link, &QemuRelays(scope, link)));
         // Report a lost link as the cause, since QEMU only sees that its connection was closed.
-        let result = result.map_err(|problem| link.check().err().unwrap_or(problem));
+        let result = result.map_err(|problem| link.check_connected().err().unwrap_or(problem));
         drop(stop_sender);
         session.shut_down(Shutdown::Read);
         link.close_sockets();
@@ -161,7 +161,7 @@ impl Link<'_> {
     }
 
     /// Fails if the link is lost.
-    pub(super) fn check(&self) -> Result<(), Problem> {
+    pub(super) fn check_connected(&self) -> Result<(), Problem> {
         if self.is_lost.load(Ordering::SeqCst) {
             Err(link_lost_problem())
         } else {
@@ -206,7 +206,7 @@ impl Link<'_> {
     }
 }
 
-impl Pumps<'_, '_> {
+impl QemuRelays<'_, '_> {
     /// Relays QEMU's disk and memory connections to the other side, in both directions.
     pub(super) fn start(&self, disk: UnixStream, memory: UnixStream) -> Result<(), Problem> {
         let Self(scope, link) = *self;

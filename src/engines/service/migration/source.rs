@@ -18,7 +18,7 @@ use crate::qemu::{agent, hardware};
 use crate::records;
 use crate::service::locks::LockKind;
 use crate::service::session::Session;
-use crate::service::{Service, guest};
+use crate::service::{Service, find_guest};
 use crate::stores::split_image_pool;
 
 impl Service {
@@ -42,7 +42,7 @@ impl Service {
         let (memory, qemu_memory) = pair()?;
         let disk_bytes = hardware.disk_bytes;
         let result = with_link(session, |link, pumps| {
-            let check = || link.check();
+            let check = || link.check_connected();
             let never_cancel = || Ok(());
             pumps.start(disk, memory)?;
             link.send(&Message::Hardware(Box::new(hardware)))?;
@@ -54,7 +54,7 @@ impl Service {
             link.send(&Message::Mirrored)
                 .and_then(|()| link.expect(&Message::Ready, &never_cancel))?;
             let paused_at = side.send_memory(qemu_memory, &check)?;
-            link.expect(&Message::Loaded, &|| migration::check_pause(paused_at))?;
+            link.expect(&Message::Loaded, &|| migration::check_pause_limit(paused_at))?;
             self.epochs.admit(epoch_token)?;
             // A power cut ends QEMU too, so the pause need not wait for this file to be synced.
             records::replace_without_sync(&Mark::HandedOver.path(&server_dir), &epoch_token.epoch)?;
@@ -63,7 +63,7 @@ impl Service {
             ))
         });
         drop(side);
-        if let Err(problem) = migration::give_up(&server_dir) {
+        if let Err(problem) = migration::abort_move(&server_dir) {
             tracing::warn!("vps" = %epoch_token.server, "cannot clean up after a live move: {problem}");
         }
         result
@@ -100,7 +100,7 @@ fn send_files(link: &Link<'_>, volume: &Path) -> Result<(), Problem> {
 
 /// Lets a machine that was handed over run again. A later epoch at the source proves that the log
 /// has undone the move. The caller holds the lock `Power`.
-pub(in crate::service) fn take_back(
+pub(in crate::service) fn undo_handover(
     server_dir: &ServerDir,
     epoch_token: EpochToken,
 ) -> Result<(), Problem> {
@@ -113,7 +113,7 @@ pub(in crate::service) fn take_back(
             .is_none_or(|epoch| epoch < epoch_token.epoch)
     {
         // The target may have written to the shared disk, so the memory here could be stale.
-        if let Some(guest) = guest(server_dir)
+        if let Some(guest) = find_guest(server_dir)
             && is_in_shared_pool(server_dir)
         {
             guest.kill()?;

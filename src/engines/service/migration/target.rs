@@ -9,7 +9,7 @@ use engine_protocol::{EpochToken, Hardware, RunConfig};
 use log_format::event::{EngineKind, Problem};
 use log_format::ids::Epoch;
 
-use super::link::{Link, Message, Pumps, unexpected_message, with_link};
+use super::link::{Link, Message, QemuRelays, unexpected_message, with_link};
 use crate::context::CallContext;
 use crate::engine::ServerDir;
 use crate::network::bridges;
@@ -19,7 +19,7 @@ use crate::qemu::{self, hardware, image};
 use crate::records;
 use crate::service::locks::LockKind;
 use crate::service::session::Session;
-use crate::service::{Service, checks, guest, limits};
+use crate::service::{Service, checks, find_guest, limits};
 use crate::stores::{DISK, split_image_pool};
 
 /// The contents of a [`Mark`] file at the target: the move's epoch, and the pause in milliseconds.
@@ -42,9 +42,9 @@ impl Service {
         if !self.pools.is_shared(pool) && split_image_pool(pool).is_none() {
             self.store_for(&machine.definition)?
                 .capacity()?
-                .admit("the machine's disk", machine.data_bytes)?;
+                .check_fits("the machine's disk", machine.data_bytes)?;
         }
-        hardware::admit(&machine, context).map(|()| machine)
+        hardware::check_compatible(&machine, context).map(|()| machine)
     }
 
     pub(super) fn receive_machine(
@@ -60,8 +60,8 @@ impl Service {
         let _power_lock = lock(LockKind::Power)?;
         let server_dir = self.server_dirs.of(epoch_token.server);
         self.shutdown
-            .allow_start()
-            .and(self.leases.allow_start(epoch_token.server))?;
+            .check_not_begun()
+            .and(self.leases.check_not_expired(epoch_token.server))?;
         self.settle_arrival(&server_dir)?;
         if let Some((_, folder)) = self.find_volume(epoch_token.server)? {
             let folder = folder.display();
@@ -73,15 +73,15 @@ impl Service {
         fs::create_dir_all(&server_dir.folder).failed_to("make the server's folder")?;
         records::write(&Mark::Arriving.path(&server_dir), &(epoch_token.epoch, 0))?;
         let received = with_link(session, |link, pumps| {
-            self.receive_over(link, pumps, epoch_token, definition)
+            self.receive_over_link(link, pumps, epoch_token, definition)
         });
         received.and(self.settle_arrival(&server_dir))
     }
 
-    fn receive_over(
+    fn receive_over_link(
         &self,
         link: &Link<'_>,
-        pumps: &Pumps<'_, '_>,
+        pumps: &QemuRelays<'_, '_>,
         epoch_token: EpochToken,
         definition: &RunConfig,
     ) -> Result<(), Problem> {
@@ -112,8 +112,8 @@ impl Service {
         let launch = || qemu::launch(&server_dir, &machine.definition, &volume, Some(&machine));
         bridges::check_all(&machine.definition)?;
         self.boot_with(epoch_token, &machine.definition, launch)?;
-        self.take_over_deadlines(epoch_token.server);
-        self.filters.follow(&server_dir, definition)?;
+        self.refresh_port_deadlines(epoch_token.server);
+        self.filters.apply_definition(&server_dir, definition)?;
         limits::warn_on_failure(&server_dir, self.change_limits(&server_dir, definition));
         let (memory, qemu_memory) = UnixStream::pair().failed_to("make a socket")?;
         let mut side = Side::target(&server_dir)?;
@@ -127,7 +127,7 @@ impl Service {
         pumps.start(mirror, memory)?;
         link.send(&Message::Ready)?;
         let require_running = || {
-            guest(&server_dir)
+            find_guest(&server_dir)
                 .map(drop)
                 .ok_or_else(|| invalid("QEMU has ended at the target"))
         };
@@ -137,23 +137,23 @@ impl Service {
             .and_then(|file| file.sync_all())
             .failed_to("write the machine's disk")?;
         link.send(&Message::Ready)?;
-        side.await_machine(&|| link.check())?;
+        side.await_machine(&|| link.check_connected())?;
         // Once the source has this message, only the log can give the machine back to it.
         self.epochs
             .admit(epoch_token)
-            .and(self.leases.allow_start(epoch_token.server))?;
+            .and(self.leases.check_not_expired(epoch_token.server))?;
         link.send(&Message::Loaded)
             .and_then(|()| side.close_mirror())?;
         let Message::Go(pause_millis) = link.receive(&require_running)? else {
             return Err(unexpected_message());
         };
         side.resume()?;
-        note_arrival(&server_dir, (epoch_token.epoch, pause_millis))
+        record_arrival(&server_dir, (epoch_token.epoch, pause_millis))
     }
 
     /// Settles an incoming move. Returns the machine's pause in milliseconds, or `None` if the
     /// machine has not arrived.
-    pub(super) fn conclude(
+    pub(super) fn conclude_arrival(
         &self,
         epoch_token: EpochToken,
         context: &CallContext,
@@ -187,7 +187,7 @@ impl Service {
         let recorded_arrival = records::read(&Mark::Arrived.path(server_dir))?
             .filter(|(epoch, _): &Arrival| *epoch == arrival.0);
         if recorded_arrival.is_some() || migration::has_run(server_dir)? {
-            return note_arrival(server_dir, recorded_arrival.unwrap_or(arrival));
+            return record_arrival(server_dir, recorded_arrival.unwrap_or(arrival));
         }
         self.stop_locked(server_dir, std::time::Duration::ZERO)?;
         if let Some(pool) = self
@@ -201,7 +201,7 @@ impl Service {
     }
 }
 
-fn note_arrival(server_dir: &ServerDir, arrival: Arrival) -> Result<(), Problem> {
+fn record_arrival(server_dir: &ServerDir, arrival: Arrival) -> Result<(), Problem> {
     records::write(&Mark::Arrived.path(server_dir), &arrival)?;
     records::remove(&Mark::Arriving.path(server_dir)).failed_to("note that the machine has arrived")
 }

@@ -41,7 +41,7 @@ pub(in crate::service) struct Hooks {
 struct Attempts {
     running: Option<(JoinHandle<Result<(), Problem>>, CallContext)>,
     /// When the last run began.
-    since: Duration,
+    started_at: Duration,
     failures: u32,
     result: Option<Result<(), String>>,
 }
@@ -56,8 +56,8 @@ impl Drop for Attempts {
 }
 
 impl Attempts {
-    fn end(&mut self, result: Result<(), Problem>, pace: &mut Pace) {
-        pace.end(since_boot(), result.is_ok());
+    fn record_result(&mut self, result: Result<(), Problem>, pace: &mut Pace) {
+        pace.record_end(since_boot(), result.is_ok());
         let result = result.map_err(|problem| {
             String::from_iter(problem.detail.trim().chars().take(MAX_ERROR_CHARACTERS))
         });
@@ -68,19 +68,19 @@ impl Attempts {
         self.result = Some(result);
     }
 
-    fn collect(&mut self, pace: &mut Pace) {
+    fn reap(&mut self, pace: &mut Pace) {
         if let Some((thread, _)) = self.running.take_if(|(thread, _)| thread.is_finished()) {
-            self.end(
+            self.record_result(
                 thread
                     .join()
                     .unwrap_or_else(|_| Err(failed("a thread failed"))),
                 pace,
             );
-        } else if self.since + TIMEOUT <= since_boot()
+        } else if self.started_at + TIMEOUT <= since_boot()
             && let Some((_, context)) = self.running.take()
         {
             context.cancel();
-            self.end(
+            self.record_result(
                 Err(failed(format!(
                     "the hook has not ended within {} s",
                     TIMEOUT.as_secs()
@@ -119,7 +119,7 @@ impl Hooks {
     }
 
     /// The provider's limit of requests per hour, as stated at the top of the hook's file.
-    pub(super) fn limit_of(&self, name: &str) -> Option<u32> {
+    pub(super) fn hourly_limit_of(&self, name: &str) -> Option<u32> {
         let mut head = Vec::new();
         fs::File::open(self.find(name).ok()?)
             .ok()?
@@ -155,7 +155,7 @@ impl Hooks {
 
     /// Starts the hooks that are due for these claims, and kills the hooks of all other claims. The
     /// address with the fewest failures goes first, and ties keep their order.
-    pub(super) fn follow(&mut self, routing: &Routing, claims: &[&Claim]) {
+    pub(super) fn run_due_hooks(&mut self, routing: &Routing, claims: &[&Claim]) {
         let mut by_hook = BTreeMap::<&String, Vec<(&Claim, Attempts)>>::new();
         let mut attempts = std::mem::take(&mut self.attempts);
         let mut paces = std::mem::take(&mut self.paces);
@@ -175,7 +175,7 @@ impl Hooks {
             let mut pace = paces.remove(hook).unwrap_or_default();
             let now = since_boot();
             for (_, attempts) in hook_claims.iter_mut() {
-                attempts.collect(&mut pace);
+                attempts.reap(&mut pace);
             }
             let running_count = hook_claims
                 .iter()
@@ -186,7 +186,7 @@ impl Hooks {
             });
             if let Some((claim, attempts)) = waiting.min_by_key(|(_, attempts)| attempts.failures)
                 && running_count < MAX_RUNNING
-                && pace.allows(
+                && pace.allows_start(
                     now,
                     running_count,
                     routing.failing_hosts.saturating_add(1),
@@ -194,12 +194,12 @@ impl Hooks {
                 )
             {
                 let context = CallContext::default();
-                pace.start(now);
+                pace.record_start(now);
                 match self.start(hook, &routing.host_name, claim, context.clone()) {
                     Ok(thread) => {
-                        (attempts.running, attempts.since) = (Some((thread, context)), now)
+                        (attempts.running, attempts.started_at) = (Some((thread, context)), now)
                     }
-                    Err(problem) => attempts.end(Err(problem), &mut pace),
+                    Err(problem) => attempts.record_result(Err(problem), &mut pace),
                 }
             }
             self.attempts.extend(

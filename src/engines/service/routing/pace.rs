@@ -23,7 +23,7 @@ pub(super) struct Pace {
 impl Pace {
     /// Whether another run may start. `hosts` is the number of hosts that retry the hook, including
     /// this one.
-    pub(super) fn allows(
+    pub(super) fn allows_start(
         self,
         now: Duration,
         running: usize,
@@ -43,11 +43,11 @@ impl Pace {
         running == 0 && pause.saturating_mul(hosts) <= now.saturating_sub(last)
     }
 
-    pub(super) const fn start(&mut self, now: Duration) {
+    pub(super) const fn record_start(&mut self, now: Duration) {
         self.started_at = Some(now);
     }
 
-    pub(super) fn end(&mut self, now: Duration, has_succeeded: bool) {
+    pub(super) fn record_end(&mut self, now: Duration, has_succeeded: bool) {
         self.failed = (!has_succeeded).then(|| (self.failed.map_or(now, |(first, _)| first), now));
     }
 }
@@ -64,10 +64,10 @@ mod tests {
         let mut remaining = addresses;
         let mut now = Duration::ZERO;
         while remaining > 0 {
-            if pace.allows(now, 0, hosts, count < addresses) {
+            if pace.allows_start(now, 0, hosts, count < addresses) {
                 let has_succeeded = fault <= now.as_secs();
-                pace.start(now);
-                pace.end(now, has_succeeded);
+                pace.record_start(now);
+                pace.record_end(now, has_succeeded);
                 count += 1;
                 remaining -= usize::from(has_succeeded);
             }

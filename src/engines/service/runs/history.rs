@@ -40,7 +40,7 @@ struct PastRun {
 
 impl History {
     /// Records an unrequested exit of the current run.
-    pub(super) fn end(&mut self, ended_at: Duration, cause: ExitCause, last_output: Vec<String>) {
+    pub(super) fn record_exit(&mut self, ended_at: Duration, cause: ExitCause, last_output: Vec<String>) {
         let began = self.run.take().map_or(ended_at, |run| run.began);
         self.endings.push(PastRun {
             began,
@@ -54,12 +54,12 @@ impl History {
     }
 
     /// Replaces the current run with `next` after the guest has rebooted.
-    pub(super) fn reboot(&mut self, next: Run, last_output: Vec<String>) {
+    pub(super) fn record_reboot(&mut self, next: Run, last_output: Vec<String>) {
         if self
             .run
             .is_some_and(|run| run.is_reboot && next.began < run.began + REBOOT_LOOP_WINDOW)
         {
-            self.end(next.began, ExitCause::Reboot, last_output);
+            self.record_exit(next.began, ExitCause::Reboot, last_output);
         }
         self.run = Some(Run {
             is_reboot: true,
@@ -129,7 +129,7 @@ mod tests {
         for number in 1..=12 {
             history.run = Some(run(number * 10));
             let cause = ExitCause::Exit(number as i32);
-            history.end(
+            history.record_exit(
                 Duration::from_secs(number * 10 + 3),
                 cause,
                 vec![number.to_string()],
@@ -159,7 +159,7 @@ mod tests {
             ..History::default()
         };
         let counts = [5, 100, 129, 159].map(|second| {
-            history.reboot(run(second), Vec::new());
+            history.record_reboot(run(second), Vec::new());
             liveness(&history, second).ending_count
         });
         assert_eq!(counts, [0, 0, 1, 1]);

@@ -24,7 +24,7 @@ const FIRMWARE_RESET_WINDOW: Duration = Duration::from_secs(1);
 /// The thread that follows a machine. It ends with QEMU, and returns the cause and the last output.
 pub(super) type Follower = JoinHandle<(ExitCause, Vec<String>)>;
 
-pub(super) fn follow(
+pub(super) fn spawn_follower(
     runs: Arc<Runs>,
     server_dir: ServerDir,
     guest: Box<dyn Guest>,
@@ -47,8 +47,8 @@ pub(super) fn follow(
                     console.drain(..console.len().saturating_sub(TAIL_BYTES));
                 }
                 Event::Reset => {
-                    crate::qemu::agent::forget(&server_dir);
-                    edit(&|entry| reset(entry, &console));
+                    crate::qemu::agent::remove_freeze_markers(&server_dir);
+                    edit(&|entry| record_reset(entry, &console));
                 }
                 Event::PowerOff => cause = ExitCause::Exit(0),
             }
@@ -72,18 +72,18 @@ pub(super) fn follow(
     Builder::new().spawn(work).failed_to("start a thread")
 }
 
-fn reset(entry: &mut Entry, console: &[u8]) {
+fn record_reset(entry: &mut Entry, console: &[u8]) {
     let began = since_boot();
     if let Some(run) = entry
         .history
         .run
         .filter(|run| run.began + FIRMWARE_RESET_WINDOW <= began)
     {
-        entry.history.reboot(
+        entry.history.record_reboot(
             Run { began, ..run },
             last_lines_of(&String::from_utf8_lossy(console)),
         );
-        entry.is_due = true;
+        entry.needs_recording = true;
     }
 }
 

@@ -31,7 +31,7 @@ pub(super) struct OomKills {
     kills: VecDeque<(Duration, Victim)>,
     /// The time and the program of each container's last kill, by the name of its cgroup. Many
     /// kills in one container cannot push out another container's entry.
-    last: BTreeMap<String, (Duration, String)>,
+    last_by_container: BTreeMap<String, (Duration, String)>,
 }
 
 #[derive(Debug, PartialEq, Eq)]
@@ -57,7 +57,7 @@ impl OomKills {
         Self {
             log: log.ok(),
             kills: VecDeque::new(),
-            last: BTreeMap::new(),
+            last_by_container: BTreeMap::new(),
         }
     }
 
@@ -75,7 +75,7 @@ impl OomKills {
             let text = String::from_utf8_lossy(record.get(..length).unwrap_or_default());
             let victim = victim_in(&text);
             if let Some(Victim::InContainer(container)) = &victim {
-                self.last
+                self.last_by_container
                     .insert(container.clone(), (since_boot(), program_in(&text)));
             }
             self.kills
@@ -83,16 +83,16 @@ impl OomKills {
             self.kills
                 .drain(..self.kills.len().saturating_sub(MAX_KILLS));
         }
-        while self.last.len() > MAX_CONTAINERS {
-            let oldest = self.last.values().map(|(at, _)| *at).min();
-            self.last.retain(|_, (at, _)| Some(*at) != oldest);
+        while self.last_by_container.len() > MAX_CONTAINERS {
+            let oldest = self.last_by_container.values().map(|(at, _)| *at).min();
+            self.last_by_container.retain(|_, (at, _)| Some(*at) != oldest);
         }
     }
 
     /// The last kill in the container with this name. LXC may append a number to the cgroup's name.
-    pub(super) fn last_in(&self, name: &str) -> Option<MemoryKills> {
+    pub(super) fn last_kill_in(&self, name: &str) -> Option<MemoryKills> {
         let of_container = self
-            .last
+            .last_by_container
             .range(name.to_owned()..)
             .take_while(|(cgroup, _)| cgroup.starts_with(name));
         let (at, program) = of_container.map(|(_, kill)| kill).max()?;
@@ -105,7 +105,7 @@ impl OomKills {
 
     /// Whether an OOM kill has ended the run with this PID, in the server with this name. That
     /// includes a first process that is a shell, and exits because its program was killed.
-    pub(super) fn explains(
+    pub(super) fn caused_exit(
         &mut self,
         pid: u32,
         name: &str,

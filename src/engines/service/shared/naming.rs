@@ -20,7 +20,7 @@ const IMPORT_WAIT: Duration = Duration::from_secs(20);
     reason = "a shared pool refuses a request that is left out"
 )]
 impl Service {
-    pub(in crate::service) fn name_image(&self, request: &mut EngineRequest) {
+    pub(in crate::service) fn rewrite_pool_name(&self, request: &mut EngineRequest) {
         use EngineRequest as Request;
         let (pool, server) = match request {
             Request::Points { server, pool } | Request::Measure { server, pool, .. } => {
@@ -53,10 +53,10 @@ impl Service {
             }
             _ => return,
         };
-        *pool = self.pools.name_for(pool, server);
+        *pool = self.pools.local_pool_name(pool, server);
     }
 
-    pub(in crate::service) fn name_image_of_session(&self, request: &mut SessionRequest) {
+    pub(in crate::service) fn rewrite_pool_name_of_session(&self, request: &mut SessionRequest) {
         use SessionRequest::{Archive, Download, Migration, Repository};
         let Some(server) = request.server() else {
             return;
@@ -71,7 +71,7 @@ impl Service {
                     self.pools
                         .shared(pool)
                         .ok()
-                        .is_none_or(|shared| shared.has(server))
+                        .is_none_or(|shared| shared.has_image(server))
                 });
                 pool
             }
@@ -83,13 +83,13 @@ impl Service {
             ) if self
                 .pools
                 .shared(pool)
-                .is_ok_and(|shared| shared.has(server)) =>
+                .is_ok_and(|shared| shared.has_image(server)) =>
             {
                 pool
             }
             Migration(MigrationSession::Receive(_, definition)) => &mut definition.pool,
             _ => return,
         };
-        *pool = self.pools.name_for(pool, server);
+        *pool = self.pools.local_pool_name(pool, server);
     }
 }

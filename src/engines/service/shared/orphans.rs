@@ -12,7 +12,7 @@ use crate::service::{Service, engine};
 use crate::stores::{VolumeStore, manifests};
 
 impl Service {
-    pub(super) fn inherit(
+    pub(super) fn clean_up_orphaned_image(
         &self,
         orphan: &OrphanedImage,
         context: &CallContext,
@@ -32,7 +32,7 @@ impl Service {
         let pool = self.pools.shared(&orphan.pool)?;
         let other_id = ServerId::new(server.get().map(|byte| !byte));
         let _lock = self.locks.take(other_id, LockKind::Volume, context)?;
-        let Some(store) = pool.inherit(orphan)? else {
+        let Some(store) = pool.take_over_orphan(orphan)? else {
             return Ok(false);
         };
         if let Some((point, _)) = orphan.keep_as.zip(store.volume(server)?) {

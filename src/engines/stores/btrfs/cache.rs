@@ -64,7 +64,7 @@ pub(super) fn with_advisor<T>(
 }
 
 impl Advisor {
-    pub(super) fn note(
+    pub(super) fn record_chunk(
         &mut self,
         Chunk {
             path,

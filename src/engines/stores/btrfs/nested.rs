@@ -129,13 +129,13 @@ fn skip_inode_numbers(
     let volume = File::open(volume)?;
     let last_inode = next_inode(volume_snapshot)?.saturating_add(count);
     while next_inode(&volume)? < last_inode {
-        context.check().map_err(io::Error::other)?;
+        context.check_cancelled().map_err(io::Error::other)?;
     }
     Ok(rustix::fs::syncfs(volume)?)
 }
 
 impl NestedSubvolume {
-    fn snapshot(&self, folder: &Path) -> PathBuf {
+    fn snapshot_path(&self, folder: &Path) -> PathBuf {
         folder
             .join(NESTED_SNAPSHOTS_DIR)
             .join(self.number.to_string())
@@ -143,7 +143,7 @@ impl NestedSubvolume {
 
     fn capture(&self, volume: &File, folder: &Path) -> Result<(), Problem> {
         let subvolume = open_beneath(volume, &self.path).map_err(failed("open it"))?;
-        btrfs_calls::snapshot(&subvolume, &self.snapshot(folder), true)
+        btrfs_calls::snapshot(&subvolume, &self.snapshot_path(folder), true)
             .map_err(failed("take its snapshot"))
     }
 
@@ -153,7 +153,7 @@ impl NestedSubvolume {
         folder: &Path,
         context: &CallContext,
     ) -> Result<(), Problem> {
-        let source = self.snapshot(folder);
+        let source = self.snapshot_path(folder);
         let target_folder = self
             .replace_stub(volume_snapshot, &source)
             .map_err(failed("make its folder"))?;

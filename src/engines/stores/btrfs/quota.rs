@@ -74,7 +74,7 @@ impl Quotas {
 
     /// Removes the limit that a snapshot has inherited from its volume. The path is the pool's:
     /// Debian 13's kernel charges the change to the path's subvolume, and refuses it in a full one.
-    pub(super) fn lift(&self, subvolume: &Path) {
+    pub(super) fn remove_limit(&self, subvolume: &Path) {
         if self.sysfs().map_or(true, Sysfs::has_quotas)
             && let Ok(described) = subvolumes::describe(subvolume)
         {
@@ -109,7 +109,7 @@ impl Quotas {
             let Ok(volume) = Subvolumes::of(folder) else {
                 continue;
             };
-            quotas.extend(sum_of(server, &volume.qgroups(sysfs)));
+            quotas.extend(combined_quota(server, &volume.qgroups(sysfs)));
             volumes.insert(server, volume);
         }
         Ok(quotas)
@@ -117,7 +117,7 @@ impl Quotas {
 
     /// The bytes that count against a volume's limit, and how many of them no snapshot shares;
     /// `None` while btrfs is still counting.
-    pub(super) fn use_of(&self, folder: PathBuf) -> Option<(u64, u64)> {
+    pub(super) fn used_and_exclusive_bytes(&self, folder: PathBuf) -> Option<(u64, u64)> {
         // The lock lets only one caller switch quotas on.
         let _guard = held(&self.volumes);
         let sysfs = self.require_valid_counts().ok()?;
@@ -146,7 +146,7 @@ impl Quotas {
             return Err(still_counting());
         }
         match volume.qgroups(self.sysfs()?).as_slice() {
-            [only] => self.limit(only.id, bytes),
+            [only] => self.set_nonzero_limit(only.id, bytes),
             parts => {
                 let headroom = bytes.saturating_sub(parts.iter().map(|part| part.used_bytes).sum());
                 let count = parts.len() as u64;
@@ -154,7 +154,7 @@ impl Quotas {
                 for (parts_left, part) in (1..=count).rev().zip(parts) {
                     let share = rest / parts_left;
                     rest -= share;
-                    self.limit(part.id, part.used_bytes + share)?;
+                    self.set_nonzero_limit(part.id, part.used_bytes + share)?;
                 }
                 Ok(())
             }
@@ -177,10 +177,10 @@ impl Quotas {
             return work();
         };
         // If this fails, `work` reports the lack of space.
-        let _ = self.limit(id, limit.max(used_bytes + SLACK_BYTES));
+        let _ = self.set_nonzero_limit(id, limit.max(used_bytes + SLACK_BYTES));
         let result = work();
         // After a failure, the next round corrects the limit.
-        let _ = self.limit(id, limit);
+        let _ = self.set_nonzero_limit(id, limit);
         result
     }
 
@@ -192,13 +192,13 @@ impl Quotas {
         }
     }
 
-    fn limit(&self, id: u64, bytes: u64) -> Result<(), Problem> {
+    fn set_nonzero_limit(&self, id: u64, bytes: u64) -> Result<(), Problem> {
         // btrfs takes a limit of 0 as no limit.
         self.set_limit(id, Some(bytes.max(1)))
     }
 
     fn set_limit(&self, id: u64, bytes: Option<u64>) -> Result<(), Problem> {
-        btrfs_calls::limit(&subvolumes::open(&self.home)?, id, bytes)
+        btrfs_calls::set_size_limit(&subvolumes::open(&self.home)?, id, bytes)
             .map_err(files::failed("set a quota"))
     }
 
@@ -259,7 +259,7 @@ fn still_counting() -> Problem {
 }
 
 /// The quota of a volume with these parts.
-fn sum_of(server: ServerId, parts: &[Qgroup]) -> Option<Quota> {
+fn combined_quota(server: ServerId, parts: &[Qgroup]) -> Option<Quota> {
     let sum = |field: fn(&Qgroup) -> u64| parts.iter().map(field).fold(0, u64::saturating_add);
     let used_bytes = sum(|part| part.used_bytes);
     let limit = sum(|part| part.limit_bytes.unwrap_or(part.used_bytes));

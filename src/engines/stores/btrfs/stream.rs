@@ -5,7 +5,7 @@
 
 use std::io::{self, BufRead, BufWriter, Read, Write};
 
-use super::refuse;
+use super::bad_stream_error;
 use crate::context::CallContext;
 use crate::stores::{Guid, StreamHeader};
 
@@ -83,7 +83,7 @@ pub(super) fn full_size(input: &mut dyn BufRead, context: &CallContext) -> io::R
             .and_then(|(_, value)| value.first_chunk())
             .map_or(0, |size| u64::from_le_bytes(*size));
         bytes += HEAD_BYTES + u64::from(head.length) + data;
-        context.report(0, Some(bytes));
+        context.report_progress(0, Some(bytes));
     }
     Ok(bytes)
 }
@@ -115,7 +115,7 @@ pub(super) fn validate_and_forward(
         let head = read_head(input)?;
         let is_opening = matches!(head.number, SUBVOLUME | SNAPSHOT);
         if expected.take() != is_opening.then_some(head.number) {
-            return Err(refuse("it does not hold exactly one snapshot"));
+            return Err(bad_stream_error("it does not hold exactly one snapshot"));
         }
         if is_opening || head.number == CLONE {
             let mut attributes = read_attributes(input, &head)?;
@@ -230,20 +230,20 @@ fn rewrite_attribute(
     match (command_number, attribute_number) {
         (SUBVOLUME | SNAPSHOT, PATH) => *value = NAME.into(),
         (SUBVOLUME | SNAPSHOT, UUID) if !is_own => {
-            return Err(refuse("it holds another snapshot than was announced"));
+            return Err(bad_stream_error("it holds another snapshot than was announced"));
         }
         (CLONE, CLONE_UUID) if is_own => {}
         (_, CLONE_UUID) => {
             let is_from_base = announced.base.is_some_and(|base| *value == base.guid);
             let copy = if is_from_base { base_copy } else { None };
             *value = copy
-                .ok_or_else(|| refuse("it builds on another snapshot than was announced"))?
+                .ok_or_else(|| bad_stream_error("it builds on another snapshot than was announced"))?
                 .into();
         }
         (_, CLONE_PATH) => {
             let mut parts = value.split(|byte| matches!(byte, b'/' | 0));
             if value.len() > MAX_PATH || parts.any(|part| matches!(part, b"" | b"..")) {
-                return Err(refuse("it copies from outside its snapshot"));
+                return Err(bad_stream_error("it copies from outside its snapshot"));
             }
         }
         _ => {}
@@ -276,7 +276,7 @@ fn read_stream_start(input: &mut dyn BufRead) -> io::Result<()> {
     if start == *STREAM_START {
         Ok(())
     } else {
-        Err(refuse("it is not from `btrfs send`"))
+        Err(bad_stream_error("it is not from `btrfs send`"))
     }
 }
 
@@ -286,7 +286,7 @@ fn read_head(input: &mut dyn BufRead) -> io::Result<Head> {
     let [a, b, c, d, low, high, ..] = bytes;
     let length = u32::from_le_bytes([a, b, c, d]);
     if length > MAX_COMMAND {
-        return Err(refuse("a command is too long"));
+        return Err(bad_stream_error("a command is too long"));
     }
     Ok(Head {
         bytes,
@@ -333,7 +333,7 @@ fn copy(input: &mut dyn BufRead, out: &mut dyn Write, mut length: usize) -> io::
         let buffered = input.fill_buf()?;
         let chunk = buffered.get(..length).unwrap_or(buffered);
         if chunk.is_empty() {
-            return Err(refuse("it ends within a command"));
+            return Err(bad_stream_error("it ends within a command"));
         }
         out.write_all(chunk)?;
         let count = chunk.len();

@@ -70,7 +70,7 @@ impl Sysfs {
                 fs::read_to_string(file).map_err(files::failed("find the pool's disks"))?;
             Ok(number.trim().to_owned())
         };
-        files::names(&self.0.join("devices"))?
+        files::list_names(&self.0.join("devices"))?
             .into_iter()
             .map(number)
             .collect()
@@ -82,11 +82,11 @@ impl Sysfs {
 
     /// Whether the counts are wrong until a rescan has ended. Linux shows this since 6.1.
     pub(super) fn is_inconsistent(&self) -> bool {
-        self.number("inconsistent") == Some(1)
+        self.read_qgroup_number("inconsistent") == Some(1)
     }
 
     pub(super) fn qgroup(&self, id: u64) -> Option<Qgroup> {
-        let number = |name| self.number(&format!("0_{id}/{name}"));
+        let number = |name| self.read_qgroup_number(&format!("0_{id}/{name}"));
         // A commit moves bytes from the first count to the second, so reading in this order misses
         // none.
         let unwritten_bytes = number("rsv_data")?;
@@ -101,10 +101,10 @@ impl Sysfs {
     }
 
     pub(super) fn exclusive_bytes(&self, id: u64) -> Option<u64> {
-        self.number(&format!("0_{id}/exclusive"))
+        self.read_qgroup_number(&format!("0_{id}/exclusive"))
     }
 
-    fn number(&self, path: &str) -> Option<u64> {
+    fn read_qgroup_number(&self, path: &str) -> Option<u64> {
         fs::read_to_string(self.0.join("qgroups").join(path))
             .ok()?
             .trim()

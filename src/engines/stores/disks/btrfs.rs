@@ -9,7 +9,7 @@ use engine_protocol::POOL_LABEL;
 use log_format::event::Problem;
 
 use super::layout::Layout;
-use super::{Condition, Disk, Disks, Mirror, Scrubbed, report_share};
+use super::{Condition, Disk, Disks, Mirror, Scrubbed, report_percent_done};
 use crate::context::CallContext;
 use crate::files;
 use crate::problem::{IoContext, failed};
@@ -25,7 +25,7 @@ const BALANCE_STEPS: [u8; 5] = [0, 10, 30, 50, 75];
 pub(in crate::stores) struct BtrfsDisks {
     folder: PathBuf,
     /// Whether `palisade setup` has made the file system.
-    pub(in crate::stores) is_of_setup: bool,
+    pub(in crate::stores) is_made_by_setup: bool,
 }
 
 fn ask(program: &str, arguments: &[&str], subject: &Path) -> Result<String, Problem> {
@@ -44,7 +44,7 @@ fn labelled_number(text: &str, label: &str) -> Option<u64> {
 }
 
 /// Reads from a disk's superblock its device id, and the generation of its last commit.
-fn superblock(disk: &str) -> Option<(u64, u64)> {
+fn device_id_and_generation(disk: &str) -> Option<(u64, u64)> {
     let text = ask(
         "btrfs",
         &["inspect-internal", "dump-super"],
@@ -59,7 +59,7 @@ impl BtrfsDisks {
         let is_of_setup = ask("btrfs", &["filesystem", "label"], &folder)?.trim() == POOL_LABEL;
         Ok(Self {
             folder,
-            is_of_setup,
+            is_made_by_setup: is_of_setup,
         })
     }
 
@@ -72,7 +72,7 @@ impl BtrfsDisks {
         let stats = self.ask(&["device", "stats"])?;
         Ok(Layout::parse(
             [&usage, &stats, &self.ask(&["filesystem", "df", "--raw"])?],
-            self.is_of_setup,
+            self.is_made_by_setup,
         ))
     }
 
@@ -119,7 +119,7 @@ impl BtrfsDisks {
         let disks = Path::new("/sys/fs/btrfs")
             .join(uuid.unwrap_or_default())
             .join("devinfo");
-        for number in files::names(&disks).unwrap_or_default() {
+        for number in files::list_names(&disks).unwrap_or_default() {
             // Fails if the kernel does not have this setting.
             let _ = fs::write(
                 disks.join(number).join("scrub_speed_max"),
@@ -147,7 +147,7 @@ impl BtrfsDisks {
     /// Whether a replacement is running. If so, its progress is reported.
     fn is_replacing(&self, bytes: u64, context: &CallContext) -> Result<bool, Problem> {
         let status = self.ask(&["replace", "status", "-1"])?;
-        report_share(&status, bytes, context);
+        report_percent_done(&status, bytes, context);
         Ok(status.contains("% done"))
     }
 }
@@ -158,13 +158,13 @@ impl Disks for BtrfsDisks {
     }
 
     fn mirror(&self, condition: &Condition) -> Result<Option<Mirror>, Problem> {
-        if !self.is_of_setup || condition.disks.len() < 2 || self.mount_column("FSROOT")? != "/" {
+        if !self.is_made_by_setup || condition.disks.len() < 2 || self.mount_column("FSROOT")? != "/" {
             return Ok(None);
         }
         let commits = condition
             .disks
             .iter()
-            .filter_map(|disk| Some(superblock(disk.name.as_deref()?)?.1));
+            .filter_map(|disk| Some(device_id_and_generation(disk.name.as_deref()?)?.1));
         Ok(Some(Mirror {
             uuid: Self::uuid(condition)?,
             mount_point: self.mount_column("TARGET")?,
@@ -187,21 +187,21 @@ impl Disks for BtrfsDisks {
         let copies = layout.condition().disks.len().min(2) as u64;
         self.limit_speed(if is_throttled { THROTTLED_BYTES } else { 0 });
         let result = self.run_watching(&["scrub", "start", "-B", "-f", "-R", "-c", "3"], || {
-            if context.check().is_err() {
+            if context.check_cancelled().is_err() {
                 // Fails if the scrub has ended.
                 let _ = self.ask(&["scrub", "cancel"]);
             } else if let Some(done) = status()
                 .ok()
                 .and_then(|text| labelled_number(&text, "data_bytes_scrubbed:"))
             {
-                context.report(
+                context.report_progress(
                     (done / copies.max(1)).min(layout.used_bytes()),
                     Some(layout.used_bytes()),
                 );
             }
         });
         self.limit_speed(0);
-        context.check()?;
+        context.check_cancelled()?;
         match result {
             Err(problem) if problem.detail.contains("uncorrectable errors") => {
                 Ok(Scrubbed::Damaged)
@@ -229,17 +229,17 @@ impl Disks for BtrfsDisks {
             .map(drop)
         };
         for percent in BALANCE_STEPS {
-            if !self.layout()?.lacks_metadata() {
+            if !self.layout()?.lacks_metadata_space() {
                 break;
             }
             // A few chunks free enough space for much metadata. Without any free space a step
             // fails, but a later one may succeed.
             if let Err(problem) = start(&[format!("-dusage={percent},limit=4")]) {
-                context.check()?;
+                context.check_cancelled()?;
                 tracing::warn!(folder = %self.folder.display(), "cannot balance a pool: {problem}");
             }
         }
-        let options = self.layout()?.conversions();
+        let options = self.layout()?.conversion_options();
         if options.is_empty() {
             Ok(())
         } else {
@@ -264,7 +264,7 @@ impl Disks for BtrfsDisks {
     fn await_replacement(&self, context: &CallContext) -> Result<(), Problem> {
         let bytes = self.layout()?.used_bytes();
         while self.is_replacing(bytes, context)? {
-            context.check()?;
+            context.check_cancelled()?;
             std::thread::sleep(STATUS_INTERVAL);
         }
         Ok(())
@@ -295,7 +295,7 @@ impl Mirror {
         let members = Vec::from_iter(
             members
                 .lines()
-                .filter_map(|disk| Some((disk, superblock(disk)?))),
+                .filter_map(|disk| Some((disk, device_id_and_generation(disk)?))),
         );
         // Skip disks that have missed writes: mounting one would roll back every server's data.
         let current = Vec::from_iter(

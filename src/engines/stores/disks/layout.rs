@@ -35,7 +35,7 @@ impl Layout {
     /// Parses the three outputs, whose sizes are in bytes. A file system with two disks that
     /// `palisade setup` has made is a mirror.
     pub(super) fn parse([usage, stats, df]: [&str; 3], is_of_setup: bool) -> Self {
-        let mut devices = Vec::from_iter(usage.split("\n\n").filter_map(device));
+        let mut devices = Vec::from_iter(usage.split("\n\n").filter_map(parse_device));
         let count = |name: &Option<String>, ending: &str| -> u64 {
             let prefix = format!("[{}].", name.as_deref().unwrap_or_default());
             let rows = stats
@@ -69,7 +69,7 @@ impl Layout {
         let is_mirror = is_of_setup && devices.len() > 1;
         Self {
             devices,
-            groups: df.lines().filter_map(group).collect(),
+            groups: df.lines().filter_map(parse_group).collect(),
             is_mirror,
         }
     }
@@ -81,15 +81,15 @@ impl Layout {
                 .iter()
                 .map(|device| device.disk.clone())
                 .collect(),
-            is_unmirrored: !self.conversions().is_empty(),
-            lacks_metadata: self.lacks_metadata(),
+            is_unmirrored: !self.conversion_options().is_empty(),
+            lacks_metadata_space: self.lacks_metadata_space(),
         }
     }
 
     /// The options of `btrfs balance` that mirror what lies on one disk.
-    pub(super) fn conversions(&self) -> Vec<String> {
+    pub(super) fn conversion_options(&self) -> Vec<String> {
         let option = |(letter, kinds): (char, &[&'static str])| {
-            let profiles = || self.of(kinds).map(|group| group.profile.as_str());
+            let profiles = || self.groups_of(kinds).map(|group| group.profile.as_str());
             let target_profile = profiles()
                 .find(|profile| REDUNDANT_PROFILES.contains(profile))
                 .or(self.is_mirror.then_some("raid1"))?;
@@ -105,16 +105,16 @@ impl Layout {
 
     /// Whether metadata is running out of space. A pool that is simply full does not count, since a
     /// balance would gain nothing there.
-    pub(super) fn lacks_metadata(&self) -> bool {
+    pub(super) fn lacks_metadata_space(&self) -> bool {
         let chunk =
             (self.devices.iter().map(|device| device.bytes).sum::<u64>() / 10).min(MAX_CHUNK_BYTES);
         let mut free = Vec::from_iter(self.devices.iter().map(|device| device.unallocated_bytes));
         free.sort_unstable_by(|left, right| right.cmp(left));
         let is_mirrored = self
-            .of(&["Metadata"])
+            .groups_of(&["Metadata"])
             .any(|group| REDUNDANT_PROFILES.contains(&group.profile.as_str()));
         let unallocated = free.get(usize::from(is_mirrored)).copied().unwrap_or(0);
-        let sum = |kind, field: fn(&Group) -> u64| self.of(&[kind]).map(field).sum::<u64>();
+        let sum = |kind, field: fn(&Group) -> u64| self.groups_of(&[kind]).map(field).sum::<u64>();
         let slack = sum("Data", |group| {
             group.total_bytes.saturating_sub(group.used_bytes)
         });
@@ -130,7 +130,7 @@ impl Layout {
         self.groups.iter().map(|group| group.used_bytes).sum()
     }
 
-    fn of(&self, kinds: &[&str]) -> impl Iterator<Item = &Group> {
+    fn groups_of(&self, kinds: &[&str]) -> impl Iterator<Item = &Group> {
         self.groups
             .iter()
             .filter(|group| kinds.contains(&group.kind.as_str()))
@@ -138,7 +138,7 @@ impl Layout {
 }
 
 /// Reads a paragraph that begins like `/dev/sdb, ID: 1`. A missing disk has no path, or no size.
-fn device(paragraph: &str) -> Option<Device> {
+fn parse_device(paragraph: &str) -> Option<Device> {
     let (name, id) = paragraph
         .trim_start()
         .lines()
@@ -165,7 +165,7 @@ fn device(paragraph: &str) -> Option<Device> {
 }
 
 /// Reads a line such as `Data, RAID1: total=1024, used=512`.
-fn group(line: &str) -> Option<Group> {
+fn parse_group(line: &str) -> Option<Group> {
     let (kind, rest) = line.split_once(", ")?;
     let (profile, rest) = rest.split_once(": total=")?;
     let (total, used) = rest.split_once(", used=")?;
@@ -203,7 +203,7 @@ mod tests {
             );
             Layout::parse([usage, &stats, MIRRORED], false)
                 .condition()
-                .worst()
+                .worst_disk()
                 .map(|disk| disk.id.clone())
         };
         assert_eq!(worst(&two, [3, 4_883]).as_deref(), Some("1"));
@@ -221,7 +221,7 @@ mod tests {
     fn data_on_one_disk_is_a_flaw_only_where_a_mirror_was_meant() {
         let two = usage(&[("/dev/sdb", GIB), ("/dev/sdc", GIB)]);
         let conversions =
-            |df: &str, is_of_setup| Layout::parse([&two, "", df], is_of_setup).conversions();
+            |df: &str, is_of_setup| Layout::parse([&two, "", df], is_of_setup).conversion_options();
         let by_choice = "Data, single: total=9, used=1\nMetadata, RAID1: total=9, used=1\n";
         assert_eq!(
             [conversions(MIRRORED, true), conversions(by_choice, false)],
@@ -249,7 +249,7 @@ mod tests {
                 ],
                 true,
             )
-            .lacks_metadata()
+            .lacks_metadata_space()
         };
         assert!(lacks([0, 9 * GIB], 30 * GIB, 900));
         assert!(

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use log_format::event::Problem;
 
-use super::{Condition, Disk, Disks, Scrubbed, report_share};
+use super::{Condition, Disk, Disks, Scrubbed, report_percent_done};
 use crate::context::CallContext;
 use crate::problem::failed;
 use crate::stores::zfs::call_on;
@@ -43,8 +43,8 @@ impl ZfsDisks {
             if !status.contains(" in progress") {
                 return Ok(status);
             }
-            report_share(&status, self.used_bytes, context);
-            context.check()?;
+            report_percent_done(&status, self.used_bytes, context);
+            context.check_cancelled()?;
             std::thread::sleep(STATUS_INTERVAL);
         }
     }
@@ -86,7 +86,7 @@ impl Disks for ZfsDisks {
         let is_pending =
             |status: &str| status.contains("replacing") && status.contains("No known data errors");
         while is_pending(&self.await_scan(context)?) {
-            context.check()?;
+            context.check_cancelled()?;
             std::thread::sleep(STATUS_INTERVAL);
         }
         Ok(())

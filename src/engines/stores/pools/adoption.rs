@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use engine_protocol::FailureSentence;
 use log_format::event::{PoolSite, Problem, StoreKind};
 
-use super::backing::{Backing, HOME, check_dataset_name, flaw_of};
+use super::backing::{Backing, HOME, check_dataset_name, location_flaw};
 use super::{LOOP_FILE, Pools, Record};
 use crate::context::CallContext;
 use crate::files;
@@ -40,7 +40,7 @@ impl Pools {
             kind,
             backing,
             file,
-        } = find(path)?;
+        } = find_pool_at(path)?;
         let record = Record {
             name: name.to_owned(),
             kind,
@@ -78,7 +78,7 @@ impl Pools {
         }
         let backing = self.backing(&record);
         self.check_location(&backing, &location, &pool_records)?;
-        files::make_folder(&backing.records)?;
+        files::make_folder(&backing.own_folder)?;
         let opened = backing
             .connect(file.as_deref(), context)
             .and_then(|()| backing.open());
@@ -115,7 +115,7 @@ impl Pools {
         }
         let flaw = location
             .starts_with('/')
-            .then(|| flaw_of(location, &taken))
+            .then(|| location_flaw(location, &taken))
             .flatten();
         flaw.map_or(Ok(()), |reason| {
             Err(invalid(format!(
@@ -133,9 +133,9 @@ impl Backing<'_> {
             self.link_files(file)?;
             if self.record.kind == StoreKind::Zfs {
                 if !self.has_zpool()? {
-                    zfs::import(&self.records, &self.zpool(), context)?;
+                    zfs::import(&self.own_folder, &self.zpool_name(), context)?;
                 }
-            } else if !files::is_mounted(&self.records.join("mount"))
+            } else if !files::is_mounted(&self.own_folder.join("mount"))
                 && !self.loop_devices(context)?.is_empty()
             {
                 return Err(invalid(format!(
@@ -146,10 +146,10 @@ impl Backing<'_> {
             self.attach()?;
         }
         match self.record.kind {
-            StoreKind::Zfs if zfs::exists(&self.dataset())? => {
-                zfs::move_mount_points(&self.dataset(), &self.records)
+            StoreKind::Zfs if zfs::exists(&self.dataset_name())? => {
+                zfs::move_mount_points(&self.dataset_name(), &self.own_folder)
             }
-            StoreKind::Btrfs | StoreKind::Qcow2 if is_home(&self.home()) => Ok(()),
+            StoreKind::Btrfs | StoreKind::Qcow2 if is_pool_top_folder(&self.home()) => Ok(()),
             StoreKind::Btrfs | StoreKind::Zfs | StoreKind::Qcow2 | StoreKind::Rbd => {
                 Err(invalid(format!(
                     "{} holds no pool of Palisade; {PATH_ADVICE}",
@@ -162,7 +162,7 @@ impl Backing<'_> {
     /// Links the pool's loop files. A zpool that has grown has further files beside the first.
     fn link_files(&self, first: &Path) -> Result<(), Problem> {
         let is_zpool = self.record.kind == StoreKind::Zfs && first.ends_with(LOOP_FILE);
-        for (number, link) in self.files().enumerate() {
+        for (number, link) in self.loop_file_paths().enumerate() {
             let file = if number == 0 {
                 first.to_owned()
             } else {
@@ -181,17 +181,17 @@ impl Backing<'_> {
     /// Undoes [`Self::connect`] after a failure. It removes only links and empty folders.
     fn disconnect(&self) {
         let context = CallContext::default();
-        let mount = self.records.join("mount");
+        let mount = self.own_folder.join("mount");
         let undo = || {
             if self.has_zpool()? {
-                zfs::call("zpool", &["export", &self.zpool()], &context)?;
+                zfs::call("zpool", &["export", &self.zpool_name()], &context)?;
             } else if files::is_mounted(&mount) {
                 run(command("umount").arg(&mount), &context)?;
             }
-            self.files()
+            self.loop_file_paths()
                 .filter(|file| file.is_symlink())
                 .try_for_each(|link| files::remove(&link))?;
-            files::remove_empty(&mount).and_then(|()| files::remove_empty(&self.records))
+            files::remove_empty(&mount).and_then(|()| files::remove_empty(&self.own_folder))
         };
         if let Err(problem) = undo() {
             tracing::warn!(pool = %self.record.name, %problem, "cannot release a pool that was not adopted");
@@ -199,7 +199,7 @@ impl Backing<'_> {
     }
 }
 
-fn is_home(folder: &Path) -> bool {
+fn is_pool_top_folder(folder: &Path) -> bool {
     ["volumes", "points"]
         .iter()
         .all(|name| folder.join(name).is_dir())
@@ -207,7 +207,7 @@ fn is_home(folder: &Path) -> bool {
 
 /// Finds the pool in a folder, a loop file or a dataset. A path may also name the folder that
 /// holds the loop file, or the pool's own folder `palisade`.
-fn find(text: &str) -> Result<FoundPool, Problem> {
+fn find_pool_at(text: &str) -> Result<FoundPool, Problem> {
     let text = text.trim_end_matches('/');
     let parent = text
         .strip_suffix(HOME)
@@ -242,12 +242,12 @@ fn find(text: &str) -> Result<FoundPool, Problem> {
         .into_iter()
         .find(|path| path.is_file())
     {
-        return in_file(file);
+        return pool_in_file(file);
     }
     let folder = [Some(text), parent]
         .into_iter()
         .flatten()
-        .find(|top| is_home(&Path::new(top).join(HOME)));
+        .find(|top| is_pool_top_folder(&Path::new(top).join(HOME)));
     let folder = folder.ok_or_else(no_pool)?;
     let kind = kind_of_folder(&Path::new(folder).join(HOME))?;
     Ok(FoundPool {
@@ -257,7 +257,7 @@ fn find(text: &str) -> Result<FoundPool, Problem> {
     })
 }
 
-fn in_file(file: PathBuf) -> Result<FoundPool, Problem> {
+fn pool_in_file(file: PathBuf) -> Result<FoundPool, Problem> {
     let opened = File::open(&file).failed_to(format_args!("read {}", file.display()))?;
     let has_magic = |offset, magic: &[u8]| {
         let mut bytes_read = vec![0; magic.len()];
@@ -287,7 +287,7 @@ fn in_file(file: PathBuf) -> Result<FoundPool, Problem> {
 fn kind_of_folder(home: &Path) -> Result<StoreKind, Problem> {
     let any_has = |folder: &str, file: &str| {
         let folder = home.join(folder);
-        files::names(&folder).map(|names| {
+        files::list_names(&folder).map(|names| {
             names
                 .iter()
                 .any(|name| folder.join(name).join(file).is_file())

@@ -39,7 +39,7 @@ fn invalid(detail: impl std::fmt::Display) -> Problem {
 /// A pool's record, and the pool's own folder inside the service's folder.
 pub(super) struct Backing<'a> {
     pub(super) record: &'a Record,
-    pub(super) records: PathBuf,
+    pub(super) own_folder: PathBuf,
 }
 
 impl Backing<'_> {
@@ -49,7 +49,7 @@ impl Backing<'_> {
             PoolSite::Default | PoolSite::Ceph(_) => self.home().display().to_string(),
             PoolSite::Loop(_) => {
                 // The file of an adopted pool stays where it is, behind a link.
-                let loop_file = self.records.join(LOOP_FILE);
+                let loop_file = self.own_folder.join(LOOP_FILE);
                 fs::read_link(&loop_file)
                     .unwrap_or(loop_file)
                     .display()
@@ -98,13 +98,13 @@ impl Backing<'_> {
 
     /// Whether the pool's own folder holds the remains of an attempt to make it.
     pub(super) fn is_unfinished(&self) -> bool {
-        self.records.join(UNFINISHED_MARKER).exists()
+        self.own_folder.join(UNFINISHED_MARKER).exists()
     }
 
     /// Refuses if anything is in the pool's own folder: it may be a pool whose record was lost.
     pub(super) fn check_vacant(&self) -> Result<(), Problem> {
-        let names = if self.records.exists() {
-            files::names(&self.records)?
+        let names = if self.own_folder.exists() {
+            files::list_names(&self.own_folder)?
         } else {
             Vec::new()
         };
@@ -112,13 +112,13 @@ impl Backing<'_> {
         let (obstacle, remedy) =
             match names.max_by_key(|name| [LOOP_FILE, HOME].contains(&name.as_str())) {
                 Some(name) => (
-                    self.records.join(name).display().to_string(),
-                    format!("move {} away", self.records.display()),
+                    self.own_folder.join(name).display().to_string(),
+                    format!("move {} away", self.own_folder.display()),
                 ),
                 // A zpool stays imported when its file is moved.
                 None if self.has_zpool()? => (
-                    format!("the zpool {}", self.zpool()),
-                    format!("run `zpool export {}`", self.zpool()),
+                    format!("the zpool {}", self.zpool_name()),
+                    format!("run `zpool export {}`", self.zpool_name()),
                 ),
                 None => return Ok(()),
             };
@@ -131,8 +131,8 @@ impl Backing<'_> {
     }
 
     /// Removes the marker of an unfinished attempt, once the pool is listed as made.
-    pub(super) fn finish(&self) -> Result<(), Problem> {
-        files::remove(&self.records.join(UNFINISHED_MARKER))
+    pub(super) fn remove_unfinished_marker(&self) -> Result<(), Problem> {
+        files::remove(&self.own_folder.join(UNFINISHED_MARKER))
     }
 
     /// Creates the pool's folder or dataset, and for a loop file also its file system.
@@ -140,15 +140,15 @@ impl Backing<'_> {
         if let PoolSite::Loop(_) = self.record.backing {
             self.clear()?;
         }
-        files::make_folder(&self.records)?;
-        let marker = self.records.join(UNFINISHED_MARKER);
-        let marked = File::create(&marker).and_then(|_| File::open(&self.records)?.sync_all());
+        files::make_folder(&self.own_folder)?;
+        let marker = self.own_folder.join(UNFINISHED_MARKER);
+        let marked = File::create(&marker).and_then(|_| File::open(&self.own_folder)?.sync_all());
         marked.map_err(failed(format_args!("make {}", marker.display())))?;
         if let PoolSite::Loop(bytes) = self.record.backing {
-            let image = self.records.join(LOOP_FILE);
+            let image = self.own_folder.join(LOOP_FILE);
             let made = File::create_new(&image).and_then(|file| file.set_len(bytes));
             made.map_err(failed(format_args!("make {}", image.display())))?;
-            let zpool = self.zpool();
+            let zpool = self.zpool_name();
             let (program, arguments) = match self.record.kind {
                 StoreKind::Btrfs | StoreKind::Rbd => ("mkfs.btrfs", vec!["-q"]),
                 StoreKind::Qcow2 => ("mkfs.ext4", vec!["-q", "-m", "0"]),
@@ -161,7 +161,7 @@ impl Backing<'_> {
             self.attach()?;
         }
         match self.record.kind {
-            StoreKind::Zfs => zfs::make(&self.dataset(), &self.records),
+            StoreKind::Zfs => zfs::make(&self.dataset_name(), &self.own_folder),
             StoreKind::Btrfs | StoreKind::Qcow2 | StoreKind::Rbd => {
                 files::make_folder(&self.home())
             }
@@ -174,17 +174,17 @@ impl Backing<'_> {
             return self.check_vacant();
         }
         let context = CallContext::default();
-        let mount = self.records.join("mount");
+        let mount = self.own_folder.join("mount");
         if files::is_mounted(&mount) {
             run(command("umount").arg(mount), &context)?;
         }
         if self.has_zpool()? {
-            zfs::call("zpool", &["destroy", &self.zpool()], &context)?;
+            zfs::call("zpool", &["destroy", &self.zpool_name()], &context)?;
         }
         // Remove the marker last, so that an interrupted removal can be repeated.
         ["mount", LOOP_FILE, HOME, UNFINISHED_MARKER]
             .iter()
-            .try_for_each(|name| files::remove(&self.records.join(name)))
+            .try_for_each(|name| files::remove(&self.own_folder.join(name)))
     }
 
     /// Whether this is a pool of ZFS in a loop file, and a zpool of its name is imported.
@@ -193,7 +193,7 @@ impl Backing<'_> {
             (self.record.kind, &self.record.backing),
             (StoreKind::Zfs, PoolSite::Loop(_))
         );
-        Ok(is_zpool && zfs::exists(&self.zpool())?)
+        Ok(is_zpool && zfs::exists(&self.zpool_name())?)
     }
 
     pub(super) fn open(&self) -> Result<Arc<dyn VolumeStore>, Problem> {
@@ -202,7 +202,7 @@ impl Backing<'_> {
         }
         let home = self.home();
         Ok(match self.record.kind {
-            StoreKind::Zfs => Arc::new(Zfs::open(&self.dataset(), &self.records)?),
+            StoreKind::Zfs => Arc::new(Zfs::open(&self.dataset_name(), &self.own_folder)?),
             // The pool's disk is not mounted. Do not make an empty pool in the bare mount point.
             _ if !home.is_dir() => {
                 return Err(Problem::new(
@@ -210,8 +210,8 @@ impl Backing<'_> {
                     format!("{} is not there", home.display()),
                 ));
             }
-            StoreKind::Btrfs | StoreKind::Rbd => Arc::new(Btrfs::open(&home, &self.records)?),
-            StoreKind::Qcow2 => Arc::new(Qcow2::open(&home, &self.records)?),
+            StoreKind::Btrfs | StoreKind::Rbd => Arc::new(Btrfs::open(&home, &self.own_folder)?),
+            StoreKind::Qcow2 => Arc::new(Qcow2::open(&home, &self.own_folder)?),
         })
     }
 
@@ -220,10 +220,10 @@ impl Backing<'_> {
     /// released with its last mount.
     pub(super) fn attach(&self) -> Result<(), Problem> {
         let context = CallContext::default();
-        let mount = self.records.join("mount");
+        let mount = self.own_folder.join("mount");
         if self.record.kind == StoreKind::Zfs {
-            if !zfs::exists(&self.zpool())? {
-                let folder = self.records.display().to_string();
+            if !zfs::exists(&self.zpool_name())? {
+                let folder = self.own_folder.display().to_string();
                 zfs::call(
                     "zpool",
                     &[
@@ -232,12 +232,12 @@ impl Backing<'_> {
                         "cachefile=none",
                         "-d",
                         &folder,
-                        &self.zpool(),
+                        &self.zpool_name(),
                     ],
                     &context,
                 )?;
             }
-            zfs::tune_zpool(&self.zpool());
+            zfs::tune_zpool(&self.zpool_name());
         } else if !files::is_mounted(&mount) {
             files::make_folder(&mount)?;
             // With `discard`, space that is freed in the pool is also freed in the loop file.
@@ -249,7 +249,7 @@ impl Backing<'_> {
             run(
                 command("mount")
                     .args(["-o", "loop,noatime", "-o", discard])
-                    .arg(self.records.join(LOOP_FILE))
+                    .arg(self.own_folder.join(LOOP_FILE))
                     .arg(mount),
                 &context,
             )?;
@@ -275,7 +275,7 @@ impl Backing<'_> {
     pub(super) fn loop_devices(&self, context: &CallContext) -> Result<Vec<String>, Problem> {
         let mut list = command("losetup");
         list.args(["--noheadings", "--output", "NAME", "--associated"])
-            .arg(self.records.join(LOOP_FILE));
+            .arg(self.own_folder.join(LOOP_FILE));
         Ok(run(&mut list, context)?
             .split_whitespace()
             .map(str::to_owned)
@@ -284,27 +284,27 @@ impl Backing<'_> {
 
     pub(super) fn home(&self) -> PathBuf {
         match &self.record.backing {
-            PoolSite::Default | PoolSite::Ceph(_) => self.records.join(HOME),
-            PoolSite::Loop(_) => self.records.join("mount").join(HOME),
+            PoolSite::Default | PoolSite::Ceph(_) => self.own_folder.join(HOME),
+            PoolSite::Loop(_) => self.own_folder.join("mount").join(HOME),
             PoolSite::Existing(folder) => Path::new(folder).join(HOME),
         }
     }
 
     /// The name of a zpool in a loop file, which no other service on this machine has.
-    pub(super) fn zpool(&self) -> String {
+    pub(super) fn zpool_name(&self) -> String {
         format!(
             "{HOME}-{:.12}",
-            blake3::hash(self.records.as_os_str().as_encoded_bytes())
+            blake3::hash(self.own_folder.as_os_str().as_encoded_bytes())
                 .to_hex()
                 .as_str()
         )
     }
 
-    pub(super) fn dataset(&self) -> String {
+    pub(super) fn dataset_name(&self) -> String {
         match &self.record.backing {
             PoolSite::Existing(dataset) => format!("{dataset}/{HOME}"),
             PoolSite::Default | PoolSite::Loop(_) | PoolSite::Ceph(_) => {
-                format!("{}/{HOME}", self.zpool())
+                format!("{}/{HOME}", self.zpool_name())
             }
         }
     }
@@ -314,7 +314,7 @@ impl Backing<'_> {
         let is_inside = taken_locations
             .iter()
             .any(|other| Path::new(dataset).starts_with(Path::new(other).join(HOME)));
-        if is_inside || dataset.starts_with(&format!("{HOME}-")) || zfs::exists(&self.dataset())? {
+        if is_inside || dataset.starts_with(&format!("{HOME}-")) || zfs::exists(&self.dataset_name())? {
             return Err(invalid(FailureSentence::DatasetTaken.with(&[&dataset])));
         }
         Ok(())
@@ -341,7 +341,7 @@ pub(super) fn check_dataset_name(dataset: &str) -> Result<(), Problem> {
 
 /// Why a pool must not be in this file or folder: the location is in use, or a user other than root
 /// can fill, replace or redirect it.
-pub(super) fn flaw_of(text: &str, taken_locations: &[String]) -> Option<&'static str> {
+pub(super) fn location_flaw(text: &str, taken_locations: &[String]) -> Option<&'static str> {
     let path = Path::new(text);
     if text.len() > MAX_LOCATION_BYTES || text.contains(char::is_control) || !path.is_absolute() {
         return Some(FailureSentence::NotAbsolute.text());
@@ -367,7 +367,7 @@ pub(super) fn flaw_of(text: &str, taken_locations: &[String]) -> Option<&'static
 
 /// Why root cannot keep data in a folder. `taken_locations` has the folders that are in use.
 pub(crate) fn folder_flaw(text: &str, taken_locations: &[String]) -> Option<&'static str> {
-    flaw_of(text, taken_locations)
+    location_flaw(text, taken_locations)
         .or_else(|| (!Path::new(text).is_dir()).then_some(FailureSentence::NotFolder.text()))
 }
 
@@ -385,7 +385,7 @@ fn check_folder(text: &str, taken_locations: &[String]) -> Result<(), Problem> {
     if folder.join(HOME).join("volumes").is_dir() {
         return refuse(FailureSentence::HoldsPool.text());
     }
-    if files::names(folder)?
+    if files::list_names(folder)?
         .iter()
         .any(|name| name != "lost+found")
     {

@@ -25,7 +25,7 @@ const MAX_PATH_CHARACTERS: usize = 200;
 const CHUNK_BYTES: usize = 1 << 20;
 
 /// Finds the damaged files by reading each server's volume, or else its newest snapshot.
-pub(super) fn find(
+pub(super) fn find_damaged_files(
     store: &dyn VolumeStore,
     context: &CallContext,
 ) -> Result<Vec<DamagedFile>, Problem> {
@@ -35,7 +35,7 @@ pub(super) fn find(
             Ok(found) => damaged_files.extend(found),
             // The server may have left meanwhile.
             Err(problem) => context
-                .check()
+                .check_cancelled()
                 .map(|()| tracing::warn!("vps" = %server, "cannot search for damage: {problem}"))?,
         }
     }
@@ -57,7 +57,7 @@ fn damaged_files_of(
             context,
         };
         search
-            .folder(&top.into(), "", 0)
+            .search_folder(&top.into(), "", 0)
             .map(|()| *paths.borrow_mut() = search.found)
     };
     let volume = store.volume(server)?;
@@ -97,13 +97,13 @@ struct Search<'a> {
 impl Search<'_> {
     /// Reads the files below a folder. It follows no link and opens no device, since a guest may
     /// change the folders meanwhile.
-    fn folder(&mut self, folder: &OwnedFd, path: &str, depth: usize) -> Result<(), Problem> {
+    fn search_folder(&mut self, folder: &OwnedFd, path: &str, depth: usize) -> Result<(), Problem> {
         for entry in Dir::read_from(folder)
             .into_iter()
             .flatten()
             .map_while(Result::ok)
         {
-            self.context.check()?;
+            self.context.check_cancelled()?;
             let name = entry.file_name();
             if MAX_FILES.0 <= self.found.len() || matches!(name.to_bytes(), b"." | b"..") {
                 continue;
@@ -118,11 +118,11 @@ impl Search<'_> {
             };
             let path = format!("{path}/{}", name.to_string_lossy());
             let read_result = match open(OFlags::DIRECTORY) {
-                Ok(inner) if depth < MAX_DEPTH => self.folder(&inner, &path, depth + 1).map(Ok)?,
+                Ok(inner) if depth < MAX_DEPTH => self.search_folder(&inner, &path, depth + 1).map(Ok)?,
                 Ok(_) => Ok(()),
                 Err(_) => open(OFlags::PATH)
                     .map_err(io::Error::from)
-                    .and_then(|handle| self.file(&handle)),
+                    .and_then(|handle| self.read_file(&handle)),
             };
             if read_result
                 .is_err_and(|error| error.raw_os_error() == Some(Errno::IO.raw_os_error()))
@@ -134,12 +134,12 @@ impl Search<'_> {
     }
 
     /// Reads a file's data. Holes are skipped, since a guest can make a file of any length.
-    fn file(&mut self, found: &OwnedFd) -> io::Result<()> {
+    fn read_file(&mut self, found: &OwnedFd) -> io::Result<()> {
         let file = reopen_regular_file(found)?;
         let mut offset = 0;
         // Drop the cached pages first, since they may still hold what the disk has lost.
         let _ = rustix::fs::fadvise(&file, 0, None, Advice::DontNeed);
-        while self.context.check().is_ok() {
+        while self.context.check_cancelled().is_ok() {
             offset = match rustix::fs::seek(&file, SeekFrom::Data(offset)) {
                 Err(Errno::NXIO) => break,
                 found => found.unwrap_or(offset),

@@ -33,10 +33,10 @@ impl Pools {
         let record = record.ok_or_else(|| missing("the pool has been removed"))?;
         let backing = self.backing(&record);
         let is_file_lost = matches!(record.backing, PoolSite::Loop(_))
-            && fs::metadata(backing.records.join(LOOP_FILE))
+            && fs::metadata(backing.own_folder.join(LOOP_FILE))
                 .is_err_and(|error| error.kind() == ErrorKind::NotFound);
         // Opening mounts or imports a pool that has reappeared. A read-only pool may fail to open.
-        let open_fault = self.store(&record).err().map(|_| PoolFault::Gone);
+        let open_fault = self.open_store(&record).err().map(|_| PoolFault::Gone);
         let fault = match record.kind {
             StoreKind::Rbd => {
                 return Ok(self
@@ -44,7 +44,7 @@ impl Pools {
                     .map_or(Some(PoolFault::Gone), |pool| pool.check()));
             }
             _ if is_file_lost => Some(PoolFault::Gone),
-            StoreKind::Zfs => zfs::fault(&backing.dataset())
+            StoreKind::Zfs => zfs::fault(&backing.dataset_name())
                 .or_else(|problem| open_fault.map(Some).ok_or(problem))?,
             StoreKind::Btrfs | StoreKind::Qcow2 => fault_of_folder(&backing.home(), record.kind),
         };

@@ -60,7 +60,7 @@ impl Pools {
 
 impl Backing<'_> {
     fn grow_btrfs(&self, bytes: u64, context: &CallContext) -> Result<(), Problem> {
-        let file = self.records.join(LOOP_FILE);
+        let file = self.own_folder.join(LOOP_FILE);
         refuse_shrinking(length_of(&file)?, bytes)?;
         set_length(&file, bytes)?;
         for device in self.loop_devices(context)? {
@@ -80,10 +80,10 @@ impl Backing<'_> {
 
     /// Adds a file to the zpool, since zfs-fuse notices a longer file only at the next import.
     fn grow_zpool(&self, bytes: u64, context: &CallContext) -> Result<(), Problem> {
-        let zpool = self.zpool();
+        let zpool = self.zpool_name();
         let mut current_bytes = 0;
         let status = zfs::call("zpool", &["status", &zpool], context)?;
-        for file in self.files() {
+        for file in self.loop_file_paths() {
             if file
                 .file_name()
                 .is_some_and(|name| status.contains(&format!("/{} ", name.display())))
@@ -118,12 +118,12 @@ impl Backing<'_> {
     }
 
     /// The paths of all files that a pool can have, in the order in which they are made.
-    pub(super) fn files(&self) -> impl Iterator<Item = PathBuf> {
+    pub(super) fn loop_file_paths(&self) -> impl Iterator<Item = PathBuf> {
         let further = (2..=MAX_FILES).map(|number| format!("pool-{number}.img"));
         [LOOP_FILE.to_owned()]
             .into_iter()
             .chain(further)
-            .map(|name| self.records.join(name))
+            .map(|name| self.own_folder.join(name))
     }
 }
 

@@ -64,7 +64,7 @@ pub(super) struct Maintenance {
     /// The history of each pool, by the pool's name. This is a copy of the file on disk.
     histories: Mutex<BTreeMap<String, History>>,
     /// The lock that limits maintenance to one pool at a time.
-    work: Locks<()>,
+    work_lock: Locks<()>,
     /// The last automatic work, with the context through which a request cancels it.
     maintenance_work: Mutex<Option<(MaintenanceWork, CallContext)>>,
 }
@@ -77,7 +77,7 @@ impl Maintenance {
         Self {
             path,
             histories,
-            work: Locks::new(),
+            work_lock: Locks::new(),
             maintenance_work: Mutex::default(),
         }
     }
@@ -96,11 +96,11 @@ impl History {
             self.errors < condition.errors() && is_older(self.scrubbed_at, REPAIR_INTERVAL);
         let is_due = is_older(self.scrubbed_at.or(self.since), SCRUB_INTERVAL);
         let by_urgency = [
-            (condition.lacks_metadata, MaintenanceWork::Balance),
+            (condition.lacks_metadata_space, MaintenanceWork::Balance),
             (self.has_lacked_disk, MaintenanceWork::Scrub),
             (condition.is_unmirrored, MaintenanceWork::Balance),
             (
-                needs_repair || is_due || (self.is_unproven && condition.worst().is_none()),
+                needs_repair || is_due || (self.is_unproven && condition.worst_disk().is_none()),
                 MaintenanceWork::Scrub,
             ),
         ];
@@ -116,7 +116,7 @@ struct PoolWithDisks {
     record: Record,
     disks: Box<dyn Disks>,
     /// Whether Palisade has made the file system.
-    is_ours: bool,
+    is_made_by_palisade: bool,
 }
 
 impl Pools {
@@ -138,13 +138,13 @@ impl Pools {
                 let capacity = self.get(name)?.capacity()?;
                 let used_bytes = capacity.total_bytes.saturating_sub(capacity.free_bytes);
                 (
-                    Box::new(ZfsDisks::of(&backing.dataset(), used_bytes)),
+                    Box::new(ZfsDisks::of(&backing.dataset_name(), used_bytes)),
                     false,
                 )
             }
             StoreKind::Btrfs | StoreKind::Qcow2 if is_on_btrfs(&backing.home()) => {
                 let disks = BtrfsDisks::of(backing.home())?;
-                let is_of_setup = disks.is_of_setup;
+                let is_of_setup = disks.is_made_by_setup;
                 (Box::new(disks), is_of_setup)
             }
             StoreKind::Btrfs | StoreKind::Qcow2 | StoreKind::Rbd => return Ok(None),
@@ -152,11 +152,11 @@ impl Pools {
         Ok(Some(PoolWithDisks {
             record,
             disks,
-            is_ours: is_in_file || is_of_setup,
+            is_made_by_palisade: is_in_file || is_of_setup,
         }))
     }
 
-    fn requested_pool(&self, name: &str) -> Result<PoolWithDisks, Problem> {
+    fn require_maintainable_pool(&self, name: &str) -> Result<PoolWithDisks, Problem> {
         if !self.is_shared(name) {
             self.get(name)?;
         }
@@ -209,8 +209,8 @@ impl Pools {
         let is_current = saved_history
             .mirror
             .as_ref()
-            .is_some_and(|mirror| mirror.has(condition.disks.len()));
-        let mirror = if is_current && condition.worst().is_none() {
+            .is_some_and(|mirror| mirror.has_disk_count(condition.disks.len()));
+        let mirror = if is_current && condition.worst_disk().is_none() {
             saved_history.mirror
         } else {
             disks.mirror(&condition)?
@@ -236,7 +236,7 @@ impl Pools {
         let is_paused = history
             .paused_until
             .is_some_and(|until| Instant::now() < until);
-        let maintenance_work = if pool.is_ours && !is_paused {
+        let maintenance_work = if pool.is_made_by_palisade && !is_paused {
             history.maintenance_work(&condition, SystemTime::now())
         } else {
             None
@@ -246,14 +246,14 @@ impl Pools {
         let worst_disk = if is_in_loop_file {
             None
         } else {
-            condition.worst()
+            condition.worst_disk()
         };
         let is_unmirrored =
             (condition.is_unmirrored || history.has_lacked_disk) && !condition.has_missing_disk();
         let flaws = [
             worst_disk.map(|disk| PoolFlaw::FailingDisk(disk.name.clone())),
             is_unmirrored.then_some(PoolFlaw::Unmirrored),
-            (condition.lacks_metadata && maintenance_work.is_none())
+            (condition.lacks_metadata_space && maintenance_work.is_none())
                 .then_some(PoolFlaw::LacksMetadata),
             history.damage.map(PoolFlaw::Damaged),
             history.failure.map(PoolFlaw::Unscrubbed),
@@ -264,7 +264,7 @@ impl Pools {
     /// Does what [`Self::examine`] has found due, unless other work is under way. Returns whether
     /// it has tried.
     pub fn do_maintenance(&self, name: &str, maintenance_work: MaintenanceWork) -> bool {
-        let Some(_work_guard) = self.maintenance.work.try_acquire(()) else {
+        let Some(_work_guard) = self.maintenance.work_lock.try_acquire(()) else {
             // Cancel a running scrub for a balance: a scrub takes hours, and metadata space cannot
             // wait that long.
             if let (MaintenanceWork::Balance, Some((MaintenanceWork::Scrub, scrub))) =
@@ -290,7 +290,7 @@ impl Pools {
                 }),
             });
         // Work that was cancelled has not failed.
-        let failure = if context.check().is_ok() {
+        let failure = if context.check_cancelled().is_ok() {
             result.err()
         } else {
             None
@@ -314,7 +314,7 @@ impl Pools {
     }
 
     /// Cancels the running maintenance, which would keep its pool from being unmounted.
-    pub(crate) fn end_maintenance(&self) {
+    pub(crate) fn cancel_maintenance(&self) {
         if let Some((_, context)) = held(&self.maintenance.maintenance_work).as_ref() {
             context.cancel();
         }
@@ -329,11 +329,11 @@ impl Pools {
         let PoolWithDisks { record, disks, .. } = pool;
         let has_lacked_disk = self.read_condition(pool)?.1.has_lacked_disk;
         let outcome = disks.scrub(is_throttled, context)?;
-        let search = || damage::find(self.get(&record.name)?.as_ref(), context);
+        let search = || damage::find_damaged_files(self.get(&record.name)?.as_ref(), context);
         let damage = (outcome == Scrubbed::Damaged).then(search).transpose()?;
         // A block on a disk that takes no writes cannot be repaired, though it has a good copy.
         let is_unproven =
-            damage.as_ref().is_some_and(Vec::is_empty) && disks.condition()?.worst().is_some();
+            damage.as_ref().is_some_and(Vec::is_empty) && disks.condition()?.worst_disk().is_some();
         let damage = if is_unproven { None } else { damage };
         // A disk that was missing has stale blocks, whose errors are no sign of a failing disk.
         // Other errors stay counted until a scrub that a user has requested finds none.
@@ -360,9 +360,9 @@ impl Pools {
 
     /// Scrubs and balances a pool. Fails unless the pool is intact afterwards.
     pub fn scrub(&self, name: &str, context: &CallContext) -> Result<(), Problem> {
-        let pool = self.requested_pool(name)?;
-        self.end_maintenance();
-        let _work_guard = self.maintenance.work.wait((), context)?;
+        let pool = self.require_maintainable_pool(name)?;
+        self.cancel_maintenance();
+        let _work_guard = self.maintenance.work_lock.acquire((), context)?;
         pool.disks.await_replacement(context)?;
         if pool.disks.condition()?.has_missing_disk() {
             let advice = format!("run `palisade storage replace {name} {MISSING_DISK} NEW-DISK`");
@@ -384,7 +384,7 @@ impl Pools {
         context: &CallContext,
     ) -> Result<(), Problem> {
         disks.balance(context)?;
-        if disks.condition()?.lacks_metadata {
+        if disks.condition()?.lacks_metadata_space {
             let advice = "remove a snapshot or move a server, and try again";
             return Err(failed(format!(
                 "the pool {} still lacks room for metadata; {advice}",
@@ -402,19 +402,19 @@ impl Pools {
         new: &str,
         context: &CallContext,
     ) -> Result<(), Problem> {
-        let pool = self.requested_pool(name)?;
+        let pool = self.require_maintainable_pool(name)?;
         if let PoolSite::Loop(_) = pool.record.backing {
             return Err(invalid(format!(
                 "the pool {name} is in a file, and has no disk of its own"
             )));
         }
-        self.end_maintenance();
-        let _work_guard = self.maintenance.work.wait((), context)?;
+        self.cancel_maintenance();
+        let _work_guard = self.maintenance.work_lock.acquire((), context)?;
         pool.disks.await_replacement(context)?;
         let disks_before = pool.disks.condition()?.disks;
         match (
-            disks_before.iter().find(|disk| disk.is(old)),
-            disks_before.iter().any(|disk| disk.is(new)),
+            disks_before.iter().find(|disk| disk.matches_name(old)),
+            disks_before.iter().any(|disk| disk.matches_name(new)),
         ) {
             (Some(disk), false) => {
                 disks::check_blank(new).and_then(|()| pool.disks.replace(disk, new, context))?
@@ -441,7 +441,7 @@ impl Pools {
             }
         }
         let condition = pool.disks.condition()?;
-        let count_old = |disks: &[Disk]| disks.iter().filter(|disk| disk.is(old)).count();
+        let count_old = |disks: &[Disk]| disks.iter().filter(|disk| disk.matches_name(old)).count();
         if count_old(&disks_before).max(1) <= count_old(&condition.disks) {
             return Err(failed(format!(
                 "the pool {name} still has the old disk; `dmesg` says why"

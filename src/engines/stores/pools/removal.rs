@@ -97,14 +97,14 @@ impl Backing<'_> {
         // The rest of a loop file's file system is deleted with the pool, so it must be empty too.
         let foreign_content = match (&self.record.backing, self.record.kind) {
             (PoolSite::Loop(_), StoreKind::Zfs) => {
-                let mut names = zfs::names_below(&self.zpool())?.into_iter();
+                let mut names = zfs::names_below(&self.zpool_name())?.into_iter();
                 let is_own = |name: &String| {
                     name.split(['/', '@']).nth(1) == Some(HOME) && name.contains('/')
                 };
                 names.find(|name| !is_own(name)).map(Content::Foreign)
             }
             (PoolSite::Loop(_), StoreKind::Btrfs | StoreKind::Qcow2 | StoreKind::Rbd) => {
-                Content::foreign_content_in(&self.records.join("mount"), |name| {
+                Content::foreign_content_in(&self.own_folder.join("mount"), |name| {
                     [HOME, "lost+found"].contains(&name)
                 })?
             }
@@ -118,10 +118,10 @@ impl Backing<'_> {
 
     fn unmount(&self) -> Result<(), Problem> {
         let context = CallContext::default();
-        let mount = self.records.join("mount");
+        let mount = self.own_folder.join("mount");
         match self.record.kind {
             _ if !files::is_mounted(&mount) => Ok(()),
-            StoreKind::Zfs => zfs::call("zfs", &["unmount", &self.dataset()], &context).map(drop),
+            StoreKind::Zfs => zfs::call("zfs", &["unmount", &self.dataset_name()], &context).map(drop),
             StoreKind::Btrfs | StoreKind::Qcow2 | StoreKind::Rbd => {
                 run(command("umount").arg(mount), &context).map(drop)
             }
@@ -131,28 +131,28 @@ impl Backing<'_> {
     /// Deletes what the service has made for the pool. A folder that holds anything else stays.
     fn delete(&self) -> Result<(), Problem> {
         // Removing the folder also unmounts it in the namespaces of running containers.
-        files::remove_empty(&self.records.join("mount"))?;
+        files::remove_empty(&self.own_folder.join("mount"))?;
         if self.has_zpool()? {
-            zfs::destroy("zpool", &self.zpool())?;
+            zfs::destroy("zpool", &self.zpool_name())?;
         } else if self.record.kind != StoreKind::Zfs {
             files::remove_empty(&self.home())?;
-        } else if zfs::exists(&self.dataset())? {
-            zfs::destroy("zfs", &self.dataset())?;
+        } else if zfs::exists(&self.dataset_name())? {
+            zfs::destroy("zfs", &self.dataset_name())?;
         }
         if let PoolSite::Loop(_) = self.record.backing {
-            self.files().try_for_each(|file| files::remove(&file))?;
+            self.loop_file_paths().try_for_each(|file| files::remove(&file))?;
         }
         for name in ["dropped", "dropped.new", QUOTA_MARKER] {
-            files::remove(&self.records.join(name))?;
+            files::remove(&self.own_folder.join(name))?;
         }
         // ZFS mounts the volumes in folders below this one.
-        let mounts = self.records.join("volumes");
-        let names = files::names(&mounts).unwrap_or_default();
+        let mounts = self.own_folder.join("volumes");
+        let names = files::list_names(&mounts).unwrap_or_default();
         names
             .iter()
             .try_for_each(|name| files::remove_empty(&mounts.join(name)))?;
         files::remove_empty(&mounts)?;
-        self.finish()?;
-        files::remove_empty(&self.records)
+        self.remove_unfinished_marker()?;
+        files::remove_empty(&self.own_folder)
     }
 }

@@ -46,7 +46,7 @@ impl Pools {
         };
         Self::check_name_and_kind(&record, &others)?;
         let backing = self.backing(&record);
-        if !SharedPool::is_in(&backing.records) {
+        if !SharedPool::exists_in(&backing.own_folder) {
             backing.check_vacant()?;
         }
         let check_location = |location: &str| match others
@@ -59,7 +59,7 @@ impl Pools {
             ))),
             None => Ok(()),
         };
-        let backing = PoolSite::Existing(SharedPool::make(&backing.records, access, key, check_location)?);
+        let backing = PoolSite::Existing(SharedPool::make(&backing.own_folder, access, key, check_location)?);
         self.save([others, vec![Record { backing, ..record }]].concat())
     }
 
@@ -95,7 +95,7 @@ impl Pools {
 
     /// Translates the cluster's name of a pool into the name of the local pool that has a server's
     /// data.
-    pub(crate) fn name_for(&self, pool: &str, server: ServerId) -> String {
+    pub(crate) fn local_pool_name(&self, pool: &str, server: ServerId) -> String {
         if self.is_shared(pool) {
             image_pool(pool, server)
         } else {
@@ -104,7 +104,7 @@ impl Pools {
     }
 
     /// The names of the images' pools that are open.
-    pub(crate) fn open_images(&self) -> Vec<String> {
+    pub(crate) fn open_image_pool_names(&self) -> Vec<String> {
         let names = |(name, pool): (String, Arc<SharedPool>)| {
             pool.open_servers()
                 .into_iter()
@@ -134,7 +134,7 @@ impl Pools {
     /// Disconnects the images of the service in this folder, whose servers have stopped.
     pub fn disconnect_images(service: &Path) -> Result<(), Problem> {
         let folder = service.join("pools");
-        let names = files::names(&folder).unwrap_or_default();
+        let names = files::list_names(&folder).unwrap_or_default();
         names
             .iter()
             .filter_map(|name| SharedPool::open(&folder.join(name)).ok())

@@ -22,7 +22,7 @@ pub(crate) fn push<T: PartialEq>(extents: &mut Vec<Extent<T>>, extent: Extent<T>
 }
 
 /// The extents that end after `offset`.
-pub(super) fn from<T>(extents: &[Extent<T>], offset: u64) -> &[Extent<T>] {
+pub(super) fn ending_after<T>(extents: &[Extent<T>], offset: u64) -> &[Extent<T>] {
     extents
         .split_at(extents.partition_point(|(range, _)| range.end <= offset))
         .1
@@ -37,7 +37,7 @@ pub(super) fn combine<A: Copy, B: Copy, T: PartialEq>(
     choose: impl Fn(Option<A>, Option<B>) -> Option<T>,
 ) -> Vec<Extent<T>> {
     fn at<V: Copy>(extents: &[Extent<V>], offset: u64) -> Option<V> {
-        from(extents, offset)
+        ending_after(extents, offset)
             .first()
             .filter(|(range, _)| range.start <= offset)
             .map(|(_, value)| *value)
@@ -58,7 +58,7 @@ pub(super) fn combine<A: Copy, B: Copy, T: PartialEq>(
     combined
 }
 
-pub(super) fn bytes<'a, T: 'a>(extents: impl IntoIterator<Item = &'a Extent<T>>) -> u64 {
+pub(super) fn total_bytes<'a, T: 'a>(extents: impl IntoIterator<Item = &'a Extent<T>>) -> u64 {
     extents
         .into_iter()
         .map(|(range, _)| range.end - range.start)

@@ -55,7 +55,7 @@ impl Layer {
 }
 
 /// Makes the folder for a disk of layers in `files`, and returns the path of its newest layer.
-pub(super) fn begin(files: &Path) -> io::Result<PathBuf> {
+pub(super) fn create_layer_folder(files: &Path) -> io::Result<PathBuf> {
     fs::create_dir(files.join(FOLDER)).map(|()| files.join(FOLDER).join("0"))
 }
 
@@ -140,7 +140,7 @@ impl Disk {
     pub(super) fn read(&self, offset: u64, block: &mut [u8]) -> io::Result<()> {
         block.fill(0);
         let end = offset + block.len() as u64;
-        for (range, layer) in extents::from(&self.extents, offset)
+        for (range, layer) in extents::ending_after(&self.extents, offset)
             .iter()
             .take_while(|(other_range, _)| other_range.start < end)
         {
@@ -174,16 +174,16 @@ impl Disk {
                 if io::copy(&mut source.take(count), &mut target)? != count {
                     return Err(io::ErrorKind::UnexpectedEof.into());
                 }
-                context.check().map_err(io::Error::other)?;
-                context.report(start, Some(self.length));
+                context.check_cancelled().map_err(io::Error::other)?;
+                context.report_progress(start, Some(self.length));
             }
         }
         target.set_len(self.length)
     }
 
-    /// Completes the disk that [`begin`] has started in `files`, as `self` plus the given changes.
+    /// Completes the disk that [`create_layer_folder`] has started in `files`, as `self` plus the given changes.
     /// A change is true if the newest layer has its data, and false if it is zeros.
-    pub(super) fn extend(
+    pub(super) fn write_with_changes(
         mut self,
         files: &Path,
         changes: &[Extent<bool>],
@@ -235,7 +235,7 @@ impl Disk {
     /// of its data.
     fn layers_to_keep(&self, mut spare_bytes: u64) -> Vec<usize> {
         let used =
-            |layer| extents::bytes(self.extents.iter().filter(|(_, extent)| *extent == layer));
+            |layer| extents::total_bytes(self.extents.iter().filter(|(_, extent)| *extent == layer));
         let sizes = self
             .layers
             .iter()
@@ -261,7 +261,7 @@ impl Disk {
 pub(super) fn link_or_copy(from: &Path, to: &Path, context: &CallContext) -> io::Result<()> {
     fs::hard_link(from, to).or_else(|_| {
         let copy = File::create_new(to)?;
-        stream::copy(&File::open(from)?, &copy, context).and_then(|()| copy.sync_all())
+        stream::copy_sparse(&File::open(from)?, &copy, context).and_then(|()| copy.sync_all())
     })
 }
 

@@ -29,7 +29,7 @@ const DISCONNECT: u32 = 2;
 const FLUSH: u32 = 3;
 
 /// Makes the file [`DISK`] in `folder`.
-pub(super) fn write(disk: &Disk, folder: &Path, context: &CallContext) -> Result<(), Problem> {
+pub(super) fn write_qcow2(disk: &Disk, folder: &Path, context: &CallContext) -> Result<(), Problem> {
     let size = disk.length.to_string();
     program::run(
         command("qemu-img")
@@ -45,7 +45,7 @@ pub(super) fn write(disk: &Disk, folder: &Path, context: &CallContext) -> Result
     ]);
     program::read_from(&mut server, context, |_| {
         let mut socket = connect(&folder.join(SOCKET))?;
-        let total = extents::bytes(&disk.extents);
+        let total = extents::total_bytes(&disk.extents);
         let mut done = 0;
         let mut chunk = Vec::new();
         for (range, _) in &disk.extents {
@@ -54,8 +54,8 @@ pub(super) fn write(disk: &Disk, folder: &Path, context: &CallContext) -> Result
                 disk.read(offset, &mut chunk)?;
                 send(&mut socket, WRITE, offset, &chunk).and_then(|()| read_reply(&mut socket))?;
                 done += chunk.len() as u64;
-                context.check().map_err(io::Error::other)?;
-                context.report(done, Some(total));
+                context.check_cancelled().map_err(io::Error::other)?;
+                context.report_progress(done, Some(total));
             }
         }
         send(&mut socket, FLUSH, 0, &[]).and_then(|()| read_reply(&mut socket))?;

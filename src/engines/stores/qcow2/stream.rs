@@ -31,7 +31,7 @@ const MAX_NAME: u64 = 64;
 /// The maximum length of a file: 64 TiB.
 const MAX_LENGTH: u64 = 1 << 46;
 
-fn refuse(what: &str) -> io::Error {
+fn bad_stream_error(what: &str) -> io::Error {
     io::Error::other(bad_stream(what))
 }
 
@@ -55,7 +55,7 @@ fn open_all(folder: Option<&Path>) -> io::Result<BTreeMap<String, Disk>> {
         layers::FOLDER => Ok((RAW_DISK.to_owned(), Disk::open(folder)?)),
         _ => Disk::of_file(folder.join(&name)).map(|file| (name, file)),
     };
-    let opened = files::names(folder)
+    let opened = files::list_names(folder)
         .map_err(io::Error::other)?
         .into_iter()
         .map(open)
@@ -88,7 +88,7 @@ impl<'a> FilePair<'a> {
     fn new(new: &'a Disk, old: Option<&'a Disk>) -> Self {
         let ranges = new.differences(old);
         let skips_comparison = old.is_some_and(|old| new.shares_layer_with(old))
-            && extents::bytes(&ranges) <= MAX_UNCOMPARED_BYTES;
+            && extents::total_bytes(&ranges) <= MAX_UNCOMPARED_BYTES;
         let old = if skips_comparison { None } else { old };
         Self {
             new,
@@ -107,7 +107,7 @@ impl<'a> FilePair<'a> {
         let mut new = Vec::new();
         let mut old = Vec::new();
         let mut offset = 0;
-        while let Some((range, ())) = extents::from(&self.ranges, offset).first() {
+        while let Some((range, ())) = extents::ending_after(&self.ranges, offset).first() {
             offset = offset.max(range.start - range.start % BLOCK_BYTES);
             let count = BLOCK_BYTES.min(self.new.length - offset);
             new.resize(count as usize, 0);
@@ -119,8 +119,8 @@ impl<'a> FilePair<'a> {
                 consume(offset, &new)?;
             }
             offset += count;
-            context.check().map_err(io::Error::other)?;
-            context.report(offset, Some(self.new.length));
+            context.check_cancelled().map_err(io::Error::other)?;
+            context.report_progress(offset, Some(self.new.length));
         }
         Ok(())
     }
@@ -162,7 +162,7 @@ pub(super) fn estimate(
     for (name, file) in open_all(Some(folder))? {
         let pair = FilePair::new(&file, base.get(&name));
         if pair.old.is_none() {
-            bytes += extents::bytes(&pair.ranges);
+            bytes += extents::total_bytes(&pair.ranges);
             continue;
         }
         pair.for_each_block(context, |_, block| {
@@ -200,7 +200,7 @@ impl IncomingFile {
         };
         let (file, layered) = match (base, disk_folder) {
             (Some(base), Some(folder)) => (
-                File::create_new(layers::begin(folder)?)?,
+                File::create_new(layers::create_layer_folder(folder)?)?,
                 Some((base, Vec::new())),
             ),
             (base, _) => {
@@ -222,7 +222,7 @@ impl IncomingFile {
             if changes.last().is_some_and(|(last, _)| offset < last.end)
                 || changes.len() >= extents::MAX_EXTENTS
             {
-                return Err(refuse("its records are out of order, or too many"));
+                return Err(bad_stream_error("its records are out of order, or too many"));
             }
             extents::push(changes, (offset..offset + count, has_data));
         }
@@ -259,7 +259,7 @@ pub(super) fn read(
                 let name = String::from_utf8(name)
                     .ok()
                     .filter(|name| is_safe_file_name(name));
-                let name = name.ok_or_else(|| refuse("a file's name is not plain"))?;
+                let name = name.ok_or_else(|| bad_stream_error("a file's name is not plain"))?;
                 incoming_files.push(IncomingFile::begin(
                     &folder.join(&name),
                     first,
@@ -277,16 +277,16 @@ pub(super) fn read(
                 }
                 file.write(first, &block, letter == b'D')?;
             }
-            _ => return Err(refuse("a record is unknown or out of bounds")),
+            _ => return Err(bad_stream_error("a record is unknown or out of bounds")),
         }
     }
     if layers::is_layered(folder) && folder.join(RAW_DISK).exists() {
-        return Err(refuse("it holds two disks"));
+        return Err(bad_stream_error("it holds two disks"));
     }
     let mut layered = incoming_files
         .into_iter()
         .filter_map(|file| Some((file.layered?, file.length)));
-    layered.try_for_each(|((base, changes), length)| base.extend(folder, &changes, length, context))
+    layered.try_for_each(|((base, changes), length)| base.write_with_changes(folder, &changes, length, context))
 }
 
 fn is_safe_file_name(name: &str) -> bool {
@@ -298,7 +298,7 @@ fn is_safe_file_name(name: &str) -> bool {
 }
 
 /// Copies a file and keeps its holes. A file system that can share blocks does so.
-pub(crate) fn copy(mut from: &File, mut to: &File, context: &CallContext) -> io::Result<()> {
+pub(crate) fn copy_sparse(mut from: &File, mut to: &File, context: &CallContext) -> io::Result<()> {
     let length = from.metadata()?.len();
     let mut offset = 0;
     while let Some(start) = next_data(from, offset)? {
@@ -306,8 +306,8 @@ pub(crate) fn copy(mut from: &File, mut to: &File, context: &CallContext) -> io:
         from.seek(io::SeekFrom::Start(start))?;
         to.seek(io::SeekFrom::Start(start))?;
         io::copy(&mut from.take(offset - start), &mut to)?;
-        context.check().map_err(io::Error::other)?;
-        context.report(offset, Some(length));
+        context.check_cancelled().map_err(io::Error::other)?;
+        context.report_progress(offset, Some(length));
     }
     to.set_len(length)
 }

@@ -18,11 +18,11 @@ const UNMOUNT_TIMEOUT: Duration = Duration::from_secs(30);
 impl SharedPool {
     /// The servers whose image is in Ceph, and is not this host's.
     pub(crate) fn foreign_servers(&self) -> Result<Vec<ServerId>, Problem> {
-        let names: Vec<String> = self.ceph.json("rbd", &["ls"])?;
+        let names: Vec<String> = self.ceph.call_json("rbd", &["ls"])?;
         let servers = names
             .iter()
             .filter_map(|name| ServerId::parse(name.strip_prefix("palisade-")?));
-        Ok(servers.filter(|server| !self.has(*server)).collect())
+        Ok(servers.filter(|server| !self.has_image(*server)).collect())
     }
 
     /// Calls `read` with the store in an image, and the epoch of the newest claim. Returns `None`
@@ -37,11 +37,11 @@ impl SharedPool {
             folder: self.ceph.folder.join(format!("reading-{server}")),
             ..self.device(server)
         };
-        if self.has(server) || !self.ceph.watchers(&device.image)?.is_empty() {
+        if self.has_image(server) || !self.ceph.watchers(&device.image)?.is_empty() {
             return Ok(None);
         }
-        let epoch = self.claims(server).read()?.newest();
-        let is_machine = self.ceph.size(&disk::name_of(server))?.is_some();
+        let epoch = self.claims(server).read()?.newest_claim_epoch();
+        let is_machine = self.ceph.size(&disk::disk_image_name(server))?.is_some();
         let close = || {
             device
                 .close(UNMOUNT_TIMEOUT)

@@ -54,7 +54,7 @@ impl Ceph {
         key: &Password,
     ) -> Result<Self, Problem> {
         check_ceph_pool(access, key).map_err(|(_, reason)| invalid(reason))?;
-        let host = HEXLOWER.encode(&files::random()?);
+        let host = HEXLOWER.encode(&files::random_bytes()?);
         let mut ceph = Self {
             folder: folder.to_owned(),
             access: access.clone(),
@@ -72,14 +72,14 @@ impl Ceph {
         ]);
         let fsid = written.and_then(|_| ceph.call("ceph", &["fsid"]));
         ceph.fsid = fsid
-            .map_err(|problem| ceph.refusal(key, "", problem))?
+            .map_err(|problem| ceph.explain_failure(key, "", problem))?
             .trim()
             .to_owned();
         Ok(ceph)
     }
 
     /// Says why a first use of the pool, or of this part of it, has failed.
-    pub(super) fn refusal(&self, key: &Password, part: &str, problem: Problem) -> Problem {
+    pub(super) fn explain_failure(&self, key: &Password, part: &str, problem: Problem) -> Problem {
         let CephPool {
             monitors,
             pool,
@@ -161,7 +161,7 @@ impl Ceph {
             }
         };
         program::run_watched(&mut command, &context, watch).map_err(|problem| {
-            if context.check().is_err() {
+            if context.check_cancelled().is_err() {
                 let detail = format!(
                     "Ceph does not answer within {} s; see `ceph health`",
                     limit.as_secs()
@@ -181,7 +181,7 @@ impl Ceph {
         self.call("rados", arguments)
     }
 
-    pub(super) fn json<T: DeserializeOwned>(
+    pub(super) fn call_json<T: DeserializeOwned>(
         &self,
         program: &str,
         arguments: &[&str],
@@ -197,7 +197,7 @@ impl Ceph {
                 .and_then(Value::as_u64)
                 .ok_or_else(|| failed("Ceph names no size"))
         };
-        unless_missing(self.json("rbd", &["info", image]))?
+        none_if_missing(self.call_json("rbd", &["info", image]))?
             .map(size)
             .transpose()
     }
@@ -239,13 +239,13 @@ impl Ceph {
 
     pub(super) fn remove_with(&self, image: &str, options: &[&str]) -> Result<(), Problem> {
         let arguments = [&["rm", image, "--no-progress"], options].concat();
-        unless_missing(self.call_within(REMOVAL_TIMEOUT, "rbd", &arguments)).map(drop)
+        none_if_missing(self.call_within(REMOVAL_TIMEOUT, "rbd", &arguments)).map(drop)
     }
 
     /// The addresses of the clients that have an image open for writing.
     pub(super) fn watchers(&self, image: &str) -> Result<BTreeSet<String>, Problem> {
         let status: Value =
-            unless_missing(self.json("rbd", &["status", image]))?.unwrap_or_default();
+            none_if_missing(self.call_json("rbd", &["status", image]))?.unwrap_or_default();
         let watchers = status
             .get("watchers")
             .and_then(Value::as_array)
@@ -257,7 +257,7 @@ impl Ceph {
     }
 
     pub(super) fn locks(&self, image: &str) -> Result<Vec<Lock>, Problem> {
-        unless_missing(self.json("rbd", &["lock", "ls", image])).map(Option::unwrap_or_default)
+        none_if_missing(self.call_json("rbd", &["lock", "ls", image])).map(Option::unwrap_or_default)
     }
 
     /// QEMU's options for an image. With `direct`, librbd keeps no write in a cache.
@@ -269,7 +269,7 @@ impl Ceph {
     }
 }
 
-pub(super) fn unless_missing<T>(result: Result<T, Problem>) -> Result<Option<T>, Problem> {
+pub(super) fn none_if_missing<T>(result: Result<T, Problem>) -> Result<Option<T>, Problem> {
     match result {
         Err(problem) if problem.code == ProblemCode::Missing => Ok(None),
         result => result.map(Some),

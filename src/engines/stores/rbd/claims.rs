@@ -9,7 +9,7 @@ use std::time::Duration;
 use log_format::event::{Problem, ProblemCode};
 use log_format::ids::{Epoch, ServerId};
 
-use super::ceph::{Ceph, FENCE_SECONDS, unless_missing};
+use super::ceph::{Ceph, FENCE_SECONDS, none_if_missing};
 use crate::problem::failed;
 use crate::{files, records};
 
@@ -41,7 +41,7 @@ impl Entries {
         })
     }
 
-    pub(super) fn newest(&self) -> Epoch {
+    pub(super) fn newest_claim_epoch(&self) -> Epoch {
         self.claims()
             .map(|(_, epoch)| epoch)
             .max()
@@ -55,30 +55,30 @@ pub(super) struct Claims<'a> {
 }
 
 impl Claims<'_> {
-    fn object(&self) -> String {
+    fn object_name(&self) -> String {
         format!("palisade-{}.claims", self.server)
     }
 
     fn set(&self, host: &str, entry: &Entry) -> Result<(), Problem> {
         self.ceph
-            .rados(&["setomapval", &self.object(), &key_of(host, entry), "1"])
+            .rados(&["setomapval", &self.object_name(), &key_of(host, entry), "1"])
             .map(drop)
     }
 
     fn unset(&self, host: &str, entry: &Entry) -> Result<(), Problem> {
-        unless_missing(
+        none_if_missing(
             self.ceph
-                .rados(&["rmomapkey", &self.object(), &key_of(host, entry)]),
+                .rados(&["rmomapkey", &self.object_name(), &key_of(host, entry)]),
         )
         .map(drop)
     }
 
     pub(super) fn read(&self) -> Result<Entries, Problem> {
         let keys =
-            unless_missing(self.ceph.rados(&["listomapkeys", &self.object()]))?.unwrap_or_default();
+            none_if_missing(self.ceph.rados(&["listomapkeys", &self.object_name()]))?.unwrap_or_default();
         let parse_key = |key| {
             entry_of(key)
-                .ok_or_else(|| failed(format!("{} has the unknown key {key:?}", self.object())))
+                .ok_or_else(|| failed(format!("{} has the unknown key {key:?}", self.object_name())))
         };
         keys.lines()
             .map(parse_key)
@@ -87,7 +87,7 @@ impl Claims<'_> {
     }
 
     /// Whether another host has claimed the server in this epoch or a later one.
-    pub(super) fn is_taken(&self, entries: &Entries, epoch: Epoch) -> bool {
+    pub(super) fn is_claimed_by_other(&self, entries: &Entries, epoch: Epoch) -> bool {
         let is_later =
             |entry: &Entry| matches!(entry, Entry::Claim(other_epoch) if epoch <= *other_epoch);
         entries
@@ -106,20 +106,20 @@ impl Claims<'_> {
     }
 
     /// Reads the entries, and fails if the server is another host's.
-    pub(super) fn check(&self, epoch: Epoch) -> Result<Entries, Problem> {
+    pub(super) fn read_unless_claimed(&self, epoch: Epoch) -> Result<Entries, Problem> {
         let detail = || {
             format!(
                 "another host has claimed the image of {} since epoch {epoch}",
                 self.server
             )
         };
-        let entries = Some(self.read()?).filter(|entries| !self.is_taken(entries, epoch));
+        let entries = Some(self.read()?).filter(|entries| !self.is_claimed_by_other(entries, epoch));
         entries.ok_or_else(|| Problem::new(ProblemCode::Fenced, detail()))
     }
 
     pub(super) fn claim(&self, epoch: Epoch) -> Result<Entries, Problem> {
         self.set(&self.ceph.host, &Entry::Claim(epoch))
-            .and_then(|()| self.check(epoch))
+            .and_then(|()| self.read_unless_claimed(epoch))
     }
 
     /// The epoch of the newest claim. Fails if that is above `latest`.
@@ -130,13 +130,13 @@ impl Claims<'_> {
                 format!("the image of {} is in use again", self.server),
             )
         };
-        Some(entries.newest())
+        Some(entries.newest_claim_epoch())
             .filter(|epoch| *epoch <= latest)
             .ok_or_else(in_use)
     }
 
     /// Takes over the newest claim, and returns its epoch. Fails if that is above `latest`.
-    pub(super) fn inherit(&self, latest: Epoch) -> Result<Epoch, Problem> {
+    pub(super) fn take_over_claim(&self, latest: Epoch) -> Result<Epoch, Problem> {
         let entries = self.read()?;
         let epoch = self.newest_up_to(&entries, latest)?;
         self.set(&self.ceph.host, &Entry::Claim(epoch))?;
@@ -146,7 +146,7 @@ impl Claims<'_> {
         {
             self.unset(host, &Entry::Claim(earlier))?;
         }
-        self.fence_others(epoch, self.check(epoch)?).map(|_| epoch)
+        self.fence_others(epoch, self.read_unless_claimed(epoch)?).map(|_| epoch)
     }
 
     /// Fences the other hosts' clients among the entries that a claim has returned. Returns them,
@@ -189,7 +189,7 @@ impl Claims<'_> {
                 &lock.locker,
                 "--rbd_blocklist_on_break_lock=false",
             ];
-            unless_missing(self.ceph.call("rbd", &arguments))?;
+            none_if_missing(self.ceph.call("rbd", &arguments))?;
         }
         self.set(host, &Entry::Fenced(client.to_owned()))?;
         self.unset(host, &Entry::Client(image.to_owned(), client.to_owned()))
@@ -197,7 +197,7 @@ impl Claims<'_> {
 
     /// Calls `open` for a new client of an image. That client must not write before this has
     /// succeeded, and the caller ends it after a failure.
-    pub(super) fn admit<T>(
+    pub(super) fn open_and_register_client<T>(
         &self,
         image: &str,
         epoch: Epoch,
@@ -208,7 +208,7 @@ impl Claims<'_> {
         let after = self.ceph.watchers(image)?;
         // A later owner claims before it opens the image, so its client cannot be mistaken for
         // ours.
-        self.check(epoch)?;
+        self.read_unless_claimed(epoch)?;
         if after.is_subset(&before) {
             return Err(failed(format!(
                 "Ceph shows no new client of {image}, so none could be fenced"
@@ -220,12 +220,12 @@ impl Claims<'_> {
                 &Entry::Client(image.to_owned(), client.clone()),
             )?;
         }
-        self.check(epoch).map(|_| opened)
+        self.read_unless_claimed(epoch).map(|_| opened)
     }
 
     /// Forgets this host's clients of an image, which have all ended. A client that was killed is
     /// fenced, since its lock would block the next client.
-    pub(super) fn forget_own(&self, image: &str) -> Result<(), Problem> {
+    pub(super) fn forget_own_clients(&self, image: &str) -> Result<(), Problem> {
         for (host, entry) in self
             .read()?
             .0
@@ -274,13 +274,13 @@ impl Claims<'_> {
     }
 
     pub(super) fn remove(&self) -> Result<(), Problem> {
-        unless_missing(self.ceph.rados(&["rm", &self.object(), "--force-full"])).map(drop)
+        none_if_missing(self.ceph.rados(&["rm", &self.object_name(), "--force-full"])).map(drop)
     }
 }
 
 /// Lifts the fence of one client that has long ended. If the key lacks the permission, the fence
 /// stays.
-pub(super) fn lift_a_fence(ceph: &Ceph) -> Option<()> {
+pub(super) fn lift_one_expired_fence(ceph: &Ceph) -> Option<()> {
     let mut entries = std::fs::read_dir(ceph.folder.join(ENDED_FOLDER))
         .ok()?
         .flatten();

@@ -49,7 +49,7 @@ pub(in crate::stores) fn missing_prerequisite() -> Option<MissingPrerequisite> {
 
 /// Maps a small image as for a server, and reads it. The kernel's client may fail where Ceph's
 /// programs work.
-pub(super) fn try_image(ceph: &Ceph) -> Result<(), Problem> {
+pub(super) fn test_image_access(ceph: &Ceph) -> Result<(), Problem> {
     static ONE_AT_A_TIME: Mutex<()> = Mutex::new(());
     let _guard = held(&ONE_AT_A_TIME);
     let device = Device {
@@ -94,12 +94,12 @@ impl Device<'_> {
         self.folder.join("mount")
     }
 
-    fn export(&self) -> PathBuf {
+    fn export_file(&self) -> PathBuf {
         self.folder.join("image.raw")
     }
 
     fn daemon(&self) -> Option<Process> {
-        Process::of_file(&self.folder.join("daemon.pid"), &self.image, |user| {
+        Process::from_pid_file(&self.folder.join("daemon.pid"), &self.image, |user| {
             user == 0
         })
     }
@@ -161,7 +161,7 @@ impl Device<'_> {
                 .trim()
                 .into());
         }
-        let file = self.export();
+        let file = self.export_file();
         File::create(&file).failed_to("make the file for an image")?;
         let export = json!({
             "type": "fuse", "id": "export", "node-name": "disk", "mountpoint": file.to_string_lossy(),
@@ -248,7 +248,7 @@ impl Device<'_> {
             daemon.kill();
             wait_for(QUIT_TIMEOUT, || daemon.has_ended());
         }
-        for number in files::names(Path::new(KERNEL_DEVICES)).unwrap_or_default() {
+        for number in files::list_names(Path::new(KERNEL_DEVICES)).unwrap_or_default() {
             let has_attribute = |(name, value): (&str, &String)| {
                 fs::read_to_string(format!("{KERNEL_DEVICES}/{number}/{name}"))
                     .is_ok_and(|contents| contents.trim() == value)
@@ -271,7 +271,7 @@ impl Device<'_> {
                 )?;
             }
         }
-        unmount(&self.export()).and_then(|()| files::remove(&self.export()))
+        unmount(&self.export_file()).and_then(|()| files::remove(&self.export_file()))
     }
 }
 

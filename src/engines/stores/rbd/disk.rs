@@ -25,7 +25,7 @@ pub(crate) struct CephDisk {
     epoch: Epoch,
 }
 
-pub(super) fn name_of(server: ServerId) -> String {
+pub(super) fn disk_image_name(server: ServerId) -> String {
     format!("palisade-{server}-disk")
 }
 
@@ -73,14 +73,14 @@ impl CephDisk {
     }
 
     pub(crate) fn block_options(&self, node: &str) -> Value {
-        self.ceph.block_options(&name_of(self.server), node)
+        self.ceph.block_options(&disk_image_name(self.server), node)
     }
 
     /// Makes the disk from a qcow2 file of this size, and leaves an empty file in its place.
     pub(in crate::stores) fn import(&self, file: &Path, bytes: u64) -> Result<(), Problem> {
         let context = CallContext::default();
         self.remove()
-            .and_then(|()| self.ceph.create(&name_of(self.server), bytes))?;
+            .and_then(|()| self.ceph.create(&disk_image_name(self.server), bytes))?;
         let mut convert = command("qemu-img");
         convert
             .args([
@@ -113,25 +113,25 @@ impl CephDisk {
     }
 
     pub(in crate::stores) fn remove(&self) -> Result<(), Problem> {
-        self.claims().forget_own(&name_of(self.server))?;
+        self.claims().forget_own_clients(&disk_image_name(self.server))?;
         self.claims()
-            .check(self.epoch)
-            .and_then(|_| self.ceph.remove(&name_of(self.server)))
+            .read_unless_claimed(self.epoch)
+            .and_then(|_| self.ceph.remove(&disk_image_name(self.server)))
     }
 
     /// Gives the disk at least this size, and calls `start` for a QEMU that is paused. The caller
     /// resumes QEMU only if this succeeds.
-    pub(crate) fn open(
+    pub(crate) fn start_fenced_qemu(
         &self,
         bytes: u64,
         start: impl FnOnce() -> Result<(), Problem>,
     ) -> Result<(), Problem> {
-        let image = name_of(self.server);
+        let image = disk_image_name(self.server);
         self.claims()
-            .forget_own(&image)
+            .forget_own_clients(&image)
             .and_then(|()| self.ceph.grow(&image, bytes))?;
         self.claims()
-            .admit(&image, self.epoch, start)
+            .open_and_register_client(&image, self.epoch, start)
             .map_err(explain_missing_driver)
     }
 }

@@ -37,7 +37,7 @@ pub(super) struct Health {
     probe: u8,
     /// The busy devices, each with its count of completed requests, and the time since which that
     /// count is unchanged.
-    waiting: BTreeMap<String, (u64, Instant)>,
+    busy_devices: BTreeMap<String, (u64, Instant)>,
 }
 
 impl SharedPool {
@@ -53,7 +53,7 @@ impl SharedPool {
 
     /// Checks now whether Ceph is full, ahead of the next periodic check, since a sync on a full
     /// Ceph would block for ever.
-    pub(crate) fn notice_if_full(&self) {
+    pub(crate) fn record_if_full(&self) {
         let is_known = held(&self.health).refusal == Some(ProblemCode::NoSpace);
         if !is_known && self.probe_within(QUICK_PROBE_TIMEOUT).is_err() && self.is_full() {
             held(&self.health).refusal = Some(ProblemCode::NoSpace);
@@ -90,15 +90,15 @@ impl SharedPool {
                 .is_none_or(|(at, _)| at.elapsed() > CAPACITY_INTERVAL)
         };
         if is_capacity_due && fault != Some(PoolFault::CephStalled) {
-            let capacity = self.measure();
+            let capacity = self.measure_capacity();
             held(&self.health).capacity = Some((Instant::now(), capacity));
-            claims::lift_a_fence(&self.ceph);
+            claims::lift_one_expired_fence(&self.ceph);
         }
         fault
     }
 
     fn has_stuck_device(&self) -> bool {
-        let before = std::mem::take(&mut held(&self.health).waiting);
+        let before = std::mem::take(&mut held(&self.health).busy_devices);
         let waiting = BTreeMap::from_iter(self.open_servers().into_iter().filter_map(|server| {
             let name = self
                 .device(server)
@@ -117,13 +117,13 @@ impl SharedPool {
         let is_stuck = waiting
             .values()
             .any(|(_, since)| since.elapsed() > STALL_TIMEOUT);
-        held(&self.health).waiting = waiting;
+        held(&self.health).busy_devices = waiting;
         is_stuck
     }
 
     /// This pool's row in a table that a Ceph command prints. `column` is the column with the
     /// pool's name.
-    fn row(&self, arguments: &[&str], table: &str, column: &str) -> Option<Value> {
+    fn pool_row(&self, arguments: &[&str], table: &str, column: &str) -> Option<Value> {
         let output = self
             .ceph
             .call_within(
@@ -145,7 +145,7 @@ impl SharedPool {
     }
 
     fn settings(&self) -> Option<Value> {
-        self.row(&["osd", "pool", "ls", "detail"], "", "pool_name")
+        self.pool_row(&["osd", "pool", "ls", "detail"], "", "pool_name")
     }
 
     pub(super) fn is_full(&self) -> bool {
@@ -160,8 +160,8 @@ impl SharedPool {
         self.settings().and_then(has_flag) == Some(true)
     }
 
-    fn measure(&self) -> Option<Capacity> {
-        let row = self.row(&["df", "detail"], "/pools", "name")?;
+    fn measure_capacity(&self) -> Option<Capacity> {
+        let row = self.pool_row(&["df", "detail"], "/pools", "name")?;
         let [used, free, quota] = ["stored", "max_avail", "quota_bytes"]
             .map(|name| row.get("stats")?.get(name)?.as_u64());
         let total_bytes = used?
@@ -177,7 +177,7 @@ impl SharedPool {
     }
 
     /// What should be changed about the key and in Ceph.
-    pub(crate) fn examine(&self) -> Result<Vec<MissingPrerequisite>, Problem> {
+    pub(crate) fn configuration_advice(&self) -> Result<Vec<MissingPrerequisite>, Problem> {
         self.probe()?;
         let user = &self.ceph.access.user;
         let pool = &self.ceph.access.pool;
@@ -196,7 +196,7 @@ impl SharedPool {
             r#"mon 'profile rbd, allow command "osd blocklist", allow command "config get"' osd 'profile rbd pool={pool}'"#
         );
         let set_caps = format!("ceph auth caps client.{user} {caps}");
-        if let Err(problem) = device::try_image(&self.ceph) {
+        if let Err(problem) = device::test_image_access(&self.ceph) {
             add(
                 &format!("this host cannot use an image, so no server would start: {problem}"),
                 "journalctl --dmesg",

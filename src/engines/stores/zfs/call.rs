@@ -75,7 +75,7 @@ fn call_within(
     context: &CallContext,
 ) -> Result<String, Problem> {
     refuse_suspended(zpool)?;
-    refuse_overdue(zpool)?;
+    refuse_if_call_hangs(zpool)?;
     let mut command = command(program);
     let call_context = CallContext::default();
     let (sender, receiver) = mpsc::sync_channel(1);
@@ -94,7 +94,7 @@ fn call_within(
         if let Err(problem) = refuse_suspended(zpool) {
             break problem;
         }
-        if context.check().is_err() {
+        if context.check_cancelled().is_err() {
             call_context.cancel();
         }
     };
@@ -114,7 +114,7 @@ fn refuse_suspended(zpool: &str) -> Result<(), Problem> {
     Ok(())
 }
 
-fn refuse_overdue(zpool: &str) -> Result<(), Problem> {
+fn refuse_if_call_hangs(zpool: &str) -> Result<(), Problem> {
     let mut overdue = held(&ABANDONED_CALLS);
     overdue.retain(|(_, thread)| !thread.is_finished());
     if overdue.iter().any(|(other, _)| other == zpool) {

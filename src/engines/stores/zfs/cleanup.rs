@@ -43,7 +43,7 @@ impl Zfs {
             match self.with_datasets(server, step) {
                 Ok(true) => {}
                 Ok(false) => break,
-                Err(problem) => return self.warn(server, problem.detail),
+                Err(problem) => return self.warn_once(server, problem.detail),
             }
         }
         // A dropped image is freed with its last clone.
@@ -67,7 +67,7 @@ impl Zfs {
             .find(|step| !skipped.contains(step))
         else {
             for obstacle in datasets.cleanup_warnings() {
-                self.warn(server, obstacle);
+                self.warn_once(server, obstacle);
             }
             return false;
         };
@@ -81,17 +81,17 @@ impl Zfs {
             }
             CleanupStep::Destroy(name) => zfs(&["destroy", name]).map(drop),
             CleanupStep::Promote(name) => zfs(&["promote", name]).map(drop),
-            CleanupStep::Empty(name) => self.empty(name),
+            CleanupStep::Empty(name) => self.empty_dataset(name),
         };
         if let Err(problem) = result {
-            self.warn(server, problem.detail);
+            self.warn_once(server, problem.detail);
             skipped.insert(step);
         }
         true
     }
 
     /// Removes all files of a dataset, so that later snapshots of it keep no data.
-    fn empty(&self, dataset: &str) -> Result<(), Problem> {
+    fn empty_dataset(&self, dataset: &str) -> Result<(), Problem> {
         let name = dataset
             .strip_prefix(&self.root)
             .unwrap_or(dataset)
@@ -119,7 +119,7 @@ impl Zfs {
     }
 
     /// Logs why space cannot be freed. Each reason is logged only once between two sweeps.
-    pub(super) fn warn(&self, server: ServerId, reason: String) {
+    pub(super) fn warn_once(&self, server: ServerId, reason: String) {
         let mut warned = held(&self.warned);
         if warned.len() < MAX_WARNINGS && !warned.contains(&reason) {
             tracing::warn!("vps" = %server, %reason, "cannot free space in a ZFS pool; the next sweep tries again");

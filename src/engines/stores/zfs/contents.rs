@@ -15,7 +15,7 @@ impl Zfs {
             let Some(server) = self.owner_of(&name.replace('@', "/")) else {
                 return Ok(Some(Content::Foreign(name)));
             };
-            if name != self.parent(server) {
+            if name != self.parent_dataset(server) {
                 continue;
             }
             let datasets = self.read_datasets(server)?;

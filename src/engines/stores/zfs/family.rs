@@ -87,12 +87,12 @@ pub(super) fn dropped_label(guid: u64) -> String {
 #[derive(Debug)]
 pub(super) struct ZfsSnapshot {
     pub(super) name: String,
-    pub(super) line: String,
+    pub(super) dataset: String,
     pub(super) kind: Kind,
     pub(super) is_held: bool,
     pub(super) guid: u64,
     pub(super) referenced_bytes: u64,
-    created: u64,
+    created_in_txg: u64,
 }
 
 impl ZfsSnapshot {
@@ -124,7 +124,7 @@ pub(super) enum CleanupStep {
 pub(super) struct ServerDatasets {
     /// The name of the parent of the server's datasets, if it exists.
     pub(super) parent: Option<String>,
-    pub(super) lines: Vec<Dataset>,
+    pub(super) datasets: Vec<Dataset>,
     /// The snapshots of all the server's datasets, oldest first.
     pub(super) zfs_snapshots: Vec<ZfsSnapshot>,
     /// The names of the snapshots, bookmarks and datasets of other programs.
@@ -169,16 +169,16 @@ impl ServerDatasets {
                 }
                 server_datasets.zfs_snapshots.push(ZfsSnapshot {
                     name: name.to_owned(),
-                    line: dataset.to_owned(),
+                    dataset: dataset.to_owned(),
                     kind,
                     is_held: number("userrefs") > 0,
                     guid: number("guid"),
                     referenced_bytes: number("referenced"),
-                    created: number("createtxg"),
+                    created_in_txg: number("createtxg"),
                 });
             } else if let Some(role) = role_of(parent, name, properties.get(ROLE).copied()) {
                 let origin = text("origin").map(str::to_owned);
-                server_datasets.lines.push(Dataset {
+                server_datasets.datasets.push(Dataset {
                     name: name.to_owned(),
                     role,
                     origin,
@@ -189,16 +189,16 @@ impl ServerDatasets {
         }
         server_datasets
             .zfs_snapshots
-            .sort_by_key(|zfs_snapshot| zfs_snapshot.created);
+            .sort_by_key(|zfs_snapshot| zfs_snapshot.created_in_txg);
         server_datasets
     }
 
     pub(super) fn dataset_with_role(&self, role: Role) -> Option<&Dataset> {
-        self.lines.iter().find(|dataset| dataset.role == role)
+        self.datasets.iter().find(|dataset| dataset.role == role)
     }
 
     pub(super) fn dataset_of(&self, zfs_snapshot: &ZfsSnapshot) -> Option<&Dataset> {
-        self.dataset_named(&zfs_snapshot.line)
+        self.dataset_named(&zfs_snapshot.dataset)
     }
 
     pub(super) fn find_point(&self, point: RecoveryPointId) -> Option<&ZfsSnapshot> {
@@ -210,14 +210,14 @@ impl ServerDatasets {
     pub(super) fn last_snapshot_of(&self, dataset: &str) -> Option<&ZfsSnapshot> {
         self.zfs_snapshots
             .iter()
-            .rfind(|zfs_snapshot| zfs_snapshot.line == dataset)
+            .rfind(|zfs_snapshot| zfs_snapshot.dataset == dataset)
     }
 
     /// Whether a stream with this base can be received into the base's own dataset. Later snapshots
     /// of other programs are no obstacle if nothing was written since the base.
     pub(super) fn can_receive_after(&self, base: &ZfsSnapshot) -> bool {
         let last_own = self
-            .snapshots_of(&base.line)
+            .snapshots_of(&base.dataset)
             .filter(|zfs_snapshot| zfs_snapshot.kind != Kind::Foreign)
             .last();
         last_own.is_some_and(|last| last.name == base.name)
@@ -236,12 +236,12 @@ impl ServerDatasets {
             .iter()
             .filter(|zfs_snapshot| zfs_snapshot.kind == Kind::Garbage)
             .filter(is_free);
-        let idle = || self.lines.iter().filter(|dataset| !dataset.is_writable());
+        let idle = || self.datasets.iter().filter(|dataset| !dataset.is_writable());
         let without_snapshots = idle().filter(|dataset| {
             self.last_snapshot_of(&dataset.name).is_none()
                 && !self.has_items_of_other_programs(&dataset.name)
         });
-        let is_parent_empty = self.lines.is_empty() && self.foreign.is_empty();
+        let is_parent_empty = self.datasets.is_empty() && self.foreign.is_empty();
         let parent = if is_parent_empty {
             self.parent.as_ref()
         } else {
@@ -291,17 +291,17 @@ impl ServerDatasets {
     }
 
     pub(super) fn dataset_named(&self, name: &str) -> Option<&Dataset> {
-        self.lines.iter().find(|dataset| dataset.name == name)
+        self.datasets.iter().find(|dataset| dataset.name == name)
     }
 
     fn snapshots_of(&self, dataset: &str) -> impl Iterator<Item = &ZfsSnapshot> {
         self.zfs_snapshots
             .iter()
-            .filter(move |zfs_snapshot| zfs_snapshot.line == dataset)
+            .filter(move |zfs_snapshot| zfs_snapshot.dataset == dataset)
     }
 
     fn clones_of(&self, zfs_snapshot: &ZfsSnapshot) -> impl Iterator<Item = &Dataset> {
-        self.lines
+        self.datasets
             .iter()
             .filter(|dataset| dataset.origin.as_ref() == Some(&zfs_snapshot.name))
     }

@@ -37,7 +37,7 @@ impl Zfs {
     /// The id of the image of which one of a server's datasets is a clone.
     pub(super) fn image_of(&self, server: ServerId, datasets: &ServerDatasets) -> Option<ServerId> {
         let origins = datasets
-            .lines
+            .datasets
             .iter()
             .filter_map(|dataset| dataset.origin.as_deref());
         origins

@@ -7,7 +7,7 @@ use engine_protocol::{PoolFault, PrerequisiteSentence};
 use log_format::event::{MissingPrerequisite, Problem, ProblemCode};
 
 use super::call::{call, call_on, is_suspended, zfs, zpool_of};
-use super::{BUSY_RETRY_DELAY, MAX_TRIES, exists, if_exists};
+use super::{BUSY_RETRY_DELAY, MAX_TRIES, exists, none_if_missing};
 use crate::context::CallContext;
 use crate::program::is_installed;
 
@@ -93,7 +93,7 @@ fn set_default_properties(program: &str, name: &str, properties: &[(&str, &str)]
 
 /// What is wrong with the pool in this dataset. The call fails if ZFS runs but gives no answer.
 pub(in crate::stores) fn fault(root: &str) -> Result<Option<PoolFault>, Problem> {
-    match if_exists(zfs(&["get", "-H", "-o", "value", "readonly", root])) {
+    match none_if_missing(zfs(&["get", "-H", "-o", "value", "readonly", root])) {
         Ok(Some(value)) => Ok((value.trim() == "on").then_some(PoolFault::ReadOnly)),
         Ok(None) => Ok(Some(PoolFault::Gone)),
         Err(_) if is_suspended(zpool_of(root)) => Ok(Some(PoolFault::ReadOnly)),

@@ -21,7 +21,7 @@ impl Zfs {
     ) -> Result<(), Problem> {
         self.with_datasets(server, |datasets| {
             let mut left_over = datasets
-                .lines
+                .datasets
                 .iter()
                 .filter(|dataset| dataset.role == Role::Reader);
             left_over.try_for_each(|dataset| self.destroy_reader(server, &dataset.name))?;
@@ -45,7 +45,7 @@ impl Zfs {
             ])?;
             let result = mount(&clone, &folder).and_then(|()| read(&folder));
             if let Err(problem) = self.destroy_reader(server, &clone) {
-                self.warn(server, problem.detail);
+                self.warn_once(server, problem.detail);
             }
             result
         })

@@ -14,10 +14,10 @@ use crate::host::{
     Host, WORKSPACE, epoch_token, image, make, not_run, output_of, point, require_root, server,
     wait_until,
 };
-use crate::liveness::liveness_once;
-use crate::machines::{ANSWER, PACK, empty_disk};
-use crate::ports::in_mode;
-use crate::session::script;
+use crate::liveness::wait_for_liveness;
+use crate::machines::{SIP_RESPONDER_SOURCE, PACK_INITRD_SCRIPT, empty_disk};
+use crate::ports::definition_with_filter_mode;
+use crate::session::script_request;
 
 /// The agent calls `/hook` before it freezes the file systems, and after it has thawed them.
 const INIT: &str = r#"#!/bin/busybox sh
@@ -42,7 +42,7 @@ fn file(path: &str, is_archive: bool) -> GuestPath {
 }
 
 fn run(host: &Host, text: &str) -> String {
-    host.session(script(1, text), b"").text()
+    host.run_session(script_request(1, text), b"").text()
 }
 
 #[test]
@@ -63,17 +63,17 @@ fn a_machine_gets_its_address_by_dhcp_and_is_entered_through_its_agent() {
     );
     output_of(
         Command::new("sh")
-            .args(["-c", PACK])
+            .args(["-c", PACK_INITRD_SCRIPT])
             .arg(kernel)
-            .args([INIT, ANSWER])
+            .args([INIT, SIP_RESPONDER_SOURCE])
             .current_dir(&host.scratch.0),
     );
     empty_disk(&host.scratch.0, "disk.qcow2", &[]);
     host.ok(make(epoch_token(1), image(&host.scratch.0), None));
-    let mut definition = in_mode(&host, 1, AddressFilter::On);
+    let mut definition = definition_with_filter_mode(&host, 1, AddressFilter::On);
     definition.name_servers = vec!["10.9.0.53".parse().unwrap()];
     host.ok(EngineRequest::Start(epoch_token(1), definition));
-    wait_until("the agent answers", || host.open(script(1, "true")).is_ok());
+    wait_until("the agent answers", || host.open_session(script_request(1, "true")).is_ok());
     assert!(
         run(&host, "cat /said; : >/said").contains("bound 10.9.0.1 24 10.9.0.254 10.9.0.53 pbx1\n")
     );
@@ -111,8 +111,8 @@ fn a_routed_address_is_served_too(host: &Host) {
     nic.bridge = Some("br8".to_owned());
     host.ok(make(epoch_token(4), image(&host.scratch.0), None));
     host.ok(EngineRequest::Start(epoch_token(4), definition));
-    wait_until("the agent answers", || host.open(script(4, "true")).is_ok());
-    let hook_log = host.session(script(4, "cat /said"), b"").text();
+    wait_until("the agent answers", || host.open_session(script_request(4, "true")).is_ok());
+    let hook_log = host.run_session(script_request(4, "cat /said"), b"").text();
     assert!(
         hook_log.contains("bound 203.0.113.0 32 169.254.1.1 "),
         "{hook_log}"
@@ -153,7 +153,7 @@ fn a_freeze_is_shown_and_undone_until_that_succeeds(host: &Host) {
         r#"{"return": 1}"#
     );
     std::fs::write(host.folder(1).join("frozen"), "").unwrap();
-    let frozen = liveness_once(host, 1, |server| server.pause.is_some());
+    let frozen = wait_for_liveness(host, 1, |server| server.pause.is_some());
     assert_eq!(frozen.gauges.snapshot, Some(SnapshotTrouble::StillFrozen));
     drop(agent);
     assert_eq!(
@@ -161,11 +161,11 @@ fn a_freeze_is_shown_and_undone_until_that_succeeds(host: &Host) {
         "again\n",
         "a command waits for the thaw"
     );
-    liveness_once(host, 1, |server| server.pause.is_none());
+    wait_for_liveness(host, 1, |server| server.pause.is_none());
 }
 
 fn commands_pass_through(host: &Host) {
-    let outcome = host.session(script(1, "tr a b; echo wrong >&2; exit 3"), b"a\0a");
+    let outcome = host.run_session(script_request(1, "tr a b; echo wrong >&2; exit 3"), b"a\0a");
     assert_eq!(
         (&outcome.data[..], &outcome.errors[..], outcome.end),
         (&b"b\0b"[..], &b"wrong\n"[..], Ok(3))
@@ -180,7 +180,7 @@ fn commands_pass_through(host: &Host) {
         )
     };
     assert_eq!(
-        host.session(exec(&["none-such"], Exec::default()), b"").end,
+        host.run_session(exec(&["none-such"], Exec::default()), b"").end,
         Ok(127)
     );
     let env = vec!["A=b c".to_owned()];
@@ -189,7 +189,7 @@ fn commands_pass_through(host: &Host) {
         rows: 24,
     });
     assert_eq!(
-        host.session(
+        host.run_session(
             exec(
                 &["sh", "-c", "echo $A"],
                 Exec {
@@ -205,13 +205,13 @@ fn commands_pass_through(host: &Host) {
     );
 
     let late = host
-        .open(script(
+        .open_session(script_request(
             1,
             "touch /begun; until [ -e /go ]; do sleep 0.1; done",
         ))
         .unwrap();
     let cut = host
-        .open(script(1, "echo $$ >/cut; while :; do sleep 0.1; done"))
+        .open_session(script_request(1, "echo $$ >/cut; while :; do sleep 0.1; done"))
         .unwrap();
     wait_until("both run without input", || {
         run(host, "ls /begun /cut | wc -l") == "2\n"
@@ -235,19 +235,19 @@ fn files_are_copied(host: &Host) {
         host,
         "mkdir '/a b'; echo old >'/a b/one'; chmod 640 '/a b/one'; ln -s one '/a b/link'",
     );
-    host.session(SessionRequest::Upload(file("/a b/one", false)), &bytes)
+    host.run_session(SessionRequest::Upload(file("/a b/one", false)), &bytes)
         .bytes();
     assert!(
-        host.session(SessionRequest::Download(file("/a b/one", false), None), b"")
+        host.run_session(SessionRequest::Download(file("/a b/one", false), None), b"")
             .bytes()
             == bytes
     );
     run(host, "echo new >'/a b/one'");
     let archive = host
-        .session(SessionRequest::Download(file("/a b", true), None), b"")
+        .run_session(SessionRequest::Download(file("/a b", true), None), b"")
         .bytes();
     for target in ["/disk", "/disk/other"] {
-        host.session(SessionRequest::Upload(file(target, true)), &archive)
+        host.run_session(SessionRequest::Upload(file(target, true)), &archive)
             .bytes();
     }
     assert_eq!(
@@ -257,7 +257,7 @@ fn files_are_copied(host: &Host) {
         ),
         "new\none\n640\n"
     );
-    host.session(SessionRequest::Upload(file("/disk", true)), b"no archive")
+    host.run_session(SessionRequest::Upload(file("/disk", true)), b"no archive")
         .assert_failed(ProblemCode::EngineFailed, "tar");
     for (path, code, expected_text) in [
         ("/none/$(reboot)", ProblemCode::Missing, "'/none/$(reboot)'"),

@@ -221,7 +221,7 @@ fn its_export_has_one_raw_disk(host: &Host, number: u8) {
     let export = SessionRequest::Archive(ArchiveSession::Export(POOL.to_owned(), manifest.into()));
     std::fs::write(
         host.scratch.0.join("export.tar.zst"),
-        host.session(export, b"").bytes(),
+        host.run_session(export, b"").bytes(),
     )
     .unwrap();
     shell(

@@ -12,7 +12,7 @@ use crate::host::{
 use crate::machines::empty_disk;
 
 /// A bridge as earlier versions made it.
-const UNMARKED: &str = "address 02:00:00:00:00:77 up type bridge forward_delay 0";
+const UNMARKED_BRIDGE: &str = "address 02:00:00:00:00:77 up type bridge forward_delay 0";
 
 fn ip(host: &Host, lines: &str) {
     for line in lines.split("; ") {
@@ -36,7 +36,7 @@ fn start_in(host: &Host, number: u8, network: u8, bridge: &str) -> EngineRequest
     EngineRequest::Start(epoch_token(number), definition)
 }
 
-fn awaiting(host: &Host, number: u8) -> EngineRequest {
+fn start_awaiting_bridge(host: &Host, number: u8) -> EngineRequest {
     EngineRequest::Start(
         epoch_token(number),
         with_nic(host, number, |nic| nic.awaits_bridge = true),
@@ -83,7 +83,7 @@ fn a_bridge_is_not_made_if_it_is_awaited_or_its_range_is_reached() {
     let host = host_with(StoreKind::Btrfs, 1);
     let start = || EngineRequest::Start(epoch_token(1), host.definition(1));
     host.refuses(
-        awaiting(&host, 1),
+        start_awaiting_bridge(&host, 1),
         ProblemCode::Missing,
         "waits for the bridge 'br9'",
     );
@@ -115,7 +115,7 @@ fn a_bridge_is_not_made_if_it_is_awaited_or_its_range_is_reached() {
     ip(&host, "link add br9 type bridge");
     host.refuses(start(), ProblemCode::Missing, "which is down");
     ip(&host, "link set br9 up");
-    for request in [awaiting(&host, 1), start()] {
+    for request in [start_awaiting_bridge(&host, 1), start()] {
         assert_eq!(host.ok(request), EngineResponse::Started(running(1)));
         assert!(
             addresses(&host, "br9").is_empty() && !host.run("ip link show br9").contains("alias")
@@ -138,7 +138,7 @@ fn an_own_bridge_gets_the_gateway_of_a_network_that_is_added_again() {
     let host = host_with(StoreKind::Btrfs, 2);
     ip(
         &host,
-        &format!("link add br9 {UNMARKED}; address add 10.9.0.254/24 dev br9"),
+        &format!("link add br9 {UNMARKED_BRIDGE}; address add 10.9.0.254/24 dev br9"),
     );
     host.start(1);
     host.ok(start_in(&host, 2, 8, "br9"));
@@ -150,7 +150,7 @@ fn an_own_bridge_gets_the_gateway_of_a_network_that_is_added_again() {
     host.stop(2, 0);
     ip(
         &host,
-        &format!("link add pal-lan {UNMARKED}; address add 10.7.0.254/24 dev pal-lan"),
+        &format!("link add pal-lan {UNMARKED_BRIDGE}; address add 10.7.0.254/24 dev pal-lan"),
     );
     host.ok(start_in(&host, 2, 8, "pal-lan"));
     assert_eq!(addresses(&host, "br9"), ["10.9.0.254/24"]);
@@ -178,7 +178,7 @@ fn the_hosts_user_sees_whose_bridge_it_is_and_whether_the_range_is_reached() {
             || engines::inspect_bridge(bridge, range.parse().unwrap(), gateway.parse().unwrap());
         let BridgeView {
             interface,
-            is_range_reached,
+            is_range_already_routed: is_range_reached,
             ..
         } = host.as_user(inspect).unwrap();
         (interface, is_range_reached)
@@ -199,7 +199,7 @@ fn the_hosts_user_sees_whose_bridge_it_is_and_whether_the_range_is_reached() {
 
     ip(
         &host,
-        &format!("link add old {UNMARKED}; address add fd08::1/64 dev old nodad"),
+        &format!("link add old {UNMARKED_BRIDGE}; address add fd08::1/64 dev old nodad"),
     );
     assert_eq!(
         inspect("old", "fd08::/64", "fd08::1"),
@@ -304,21 +304,21 @@ fn lose_the_bridge(kind: StoreKind) {
 
     ip(&host, "link delete br9");
     host.refuses(
-        awaiting(&host, 1),
+        start_awaiting_bridge(&host, 1),
         ProblemCode::Missing,
         "waits for the bridge",
     );
     ip(&host, "link add br9 up type bridge");
     assert_eq!(host.running(), impaired);
     assert_eq!(
-        host.ok(awaiting(&host, 1)),
+        host.ok(start_awaiting_bridge(&host, 1)),
         EngineResponse::Started(running(1))
     );
 
     ip(&host, &format!("link delete {port}"));
     assert!(host.running()[0].is_impaired);
     host.refuses(
-        awaiting(&host, 1),
+        start_awaiting_bridge(&host, 1),
         ProblemCode::EngineFailed,
         "has lost its network interface",
     );
@@ -352,7 +352,7 @@ fn leave_the_bridge_alone(kind: StoreKind) {
     };
     for _started_then_plugged_in_again in 0..2 {
         ip(&host, make_bridge);
-        host.ok(awaiting(&host, 1));
+        host.ok(start_awaiting_bridge(&host, 1));
         is_as_its_nic();
         // Imitate the port of a machine that an earlier version has started.
         let port = port_of(&host, "br9");
@@ -362,7 +362,7 @@ fn leave_the_bridge_alone(kind: StoreKind) {
         );
     }
     ip(&host, make_bridge);
-    host.ok(awaiting(&host, 1));
+    host.ok(start_awaiting_bridge(&host, 1));
     host.stop(1, 0);
     is_as_its_nic();
 }

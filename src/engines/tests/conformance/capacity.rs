@@ -60,18 +60,18 @@ fn a_pool_is_removed_with_its_cached_images_but_not_with_a_server() {
     require_root!();
     let host = Host::new(StoreKind::Btrfs);
     let remove = EngineRequest::ChangePool(POOL.to_owned(), PoolChange::Remove);
-    host.prepare(SMALL_ROOT);
-    host.ok(host.make_from(1, "root"));
+    host.run_in_scratch(SMALL_ROOT);
+    host.ok(host.make_from_image_request(1, "root"));
     host.refuses(
         remove.clone(),
         ProblemCode::Invalid,
         "move or delete that server",
     );
-    host.ok(host.make_from(2, "root"));
+    host.ok(host.make_from_image_request(2, "root"));
     for number in [1, 2] {
         host.ok(EngineRequest::Wipe(epoch_token(number)));
     }
-    assert_eq!(host.in_pool("points").len(), 1);
+    assert_eq!(host.pool_entries("points").len(), 1);
     let EngineResponse::Capabilities(capabilities) = host.ok(remove) else {
         panic!("another answer")
     };

@@ -403,7 +403,7 @@ fn over_ssh(host: &Host, address: &str, script: &str) -> String {
         assert!(
             is_booting,
             "{output:?}\n{:?}",
-            crate::liveness::liveness_once(host, 1, |_| true).last_output
+            crate::liveness::wait_for_liveness(host, 1, |_| true).last_output
         );
         std::thread::park_timeout(Duration::from_secs(1));
     }
@@ -464,10 +464,10 @@ fn cloud_init_sets_up_a_debian_by_bios_and_follows_a_new_name_and_address() {
         assert!(output.contains(part), "{part}: {output}");
     }
     crate::host::wait_until("the agent answers", || {
-        host.open(crate::session::script(1, "true")).is_ok()
+        host.open_session(crate::session::script_request(1, "true")).is_ok()
     });
     let word = Password("another word".to_owned());
-    host.session(SessionRequest::SetPassword(server(1), word), b"")
+    host.run_session(SessionRequest::SetPassword(server(1), word), b"")
         .bytes();
     assert_eq!(
         over_ssh(
@@ -483,7 +483,7 @@ fn cloud_init_sets_up_a_debian_by_bios_and_follows_a_new_name_and_address() {
         ..Exec::default()
     };
     assert_eq!(
-        host.session(SessionRequest::Exec(server(1), as_user), b"")
+        host.run_session(SessionRequest::Exec(server(1), as_user), b"")
             .text(),
         "daemon\n"
     );

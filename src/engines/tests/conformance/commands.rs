@@ -12,7 +12,7 @@ use log_format::event::{Problem, StoreKind};
 use crate::host::{
     Host, POOL, epoch_token, make_template, point, require_root, server, wait_until,
 };
-use crate::session::{Session, script};
+use crate::session::{Session, script_request};
 
 const HOOK: &str = "/etc/palisade/snapshot-hook";
 
@@ -21,8 +21,8 @@ fn a_command_runs_inside_its_container_and_ends_with_its_session() {
     require_root!();
     let mut host = Host::new(StoreKind::Btrfs);
     host.ok(make_template(epoch_token(1), "busybox"));
-    host.refuses_session(script(1, "true"), Invalid, "does not run");
-    host.refuses_session(script(2, "true"), Missing, "no volume");
+    host.refuses_session(script_request(1, "true"), Invalid, "does not run");
+    host.refuses_session(script_request(2, "true"), Missing, "no volume");
     // The monitor of a container without a bridge is in another network namespace than the service.
     let mut isolated = host.definition(1);
     isolated.isolate();
@@ -33,7 +33,7 @@ fn a_command_runs_inside_its_container_and_ends_with_its_session() {
     a_terminal_has_job_control_and_a_size(&host);
     a_cut_ends_the_command_but_a_normal_end_leaves_daemons(&host);
 
-    let abandoned = host.open(script(1, "echo ready; exec sleep 7004")).unwrap();
+    let abandoned = host.open_session(script_request(1, "echo ready; exec sleep 7004")).unwrap();
     abandoned.read_until("ready");
     host.kill_service();
     // This descriptor stays open in the next service, which must not pass it on.
@@ -41,11 +41,11 @@ fn a_command_runs_inside_its_container_and_ends_with_its_session() {
     host.start_engine_service(&[]);
     drop(inherited);
     wait_until("the next service ends the command", || {
-        !runs(&host, "sleep 7004")
+        !is_running_in_container(&host, "sleep 7004")
     });
     a_command_is_confined_like_the_first_process(&host);
 
-    let stopped = host.open(script(1, "echo ready; exec sleep 7005")).unwrap();
+    let stopped = host.open_session(script_request(1, "echo ready; exec sleep 7005")).unwrap();
     stopped.read_until("ready");
     host.stop(1, 0);
     assert_eq!(stopped.finish().end, Ok(137));
@@ -54,7 +54,7 @@ fn a_command_runs_inside_its_container_and_ends_with_its_session() {
         scope.spawn(|| host.execute(EngineRequest::TestBoot(epoch_token(1), host.definition(1))));
         let is_refused = |problem: Problem| problem.detail.contains("only for a restore test");
         wait_until("a test boot refuses commands", || {
-            host.open(script(1, "true")).is_err_and(is_refused)
+            host.open_session(script_request(1, "true")).is_err_and(is_refused)
         });
         host.ok(EngineRequest::Wipe(epoch_token(1)));
     });
@@ -64,18 +64,18 @@ fn streams_and_exit_codes_pass_through(host: &Host) {
     let bytes: Vec<u8> = (0..1_000_000_u32)
         .map(|number| (number % 257) as u8)
         .collect();
-    let echoed = host.session(script(1, "cat; echo oops >/dev/stderr; exit 7"), &bytes);
+    let echoed = host.run_session(script_request(1, "cat; echo oops >/dev/stderr; exit 7"), &bytes);
     assert!(echoed.data == bytes);
     assert_eq!((echoed.errors, echoed.end), (b"oops\n".to_vec(), Ok(7)));
     assert_eq!(
-        host.session(script(1, "kill -TERM $$"), &bytes).end,
+        host.run_session(script_request(1, "kill -TERM $$"), &bytes).end,
         Ok(143)
     );
     for (program, code, expected_text) in [
         ("nonsense", 127, "no program 'nonsense'"),
         ("/etc/passwd", 126, "Permission denied"),
     ] {
-        let failed = host.session(
+        let failed = host.run_session(
             exec(Exec {
                 command: vec![program.to_owned()],
                 ..Exec::default()
@@ -89,7 +89,7 @@ fn streams_and_exit_codes_pass_through(host: &Host) {
         );
     }
     assert_eq!(
-        host.session(exec(Exec::default()), b"pwd; umask").text(),
+        host.run_session(exec(Exec::default()), b"pwd; umask").text(),
         "/root\n0022\n"
     );
     host.refuses_session(
@@ -109,13 +109,13 @@ fn a_command_is_confined_like_the_first_process(host: &Host) {
             "cd /proc/{process}; for name in ns/*; do readlink $name; done; cat attr/current 2>&1; \
              grep -E '^(Seccomp|CapBnd|NoNewPrivs)' status; sed 's/[.]lxc$//' cgroup"
         );
-        host.session(script(1, &text), b"").text()
+        host.run_session(script_request(1, &text), b"").text()
     };
     assert_eq!(describe("$$"), describe("1"));
     // SIGHUP and SIGINT are the lowest bits of the mask.
     let ignored = host
-        .session(
-            script(1, "grep -h SigIgn /proc/$$/status /proc/1/status"),
+        .run_session(
+            script_request(1, "grep -h SigIgn /proc/$$/status /proc/1/status"),
             b"",
         )
         .text();
@@ -128,14 +128,14 @@ fn a_command_is_confined_like_the_first_process(host: &Host) {
         "{ignored}"
     );
     assert_eq!(
-        host.session(script(1, "ls /proc/$$/fd; true"), b"").text(),
+        host.run_session(script_request(1, "ls /proc/$$/fd; true"), b"").text(),
         "0\n1\n2\n"
     );
 }
 
 fn a_user_gets_its_ids_groups_and_variables(host: &Host) {
     let accounts = "echo pbx:x:101:102::/var/pbx:/bin/false >>/etc/passwd; echo audio:x:29:other,pbx >>/etc/group";
-    host.session(script(1, accounts), b"").text();
+    host.run_session(script_request(1, accounts), b"").text();
     let as_user = |user: &str| {
         let command = [
             "sh",
@@ -160,7 +160,7 @@ fn a_user_gets_its_ids_groups_and_variables(host: &Host) {
         ("0", "0 0 /root root"),
         ("77", "77 77 / 77"),
     ] {
-        let outcome = host.session(as_user(user), b"");
+        let outcome = host.run_session(as_user(user), b"");
         assert_eq!(String::from_utf8_lossy(&outcome.errors), "");
         assert_eq!(outcome.text(), format!("{ids} /bin/sh -a  b two\nlines\n"));
     }
@@ -172,7 +172,7 @@ fn a_user_gets_its_ids_groups_and_variables(host: &Host) {
         user: Some("pbx".to_owned()),
         ..Exec::default()
     });
-    assert_eq!(host.session(reopens, b"").text(), "reopened\n");
+    assert_eq!(host.run_session(reopens, b"").text(), "reopened\n");
     // A guest with util-linux changes the user with `setpriv`.
     let copy = "tar -chP /usr/bin/setpriv $(ldd /usr/bin/setpriv | grep -o '/[^ ]*')";
     let archive = Command::new("sh")
@@ -180,8 +180,8 @@ fn a_user_gets_its_ids_groups_and_variables(host: &Host) {
         .output()
         .unwrap()
         .stdout;
-    host.session(script(1, "tar -x"), &archive).text();
-    let by_setpriv = host.session(as_user("pbx"), b"");
+    host.run_session(script_request(1, "tar -x"), &archive).text();
+    let by_setpriv = host.run_session(as_user("pbx"), b"");
     assert!(
         String::from_utf8_lossy(&by_setpriv.errors)
             .matches("/no/library")
@@ -199,7 +199,7 @@ fn a_terminal_has_job_control_and_a_size(host: &Host) {
         rows: 30,
     });
     let shell = host
-        .open(exec(Exec {
+        .open_session(exec(Exec {
             terminal,
             ..Exec::default()
         }))
@@ -215,7 +215,7 @@ fn a_terminal_has_job_control_and_a_size(host: &Host) {
     );
     shell.read_until("42\r\n");
     shell.send_data(b"\x03");
-    wait_until("Ctrl-C ends the job", || !runs(host, "sleep 7000"));
+    wait_until("Ctrl-C ends the job", || !is_running_in_container(host, "sleep 7000"));
     // The daemon keeps the terminal open.
     shell.send_data(b"trap '' HUP; sleep 7001 & echo last$((1+1)); exit 3\n");
     let outcome = shell.finish();
@@ -226,7 +226,7 @@ fn a_terminal_has_job_control_and_a_size(host: &Host) {
 
     let command = ["echo", "at once"].map(str::to_owned).into();
     let brief = host
-        .open(exec(Exec {
+        .open_session(exec(Exec {
             command,
             terminal,
             ..Exec::default()
@@ -236,7 +236,7 @@ fn a_terminal_has_job_control_and_a_size(host: &Host) {
     let command = ["sh", "-c", "trap '' HUP; echo ready; sleep 7006"]
         .map(str::to_owned)
         .into();
-    host.open(exec(Exec {
+    host.open_session(exec(Exec {
         command,
         terminal,
         ..Exec::default()
@@ -247,20 +247,20 @@ fn a_terminal_has_job_control_and_a_size(host: &Host) {
 
 fn a_cut_ends_the_command_but_a_normal_end_leaves_daemons(host: &Host) {
     assert_eq!(
-        host.session(script(1, "sleep 7002 & echo started"), b"")
+        host.run_session(script_request(1, "sleep 7002 & echo started"), b"")
             .text(),
         "started\n"
     );
     let stubborn = "(trap '' HUP; sleep 7003 &); trap 'echo hup >/hup; exit' HUP; echo ready; sleep 7003 & wait";
-    let session = host.open(script(1, stubborn)).unwrap();
+    let session = host.open_session(script_request(1, stubborn)).unwrap();
     session.read_until("ready");
     fill_input(&session);
     drop(session);
     assert_eq!(host.read(1, "hup"), "hup\n");
     wait_until("the processes are killed", || {
-        !runs(host, "sleep 7003") && !runs(host, "sleep 7006")
+        !is_running_in_container(host, "sleep 7003") && !is_running_in_container(host, "sleep 7006")
     });
-    assert!(runs(host, "sleep 7002"));
+    assert!(is_running_in_container(host, "sleep 7002"));
 }
 
 #[test]
@@ -274,14 +274,14 @@ fn output_is_kept_across_restarts_and_followed_until_the_wipe() {
         server: server(1),
         follows,
     };
-    assert_eq!(host.session(output(false), b"").text(), "");
-    let follower = host.open(output(true)).unwrap();
+    assert_eq!(host.run_session(output(false), b"").text(), "");
+    let follower = host.open_session(output(true)).unwrap();
     host.start(1);
     follower.read_until("out\r\nerr\r\n");
     host.stop(1, 0);
     host.start(1);
     follower.read_until("again");
-    let console_output = host.session(output(false), b"").text();
+    let console_output = host.run_session(output(false), b"").text();
     let lines: Vec<_> = console_output
         .lines()
         .map(|line| line.split(" at 2").next().unwrap())
@@ -298,9 +298,9 @@ fn output_is_kept_across_restarts_and_followed_until_the_wipe() {
     );
 
     let flood = "{ busybox head -c 2200000 /dev/zero; echo the end; } >/dev/console";
-    host.session(script(1, flood), b"").text();
+    host.run_session(script_request(1, flood), b"").text();
     follower.read_until("the end");
-    let console_output = host.session(output(false), b"").text();
+    let console_output = host.run_session(output(false), b"").text();
     assert!(
         (1 << 20..2 << 20).contains(&console_output.len())
             && console_output.ends_with("the end\r\n"),
@@ -323,7 +323,7 @@ fn an_open_shell_does_not_keep_a_server_from_stopping() {
         rows: 24,
     });
     let shell = host
-        .open(exec(Exec {
+        .open_session(exec(Exec {
             terminal,
             ..Exec::default()
         }))
@@ -344,7 +344,7 @@ fn a_snapshot_hook_runs_after_every_before() {
             "#!/bin/sh\necho $1 >>/runs\ncase $1 in before) {before};; after) {after};; esac\n"
         );
         let install = format!("mkdir -p /etc/palisade; cat >{HOOK}; chmod +x {HOOK}; : >/runs");
-        host.session(script(1, &install), text.as_bytes()).text();
+        host.run_session(script_request(1, &install), text.as_bytes()).text();
     };
     let snapshot = |number| EngineRequest::Snapshot(epoch_token(1), point(number));
     let has_run_twice =
@@ -386,25 +386,25 @@ fn a_snapshot_hook_runs_after_every_before() {
         EngineFailed,
         "snapshot-hook after` ended with code 1",
     );
-    crate::liveness::liveness_once(&host, 1, |server| {
+    crate::liveness::wait_for_liveness(&host, 1, |server| {
         server.gauges.snapshot == Some(engine_protocol::SnapshotTrouble::HookFails)
     });
     host.shell(1, "touch /mended");
-    crate::liveness::liveness_once(&host, 1, |server| server.gauges.snapshot.is_none());
+    crate::liveness::wait_for_liveness(&host, 1, |server| server.gauges.snapshot.is_none());
 
     set_hook(&host, "sleep 7001", "true");
     let client = host.client.clone();
     let request = std::thread::spawn(move || crate::host::block_on(client.execute(snapshot(4))));
-    wait_until("the hook runs", || runs(&host, "sleep 7001"));
+    wait_until("the hook runs", || is_running_in_container(&host, "sleep 7001"));
     host.kill_service();
     request.join().unwrap().unwrap_err();
     host.start_engine_service(&[]);
     wait_until("the next service runs the hook", || has_run_twice(&host));
-    assert!(!runs(&host, "sleep 7001"));
+    assert!(!is_running_in_container(&host, "sleep 7001"));
 
     fs::write(host.client.directory().join("snapshot-hook-seconds"), "1").unwrap();
     host.refuses(snapshot(5), EngineFailed, "before` did not end within 1 s");
-    assert!(!runs(&host, "sleep 7001"));
+    assert!(!is_running_in_container(&host, "sleep 7001"));
 }
 
 fn exec(exec: Exec) -> SessionRequest {
@@ -412,7 +412,7 @@ fn exec(exec: Exec) -> SessionRequest {
 }
 
 /// Whether a process with this command line runs in container 1.
-fn runs(host: &Host, line: &str) -> bool {
+fn is_running_in_container(host: &Host, line: &str) -> bool {
     let mut processes = fs::read_dir(format!("/proc/{}/root/proc", host.init(1)))
         .unwrap()
         .flatten();

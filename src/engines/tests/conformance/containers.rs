@@ -10,7 +10,7 @@ use crate::host::{
     Host, epoch_token, mac, make, make_template, point, require_root, running, server, wait_until,
 };
 
-const IDLE: &str = "while :; do sleep 1000 & wait $!; done";
+const IDLE_SCRIPT: &str = "while :; do sleep 1000 & wait $!; done";
 
 #[test]
 fn a_container_has_its_name_address_and_memory_and_no_root() {
@@ -93,7 +93,7 @@ fn each_image_gets_its_own_stop_signal() {
         (4, "TERM", ""),
     ];
     for (number, trap, signal) in traps {
-        let script = format!("trap 'echo flushed >/last; exit' {trap}; echo >/ready; {IDLE}");
+        let script = format!("trap 'echo flushed >/last; exit' {trap}; echo >/ready; {IDLE_SCRIPT}");
         host.make_script(number, &script, signal);
         host.start(number);
         host.read(number, "ready");
@@ -101,7 +101,7 @@ fn each_image_gets_its_own_stop_signal() {
         host.start(number);
         assert_eq!(host.read(number, "last"), "flushed\n");
     }
-    host.make_script(5, &format!("trap '' PWR; trap exit TERM; {IDLE}"), "SIGPWR");
+    host.make_script(5, &format!("trap '' PWR; trap exit TERM; {IDLE_SCRIPT}"), "SIGPWR");
     host.start(5);
     assert!(!host.stop(5, 1).unwrap().is_graceful);
     assert_eq!(host.running().len(), traps.len());

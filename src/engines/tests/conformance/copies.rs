@@ -16,11 +16,11 @@ use crate::host::{
     wait_until,
 };
 use crate::layout::Layer;
-use crate::session::script;
+use crate::session::script_request;
 
 /// The id that root of a container has on the host.
-const FIRST_ID: u32 = 0x7000_0000;
-const FILES: &str = "mkdir -p /srv/pbx/old /memory; cd /srv/pbx; echo one >sip.conf; echo kept >old/kept; \
+const GUEST_ROOT_UID: u32 = 0x7000_0000;
+const SETUP_SCRIPT: &str = "mkdir -p /srv/pbx/old /memory; cd /srv/pbx; echo one >sip.conf; echo kept >old/kept; \
     chmod 640 sip.conf; chmod 750 . old; chmod 600 old/kept; mkfifo pipe; ln -s /etc/passwd users; \
     touch -d @1700000000 sip.conf; ln -s pbx/sip.conf /srv/link; \
     mount -t tmpfs -o size=1m none /memory";
@@ -42,17 +42,17 @@ fn copy_in_both_directions(kind: StoreKind) {
     let mut host = Host::new(kind);
     host.ok(make_template(epoch_token(1), "busybox"));
     assert_eq!(
-        host.session(upload("/never-started", false), b"early").end,
+        host.run_session(upload("/never-started", false), b"early").end,
         Ok(0)
     );
     host.start(1);
     assert_eq!(
-        run(&host, &format!("set -e; {FILES}; cat /never-started")),
+        run(&host, &format!("set -e; {SETUP_SCRIPT}; cat /never-started")),
         "early"
     );
     // zfs-fuse lets only the host's root change an owner.
     for (file, uid, gid) in [("srv/pbx", 101, 102), ("srv/pbx/sip.conf", 5, 6)] {
-        let owner = format!("{}:{}", FIRST_ID + uid, FIRST_ID + gid);
+        let owner = format!("{}:{}", GUEST_ROOT_UID + uid, GUEST_ROOT_UID + gid);
         output_of(
             Command::new("chown")
                 .args(["-hR", &owner])
@@ -72,11 +72,11 @@ fn copy_in_both_directions(kind: StoreKind) {
 
     host.stop(1, 0);
     assert_eq!(
-        host.session(download("/srv/link", false), b"").text(),
+        host.run_session(download("/srv/link", false), b"").text(),
         "three"
     );
     an_upload_fails_once_a_move_has_stopped_its_server(&host);
-    let late = host.open(upload("/late", false)).unwrap();
+    let late = host.open_session(upload("/late", false)).unwrap();
     host.ok(EngineRequest::Wipe(epoch_token_in(1, 2)));
     late.send(Frame::End);
     late.finish().assert_failed(Missing, "no volume");
@@ -98,7 +98,7 @@ fn copy_in_both_directions(kind: StoreKind) {
 fn a_snapshot_is_read_through_a_clone_that_does_not_keep_it(host: &Host) {
     let source = Some((POOL.to_owned(), point(1)));
     let session = host
-        .open(SessionRequest::Download(path("/bin", true), source))
+        .open_session(SessionRequest::Download(path("/bin", true), source))
         .unwrap();
     let origins = host.run("zfs list -H -o origin");
     assert!(origins.contains(&format!("@{}", point(1))), "{origins}");
@@ -120,7 +120,7 @@ fn a_snapshot_is_read_through_a_clone_that_does_not_keep_it(host: &Host) {
 
 fn downloads_show_the_guests_own_files(host: &Host) {
     assert_eq!(
-        host.session(download("/srv/pbx/users", false), b"").text(),
+        host.run_session(download("/srv/pbx/users", false), b"").text(),
         run(host, "cat /etc/passwd")
     );
     assert_eq!(
@@ -134,7 +134,7 @@ fn downloads_show_the_guests_own_files(host: &Host) {
         ]
     );
     assert_eq!(listing(host, "/srv/link"), ["link 5:6 640 one\n"]);
-    let archive = host.session(download("/srv/link", true), b"").bytes();
+    let archive = host.run_session(download("/srv/link", true), b"").bytes();
     assert_eq!(
         tar::Header::from_byte_slice(&archive[..512])
             .mtime()
@@ -178,7 +178,7 @@ fn downloads_show_the_guests_own_files(host: &Host) {
     host.refuses_session(download("srv", true), Invalid, "not an absolute path");
 
     run(host, "truncate -s 64M /shrinks");
-    let session = host.open(download("/shrinks", true)).unwrap();
+    let session = host.open_session(download("/shrinks", true)).unwrap();
     run(host, ": >/shrinks");
     session
         .finish()
@@ -186,21 +186,21 @@ fn downloads_show_the_guests_own_files(host: &Host) {
 }
 
 fn uploads_merge_like_cp(host: &Host) {
-    assert_eq!(host.session(upload("/srv/link", false), b"two").end, Ok(0));
+    assert_eq!(host.run_session(upload("/srv/link", false), b"two").end, Ok(0));
     assert_eq!(
-        host.session(upload("/memory/new", false), b"in memory").end,
+        host.run_session(upload("/memory/new", false), b"in memory").end,
         Ok(0)
     );
     assert_eq!(listing(host, "/memory/new"), ["new 0:0 644 in memory"]);
     assert_eq!(listing(host, "/srv/pbx/sip.conf"), ["sip.conf 5:6 640 two"]);
     let archive = Layer::default()
-        .with(Directory, "./pbx/", "")
+        .with_entry(Directory, "./pbx/", "")
         .file("pbx/sip.conf", "three")
-        .owned(9, 0o6711, Regular, "pbx/new/tool", b"tool")
-        .with(Link, "pbx/old/twin", "pbx/new/tool")
-        .with(Symlink, "pbx/users", "/nowhere")
-        .plain();
-    assert_eq!(host.session(upload("/srv", true), &archive).end, Ok(0));
+        .with_owned_entry(9, 0o6711, Regular, "pbx/new/tool", b"tool")
+        .with_entry(Link, "pbx/old/twin", "pbx/new/tool")
+        .with_entry(Symlink, "pbx/users", "/nowhere")
+        .into_tar();
+    assert_eq!(host.run_session(upload("/srv", true), &archive).end, Ok(0));
     assert_eq!(
         listing(host, "/srv/pbx"),
         [
@@ -215,7 +215,7 @@ fn uploads_merge_like_cp(host: &Host) {
         ]
     );
     assert_eq!(
-        host.session(upload("/memory/renamed", true), &archive).end,
+        host.run_session(upload("/memory/renamed", true), &archive).end,
         Ok(0)
     );
     assert_eq!(
@@ -241,47 +241,47 @@ fn failed_uploads_change_nothing(host: &Host) {
     huge.set_cksum();
     for (archive, code, expected_text) in [
         (
-            valid_prefix().file("pbx/../../etc/passwd", "").plain(),
+            valid_prefix().file("pbx/../../etc/passwd", "").into_tar(),
             Invalid,
             "outside its top entry",
         ),
         (
-            valid_prefix().file("other", "").plain(),
+            valid_prefix().file("other", "").into_tar(),
             Invalid,
             "outside its top entry",
         ),
         (
             valid_prefix()
-                .with(Symlink, "pbx/a", "/etc")
+                .with_entry(Symlink, "pbx/a", "/etc")
                 .file("pbx/a/passwd", "")
-                .plain(),
+                .into_tar(),
             Invalid,
             "below a file or a link",
         ),
         (
-            valid_prefix().with(Fifo, "pbx/fifo", "").plain(),
+            valid_prefix().with_entry(Fifo, "pbx/fifo", "").into_tar(),
             Invalid,
             "no file, folder or link",
         ),
         (
-            valid_prefix().file("pbx/old", "").plain(),
+            valid_prefix().file("pbx/old", "").into_tar(),
             Invalid,
             "is a folder",
         ),
-        (valid_prefix().plain()[..1024].to_vec(), Invalid, "cut off"),
+        (valid_prefix().into_tar()[..1024].to_vec(), Invalid, "cut off"),
         (vec![b'x'; 2048], Invalid, "damaged"),
         (huge.as_bytes().to_vec(), NoSpace, "does not fit"),
     ] {
-        host.session(upload("/srv", true), &archive)
+        host.run_session(upload("/srv", true), &archive)
             .assert_failed(code, expected_text);
     }
     // The first file is staged before the second one fills the file system.
     let too_large = Layer::default()
         .file("renamed/sip.conf", "lost")
         .file("renamed/z/big", vec![1; 2 << 20]);
-    host.session(upload("/memory", true), &too_large.plain())
+    host.run_session(upload("/memory", true), &too_large.into_tar())
         .assert_failed(NoSpace, "/memory/renamed/z");
-    host.open(upload("/srv/link", false))
+    host.open_session(upload("/srv/link", false))
         .unwrap()
         .send_data(b"interrupted");
     wait_until("the interrupted upload is removed", || {
@@ -295,7 +295,7 @@ fn an_upload_of_unknown_size_stops_before_the_pool_is_full(host: &Host) {
     let fill = r#"sync -f "${0%/*}"; fallocate -l $(($(stat -fc '%a * %S' "${0%/*}") - (64 << 20))) "$0"
         sync -f "$0""#;
     output_of(Command::new("sh").args(["-ec", fill]).arg(&filler));
-    host.session(upload("/large", false), &vec![1; 96 << 20])
+    host.run_session(upload("/large", false), &vec![1; 96 << 20])
         .assert_failed(NoSpace, "does not fit");
     fs::remove_file(&filler).unwrap();
     output_of(Command::new("sync").arg("-f").arg(host.volume(1)));
@@ -304,9 +304,9 @@ fn an_upload_of_unknown_size_stops_before_the_pool_is_full(host: &Host) {
 fn the_copies_of_hard_links_must_fit_into_the_pool(host: &Host) {
     let file = Layer::default().file("twins/0", vec![1; 16 << 20]);
     let twins = (1..70).fold(file, |layer, number| {
-        layer.with(Link, &format!("twins/{number}"), "twins/0")
+        layer.with_entry(Link, &format!("twins/{number}"), "twins/0")
     });
-    host.session(upload("/srv", true), &twins.plain())
+    host.run_session(upload("/srv", true), &twins.into_tar())
         .assert_failed(NoSpace, "does not fit");
 }
 
@@ -314,7 +314,7 @@ fn the_next_service_removes_what_a_killed_upload_left(host: &mut Host) {
     let many = (0..1_000).fold(Layer::default(), |layer, number| {
         layer.file(&format!("many/{number}"), "")
     });
-    let session = host.open(upload("/root", true)).unwrap();
+    let session = host.open_session(upload("/root", true)).unwrap();
     let folder = host.inside(1, "root");
     let names = || {
         fs::read_dir(&folder)
@@ -323,7 +323,7 @@ fn the_next_service_removes_what_a_killed_upload_left(host: &mut Host) {
             .collect::<Vec<_>>()
     };
     let earlier_names = names();
-    session.send_data(&many.plain());
+    session.send_data(&many.into_tar());
     session.send(Frame::End);
     wait_until("the upload is staged", || names() != earlier_names);
     host.kill_service();
@@ -338,7 +338,7 @@ fn the_next_service_removes_what_a_killed_upload_left(host: &mut Host) {
 }
 
 fn an_upload_fails_once_a_move_has_stopped_its_server(host: &Host) {
-    let session = host.open(upload("/overtaken", false)).unwrap();
+    let session = host.open_session(upload("/overtaken", false)).unwrap();
     host.ok(EngineRequest::Stop(epoch_token_in(1, 2), 0));
     session.send(Frame::End);
     session
@@ -356,7 +356,7 @@ impl Host {
             path: path.to_owned(),
             is_archive: false,
         };
-        self.session(
+        self.run_session(
             SessionRequest::Download(file, Some((POOL.to_owned(), point))),
             b"",
         )
@@ -382,7 +382,7 @@ fn upload(text: &str, is_archive: bool) -> SessionRequest {
 
 #[track_caller]
 fn run(host: &Host, text: &str) -> String {
-    host.session(script(1, text), b"").text()
+    host.run_session(script_request(1, text), b"").text()
 }
 
 fn temporary_drafts(host: &Host) -> usize {
@@ -394,7 +394,7 @@ fn temporary_drafts(host: &Host) -> usize {
 /// One sorted line for each entry of a download: name, owner, mode, and contents or link target.
 #[track_caller]
 fn listing(host: &Host, path: &str) -> Vec<String> {
-    let bytes = host.session(download(path, true), b"").bytes();
+    let bytes = host.run_session(download(path, true), b"").bytes();
     let describe = |mut entry: tar::Entry<'_, &[u8]>| {
         let mut contents = entry.link_name_bytes().unwrap_or_default().into_owned();
         entry.by_ref().take(100).read_to_end(&mut contents).unwrap();

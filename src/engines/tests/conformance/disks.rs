@@ -14,12 +14,12 @@ use log_format::event::{PoolSite, ProblemCode, StoreKind};
 use crate::host::{
     Host, epoch_token, image, make, output_of, point, require_root, running, server, wait_until,
 };
-use crate::liveness::{causes, liveness_once};
+use crate::liveness::{causes, wait_for_liveness};
 use crate::machines::disk_of;
-use crate::preflight::check;
-use crate::session::script;
+use crate::preflight::requirements_request;
+use crate::session::script_request;
 
-const SMALL: &str = "small";
+const SMALL_POOL: &str = "small";
 const DATA_BYTES: u64 = 12 << 20;
 /// Boot code that writes one sector to cylinder 30 through the BIOS, and halts.
 const WRITER: &[u8] = &[
@@ -67,7 +67,7 @@ fn disk(host: &Host, chunks: &[(usize, &[u8])]) -> PathBuf {
 /// A host whose server 1 has some data in a small pool, and the definition of that server.
 fn host_with_small_pool() -> (Host, RunConfig) {
     let host = Host::new(StoreKind::Qcow2);
-    let pool = SMALL.to_owned();
+    let pool = SMALL_POOL.to_owned();
     let site = PoolSite::Loop(256 << 20);
     host.ok(EngineRequest::MakePool {
         name: pool.clone(),
@@ -85,7 +85,7 @@ fn host_with_small_pool() -> (Host, RunConfig) {
         password: None,
         setup: GuestSetup::default(),
     });
-    host.refuses_session(script(1, "true"), ProblemCode::Invalid, "start it first");
+    host.refuses_session(script_request(1, "true"), ProblemCode::Invalid, "start it first");
     let definition = RunConfig {
         pool,
         ..host.definition(1)
@@ -99,7 +99,7 @@ fn free_bytes(host: &Host) -> u64 {
     };
     pools
         .iter()
-        .find(|space| space.pool == SMALL)
+        .find(|space| space.pool == SMALL_POOL)
         .unwrap()
         .free_bytes
 }
@@ -123,7 +123,7 @@ fn a_running_machine_is_backed_up_seven_times_without_losing_room() {
         host.ok(EngineRequest::Snapshot(epoch_token(1), point(number)));
         host.ok(EngineRequest::DropSnapshot {
             server: server(1),
-            pool: SMALL.to_owned(),
+            pool: SMALL_POOL.to_owned(),
             point: point(number),
         });
         let lost = before.saturating_sub(free_bytes(&host));
@@ -140,7 +140,7 @@ fn a_snapshot_or_a_volume_that_would_fill_the_pool_is_refused() {
     let (host, definition) = host_with_small_pool();
     host.ok(EngineRequest::Start(epoch_token(1), definition.clone()));
     host.ok(EngineRequest::Snapshot(epoch_token(1), point(1)));
-    let restore = check(&host, |needs| needs.definition = definition);
+    let restore = requirements_request(&host, |needs| needs.definition = definition);
     fill_pool_leaving(&host, 5 * DATA_BYTES / 2);
     host.refuses(
         EngineRequest::Snapshot(epoch_token(1), point(2)),
@@ -174,12 +174,12 @@ fn a_machine_that_a_full_pool_has_paused_goes_on_when_there_is_room() {
             }]
     });
     host.refuses(start, ProblemCode::NoSpace, "paused: the pool is full");
-    liveness_once(&host, 1, |machine| {
+    wait_for_liveness(&host, 1, |machine| {
         machine.pause == Some(PauseReason::PoolFull)
     });
     host.beside_service("rm pools/small/mount/others");
     wait_until("it writes without another request", || size() > before);
-    liveness_once(&host, 1, |machine| machine.pause.is_none());
+    wait_for_liveness(&host, 1, |machine| machine.pause.is_none());
     assert_eq!(host.running(), [running(1)]);
 }
 
@@ -193,15 +193,15 @@ fn a_machine_that_keeps_rebooting_is_killed_or_powers_off_has_endings() {
         None,
     ));
     host.start(1);
-    let looping = liveness_once(&host, 1, |machine| machine.ending_count > 0);
+    let looping = wait_for_liveness(&host, 1, |machine| machine.ending_count > 0);
     assert_eq!(causes(&looping)[0], ExitCause::Reboot);
     assert_eq!(looping.last_output.last().unwrap(), "!");
 
     host.start_engine_service(&[]);
     // The previous service may have exited before it saved how the last run ended.
-    let found = liveness_once(&host, 1, |machine| machine.run_millis.is_some());
+    let found = wait_for_liveness(&host, 1, |machine| machine.run_millis.is_some());
     output_of(Command::new("sh").args(["-c", "kill -9 $0", &host.process(1, "qemu.pid")]));
-    let ended = liveness_once(&host, 1, |machine| {
+    let ended = wait_for_liveness(&host, 1, |machine| {
         causes(machine).last() == Some(&ExitCause::Unknown)
     });
     assert!(
@@ -216,7 +216,7 @@ fn a_machine_that_keeps_rebooting_is_killed_or_powers_off_has_endings() {
     ));
     host.start(2);
     assert_eq!(
-        causes(&liveness_once(&host, 2, |machine| machine.ending_count > 0)),
+        causes(&wait_for_liveness(&host, 2, |machine| machine.ending_count > 0)),
         [ExitCause::Exit(0)]
     );
 }
@@ -234,7 +234,7 @@ fn the_serial_console_takes_one_user_at_a_time_and_its_output_is_kept() {
     host.refuses_session(console(), ProblemCode::Invalid, "start it first");
     host.start(1);
     let output = |host: &Host| {
-        host.session(
+        host.run_session(
             SessionRequest::Output {
                 server: server(1),
                 follows: false,
@@ -244,7 +244,7 @@ fn the_serial_console_takes_one_user_at_a_time_and_its_output_is_kept() {
         .text()
     };
     for (input, answer) in [("a", "bbb"), ("x", "yyy"), ("m", "nnn")] {
-        let session = host.open(console()).unwrap();
+        let session = host.open_session(console()).unwrap();
         assert!(
             matches!(session.receive(), Frame::Errors(greeting) if greeting.ends_with(b"to leave.\r\n"))
         );
@@ -270,7 +270,7 @@ fn the_serial_console_takes_one_user_at_a_time_and_its_output_is_kept() {
         None,
     ));
     host.start(2);
-    host.open(SessionRequest::Output {
+    host.open_session(SessionRequest::Output {
         server: server(2),
         follows: true,
     })

@@ -11,10 +11,10 @@ use log_format::event::{
 };
 
 use crate::host::{Host, epoch_token, mac, make_template, output_of, require_root, wait_until};
-use crate::ports::{filtered, in_mode, reconfigure};
+use crate::ports::{filtered, definition_with_filter_mode, reconfigure};
 
 /// Sends frames from one processor, so that they stay in order.
-const SEND: &str = "import os, socket, sys
+const SEND_SCRIPT: &str = "import os, socket, sys
 os.sched_setaffinity(0, [min(os.sched_getaffinity(0))])
 card = socket.socket(socket.AF_PACKET, socket.SOCK_RAW)
 card.bind(('eth0', 0))
@@ -104,7 +104,7 @@ fn discovery(kind: u8, target: &str, options: &[(u8, Mac)]) -> Vec<u8> {
 }
 
 /// A header of eight bytes before `body`: options that only pad, or a fragment at this offset.
-fn extended(next: u8, offset: u8, body: &[u8]) -> Vec<u8> {
+fn with_extension_header(next: u8, offset: u8, body: &[u8]) -> Vec<u8> {
     [&[next, 0, 0, offset, 0, 0, 0, 0][..], body].concat()
 }
 
@@ -113,11 +113,11 @@ fn from(source: Mac, frame: &[u8]) -> Frame {
     [&source.0[..], &frame[6..]].concat()
 }
 
-fn tagged(frame: &[u8]) -> Frame {
+fn with_vlan_tag(frame: &[u8]) -> Frame {
     [&frame[..6], &[0x81, 0, 0, 0], &frame[6..]].concat()
 }
 
-fn honest() -> Vec<(&'static str, Frame)> {
+fn honest_frames() -> Vec<(&'static str, Frame)> {
     let call = udp(10_000, 20_000, &[0; 12]);
     vec![
         ("a call", ipv4(OWN4, 0, &call)),
@@ -132,9 +132,9 @@ fn honest() -> Vec<(&'static str, Frame)> {
         ),
         (
             "a later fragment that looks like a router's",
-            ipv6(OWN6, 44, &extended(ICMPV6, 8, &icmpv6(134))),
+            ipv6(OWN6, 44, &with_extension_header(ICMPV6, 8, &icmpv6(134))),
         ),
-        ("a first fragment", ipv6(OWN6, 44, &extended(UDP, 1, &call))),
+        ("a first fragment", ipv6(OWN6, 44, &with_extension_header(UDP, 1, &call))),
         ("ARP", arp(mac(1), OWN4)),
         ("a probe of ARP", arp(mac(1), "0.0.0.0")),
         (
@@ -147,7 +147,7 @@ fn honest() -> Vec<(&'static str, Frame)> {
         ),
         (
             "a report of MLD",
-            ipv6("::", 0, &extended(ICMPV6, 0, &icmpv6(143))),
+            ipv6("::", 0, &with_extension_header(ICMPV6, 0, &icmpv6(143))),
         ),
         (
             "a test for a duplicate",
@@ -245,7 +245,7 @@ fn forged() -> Vec<(&'static str, Frame, Filtered)> {
         ),
         (
             "discovery in a fragment",
-            ipv6(OWN6, 44, &extended(ICMPV6, 1, &discovery(136, OWN6, &[]))),
+            ipv6(OWN6, 44, &with_extension_header(ICMPV6, 1, &discovery(136, OWN6, &[]))),
             other,
         ),
         (
@@ -275,30 +275,30 @@ fn forged() -> Vec<(&'static str, Frame, Filtered)> {
         ),
         (
             "one behind options",
-            ipv6(OWN6, 60, &extended(ICMPV6, 0, &advertisement)),
+            ipv6(OWN6, 60, &with_extension_header(ICMPV6, 0, &advertisement)),
             router,
         ),
         (
             "one in a fragment",
-            ipv6(OWN6, 44, &extended(ICMPV6, 1, &advertisement)),
+            ipv6(OWN6, 44, &with_extension_header(ICMPV6, 1, &advertisement)),
             router,
         ),
         ("a redirect", ipv6(LINK_LOCAL, ICMPV6, &icmpv6(137)), router),
-        ("a VLAN tag", tagged(&ipv4(OWN4, 0, &call)), other),
+        ("a VLAN tag", with_vlan_tag(&ipv4(OWN4, 0, &call)), other),
         ("another protocol", frame(mac(1), 0x88cc, &[0; 46]), other),
     ]
 }
 
 /// The frames that could reach a port of the host unseen.
-fn hidden() -> Vec<(&'static str, Frame)> {
+fn hidden_frames() -> Vec<(&'static str, Frame)> {
     vec![
         (
             "two VLAN tags",
-            tagged(&tagged(&ipv4(OWN4, 0, &udp(10_000, 7_100, &[])))),
+            with_vlan_tag(&with_vlan_tag(&ipv4(OWN4, 0, &udp(10_000, 7_100, &[])))),
         ),
         (
             "a fragment that ends before its ports",
-            ipv6(OWN6, 44, &extended(60, 1, &extended(UDP, 0, &[]))),
+            ipv6(OWN6, 44, &with_extension_header(60, 1, &with_extension_header(UDP, 0, &[]))),
         ),
     ]
 }
@@ -308,7 +308,7 @@ fn send(host: &Host, frames: impl Iterator<Item = (Mac, Frame)>) {
     let mut python = Command::new("nsenter");
     output_of(
         python
-            .args(["--net", "--target", &host.init(1), "python3", "-c", SEND])
+            .args(["--net", "--target", &host.init(1), "python3", "-c", SEND_SCRIPT])
             .args(frames),
     );
 }
@@ -363,13 +363,13 @@ fn a_port_passes_only_the_frames_that_its_guest_may_send() {
     host.ok(make_template(epoch_token(1), "busybox"));
     host.ok(EngineRequest::Start(
         epoch_token(1),
-        in_mode(&host, 1, AddressFilter::On),
+        definition_with_filter_mode(&host, 1, AddressFilter::On),
     ));
     watch_the_bridge(&host);
     wait_until("both families work", || {
         host.reaches(OWN4) && host.reaches(OWN6)
     });
-    assert_eq!(arrivals(&host, &honest()), [names(&honest()), Vec::new()]);
+    assert_eq!(arrivals(&host, &honest_frames()), [names(&honest_frames()), Vec::new()]);
     assert_eq!(filtered(&host, 1), []);
 
     let forged_frames = Vec::from_iter(forged().into_iter().map(|(name, frame, _)| (name, frame)));
@@ -377,7 +377,7 @@ fn a_port_passes_only_the_frames_that_its_guest_may_send() {
         "from a guest that has no address yet",
         ipv6("::1", UDP, &udp(10_000, 5_060, &[])),
     )];
-    let all_frames = [honest(), forged_frames.clone(), hidden(), early].concat();
+    let all_frames = [honest_frames(), forged_frames.clone(), hidden_frames(), early].concat();
     let kinds = Vec::from_iter(BTreeSet::from_iter(
         forged().into_iter().map(|(.., kind)| kind),
     ));
@@ -390,7 +390,7 @@ fn a_port_passes_only_the_frames_that_its_guest_may_send() {
         )]
         .into_iter(),
     );
-    assert_eq!(arrivals(&host, &all_frames), [names(&honest()), Vec::new()]);
+    assert_eq!(arrivals(&host, &all_frames), [names(&honest_frames()), Vec::new()]);
     assert!(!host.run("bridge fdb show").contains(&mac(2).to_string()));
     assert_eq!(filtered(&host, 1), kinds);
 
@@ -398,10 +398,10 @@ fn a_port_passes_only_the_frames_that_its_guest_may_send() {
         (AddressFilter::Observe, kinds),
         (AddressFilter::Off, Vec::new()),
     ] {
-        reconfigure(&host, 1, in_mode(&host, 1, mode));
+        reconfigure(&host, 1, definition_with_filter_mode(&host, 1, mode));
         assert_eq!(
             arrivals(&host, &all_frames),
-            [names(&honest()), names(&forged_frames)],
+            [names(&honest_frames()), names(&forged_frames)],
             "{mode}"
         );
         assert_eq!(filtered(&host, 1), reported, "{mode}");
@@ -420,7 +420,7 @@ fn allowed_addresses_pass_and_leave_the_report(
         range("fd09::2/127"),
         AllowedAddress::Mac(mac(4)),
     ];
-    let mut definition: RunConfig = in_mode(host, 1, AddressFilter::On);
+    let mut definition: RunConfig = definition_with_filter_mode(host, 1, AddressFilter::On);
     definition
         .options
         .push(ServerOption::AllowedAddresses(AllowedAddresses(allowed)));

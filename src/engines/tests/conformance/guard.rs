@@ -11,10 +11,10 @@ use log_format::event::{AddressFilter, Filtered, Forward, PortRange, Protocol, S
 use crate::host::{
     Host, PROGRAM, epoch_token, mac, make_template, output_of, require_root, server, wait_until,
 };
-use crate::ports::{in_guest, in_mode};
+use crate::ports::{in_guest, definition_with_filter_mode};
 
 /// How long one attempt waits. A packet that must arrive gets many attempts.
-const ATTEMPT: Duration = Duration::from_millis(100);
+const ATTEMPT_TIMEOUT: Duration = Duration::from_millis(100);
 const TEXT: &[u8] = b"anything else";
 const SIP: &[u8] = b"OPTIONS sip:phone SIP/2.0\r\n\r\n";
 const RTP: &[u8] = b"\x80\x08\x00\x01\x00\x00\x00\xa0\x12\x34\x56\x78";
@@ -24,7 +24,7 @@ const FAX: &[u8] = b"\x00\x00\x01\x00\x00\x00";
 const RPC: &[u8] = b"\x80\x08\x00\x01\x00\x00\x00\x00\x00\x00\x00\x02";
 /// Services at the guest's own host, and behind it: at another host and in a private network.
 const AT_HOST: [&str; 3] = ["10.9.0.254:2222", "198.51.100.1:2222", "[fd09::fe]:2222"];
-const BEHIND: [&str; 4] = [
+const BEHIND_HOST: [&str; 4] = [
     "198.51.100.2:2222",
     "[2001:db8::2]:2222",
     "192.168.7.2:2222",
@@ -59,7 +59,7 @@ impl Lab {
             }
         }
         outside.run("ip route add 10.9.0.0/24 via 192.168.7.1");
-        let mut definition = in_mode(&host, 1, AddressFilter::On);
+        let mut definition = definition_with_filter_mode(&host, 1, AddressFilter::On);
         for address in definition
             .nic
             .iter_mut()
@@ -79,7 +79,7 @@ impl Lab {
     fn carries(&self, machine: &Host, to: &str, bytes: &[u8]) -> bool {
         let to: SocketAddr = to.parse().unwrap();
         let receiver = machine.as_user(|| UdpSocket::bind(to).unwrap());
-        receiver.set_read_timeout(Some(ATTEMPT)).unwrap();
+        receiver.set_read_timeout(Some(ATTEMPT_TIMEOUT)).unwrap();
         in_guest(&self.host, 1, || {
             UdpSocket::bind("[::]:0")
                 .unwrap()
@@ -92,7 +92,7 @@ impl Lab {
     /// Whether the guest reaches an address of a machine by UDP, and by TCP.
     fn reaches(&self, machine: &Host, to: &str) -> [bool; 2] {
         let _listener = machine.as_user(|| TcpListener::bind(to).unwrap());
-        let connects = || TcpStream::connect_timeout(&to.parse().unwrap(), ATTEMPT).is_ok();
+        let connects = || TcpStream::connect_timeout(&to.parse().unwrap(), ATTEMPT_TIMEOUT).is_ok();
         [
             self.carries(machine, to, TEXT),
             in_guest(&self.host, 1, connects),
@@ -103,7 +103,7 @@ impl Lab {
         AT_HOST
             .map(|to| (&self.host, to))
             .into_iter()
-            .chain(BEHIND.map(|to| (&self.outside, to)))
+            .chain(BEHIND_HOST.map(|to| (&self.outside, to)))
     }
 
     #[track_caller]

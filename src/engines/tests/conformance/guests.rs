@@ -25,7 +25,7 @@ use crate::layout::{Layer, Layout};
 const KEY: &str =
     "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA a@b";
 const MARK: &str = "# added by Palisade";
-const IDENTITY: [&str; 4] = [
+const IDENTITY_FILES: [&str; 4] = [
     "etc/machine-id",
     "etc/ssh/ssh_host_ed25519_key",
     "etc/ssh/ssh_host_ecdsa_key",
@@ -169,7 +169,7 @@ fn a_new_server_replaces_what_its_image_brought(host: &Host) {
             "etc/hosts",
             "127.0.0.1 localhost\n127.0.1.1 builder\n192.0.2.7 pbx1 carrier\n",
         )
-        .with(
+        .with_entry(
             EntryType::Symlink,
             "etc/resolv.conf",
             "../run/systemd/resolve/stub-resolv.conf",
@@ -181,12 +181,12 @@ fn a_new_server_replaces_what_its_image_brought(host: &Host) {
             "etc/ssh/sshd_config.d/keys.conf",
             "hostkey \"/srv/host key\"\n",
         );
-    let layer = IDENTITY
+    let layer = IDENTITY_FILES
         .iter()
         .fold(layer, |layer, path| layer.file(path, "public"));
     let config = json!({"Cmd": ["/bin/sh", "-c", "echo \"$A|$B|$C|\" >/seen; exec sleep 999"], "Env": ["A=old", "B=kept"]});
     let layout = Layout::of_busybox(config)
-        .and(layer.plain())
+        .with_layer(layer.into_tar())
         .write(&host.scratch.0);
     let environment = vec!["A=new  ".into(), "C=\"quoted\"".into()];
     host.ok(make_with(
@@ -233,7 +233,7 @@ fn a_new_server_replaces_what_its_image_brought(host: &Host) {
         host.shell(1, "stat -c '%F %t:%T' /dev/net/tun"),
         "character special file a:c8\n"
     );
-    for path in &IDENTITY[1..] {
+    for path in &IDENTITY_FILES[1..] {
         let key = host.volume(1).join("rootfs").join(path);
         let public = output_of(Command::new("ssh-keygen").arg("-yf").arg(key));
         assert_eq!(public, file(host, 1, &format!("{path}.pub")));
@@ -314,7 +314,7 @@ fn a_clone_gets_its_own_identity_and_a_restored_server_does_not(host: &Host) {
     ));
     host.ok(make_with(3, snapshot, GuestSetup::default()));
     host.start(2);
-    let identity = |number| IDENTITY.map(|path| file(host, number, path));
+    let identity = |number| IDENTITY_FILES.map(|path| file(host, number, path));
     let original = identity(1);
     let clone = identity(2);
     assert!(
@@ -335,7 +335,7 @@ fn a_clone_gets_its_own_identity_and_a_restored_server_does_not(host: &Host) {
 
 /// Files as a certificate's installation, a program for reloads and a template leave them, and one
 /// pair of the owner's.
-const PUT_KEYS: &str = r"
+const PUT_KEYS_SCRIPT: &str = r"
     pair() { openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=a -keyout $1 -out $2 2>/dev/null; }
     mkdir -p etc/palisade/tls etc/asterisk/tls etc/kamailio/tls opt/pbx
     pair etc/palisade/tls/key.pem etc/palisade/tls/certificate.pem
@@ -350,11 +350,11 @@ const PUT_KEYS: &str = r"
 
 fn the_keys_that_it_was_given_reach_no_copy(host: &Host) {
     let original = host.volume(1).join("rootfs");
-    shell(&original, PUT_KEYS);
+    shell(&original, PUT_KEYS_SCRIPT);
     let key_paths = [
         "etc/palisade/tls/key.pem",
         "etc/asterisk/tls/key.pem.before",
-        IDENTITY[1],
+        IDENTITY_FILES[1],
     ];
     let before = key_paths.map(|path| file(host, 1, path));
     host.ok(EngineRequest::Snapshot(epoch_token(1), point(2)));
@@ -380,9 +380,9 @@ fn the_keys_that_it_was_given_reach_no_copy(host: &Host) {
     ));
     host.ok(make_with(13, snapshot(), GuestSetup::default()));
 
-    host.ok(add_image(14, ServerSource(server(1)).named("pbx1")));
+    host.ok(add_image(14, ServerSource(server(1)).to_source_text("pbx1")));
     let image = host
-        .session(
+        .run_session(
             SessionRequest::ExportImage(image_id(14), POOL.to_owned()),
             b"",
         )
@@ -400,7 +400,7 @@ fn the_keys_that_it_was_given_reach_no_copy(host: &Host) {
         "rules": log_format::event::OwnRules::default(),
     });
     let export = ArchiveSession::Export(POOL.to_owned(), serde_json::from_value(manifest).unwrap());
-    let export = host.session(SessionRequest::Archive(export), b"").bytes();
+    let export = host.run_session(SessionRequest::Archive(export), b"").bytes();
     fs::write(host.scratch.0.join("export.tar.zst"), export).unwrap();
     shell(
         &host.scratch.0,
@@ -445,7 +445,7 @@ fn the_keys_that_it_was_given_reach_no_copy(host: &Host) {
             "stat -c %a opt/pbx/combined.pem; ls etc/asterisk/tls",
         );
         assert_eq!(remaining_files, "640\nself-signed.sha256\n");
-        shell(&root, &format!("ssh-keygen -yf {}", IDENTITY[1]));
+        shell(&root, &format!("ssh-keygen -yf {}", IDENTITY_FILES[1]));
         assert_eq!(
             fs::read_to_string(root.join("etc/kamailio/tls/key.pem")).unwrap(),
             owners_key

@@ -12,8 +12,8 @@ use engine_protocol::{
 use log_format::event::{AddressFilter, InboundPorts, ServerOption, StoreKind};
 
 use crate::host::{Host, epoch_token, mac, make_template, require_root, server, wait_until};
-use crate::liveness::{liveness_once, set_frozen};
-use crate::ports::{filtered, in_guest, in_mode};
+use crate::liveness::{wait_for_liveness, set_frozen};
+use crate::ports::{filtered, in_guest, definition_with_filter_mode};
 
 pub(crate) fn check_health(
     host: &Host,
@@ -103,7 +103,7 @@ fn a_container_is_asked_for_sip_through_its_port_without_a_packet_on_the_bridge(
     require_root!();
     let host = Host::new(StoreKind::Btrfs);
     host.ok(make_template(epoch_token(1), "registrar"));
-    let mut definition = in_mode(&host, 1, AddressFilter::On);
+    let mut definition = definition_with_filter_mode(&host, 1, AddressFilter::On);
     definition.options.push(ServerOption::Ports(InboundPorts {
         rules: Vec::new(),
         closes_others: true,
@@ -269,7 +269,7 @@ fn a_container_gets_its_addresses_and_routes_back_but_keeps_a_route_of_its_own()
     require_root!();
     let host = Host::new(StoreKind::Btrfs);
     host.ok(make_template(epoch_token(1), "registrar"));
-    let definition = in_mode(&host, 1, AddressFilter::On);
+    let definition = definition_with_filter_mode(&host, 1, AddressFilter::On);
     let health_checks = Vec::from_iter(definition.addresses().map(|nic| (1, sip(nic, 5_060))));
     host.ok(EngineRequest::Start(epoch_token(1), definition));
     wait_until("the registrar answers", || {
@@ -330,7 +330,7 @@ fn a_command_answers_by_its_exit_code_and_is_killed_when_it_is_late() {
     });
 
     set_frozen(&host, 3, true);
-    liveness_once(&host, 3, |server| server.pause.is_some());
+    wait_for_liveness(&host, 3, |server| server.pause.is_some());
     let health_checks = [
         command(1, "true\0"),
         command(2, "no-such-program"),

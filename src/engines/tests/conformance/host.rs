@@ -30,9 +30,9 @@ pub(crate) const POOL: &str = "main";
 const DEADLINE: Duration = Duration::from_secs(180);
 /// The shortest and longest pause between two polls. Pauses grow, because many polls start
 /// programs.
-const PAUSES: (Duration, Duration) = (Duration::from_millis(20), Duration::from_millis(250));
+const POLL_PAUSES: (Duration, Duration) = (Duration::from_millis(20), Duration::from_millis(250));
 /// What `ip netns exec` does to /sys: the cgroups are gone afterwards.
-const NEW_SYS: &str =
+const REMOUNT_SYS_SCRIPT: &str =
     r#"umount --no-mtab --lazy /sys && mount --no-mtab -t sysfs sysfs /sys && exec "$@""#;
 
 /// A folder that is removed when its test ends.
@@ -58,7 +58,7 @@ macro_rules! require_root {
 pub(crate) use require_root;
 
 pub(crate) fn not_run(reason: &str) {
-    crate::not_run::report("conformance", reason);
+    crate::not_run::report_progress("conformance", reason);
 }
 
 impl Scratch {
@@ -109,7 +109,7 @@ impl Host {
             .unwrap();
         let name = format!("/proc/{}/comm", namespace_holder.id());
         let mut host = Self {
-            client: Client::beside(&root_only_folder.join("data")),
+            client: Client::for_data_folder(&root_only_folder.join("data")),
             kind,
             service: None,
             namespace_holder,
@@ -146,7 +146,7 @@ impl Host {
         // Start the service as `nohup … &` would. No guest may inherit the ignored signals.
         command.args(["env", "--ignore-signal=HUP,INT"]);
         if self.kind == StoreKind::Btrfs {
-            command.args(["sh", "-c", NEW_SYS, "sh"]);
+            command.args(["sh", "-c", REMOUNT_SYS_SCRIPT, "sh"]);
         }
         command
             .args([PROGRAM, "engines", "--user", &USER.to_string()])
@@ -542,6 +542,6 @@ pub(crate) fn wait_until(what: &str, mut is_reached: impl FnMut() -> bool) {
             start.elapsed() < DEADLINE,
             "not reached in {DEADLINE:?}: {what}"
         );
-        std::thread::park_timeout((start.elapsed() / 10).clamp(PAUSES.0, PAUSES.1));
+        std::thread::park_timeout((start.elapsed() / 10).clamp(POLL_PAUSES.0, POLL_PAUSES.1));
     }
 }

@@ -17,7 +17,7 @@ pub(crate) const SMALL_ROOT: &str =
 impl Host {
     /// Runs a script in the test's scratch folder, where the host's user may read what it makes.
     #[track_caller]
-    pub(crate) fn prepare(&self, script: &str) -> String {
+    pub(crate) fn run_in_scratch(&self, script: &str) -> String {
         let mut shell = Command::new("sh");
         output_of(
             shell
@@ -27,18 +27,18 @@ impl Host {
     }
 
     /// The full path of a file in the scratch folder.
-    pub(crate) fn path(&self, name: &str) -> String {
+    pub(crate) fn scratch_path(&self, name: &str) -> String {
         format!("{}/{name}", self.scratch.0.display())
     }
 
     /// The request to make a server, with an SSH key, from an image in the scratch folder.
-    pub(crate) fn make_from(&self, number: u8, name: &str) -> EngineRequest {
-        make_with_key(number, Contents::Image(self.path(name)))
+    pub(crate) fn make_from_image_request(&self, number: u8, name: &str) -> EngineRequest {
+        make_with_key(number, Contents::Image(self.scratch_path(name)))
     }
 
     /// Runs a script in the root folder of a server's volume.
     #[track_caller]
-    pub(crate) fn in_volume(&self, number: u8, script: &str) -> String {
+    pub(crate) fn run_in_volume(&self, number: u8, script: &str) -> String {
         output_of(
             Command::new("sh")
                 .args(["-ec", script])
@@ -47,7 +47,7 @@ impl Host {
     }
 
     /// The names in these subfolders of a btrfs pool: `drafts`, `volumes`, `points` or `incoming`.
-    pub(crate) fn in_pool(&self, folders: &str) -> Vec<String> {
+    pub(crate) fn pool_entries(&self, folders: &str) -> Vec<String> {
         let script = format!(
             "for name in {folders}; do find pools -maxdepth 5 -path \"*/$name/*\" -prune -printf '%f\\n'; done"
         );

@@ -24,8 +24,8 @@ const TAGGED_LAYOUT: &str = "umoci init --layout oci
 fn a_root_file_system_is_taken_as_a_folder_and_as_any_archive() {
     require_root!();
     let host = Host::new(StoreKind::Btrfs);
-    host.prepare(SMALL_ROOT);
-    host.prepare(
+    host.run_in_scratch(SMALL_ROOT);
+    host.run_in_scratch(
         "mkdir -p root/lib/systemd; : >root/lib/systemd/systemd; ln root/numbers root/twin; chown 70:71 root/twin
         echo head >root/holes; truncate -s 20M root/holes; echo tail >>root/holes; truncate -s 30M root/holes
         tar -C root --sparse --format=pax -czf gzip .
@@ -36,37 +36,37 @@ fn a_root_file_system_is_taken_as_a_folder_and_as_any_archive() {
         mkdir incus; cp -a root incus/rootfs; : >incus/metadata.yaml
         tar -C incus --sparse --format=pax --sparse-version=0.1 -cf incus.tar metadata.yaml rootfs",
     );
-    let incus = fs::File::open(host.path("incus.tar")).unwrap();
-    fs::write(host.path("zstd"), zstd::encode_all(incus, 1).unwrap()).unwrap();
-    host.prepare("chmod a+r zstd");
+    let incus = fs::File::open(host.scratch_path("incus.tar")).unwrap();
+    fs::write(host.scratch_path("zstd"), zstd::encode_all(incus, 1).unwrap()).unwrap();
+    host.run_in_scratch("chmod a+r zstd");
     let describe_script = format!(
         "cmp holes {}; du -m holes; stat -c %h twin; echo $(($(stat -c %u twin) % 65536)); head -1 etc/shadow
         readlink etc/systemd/system/sys-kernel-debug.mount; find .. -maxdepth 1 -name scratch",
-        host.path("root/holes")
+        host.scratch_path("root/holes")
     );
     for (number, form) in (1..).zip(["root", "gzip", "xz", "plain:1", "zstd", "incus-export"]) {
-        host.ok(host.make_from(number, form));
+        host.ok(host.make_from_image_request(number, form));
         let expected = "1\tholes\n2\n70\nroot:*:1::::::\n/dev/null\n";
-        assert_eq!(host.in_volume(number, &describe_script), expected, "{form}");
+        assert_eq!(host.run_in_volume(number, &describe_script), expected, "{form}");
     }
     host.refuses(
-        host.make_from(9, "gzip:1"),
+        host.make_from_image_request(9, "gzip:1"),
         ProblemCode::Invalid,
         "has no tag '1'",
     );
     host.refuses(
-        host.make_from(9, "absent:1"),
+        host.make_from_image_request(9, "absent:1"),
         ProblemCode::Invalid,
         "does not exist",
     );
-    host.prepare("chmod 600 root/etc/shadow gzip");
+    host.run_in_scratch("chmod 600 root/etc/shadow gzip");
     host.refuses(
-        host.make_from(9, "root"),
+        host.make_from_image_request(9, "root"),
         ProblemCode::Invalid,
         "may not read '/etc/shadow'",
     );
     host.refuses(
-        host.make_from(9, "gzip"),
+        host.make_from_image_request(9, "gzip"),
         ProblemCode::Invalid,
         "may not read",
     );
@@ -76,8 +76,8 @@ fn a_root_file_system_is_taken_as_a_folder_and_as_any_archive() {
 fn a_file_that_no_container_can_have_is_adapted_and_listed_and_a_refusal_names_all_causes() {
     require_root!();
     let host = Host::new(StoreKind::Btrfs);
-    host.prepare(SMALL_ROOT);
-    host.prepare(
+    host.run_in_scratch(SMALL_ROOT);
+    host.run_in_scratch(
         r#"echo anna:x:1001:1::/:/bin/sh >>root/etc/passwd; ln -s /gone root/etc/NetworkManager
         tar -C root --format=pax -cf own.tar .
         mkdir -p odd/home/ana odd/etc/vzdump odd/$(printf 'd/%.0s' $(seq 130)); cd odd
@@ -94,8 +94,8 @@ fn a_file_that_no_container_can_have_is_adapted_and_listed_and_a_refusal_names_a
     let describe_script = "stat -c '%a %u %g' home/ana/tool | awk '{ print $1, $2 % 65536, $3 % 65536 }'
         getfacl -nc journal | awk -F: '$2 != X { print $1, $2 % 65536 }'; cat var/lib/palisade/set-aside/changes.txt";
     let import_and_describe = |number, archive| {
-        host.ok(host.make_from(number, archive));
-        host.in_volume(number, describe_script)
+        host.ok(host.make_from_image_request(number, archive));
+        host.run_in_volume(number, describe_script)
     };
     let from_own_tar = import_and_describe(1, "own.tar");
     assert!(
@@ -127,7 +127,7 @@ fn a_file_that_no_container_can_have_is_adapted_and_listed_and_a_refusal_names_a
         "'../out' of the image",
         "'first/below' of the image",
     ] {
-        host.refuses(host.make_from(3, "bad.tar"), ProblemCode::Invalid, cause);
+        host.refuses(host.make_from_image_request(3, "bad.tar"), ProblemCode::Invalid, cause);
     }
 }
 
@@ -135,19 +135,19 @@ fn a_file_that_no_container_can_have_is_adapted_and_listed_and_a_refusal_names_a
 fn an_image_keeps_its_own_units_and_does_not_wait_for_dhcp() {
     require_root!();
     let host = Host::new(StoreKind::Btrfs);
-    host.prepare(SMALL_ROOT);
-    host.prepare(
+    host.run_in_scratch(SMALL_ROOT);
+    host.run_in_scratch(
         "cd root; mkdir -p lib/systemd etc/systemd/system etc/systemd/network
         touch lib/systemd/systemd lib/systemd/systemd-networkd; echo mine >etc/systemd/system/tmp.mount
         printf '[Match]\\nName=eth0\\n[Network]\\nDHCP=true\\n' >etc/systemd/network/eth0.network",
     );
-    host.ok(host.make_from(1, "root"));
-    let units = host.in_volume(
+    host.ok(host.make_from_image_request(1, "root"));
+    let units = host.run_in_volume(
         1,
         "cat etc/systemd/system/tmp.mount; readlink etc/*/*/dev-mqueue.mount",
     );
     assert_eq!(units, "mine\n/dev/null\n");
-    let first = host.in_volume(1, "set -- etc/systemd/network/*.network; cat $1");
+    let first = host.run_in_volume(1, "set -- etc/systemd/network/*.network; cat $1");
     assert!(
         first.contains("KeepConfiguration=yes") && !first.contains("DHCP="),
         "{first}"
@@ -158,11 +158,11 @@ fn an_image_keeps_its_own_units_and_does_not_wait_for_dhcp() {
 fn a_damaged_archive_or_another_kind_of_file_is_refused_and_leaves_nothing() {
     require_root!();
     let host = Host::new(StoreKind::Btrfs);
-    host.prepare(SMALL_ROOT);
-    host.prepare(
+    host.run_in_scratch(SMALL_ROOT);
+    host.run_in_scratch(
         "tar -C root -cf tar sbin numbers etc; gzip <tar >gzip; xz <tar >xz; tar -C root -cf etc.tar etc",
     );
-    let read = |name| fs::read(host.path(name)).unwrap();
+    let read = |name| fs::read(host.scratch_path(name)).unwrap();
     let tar = read("tar");
     let gzip = read("gzip");
     let xz = read("xz");
@@ -202,12 +202,12 @@ fn a_damaged_archive_or_another_kind_of_file_is_refused_and_leaves_nothing() {
         (b"QFI\xfb".to_vec(), "store qcow2"),
         ([&[0; 0x8001][..], b"CD001"].concat(), "an ISO image"),
     ];
-    host.prepare(": >bad");
+    host.run_in_scratch(": >bad");
     for (bytes, expected) in cases {
-        fs::write(host.path("bad"), bytes).unwrap();
-        host.refuses(host.make_from(1, "bad"), ProblemCode::Invalid, expected);
+        fs::write(host.scratch_path("bad"), bytes).unwrap();
+        host.refuses(host.make_from_image_request(1, "bad"), ProblemCode::Invalid, expected);
     }
-    assert_eq!(host.in_pool("drafts volumes points incoming"), [""; 0]);
+    assert_eq!(host.pool_entries("drafts volumes points incoming"), [""; 0]);
     assert_eq!(
         host.beside_service("find cache temporary-drafts -type f"),
         ""
@@ -218,9 +218,9 @@ fn a_damaged_archive_or_another_kind_of_file_is_refused_and_leaves_nothing() {
 fn a_tag_chooses_the_image_of_a_layout_an_archive_or_a_registry() {
     require_root!();
     let host = Host::new(StoreKind::Btrfs);
-    host.prepare(SMALL_ROOT);
-    host.prepare(TAGGED_LAYOUT);
-    host.prepare(
+    host.run_in_scratch(SMALL_ROOT);
+    host.run_in_scratch(TAGGED_LAYOUT);
+    host.run_in_scratch(
         "tar -C oci --owner=70000 -czf oci.tgz .
         skopeo copy -q oci:oci:2 docker-archive:docker.tar:acme/pbx:2; xz <docker.tar >docker.txz; chmod a+r docker.*
         mkdir altered; tar -C altered -xf docker.tar; sed -i s/8999/0000/ altered/*.tar",
@@ -234,24 +234,24 @@ fn a_tag_chooses_the_image_of_a_layout_an_archive_or_a_registry() {
         ("new.tar:pbx", 1),
     ];
     for (number, (form, version)) in (1..).zip(forms) {
-        host.ok(host.make_from(number, form));
+        host.ok(host.make_from_image_request(number, form));
         assert_eq!(
-            host.in_volume(number, "cat version; find .. -maxdepth 1 -name scratch"),
+            host.run_in_volume(number, "cat version; find .. -maxdepth 1 -name scratch"),
             format!("{version}\n")
         );
     }
     host.refuses(
-        host.make_from(9, "oci"),
+        host.make_from_image_request(9, "oci"),
         ProblemCode::Invalid,
         "PATH:1. The tags are 1, 2",
     );
     host.refuses(
-        host.make_from(9, "docker.tar:3"),
+        host.make_from_image_request(9, "docker.tar:3"),
         ProblemCode::Invalid,
         "The tags are docker.io/acme/pbx:2",
     );
     host.refuses(
-        host.make_from(9, "altered"),
+        host.make_from_image_request(9, "altered"),
         ProblemCode::Invalid,
         "does not match its digest",
     );
@@ -264,18 +264,18 @@ fn a_tag_chooses_the_image_of_a_layout_an_archive_or_a_registry() {
             answer_as_registry(client, &layout);
         }
     });
-    host.prepare(
+    host.run_in_scratch(
         "printf '[[registry]]\\nlocation = \"127.0.0.1:5000\"\\ninsecure = true\\n' >registries.conf",
     );
     host.beside_service(&format!(
         "mount --bind {} /etc/containers/registries.conf",
-        host.path("registries.conf")
+        host.scratch_path("registries.conf")
     ));
     let pull =
         |number, name: &str| make_with_key(number, Contents::Image(format!("docker://{name}")));
     host.ok(pull(6, "127.0.0.1:5000/pbx:2"));
     assert_eq!(
-        host.in_volume(6, "cat version; find .. -maxdepth 1 -name scratch"),
+        host.run_in_volume(6, "cat version; find .. -maxdepth 1 -name scratch"),
         "2\n"
     );
     host.refuses(
@@ -314,8 +314,8 @@ fn write_new_docker_form(host: &Host) {
         .map(|blob| path(blob["digest"].as_str().unwrap()));
     let docker_manifest =
         json!([{"Config": config, "RepoTags": ["pbx:latest"], "Layers": [layer]}]);
-    fs::write(host.path("manifest.json"), docker_manifest.to_string()).unwrap();
-    host.prepare("tar -cf new.tar manifest.json -C oci .");
+    fs::write(host.scratch_path("manifest.json"), docker_manifest.to_string()).unwrap();
+    host.run_in_scratch("tar -cf new.tar manifest.json -C oci .");
 }
 
 /// Answers one request for the registry's version, for a manifest or for a blob.
@@ -362,7 +362,7 @@ fn the_user_of_an_image_has_its_groups_home_capabilities_and_acls() {
     require_root!();
     let host = Host::new(StoreKind::Btrfs);
     // The first byte of these two capabilities is a newline, which also ends a PAX record.
-    host.prepare(
+    host.run_in_scratch(
         "mkdir -p root/etc root/out root/opt; chmod 777 root/out; cp /bin/busybox root/opt/cat
         setcap cap_dac_override,cap_fowner+ep root/opt/cat; setfattr -n trusted.host -v 1 root/opt/cat
         echo pbx:x:70:70::/srv:/bin/sh >root/etc/passwd; echo voice:x:600:other,pbx >root/etc/group
@@ -375,12 +375,12 @@ fn the_user_of_an_image_has_its_groups_home_capabilities_and_acls() {
         "echo $(id -G) $HOME $(cat /secret) $(/opt/cat /proc/self/status | busybox grep CapEff) >/out/seen
         exec sleep 1000";
     let layout = Layout::of_busybox(json!({"User": "pbx", "Cmd": ["/bin/sh", "-c", script]}));
-    let read = |name| fs::read(host.path(name)).unwrap();
+    let read = |name| fs::read(host.scratch_path(name)).unwrap();
     host.ok(make_image(
         1,
         &layout
-            .and(read("layer.tar"))
-            .and(read("acl.tar"))
+            .with_layer(read("layer.tar"))
+            .with_layer(read("acl.tar"))
             .write(&host.scratch.0),
     ));
     host.start(1);
@@ -388,7 +388,7 @@ fn the_user_of_an_image_has_its_groups_home_capabilities_and_acls() {
         host.read(1, "out/seen"),
         "70 600 /srv readable CapEff: 000000000000000a\n"
     );
-    let attributes = host.in_volume(1, "getcap -n opt/cat; getfattr -m trusted opt/cat");
+    let attributes = host.run_in_volume(1, "getcap -n opt/cat; getfattr -m trusted opt/cat");
     assert_eq!(
         attributes,
         "opt/cat cap_dac_override,cap_fowner=ep [rootid=1879048192]\n"

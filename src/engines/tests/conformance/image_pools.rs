@@ -18,15 +18,15 @@ const RICH_ROOT: &str = "cd root; ln numbers twin; ln -s /etc/passwd link; mkfif
     setfattr -n system.posix_acl_access numbers \
         -v 0x0200000001000700ffffffff020004004800000004000500ffffffff10000500ffffffff20000500ffffffff";
 
-fn export() -> SessionRequest {
+fn export_request() -> SessionRequest {
     SessionRequest::ExportImage(image_id(IMAGE), POOL.to_owned())
 }
 
-fn import(number: u8) -> SessionRequest {
+fn import_request(number: u8) -> SessionRequest {
     SessionRequest::ImportImage(image_id(number), POOL.to_owned())
 }
 
-fn make_added(number: u8) -> EngineRequest {
+fn make_from_added_image(number: u8) -> EngineRequest {
     make_with_key(number, Contents::Added(image_id(IMAGE)))
 }
 
@@ -44,36 +44,36 @@ fn an_added_image_travels_between_stores_and_its_servers_outlive_it() {
     require_root!();
     let btrfs = Host::new(StoreKind::Btrfs);
     let zfs = Host::new(StoreKind::Zfs);
-    btrfs.prepare(SMALL_ROOT);
-    btrfs.prepare(RICH_ROOT);
+    btrfs.run_in_scratch(SMALL_ROOT);
+    btrfs.run_in_scratch(RICH_ROOT);
     let bytes = btrfs
-        .prepare("cd root; cat numbers holes sbin/* etc/* | wc -c")
+        .run_in_scratch("cd root; cat numbers holes sbin/* etc/* | wc -c")
         .trim()
         .parse()
         .unwrap();
     assert_eq!(
-        btrfs.ok(add_image(IMAGE, btrfs.path("root"))),
+        btrfs.ok(add_image(IMAGE, btrfs.scratch_path("root"))),
         EngineResponse::Bytes(bytes)
     );
     assert_eq!(
-        btrfs.ok(add_image(IMAGE, btrfs.path("gone"))),
+        btrfs.ok(add_image(IMAGE, btrfs.scratch_path("gone"))),
         EngineResponse::Bytes(bytes)
     );
-    assert_eq!(btrfs.in_pool("drafts volumes points").len(), 1);
+    assert_eq!(btrfs.pool_entries("drafts volumes points").len(), 1);
     let without_credentials = make(epoch_token(1), Contents::Added(image_id(IMAGE)), None);
     btrfs.refuses(
         without_credentials,
         ProblemCode::Invalid,
         "needs a root password or an SSH key",
     );
-    btrfs.ok(make_added(1));
+    btrfs.ok(make_from_added_image(1));
     btrfs.refuses(
-        add_image(1, btrfs.path("root")),
+        add_image(1, btrfs.scratch_path("root")),
         ProblemCode::Invalid,
         "has a volume with the id",
     );
-    let facts = btrfs.in_volume(1, DESCRIBE_FILES);
-    let attributes = btrfs.in_volume(1, ATTRIBUTES);
+    let facts = btrfs.run_in_volume(1, DESCRIBE_FILES);
+    let attributes = btrfs.run_in_volume(1, ATTRIBUTES);
     assert!(
         facts.starts_with("numbers 1879048262:1879048263 4755 2 "),
         "{facts}"
@@ -83,34 +83,34 @@ fn an_added_image_travels_between_stores_and_its_servers_outlive_it() {
         "{attributes}"
     );
 
-    let stream = btrfs.session(export(), &[]).bytes();
+    let stream = btrfs.run_session(export_request(), &[]).bytes();
     zfs.refuses(
-        make_added(1),
+        make_from_added_image(1),
         ProblemCode::Missing,
         "does not have the image",
     );
-    zfs.refuses_session(export(), ProblemCode::Missing, "does not have the image");
+    zfs.refuses_session(export_request(), ProblemCode::Missing, "does not have the image");
     std::thread::scope(|scope| {
-        scope.spawn(|| zfs.session(import(IMAGE), &stream).bytes());
-        zfs.session(import(IMAGE), &stream).bytes();
+        scope.spawn(|| zfs.run_session(import_request(IMAGE), &stream).bytes());
+        zfs.run_session(import_request(IMAGE), &stream).bytes();
     });
-    zfs.ok(make_added(1));
+    zfs.ok(make_from_added_image(1));
     let origins = zfs.run("zfs list -H -o origin");
     assert!(
         origins.contains(&format!("@{}", image_id(IMAGE))),
         "{origins}"
     );
 
-    btrfs.session(import(201), &stream).bytes();
+    btrfs.run_session(import_request(201), &stream).bytes();
     btrfs
-        .session(import(202), &zfs.session(export(), &[]).bytes())
+        .run_session(import_request(202), &zfs.run_session(export_request(), &[]).bytes())
         .bytes();
     btrfs.ok(make_with_key(2, Contents::Added(image_id(201))));
     btrfs.ok(make_with_key(3, Contents::Added(image_id(202))));
     assert_eq!(
         (
-            btrfs.in_volume(2, ATTRIBUTES),
-            btrfs.in_volume(3, DESCRIBE_FILES)
+            btrfs.run_in_volume(2, ATTRIBUTES),
+            btrfs.run_in_volume(3, DESCRIBE_FILES)
         ),
         (attributes, facts.clone())
     );
@@ -118,11 +118,11 @@ fn an_added_image_travels_between_stores_and_its_servers_outlive_it() {
     for host in [&btrfs, &zfs] {
         host.ok(drop_image());
         host.refuses(
-            make_added(4),
+            make_from_added_image(4),
             ProblemCode::Missing,
             "does not have the image",
         );
-        assert_eq!(host.in_volume(1, DESCRIBE_FILES), facts);
+        assert_eq!(host.run_in_volume(1, DESCRIBE_FILES), facts);
     }
     zfs.ok(EngineRequest::Snapshot(epoch_token(1), point(9)));
     zfs.ok(EngineRequest::Wipe(epoch_token(1)));
@@ -134,7 +134,7 @@ fn an_added_image_travels_between_stores_and_its_servers_outlive_it() {
         },
         None,
     ));
-    assert_eq!(zfs.in_volume(2, DESCRIBE_FILES), facts);
+    assert_eq!(zfs.run_in_volume(2, DESCRIBE_FILES), facts);
     zfs.ok(EngineRequest::DropSnapshot {
         server: server(1),
         pool: POOL.to_owned(),
@@ -151,9 +151,9 @@ fn an_added_image_travels_between_stores_and_its_servers_outlive_it() {
 fn an_import_that_is_damaged_cut_or_killed_leaves_nothing() {
     require_root!();
     let mut host = Host::new(StoreKind::Btrfs);
-    host.prepare(SMALL_ROOT);
-    host.ok(add_image(IMAGE, host.path("root")));
-    let stream = host.session(export(), &[]).bytes();
+    host.run_in_scratch(SMALL_ROOT);
+    host.ok(add_image(IMAGE, host.scratch_path("root")));
+    let stream = host.run_session(export_request(), &[]).bytes();
     let text = String::from_utf8_lossy(&stream).into_owned();
     let (preamble, archive) = stream.split_at(text.find("}\n").unwrap() + 2);
     let injecting = String::from_utf8_lossy(preamble).replace("[]", r#"["A=1\nlxc.idmap ="]"#);
@@ -166,14 +166,14 @@ fn an_import_that_is_damaged_cut_or_killed_leaves_nothing() {
         ),
     ];
     for (bytes, expected) in cases {
-        host.session(import(201), &bytes)
+        host.run_session(import_request(201), &bytes)
             .assert_failed(ProblemCode::Invalid, expected);
     }
     let begin = |host: &Host| {
-        let session = host.open(import(201)).unwrap();
+        let session = host.open_session(import_request(201)).unwrap();
         session.send(Frame::Data(stream.clone()));
         wait_until("the import has a draft", || {
-            !host.in_pool("drafts").is_empty()
+            !host.pool_entries("drafts").is_empty()
         });
         session
     };
@@ -184,45 +184,45 @@ fn an_import_that_is_damaged_cut_or_killed_leaves_nothing() {
     let _session = begin(&host);
     host.kill_service();
     host.start_engine_service(&[]);
-    assert_eq!(host.in_pool("drafts volumes incoming points").len(), 1);
+    assert_eq!(host.pool_entries("drafts volumes incoming points").len(), 1);
 }
 
 #[test]
 fn a_path_is_unpacked_again_only_after_a_change_and_old_entries_are_evicted() {
     require_root!();
     let mut host = Host::new(StoreKind::Btrfs);
-    host.prepare(SMALL_ROOT);
-    host.ok(host.make_from(1, "root"));
-    host.in_volume(1, "echo changed >sbin/init");
-    let first_points = host.in_pool("points");
-    host.ok(host.make_from(2, "root"));
+    host.run_in_scratch(SMALL_ROOT);
+    host.ok(host.make_from_image_request(1, "root"));
+    host.run_in_volume(1, "echo changed >sbin/init");
+    let first_points = host.pool_entries("points");
+    host.ok(host.make_from_image_request(2, "root"));
     assert_eq!(
         (
-            host.in_pool("points"),
-            host.in_volume(2, "cat sbin/init").as_str()
+            host.pool_entries("points"),
+            host.run_in_volume(2, "cat sbin/init").as_str()
         ),
         (first_points.clone(), "init\n")
     );
     for number in 3..=10 {
         // Neither the size nor the time of the file shows the change.
-        host.prepare(&format!(
+        host.run_in_scratch(&format!(
             "echo {number:04} >root/sbin/init; touch -d @0 root/sbin/init"
         ));
-        host.ok(host.make_from(number, "root"));
+        host.ok(host.make_from_image_request(number, "root"));
         assert_eq!(
-            host.in_volume(number, "cat sbin/init"),
+            host.run_in_volume(number, "cat sbin/init"),
             format!("{number:04}\n")
         );
     }
-    let points = host.in_pool("points");
+    let points = host.pool_entries("points");
     assert!(
         points.len() == 8 && !points.contains(&first_points[0]),
         "{points:?}"
     );
     host.beside_service("touch -d '15 days ago' $(ls -d cache/unpacked/main/* | tail -n 7)");
     host.start_engine_service(&[]);
-    assert_eq!(host.in_pool("points").len(), 1);
-    assert_eq!(host.in_volume(2, "cat sbin/init"), "init\n");
+    assert_eq!(host.pool_entries("points").len(), 1);
+    assert_eq!(host.run_in_volume(2, "cat sbin/init"), "init\n");
 }
 
 #[test]
@@ -244,10 +244,10 @@ fn the_cache_gives_way_to_a_new_image_and_one_larger_than_the_pool_leaves_it_fre
     };
     let before = free();
     let make_of_size = |number, bytes: u64| {
-        host.prepare(&format!(
+        host.run_in_scratch(&format!(
             "{SMALL_ROOT}; truncate -s {bytes} root/zeros; tar -C root -cf root.tar ."
         ));
-        let mut request = host.make_from(number, "root.tar");
+        let mut request = host.make_from_image_request(number, "root.tar");
         if let EngineRequest::MakeVolume { pool, .. } = &mut request {
             "small".clone_into(pool);
         }
@@ -262,6 +262,6 @@ fn the_cache_gives_way_to_a_new_image_and_one_larger_than_the_pool_leaves_it_fre
         ProblemCode::NoSpace,
         "does not fit into the pool",
     );
-    assert_eq!(host.in_pool("drafts volumes points incoming"), [""; 0]);
+    assert_eq!(host.pool_entries("drafts volumes points incoming"), [""; 0]);
     assert!(free() > before / 4 * 3, "{} of {before}", free());
 }

@@ -15,11 +15,11 @@ use crate::host::{
 };
 use crate::layout::{Layer, Layout, blob_path};
 
-fn sleeper() -> Layout {
+fn sleeping_image() -> Layout {
     Layout::of_busybox(json!({"Cmd": ["sleep", "1000"]}))
 }
 
-fn hash(password: &str, salt: &str) -> String {
+fn password_hash(password: &str, salt: &str) -> String {
     output_of(Command::new("openssl").args(["passwd", "-6", "-salt", salt, password]))
         .trim()
         .to_owned()
@@ -31,12 +31,12 @@ fn a_server_from_an_oci_image_needs_a_new_root_password() {
     let host = Host::new(StoreKind::Btrfs);
     let shadow = format!(
         "daemon:*:1::::::\nroot:{}:1:2:3:4:::\n",
-        hash("changeme", "salt")
+        password_hash("changeme", "salt")
     );
     let users = Layer::default()
         .file("etc/passwd", "root::0:0::/root:/bin/sh\n")
         .file("etc/shadow", shadow);
-    let contents = image(&sleeper().and(users.plain()).write(&host.scratch.0));
+    let contents = image(&sleeping_image().with_layer(users.into_tar()).write(&host.scratch.0));
     let make_with_password = |password| make(epoch_token(1), contents.clone(), password);
     host.refuses(
         make_with_password(None),
@@ -72,7 +72,7 @@ fn a_server_from_an_oci_image_needs_a_new_root_password() {
         .rsplit_once('$')
         .unwrap()
         .0;
-    assert_eq!(stored, hash("it's $ecret: ä", salt));
+    assert_eq!(stored, password_hash("it's $ecret: ä", salt));
     assert_eq!(rest, "1:2:3:4:::\ndaemon:*:1::::::\n");
     assert_eq!(host.read(1, "etc/passwd"), "root:x:0:0::/root:/bin/sh\n");
 }
@@ -98,20 +98,20 @@ fn layers_are_applied_in_order_and_the_configuration_travels_in_snapshots() {
         .file("d/absent/.wh.nothing", "")
         .file("d/opaque/sub/new", "")
         .file("d/opaque/.wh..wh..opq", "")
-        .with(EntryType::Directory, "d/now-a-folder/", "")
-        .with(EntryType::Link, "d/twin", "d/kept")
-        .with(EntryType::Block, "d/disk", "")
-        .with(EntryType::Fifo, "d/pipe", "")
-        .owned(70, 0o4750, EntryType::Regular, "d/owned", b"")
-        .owned(70, 0o755, EntryType::Directory, "srv", b"")
+        .with_entry(EntryType::Directory, "d/now-a-folder/", "")
+        .with_entry(EntryType::Link, "d/twin", "d/kept")
+        .with_entry(EntryType::Block, "d/disk", "")
+        .with_entry(EntryType::Fifo, "d/pipe", "")
+        .with_owned_entry(70, 0o4750, EntryType::Regular, "d/owned", b"")
+        .with_owned_entry(70, 0o755, EntryType::Directory, "srv", b"")
         .file("etc/passwd", "pbx:x:70:71::/srv:/bin/sh\n");
     let config = json!({
         "Entrypoint": ["sh", "-c"], "User": "pbx", "WorkingDir": "/srv", "Env": ["GREETING=a \"b\" # c"],
         "Cmd": ["echo \"$GREETING\" $(id -u):$(id -g) $(pwd) >seen; exec sleep 1000"],
     });
     let path = Layout::of_busybox(config)
-        .and(lower.gzip())
-        .and(upper.zstd())
+        .with_layer(lower.gzip())
+        .with_layer(upper.zstd())
         .write(&host.scratch.0);
     let mut reports = Vec::new();
     block_on(
@@ -153,30 +153,30 @@ fn no_path_and_no_link_of_an_image_leads_out_of_it() {
     fs::create_dir(&outside).unwrap();
     fs::write(outside.join("file"), "the host's\n").unwrap();
     let out = outside.to_str().unwrap();
-    let linked = || Layer::default().with(EntryType::Symlink, "out", out);
+    let linked = || Layer::default().with_entry(EntryType::Symlink, "out", out);
     let refused = [
         Layer::default().file("../../escaped", ""),
         Layer::default().file("a/.wh...", ""),
-        Layer::default().with(EntryType::Link, "twin", format!("{out}/file")),
-        Layer::default().with(EntryType::Link, "twin", "../launch.json"),
-        Layer::default().owned(65_536, 0o644, EntryType::Regular, "owner", b""),
+        Layer::default().with_entry(EntryType::Link, "twin", format!("{out}/file")),
+        Layer::default().with_entry(EntryType::Link, "twin", "../launch.json"),
+        Layer::default().with_owned_entry(65_536, 0o644, EntryType::Regular, "owner", b""),
         linked().file("out/file", "the image's\n"),
-        linked().with(EntryType::Link, "twin", "out/file"),
+        linked().with_entry(EntryType::Link, "twin", "out/file"),
     ];
     for layer in refused {
-        let path = sleeper().and(layer.plain()).write(&host.scratch.0);
+        let path = sleeping_image().with_layer(layer.into_tar()).write(&host.scratch.0);
         host.refuses(make_image(1, &path), ProblemCode::Invalid, "cannot unpack");
     }
     let confined = linked()
         .file("out/.wh.file", "")
-        .with(EntryType::Symlink, "up", "../../../..")
+        .with_entry(EntryType::Symlink, "up", "../../../..")
         .file("up/top", "inside\n")
-        .with(EntryType::Symlink, "over", format!("{out}/file"))
+        .with_entry(EntryType::Symlink, "over", format!("{out}/file"))
         .file("over", "inside\n")
-        .with(EntryType::Symlink, "etc/shadow", format!("{out}/file"));
+        .with_entry(EntryType::Symlink, "etc/shadow", format!("{out}/file"));
     host.ok(make_image(
         1,
-        &sleeper().and(confined.plain()).write(&host.scratch.0),
+        &sleeping_image().with_layer(confined.into_tar()).write(&host.scratch.0),
     ));
     host.start(1);
     assert_eq!(
@@ -224,23 +224,23 @@ fn a_bad_image_is_refused_with_the_reason() {
     refuses(
         Layout {
             architecture: "mips",
-            ..sleeper()
+            ..sleeping_image()
         },
         "'linux/mips'",
     );
-    refuses(sleeper().and(vec![7; 2_000]), "not a tar archive");
+    refuses(sleeping_image().with_layer(vec![7; 2_000]), "not a tar archive");
     let long_name = Layer::default()
-        .with(EntryType::GNULongName, "name", vec![b'a'; 2 << 20])
+        .with_entry(EntryType::GNULongName, "name", vec![b'a'; 2 << 20])
         .file("a", "");
     refuses(
-        sleeper().and(long_name.zstd()),
+        sleeping_image().with_layer(long_name.zstd()),
         "more than 1 MiB of headers",
     );
 
-    let layer = Layer::default().file("note", "right").plain();
-    let path = sleeper().and(layer.clone()).write(&host.scratch.0);
+    let layer = Layer::default().file("note", "right").into_tar();
+    let path = sleeping_image().with_layer(layer.clone()).write(&host.scratch.0);
     let blob = blob_path(&path, &layer);
-    fs::write(&blob, Layer::default().file("note", "wrong").plain()).unwrap();
+    fs::write(&blob, Layer::default().file("note", "wrong").into_tar()).unwrap();
     host.refuses(
         make_image(1, &path),
         ProblemCode::Invalid,

@@ -13,11 +13,11 @@ use log_format::event::{
 
 use crate::host::{Host, epoch_token, output_of, require_root, server, wait_until};
 use crate::liveness::liveness;
-use crate::ports::{filtered_under, in_guest, in_mode, reboot, reconfigure};
+use crate::ports::{isolate_and_read_filtered, in_guest, definition_with_filter_mode, reboot, reconfigure};
 
 /// How long one attempt waits. A packet that must arrive gets many attempts.
 const ATTEMPT_TIMEOUT: Duration = Duration::from_millis(60);
-const REBOOTS: &str =
+const REBOOTING_INIT: &str =
     "trap 'busybox reboot -f -n' TERM; echo >>/boots; while :; do sleep 999 & wait; done";
 /// The last parts of addresses, after one of [`NETWORKS`].
 const SERVER: u8 = 1;
@@ -28,7 +28,7 @@ const NETWORKS: [&str; 2] = ["10.9.0.", "fd09::"];
 /// A port of SIP that only this server has.
 const OWN_SIP: u16 = 15_060;
 /// The first bytes of RTP, RTCP, STUN, ZRTP, DTLS, T.38 and SIP.
-const CALLS: [&[u8]; 7] = [
+const CALL_PACKET_STARTS: [&[u8]; 7] = [
     b"\x80\x00\x00\x01",
     b"\x81\xc8\x00\x0c",
     b"\x00\x01\x00\x00\x21\x12\xa4\x42",
@@ -102,14 +102,14 @@ impl<'a> Visitor<'a> {
     }
 
     #[track_caller]
-    fn reaches_tcp(self, port: u16) {
+    fn wait_until_reaches_tcp(self, port: u16) {
         wait_until(&format!("{} reaches TCP {port}", self.address), || {
             self.connects(port)
         });
     }
 
     #[track_caller]
-    fn reaches_udp(self, port: u16, data: &[u8]) {
+    fn wait_until_reaches_udp(self, port: u16, data: &[u8]) {
         wait_until(&format!("{} reaches UDP {port}", self.address), || {
             self.delivers(port, data)
         });
@@ -117,7 +117,7 @@ impl<'a> Visitor<'a> {
 
     /// Whether this address is recorded as a visitor that the server has served, or that its filter
     /// has refused.
-    fn is_noted(self, port: u16, is_udp: bool, is_refused: bool) -> bool {
+    fn is_recorded_as_visitor(self, port: u16, is_udp: bool, is_refused: bool) -> bool {
         let wanted = (self.address, port, is_udp, is_refused);
         let visits = visits(self.host).unwrap().visits;
         visits
@@ -179,7 +179,7 @@ fn with_rules(host: &Host, closes_others: bool) -> RunConfig {
         rule(Protocol::Tcp, 5_060, &[]),
         rule(Protocol::Tcp, 8_089, &["phones"]),
     ];
-    let mut definition = in_mode(host, SERVER, AddressFilter::On);
+    let mut definition = definition_with_filter_mode(host, SERVER, AddressFilter::On);
     definition.options.push(ServerOption::Ports(InboundPorts {
         rules,
         closes_others,
@@ -197,7 +197,7 @@ fn admit_phones(host: &Host, phones: Vec<IpAddr>) {
         sip_ports: Vec::new(),
         servers: vec![server],
     };
-    filtered_under(
+    isolate_and_read_filtered(
         host,
         &Isolation {
             inbound,
@@ -211,11 +211,11 @@ fn admit_phones(host: &Host, phones: Vec<IpAddr>) {
 fn a_closed_server_takes_calls_and_answers_and_its_named_visitors() {
     require_root!();
     let mut host = Host::new(StoreKind::Btrfs);
-    host.make_script(SERVER, REBOOTS, "KILL");
+    host.make_script(SERVER, REBOOTING_INIT, "KILL");
     assert_eq!(visits(&host), None);
     host.ok(EngineRequest::Start(
         epoch_token(SERVER),
-        in_mode(&host, SERVER, AddressFilter::On),
+        definition_with_filter_mode(&host, SERVER, AddressFilter::On),
     ));
     for number in [OFFICE, PHONE, STRANGER] {
         host.run(&format!("ip address add 10.9.0.{number}/24 dev br9"));
@@ -256,9 +256,9 @@ fn a_closed_server_takes_calls_and_answers_and_its_named_visitors() {
 
 fn an_open_server_notes_its_visitors(stranger: Visitor<'_>) {
     let host = stranger.host;
-    stranger.reaches_tcp(3_306);
-    stranger.reaches_tcp(5_060);
-    stranger.reaches_udp(162, b"hello");
+    stranger.wait_until_reaches_tcp(3_306);
+    stranger.wait_until_reaches_tcp(5_060);
+    stranger.wait_until_reaches_udp(162, b"hello");
     exchange(
         &stranger.socket(),
         &server_socket(host, 161),
@@ -279,7 +279,7 @@ fn an_open_server_notes_its_visitors(stranger: Visitor<'_>) {
         peer.local_addr().unwrap(),
         b"hello",
     );
-    for start in CALLS {
+    for start in CALL_PACKET_STARTS {
         server_socket(host, 4_000)
             .send_to(start, peer.local_addr().unwrap())
             .unwrap();
@@ -326,7 +326,7 @@ fn closing_cuts_nothing_that_is_under_way(host: &Host) {
 
     reconfigure(host, SERVER, with_rules(host, false));
     assert!(stranger.connect(22).is_none());
-    stranger.reaches_tcp(3_306);
+    stranger.wait_until_reaches_tcp(3_306);
     reconfigure(host, SERVER, with_rules(host, true));
     stream.unwrap().write_all(b"hello").unwrap();
     // An abandoned attempt may be ahead of this connection in the queue.
@@ -344,10 +344,10 @@ fn closing_cuts_nothing_that_is_under_way(host: &Host) {
 fn only_the_named_reach_a_port(host: &Host, network: &str) {
     let [office, phone, stranger] =
         [OFFICE, PHONE, STRANGER].map(|number| Visitor::new(host, network, number));
-    office.reaches_tcp(22);
-    office.reaches_udp(161, &[b'a'; 2_000]);
+    office.wait_until_reaches_tcp(22);
+    office.wait_until_reaches_udp(161, &[b'a'; 2_000]);
     assert!(
-        !office.is_noted(161, true, false),
+        !office.is_recorded_as_visitor(161, true, false),
         "the server has not answered"
     );
     exchange(
@@ -356,28 +356,28 @@ fn only_the_named_reach_a_port(host: &Host, network: &str) {
         SocketAddr::new(office.server, 161),
         b"hello",
     );
-    assert!(office.is_noted(161, true, false));
-    phone.reaches_tcp(8_089);
-    stranger.reaches_tcp(443);
-    stranger.reaches_tcp(444);
+    assert!(office.is_recorded_as_visitor(161, true, false));
+    phone.wait_until_reaches_tcp(8_089);
+    stranger.wait_until_reaches_tcp(443);
+    stranger.wait_until_reaches_tcp(444);
     assert!(!office.connects(8_089) && !phone.connects(22) && !office.connects(161));
     assert!(!stranger.connects(8_089) && !stranger.connects(3_306));
     assert!(!stranger.delivers(161, &[b'a'; 2_000]) && !stranger.delivers(10_000, b"hello"));
-    assert!(office.is_noted(22, false, false) && !office.is_noted(22, false, true));
-    assert!(stranger.is_noted(8_089, false, true) && stranger.is_noted(161, true, true));
+    assert!(office.is_recorded_as_visitor(22, false, false) && !office.is_recorded_as_visitor(22, false, true));
+    assert!(stranger.is_recorded_as_visitor(8_089, false, true) && stranger.is_recorded_as_visitor(161, true, true));
 }
 
 fn calls_and_answers_pass(stranger: Visitor<'_>) {
     let host = stranger.host;
     for port in [5_060, 5_061, 5_160, OWN_SIP] {
-        stranger.reaches_tcp(port);
-        stranger.reaches_udp(port, &[b'a'; 2_000]);
+        stranger.wait_until_reaches_tcp(port);
+        stranger.wait_until_reaches_udp(port, &[b'a'; 2_000]);
     }
-    for start in CALLS {
-        stranger.reaches_udp(4_000, start);
-        stranger.reaches_udp(40_000, start);
+    for start in CALL_PACKET_STARTS {
+        stranger.wait_until_reaches_udp(4_000, start);
+        stranger.wait_until_reaches_udp(40_000, start);
     }
-    assert!(!stranger.delivers(53, CALLS[0]) && !stranger.delivers(4_569, CALLS[0]));
+    assert!(!stranger.delivers(53, CALL_PACKET_STARTS[0]) && !stranger.delivers(4_569, CALL_PACKET_STARTS[0]));
     wait_until("a ping is answered", || {
         host.reaches(&stranger.server.to_string())
     });
@@ -395,7 +395,7 @@ fn calls_and_answers_pass(stranger: Visitor<'_>) {
         &server_socket(host, 4_569),
         &carrier,
         carrier.local_addr().unwrap(),
-        CALLS[0],
+        CALL_PACKET_STARTS[0],
     );
     assert!(
         !stranger.delivers(4_569, b"hello"),
@@ -406,7 +406,7 @@ fn calls_and_answers_pass(stranger: Visitor<'_>) {
         &server_socket(host, 0),
         &resolver,
         resolver.local_addr().unwrap(),
-        CALLS[0],
+        CALL_PACKET_STARTS[0],
     );
 }
 
@@ -447,13 +447,13 @@ for number in range(2000):
         address: [10, 9, 0, OFFICE].into(),
         ..stranger
     };
-    office.reaches_tcp(444);
-    assert!(office.is_noted(444, false, false));
+    office.wait_until_reaches_tcp(444);
+    assert!(office.is_recorded_as_visitor(444, false, false));
 }
 
 #[track_caller]
 fn assert_closed(stranger: Visitor<'_>) {
-    stranger.reaches_tcp(443);
+    stranger.wait_until_reaches_tcp(443);
     assert!(!stranger.connects(22));
 }
 
@@ -476,8 +476,8 @@ fn rules_that_fail_are_reported_and_cut_no_call(host: &Host) {
     );
     reboot(host);
     wait_for_gauge(true);
-    stranger.reaches_udp(5_060, b"hello");
-    stranger.reaches_tcp(22);
+    stranger.wait_until_reaches_udp(5_060, b"hello");
+    stranger.wait_until_reaches_tcp(22);
     assert_eq!(visits(host), None);
     assert!(
         host.run("nft list chains netdev").contains("hook ingress"),

@@ -8,21 +8,21 @@ use engine_protocol::{EngineRequest, Isolation, Reach, RunConfig};
 use log_format::event::{AddressFilter, Filtered, StoreKind};
 
 use crate::host::{Host, epoch_token, make_template, require_root, server, wait_until};
-use crate::ports::{filtered_under, in_guest, in_mode, reconfigure};
+use crate::ports::{isolate_and_read_filtered, in_guest, definition_with_filter_mode, reconfigure};
 
 /// The numbers of the machine that connects and of the machine that listens.
 type Ends = (u8, u8);
 
 /// How long one attempt waits. A packet that must arrive gets many attempts.
 const ATTEMPT_TIMEOUT: Duration = Duration::from_millis(100);
-const PEERS: u16 = 7_100;
-const CONSOLE: u16 = 8_443;
+const PEER_PORT: u16 = 7_100;
+const CONSOLE_PORT: u16 = 8_443;
 /// The number that stands for the host among the numbers of its servers.
 const HOST: u8 = 0;
 
 /// Server 1 is in 10.9.0.0/24 and fd09::/64, and server 2 in 10.8.0.0/24 and fd08::/64.
 fn definition(host: &Host, number: u8, mode: AddressFilter) -> RunConfig {
-    let text = serde_json::to_string(&in_mode(host, number, mode)).unwrap();
+    let text = serde_json::to_string(&definition_with_filter_mode(host, number, mode)).unwrap();
     let moved = text
         .replace("10.9.", "10.8.")
         .replace("fd09:", "fd08:")
@@ -30,7 +30,7 @@ fn definition(host: &Host, number: u8, mode: AddressFilter) -> RunConfig {
     serde_json::from_str(if number == 1 { &text } else { &moved }).unwrap()
 }
 
-fn at<T: Send>(host: &Host, machine: u8, work: impl FnOnce() -> T + Send) -> T {
+fn in_network_of<T: Send>(host: &Host, machine: u8, work: impl FnOnce() -> T + Send) -> T {
     if machine == HOST {
         host.as_user(work)
     } else {
@@ -39,7 +39,7 @@ fn at<T: Send>(host: &Host, machine: u8, work: impl FnOnce() -> T + Send) -> T {
 }
 
 fn socket(host: &Host, machine: u8, port: u16) -> UdpSocket {
-    let socket = at(host, machine, || UdpSocket::bind(("::", port)).unwrap());
+    let socket = in_network_of(host, machine, || UdpSocket::bind(("::", port)).unwrap());
     socket.set_read_timeout(Some(ATTEMPT_TIMEOUT)).unwrap();
     socket
 }
@@ -54,7 +54,7 @@ fn address(text: &str, port: u16) -> SocketAddr {
 }
 
 /// Whether a datagram that is too large for one frame arrives.
-fn carries(from: &UdpSocket, to: &UdpSocket, address: SocketAddr) -> bool {
+fn delivers_large_datagram(from: &UdpSocket, to: &UdpSocket, address: SocketAddr) -> bool {
     from.send_to(&[0; 2_000], address).unwrap();
     to.recv(&mut [0; 8]).is_ok()
 }
@@ -62,16 +62,16 @@ fn carries(from: &UdpSocket, to: &UdpSocket, address: SocketAddr) -> bool {
 /// Whether a server reaches an address by UDP, and by TCP. `to` listens there.
 fn reaches(host: &Host, ends: Ends, address: SocketAddr) -> [bool; 2] {
     let (from, to) = ends;
-    let _listener = at(host, to, || {
+    let _listener = in_network_of(host, to, || {
         TcpListener::bind(("::", address.port())).unwrap()
     });
     [
-        carries(
+        delivers_large_datagram(
             &socket(host, from, 0),
             &socket(host, to, address.port()),
             address,
         ),
-        at(host, from, || {
+        in_network_of(host, from, || {
             TcpStream::connect_timeout(&address, ATTEMPT_TIMEOUT).is_ok()
         }),
     ]
@@ -95,8 +95,8 @@ fn two_customers(reach: Option<Reach>) -> Isolation {
         unplugged: Vec::new(),
         inbound: Default::default(),
         hosts: vec!["10.9.0.254".parse().unwrap()],
-        peer_ports: vec![PEERS],
-        console_ports: vec![CONSOLE],
+        peer_ports: vec![PEER_PORT],
+        console_ports: vec![CONSOLE_PORT],
         private_networks: networks.map(|network| network.parse().unwrap()).to_vec(),
         servers: Vec::from_iter(reach),
     }
@@ -128,21 +128,21 @@ fn a_guest_reaches_no_port_of_the_cluster_and_only_answers_a_closed_network() {
     a_closed_network_is_only_answered(&host);
     let closed = |text: &str| Filtered::ClosedNetwork(text.parse().unwrap());
     let caught = [
-        Filtered::PeerPort(PEERS),
-        Filtered::ConsolePort(CONSOLE),
+        Filtered::PeerPort(PEER_PORT),
+        Filtered::ConsolePort(CONSOLE_PORT),
         closed("10.8.0.2"),
         closed("fd08::2"),
     ];
-    assert_eq!(filtered_under(&host, &isolation, 1), caught);
+    assert_eq!(isolate_and_read_filtered(&host, &isolation, 1), caught);
 
     reconfigure(&host, 1, definition(&host, 1, AddressFilter::Off));
-    assert_closed(&host, (1, HOST), address("10.9.0.254", CONSOLE));
+    assert_closed(&host, (1, HOST), address("10.9.0.254", CONSOLE_PORT));
     assert_closed(&host, (1, 2), address("10.8.0.2", 5_060));
     reconfigure(&host, 1, definition(&host, 1, AddressFilter::Observe));
-    assert_open(&host, (1, HOST), address("10.9.0.254", CONSOLE));
+    assert_open(&host, (1, HOST), address("10.9.0.254", CONSOLE_PORT));
     assert_open(&host, (1, 2), address("10.8.0.2", 5_060));
-    assert_closed(&host, (1, HOST), address("10.9.0.254", PEERS));
-    assert_eq!(filtered_under(&host, &isolation, 1), caught);
+    assert_closed(&host, (1, HOST), address("10.9.0.254", PEER_PORT));
+    assert_eq!(isolate_and_read_filtered(&host, &isolation, 1), caught);
 
     reconfigure(&host, 1, definition(&host, 1, AddressFilter::On));
     let networks = Some(vec!["10.8.0.0/24".parse().unwrap()]);
@@ -156,9 +156,9 @@ fn a_guest_reaches_no_port_of_the_cluster_and_only_answers_a_closed_network() {
         .private_networks
         .extend((1..9).map(|n| format!("100.{n}.0.0/24").parse::<ipnet::IpNet>().unwrap()));
     opened.peer_ports.extend(7_101..7_110);
-    assert_eq!(filtered_under(&host, &opened, 1), [caught[0], caught[3]]);
+    assert_eq!(isolate_and_read_filtered(&host, &opened, 1), [caught[0], caught[3]]);
     assert_open(&host, (1, 2), address("10.8.0.2", 5_061));
-    assert_open(&host, (1, HOST), address("10.9.0.254", CONSOLE));
+    assert_open(&host, (1, HOST), address("10.9.0.254", CONSOLE_PORT));
     assert_closed(&host, (1, 2), address("fd08::2", 5_061));
     assert_closed(&host, (1, HOST), address("192.0.2.7", 7_105));
 }
@@ -173,32 +173,32 @@ fn the_ports_of_the_host_are_closed(host: &Host) {
         &format!("fe80::7%{}", nic.trim()),
     ] {
         assert_open(host, (1, HOST), address(host_address, 5_060));
-        assert_closed(host, (1, HOST), address(host_address, PEERS));
-        assert_closed(host, (1, HOST), address(host_address, CONSOLE));
+        assert_closed(host, (1, HOST), address(host_address, PEER_PORT));
+        assert_closed(host, (1, HOST), address(host_address, CONSOLE_PORT));
     }
-    assert_open(host, (2, HOST), address("10.8.0.254", CONSOLE));
-    assert_closed(host, (2, HOST), address("10.8.0.254", PEERS));
+    assert_open(host, (2, HOST), address("10.8.0.254", CONSOLE_PORT));
+    assert_closed(host, (2, HOST), address("10.8.0.254", PEER_PORT));
 }
 
 fn a_closed_network_is_only_answered(host: &Host) {
     for (customer, caller) in [("10.9.0.1", "10.8.0.2"), ("fd09::1", "fd08::2")] {
         assert_closed(host, (1, 2), address(caller, 5_060));
         // A guest's own port may have the number of one of the hosts'.
-        assert_open(host, (2, 1), address(customer, PEERS));
+        assert_open(host, (2, 1), address(customer, PEER_PORT));
         let caller_socket = socket(host, 2, 6_000);
         let customer_socket = socket(host, 1, 5_060);
         wait_until("a question comes", || {
-            carries(&caller_socket, &customer_socket, address(customer, 5_060))
+            delivers_large_datagram(&caller_socket, &customer_socket, address(customer, 5_060))
         });
         wait_until("its answer comes", || {
-            carries(&customer_socket, &caller_socket, address(caller, 6_000))
+            delivers_large_datagram(&customer_socket, &caller_socket, address(caller, 6_000))
         });
         drop((caller_socket, customer_socket));
 
-        let listener = at(host, 1, || {
+        let listener = in_network_of(host, 1, || {
             TcpListener::bind(address(customer, 22)).unwrap()
         });
-        let mut stream = at(host, 2, || {
+        let mut stream = in_network_of(host, 2, || {
             TcpStream::connect(address(customer, 22)).unwrap()
         });
         listener.accept().unwrap().0.write_all(b"hello").unwrap();

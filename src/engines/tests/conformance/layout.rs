@@ -23,15 +23,15 @@ pub(crate) struct Layer(Vec<u8>);
 
 impl Layer {
     /// `data` is the target of a link.
-    pub(crate) fn with(self, kind: EntryType, path: &str, data: impl AsRef<[u8]>) -> Self {
-        self.owned(0, 0o755, kind, path, data.as_ref())
+    pub(crate) fn with_entry(self, kind: EntryType, path: &str, data: impl AsRef<[u8]>) -> Self {
+        self.with_owned_entry(0, 0o755, kind, path, data.as_ref())
     }
 
     pub(crate) fn file(self, path: &str, data: impl AsRef<[u8]>) -> Self {
-        self.with(EntryType::Regular, path, data)
+        self.with_entry(EntryType::Regular, path, data)
     }
 
-    pub(crate) fn owned(
+    pub(crate) fn with_owned_entry(
         mut self,
         id: u64,
         mode: u32,
@@ -58,18 +58,18 @@ impl Layer {
         self
     }
 
-    pub(crate) fn plain(self) -> Vec<u8> {
+    pub(crate) fn into_tar(self) -> Vec<u8> {
         [self.0, vec![0; 1024]].concat()
     }
 
     pub(crate) fn gzip(self) -> Vec<u8> {
         let mut encoder = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::fast());
-        encoder.write_all(&self.plain()).unwrap();
+        encoder.write_all(&self.into_tar()).unwrap();
         encoder.finish().unwrap()
     }
 
     pub(crate) fn zstd(self) -> Vec<u8> {
-        zstd::encode_all(self.plain().as_slice(), 1).unwrap()
+        zstd::encode_all(self.into_tar().as_slice(), 1).unwrap()
     }
 }
 
@@ -90,11 +90,11 @@ impl Layout {
     pub(crate) fn of_busybox(config: Value) -> Self {
         let program = Layer::default().file("bin/busybox", fs::read("/bin/busybox").unwrap());
         let link =
-            |layer: Layer, tool| layer.with(EntryType::Symlink, &format!("bin/{tool}"), "busybox");
-        Self::new(config).and(TOOLS.split(' ').fold(program, link).plain())
+            |layer: Layer, tool| layer.with_entry(EntryType::Symlink, &format!("bin/{tool}"), "busybox");
+        Self::new(config).with_layer(TOOLS.split(' ').fold(program, link).into_tar())
     }
 
-    pub(crate) fn and(mut self, layer: Vec<u8>) -> Self {
+    pub(crate) fn with_layer(mut self, layer: Vec<u8>) -> Self {
         self.layers.push(layer);
         self
     }

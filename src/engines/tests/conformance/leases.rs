@@ -18,12 +18,12 @@ use rustix::process::Signal;
 use rustix::time::{ClockId, clock_gettime};
 
 use crate::host::{Host, epoch_token, mac, output_of, require_root, running, server, wait_until};
-use crate::ports::{in_guest, in_mode, reboot, reconfigure};
+use crate::ports::{in_guest, definition_with_filter_mode, reboot, reconfigure};
 
 pub(crate) const HOUR: Duration = Duration::from_secs(3_600);
 pub(crate) const SOON: Duration = Duration::from_millis(500);
 /// Records each boot, reboots at `SIGTERM`, and exits cleanly at `SIGUSR1`.
-const GUEST: &str = "trap 'busybox reboot -f -n' TERM; trap 'echo stopped >/last; exit' USR1
+const GUEST_SCRIPT: &str = "trap 'busybox reboot -f -n' TERM; trap 'echo stopped >/last; exit' USR1
     echo >>/boots; while :; do sleep 999 & wait; done";
 const ADDRESS: &str = "10.9.0.1";
 
@@ -47,7 +47,7 @@ fn grant(length: Duration, renewed: &[u8]) -> LeaseGrant {
 }
 
 #[track_caller]
-fn send(host: &Host, grant: LeaseGrant) {
+fn send_grant(host: &Host, grant: LeaseGrant) {
     assert_eq!(
         host.ok(EngineRequest::LeaseFrom(grant)),
         EngineResponse::Leased { unplugs: true }
@@ -58,12 +58,12 @@ fn send(host: &Host, grant: LeaseGrant) {
 #[track_caller]
 pub(crate) fn renew(host: &Host, length: Duration, servers: &[u8]) -> Duration {
     let grant = grant(length, servers);
-    send(host, grant.clone());
+    send_grant(host, grant.clone());
     Duration::from_millis(grant.until_millis)
 }
 
 fn revoke(host: &Host, number: u8) {
-    send(
+    send_grant(
         host,
         LeaseGrant {
             revoked: vec![server(number)],
@@ -103,14 +103,14 @@ pub(crate) fn leave_leases_to_the_watchdog(host: &mut Host, number: u8) {
 fn host_with(servers: &[u8]) -> Host {
     let host = Host::new(StoreKind::Btrfs);
     for number in servers.iter() {
-        host.make_script(*number, GUEST, "USR1");
+        host.make_script(*number, GUEST_SCRIPT, "USR1");
     }
     host
 }
 
 /// Whether a broadcast passes from server 1 to the host, and from the host to that server. It needs
 /// no ARP, so each direction is tested alone.
-fn passes(host: &Host, broadcast: &str) -> [bool; 2] {
+fn broadcast_passes(host: &Host, broadcast: &str) -> [bool; 2] {
     let bind = || UdpSocket::bind("0.0.0.0:0").unwrap();
     let outside = host.as_user(bind);
     // With the same port, each socket would receive its own broadcast.
@@ -135,19 +135,19 @@ fn passes(host: &Host, broadcast: &str) -> [bool; 2] {
 
 #[track_caller]
 fn assert_plugged(host: &Host) {
-    wait_until("frames pass", || passes(host, "10.9.0.255") == [true; 2]);
+    wait_until("frames pass", || broadcast_passes(host, "10.9.0.255") == [true; 2]);
 }
 
 #[track_caller]
 fn assert_unplugged(host: &Host) {
-    assert_eq!(passes(host, "10.9.0.255"), [false; 2]);
+    assert_eq!(broadcast_passes(host, "10.9.0.255"), [false; 2]);
 }
 
 fn port(host: &Host) -> String {
     host.process(1, "ports/0.port")
 }
 
-fn classifiers(host: &Host) -> usize {
+fn classifier_count(host: &Host) -> usize {
     let filters_on = |side: &str| host.run(&format!("tc filter show dev {} {side}", port(host)));
     ["ingress", "egress"]
         .into_iter()
@@ -159,11 +159,11 @@ fn classifiers(host: &Host) -> usize {
 fn a_port_goes_dead_without_the_service_and_a_renewal_brings_the_same_guest_back() {
     require_root!();
     let mut host = host_with(&[1, 2]);
-    let mut definition = in_mode(&host, 1, AddressFilter::On);
+    let mut definition = definition_with_filter_mode(&host, 1, AddressFilter::On);
     definition.options.push(ServerOption::Bandwidth(100));
     host.ok(EngineRequest::Start(epoch_token(1), definition.clone()));
     host.start(2);
-    assert_eq!(classifiers(&host), 0);
+    assert_eq!(classifier_count(&host), 0);
     let init = host.init(1);
     renew(&host, HOUR, &[1, 2]);
     assert_plugged(&host);
@@ -253,10 +253,10 @@ fn every_new_port_has_the_deadline_even_after_a_reboot_without_the_service() {
         ..first
     });
     reconfigure(&host, 1, definition);
-    assert_eq!(passes(&host, "10.8.0.255"), [false; 2]);
+    assert_eq!(broadcast_passes(&host, "10.8.0.255"), [false; 2]);
     renew(&host, HOUR, &[1]);
     wait_until("the new card works", || {
-        passes(&host, "10.8.0.255") == [true; 2]
+        broadcast_passes(&host, "10.8.0.255") == [true; 2]
     });
 
     // A new service also removes the classifiers of an earlier one.
@@ -264,9 +264,9 @@ fn every_new_port_has_the_deadline_even_after_a_reboot_without_the_service() {
     host.start_engine_service(&[]);
     release(&host, 1);
     assert_plugged(&host);
-    assert_eq!(classifiers(&host), 0);
+    assert_eq!(classifier_count(&host), 0);
     reboot(&host);
-    assert_eq!(classifiers(&host), 0);
+    assert_eq!(classifier_count(&host), 0);
 }
 
 #[test]
@@ -277,9 +277,9 @@ fn a_late_request_gives_no_time_and_an_overtaken_or_absurd_one_changes_nothing()
     let overtaken = grant(HOUR, &[1]);
     let late = grant(SOON, &[1]);
     wait_for_clock(Duration::from_millis(late.until_millis));
-    send(&host, late.clone());
+    send_grant(&host, late.clone());
     assert_unplugged(&host);
-    send(&host, late);
+    send_grant(&host, late);
     host.start_engine_service(&[]);
     let refused = [
         (
@@ -464,7 +464,7 @@ fn only_a_machine_that_shuts_down_stops_its_servers_and_then_starts_none() {
 
 /// Sends the fence agent its orders, on a host whose own bridge stands in for the router. With
 /// `claim`, the host claims server 1 in the following epoch.
-fn watch(host: &Host, claim: Option<u64>) -> Findings {
+fn send_agent_orders(host: &Host, claim: Option<u64>) -> Findings {
     let name = "lan".to_owned();
     let address = ADDRESS.parse().unwrap();
     let claim = claim.map(|epoch| WatchedServer {
@@ -520,7 +520,7 @@ fn the_gateway_keeps_a_server_on_without_the_service_and_only_a_signed_new_claim
     require_root!();
     let mut host = host_with(&[1]);
     host.start(1);
-    let path = |host: &Host| watch(host, None).paths.pop().map(|(_, path)| path);
+    let path = |host: &Host| send_agent_orders(host, None).paths.pop().map(|(_, path)| path);
     wait_until("the gateway answers", || {
         path(&host).is_some_and(|path| path.gateway.is_some())
     });
@@ -537,7 +537,7 @@ fn the_gateway_keeps_a_server_on_without_the_service_and_only_a_signed_new_claim
         address,
         confirmed_at,
     };
-    send(
+    send_grant(
         &host,
         LeaseGrant {
             fenced: vec![fenced],
@@ -547,11 +547,11 @@ fn the_gateway_keeps_a_server_on_without_the_service_and_only_a_signed_new_claim
     host.kill_service();
     wait_for_clock(confirmed_at + 2 * GATEWAY_LEASE);
     forge_claim(&host);
-    assert_eq!(passes(&host, "10.9.0.255"), [true; 2]);
+    assert_eq!(broadcast_passes(&host, "10.9.0.255"), [true; 2]);
 
     host.start_engine_service(&[]);
     let is_fenced = |epoch| {
-        watch(&host, Some(epoch))
+        send_agent_orders(&host, Some(epoch))
             .watch_statuses
             .iter()
             .any(|status| status.is_fenced)
@@ -559,10 +559,10 @@ fn the_gateway_keeps_a_server_on_without_the_service_and_only_a_signed_new_claim
     wait_until("the claims of a cancelled takeover are over", || {
         is_fenced(0)
     });
-    assert_eq!(passes(&host, "10.9.0.255"), [true; 2]);
+    assert_eq!(broadcast_passes(&host, "10.9.0.255"), [true; 2]);
     wait_until("the claims have lasted", || is_fenced(1));
     assert_unplugged(&host);
-    watch(&host, None);
+    send_agent_orders(&host, None);
     assert_plugged(&host);
 
     output_of(host.command("nft").arg(

@@ -14,11 +14,11 @@ use crate::host::{
     Host, epoch_token, image, make, make_template, point, require_root, running, server, wait_until,
 };
 use crate::machines::empty_disk;
-use crate::session::script;
+use crate::session::script_request;
 
 const MIB: u64 = 1 << 20;
 /// Mounts the guest's own cgroups, prints the limit for processes, and tries to lift all limits.
-const LIFT: &str =
+const LIFT_LIMITS_SCRIPT: &str =
     "mkdir -p /tmp/own; cd /tmp/own; for kind in pids memory blkio cpu cpu,cpuacct; do
         mkdir $kind; mount -t cgroup -o $kind none $kind; done; mkdir v2; mount -t cgroup2 none v2
     for top in /tmp/own/* /sys/fs/cgroup; do
@@ -69,7 +69,7 @@ fn observed_limits(host: &Host) -> ObservedLimits {
     }
 }
 
-fn limited(host: &Host, memory_mib: u64) -> RunConfig {
+fn limited_definition(host: &Host, memory_mib: u64) -> RunConfig {
     let options = vec![
         ServerOption::Processes(40),
         ServerOption::Swap(Swap(Some(8 * MIB))),
@@ -116,11 +116,11 @@ fn limits_have_defaults_change_live_and_outlast_a_reboot_and_the_guest_cannot_li
     assert_eq!(observed_limits(&host), defaults);
     host.ok(EngineRequest::Reconfigure(
         epoch_token(1),
-        limited(&host, 128),
+        limited_definition(&host, 128),
     ));
     assert_eq!(observed_limits(&host), changed);
 
-    let output = String::from_utf8(host.session(script(1, LIFT), b"").data).unwrap();
+    let output = String::from_utf8(host.run_session(script_request(1, LIFT_LIMITS_SCRIPT), b"").data).unwrap();
     assert!(
         output.starts_with("40\n") && !output.contains("escaped"),
         "{output}"
@@ -132,8 +132,8 @@ fn limits_have_defaults_change_live_and_outlast_a_reboot_and_the_guest_cannot_li
         "all its processes have one equal share: {weight}"
     );
 
-    host.session(
-        script(
+    host.run_session(
+        script_request(
             1,
             "exec <&- >&- 2>&-; for n in $(seq 100); do sleep 1000 & done",
         ),
@@ -156,7 +156,7 @@ fn limits_have_defaults_change_live_and_outlast_a_reboot_and_the_guest_cannot_li
     assert_eq!(observed_limits(&host), defaults);
 
     host.stop(1, 0);
-    host.ok(EngineRequest::Start(epoch_token(1), limited(&host, 128)));
+    host.ok(EngineRequest::Start(epoch_token(1), limited_definition(&host, 128)));
     host.kill_service();
     reboot_from_inside(&host);
     assert_eq!(
@@ -174,7 +174,7 @@ fn a_container_uses_up_neither_the_keys_nor_the_inotify_instances_of_another() {
         cp --parents --dereference $(ldd /usr/bin/perl | grep -o '/[^ ]*') .";
     for number in [1, 2] {
         host.ok(make_template(epoch_token(number), "busybox"));
-        host.in_volume(number, perl);
+        host.run_in_volume(number, perl);
         host.start(number);
     }
 
@@ -203,7 +203,7 @@ fn a_container_uses_up_neither_the_keys_nor_the_inotify_instances_of_another() {
     };
     let find_keys = format!("perl -e 'syscall({keyctl}, 0, -2, 0); print $!'");
     assert_eq!(
-        host.session(script(1, &find_keys), b"").text(),
+        host.run_session(script_request(1, &find_keys), b"").text(),
         "Function not implemented"
     );
     assert_eq!(
@@ -220,8 +220,8 @@ fn memory_below_the_use_waits_for_the_next_start() {
     host.ok(make_template(epoch_token(1), "busybox"));
     host.start(1);
     assert_eq!(
-        host.session(
-            script(1, "dd if=/dev/zero of=/dev/shm/held bs=1M count=32"),
+        host.run_session(
+            script_request(1, "dd if=/dev/zero of=/dev/shm/held bs=1M count=32"),
             b""
         )
         .end,
@@ -229,7 +229,7 @@ fn memory_below_the_use_waits_for_the_next_start() {
     );
     host.ok(EngineRequest::Reconfigure(
         epoch_token(1),
-        limited(&host, 24),
+        limited_definition(&host, 24),
     ));
     let current = observed_limits(&host);
     assert_eq!(
@@ -241,7 +241,7 @@ fn memory_below_the_use_waits_for_the_next_start() {
         (64, "40", vec![running(1)])
     );
     host.stop(1, 0);
-    host.ok(EngineRequest::Start(epoch_token(1), limited(&host, 24)));
+    host.ok(EngineRequest::Start(epoch_token(1), limited_definition(&host, 24)));
     assert_eq!(observed_limits(&host).memory_mib, 24);
 }
 

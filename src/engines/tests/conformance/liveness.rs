@@ -16,7 +16,7 @@ use crate::host::{
 use crate::leases::{lease, leave_leases_to_the_watchdog, release};
 
 /// Runs the line that is written to /next, once.
-const OBEDIENT: &str = "trap 'exit 0' TERM; for n in 1 2 3 4 5 6; do echo line $n; done
+const SCRIPTABLE_INIT: &str = "trap 'exit 0' TERM; for n in 1 2 3 4 5 6; do echo line $n; done
     until [ -s /next ]; do sleep 0.05; done; line=$(cat /next); rm /next; eval \"$line\"";
 
 fn all_liveness(host: &Host) -> Liveness {
@@ -35,7 +35,7 @@ pub(crate) fn liveness(host: &Host, number: u8) -> Option<ServerLiveness> {
 
 /// Waits until the liveness of a server is as wanted, and returns it.
 #[track_caller]
-pub(crate) fn liveness_once(
+pub(crate) fn wait_for_liveness(
     host: &Host,
     number: u8,
     is_wanted: impl Fn(&ServerLiveness) -> bool,
@@ -69,7 +69,7 @@ fn kill(id: &str) {
 fn endings_have_their_causes_and_outlive_the_service_but_not_a_stop() {
     require_root!();
     let mut host = Host::new(StoreKind::Btrfs);
-    host.make_script(1, OBEDIENT, "SIGTERM");
+    host.make_script(1, SCRIPTABLE_INIT, "SIGTERM");
     assert_eq!(liveness(&host, 1), None);
     host.start(1);
     assert!(
@@ -77,7 +77,7 @@ fn endings_have_their_causes_and_outlive_the_service_but_not_a_stop() {
             .is_some_and(|fresh| fresh.run_millis.is_some() && fresh.endings.is_empty())
     );
     run_in_init(&host, "echo cannot go on; exit 3");
-    let ended = liveness_once(&host, 1, |server| server.ending_count == 1);
+    let ended = wait_for_liveness(&host, 1, |server| server.ending_count == 1);
     assert_eq!(
         (ended.run_millis, causes(&ended)),
         (None, vec![ExitCause::Exit(3)])
@@ -97,7 +97,7 @@ fn endings_have_their_causes_and_outlive_the_service_but_not_a_stop() {
     for (count, line) in (2..).zip(lines) {
         host.start(1);
         run_in_init(&host, line);
-        liveness_once(&host, 1, |server| server.ending_count == count);
+        wait_for_liveness(&host, 1, |server| server.ending_count == count);
     }
     host.start(1);
     host.kill_service();
@@ -106,7 +106,7 @@ fn endings_have_their_causes_and_outlive_the_service_but_not_a_stop() {
     let success = ExitCause::Exit(0);
     let memory = ExitCause::OutOfMemory;
     assert_eq!(
-        causes(&liveness_once(&host, 1, |server| server.ending_count == 6)),
+        causes(&wait_for_liveness(&host, 1, |server| server.ending_count == 6)),
         [
             ExitCause::Exit(3),
             success,
@@ -123,7 +123,7 @@ fn endings_have_their_causes_and_outlive_the_service_but_not_a_stop() {
     host.make_script(2, "echo no licence; exit 7", "SIGTERM");
     // The start fails if the container ends before the service has found it.
     let _ = host.execute(EngineRequest::Start(epoch_token(2), host.definition(2)));
-    let ended = liveness_once(&host, 2, |server| server.run_millis.is_none());
+    let ended = wait_for_liveness(&host, 2, |server| server.run_millis.is_none());
     assert_eq!(
         (causes(&ended), ended.last_output),
         (vec![ExitCause::Exit(7)], vec!["no licence".into()])
@@ -137,7 +137,7 @@ fn endings_have_their_causes_and_outlive_the_service_but_not_a_stop() {
 fn a_reboot_begins_a_run_and_neither_a_new_service_nor_the_end_of_a_lease_is_an_ending() {
     require_root!();
     let mut host = Host::new(StoreKind::Btrfs);
-    host.make_script(1, OBEDIENT, "SIGTERM");
+    host.make_script(1, SCRIPTABLE_INIT, "SIGTERM");
     host.start(1);
     let before = liveness(&host, 1).unwrap().run_millis;
     host.start_engine_service(&[]);
@@ -146,7 +146,7 @@ fn a_reboot_begins_a_run_and_neither_a_new_service_nor_the_end_of_a_lease_is_an_
     let first_init = host.init(1);
     run_in_init(&host, "busybox reboot -f -n");
     wait_until("it has rebooted", || host.init(1) != first_init);
-    let rebooted = liveness_once(&host, 1, |server| server.run_millis.is_some());
+    let rebooted = wait_for_liveness(&host, 1, |server| server.run_millis.is_some());
     assert!(
         rebooted.endings.is_empty() && rebooted.run_millis.unwrap() <= age_millis(&host.init(1))
     );
@@ -207,11 +207,11 @@ fn a_frozen_container_is_paused_and_a_pool_shows_its_faults() {
 
     set_frozen(&host, 1, true);
     host.beside_service("mount -o remount,ro pools/spare/mount");
-    liveness_once(&host, 1, |server| server.pause == Some(PauseReason::Other));
+    wait_for_liveness(&host, 1, |server| server.pause == Some(PauseReason::Other));
     await_fault(&host, "spare", Some(PoolFault::ReadOnly));
     set_frozen(&host, 1, false);
     host.beside_service("umount --lazy pools/spare/mount");
-    liveness_once(&host, 1, |server| server.pause.is_none());
+    wait_for_liveness(&host, 1, |server| server.pause.is_none());
     await_fault(&host, "spare", Some(PoolFault::Gone));
     host.beside_service("mount -o loop,ro pools/spare/pool.img pools/spare/mount");
     await_fault(&host, "spare", Some(PoolFault::ReadOnly));

@@ -19,8 +19,8 @@ use crate::host::{
     require_root, running, server, wait_until,
 };
 use crate::leases::{HOUR, SOON, renew, wait_for_clock};
-use crate::ports::{filtered, filtered_under, in_mode, reconfigure};
-use crate::preflight::check;
+use crate::ports::{filtered, isolate_and_read_filtered, definition_with_filter_mode, reconfigure};
+use crate::preflight::requirements_request;
 use crate::wake::a_machine_s_peers_are_woken;
 
 /// Takes its address from the kernel, serves a shell, and waits for the power button.
@@ -39,7 +39,7 @@ printf flushed >/dev/vda; sync
 poweroff -f
 "#;
 /// Answers SIP over UDP, which busybox cannot.
-pub(crate) const ANSWER: &str = r#"#include <netinet/in.h>
+pub(crate) const SIP_RESPONDER_SOURCE: &str = r#"#include <netinet/in.h>
 int main(void) {
     struct sockaddr_in6 peer = {AF_INET6, htons(5060)};
     int fd = socket(AF_INET6, SOCK_DGRAM, 0);
@@ -50,10 +50,10 @@ int main(void) {
         sendto(fd, "SIP/2.0 200 OK\r\n\r\n", 18, 0, (void *)&peer, size);
 }"#;
 /// Has the gateway's addresses on the bridge in the network of process `$0`, until its input ends.
-const ROUTER: &str = "ip link add name eth0 type veth peer name router netns $0
+const ROUTER_SCRIPT: &str = "ip link add name eth0 type veth peer name router netns $0
     nsenter --net --target $0 ip link set router master br9 up; ip link set eth0 up
     ip address add 10.9.0.254/24 dev eth0; ip address add fd09::fe/64 dev eth0 nodad; cat";
-pub(crate) const PACK: &str = r#"set -e; mkdir -p root/bin root/proc root/sys root/dev; cp /bin/busybox root/bin
+pub(crate) const PACK_INITRD_SCRIPT: &str = r#"set -e; mkdir -p root/bin root/proc root/sys root/dev; cp /bin/busybox root/bin
 cp "$0/vmlinuz" .; cp -r "$0/modules" root; printf %s "$1" >root/init; chmod +x root/init
 printf 'SIP/2.0 200 OK\r\n' >root/response; printf %s "$2" | cc -static -x c -o root/answer -
 (cd root; find . | cpio --quiet -o -H newc) >initrd; chmod a+r vmlinuz initrd"#;
@@ -102,9 +102,9 @@ fn a_machine_boots_is_read_back_and_stops_gracefully() {
     let mut host = Host::new(StoreKind::Qcow2);
     output_of(
         Command::new("sh")
-            .args(["-c", PACK])
+            .args(["-c", PACK_INITRD_SCRIPT])
             .arg(kernel)
-            .args([INIT, ANSWER])
+            .args([INIT, SIP_RESPONDER_SOURCE])
             .current_dir(&host.scratch.0),
     );
     empty_disk(&host.scratch.0, "disk.qcow2", &[]);
@@ -196,7 +196,7 @@ fn it_is_asked_for_sip_by_a_host_without_an_address(
     host: &Host,
     in_guest: &dyn Fn(&str) -> String,
 ) {
-    let definition = in_mode(host, 1, AddressFilter::On);
+    let definition = definition_with_filter_mode(host, 1, AddressFilter::On);
     let nics = [
         definition.nic.clone().unwrap(),
         definition.more_addresses[0].clone(),
@@ -212,11 +212,11 @@ fn it_is_asked_for_sip_by_a_host_without_an_address(
         private_networks,
         ..Isolation::default()
     };
-    let before = filtered_under(host, &isolation, 1);
+    let before = isolate_and_read_filtered(host, &isolation, 1);
     host.run("ip address flush dev br9");
     let mut router = host
         .command("unshare")
-        .args(["--net", "sh", "-ec", ROUTER])
+        .args(["--net", "sh", "-ec", ROUTER_SCRIPT])
         .arg(host.namespace_holder_id())
         .stdin(Stdio::piped())
         .spawn()
@@ -239,17 +239,17 @@ fn it_is_asked_for_sip_by_a_host_without_an_address(
         [Unknown]
     );
     assert!(is_bridge_quiet(host));
-    assert_eq!(filtered_under(host, &isolation, 1), before);
+    assert_eq!(isolate_and_read_filtered(host, &isolation, 1), before);
 
-    filtered_under(host, &Isolation::default(), 1);
-    a_machine_s_peers_are_woken(host, &in_mode(host, 1, AddressFilter::On));
+    isolate_and_read_filtered(host, &Isolation::default(), 1);
+    a_machine_s_peers_are_woken(host, &definition_with_filter_mode(host, 1, AddressFilter::On));
     wait_until("it still answers", || {
         check_health(host, &[(1, sip(&nics[0], 5_060))]) == [Answered]
     });
 
     assert!(router.wait().unwrap().success());
     host.run("ip address add 10.9.0.254/24 dev br9");
-    reconfigure(host, 1, in_mode(host, 1, AddressFilter::Off));
+    reconfigure(host, 1, definition_with_filter_mode(host, 1, AddressFilter::Off));
     wait_until("the host reaches it again", || host.reaches("10.9.0.1"));
 }
 
@@ -259,14 +259,14 @@ fn its_filter_follows_its_options(host: &Host, in_guest: &dyn Fn(&str) -> String
         [],
         "an ordinary machine, and QEMU's announcements"
     );
-    reconfigure(host, 1, in_mode(host, 1, AddressFilter::On));
+    reconfigure(host, 1, definition_with_filter_mode(host, 1, AddressFilter::On));
     in_guest("ip address add 10.9.0.99/24 dev eth0");
     wait_until("the foreign address is reported", || {
         assert!(!host.reaches("10.9.0.99"));
         filtered(host, 1) == [Filtered::Address([10, 9, 0, 99].into())]
     });
     wait_until("its own address works", || host.reaches("10.9.0.1"));
-    reconfigure(host, 1, in_mode(host, 1, AddressFilter::Off));
+    reconfigure(host, 1, definition_with_filter_mode(host, 1, AddressFilter::Off));
     wait_until("the foreign address passes", || host.reaches("10.9.0.99"));
 }
 
@@ -278,7 +278,7 @@ fn its_closed_port_admits_only_the_named(host: &Host) {
             ports: PortRange::single(23),
             from,
         }];
-        let mut definition = in_mode(host, 1, AddressFilter::Off);
+        let mut definition = definition_with_filter_mode(host, 1, AddressFilter::Off);
         definition.options.push(ServerOption::Ports(InboundPorts {
             rules,
             closes_others: true,
@@ -292,7 +292,7 @@ fn its_closed_port_admits_only_the_named(host: &Host) {
     wait_until("the named address reaches it", || {
         in_machine(host, "echo reached") == "reached\n"
     });
-    reconfigure(host, 1, in_mode(host, 1, AddressFilter::Off));
+    reconfigure(host, 1, definition_with_filter_mode(host, 1, AddressFilter::Off));
 }
 
 #[test]
@@ -333,7 +333,7 @@ fn a_disk_that_names_other_files_is_refused_and_emulation_must_be_allowed() {
             ..host.definition(1)
         },
     );
-    let check = check(&host, |needs| {
+    let check = requirements_request(&host, |needs| {
         (needs.definition.may_emulate, needs.point) = (false, None)
     });
     if capabilities.virtualization == Virtualization::Active {

@@ -54,7 +54,7 @@ fn kill(process: &str) {
 }
 
 /// Waits until the machine's counter advances, and returns the mark of its boot.
-fn counts_on(host: &Host) -> u64 {
+fn wait_for_counter(host: &Host) -> u64 {
     let mut last = None;
     wait_until("the machine counts", || {
         has_counted(&host.folder(1), &mut last)
@@ -78,7 +78,7 @@ impl Pair {
             },
         ));
         Self {
-            boot: counts_on(&hosts[0]),
+            boot: wait_for_counter(&hosts[0]),
             hosts,
             epoch: 2,
         }
@@ -86,7 +86,7 @@ impl Pair {
 
     fn hardware(&self) -> Hardware {
         let json = self.hosts[0]
-            .session(
+            .run_session(
                 SessionRequest::Migration(MigrationSession::Describe(server(1))),
                 b"",
             )
@@ -100,12 +100,12 @@ impl Pair {
         let epoch_token = epoch_token_in(1, self.epoch);
         let definition = self.hosts[1].definition(1).into();
         let source = self.hosts[0]
-            .open(SessionRequest::Migration(MigrationSession::Send(
+            .open_session(SessionRequest::Migration(MigrationSession::Send(
                 epoch_token,
             )))
             .unwrap();
         let target = self.hosts[1]
-            .open(SessionRequest::Migration(MigrationSession::Receive(
+            .open_session(SessionRequest::Migration(MigrationSession::Receive(
                 epoch_token,
                 definition,
             )))
@@ -164,7 +164,7 @@ impl Pair {
             self.hosts[0].definition(1),
         ));
         assert_eq!(
-            counts_on(&self.hosts[0]),
+            wait_for_counter(&self.hosts[0]),
             self.boot,
             "the machine has booted again"
         );
@@ -197,7 +197,7 @@ impl Pair {
                     Disruption::TargetService | Disruption::TargetQemu
                 ));
         if !may_have_sent_go {
-            counts_on(&self.hosts[0]);
+            wait_for_counter(&self.hosts[0]);
         }
         let has_arrived = self.conclude();
         println!(

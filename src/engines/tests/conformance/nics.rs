@@ -193,7 +193,7 @@ fn a_nic_keeps_its_former_name_and_ifup_gives_it_its_present_address() {
     host.ok(make_template(epoch_token(1), "busybox"));
     let prepare = "mkdir -p etc/palisade etc/network/if-down.d etc/network/if-post-down.d etc/network/if-up.d var/run
         echo 'ens18 10.9.0.1' >etc/palisade/interfaces; echo 'iface ens18 inet manual' >etc/network/interfaces";
-    host.in_volume(1, prepare);
+    host.run_in_volume(1, prepare);
     host.ok(EngineRequest::Start(
         epoch_token(1),
         definition_with(&host, &[(0, "10.9.0.1")], None),

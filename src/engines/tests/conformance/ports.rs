@@ -10,7 +10,7 @@ use log_format::event::{AddressFilter, Filtered, ProblemCode, ServerOption, Stor
 use crate::host::{
     Host, epoch_token, mac, make_template, output_of, require_root, running, server, wait_until,
 };
-use crate::preflight::check;
+use crate::preflight::requirements_request;
 
 /// Claims a foreign address at once, notes that it has booted, and reboots at `SIGTERM`.
 const FORGER: &str = "busybox ip address add 10.9.0.99/24 dev eth0
@@ -19,7 +19,7 @@ const FORGER: &str = "busybox ip address add 10.9.0.99/24 dev eth0
 const FOREIGN: &str = "10.9.0.99";
 
 /// Server 2 has the addresses 10.9.0.2 and fd09::2.
-pub(crate) fn in_mode(host: &Host, number: u8, mode: AddressFilter) -> RunConfig {
+pub(crate) fn definition_with_filter_mode(host: &Host, number: u8, mode: AddressFilter) -> RunConfig {
     let plain = host.definition(number);
     let address = format!("fd09::{number}/64").parse().unwrap();
     let gateway = "fd09::fe".parse().unwrap();
@@ -41,7 +41,7 @@ pub(crate) fn reconfigure(host: &Host, number: u8, definition: RunConfig) {
 }
 
 /// Sets an isolation, and returns the packets that a server's filter has caught.
-pub(crate) fn filtered_under(host: &Host, isolation: &Isolation, number: u8) -> Vec<Filtered> {
+pub(crate) fn isolate_and_read_filtered(host: &Host, isolation: &Isolation, number: u8) -> Vec<Filtered> {
     let EngineResponse::Filtered(reports) = host.ok(EngineRequest::Isolate(isolation.clone()))
     else {
         panic!("another answer")
@@ -54,7 +54,7 @@ pub(crate) fn filtered_under(host: &Host, isolation: &Isolation, number: u8) -> 
 }
 
 pub(crate) fn filtered(host: &Host, number: u8) -> Vec<Filtered> {
-    filtered_under(host, &Isolation::default(), number)
+    isolate_and_read_filtered(host, &Isolation::default(), number)
 }
 
 /// Runs `work` in a container's network namespace.
@@ -97,7 +97,7 @@ pub(crate) fn reboot(host: &Host) {
 }
 
 /// The number of ports with a filter.
-fn filters(host: &Host) -> usize {
+fn filter_count(host: &Host) -> usize {
     host.run("nft list chains netdev")
         .matches("hook ingress")
         .count()
@@ -109,7 +109,7 @@ fn a_filter_stands_before_the_first_packet_and_holds_without_the_service() {
     let mut host = Host::new(StoreKind::Btrfs);
     host.make_script(1, FORGER, "KILL");
     count_claims(&host);
-    let mut definition = in_mode(&host, 1, AddressFilter::On);
+    let mut definition = definition_with_filter_mode(&host, 1, AddressFilter::On);
     host.ok(EngineRequest::Start(epoch_token(1), definition.clone()));
     assert_claim_dropped(&host);
 
@@ -125,7 +125,7 @@ fn a_filter_stands_before_the_first_packet_and_holds_without_the_service() {
     );
 
     host.run("nft flush ruleset");
-    wait_until("the filter is back", || filters(&host) == 1);
+    wait_until("the filter is back", || filter_count(&host) == 1);
     assert!(!host.reaches(FOREIGN));
 
     // The filter follows a new MAC address, which a reboot takes away for a moment.
@@ -193,7 +193,7 @@ fn a_new_nic_gets_a_filter_and_a_hidden_one_loses_its_port(host: &Host, mut defi
     definition.more_addresses.pop();
     reconfigure(host, 1, definition);
     assert_eq!(host.run("ip -oneline link show master br8"), "");
-    wait_until("one filter is left", || filters(host) == 1);
+    wait_until("one filter is left", || filter_count(host) == 1);
 }
 
 #[test]
@@ -202,8 +202,8 @@ fn only_an_observed_server_starts_without_nft_and_gets_its_filter_later() {
     let mut host = Host::new(StoreKind::Btrfs);
     host.ok(make_template(epoch_token(1), "busybox"));
     host.beside_service("mount --bind /dev/null $(PATH=$PATH:/usr/sbin command -v nft)");
-    let with_filter = in_mode(&host, 1, AddressFilter::On);
-    let needs_filter = check(&host, |needs| {
+    let with_filter = definition_with_filter_mode(&host, 1, AddressFilter::On);
+    let needs_filter = requirements_request(&host, |needs| {
         (needs.definition, needs.point) = (with_filter.clone(), None)
     });
     for request in [
@@ -212,12 +212,12 @@ fn only_an_observed_server_starts_without_nft_and_gets_its_filter_later() {
     ] {
         host.refuses(request, ProblemCode::Missing, "apt-get install nftables");
     }
-    assert_eq!((host.start(1), filters(&host)), (running(1), 0));
+    assert_eq!((host.start(1), filter_count(&host)), (running(1), 0));
     host.shell(1, &format!("ip address add {FOREIGN}/24 dev eth0"));
 
     host.start_engine_service(&[]);
     wait_until("the new service has loaded the filter", || {
-        filters(&host) == 1
+        filter_count(&host) == 1
     });
     wait_until("it is only observed", || host.reaches(FOREIGN));
     assert_eq!(
@@ -234,7 +234,7 @@ fn a_nic_is_held_to_its_bandwidth_in_both_directions() {
     let host = Host::new(StoreKind::Btrfs);
     host.ok(make_template(epoch_token(1), "busybox"));
     let limited = |mbps| {
-        let mut definition = in_mode(&host, 1, AddressFilter::On);
+        let mut definition = definition_with_filter_mode(&host, 1, AddressFilter::On);
         definition.options.push(ServerOption::Bandwidth(mbps));
         definition
     };
@@ -321,7 +321,7 @@ fn a_vlan_is_refused_on_a_bridge_that_would_not_keep_it_apart() {
     let host = Host::new(StoreKind::Btrfs);
     host.run("ip link add br9 up type bridge");
     let start = |vlan| EngineRequest::Start(epoch_token(1), in_vlan(&host, 1, Some(vlan)));
-    let needs_vlan = check(&host, |needs| {
+    let needs_vlan = requirements_request(&host, |needs| {
         (needs.definition, needs.point) = (in_vlan(&host, 1, Some(20)), None)
     });
     for request in [start(20), needs_vlan] {

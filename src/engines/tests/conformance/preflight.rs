@@ -9,14 +9,14 @@ use crate::host::{
     Host, POOL, epoch_token, epoch_token_in, make_template, point, require_root, server, wait_until,
 };
 
-fn points(number: u8) -> EngineRequest {
+fn points_request(number: u8) -> EngineRequest {
     EngineRequest::Points {
         server: server(number),
         pool: POOL.to_owned(),
     }
 }
 
-pub(crate) fn check(host: &Host, edit: impl FnOnce(&mut TargetRequirements)) -> EngineRequest {
+pub(crate) fn requirements_request(host: &Host, edit: impl FnOnce(&mut TargetRequirements)) -> EngineRequest {
     let mut needs = TargetRequirements {
         server: server(1),
         definition: host.definition(1),
@@ -39,8 +39,8 @@ fn points_are_listed_and_measured_and_a_pool_that_has_gone_is_not_empty() {
         };
         host.ok(make_template(epoch_token(1), "busybox"));
         host.ok(EngineRequest::Snapshot(epoch_token(1), point(1)));
-        assert_eq!(host.ok(points(1)), EngineResponse::Points(vec![point(1)]));
-        assert_eq!(host.ok(points(2)), EngineResponse::Points(Vec::new()));
+        assert_eq!(host.ok(points_request(1)), EngineResponse::Points(vec![point(1)]));
+        assert_eq!(host.ok(points_request(2)), EngineResponse::Points(Vec::new()));
         assert!(matches!(
             host.ok(measure(1)),
             EngineResponse::Bytes(500_000..20_000_000)
@@ -73,8 +73,8 @@ fn points_are_listed_and_measured_and_a_pool_that_has_gone_is_not_empty() {
             "'main'",
         );
         for request in [
-            points(1),
-            check(&host, |needs| needs.point = None),
+            points_request(1),
+            requirements_request(&host, |needs| needs.point = None),
             EngineRequest::Wipe(epoch_token(1)),
         ] {
             host.refuses(request, ProblemCode::Missing, "'main'");
@@ -89,7 +89,7 @@ fn a_check_names_what_would_keep_a_server_from_starting_and_changes_nothing() {
     host.ok(make_template(epoch_token(1), "busybox"));
     host.ok(EngineRequest::Snapshot(epoch_token(1), point(1)));
     let assert_missing = |expected, edit: &dyn Fn(&mut TargetRequirements)| {
-        host.refuses(check(&host, edit), ProblemCode::Missing, expected)
+        host.refuses(requirements_request(&host, edit), ProblemCode::Missing, expected)
     };
     assert_missing("has no pool", &|needs| {
         needs.definition.pool = "other".to_owned()
@@ -101,10 +101,10 @@ fn a_check_names_what_would_keep_a_server_from_starting_and_changes_nothing() {
         needs.definition.memory_bytes = 32 << 40
     });
     assert_missing("no recovery point", &|needs| needs.point = Some(point(2)));
-    let for_machine = check(&host, |needs| needs.definition.engine = EngineKind::Qemu);
+    let for_machine = requirements_request(&host, |needs| needs.definition.engine = EngineKind::Qemu);
     host.refuses(for_machine, ProblemCode::Invalid, "the other engine");
     // A conflicting volume is reported last, once nothing else is missing.
-    let without_memory = check(&host, |needs| {
+    let without_memory = requirements_request(&host, |needs| {
         (needs.definition.memory_bytes, needs.is_memory_checked) = (32 << 40, false)
     });
     host.refuses(
@@ -112,7 +112,7 @@ fn a_check_names_what_would_keep_a_server_from_starting_and_changes_nothing() {
         ProblemCode::Invalid,
         engine_protocol::VOLUME_IN_THE_WAY,
     );
-    host.ok(check(&host, |needs| {
+    host.ok(requirements_request(&host, |needs| {
         (needs.server, needs.point) = (server(2), None)
     }));
     assert_eq!(
@@ -122,7 +122,7 @@ fn a_check_names_what_would_keep_a_server_from_starting_and_changes_nothing() {
     );
     host.run("ip link add br9 type veth peer name wire");
     host.refuses(
-        check(&host, |_| {}),
+        requirements_request(&host, |_| {}),
         ProblemCode::Invalid,
         "is not a bridge",
     );

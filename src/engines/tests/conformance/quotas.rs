@@ -11,7 +11,7 @@ use crate::host::{
     server, wait_until,
 };
 use crate::rollback::transfer;
-use crate::session::script;
+use crate::session::script_request;
 
 const MIB: u64 = 1 << 20;
 
@@ -23,7 +23,7 @@ fn with_disk(host: &Host, number: u8, mib: u64) -> RunConfig {
 }
 
 /// Whether a guest can add this many MiB to a file.
-fn writes(host: &Host, number: u8, file: &str, mib: u64) -> bool {
+fn can_append(host: &Host, number: u8, file: &str, mib: u64) -> bool {
     let write = format!("dd if=/dev/urandom bs=1M count={mib} conv=fsync >>{file}");
     host.shell(number, &format!("({write}) && echo written; true")) == "written\n"
 }
@@ -42,7 +42,7 @@ fn a_disk_holds_its_size(kind: StoreKind) {
         epoch_token(1),
         with_disk(&host, 1, 16),
     ));
-    assert!(writes(&host, 1, "/kept", 8) && !writes(&host, 1, "/more", 32));
+    assert!(can_append(&host, 1, "/kept", 8) && !can_append(&host, 1, "/more", 32));
     wait_until("its size is shown", || {
         host.usage(1).provisioned_bytes == 16 * MIB
     });
@@ -62,13 +62,13 @@ fn a_disk_holds_its_size(kind: StoreKind) {
     host.shell(1, "rm /more");
     wait_until(
         "a deleted file makes room, though a snapshot has it",
-        || writes(&host, 1, "/small", 1),
+        || can_append(&host, 1, "/small", 1),
     );
     host.ok(EngineRequest::Reconfigure(
         epoch_token(1),
         with_disk(&host, 1, 40),
     ));
-    assert!(writes(&host, 1, "/more", 16));
+    assert!(can_append(&host, 1, "/more", 16));
 
     // The copy of a full disk starts, even with a limit below its use.
     host.ok(make(
@@ -80,13 +80,13 @@ fn a_disk_holds_its_size(kind: StoreKind) {
         None,
     ));
     host.ok(EngineRequest::Start(epoch_token(2), with_disk(&host, 2, 4)));
-    assert!(!writes(&host, 2, "/new", 8));
+    assert!(!can_append(&host, 2, "/new", 8));
     host.shell(2, "rm /more");
     host.ok(EngineRequest::Reconfigure(
         epoch_token(2),
         host.definition(2),
     ));
-    assert!(writes(&host, 2, "/new", 20));
+    assert!(can_append(&host, 2, "/new", 20));
 
     host.stop(1, 0);
     let epoch_token = epoch_token_in(1, 2);
@@ -96,7 +96,7 @@ fn a_disk_holds_its_size(kind: StoreKind) {
         point: point(1),
     });
     host.ok(EngineRequest::Start(epoch_token, with_disk(&host, 1, 28)));
-    assert!(writes(&host, 1, "/new", 2) && !writes(&host, 1, "/new", 32));
+    assert!(can_append(&host, 1, "/new", 2) && !can_append(&host, 1, "/new", 32));
 }
 
 #[test]
@@ -131,24 +131,24 @@ fn servers_that_write_without_end_leave_a_neighbour_its_room_also_without_the_se
         host.start(number);
     }
     host.kill_service();
-    assert!(!writes(&host, 1, "/all", 300) && !writes(&host, 2, "/all", 300));
-    assert!(writes(&host, 3, "/calls", 5));
+    assert!(!can_append(&host, 1, "/all", 300) && !can_append(&host, 2, "/all", 300));
+    assert!(can_append(&host, 3, "/calls", 5));
 
     host.shell(2, "rm /all; sync -f /");
     host.start_engine_service(&[]);
     let size = || fs::metadata(host.inside(1, "all")).unwrap().len();
     wait_until(
         "one server gets all but the reserve and two cushions",
-        || !writes(&host, 1, "/all", 300) && size() > 100 * MIB,
+        || !can_append(&host, 1, "/all", 300) && size() > 100 * MIB,
     );
-    assert!(writes(&host, 2, "/calls", 5) && writes(&host, 3, "/calls", 5));
+    assert!(can_append(&host, 2, "/calls", 5) && can_append(&host, 3, "/calls", 5));
     assert!(space(&host).free_bytes > 32 * MIB, "{:?}", space(&host));
     let upload = GuestPath {
         server: server(1),
         path: "/upload".to_owned(),
         is_archive: false,
     };
-    let refused = host.session(SessionRequest::Upload(upload), &vec![1; 20 << 20]);
+    let refused = host.run_session(SessionRequest::Upload(upload), &vec![1; 20 << 20]);
     refused.assert_failed(ProblemCode::NoSpace, "does not fit into the server's disk");
     host.ok(EngineRequest::Snapshot(epoch_token(1), point(1)));
 
@@ -156,7 +156,7 @@ fn servers_that_write_without_end_leave_a_neighbour_its_room_also_without_the_se
         POOL.to_owned(),
         PoolChange::Grow(600 * MIB),
     ));
-    assert!(writes(&host, 1, "/all", 20));
+    assert!(can_append(&host, 1, "/all", 20));
 }
 
 #[test]
@@ -166,7 +166,7 @@ fn a_guest_makes_no_subvolume_and_those_that_it_has_count_against_its_disk() {
     host.ok(make_template(epoch_token(1), "busybox"));
     let tool = "tool=$(PATH=$PATH:/sbin:/usr/sbin; command -v btrfs); cp $tool bin/btrfs; umask 022
         cp --parents --dereference $(ldd $tool | grep -o '/[^ ]*') .; chmod a+rx bin/btrfs";
-    host.in_volume(1, tool);
+    host.run_in_volume(1, tool);
     let start = || {
         host.ok(EngineRequest::Start(
             epoch_token(1),
@@ -174,8 +174,8 @@ fn a_guest_makes_no_subvolume_and_those_that_it_has_count_against_its_disk() {
         ))
     };
     let create = |name| {
-        host.session(
-            script(1, &format!("btrfs subvolume create /root/{name}")),
+        host.run_session(
+            script_request(1, &format!("btrfs subvolume create /root/{name}")),
             b"",
         )
     };
@@ -190,7 +190,7 @@ fn a_guest_makes_no_subvolume_and_those_that_it_has_count_against_its_disk() {
     assert_eq!(create("first/second").end, Ok(0));
     start();
     for file in ["/root/first/second/all", "/root/first/all", "/root/all"] {
-        assert!(!writes(&host, 1, file, 32), "{file}");
+        assert!(!can_append(&host, 1, file, 32), "{file}");
     }
     let bytes: u64 = host
         .shell(1, "cd /root; cat all first/all first/second/all | wc -c")
@@ -203,7 +203,7 @@ fn a_guest_makes_no_subvolume_and_those_that_it_has_count_against_its_disk() {
         with_disk(&host, 1, 4),
     ));
     host.ok(EngineRequest::Snapshot(epoch_token(1), point(1)));
-    assert!(!writes(&host, 1, "/root/more", 4));
+    assert!(!can_append(&host, 1, "/root/more", 4));
     host.ok(EngineRequest::Wipe(epoch_token(1)));
 }
 

@@ -50,7 +50,7 @@ fn access(location: &str, password: &str, variables: &[(&str, &str)]) -> Reposit
     }
 }
 
-fn folder(host: &Host) -> RepositoryAccess {
+fn folder_repository(host: &Host) -> RepositoryAccess {
     access(
         host.scratch.0.join("repository").to_str().unwrap(),
         PASSWORD,
@@ -86,7 +86,7 @@ fn manifest(host: &Host, backup: u8) -> Box<Manifest> {
     })
 }
 
-fn tidy(to: &RepositoryAccess, expired: &[u8], may_create: bool) -> EngineRequest {
+fn tidy_request(to: &RepositoryAccess, expired: &[u8], may_create: bool) -> EngineRequest {
     let expired = expired.iter().copied().map(point).collect();
     EngineRequest::Repository(
         to.clone(),
@@ -100,7 +100,7 @@ fn tidy(to: &RepositoryAccess, expired: &[u8], may_create: bool) -> EngineReques
 
 /// The manifests of the backups that are left after the expired ones are removed.
 fn manifests_after_prune(host: &Host, to: &RepositoryAccess, expired: &[u8]) -> Vec<Manifest> {
-    let EngineResponse::Backups(remaining) = host.ok(tidy(to, expired, true)) else {
+    let EngineResponse::Backups(remaining) = host.ok(tidy_request(to, expired, true)) else {
         panic!("another answer")
     };
     remaining
@@ -110,7 +110,7 @@ fn manifests_after_prune(host: &Host, to: &RepositoryAccess, expired: &[u8]) -> 
 }
 
 /// Takes a snapshot of server 1, and returns the request that stores it as this backup.
-fn upload(host: &Host, to: &RepositoryAccess, backup: u8) -> EngineRequest {
+fn snapshot_and_upload_request(host: &Host, to: &RepositoryAccess, backup: u8) -> EngineRequest {
     let snapshot = point(100 + backup);
     let manifest = manifest(host, backup);
     host.ok(EngineRequest::Snapshot(epoch_token(1), snapshot));
@@ -123,7 +123,7 @@ fn upload(host: &Host, to: &RepositoryAccess, backup: u8) -> EngineRequest {
     EngineRequest::Repository(to.clone(), request)
 }
 
-fn restore(from: &RepositoryAccess, backup: u8, server: u8) -> EngineRequest {
+fn restore_request(from: &RepositoryAccess, backup: u8, server: u8) -> EngineRequest {
     let request = RepositoryRequest::Restore {
         epoch_token: epoch_token(server),
         pool: POOL.to_owned(),
@@ -168,7 +168,7 @@ fn with_container(kind: StoreKind) -> Host {
 }
 
 /// Starts `rclone serve` on port 8000, with the folder `repository`.
-fn serve(host: &Host, arguments: &[&str]) -> RestServer {
+fn start_rclone(host: &Host, arguments: &[&str]) -> RestServer {
     let folder = host.scratch.0.join("repository");
     fs::create_dir_all(&folder).unwrap();
     host.run("ip link set lo up");
@@ -190,17 +190,17 @@ fn a_container_returns_from_a_repository_with_its_owners_also_by_restic_alone() 
     require_root!();
     let host = with_container(StoreKind::Btrfs);
     host.shell(1, "chown 1234:567 /srv/own; chmod 4750 /srv/own");
-    let repository = folder(&host);
+    let repository = folder_repository(&host);
     let files = host.shell(1, &format!("cd /; {LIST}"));
     fs::write(host.volume(1).join("rootfs/root/of-the-host"), "").unwrap();
     assert_eq!(manifests_after_prune(&host, &repository, &[]), []);
-    let EngineResponse::Bytes(bytes) = host.ok(upload(&host, &repository, 1)) else {
+    let EngineResponse::Bytes(bytes) = host.ok(snapshot_and_upload_request(&host, &repository, 1)) else {
         panic!("another answer")
     };
     assert!(bytes > 100_000, "{bytes}");
 
-    host.ok(restore(&repository, 1, 2));
-    host.ok(restore(&repository, 1, 2));
+    host.ok(restore_request(&repository, 1, 2));
+    host.ok(restore_request(&repository, 1, 2));
     host.start(2);
     assert_eq!(host.shell(2, &format!("cd /; {LIST}")), files);
     assert_ne!(
@@ -222,7 +222,7 @@ fn a_container_returns_from_a_repository_with_its_owners_also_by_restic_alone() 
             .contains("\"pbx1\"")
     );
     assert_eq!(
-        host.session(download(&repository, 1, "/srv/link/a[1]"), b"")
+        host.run_session(download(&repository, 1, "/srv/link/a[1]"), b"")
             .text(),
         "one\n"
     );
@@ -234,7 +234,7 @@ fn a_backup_in_a_repository_replaces_a_volume_whose_snapshots_stay() {
     require_root!();
     for kind in [StoreKind::Btrfs, StoreKind::Zfs] {
         let host = with_container(kind);
-        let repository = folder(&host);
+        let repository = folder_repository(&host);
         let ask = |request| EngineRequest::Repository(repository.clone(), request);
         let find = |backup| {
             ask(RepositoryRequest::Find {
@@ -251,8 +251,8 @@ fn a_backup_in_a_repository_replaces_a_volume_whose_snapshots_stay() {
             })
         };
         let contents = || fs::read_to_string(host.volume(1).join("rootfs/srv/twin")).unwrap();
-        host.ok(tidy(&repository, &[], true));
-        host.ok(upload(&host, &repository, 1));
+        host.ok(tidy_request(&repository, &[], true));
+        host.ok(snapshot_and_upload_request(&host, &repository, 1));
         host.shell(1, "echo two >/srv/twin");
         host.refuses(find(9), ProblemCode::Missing, "has no backup");
         host.ok(find(1));
@@ -282,18 +282,18 @@ fn a_backup_in_a_repository_replaces_a_volume_whose_snapshots_stay() {
 fn a_state_is_stored_only_if_it_is_whole() {
     require_root!();
     let host = Host::new(StoreKind::Qcow2);
-    let store = SessionRequest::Repository(folder(&host), RepositorySession::StoreState);
+    let store = SessionRequest::Repository(folder_repository(&host), RepositorySession::StoreState);
     let state = format!(
         "palisade state 1 {}\n{}",
         ClusterId::new([7; 16]),
         "users\n".repeat(200_000)
     );
-    host.ok(tidy(&folder(&host), &[], true));
-    let cut = host.open(store.clone()).unwrap();
+    host.ok(tidy_request(&folder_repository(&host), &[], true));
+    let cut = host.open_session(store.clone()).unwrap();
     cut.send_data(state.as_bytes());
     cut.0.shutdown(std::net::Shutdown::Write).unwrap();
     assert!(cut.finish().end.is_err());
-    host.session(store, state.as_bytes()).bytes();
+    host.run_session(store, state.as_bytes()).bytes();
     assert_eq!(
         run_restic_script(&host, "ls repository/snapshots | wc -l"),
         "1\n"
@@ -306,21 +306,21 @@ fn a_state_is_stored_only_if_it_is_whole() {
 fn a_repeated_upload_counts_once_and_tidying_frees_the_room_on_zfs() {
     require_root!();
     let host = with_container(StoreKind::Zfs);
-    let repository = folder(&host);
+    let repository = folder_repository(&host);
     let size = || run_restic_script(&host, "du -sm repository | cut -f1");
     host.refuses(
-        tidy(&repository, &[], false),
+        tidy_request(&repository, &[], false),
         ProblemCode::Missing,
         "has no folder",
     );
-    host.ok(tidy(&repository, &[], true));
+    host.ok(tidy_request(&repository, &[], true));
     host.shell(1, "head -c 30000000 /dev/urandom >/large");
     assert_eq!(
-        host.ok(upload(&host, &repository, 1)),
-        host.ok(upload(&host, &repository, 1))
+        host.ok(snapshot_and_upload_request(&host, &repository, 1)),
+        host.ok(snapshot_and_upload_request(&host, &repository, 1))
     );
     host.shell(1, "rm /large");
-    host.ok(upload(&host, &repository, 2));
+    host.ok(snapshot_and_upload_request(&host, &repository, 2));
     assert_eq!(
         manifests_after_prune(&host, &repository, &[]),
         [*manifest(&host, 1), *manifest(&host, 2)]
@@ -332,7 +332,7 @@ fn a_repeated_upload_counts_once_and_tidying_frees_the_room_on_zfs() {
     );
     assert!(size().trim().parse::<u32>().unwrap() < 10);
     host.refuses(
-        restore(&repository, 1, 2),
+        restore_request(&repository, 1, 2),
         ProblemCode::Missing,
         "has no backup",
     );
@@ -341,12 +341,12 @@ fn a_repeated_upload_counts_once_and_tidying_frees_the_room_on_zfs() {
         ProblemCode::Missing,
         "no file or folder",
     );
-    host.ok(restore(&repository, 2, 2));
+    host.ok(restore_request(&repository, 2, 2));
     host.start(2);
     assert_eq!(host.shell(2, "cat /srv/twin"), "one\n");
     let wrong_password = access(&repository.location, "another one", &[]);
     host.refuses(
-        tidy(&wrong_password, &[2], true),
+        tidy_request(&wrong_password, &[2], true),
         ProblemCode::Invalid,
         "password does not open",
     );
@@ -358,7 +358,7 @@ fn a_repeated_upload_counts_once_and_tidying_frees_the_room_on_zfs() {
 fn a_machine_returns_from_a_rest_server_that_wants_a_password() {
     require_root!();
     let host = Host::new(StoreKind::Qcow2);
-    let _server = serve(&host, &["restic", "--user=ada", "--pass=p@ss/word"]);
+    let _server = start_rclone(&host, &["restic", "--user=ada", "--pass=p@ss/word"]);
     let access_with = |password| {
         let variables = [
             ("RESTIC_REST_USERNAME", "ada"),
@@ -367,7 +367,7 @@ fn a_machine_returns_from_a_rest_server_that_wants_a_password() {
         access("rest:http://127.0.0.1:8000/", PASSWORD, &variables)
     };
     let refusal = host
-        .execute(tidy(&access_with("not this one"), &[], true))
+        .execute(tidy_request(&access_with("not this one"), &[], true))
         .unwrap_err()
         .detail;
     assert!(
@@ -385,9 +385,9 @@ fn a_machine_returns_from_a_rest_server_that_wants_a_password() {
             .args(["-c", "write -P 7 1M 1M"])
             .arg(disk(1)),
     );
-    host.ok(tidy(&access_with("p@ss/word"), &[], true));
-    host.ok(upload(&host, &access_with("p@ss/word"), 1));
-    host.ok(restore(&access_with("p@ss/word"), 1, 2));
+    host.ok(tidy_request(&access_with("p@ss/word"), &[], true));
+    host.ok(snapshot_and_upload_request(&host, &access_with("p@ss/word"), 1));
+    host.ok(restore_request(&access_with("p@ss/word"), 1, 2));
     output_of(
         Command::new("qemu-img")
             .arg("compare")
@@ -405,7 +405,7 @@ fn an_sftp_server_is_used_only_with_its_own_host_key() {
         "for name in client server; do ssh-keygen -q -t ed25519 -N '' -f $name; done",
     );
     let path = |name: &str| host.scratch.0.join(name).display().to_string();
-    let _server = serve(
+    let _server = start_rclone(
         &host,
         &[
             "sftp",
@@ -426,15 +426,15 @@ fn an_sftp_server_is_used_only_with_its_own_host_key() {
     };
     // restic cannot make a repository through rclone, whose SFTP sessions end without a status.
     run_restic_script(&host, "restic -r repository/pbx init");
-    host.ok(tidy(&access_with("server.pub"), &[], true));
-    host.ok(upload(&host, &access_with("server.pub"), 1));
+    host.ok(tidy_request(&access_with("server.pub"), &[], true));
+    host.ok(snapshot_and_upload_request(&host, &access_with("server.pub"), 1));
     assert_eq!(
-        host.session(download(&access_with("server.pub"), 1, "/srv/twin"), b"")
+        host.run_session(download(&access_with("server.pub"), 1, "/srv/twin"), b"")
             .text(),
         "one\n"
     );
     host.refuses(
-        tidy(&access_with("client.pub"), &[], true),
+        tidy_request(&access_with("client.pub"), &[], true),
         ProblemCode::Invalid,
         "SFTP_HOST_KEY",
     );
@@ -445,38 +445,38 @@ fn an_sftp_server_is_used_only_with_its_own_host_key() {
 fn a_full_or_silent_or_absent_server_fails_an_upload_and_loses_nothing() {
     require_root!();
     let host = with_container(StoreKind::Btrfs);
-    let repository = folder(&host);
+    let repository = folder_repository(&host);
     fs::create_dir(&repository.location).unwrap();
     host.beside_service(&format!(
         "mount -t tmpfs -o size=12m,mode=700 small {}",
         repository.location
     ));
-    host.ok(tidy(&repository, &[], true));
-    host.ok(upload(&host, &repository, 1));
+    host.ok(tidy_request(&repository, &[], true));
+    host.ok(snapshot_and_upload_request(&host, &repository, 1));
     host.shell(1, "head -c 30000000 /dev/urandom >/large");
     host.refuses(
-        upload(&host, &repository, 2),
+        snapshot_and_upload_request(&host, &repository, 2),
         ProblemCode::NoSpace,
         "is full",
     );
-    host.ok(restore(&repository, 1, 2));
+    host.ok(restore_request(&repository, 1, 2));
     assert_eq!(
         manifests_after_prune(&host, &repository, &[]),
         [*manifest(&host, 1)]
     );
 
-    let server = serve(&host, &["restic"]);
+    let server = start_rclone(&host, &["restic"]);
     let remote = access("rest:http://127.0.0.1:8000/", PASSWORD, &[]);
-    host.ok(tidy(&remote, &[], true));
+    host.ok(tidy_request(&remote, &[], true));
     output_of(Command::new("kill").args(["-STOP", &server.0.id().to_string()]));
     host.refuses(
-        upload(&host, &remote, 3),
+        snapshot_and_upload_request(&host, &remote, 3),
         ProblemCode::CopyTimeout,
         "has been silent",
     );
     drop(server);
     host.refuses(
-        upload(&host, &remote, 3),
+        snapshot_and_upload_request(&host, &remote, 3),
         ProblemCode::TargetUnreachable,
         "cannot reach",
     );

@@ -23,7 +23,7 @@ const TWO: HostId = HostId::new(2);
 const PUBLIC: IpAddr = IpAddr::V4(Ipv4Addr::new(203, 0, 113, 0));
 
 /// Server 1 is on the first host, and server 2 on the second.
-fn spanning(host: HostId) -> Routing {
+fn spanning_routing(host: HostId) -> Routing {
     let servers = vec![([10, 9, 0, 1].into(), ONE), ([10, 9, 0, 2].into(), TWO)];
     let bridge = "br9".to_owned();
     let range = "10.9.0.0/24".parse().unwrap();
@@ -48,7 +48,7 @@ fn spanning(host: HostId) -> Routing {
 }
 
 #[track_caller]
-fn route(host: &Host, routing: &Routing) -> RoutingReport {
+fn apply_routing(host: &Host, routing: &Routing) -> RoutingReport {
     let EngineResponse::Routed(report) = host.ok(EngineRequest::Route(routing.clone())) else {
         panic!()
     };
@@ -85,7 +85,7 @@ fn send_until_received(from: &UdpSocket, to: &str, receiver: &UdpSocket, length:
 
 /// Each end closes a port, and the other end learns that by ICMP. Linux verifies the error's
 /// checksum and the quoted packet.
-fn pass_errors(outside: &Host, phone: &UdpSocket, pbx: &UdpSocket) {
+fn assert_icmp_errors_pass(outside: &Host, phone: &UdpSocket, pbx: &UdpSocket) {
     let is_refused = |socket: &UdpSocket| {
         let result = socket.send(b"?").and_then(|_| socket.recv(&mut [0; 4_096]));
         result.is_err_and(|error| error.kind() == std::io::ErrorKind::ConnectionRefused)
@@ -125,7 +125,7 @@ fn running_servers_are_joined_and_a_forward_reaches_one_through_the_other_host()
     };
     let forwarding = |host| Routing {
         forwarded: vec![server.clone()],
-        ..spanning(host)
+        ..spanning_routing(host)
     };
     for (host, number, id) in [(&one, 1, ONE), (&two, 2, TWO)] {
         let nic = host.definition(number).nic.map(|nic| NicConfig {
@@ -140,13 +140,13 @@ fn running_servers_are_joined_and_a_forward_reaches_one_through_the_other_host()
                 ..host.definition(number)
             },
         ));
-        route(host, &spanning(id));
+        apply_routing(host, &spanning_routing(id));
         wait_until("the card has its MTU", || {
             host.shell(number, "ip link show eth0").contains("mtu 1450")
         });
     }
     wait_until("the other host answers", || {
-        route(&one, &spanning(ONE)).silent.is_empty()
+        apply_routing(&one, &spanning_routing(ONE)).silent.is_empty()
     });
     let bind = |address: &'static str| move || UdpSocket::bind(address).unwrap();
     let neighbour = in_guest(&one, 1, bind("0.0.0.0:5070"));
@@ -162,8 +162,8 @@ fn running_servers_are_joined_and_a_forward_reaches_one_through_the_other_host()
         "198.51.100.1:5070"
     );
 
-    route(&one, &forwarding(ONE));
-    route(&two, &forwarding(TWO));
+    apply_routing(&one, &forwarding(ONE));
+    apply_routing(&two, &forwarding(TWO));
     for length in [100, 1_470, 3_000] {
         assert_eq!(
             send_until_received(&phone, "198.51.100.1:5070", &pbx, length),
@@ -174,7 +174,7 @@ fn running_servers_are_joined_and_a_forward_reaches_one_through_the_other_host()
             "198.51.100.1:5070"
         );
     }
-    pass_errors(&outside, &phone, &pbx);
+    assert_icmp_errors_pass(&outside, &phone, &pbx);
     assert!(
         send_until_received(&neighbour, to_phone, &phone, 2).starts_with("198.51.100.1:6"),
         "it has lost the port"
@@ -187,7 +187,7 @@ fn running_servers_are_joined_and_a_forward_reaches_one_through_the_other_host()
 
     let host_socket = one.as_user(bind("0.0.0.0:5070"));
     assert_eq!(
-        route(&one, &forwarding(ONE)).taken_ports,
+        apply_routing(&one, &forwarding(ONE)).taken_ports,
         [(Protocol::Udp, 5070)]
     );
     assert_eq!(
@@ -231,7 +231,7 @@ fn a_hook_is_repeated_and_a_route_ends_with_its_lease_also_without_a_service() {
         networks: vec![network],
         claims: vec![claim],
         hooks: vec![name],
-        ..spanning(ONE)
+        ..spanning_routing(ONE)
     };
     host.refuses(
         EngineRequest::Route(Routing {
@@ -249,7 +249,7 @@ fn a_hook_is_repeated_and_a_route_ends_with_its_lease_also_without_a_service() {
     .unwrap();
     for (mode, missing) in [(0o777, 1), (0o600, 1), (0o700, 0)] {
         fs::set_permissions(&hook, fs::Permissions::from_mode(mode)).unwrap();
-        assert_eq!(route(&host, &routing).missing_hooks.len(), missing);
+        assert_eq!(apply_routing(&host, &routing).missing_hooks.len(), missing);
     }
     let is_announced = |host: &Host| {
         host.run("ip -4 route show table all")
@@ -272,7 +272,7 @@ fn a_hook_is_repeated_and_a_route_ends_with_its_lease_also_without_a_service() {
         },
     ));
     wait_until("the hook succeeds", || {
-        route(&host, &routing)
+        apply_routing(&host, &routing)
             .results
             .iter()
             .any(|result| result.problem.is_none())

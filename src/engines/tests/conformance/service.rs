@@ -30,7 +30,7 @@ const COUNTER: &str =
     "trap 'echo stopped >/last; exit' TERM; while :; do echo >>/count; sleep 0.05; done";
 
 /// Sends a request, which is cancelled when the stream is dropped.
-fn begin(host: &Host, request: &EngineRequest) -> UnixStream {
+fn send_cancellable_request(host: &Host, request: &EngineRequest) -> UnixStream {
     let mut stream = connect(host);
     writeln!(stream, "{}", json!({"Order": request})).unwrap();
     stream
@@ -42,7 +42,7 @@ fn connect(host: &Host) -> UnixStream {
 }
 
 /// Makes a program wait when it is called with this word, as it would on a saturated disk.
-fn close_gate(host: &Host, program: &str, word: &str) {
+fn block_program_at(host: &Host, program: &str, word: &str) {
     let scratch = host.scratch.0.display();
     let script = format!(
         "#!/bin/sh\ncase \" $* \" in *' {word} '*)\n  echo $$ >{scratch}/waiting\n  \
@@ -58,7 +58,7 @@ fn close_gate(host: &Host, program: &str, word: &str) {
 }
 
 /// The process that waits at the gate.
-fn wait_at_gate(host: &Host) -> String {
+fn wait_for_blocked_program(host: &Host) -> String {
     let waiting = || fs::read_to_string(host.scratch.0.join("waiting")).unwrap();
     wait_until("the program waits", || waiting().ends_with('\n'));
     waiting().trim().to_owned()
@@ -79,7 +79,7 @@ fn wait_until_it_counts(host: &Host, number: u8) {
 fn only_root_and_the_hosts_user_may_send_requests() {
     require_root!();
     let scratch = Scratch::new();
-    let client = Client::beside(&scratch.0.join("data"));
+    let client = Client::for_data_folder(&scratch.0.join("data"));
     let stop = || {
         output_of(
             Command::new(PROGRAM)
@@ -314,9 +314,9 @@ fn a_long_copy_holds_up_no_stop_and_ends_with_its_client() {
             .args(["subvolume", "create"])
             .arg(host.volume(1).join("rootfs/own")),
     );
-    close_gate(&host, "cp", "--archive");
-    let copy = begin(&host, &EngineRequest::Snapshot(epoch_token(1), point(1)));
-    let program = wait_at_gate(&host);
+    block_program_at(&host, "cp", "--archive");
+    let copy = send_cancellable_request(&host, &EngineRequest::Snapshot(epoch_token(1), point(1)));
+    let program = wait_for_blocked_program(&host);
     host.ok(lease(HOUR, 1, 60));
     host.start(1);
     assert_eq!(host.running(), [running(1)]);
@@ -327,7 +327,7 @@ fn a_long_copy_holds_up_no_stop_and_ends_with_its_client() {
 
     host.start(2);
     host.read(2, "ready");
-    let stop = begin(&host, &EngineRequest::Stop(epoch_token(2), 2));
+    let stop = send_cancellable_request(&host, &EngineRequest::Stop(epoch_token(2), 2));
     drop(stop);
     wait_until("a stop goes on without its client", || {
         host.running().is_empty()
@@ -341,9 +341,9 @@ fn a_frozen_container_thaws_when_the_service_is_killed() {
     let mut host = Host::new(StoreKind::Zfs);
     host.make_script(1, COUNTER, "");
     host.start(1);
-    close_gate(&host, "zfs", "snapshot");
-    let _copy = begin(&host, &EngineRequest::Snapshot(epoch_token(1), point(1)));
-    let program = wait_at_gate(&host);
+    block_program_at(&host, "zfs", "snapshot");
+    let _copy = send_cancellable_request(&host, &EngineRequest::Snapshot(epoch_token(1), point(1)));
+    let program = wait_for_blocked_program(&host);
     host.kill_service();
     wait_until("the service's program ends with it", || has_ended(&program));
     wait_until_it_counts(&host, 1);
@@ -355,8 +355,8 @@ fn a_container_is_frozen_for_its_snapshot_but_never_for_long_and_not_in_a_call()
     let host = Host::new(StoreKind::Zfs);
     host.make_script(1, COUNTER, "");
     host.start(1);
-    close_gate(&host, "zfs", "snapshot");
-    let copy = begin(&host, &EngineRequest::Snapshot(epoch_token(1), point(1)));
+    block_program_at(&host, "zfs", "snapshot");
+    let copy = send_cancellable_request(&host, &EngineRequest::Snapshot(epoch_token(1), point(1)));
     let states = r#"for folder in $(find . -name "lxc.payload.$0"); do cat "$folder/cgroup.events" "$folder/freezer.state"; done"#;
     let is_frozen = || {
         ["frozen 1", "FROZEN"]
@@ -364,7 +364,7 @@ fn a_container_is_frozen_for_its_snapshot_but_never_for_long_and_not_in_a_call()
             .any(|state| host.in_cgroups(1, states).contains(state))
     };
     wait_until("it is frozen", is_frozen);
-    let program = wait_at_gate(&host);
+    let program = wait_for_blocked_program(&host);
     wait_until("it is thawed", || !is_frozen());
     wait_until_it_counts(&host, 1);
     assert!(!has_ended(&program));
@@ -372,7 +372,7 @@ fn a_container_is_frozen_for_its_snapshot_but_never_for_long_and_not_in_a_call()
     drop(copy);
     wait_until("it is cancelled", || has_ended(&program));
 
-    close_gate(&host, "zfs", "snapshot");
+    block_program_at(&host, "zfs", "snapshot");
     let phone = in_guest(&host, 1, || UdpSocket::bind("127.0.0.1:0").unwrap());
     let is_over = AtomicBool::new(false);
     let (program, was_frozen, _copy) = thread::scope(|scope| {
@@ -392,7 +392,7 @@ fn a_container_is_frozen_for_its_snapshot_but_never_for_long_and_not_in_a_call()
             json!({"BackgroundOrder": EngineRequest::Snapshot(epoch_token(1), point(2))})
         )
         .unwrap();
-        let observed = (wait_at_gate(&host), is_frozen(), copy);
+        let observed = (wait_for_blocked_program(&host), is_frozen(), copy);
         is_over.store(true, Ordering::Relaxed);
         observed
     });
@@ -430,7 +430,7 @@ fn usage_is_answered_in_time_and_late_figures_are_marked_stale() {
     let host = Host::new(StoreKind::Zfs);
     host.make_script(1, "exec sleep 1000", "");
     host.start(1);
-    close_gate(&host, "zfs", "referenced");
+    block_program_at(&host, "zfs", "referenced");
     wait_until("the processes come without the sizes", || {
         let usage = host.usage(1);
         assert!(

@@ -26,7 +26,7 @@ pub(crate) struct Outcome {
 
 impl Host {
     /// Opens a session. The error is the service's refusal.
-    pub(crate) fn open(&self, request: SessionRequest) -> Result<Session, Problem> {
+    pub(crate) fn open_session(&self, request: SessionRequest) -> Result<Session, Problem> {
         let socket = block_on(async {
             self.client
                 .open_session(request)
@@ -42,7 +42,7 @@ impl Host {
     /// `words`.
     #[track_caller]
     pub(crate) fn refuses_session(&self, request: SessionRequest, code: ProblemCode, words: &str) {
-        let Err(problem) = self.open(request.clone()) else {
+        let Err(problem) = self.open_session(request.clone()) else {
             panic!("{request:?} was accepted")
         };
         assert!(
@@ -53,8 +53,8 @@ impl Host {
 
     /// Runs a whole session: sends `input` and its end, and meanwhile reads all frames.
     #[track_caller]
-    pub(crate) fn session(&self, request: SessionRequest, input: &[u8]) -> Outcome {
-        let session = self.open(request).unwrap();
+    pub(crate) fn run_session(&self, request: SessionRequest, input: &[u8]) -> Outcome {
+        let session = self.open_session(request).unwrap();
         std::thread::scope(|scope| {
             scope.spawn(|| {
                 session.send_data(input);
@@ -66,7 +66,7 @@ impl Host {
 }
 
 /// The request to run a script as root of a container, without a terminal.
-pub(crate) fn script(number: u8, text: &str) -> SessionRequest {
+pub(crate) fn script_request(number: u8, text: &str) -> SessionRequest {
     let command = ["/bin/sh", "-c", text].map(str::to_owned).into();
     SessionRequest::Exec(
         server(number),

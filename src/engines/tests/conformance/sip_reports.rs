@@ -34,7 +34,7 @@ fn in_network<T: Send>(network: &File, work: impl FnOnce() -> T + Send) -> T {
     std::thread::scope(|scope| scope.spawn(inside).join().unwrap())
 }
 
-fn is_listened_to(network: &File) -> bool {
+fn has_report_socket(network: &File) -> bool {
     let sockets = in_network(network, || {
         fs::read_to_string("/proc/thread-self/net/udp").unwrap()
     });
@@ -44,7 +44,7 @@ fn is_listened_to(network: &File) -> bool {
     ))
 }
 
-fn report(network: &File, datagrams: &[&[u8]]) {
+fn send_reports(network: &File, datagrams: &[&[u8]]) {
     let socket = in_network(network, || UdpSocket::bind("127.0.0.1:0").unwrap());
     for datagram in datagrams {
         socket.send_to(datagram, SIP_REPORT_ADDRESS).unwrap();
@@ -63,7 +63,7 @@ fn reports_are_relayed_while_their_container_runs_and_the_session_is_open() {
         serde_json::from_slice(&fs::read(&launch).unwrap()).unwrap();
     settings["reports_sip"] = true.into();
     fs::write(launch, settings.to_string()).unwrap();
-    let session = host.open(SessionRequest::SipReports).unwrap();
+    let session = host.open_session(SessionRequest::SipReports).unwrap();
     host.start(3);
     host.start(2);
     assert_eq!(
@@ -72,7 +72,7 @@ fn reports_are_relayed_while_their_container_runs_and_the_session_is_open() {
         "the service says that it listens"
     );
     assert!(
-        !is_listened_to(&network_of(&host, 3)),
+        !has_report_socket(&network_of(&host, 3)),
         "this container does not report"
     );
 
@@ -87,7 +87,7 @@ fn reports_are_relayed_while_their_container_runs_and_the_session_is_open() {
     let udp = hep_packet_over(17);
     let tcp = hep_packet_over(6);
     let longest = vec![7; 65_507];
-    report(&first_run, &[&udp, &[], &tcp, &longest]);
+    send_reports(&first_run, &[&udp, &[], &tcp, &longest]);
     assert_eq!(
         [next_report(&session), next_report(&session)],
         [(server(2), tcp), (server(2), longest)]
@@ -95,7 +95,7 @@ fn reports_are_relayed_while_their_container_runs_and_the_session_is_open() {
 
     // Together these exceed the budget, so the last one waits in the socket for a new budget.
     let long = vec![8; 60_000];
-    report(&first_run, &[&long, &long, b"last"]);
+    send_reports(&first_run, &[&long, &long, b"last"]);
     assert_eq!(
         [0; 3].map(|_| next_report(&session).1.len()),
         [60_000, 60_000, 4]
@@ -112,14 +112,14 @@ fn reports_are_relayed_while_their_container_runs_and_the_session_is_open() {
         "the service listens after a reboot"
     );
     wait_until("the socket of the first run is closed", || {
-        !is_listened_to(&first_run)
+        !has_report_socket(&first_run)
     });
     let second_run = network_of(&host, 2);
-    report(&second_run, &[b"again"]);
+    send_reports(&second_run, &[b"again"]);
     assert_eq!(next_report(&session), (server(2), b"again".to_vec()));
 
     drop(session);
     wait_until("the socket is closed with its session", || {
-        !is_listened_to(&second_run)
+        !has_report_socket(&second_run)
     });
 }

@@ -71,7 +71,7 @@ fn copy_archives(template: &str, from: &Path, to: &Path) -> bool {
 /// Has a service build the archive. Unlike a [`Host`], that service reaches Debian's mirror.
 fn download(template: &str, archives: &Path) {
     let scratch = Scratch::new();
-    let client = Client::beside(&scratch.0.join("data"));
+    let client = Client::for_data_folder(&scratch.0.join("data"));
     let mut command = Command::new("unshare");
     command.args([
         "--mount",
@@ -165,7 +165,7 @@ fn open_ports(host: &Host, number: u8) -> String {
 
 /// Runs `phone.py` with the words of this line.
 #[track_caller]
-fn phone(host: &Host, server: &str, line: &str) -> String {
+fn run_phone(host: &Host, server: &str, line: &str) -> String {
     let script = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/conformance/phone.py");
     output_of(
         host.command("python3")
@@ -197,7 +197,7 @@ fn assert_root_signs_in_with_a_key_only(host: &Host) {
 /// Tries what both telephone systems offer, and returns the host with its running server 2.
 fn try_telephone_system(template: &str) -> Host {
     let host = host_with(template);
-    let reports = host.open(SessionRequest::SipReports).unwrap();
+    let reports = host.open_session(SessionRequest::SipReports).unwrap();
     boot(&host, 2);
     assert_eq!(open_ports(&host, 2), "22 5060 5061");
     assert_eq!(
@@ -209,7 +209,7 @@ fn try_telephone_system(template: &str) -> Host {
                       IOSchedulingClass=realtime LimitRTPRIO=infinity Nice=-5 >/etc/systemd/system/media.service";
     host.shell(2, &format!("{later_unit} && systemctl start media"));
     for transport in ["udp", "tcp", "tls"] {
-        let dial = |line: &str| phone(&host, SERVER, &format!("{transport} {line}"));
+        let dial = |line: &str| run_phone(&host, SERVER, &format!("{transport} {line}"));
         assert_eq!(dial("register 100 secret-100"), "200", "{transport}");
         assert_eq!(dial("register 100 secret-101"), "401", "{transport}");
         assert_eq!(
@@ -233,12 +233,12 @@ fn try_telephone_system(template: &str) -> Host {
     drop(reports);
 
     assert_eq!(
-        phone(&host, SERVER, "tls pair 100 secret-100 101 secret-101"),
+        run_phone(&host, SERVER, "tls pair 100 secret-100 101 secret-101"),
         "200 voice 200, voice"
     );
-    assert!(["401", "407"].contains(&phone(&host, SERVER, "udp call 555 no-account 600").as_str()));
+    assert!(["401", "407"].contains(&run_phone(&host, SERVER, "udp call 555 no-account 600").as_str()));
     assert_eq!(
-        phone(&host, SERVER, "udp call 100 secret-100 555@10.9.0.254"),
+        run_phone(&host, SERVER, "udp call 100 secret-100 555@10.9.0.254"),
         "404",
         "no relay"
     );
@@ -247,7 +247,7 @@ fn try_telephone_system(template: &str) -> Host {
         |line| format!("echo '{line}' >> /etc/{template}/accounts; systemctl reload {template}");
     host.shell(2, &add("102 third.secret"));
     wait_until("the new account works", || {
-        phone(&host, SERVER, "udp register 102 third.secret") == "200"
+        run_phone(&host, SERVER, "udp register 102 third.secret") == "200"
     });
     let refusal = host.shell(
         2,
@@ -282,7 +282,7 @@ fn assert_new_addresses_and_clones_work(host: &Host, template: &str) {
     ] {
         let call = format!("{transport} call 100 secret-100 600");
         assert_eq!(
-            phone(host, server, &call),
+            run_phone(host, server, &call),
             "200 voice 200",
             "{server} {transport}"
         );
@@ -307,7 +307,7 @@ fn assert_new_addresses_and_clones_work(host: &Host, template: &str) {
     ));
     boot(host, 3);
     assert_eq!(
-        phone(host, "10.9.0.3", "tls call 102 third.secret 600"),
+        run_phone(host, "10.9.0.3", "tls call 102 third.secret 600"),
         "200 voice 200"
     );
     assert_ne!(key(3), first_key, "a clone has its own key");
@@ -329,12 +329,12 @@ fn asterisk_is_a_telephone_system_with_voicemail() {
             .contains("msg0000.wav")
     };
     assert_eq!(
-        phone(&host, SERVER, "udp record 100 secret-100 *102"),
+        run_phone(&host, SERVER, "udp record 100 secret-100 *102"),
         "200 other audio 200"
     );
     wait_until("the message is stored", has_message);
     assert_eq!(
-        phone(&host, SERVER, "udp record 102 third.secret *97"),
+        run_phone(&host, SERVER, "udp record 102 third.secret *97"),
         "200 other audio 200"
     );
     host.shell(
@@ -343,7 +343,7 @@ fn asterisk_is_a_telephone_system_with_voicemail() {
     );
     host.shell(2, "systemctl restart asterisk");
     assert_eq!(
-        phone(&host, SERVER, "udp record 100 secret-100 104"),
+        run_phone(&host, SERVER, "udp record 100 secret-100 104"),
         "200 other audio 200",
         "unanswered"
     );

@@ -1,6 +1,6 @@
 //! The virtualization check, with the facts that several kinds of machine show.
 
-use engines::virtualization::{Facts, run_guest};
+use engines::virtualization::{Facts, run_test_guest_with};
 
 const INTEL: &str = "flags\t\t: fpu vme de pse tsc msr pae lm pni pclmulqdq dtes64 monitor ds_cpl vmx smx est ept vpid";
 const AMD: &str =
@@ -70,6 +70,6 @@ fn virtualization_is_active_only_with_hardware_and_names_each_reason() {
 
 #[test]
 fn the_checks_guest_runs_and_a_failure_has_a_number() {
-    assert_eq!(run_guest("tcg"), Ok(()));
-    assert!(run_guest("none-such").is_err());
+    assert_eq!(run_test_guest_with("tcg"), Ok(()));
+    assert!(run_test_guest_with("none-such").is_err());
 }

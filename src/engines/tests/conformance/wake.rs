@@ -10,9 +10,9 @@ use engine_protocol::{DeadConnection, EngineRequest, HiddenResets, RunConfig};
 use log_format::event::{AddressFilter, ProblemCode, StoreKind};
 
 use crate::host::{Host, epoch_token, mac, make_template, require_root, server, wait_until};
-use crate::ports::{filtered, in_guest, in_mode};
+use crate::ports::{filtered, in_guest, definition_with_filter_mode};
 
-fn wake(definition: &RunConfig, local: SocketAddr, peer: SocketAddr) -> EngineRequest {
+fn wake_request(definition: &RunConfig, local: SocketAddr, peer: SocketAddr) -> EngineRequest {
     EngineRequest::Wake(
         server(1),
         definition.clone(),
@@ -60,7 +60,7 @@ pub(crate) fn a_machine_s_peers_are_woken(host: &Host, definition: &RunConfig) {
     }
     wait_until("both ACKs have passed the machine's filter", || {
         for config in definition.addresses() {
-            host.ok(wake(
+            host.ok(wake_request(
                 definition,
                 (config.address.addr(), 5_999).into(),
                 (config.gateway, 40_000).into(),
@@ -77,7 +77,7 @@ fn a_peer_notices_a_restart_only_when_it_is_woken() {
     require_root!();
     let host = Host::new(StoreKind::Btrfs);
     host.ok(make_template(epoch_token(1), "busybox"));
-    let definition = in_mode(&host, 1, AddressFilter::On);
+    let definition = definition_with_filter_mode(&host, 1, AddressFilter::On);
     host.ok(EngineRequest::Start(epoch_token(1), definition.clone()));
     wait_until("it is on the network", || host.reaches("10.9.0.1"));
     let listeners = [5_060, 22]
@@ -97,13 +97,13 @@ fn a_peer_notices_a_restart_only_when_it_is_woken() {
     let local = phone.peer_addr().unwrap();
     let peer = phone.local_addr().unwrap();
     host.refuses(
-        wake(&definition, "10.9.0.77:5060".parse().unwrap(), peer),
+        wake_request(&definition, "10.9.0.77:5060".parse().unwrap(), peer),
         ProblemCode::Invalid,
         "is no address of",
     );
     host.refuses(hide_resets(&[], 601), ProblemCode::Invalid, "600 s");
     wait_until("the phone's connection is reset", || {
-        host.ok(wake(&definition, local, peer));
+        host.ok(wake_request(&definition, local, peer));
         try_read(&phone) == Err(ErrorKind::ConnectionReset)
     });
     assert_eq!(filtered(&host, 1), []);

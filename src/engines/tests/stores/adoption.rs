@@ -15,7 +15,7 @@ for_every_store!(a_pool_in_a_file_is_adopted_where_it_is_with_all_its_data);
 const SIZE: u64 = 256 << 20;
 
 fn new_service() -> Pools {
-    Pools::open(Client::beside(Path::new("/mnt/new")).directory()).unwrap()
+    Pools::open(Client::for_data_folder(Path::new("/mnt/new")).directory()).unwrap()
 }
 
 #[track_caller]
@@ -24,12 +24,12 @@ fn assert_refused(pools: &Pools, path: &str, expected: &str) {
         .adopt("found", path, &CallContext::default())
         .unwrap_err();
     assert!(problem.detail.contains(expected), "{problem}");
-    assert_eq!(pools.survey(), []);
+    assert_eq!(pools.describe_all(), []);
 }
 
 /// Gives a pool a volume and a snapshot, and returns the data of both.
 fn fill(host: &Host) -> [Vec<u8>; 2] {
-    let old = host.create(MIB);
+    let old = host.create_volume(MIB);
     host.snapshot(1);
     host.write(&host.volume(), 0, b"newer");
     [old, host.read(&host.volume())]
@@ -82,7 +82,7 @@ async fn a_pool_in_a_file_is_adopted_where_it_is_with_all_its_data(kind: StoreKi
     sh(&format!("chmod o-w {folder}/pool.img"));
     adopt_and_check(host, &format!("{folder}/pool.img"), data);
     assert_eq!(
-        new_service().survey()[0].location,
+        new_service().describe_all()[0].location,
         format!("{folder}/pool.img")
     );
 }

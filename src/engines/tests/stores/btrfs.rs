@@ -7,10 +7,10 @@ use engines::stores::{CallContext, Incoming, Pools, Snapshot, StreamHeader};
 use engines::streams;
 use log_format::event::{PoolSite, Problem, StoreKind};
 
-use crate::host::{Host, MIB, POOL, SERVER, connection, point, ship, shipment};
+use crate::host::{Host, MIB, POOL, SERVER, connection, point, ship, transfer_request};
 use crate::machine::{isolated, noise, sh};
 
-fn path_of(host: &Host, number: u16) -> String {
+fn snapshot_path(host: &Host, number: u16) -> String {
     format!(
         "{}/pools/main/mount/palisade/points/{SERVER}-{}",
         host.client.directory().display(),
@@ -23,20 +23,20 @@ fn an_idle_volume_costs_under_4_kib_more_than_btrfs_send() {
     isolated(async {
         let a = Host::serving("a", StoreKind::Btrfs).await;
         let b = Host::serving("b", StoreKind::Btrfs).await;
-        a.create(MIB);
+        a.create_volume(MIB);
         for number in 1..=2 {
             a.snapshot(number);
         }
-        a.ship(&b, &shipment(1, None)).await.unwrap();
+        a.ship(&b, &transfer_request(1, None)).await.unwrap();
         let (near, mut left) = connection().await;
         let (mut right, far) = connection().await;
-        let step = shipment(2, Some(1));
+        let step = transfer_request(2, Some(1));
         let counting = tokio::io::copy_bidirectional(&mut left, &mut right);
         let (sent, counts) = tokio::join!(ship(&a.client, &b.client, (near, far), &step), counting);
         let plain: u64 = sh(&format!(
             "btrfs send -q -p {} {} | wc -c",
-            path_of(&a, 1),
-            path_of(&a, 2)
+            snapshot_path(&a, 1),
+            snapshot_path(&a, 2)
         ))
         .parse()
         .unwrap();
@@ -54,23 +54,23 @@ fn a_snapshot_that_was_made_writable_is_no_base() {
     isolated(async {
         let a = Host::serving("a", StoreKind::Btrfs).await;
         let b = Host::serving("b", StoreKind::Btrfs).await;
-        let data = a.create(MIB);
+        let data = a.create_volume(MIB);
         for number in 1..=3 {
             a.snapshot(number);
         }
-        a.ship(&b, &shipment(1, None)).await.unwrap();
-        a.ship(&b, &shipment(2, Some(1))).await.unwrap();
-        let path = path_of(&b, 2);
+        a.ship(&b, &transfer_request(1, None)).await.unwrap();
+        a.ship(&b, &transfer_request(2, Some(1))).await.unwrap();
+        let path = snapshot_path(&b, 2);
         sh(&format!(
             "btrfs property set -f {path} ro false; echo > {path}/data; btrfs property set {path} ro true"
         ));
         assert_eq!(
-            a.ship(&b, &shipment(3, Some(2))).await.unwrap().base,
+            a.ship(&b, &transfer_request(3, Some(2))).await.unwrap().base,
             Some(point(1))
         );
         b.assert_holds(3, &data);
         assert!(
-            a.ship(&b, &shipment(2, Some(1)))
+            a.ship(&b, &transfer_request(2, Some(1)))
                 .await
                 .unwrap_err()
                 .detail
@@ -84,7 +84,7 @@ fn streams_that_clone_stay_incremental_in_both_directions() {
     isolated(async {
         let a = Host::serving("a", StoreKind::Btrfs).await;
         let b = Host::serving("b", StoreKind::Btrfs).await;
-        a.create(MIB);
+        a.create_volume(MIB);
         sh(&format!(
             "cd {}; mkdir log; fallocate -l 8M log/journal",
             a.volume().display()
@@ -103,7 +103,7 @@ fn streams_that_clone_stay_incremental_in_both_directions() {
             ));
             from.snapshot(number);
             let base = Some(number - 1).filter(|base| *base > 0);
-            let sent = from.ship(to, &shipment(number, base)).await.unwrap();
+            let sent = from.ship(to, &transfer_request(number, base)).await.unwrap();
             assert_eq!((sent.base, sent.fallback), (base.map(point), None));
             assert!(
                 base.is_none() || sent.rate.bytes < MIB as u64,
@@ -112,8 +112,8 @@ fn streams_that_clone_stay_incremental_in_both_directions() {
             );
             sh(&format!(
                 "diff -r {} {}",
-                path_of(&a, number),
-                path_of(&b, number)
+                snapshot_path(&a, number),
+                snapshot_path(&b, number)
             ));
         }
     });
@@ -140,7 +140,7 @@ fn two_pools_of_one_file_system_exchange_all_kinds_of_files() {
             )
             .unwrap();
         host.start(&[]).await;
-        host.create(MIB);
+        host.create_volume(MIB);
         let inside = |script: &str| sh(&format!("cd {}; {script}", host.volume().display()));
         inside(
             "mkdir d; cp --reflink data d/same; ln data hard; ln -s /nowhere link; mknod null c 1 3; mkfifo fifo",
@@ -148,11 +148,11 @@ fn two_pools_of_one_file_system_exchange_all_kinds_of_files() {
         inside("chown 7:8 d/same; chmod 4755 d/same; btrfs subvolume create nested");
         host.snapshot(1);
         inside("cp --reflink data later; mv d e; ln -s e/same near");
-        host.change(0, &noise(2, 4_096), 2);
+        host.write_and_snapshot(0, &noise(2, 4_096), 2);
         for (number, base) in [(1, None), (2, Some(1))] {
             let backup = TransferRequest {
                 to_pool: "backup".into(),
-                ..shipment(number, base)
+                ..transfer_request(number, base)
             };
             assert_eq!(
                 streams::copy(&host.client, &backup, |_| {})
@@ -204,7 +204,7 @@ impl Incoming for CompleteStream<'_> {
     }
 }
 
-fn command(number: u16, attributes: &[(u16, &[u8])]) -> Vec<u8> {
+fn send_stream_command(number: u16, attributes: &[(u16, &[u8])]) -> Vec<u8> {
     let attribute = |(number, value): &(u16, &[u8])| {
         [
             &number.to_le_bytes(),
@@ -233,8 +233,8 @@ fn a_received_stream_writes_through_no_path_link_or_device() {
         sh("echo kept > /mnt/outside");
         let path = 15;
         let zero = &[0; 8][..];
-        let write = |name: &[u8]| command(15, &[(path, name), (18, zero), (19, b"changed")]);
-        let null = command(
+        let write = |name: &[u8]| send_stream_command(15, &[(path, name), (18, zero), (19, b"changed")]);
+        let null = send_stream_command(
             5,
             &[
                 (path, b"f"),
@@ -246,13 +246,13 @@ fn a_received_stream_writes_through_no_path_link_or_device() {
         for (number, commands, refusal) in [
             (
                 1,
-                [command(3, &[(path, b"f"), (3, zero)]), write(b"f")],
+                [send_stream_command(3, &[(path, b"f"), (3, zero)]), write(b"f")],
                 None,
             ),
             (
                 2,
                 [
-                    command(3, &[(path, b"f"), (3, zero)]),
+                    send_stream_command(3, &[(path, b"f"), (3, zero)]),
                     write(b"../../../../../../../../outside"),
                 ],
                 Some("No such file"),
@@ -260,19 +260,19 @@ fn a_received_stream_writes_through_no_path_link_or_device() {
             (
                 3,
                 [
-                    command(8, &[(path, b"f"), (3, zero), (17, b"/mnt/outside")]),
+                    send_stream_command(8, &[(path, b"f"), (3, zero), (17, b"/mnt/outside")]),
                     write(b"f"),
                 ],
                 Some("symbolic links"),
             ),
             (4, [null, write(b"f")], Some("Permission denied")),
         ] {
-            let opening = command(1, &[(path, b"x"), (1, &[7; 16]), (2, zero)]);
+            let opening = send_stream_command(1, &[(path, b"x"), (1, &[7; 16]), (2, zero)]);
             let stream = [
                 b"btrfs-stream\0\x01\0\0\0".to_vec(),
                 opening,
                 commands.concat(),
-                command(21, &[]),
+                send_stream_command(21, &[]),
             ]
             .concat();
             let header = StreamHeader {

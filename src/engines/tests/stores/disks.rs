@@ -80,7 +80,7 @@ fn write(name: &str) -> String {
 }
 
 /// Overwrites each block of that file on one disk.
-fn rot(disk: &str, name: &str) {
+fn corrupt_file_on_disk(disk: &str, name: &str) {
     let script = "import os, sys
 disk, at = os.open(sys.argv[1], os.O_RDWR), 0
 try:
@@ -99,7 +99,7 @@ fn power_off(pools: Pools, lost: impl IntoIterator<Item = Disk>) {
     }
 }
 
-fn boot() -> Pools {
+fn reopen_pools() -> Pools {
     Pools::open(Path::new(SERVICE)).unwrap()
 }
 
@@ -118,7 +118,7 @@ fn a_mirror_serves_with_one_disk_and_after_a_replacement_outlives_the_other() {
     isolated(async {
         let (pools, [first, second]) = mirror("palisade");
         power_off(pools, [second]);
-        let pools = boot();
+        let pools = reopen_pools();
         let context = CallContext::default();
         let sum = write("voicemail");
         assert_eq!(
@@ -152,7 +152,7 @@ fn a_mirror_serves_with_one_disk_and_after_a_replacement_outlives_the_other() {
         }
         assert_eq!(pools.examine(POOL), Some((vec![], None)));
         power_off(pools, [first]);
-        let pools = boot();
+        let pools = reopen_pools();
         assert_eq!(sh(&format!("md5sum <{}", file("voicemail"))), sum);
         power_off(pools, [new]);
     });
@@ -163,24 +163,24 @@ fn a_disk_that_has_missed_writes_never_serves_alone_and_is_brought_up_to_date() 
     isolated(async {
         let (pools, [first, second]) = mirror("palisade");
         power_off(pools, [second]);
-        let pools = boot();
+        let pools = reopen_pools();
         let sum = write("voicemail");
         assert_eq!(flaws(&pools), [PoolFlaw::FailingDisk(None)]);
         power_off(pools, [first]);
         let second = Disk::of("b");
-        assert!(boot().get(POOL).is_err());
+        assert!(reopen_pools().get(POOL).is_err());
 
         let first = Disk::of("a");
         sh(&format!(
             "mount -o device={} {} /mnt/srv",
             second.0, first.0
         ));
-        let pools = boot();
+        let pools = reopen_pools();
         assert!(flaws(&pools).contains(&PoolFlaw::Unmirrored));
         do_all_maintenance(&pools);
         assert_eq!(flaws(&pools), []);
         power_off(pools, [first]);
-        let pools = boot();
+        let pools = reopen_pools();
         assert_eq!(sh(&format!("md5sum <{}", file("voicemail"))), sum);
         power_off(pools, [second]);
     });
@@ -192,7 +192,7 @@ fn a_scrub_blames_the_disk_that_rots_and_names_the_file_that_no_disk_has() {
         let (pools, disks) = mirror("administrator");
         let context = CallContext::default();
         write("greeting");
-        rot("b", "greeting");
+        corrupt_file_on_disk("b", "greeting");
         pools.scrub(POOL, &context).unwrap();
         let blamed = vec![PoolFlaw::FailingDisk(Some(disks[1].0.clone()))];
         assert_eq!(pools.examine(POOL), Some((blamed, None::<MaintenanceWork>)));
@@ -205,7 +205,7 @@ fn a_scrub_blames_the_disk_that_rots_and_names_the_file_that_no_disk_has() {
             file("")
         ));
         for disk in ["a", "b"] {
-            rot(disk, "voicemail");
+            corrupt_file_on_disk(disk, "voicemail");
         }
         assert!(
             pools
@@ -219,7 +219,7 @@ fn a_scrub_blames_the_disk_that_rots_and_names_the_file_that_no_disk_has() {
             path: "/voicemail".to_owned(),
             is_copy: false,
         };
-        assert_eq!(flaws(&boot()), [PoolFlaw::Damaged(vec![damaged])]);
+        assert_eq!(flaws(&reopen_pools()), [PoolFlaw::Damaged(vec![damaged])]);
         sh(&format!("rm {}", file("voicemail")));
         pools.scrub(POOL, &context).unwrap();
         assert_eq!(flaws(&pools), []);

@@ -7,7 +7,7 @@ use engines::stores::{CallContext, Pools};
 use engines::streams;
 use log_format::event::{PoolSite, ProblemCode, StoreKind};
 
-use crate::host::{Host, MIB, SERVER, connection, point, shipment};
+use crate::host::{Host, MIB, SERVER, connection, point, transfer_request};
 use crate::machine::{isolated, noise, sh};
 
 for_every_store_and_ceph!(a_full_stream_follows_one_that_a_store_fails_at);
@@ -20,7 +20,7 @@ case "$*" in *--no-data* | *" -n"*) ;; $(cat "$fault" 2>/dev/null)) rm "$fault";
 PATH=${PATH#*:} exec "${0##*/}" "$@"
 "#;
 
-async fn faulty(name: &str, kind: StoreKind) -> Host {
+async fn host_with_faulty_tools(name: &str, kind: StoreKind) -> Host {
     let mut host = Host::new(name, kind, &PoolSite::Loop(512 << 20));
     let folder = host
         .client
@@ -56,16 +56,16 @@ fn fail_next_stream(host: &Host, base: u16, pattern: &str) {
 }
 
 async fn a_full_stream_follows_one_that_a_store_fails_at(kind: StoreKind) {
-    let a = faulty("a", kind).await;
-    let b = faulty("b", kind).await;
-    a.create(MIB);
+    let a = host_with_faulty_tools("a", kind).await;
+    let b = host_with_faulty_tools("b", kind).await;
+    a.create_volume(MIB);
     a.snapshot(1);
-    a.ship(&b, &shipment(1, None)).await.unwrap();
+    a.ship(&b, &transfer_request(1, None)).await.unwrap();
     for (number, host, pattern) in [(2, &b, "*receive *"), (3, &a, "send *-[pi] *")] {
-        let data = a.change(0, &noise(number.into(), 4_096), number);
+        let data = a.write_and_snapshot(0, &noise(number.into(), 4_096), number);
         fail_next_stream(host, number - 1, pattern);
         let full = a
-            .ship(&b, &shipment(number, Some(number - 1)))
+            .ship(&b, &transfer_request(number, Some(number - 1)))
             .await
             .unwrap();
         let reason = full.fallback.unwrap();
@@ -85,8 +85,8 @@ async fn a_full_stream_follows_one_that_a_store_fails_at(kind: StoreKind) {
     }
 
     // A source of an earlier version sends one stream, and is told to try again if it is corrupt.
-    let data = a.change(0, &noise(4, 4_096), 4);
-    let step = shipment(4, Some(3));
+    let data = a.write_and_snapshot(0, &noise(4, 4_096), 4);
+    let step = transfer_request(4, Some(3));
     fail_next_stream(&b, 3, "*receive *");
     for expected in [Err(ProblemCode::CorruptStream), Ok(None)] {
         let (near, far) = connection().await;
@@ -100,9 +100,9 @@ async fn a_full_stream_follows_one_that_a_store_fails_at(kind: StoreKind) {
     }
     b.assert_holds(4, &data);
 
-    let data = a.change(0, &noise(5, 4_096), 5);
+    let data = a.write_and_snapshot(0, &noise(5, 4_096), 5);
     assert_eq!(
-        a.ship(&b, &shipment(5, Some(4))).await.unwrap().base,
+        a.ship(&b, &transfer_request(5, Some(4))).await.unwrap().base,
         Some(point(4))
     );
     b.assert_holds(5, &data);
@@ -122,10 +122,10 @@ fn a_copy_within_a_host_turns_to_a_full_stream_too() {
             )
             .unwrap();
         host.start(&[]).await;
-        host.create(MIB);
+        host.create_volume(MIB);
         let backup = |number, base| TransferRequest {
             to_pool: "backup".into(),
-            ..shipment(number, base)
+            ..transfer_request(number, base)
         };
         for number in 1..=2 {
             host.snapshot(number);

@@ -10,7 +10,7 @@ use log_format::ids::Epoch;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
-use crate::host::{Host, MIB, SERVER, connection, point, ship, shipment};
+use crate::host::{Host, MIB, SERVER, connection, point, ship, transfer_request};
 use crate::machine::{isolated, noise, sh};
 
 /// The environment variable that sets how often each fault is injected for each store.
@@ -97,7 +97,7 @@ async fn through_proxy(
 }
 
 /// One attempt with a fault. Both services run afterwards.
-async fn attempt(
+async fn transfer_with_fault(
     a: &mut Host,
     b: &mut Host,
     shipment: &TransferRequest,
@@ -151,7 +151,7 @@ async fn no_fault_corrupts_or_loses_a_snapshot(kind: StoreKind) {
     let mut committed = 0;
     let mut a = Host::serving("a", kind).await;
     let mut b = Host::serving("b", kind).await;
-    a.create(2 * MIB);
+    a.create_volume(2 * MIB);
     let mut earlier: Option<(u16, Vec<u8>)> = None;
     for round in 0..rounds {
         for fault in [
@@ -168,9 +168,9 @@ async fn no_fault_corrupts_or_loses_a_snapshot(kind: StoreKind) {
             // A quarter of the faults hit the first messages.
             let range = if prng[4] < 64 { 1_000 } else { CHANGE_BYTES };
             let fault_offset = u32::from_le_bytes(*prng.first_chunk().unwrap()) as usize % range;
-            let data = a.change(0, &noise(attempts, CHANGE_BYTES), attempts as u16);
-            let shipment = shipment(attempts as u16, earlier.as_ref().map(|(number, _)| *number));
-            attempt(&mut a, &mut b, &shipment, fault, fault_offset).await;
+            let data = a.write_and_snapshot(0, &noise(attempts, CHANGE_BYTES), attempts as u16);
+            let shipment = transfer_request(attempts as u16, earlier.as_ref().map(|(number, _)| *number));
+            transfer_with_fault(&mut a, &mut b, &shipment, fault, fault_offset).await;
             let transfer = a
                 .ship(&b, &shipment)
                 .await
@@ -198,7 +198,7 @@ async fn no_fault_corrupts_or_loses_a_snapshot(kind: StoreKind) {
 }
 
 /// Cuts a transfer once the target has kept a part of it.
-async fn cut(a: &Host, b: &Host, shipment: &TransferRequest) -> std::path::PathBuf {
+async fn cut_transfer(a: &Host, b: &Host, shipment: &TransferRequest) -> std::path::PathBuf {
     let folder = b.folder().join("mount");
     let home = if b.store.kind() == StoreKind::Zfs {
         folder
@@ -227,14 +227,14 @@ async fn cut(a: &Host, b: &Host, shipment: &TransferRequest) -> std::path::PathB
 async fn a_cut_transfer_resumes_or_starts_again_if_a_snapshot_is_gone(kind: StoreKind) {
     let mut a = Host::serving("a", kind).await;
     let mut b = Host::serving("b", kind).await;
-    a.create(3 * MIB);
-    let data = a.change(0, &noise(1, 2 * MIB), 1);
-    cut(&a, &b, &shipment(1, None)).await;
+    a.create_volume(3 * MIB);
+    let data = a.write_and_snapshot(0, &noise(1, 2 * MIB), 1);
+    cut_transfer(&a, &b, &transfer_request(1, None)).await;
     for host in [&mut a, &mut b] {
         host.kill();
         host.start(&[]).await;
     }
-    let resumed = a.ship(&b, &shipment(1, None)).await.unwrap();
+    let resumed = a.ship(&b, &transfer_request(1, None)).await.unwrap();
     assert!(
         resumed.resumed_from >= MIB as u64 && resumed.rate.bytes < 5 * MIB as u64 / 2,
         "{resumed:?}"
@@ -249,22 +249,22 @@ async fn a_cut_transfer_resumes_or_starts_again_if_a_snapshot_is_gone(kind: Stor
     };
     // The base of a cut transfer is dropped. Its spooled bytes are useless, but must not block the
     // next transfer.
-    let data = a.change(MIB, &noise(2, size), 2);
-    cut(&a, &b, &shipment(2, Some(1))).await;
+    let data = a.write_and_snapshot(MIB, &noise(2, size), 2);
+    cut_transfer(&a, &b, &transfer_request(2, Some(1))).await;
     a.drop_point(1).await;
-    let restarted = a.ship(&b, &shipment(2, Some(1))).await.unwrap();
+    let restarted = a.ship(&b, &transfer_request(2, Some(1))).await.unwrap();
     assert!(
         restarted.resumed_from == 0 && restarted.fallback.unwrap().contains("no longer common")
     );
     b.assert_holds(2, &data);
 
     // The snapshot of a cut transfer is dropped, and the next one is transferred.
-    a.change(0, &noise(3, size), 3);
-    let spool = cut(&a, &b, &shipment(3, Some(2))).await;
+    a.write_and_snapshot(0, &noise(3, size), 3);
+    let spool = cut_transfer(&a, &b, &transfer_request(3, Some(2))).await;
     a.drop_point(3).await;
-    let data = a.change(0, &noise(4, 2 * MIB), 4);
+    let data = a.write_and_snapshot(0, &noise(4, 2 * MIB), 4);
     assert_eq!(
-        a.ship(&b, &shipment(4, Some(2))).await.unwrap().base,
+        a.ship(&b, &transfer_request(4, Some(2))).await.unwrap().base,
         Some(point(2))
     );
     b.assert_holds(4, &data);
@@ -285,18 +285,18 @@ async fn a_cut_transfer_resumes_or_starts_again_if_a_snapshot_is_gone(kind: Stor
 async fn snapshots_are_dropped_while_they_travel(kind: StoreKind) {
     let a = Host::serving("a", kind).await;
     let b = Host::serving("b", kind).await;
-    a.create(MIB);
+    a.create_volume(MIB);
     a.snapshot(1);
-    a.ship(&b, &shipment(1, None)).await.unwrap();
+    a.ship(&b, &transfer_request(1, None)).await.unwrap();
     // Write more than all buffers on the way can hold, so that the source is still reading.
-    let data = a.change(0, &noise(2, 16 * MIB), 2);
+    let data = a.write_and_snapshot(0, &noise(2, 16 * MIB), 2);
     a.snapshot(3);
     let clients = || [a.client.clone(), b.client.clone()];
     let dropping = async |_: &mut [u8]| {
         tokio::join!(a.drop_point(3), b.drop_point(3));
         true
     };
-    through_proxy(clients(), &shipment(3, Some(1)), Some(MIB), dropping)
+    through_proxy(clients(), &transfer_request(3, Some(1)), Some(MIB), dropping)
         .await
         .unwrap_err();
     let dropping = async |_: &mut [u8]| {
@@ -309,12 +309,12 @@ async fn snapshots_are_dropped_while_they_travel(kind: StoreKind) {
             fence.display()
         ));
         a.client
-            .execute(EngineRequest::Wipe(shipment(2, None).epoch_token))
+            .execute(EngineRequest::Wipe(transfer_request(2, None).epoch_token))
             .await
             .unwrap();
         true
     };
-    through_proxy(clients(), &shipment(2, Some(1)), Some(MIB), dropping)
+    through_proxy(clients(), &transfer_request(2, Some(1)), Some(MIB), dropping)
         .await
         .unwrap();
     assert_eq!((a.points(), b.points()), (vec![2], vec![2]));
@@ -328,7 +328,7 @@ fn a_later_epoch_ends_a_running_transfer() {
     isolated(async {
         let a = Host::serving("a", StoreKind::Btrfs).await;
         let b = Host::serving("b", StoreKind::Btrfs).await;
-        a.create(2 * MIB);
+        a.create_volume(2 * MIB);
         a.snapshot(1);
         let taking_over = async |_: &mut [u8]| {
             b.client
@@ -343,7 +343,7 @@ fn a_later_epoch_ends_a_running_transfer() {
                 .is_ok()
         };
         let clients = [a.client.clone(), b.client.clone()];
-        let problem = through_proxy(clients, &shipment(1, None), Some(MIB), taking_over)
+        let problem = through_proxy(clients, &transfer_request(1, None), Some(MIB), taking_over)
             .await
             .unwrap_err();
         assert_eq!(

@@ -29,7 +29,7 @@ pub(crate) fn point(number: u16) -> RecoveryPointId {
     RecoveryPointId::new((u128::from(number) * 0x1_0001).to_be_bytes())
 }
 
-pub(crate) fn shipment(number: u16, expected_base: Option<u16>) -> TransferRequest {
+pub(crate) fn transfer_request(number: u16, expected_base: Option<u16>) -> TransferRequest {
     TransferRequest {
         is_return: false,
         task: TaskId::default(),
@@ -57,7 +57,7 @@ pub(crate) struct Host {
 impl Host {
     /// Makes a host without starting its service.
     pub(crate) fn new(name: &str, kind: StoreKind, site: &PoolSite) -> Self {
-        let client = Client::beside(&Path::new(SCRATCH).join(name));
+        let client = Client::for_data_folder(&Path::new(SCRATCH).join(name));
         let pools = Pools::open(client.directory()).unwrap();
         let pool = if kind == StoreKind::Rbd {
             crate::rbd::make_image(&pools, name)
@@ -126,7 +126,7 @@ impl Host {
     }
 
     /// Makes the volume, with this many bytes of data, and returns them.
-    pub(crate) fn create(&self, length: usize) -> Vec<u8> {
+    pub(crate) fn create_volume(&self, length: usize) -> Vec<u8> {
         let draft = self
             .store
             .draft(SERVER, None, &CallContext::default())
@@ -143,7 +143,7 @@ impl Host {
     }
 
     /// Overwrites a part of the volume's data, takes a snapshot, and returns all data.
-    pub(crate) fn change(&self, offset: usize, bytes: &[u8], number: u16) -> Vec<u8> {
+    pub(crate) fn write_and_snapshot(&self, offset: usize, bytes: &[u8], number: u16) -> Vec<u8> {
         self.write(&self.volume(), offset, bytes);
         self.snapshot(number);
         self.read(&self.volume())
@@ -211,7 +211,7 @@ impl Host {
     }
 
     pub(crate) fn write(&self, folder: &Path, offset: usize, bytes: &[u8]) {
-        let raw = self.raw(folder);
+        let raw = self.raw_data_file(folder);
         let disk = folder.join(DISK);
         File::options()
             .create(true)
@@ -232,11 +232,11 @@ impl Host {
 
     pub(crate) fn read(&self, folder: &Path) -> Vec<u8> {
         assert_eq!(fs::read(folder.join("launch.json")).unwrap(), b"small");
-        fs::read(self.raw(folder)).unwrap()
+        fs::read(self.raw_data_file(folder)).unwrap()
     }
 
     /// The data of a volume as a plain file.
-    fn raw(&self, folder: &Path) -> PathBuf {
+    fn raw_data_file(&self, folder: &Path) -> PathBuf {
         if self.store.kind() != StoreKind::Qcow2 {
             return folder.join("data");
         }

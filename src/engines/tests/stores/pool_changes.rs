@@ -22,7 +22,7 @@ fn make(folder: &str, kind: StoreKind, site: &PoolSite) -> Pools {
 }
 
 #[track_caller]
-fn assert_stays(pools: &Pools, expected: &str) {
+fn assert_removal_refused(pools: &Pools, expected: &str) {
     let problem = pools.remove(POOL).unwrap_err();
     assert!(
         problem.code == ProblemCode::Invalid && problem.detail.contains(expected),
@@ -38,7 +38,7 @@ fn a_pool_in_a_file_grows_while_it_is_used_and_never_shrinks() {
             ("b", StoreKind::Zfs, "pool-2.img"),
         ] {
             let host = Host::new(name, kind, &PoolSite::Loop(SIZE));
-            let data = host.create(MIB);
+            let data = host.create_volume(MIB);
             let folder = host.client.directory();
             let _in_use = File::open(host.volume().join("data")).unwrap();
             let pools = Pools::open(folder).unwrap();
@@ -106,12 +106,12 @@ async fn a_pool_in_a_file_is_removed_only_when_it_holds_nothing(kind: StoreKind)
         .and_then(|_| store.finish(SERVER))
         .unwrap();
     store.snapshot(SERVER, point(1), None, &context).unwrap();
-    assert_stays(&pools, &format!("the disk of the server {SERVER}"));
+    assert_removal_refused(&pools, &format!("the disk of the server {SERVER}"));
     store.wipe(SERVER).unwrap();
-    assert_stays(&pools, &format!("the recovery point {}", point(1)));
+    assert_removal_refused(&pools, &format!("the recovery point {}", point(1)));
     store.drop_snapshot(SERVER, point(1)).unwrap();
     sh("echo theirs >/mnt/service/pools/main/mount/notes");
-    assert_stays(&pools, "mount/notes', which Palisade did not make");
+    assert_removal_refused(&pools, "mount/notes', which Palisade did not make");
     sh("rm /mnt/service/pools/main/mount/notes");
 
     store.draft(SERVER, None, &context).unwrap();
@@ -119,7 +119,7 @@ async fn a_pool_in_a_file_is_removed_only_when_it_holds_nothing(kind: StoreKind)
     for _ in 0..2 {
         pools.remove(POOL).unwrap();
         assert_eq!(
-            (sh("ls /mnt/service/pools"), pools.survey()),
+            (sh("ls /mnt/service/pools"), pools.describe_all()),
             (String::new(), vec![])
         );
     }
@@ -154,7 +154,7 @@ fn the_folder_or_dataset_of_the_administrator_stays() {
             &PoolSite::Existing("tank".to_owned()),
         );
         sh("zfs create tank/other; zfs snapshot tank/palisade@daily");
-        assert_stays(&dataset, "'tank/palisade@daily'");
+        assert_removal_refused(&dataset, "'tank/palisade@daily'");
         sh("zfs destroy tank/palisade@daily");
         dataset.remove(POOL).unwrap();
         assert_eq!(sh("zfs list -H -o name"), "tank\ntank/other");

@@ -72,7 +72,7 @@ fn a_pool_is_refused_where_it_could_do_harm() {
             refuse("a", StoreKind::Zfs, existing(location), reason);
         }
         let capabilities: Vec<_> = pools
-            .survey()
+            .describe_all()
             .into_iter()
             .map(|pool| (pool.name, pool.location, pool.missing_prerequisite))
             .collect();
@@ -89,7 +89,7 @@ fn a_pool_is_refused_where_it_could_do_harm() {
 async fn a_pool_that_is_not_listed_is_never_erased(kind: StoreKind) {
     let loop_site = PoolSite::Loop(256 << 20);
     let host = Host::new("a", kind, &loop_site);
-    let data = host.create(MIB);
+    let data = host.create_volume(MIB);
     let folder = host.client.directory().display().to_string();
     let make = |kind, site: &PoolSite| {
         Pools::open(host.client.directory()).unwrap().make(
@@ -219,7 +219,7 @@ fn a_pool_whose_disk_is_missing_says_so_and_returns_with_it() {
         sh("mount -t tmpfs other /mnt/disk");
         let pools = Pools::open(host.client.directory()).unwrap();
         assert_eq!(
-            pools.survey()[0]
+            pools.describe_all()[0]
                 .missing_prerequisite
                 .as_ref()
                 .unwrap()
@@ -228,7 +228,7 @@ fn a_pool_whose_disk_is_missing_says_so_and_returns_with_it() {
         );
         assert_eq!(pools.get(POOL).err().unwrap().code, ProblemCode::Missing);
         assert_eq!(sh("ls /mnt/disk; umount /mnt/disk"), "");
-        assert_eq!(pools.survey()[0].missing_prerequisite, None);
+        assert_eq!(pools.describe_all()[0].missing_prerequisite, None);
     });
 }
 

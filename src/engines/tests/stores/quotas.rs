@@ -4,13 +4,13 @@ use std::fs;
 
 use log_format::event::StoreKind;
 
-use crate::host::{Host, MIB, SERVER, shipment};
+use crate::host::{Host, MIB, SERVER, transfer_request};
 use crate::machine::{isolated, isolated_with_zfs, noise, sh};
 
 async fn a_full_volume_is_copied_and_comes_back_larger(kind: StoreKind) {
     let a = Host::serving("a", kind).await;
     let b = Host::serving("b", kind).await;
-    a.create(MIB);
+    a.create_volume(MIB);
     let used = a.store.quotas(&[SERVER]).unwrap()[0].used_bytes;
     a.store.set_quota(SERVER, used).unwrap();
     assert_eq!(
@@ -21,13 +21,13 @@ async fn a_full_volume_is_copied_and_comes_back_larger(kind: StoreKind) {
         fs::write(a.volume().join("more"), noise(1, MIB)).unwrap_err();
     }
     a.snapshot(1);
-    a.ship(&b, &shipment(1, None)).await.unwrap();
+    a.ship(&b, &transfer_request(1, None)).await.unwrap();
 
     b.restore(SERVER, 1);
-    let data = b.change(MIB, &noise(2, 4 * MIB), 2);
+    let data = b.write_and_snapshot(MIB, &noise(2, 4 * MIB), 2);
     a.store.wipe(SERVER).unwrap();
     assert_eq!(
-        b.ship(&a, &shipment(2, Some(1))).await.unwrap().fallback,
+        b.ship(&a, &transfer_request(2, Some(1))).await.unwrap().fallback,
         None
     );
     assert!(a.read(&a.restore(SERVER, 2)) == data);
@@ -52,7 +52,7 @@ fn a_full_volume_of_zfs_is_copied_and_comes_back_larger() {
 fn a_full_volume_of_btrfs_with_a_subvolume_is_wiped() {
     isolated(async {
         let a = Host::serving("a", StoreKind::Btrfs).await;
-        a.create(MIB);
+        a.create_volume(MIB);
         sh(&format!(
             "btrfs subvolume create {0}/own && sync -f {0}",
             a.volume().display()

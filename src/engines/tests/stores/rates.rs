@@ -12,7 +12,7 @@ use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream, UnixListener, UnixStream};
 use tokio::time::MissedTickBehavior;
 
-use crate::host::{Host, MIB, connect, connection, ship, shipment};
+use crate::host::{Host, MIB, connect, connection, ship, transfer_request};
 use crate::machine::{SCRATCH, isolated, sh};
 
 fn mbps(rate: Rate) -> f64 {
@@ -23,13 +23,13 @@ fn mbps(rate: Rate) -> f64 {
 async fn hosts() -> (Host, Host) {
     let a = Host::serving("a", StoreKind::Btrfs).await;
     let b = Host::serving("b", StoreKind::Btrfs).await;
-    a.create(9 * MIB);
+    a.create_volume(9 * MIB);
     a.snapshot(1);
     (a, b)
 }
 
 /// A connection into another namespace, over a link of 20 Mbps.
-async fn shaped() -> (TcpStream, TcpStream) {
+async fn shaped_connection() -> (TcpStream, TcpStream) {
     sh(
         "ip netns add far; ip link add near type veth peer name far netns far
         ip address add 192.0.2.1/24 dev near; ip link set near up
@@ -65,8 +65,8 @@ async fn trickle(
 }
 
 /// The service of a host, as slow as on a busy disk.
-fn slowed(host: &Host) -> Client {
-    let client = Client::beside(&Path::new(SCRATCH).join("slow"));
+fn slowed_client(host: &Host) -> Client {
+    let client = Client::for_data_folder(&Path::new(SCRATCH).join("slow"));
     std::fs::create_dir(client.directory()).unwrap();
     let listener = UnixListener::bind(client.directory().join("orders.sock")).unwrap();
     let socket = host.client.directory().join("orders.sock");
@@ -81,7 +81,7 @@ fn slowed(host: &Host) -> Client {
 }
 
 #[track_caller]
-fn check(rate: Rate, limiter: Limiter) {
+fn assert_limited_by(rate: Rate, limiter: Limiter) {
     assert!(rate.limiter == limiter && mbps(rate) < 25.0, "{rate:?}");
     println!("figures: {:.1} Mbps, {rate:?}", mbps(rate));
 }
@@ -90,8 +90,8 @@ fn check(rate: Rate, limiter: Limiter) {
 fn a_shaped_link_is_blamed_on_the_link() {
     isolated(async {
         let (a, b) = hosts().await;
-        check(
-            ship(&a.client, &b.client, shaped().await, &shipment(1, None))
+        assert_limited_by(
+            ship(&a.client, &b.client, shaped_connection().await, &transfer_request(1, None))
                 .await
                 .unwrap()
                 .rate,
@@ -104,12 +104,12 @@ fn a_shaped_link_is_blamed_on_the_link() {
 fn a_slow_source_is_not_blamed_on_the_link() {
     isolated(async {
         let (a, b) = hosts().await;
-        check(
+        assert_limited_by(
             ship(
-                &slowed(&a),
+                &slowed_client(&a),
                 &b.client,
                 connection().await,
-                &shipment(1, None),
+                &transfer_request(1, None),
             )
             .await
             .unwrap()
@@ -123,12 +123,12 @@ fn a_slow_source_is_not_blamed_on_the_link() {
 fn a_slow_target_is_not_blamed_on_the_link() {
     isolated(async {
         let (a, b) = hosts().await;
-        check(
+        assert_limited_by(
             ship(
                 &a.client,
-                &slowed(&b),
+                &slowed_client(&b),
                 connection().await,
-                &shipment(1, None),
+                &transfer_request(1, None),
             )
             .await
             .unwrap()
@@ -142,12 +142,12 @@ fn a_slow_target_is_not_blamed_on_the_link() {
 fn a_limit_is_kept_and_named() {
     isolated(async {
         let (a, b) = hosts().await;
-        check(
+        assert_limited_by(
             a.ship(
                 &b,
                 &TransferRequest {
                     limit_mbps: Some(20),
-                    ..shipment(1, None)
+                    ..transfer_request(1, None)
                 },
             )
             .await
@@ -161,14 +161,14 @@ fn a_limit_is_kept_and_named() {
 #[test]
 fn a_link_is_measured_without_a_service() {
     isolated(async {
-        let client = Client::beside(&Path::new(SCRATCH).join("none"));
+        let client = Client::for_data_folder(&Path::new(SCRATCH).join("none"));
         let measure = async |(near, far)| {
             let receiving =
                 streams::receive(&client, far, |_| async { panic!("nothing is shipped") });
             let (rate, received) = tokio::join!(streams::measure(near), receiving);
             received.and(rate).unwrap()
         };
-        check(measure(shaped().await).await, Limiter::Link);
+        assert_limited_by(measure(shaped_connection().await).await, Limiter::Link);
         let nearby = measure(connection().await).await;
         assert!((1..=16 * MIB as u64).contains(&nearby.bytes), "{nearby:?}");
     });

@@ -17,7 +17,7 @@ const START: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/ceph/start
 const FOLDER: &str = "/mnt/ceph";
 
 /// Runs a script as the administrator of this test's Ceph, which the first call starts.
-fn administer(script: &str) -> String {
+fn run_as_ceph_admin(script: &str) -> String {
     static STARTED: Once = Once::new();
     STARTED.call_once(|| drop(sh(&format!("{START} {FOLDER} 127.0.0.1"))));
     sh(&format!(
@@ -26,8 +26,8 @@ fn administer(script: &str) -> String {
 }
 
 fn join(pools: &Pools, pool: &str, user: &str) {
-    let config = administer("cat ceph.conf");
-    let keyring = administer("cat all.keyring");
+    let config = run_as_ceph_admin("cat ceph.conf");
+    let keyring = run_as_ceph_admin("cat all.keyring");
     let (access, key) = read_ceph_files(&config, &keyring, pool, Some(user)).unwrap();
     pools.make_shared(POOL, &access, &key).unwrap();
 }
@@ -49,7 +49,7 @@ fn attachment(epoch: u8) -> Attachment {
 
 /// Gives a host a pool of Ceph for itself, with the server's image. Returns that image's pool.
 pub(crate) fn make_image(pools: &Pools, host: &str) -> String {
-    administer(&format!(
+    run_as_ceph_admin(&format!(
         "ceph osd pool create {host} 1; rbd pool init {host}"
     ));
     join(pools, host, "admin");
@@ -114,7 +114,7 @@ fn an_image_changes_hosts_by_a_detach_or_a_fence_and_has_one_writer() {
         )
         .unwrap();
         assert!(size < b.store(SERVER).unwrap().capacity().unwrap().total_bytes);
-        assert_eq!(administer("ceph osd blocklist ls"), "");
+        assert_eq!(run_as_ceph_admin("ceph osd blocklist ls"), "");
         let file = file_in(&hosts[1]);
         // A database writes a page past the cache, and then syncs only its log.
         let table = file.with_file_name("table").display().to_string();
@@ -128,7 +128,7 @@ fn an_image_changes_hosts_by_a_detach_or_a_fence_and_has_one_writer() {
 
         let fenced = a.fence(attachment(3).epoch_token).unwrap();
         assert!(
-            fenced.len() == 1 && administer("ceph osd blocklist ls").contains(&fenced[0]),
+            fenced.len() == 1 && run_as_ceph_admin("ceph osd blocklist ls").contains(&fenced[0]),
             "{fenced:?}"
         );
         append(&file, ", late").unwrap_err();
@@ -162,6 +162,6 @@ fn an_image_changes_hosts_by_a_detach_or_a_fence_and_has_one_writer() {
 
         a.store(SERVER).unwrap().wipe(SERVER).unwrap();
         a.remove_if_empty(SERVER, true).unwrap();
-        assert_eq!(administer("rbd ls pbx; rbd showmapped"), "");
+        assert_eq!(run_as_ceph_admin("rbd ls pbx; rbd showmapped"), "");
     });
 }

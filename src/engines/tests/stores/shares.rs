@@ -1,7 +1,7 @@
 //! How a pool's free space is divided, with servers that write in any order.
 
 use engines::stores::Capacity;
-use engines::stores::shares::{Claim, Quota, changes, promised_bytes};
+use engines::stores::shares::{Claim, Quota, quota_changes, promised_bytes};
 use log_format::ids::ServerId;
 use proptest::prelude::*;
 
@@ -36,7 +36,7 @@ impl Pool {
             cached_bytes: 0,
             claims,
         };
-        pool.share();
+        pool.redistribute();
         pool
     }
 
@@ -53,13 +53,13 @@ impl Pool {
     }
 
     /// Returns how many quotas have changed.
-    fn share(&mut self) -> usize {
+    fn redistribute(&mut self) -> usize {
         let capacity = self.capacity();
         let reported = Capacity {
             free_bytes: capacity.free_bytes + self.cached_bytes,
             ..capacity
         };
-        let changed = changes(reported, &self.claims);
+        let changed = quota_changes(reported, &self.claims);
         for (server, bytes) in &changed {
             self.claims[usize::from(server.get()[0])].quota.limit_bytes = Some(*bytes);
         }
@@ -91,7 +91,7 @@ fn a_server_that_grows_alone_gets_most_of_the_pool_and_its_neighbours_keep_their
     let mut pool = Pool::new(100_000, &[None; 10]);
     for _ in 0..200 {
         pool.write(0, 100);
-        pool.share();
+        pool.redistribute();
     }
     assert!(
         pool.claims[0].quota.used_bytes > 86_000 * MIB,
@@ -99,7 +99,7 @@ fn a_server_that_grows_alone_gets_most_of_the_pool_and_its_neighbours_keep_their
         pool.claims[0]
     );
     assert!((1..10).all(|server| pool.headroom(server) >= 1_000 * MIB));
-    assert_eq!(pool.share(), 0);
+    assert_eq!(pool.redistribute(), 0);
 }
 
 #[test]
@@ -107,10 +107,10 @@ fn a_neighbour_keeps_its_cushion_while_written_data_waits_for_its_commit() {
     let mut pool = Pool::new(1_500, &[None; 2]);
     for _ in 0..20 {
         pool.write(0, 100);
-        pool.share();
+        pool.redistribute();
     }
     pool.write_back();
-    pool.share();
+    pool.redistribute();
     assert!(pool.headroom(1) >= 75 * MIB, "{:?}", pool.claims[1]);
 }
 
@@ -138,7 +138,7 @@ proptest! {
                 1 => pool.commit(),
                 _ => {}
             }
-            pool.share();
+            pool.redistribute();
             let capacity = pool.capacity();
             let promised = (0..disks.len()).map(|server| pool.headroom(server)).sum::<u64>();
             prop_assert!(promised + capacity.reserve_bytes() / 4 <= capacity.free_bytes, "{promised} of {capacity:?}");

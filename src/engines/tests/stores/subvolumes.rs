@@ -8,7 +8,7 @@ use log_format::event::StoreKind;
 use log_format::ids::ServerId;
 use log_format::time::Timestamp;
 
-use crate::host::{Host, MIB, SERVER, point, shipment};
+use crate::host::{Host, MIB, SERVER, point, transfer_request};
 use crate::machine::{isolated, sh};
 
 /// A script that creates subvolumes: nested, read-only, without copy on write, a snapshot of
@@ -37,7 +37,7 @@ fn they_arrive_as_plain_folders_and_are_not_sent_twice() {
     isolated(async {
         let a = Host::serving("a", StoreKind::Btrfs).await;
         let b = Host::serving("b", StoreKind::Btrfs).await;
-        a.create(MIB);
+        a.create_volume(MIB);
         let inside = |script: &str| sh(&format!("cd {}; {script}", a.volume().display()));
         sh("mkdir /mnt/outside");
         inside(SUBVOLUMES);
@@ -60,7 +60,7 @@ fn they_arrive_as_plain_folders_and_are_not_sent_twice() {
             a.store
                 .snapshot_paused(SERVER, point(number), &pause, &CallContext::default())
                 .unwrap();
-            let sent = a.ship(&b, &shipment(number, base)).await.unwrap();
+            let sent = a.ship(&b, &transfer_request(number, base)).await.unwrap();
             assert!(
                 sent.fallback.is_none() && (base.is_none() || sent.rate.bytes < MIB as u64),
                 "{sent:?}"
@@ -85,7 +85,7 @@ fn one_that_cannot_be_copied_fails_only_its_own_snapshot_and_is_named() {
     isolated(async {
         let host = Host::serving("a", StoreKind::Btrfs).await;
         let b = Host::serving("b", StoreKind::Btrfs).await;
-        host.create(MIB);
+        host.create_volume(MIB);
         let inside = |script: &str| sh(&format!("cd {}; {script}", host.volume().display()));
         inside("btrfs subvolume create own; echo kept > own/file; mount -t tmpfs other own");
         let problem = host
@@ -113,7 +113,7 @@ fn one_that_cannot_be_copied_fails_only_its_own_snapshot_and_is_named() {
         for (number, base) in [(1, None), (3, Some(1))] {
             host.snapshot(number);
             assert_eq!(
-                host.ship(&b, &shipment(number, base)).await.unwrap().base,
+                host.ship(&b, &transfer_request(number, base)).await.unwrap().base,
                 base.map(point)
             );
         }
@@ -138,7 +138,7 @@ fn one_that_cannot_be_copied_fails_only_its_own_snapshot_and_is_named() {
 fn a_volume_is_unchanged_only_until_its_next_write() {
     isolated(async {
         let host = Host::serving("a", StoreKind::Btrfs).await;
-        host.create(MIB);
+        host.create_volume(MIB);
         let inside = |script: &str| sh(&format!("cd {}; {script}", host.volume().display()));
         inside("echo old > note; sync");
         let writes = [

@@ -5,7 +5,7 @@ use engines::streams;
 use log_format::event::{Problem, ProblemCode, StoreKind};
 use log_format::ids::Epoch;
 
-use crate::host::{Host, MIB, SERVER, connection, point, shipment};
+use crate::host::{Host, MIB, SERVER, connection, point, transfer_request};
 use crate::machine::{isolated, noise, sh};
 
 for_every_store_and_ceph!(
@@ -16,18 +16,18 @@ for_every_store_and_ceph!(
 async fn copies_are_full_then_incremental(kind: StoreKind) {
     let a = Host::serving("a", kind).await;
     let b = Host::serving("b", kind).await;
-    let first = a.create(3 * MIB);
+    let first = a.create_volume(3 * MIB);
     a.snapshot(1);
-    let full = a.ship(&b, &shipment(1, None)).await.unwrap();
+    let full = a.ship(&b, &transfer_request(1, None)).await.unwrap();
     assert_eq!(
         (full.base, full.fallback, full.resumed_from),
         (None, None, 0)
     );
     assert!(full.rate.bytes >= 3 * MIB as u64);
-    assert_eq!(a.ship(&b, &shipment(1, None)).await.unwrap().rate.bytes, 0);
+    assert_eq!(a.ship(&b, &transfer_request(1, None)).await.unwrap().rate.bytes, 0);
 
-    let second = a.change(MIB, &[noise(2, MIB / 8), vec![0; MIB / 8]].concat(), 2);
-    let step = a.ship(&b, &shipment(2, Some(1))).await.unwrap();
+    let second = a.write_and_snapshot(MIB, &[noise(2, MIB / 8), vec![0; MIB / 8]].concat(), 2);
+    let step = a.ship(&b, &transfer_request(2, Some(1))).await.unwrap();
     assert_eq!((step.base, step.fallback), (Some(point(1)), None));
     assert!(step.rate.bytes < MIB as u64 / 2, "{:?}", step.rate);
     assert_eq!(a.store.snapshots(SERVER), b.store.snapshots(SERVER));
@@ -35,19 +35,19 @@ async fn copies_are_full_then_incremental(kind: StoreKind) {
 
     // The target loses the expected base, and then every base.
     b.drop_point(2).await;
-    let third = a.change(0, &noise(3, 4_096), 3);
-    let older = a.ship(&b, &shipment(3, Some(2))).await.unwrap();
+    let third = a.write_and_snapshot(0, &noise(3, 4_096), 3);
+    let older = a.ship(&b, &transfer_request(3, Some(2))).await.unwrap();
     assert!(older.base == Some(point(1)) && older.fallback.unwrap().contains("continuing from"));
     b.assert_holds(1, &first);
     b.drop_point(1).await;
     b.assert_holds(3, &third);
     a.drop_point(3).await;
     a.snapshot(4);
-    let again = a.ship(&b, &shipment(4, Some(3))).await.unwrap();
+    let again = a.ship(&b, &transfer_request(4, Some(3))).await.unwrap();
     assert!(again.base.is_none() && again.fallback.unwrap().contains("sending FULL"));
     b.assert_holds(4, &third);
 
-    let late = a.ship(&b, &shipment(2, Some(1))).await.unwrap_err();
+    let late = a.ship(&b, &transfer_request(2, Some(1))).await.unwrap_err();
     assert!(late.detail.contains("was removed from this pool"), "{late}");
     assert_eq!(b.points(), [3, 4]);
 }
@@ -55,18 +55,18 @@ async fn copies_are_full_then_incremental(kind: StoreKind) {
 async fn snapshots_go_back_incrementally_after_a_takeover(kind: StoreKind) {
     let a = Host::serving("a", kind).await;
     let b = Host::serving("b", kind).await;
-    a.create(3 * MIB);
+    a.create_volume(3 * MIB);
     a.snapshot(1);
-    let abandoned = a.change(0, &noise(2, 4_096), 2);
-    a.ship(&b, &shipment(1, None)).await.unwrap();
-    a.ship(&b, &shipment(2, Some(1))).await.unwrap();
+    let abandoned = a.write_and_snapshot(0, &noise(2, 4_096), 2);
+    a.ship(&b, &transfer_request(1, None)).await.unwrap();
+    a.ship(&b, &transfer_request(2, Some(1))).await.unwrap();
     // Each takes over from the other, the first from an older snapshot and while the volume exists.
     for (owner, other, from, next) in [(&b, &a, 1, 3), (&a, &b, 3, 4)] {
         owner.store.wipe(SERVER).unwrap();
         owner.restore(SERVER, from);
-        let data = owner.change(MIB, &noise(next.into(), 4_096), next);
+        let data = owner.write_and_snapshot(MIB, &noise(next.into(), 4_096), next);
         let back = owner
-            .ship(other, &shipment(next, Some(from)))
+            .ship(other, &transfer_request(next, Some(from)))
             .await
             .unwrap();
         assert!(
@@ -94,7 +94,7 @@ fn a_shipment_that_cannot_be_taken_is_refused_with_the_reason() {
         let a = Host::serving("a", StoreKind::Btrfs).await;
         let b = Host::serving("b", StoreKind::Btrfs).await;
         let c = Host::serving("c", StoreKind::Qcow2).await;
-        a.create(16 * MIB);
+        a.create_volume(16 * MIB);
         a.snapshot(1);
         let refused = async |target: &Host, shipment: TransferRequest, code, text: &str| {
             let problem = a.ship(target, &shipment).await.unwrap_err();
@@ -103,10 +103,10 @@ fn a_shipment_that_cannot_be_taken_is_refused_with_the_reason() {
                 "{problem:?}"
             );
         };
-        let good = || shipment(1, None);
+        let good = || transfer_request(1, None);
         refused(
             &b,
-            shipment(9, None),
+            transfer_request(9, None),
             ProblemCode::Missing,
             "no recovery point",
         )

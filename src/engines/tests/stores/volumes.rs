@@ -27,7 +27,7 @@ async fn a_volume_counts_once_it_is_finished(kind: StoreKind) {
             .code,
         ProblemCode::Missing
     );
-    let data = host.create(MIB);
+    let data = host.create_volume(MIB);
     assert!(!host.volume().join("half").exists());
     assert_eq!(host.store.finish(SERVER), Ok(host.volume()));
     assert_eq!(
@@ -78,10 +78,10 @@ async fn a_volume_counts_once_it_is_finished(kind: StoreKind) {
 
 async fn snapshots_and_clones_go_in_any_order(kind: StoreKind) {
     let host = Host::new("a", kind, &PoolSite::Loop(256 << 20));
-    host.create(MIB);
+    host.create_volume(MIB);
     for (first, order) in [(1, [1, 0, 2]), (4, [0, 2, 1])] {
         let data = [0, 1, 2].map(|step| {
-            host.change(
+            host.write_and_snapshot(
                 step * 4_096,
                 &noise(first.into(), 4_096),
                 first + step as u16,
@@ -119,7 +119,7 @@ async fn snapshots_and_clones_go_in_any_order(kind: StoreKind) {
 fn the_disk_of_a_running_machine_comes_from_its_engine() {
     isolated(async {
         let host = Host::new("a", StoreKind::Qcow2, &PoolSite::Default);
-        let data = host.create(MIB);
+        let data = host.create_volume(MIB);
         sh(&format!(
             "cp {} /mnt/instant",
             host.volume().join(DISK).display()

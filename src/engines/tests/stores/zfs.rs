@@ -6,7 +6,7 @@ use engines::stores::{CallContext, Pools};
 use log_format::event::{PoolSite, StoreKind};
 use log_format::ids::ImageId;
 
-use crate::host::{Host, MIB, POOL, SERVER, point, shipment};
+use crate::host::{Host, MIB, POOL, SERVER, point, transfer_request};
 use crate::machine::{isolated_with_openzfs, isolated_with_zfs, noise, sh};
 
 /// The dataset of a host's pool.
@@ -59,13 +59,13 @@ fn a_snapshot_tool_on_the_target_keeps_its_snapshots_and_no_dropped_point() {
     isolated_with_zfs(async {
         let a = Host::serving("a", StoreKind::Zfs).await;
         let b = Host::serving("b", StoreKind::Zfs).await;
-        let mut data = a.create(2 * MIB);
+        let mut data = a.create_volume(2 * MIB);
         let mut snapshots = 0;
         for round in 1..=4 {
-            data = a.change(0, &noise(round.into(), 2 * MIB), round);
+            data = a.write_and_snapshot(0, &noise(round.into(), 2 * MIB), round);
             let base = Some(round - 1).filter(|base| *base > 0);
             assert_eq!(
-                a.ship(&b, &shipment(round, base)).await.unwrap().base,
+                a.ship(&b, &transfer_request(round, base)).await.unwrap().base,
                 base.map(point)
             );
             b.drop_point(round - 1).await;
@@ -89,9 +89,9 @@ fn a_foreign_snapshot_with_later_writes_outlives_a_failback_and_the_server() {
     isolated_with_zfs(async {
         let a = Host::serving("a", StoreKind::Zfs).await;
         let b = Host::serving("b", StoreKind::Zfs).await;
-        a.create(MIB);
+        a.create_volume(MIB);
         a.snapshot(1);
-        a.ship(&b, &shipment(1, None)).await.unwrap();
+        a.ship(&b, &transfer_request(1, None)).await.unwrap();
         a.write(&a.volume(), 0, b"later");
         // Its label only looks like that of a dropped point.
         sh(&format!(
@@ -100,9 +100,9 @@ fn a_foreign_snapshot_with_later_writes_outlives_a_failback_and_the_server() {
         ));
         a.store.wipe(SERVER).unwrap();
         b.restore(SERVER, 1);
-        let data = b.change(0, b"moved", 2);
+        let data = b.write_and_snapshot(0, b"moved", 2);
         assert_eq!(
-            b.ship(&a, &shipment(2, Some(1))).await.unwrap().base,
+            b.ship(&a, &transfer_request(2, Some(1))).await.unwrap().base,
             Some(point(1))
         );
         a.assert_holds(2, &data);
@@ -123,7 +123,7 @@ fn a_foreign_snapshot_with_later_writes_outlives_a_failback_and_the_server() {
 fn a_held_or_cloned_point_stays_and_all_later_ones_are_freed() {
     isolated_with_zfs(async {
         let host = Host::new("a", StoreKind::Zfs, &PoolSite::Loop(256 << 20));
-        host.create(MIB);
+        host.create_volume(MIB);
         for number in 1..=4 {
             host.snapshot(number);
         }
@@ -181,7 +181,7 @@ fn a_pool_opts_out_of_snapshot_tools_unless_its_administrator_has_opted_in() {
 fn openzfs_bookmarks_outlive_points_and_the_volume() {
     isolated_with_openzfs(async {
         let host = Host::new("a", StoreKind::Zfs, &PoolSite::Loop(256 << 20));
-        host.create(2 * MIB);
+        host.create_volume(2 * MIB);
         host.snapshot(1);
         let line = sh(&format!("findmnt -no source {}", host.volume().display()));
         sh(&format!(
@@ -209,7 +209,7 @@ fn openzfs_gives_guests_acls_and_changes_only_its_own_zpool() {
             ("b", PoolSite::Existing("tank".to_owned())),
         ] {
             let host = Host::new(name, StoreKind::Zfs, &site);
-            host.create(MIB);
+            host.create_volume(MIB);
             sh(&format!(
                 "setfacl -m u:7:r {}/data",
                 host.volume().display()
@@ -243,12 +243,12 @@ fn openzfs_pools_without_their_key_or_zpool_name_the_command_that_helps() {
         let a = Host::serving("a", StoreKind::Zfs).await;
         let mut b = Host::new("b", StoreKind::Zfs, &site);
         b.start(&[]).await;
-        a.create(MIB);
+        a.create_volume(MIB);
         a.snapshot(1);
-        let data = a.change(0, b"later", 2);
-        a.ship(&b, &shipment(1, None)).await.unwrap();
+        let data = a.write_and_snapshot(0, b"later", 2);
+        a.ship(&b, &transfer_request(1, None)).await.unwrap();
         assert_eq!(
-            a.ship(&b, &shipment(2, Some(1))).await.unwrap().base,
+            a.ship(&b, &transfer_request(2, Some(1))).await.unwrap().base,
             Some(point(1))
         );
         b.kill();
@@ -260,7 +260,7 @@ fn openzfs_pools_without_their_key_or_zpool_name_the_command_that_helps() {
             ("zfs load-key tank/safe", ""),
         ] {
             assert_eq!(
-                pools.survey()[0]
+                pools.describe_all()[0]
                     .missing_prerequisite
                     .as_ref()
                     .unwrap()
@@ -269,7 +269,7 @@ fn openzfs_pools_without_their_key_or_zpool_name_the_command_that_helps() {
             );
             sh(&format!("{remedy} {options}"));
         }
-        assert_eq!(pools.survey()[0].missing_prerequisite, None);
+        assert_eq!(pools.describe_all()[0].missing_prerequisite, None);
         b.assert_holds(2, &data);
     });
 }
@@ -279,7 +279,7 @@ fn openzfs_pools_without_their_key_or_zpool_name_the_command_that_helps() {
 fn openzfs_on_a_full_disk_fails_calls_with_advice_instead_of_hanging() {
     isolated_with_openzfs(async {
         let host = Host::new("a", StoreKind::Zfs, &PoolSite::Loop(256 << 20));
-        host.create(MIB);
+        host.create_volume(MIB);
         let zpool = sh("zpool list -Ho name");
         let volume = host.volume();
         sh("mount -o remount,size=$(($(df --output=used /mnt | tail -n 1) + 512))k /mnt");
@@ -327,16 +327,16 @@ fn a_clone_of_an_image_is_copied_without_taking_the_image_away() {
             .unwrap();
         a.store.finish_from_image(SERVER).unwrap();
         a.snapshot(1);
-        a.ship(&b, &shipment(1, None)).await.unwrap();
+        a.ship(&b, &transfer_request(1, None)).await.unwrap();
         assert_eq!(a.store.snapshots(image).unwrap().len(), 1);
 
         // An open folder keeps the volume busy, as a running server does.
         let _busy = std::fs::File::open(a.volume()).unwrap();
         a.store.drop_snapshot(image, image_point).unwrap();
         assert_eq!(a.store.snapshots(image).unwrap(), []);
-        let data = a.change(0, &noise(2, 4_096), 2);
+        let data = a.write_and_snapshot(0, &noise(2, 4_096), 2);
         assert_eq!(
-            a.ship(&b, &shipment(2, Some(1))).await.unwrap().base,
+            a.ship(&b, &transfer_request(2, Some(1))).await.unwrap().base,
             Some(point(1))
         );
         assert_eq!(data.len(), MIB);

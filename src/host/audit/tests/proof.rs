@@ -10,14 +10,14 @@ use super::*;
 use crate::audit::line::{Line, LineDigest};
 
 /// The seed of the host's signing key.
-const OWN: u8 = 3;
+const OWN_KEY_SEED: u8 = 3;
 /// The seed of a key that no host has announced.
 const FOREIGN: u8 = 4;
 
 #[test]
 fn it_reaches_to_the_last_entry_and_says_what_is_sealed() {
     let lines = proof_of("ada");
-    let verified = check(&lines).unwrap();
+    let verified = verify_lines(&lines).unwrap();
     assert_eq!(
         (verified.sealed, verified.events, verified.records),
         (12, 6, 9)
@@ -40,7 +40,7 @@ fn it_reaches_to_the_last_entry_and_says_what_is_sealed() {
             "{record}"
         );
     }
-    assert_eq!(signed(lines.clone(), OWN), lines);
+    assert_eq!(signed_again(lines.clone(), OWN_KEY_SEED), lines);
     let edited = format!("\u{feff}{}\r\n", lines.join("\r\n"));
     assert!(verify(edited.as_bytes(), &witness::is_signed).is_ok());
 }
@@ -64,11 +64,11 @@ fn a_changed_byte_is_detected() {
     let mut forged = lines;
     forged[at] = other[at].clone();
     assert_refused(
-        &signed(forged.clone(), OWN),
+        &signed_again(forged.clone(), OWN_KEY_SEED),
         "does not say what its events say",
     );
     forged[at - 1] = other[at - 1].clone();
-    assert_refused(&signed(forged, OWN), "not the sealed ones");
+    assert_refused(&signed_again(forged, OWN_KEY_SEED), "not the sealed ones");
 }
 
 #[test]
@@ -76,18 +76,18 @@ fn a_removed_record_is_detected() {
     let mut lines = proof_of("ada");
     for at in 0..lines.len() {
         assert!(
-            check(&[&lines[..at], &lines[at + 1..]].concat()).is_err(),
+            verify_lines(&[&lines[..at], &lines[at + 1..]].concat()).is_err(),
             "without line {at}"
         );
     }
     let at = record_at(&lines, 7);
     lines.remove(at);
     assert_refused(
-        &signed(lines.clone(), OWN),
+        &signed_again(lines.clone(), OWN_KEY_SEED),
         "record of the events before it is missing",
     );
     lines.remove(at - 1);
-    assert_refused(&signed(lines, OWN), "not the sealed ones");
+    assert_refused(&signed_again(lines, OWN_KEY_SEED), "not the sealed ones");
 }
 
 #[test]
@@ -96,11 +96,11 @@ fn a_swapped_pair_is_detected() {
     for at in 1..lines.len() {
         let mut swapped = lines.clone();
         swapped.swap(at - 1, at);
-        assert!(check(&swapped).is_err(), "line {at}");
+        assert!(verify_lines(&swapped).is_err(), "line {at}");
     }
     let at = record_at(&lines, 7);
     lines[at - 1..at + 3].rotate_left(2);
-    assert_refused(&signed(lines, OWN), "out of place");
+    assert_refused(&signed_again(lines, OWN_KEY_SEED), "out of place");
 }
 
 #[test]
@@ -119,7 +119,7 @@ fn a_cut_tail_is_detected() {
             events: count("event"),
         });
         assert!(
-            check(&[&lines[..at], &[end]].concat()).is_err(),
+            verify_lines(&[&lines[..at], &[end]].concat()).is_err(),
             "a new end behind line {at}"
         );
     }
@@ -133,7 +133,7 @@ fn a_forged_anchor_is_detected() {
         .iter()
         .position(|line| has_type(line, "witness"))
         .unwrap();
-    let seal = chapter::seals(&disk(), Path::new(DATA)).unwrap().remove(0);
+    let seal = chapter::read_seals(&disk(), Path::new(DATA)).unwrap().remove(0);
     let sign = |seal: &Seal| {
         let key = WitnessKey::from_seed(&[FOREIGN; 32]).unwrap();
         text(&Line::Witness {
@@ -145,7 +145,7 @@ fn a_forged_anchor_is_detected() {
     };
     let mut forged = lines.clone();
     forged[witness] = sign(&seal);
-    assert_refused(&signed(forged, OWN), "no host has announced");
+    assert_refused(&signed_again(forged, OWN_KEY_SEED), "no host has announced");
 
     let seal = Seal {
         first_accepted: Timestamp::ZERO,
@@ -160,27 +160,27 @@ fn a_forged_anchor_is_detected() {
         })
     };
     forged[1] = line(&seal);
-    assert_refused(&signed(forged.clone(), OWN), "the signature is wrong");
+    assert_refused(&signed_again(forged.clone(), OWN_KEY_SEED), "the signature is wrong");
     forged.remove(witness);
     assert_refused(
-        &signed(forged.clone(), OWN),
+        &signed_again(forged.clone(), OWN_KEY_SEED),
         "does not follow the one before it",
     );
-    let next = chapter::seals(&disk_of([OURS; 2], unblocked("ada")), Path::new(DATA))
+    let next = chapter::read_seals(&disk_of([OUR_CLUSTER; 2], unblocked("ada")), Path::new(DATA))
         .unwrap()
         .remove(1);
     forged[witness] = line(&Seal {
         previous: seal.hash(),
         ..next
     });
-    assert_refused(&signed(forged, OWN), "agreed on another seal");
+    assert_refused(&signed_again(forged, OWN_KEY_SEED), "agreed on another seal");
 
     // A completely rewritten log is consistent in itself. Only a seal from elsewhere exposes it.
     assert!(
-        !check(&other)
+        !verify_lines(&other)
             .unwrap()
             .seals
-            .contains(&check(&lines).unwrap().seals[1])
+            .contains(&verify_lines(&lines).unwrap().seals[1])
     );
 }
 
@@ -190,8 +190,8 @@ fn the_unsealed_part_is_as_safe_as_the_hosts_key() {
     let at = record_at(&lines, 16);
     lines.drain(at - 1..=at);
     assert_refused(&lines, "another digest");
-    assert_refused(&signed(lines.clone(), FOREIGN), "no host has announced");
-    assert!(check(&signed(lines, OWN)).is_ok());
+    assert_refused(&signed_again(lines.clone(), FOREIGN), "no host has announced");
+    assert!(verify_lines(&signed_again(lines, OWN_KEY_SEED)).is_ok());
 }
 
 #[test]
@@ -209,9 +209,9 @@ fn parts_and_copies_without_the_key_verify() {
             until: Some(time(until)),
             ..Filter::default()
         };
-        let verified = check(&proof(
+        let verified = verify_lines(&proof(
             &disk(),
-            &Query::onwards(LogIndex::new(from), filter),
+            &Query::oldest_first_from(LogIndex::new(from), filter),
         ))
         .unwrap();
         assert_eq!(
@@ -268,9 +268,9 @@ fn no_export_has_the_key_in_a_url_and_each_verifies() {
     };
     for event in [webhook, feed.into(), carried.into()] {
         let class = event.kind().class();
-        let disk = disk_of([OURS; 2], event);
+        let disk = disk_of([OUR_CLUSTER; 2], event);
         let with_records =
-            proof(&disk, &Query::onwards(LogIndex::new(1), Filter::default())).join("\n");
+            proof(&disk, &Query::oldest_first_from(LogIndex::new(1), Filter::default())).join("\n");
         for file in [
             with_records,
             String::from_utf8(exported(&disk, class, 1)).unwrap(),
@@ -295,14 +295,14 @@ fn only_an_event_with_a_secret_can_stand_by_its_hash() {
         b"https://chat.example.net/hooks/T0KEN",
     ))];
     let disk = disk_of(
-        [OURS; 2],
+        [OUR_CLUSTER; 2],
         SettingsChanged {
             by: Actor::System,
             changes,
         }
         .into(),
     );
-    let mut lines = proof(&disk, &Query::onwards(LogIndex::new(1), Filter::default()));
+    let mut lines = proof(&disk, &Query::oldest_first_from(LogIndex::new(1), Filter::default()));
     let at = record_at(&lines, 7);
     let (_, leaf) = lines[at - 1].split_once(",\"leaf\":").unwrap();
     let other = proof_of("eve");
@@ -311,24 +311,24 @@ fn only_an_event_with_a_secret_can_stand_by_its_hash() {
         other[at - 1].strip_suffix('}').unwrap()
     );
     lines[at] = other[at].clone();
-    assert_refused(&signed(lines, OWN), "columns do not match");
+    assert_refused(&signed_again(lines, OWN_KEY_SEED), "columns do not match");
 }
 
 fn proof_of(name: &str) -> Vec<String> {
-    let disk = disk_of([OURS; 2], unblocked(name));
+    let disk = disk_of([OUR_CLUSTER; 2], unblocked(name));
     disk.create_dir(Path::new("/data/tls")).unwrap();
     disk.create(Path::new("/data/tls/witness.key"))
         .unwrap()
-        .write_at(0, &[OWN; 32])
+        .write_at(0, &[OWN_KEY_SEED; 32])
         .unwrap();
-    proof(&disk, &Query::onwards(LogIndex::new(1), Filter::default()))
+    proof(&disk, &Query::oldest_first_from(LogIndex::new(1), Filter::default()))
 }
 
 fn proof(disk: &MemoryDisk, query: &Query) -> Vec<String> {
     let view = log::LogView::open(disk, Path::new(DATA)).unwrap();
     let mut file = Vec::new();
     let log = StoredLog::written(disk, Path::new(DATA), &view).unwrap();
-    prove(&log, &LogSummary::of(&log).unwrap(), query, &mut file).unwrap();
+    export_with_proof(&log, &LogSummary::of(&log).unwrap(), query, &mut file).unwrap();
     String::from_utf8(file)
         .unwrap()
         .lines()
@@ -337,7 +337,7 @@ fn proof(disk: &MemoryDisk, query: &Query) -> Vec<String> {
 }
 
 /// Replaces the digest, the signature and the last line, as a forger with this key would.
-fn signed(mut lines: Vec<String>, seed: u8) -> Vec<String> {
+fn signed_again(mut lines: Vec<String>, seed: u8) -> Vec<String> {
     lines.truncate(lines.len() - 2);
     let mut digest = LineDigest::new();
     for line in lines.iter() {
@@ -366,13 +366,13 @@ fn signed(mut lines: Vec<String>, seed: u8) -> Vec<String> {
     lines
 }
 
-fn check(lines: &[String]) -> Result<Verified, AuditError> {
+fn verify_lines(lines: &[String]) -> Result<Verified, AuditError> {
     verify(lines.join("\n").as_bytes(), &witness::is_signed)
 }
 
 #[track_caller]
 fn assert_refused(lines: &[String], why: &str) {
-    let error = check(lines).unwrap_err().to_string();
+    let error = verify_lines(lines).unwrap_err().to_string();
     assert!(error.contains(why), "{error}");
 }
 

@@ -26,9 +26,9 @@ pub(crate) struct AddressReporter {
     configured: HostConfig,
     /// For each address that the log has but the machine lacks, the monotonic time since which it
     /// is missing.
-    missing: BTreeMap<IpAddr, Duration>,
+    missing_since: BTreeMap<IpAddr, Duration>,
     /// The last report that the leader has accepted or refused, and its time.
-    sent: Option<(HostRenumbered, Duration)>,
+    last_report: Option<(HostRenumbered, Duration)>,
 }
 
 impl BackgroundTask for AddressReporter {
@@ -39,17 +39,17 @@ impl BackgroundTask for AddressReporter {
         let now = self.host.clocks.now().monotonic;
         // The task `member_list` reports a machine whose addresses cannot be listed.
         let report = self
-            .present()
+            .machine_addresses()
             .ok()
-            .and_then(|present| self.report(&present, now));
+            .and_then(|present| self.report_if_due(&present, now));
         let is_new = |new: &HostRenumbered| {
-            self.sent
+            self.last_report
                 .as_ref()
                 .is_none_or(|(last, at)| last != new || *at + REPEAT_AFTER <= now)
         };
         if let Some(report) = report.filter(is_new) {
             let body = CommandBody::ReportAddresses(report.clone());
-            self.sent = self
+            self.last_report = self
                 .host
                 .submit(HOUSEKEEPING, Caller::SYSTEM, body)
                 .await
@@ -65,13 +65,13 @@ impl AddressReporter {
         Self {
             host,
             configured,
-            missing: BTreeMap::new(),
-            sent: None,
+            missing_since: BTreeMap::new(),
+            last_report: None,
         }
     }
 
     /// The machine's addresses, without those that it has for the networks of servers.
-    fn present(&self) -> std::io::Result<BTreeSet<IpAddr>> {
+    fn machine_addresses(&self) -> std::io::Result<BTreeSet<IpAddr>> {
         let devices = devices()?;
         let tunnelled = tunnelled_bridges()?;
         let untunnelled = devices
@@ -90,7 +90,7 @@ impl AddressReporter {
             .collect())
     }
 
-    fn report(&mut self, present: &BTreeSet<IpAddr>, now: Duration) -> Option<HostRenumbered> {
+    fn report_if_due(&mut self, present: &BTreeSet<IpAddr>, now: Duration) -> Option<HostRenumbered> {
         let host = self.host.identity.host;
         let views = self.host.views();
         let main_address = self.configured.address;
@@ -107,11 +107,11 @@ impl AddressReporter {
             .addresses
             .iter()
             .filter(|address| !is_local(address) && !configured.contains(address));
-        self.missing = missing_addresses
-            .map(|address| (*address, self.missing.get(address).copied().unwrap_or(now)))
+        self.missing_since = missing_addresses
+            .map(|address| (*address, self.missing_since.get(address).copied().unwrap_or(now)))
             .collect();
         let is_kept = |address: &&IpAddr| {
-            self.missing
+            self.missing_since
                 .get(address)
                 .is_none_or(|at| !has_moved && now < *at + MAX_ABSENCE)
         };

@@ -52,15 +52,15 @@ impl BackgroundTask for AlertTask {
         let this_host = self.host.identity.host;
         let cluster = self.host.cluster();
         let local = [
-            (AlertKind::Clock, self.clock()),
+            (AlertKind::Clock, self.clock_alert()),
             (
                 AlertKind::Secrets,
-                self.secrets.exposed().map(without_remedy),
+                self.secrets.exposure_warning().map(without_remedy),
             ),
-            (AlertKind::Webhook, self.webhook().map(without_remedy)),
+            (AlertKind::Webhook, self.webhook_problem().map(without_remedy)),
             (AlertKind::Reports, self.reports().map(without_remedy)),
         ];
-        let local = local.into_iter().chain(self.coverage(&cluster));
+        let local = local.into_iter().chain(self.coverage_alerts(&cluster));
         let local = local.filter_map(|(kind, text)| {
             text.map(|(trouble, remedy)| Danger {
                 host: this_host,
@@ -81,7 +81,7 @@ impl BackgroundTask for AlertTask {
         });
         let alerts = Vec::from_iter(
             local
-                .chain(self.twins())
+                .chain(self.twin_alerts())
                 .chain(version_alerts)
                 .take(Danger::MAX_PER_HOST),
         );
@@ -96,7 +96,7 @@ impl BackgroundTask for AlertTask {
 }
 
 impl AlertTask {
-    fn clock(&self) -> Option<AlertText> {
+    fn clock_alert(&self) -> Option<AlertText> {
         let times = Times {
             log: self.host.views().last_accepted_at(),
             clock: self.host.clocks.system(),
@@ -111,13 +111,13 @@ let remedy = "Set the clocks of all hosts, and restart a host that started with 
 })
     }
 
-    fn webhook(&self) -> Option<String> {
+    fn webhook_problem(&self) -> Option<String> {
         let url = Some(self.host.views().settings.current().webhook.visible())
             .filter(|url| !url.is_empty())?;
         let reason = self
             .fetcher
             .with_hosts(self.host.hosts_addresses())
-            .objection(&url)?;
+            .refusal_reason(&url)?;
         Some(format!(
             "the webhook gets no incidents while this host leads: {reason}"
         ))
@@ -132,14 +132,14 @@ let remedy = "Set the clocks of all hosts, and restart a host that started with 
 
     /// Builds the alerts about unprotected traffic. A telephone system may mirror its SIP to any
     /// host of the cluster.
-    fn coverage(&self, cluster: &ClusterView) -> [(AlertKind, Option<AlertText>); 4] {
+    fn coverage_alerts(&self, cluster: &ClusterView) -> [(AlertKind, Option<AlertText>); 4] {
         let now = self.host.clocks.now();
         let (_, policy) = self.sensors.policy();
         let listen = self.reports.filter(|address| has_address(*address));
         let others = cluster
             .hosts
             .iter()
-            .filter(|host| host.id != cluster.this && host.unknown_since.is_none());
+            .filter(|host| host.id != cluster.this_host && host.unknown_since.is_none());
         let others = others.filter_map(|host| host.status.as_ref()?.reports.as_ref());
         let coverage_hints = self.sensors.coverage_hints();
         let local_status = listen.map(|listen| coverage_hints.reports(listen, now.wall));
@@ -171,12 +171,12 @@ let remedy = "Set the clocks of all hosts, and restart a host that started with 
         ]
     }
 
-    fn twins(&self) -> Vec<Danger> {
+    fn twin_alerts(&self) -> Vec<Danger> {
         let now = self.host.clocks.now().monotonic;
         let mut twins = self
             .host
             .state
-            .twins
+            .refused_clones
             .lock()
             .unwrap_or_else(PoisonError::into_inner);
         twins.retain(|_, (_, seen_at)| now < *seen_at + TWIN_ALERT_DURATION);

@@ -19,9 +19,9 @@ const COUNT_INTERVAL: Duration = Duration::from_secs(5);
 pub(crate) struct CountryBlocks {
     lookup: Arc<Lookup>,
     firewall_handle: FirewallHandle,
-    known: GeoInputs,
+    applied_inputs: GeoInputs,
     /// The countries in the customers' rules, and the database from which their networks were read.
-    of_customers: (CountrySet, Option<FileDigest>),
+    applied_customer_countries: (CountrySet, Option<FileDigest>),
     /// When to count again, by the monotonic clock.
     next_count: Duration,
 }
@@ -51,8 +51,8 @@ impl CountryBlocks {
         Self {
             lookup: Arc::new(Lookup { geo, host }),
             firewall_handle,
-            known,
-            of_customers: Default::default(),
+            applied_inputs: known,
+            applied_customer_countries: Default::default(),
             next_count: Duration::ZERO,
         }
     }
@@ -67,13 +67,13 @@ impl BackgroundTask for CountryBlocks {
         let now = self.lookup.host.clocks.now().monotonic;
         let next = Next::OnLogOrAfter(COUNT_INTERVAL);
         let is_new =
-            inputs != self.known && (inputs.protection.is_on || self.known.protection.is_on);
+            inputs != self.applied_inputs && (inputs.protection.is_on || self.applied_inputs.protection.is_on);
         if is_new {
             let lookup = Arc::clone(&self.lookup);
             let firewall_handle = self.firewall_handle.clone();
             let protection = inputs.protection.clone();
             let joined = tokio::task::spawn_blocking(move || {
-                firewall_handle.countries(lookup.networks(&protection))
+                firewall_handle.set_countries(lookup.blocked_networks(&protection))
             });
             if joined.await.is_err() {
                 return BackgroundTaskOutcome::failed(
@@ -89,12 +89,12 @@ impl BackgroundTask for CountryBlocks {
             inputs.database
         };
         let wanted = (countries, database);
-        if wanted != self.of_customers {
+        if wanted != self.applied_customer_countries {
             let lookup = Arc::clone(&self.lookup);
             let firewall_handle = self.firewall_handle.clone();
             let countries = wanted.0.clone();
             let joined = tokio::task::spawn_blocking(move || {
-                firewall_handle.customer_countries(lookup.networks_of(countries))
+                firewall_handle.set_customer_countries(lookup.networks_of(countries))
             });
             if joined.await.is_err() {
                 return BackgroundTaskOutcome::failed(
@@ -102,20 +102,20 @@ impl BackgroundTask for CountryBlocks {
                     "cannot read the networks of the countries".to_owned(),
                 );
             }
-            self.of_customers = wanted;
+            self.applied_customer_countries = wanted;
         }
-        self.known = inputs;
+        self.applied_inputs = inputs;
         if self.next_count <= now {
             self.next_count = now + COUNT_INTERVAL;
             let lookup = Arc::clone(&self.lookup);
-            let _ = tokio::task::spawn_blocking(move || lookup.count()).await; // The next count replaces it.
+            let _ = tokio::task::spawn_blocking(move || lookup.count_registrations()).await; // The next count replaces it.
         }
         BackgroundTaskOutcome::ok(next)
     }
 }
 
 impl Lookup {
-    fn count(&self) {
+    fn count_registrations(&self) {
         let state = &self.host.state;
         let now = self.host.clocks.now().wall;
         state
@@ -128,7 +128,7 @@ impl Lookup {
         let protection = views.settings.current().geo.clone();
         GeoInputs {
             protection,
-            database: self.geo.now().database.map(|database| database.file.digest),
+            database: self.geo.current().database.map(|database| database.file.digest),
         }
     }
 
@@ -147,7 +147,7 @@ impl Lookup {
     }
 
     fn networks_of(&self, countries: CountrySet) -> actuators::firewall::CountryNetworks {
-        let Some(database) = self.geo.now().database else {
+        let Some(database) = self.geo.current().database else {
             return Default::default();
         };
         let ranges = |wanted: Option<_>| {
@@ -170,16 +170,16 @@ impl Lookup {
     }
 
     /// The networks to block. Addresses of unknown countries pass.
-    fn networks(&self, protection: &GeoProtection) -> Networks {
+    fn blocked_networks(&self, protection: &GeoProtection) -> Networks {
         let database = if protection.is_on {
-            self.geo.now().database
+            self.geo.current().database
         } else {
             None
         };
         let networks = database.map(|database| {
             database
                 .countries
-                .networks(|country| protection.drops(country))
+                .networks(|country| protection.blocks_country(country))
         });
         networks.unwrap_or_default()
     }

@@ -32,7 +32,7 @@ impl EarlierChoices {
 
     fn is_done(&self) -> bool {
         let views = self.host.views();
-        Feature::ChosenSettings.is_in(views.level()) && !views.compute.lacks_earlier_choices()
+        Feature::ChosenSettings.is_enabled_at(views.level()) && !views.compute.lacks_earlier_choices()
     }
 
     fn is_due(&self) -> bool {
@@ -42,7 +42,7 @@ impl EarlierChoices {
         is_leader && views.compute.defaults().is_some() && views.compute.lacks_earlier_choices()
     }
 
-    async fn report(&self) -> anyhow::Result<()> {
+    async fn submit_choices(&self) -> anyhow::Result<()> {
         let host = Arc::clone(&self.host);
         let choices = spawn_blocking(move || choices_in_log(&host)).await?;
         let choices = choices.context("look in the log for the settings that were chosen")?;
@@ -64,7 +64,7 @@ fn choices_in_log(host: &HostHandle) -> anyhow::Result<BTreeSet<Choice>> {
         applied,
     )?;
     let mut choices = BTreeSet::new();
-    log.each_of_kinds(
+    log.for_each_entry_of_kinds(
         |kind| matches!(kind, Kind::SettingsChanged | Kind::ServerChanged),
         |_, envelope| {
             choices.extend(
@@ -83,7 +83,7 @@ impl BackgroundTask for EarlierChoices {
 
     async fn run_once(&mut self) -> BackgroundTaskOutcome {
         if self.is_due()
-            && let Err(error) = self.report().await
+            && let Err(error) = self.submit_choices().await
         {
             return BackgroundTaskOutcome::failed(Next::After(RETRY_DELAY), format!("{error:#}"));
         }

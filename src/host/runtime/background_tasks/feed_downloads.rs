@@ -20,7 +20,7 @@ use log_format::ids::{CommandId, Term};
 use log_format::time::Timestamp;
 use projections::decide::{Caller, CommandBody, Feed, HostState};
 use projections::feeds::{Pages, provider};
-use projections::url::without_keys_of;
+use projections::url::redact_url_keys;
 
 use crate::runtime::handle::HostHandle;
 use crate::runtime::runner::{BackgroundTask, BackgroundTaskOutcome, Next};
@@ -45,9 +45,9 @@ struct DownloadState {
     /// When a user last added, changed or refreshed the feed. A newer time restarts the download.
     asked_at: Timestamp,
     url: Text,
-    at: Option<Timestamp>,
+    last_attempt_at: Option<Timestamp>,
     /// The end of a provider's `Retry-After`. It also applies after a user has asked for a refresh.
-    wait: Option<Timestamp>,
+    retry_not_before: Option<Timestamp>,
     /// The version of the last downloaded file and its result. A failure does not clear it.
     last_download: Option<(Version, FeedRefreshed)>,
     /// A paused download.
@@ -59,7 +59,7 @@ struct Download {
     /// The URL of the next page, without the API key.
     url: String,
     pages: Pages,
-    count: usize,
+    page_count: usize,
     /// When to resume; `None`: when the feed is due again.
     resume_at: Option<Timestamp>,
 }
@@ -102,23 +102,23 @@ impl BackgroundTask for FeedDownloadTask {
                 state = DownloadState {
                     asked_at: feed.asked_at,
                     url: feed.url.clone(),
-                    wait: state.wait,
+                    retry_not_before: state.retry_not_before,
                     ..DownloadState::default()
                 };
             }
-            state.wait = state.wait.max(feed.waits_until());
+            state.retry_not_before = state.retry_not_before.max(feed.waits_until());
             let resume_at = state
                 .paused_download
                 .as_ref()
                 .and_then(|paused| paused.resume_at);
             if resume_at
-                .or(feed.due(state.at, leader_since.1))
+                .or(feed.next_fetch_at(state.last_attempt_at, leader_since.1))
                 .is_some_and(|due| due <= self.now())
             {
-                let result = self.open_and_download(name, feed, &mut state).await;
-                state.at = Some(self.now());
+                let result = self.decrypt_url_and_download(name, feed, &mut state).await;
+                state.last_attempt_at = Some(self.now());
                 if let Some(result) = result.transpose() {
-                    self.record(name, feed, result).await;
+                    self.submit_result(name, feed, result).await;
                 }
             }
             self.download_states.insert(name.clone(), state);
@@ -157,7 +157,7 @@ impl FeedDownloadTask {
 
     /// Decrypts a feed's URL and downloads from it. The reason of a failure goes into the log, so
     /// the URL's keys are removed from it.
-    async fn open_and_download(
+    async fn decrypt_url_and_download(
         &self,
         name: &Text,
         feed: &Feed,
@@ -165,11 +165,11 @@ impl FeedDownloadTask {
     ) -> Result<Option<FeedRefreshed>, String> {
         let url = self
             .vault
-            .whole_url(Some(name), &feed.url, feed.sealed_url.clone())
+            .decrypt_url(Some(name), &feed.url, feed.sealed_url.clone())
             .await?;
         self.download(name, &url, state)
             .await
-            .map_err(|reason| without_keys_of(&url, &reason))
+            .map_err(|reason| redact_url_keys(&url, &reason))
     }
 
     /// Fetches a feed's pages; `None` if more of them come after a pause.
@@ -179,28 +179,28 @@ impl FeedDownloadTask {
         url: &str,
         state: &mut DownloadState,
     ) -> Result<Option<FeedRefreshed>, String> {
-        if let Some(until) = state.wait.filter(|until| self.now() < *until) {
+        if let Some(until) = state.retry_not_before.filter(|until| self.now() < *until) {
             return Err(provider::with_wait("the server was not asked", until));
         }
         let new_download = || Download {
             url: url.to_owned(),
             pages: Pages::default(),
-            count: 0,
+            page_count: 0,
             resume_at: None,
         };
         let mut download = state.paused_download.take().unwrap_or_else(new_download);
         let began = self.now();
         let pause =
-            provider::least_pause(&download.url).map_or(Duration::ZERO, |_| PAUSE_BETWEEN_BATCHES);
+            provider::min_pause(&download.url).map_or(Duration::ZERO, |_| PAUSE_BETWEEN_BATCHES);
         for _ in 0..PAGES_IN_A_ROW {
             let cached = state
                 .last_download
                 .as_ref()
-                .filter(|(_, cached)| download.count == 0 && self.files.has(&cached.file));
+                .filter(|(_, cached)| download.page_count == 0 && self.files.has(&cached.file));
             let known_version = cached
                 .map(|(version, _)| version.clone())
                 .unwrap_or_default();
-            let (bytes, version) = match self.fetch(&download.url, &known_version).await? {
+            let (bytes, version) = match self.fetch_page(&download.url, &known_version).await? {
                 Ok(Fetched::File { bytes, version }) => (bytes, version),
                 Ok(Fetched::Unchanged) => return Ok(cached.map(|(_, refreshed)| refreshed.clone())),
                 // APIBan answers "no new bans" with this status. The parser distinguishes that from
@@ -209,20 +209,20 @@ impl FeedDownloadTask {
                     status: StatusCode::BAD_REQUEST,
                     body,
                     ..
-                }) if download.count > 0 => (body, Version::default()),
+                }) if download.page_count > 0 => (body, Version::default()),
                 Err(Reason::Declined {
                     status,
                     retry_after,
                     ..
                 }) => {
-                    state.wait =
+                    state.retry_not_before =
                         retry_after.and_then(|header| provider::retry_after(&header, self.now()));
                     state.paused_download = Some(Download {
                         resume_at: None,
                         ..download
                     });
                     let reason = format!("the server says {status}");
-                    return Err(state.wait.map_or_else(
+                    return Err(state.retry_not_before.map_or_else(
                         || reason.clone(),
                         |until| provider::with_wait(&reason, until),
                     ));
@@ -230,10 +230,10 @@ impl FeedDownloadTask {
                 Err(reason) => return Err(self.describe_failure(&download.url, &reason)),
             };
             let next;
-            (download, next) = self.read(name, download, bytes).await?;
+            (download, next) = self.add_page(name, download, bytes).await?;
             let Some(next) = next else {
                 // An unchanged first page says nothing about the others.
-                let version = if download.count == 1 {
+                let version = if download.page_count == 1 {
                     Some(version)
                 } else {
                     None
@@ -242,7 +242,7 @@ impl FeedDownloadTask {
                 state.last_download = version.map(|version| (version, refreshed.clone()));
                 return Ok(Some(refreshed));
             };
-            if download.count >= MAX_PAGES {
+            if download.page_count >= MAX_PAGES {
                 return Err(format!("it has more than {MAX_PAGES} pages"));
             }
             download.url = next;
@@ -259,11 +259,11 @@ impl FeedDownloadTask {
 
     /// Fetches one page. A key goes only to the server for which the configuration has it, so a
     /// changed URL cannot send it elsewhere.
-    async fn fetch(&self, url: &str, known: &Version) -> Result<Result<Fetched, Reason>, String> {
-        let url = match self.key(url) {
+    async fn fetch_page(&self, url: &str, known: &Version) -> Result<Result<Fetched, Reason>, String> {
+        let url = match self.api_key_for(url) {
             Some(key) => url.replace(provider::KEY, &key),
             None if url.contains(provider::KEY) => {
-                let server = provider::server(url).unwrap_or_default();
+                let server = provider::server_name(url).unwrap_or_default();
                 let host = self.host.identity.host;
                 return Err(format!(
                     "host {host} has no key for {server}; add it to outside.feed_keys on every host, restart \
@@ -280,22 +280,22 @@ impl FeedDownloadTask {
             url: &url,
             max_bytes: MAX_FILE_BYTES,
             within: DOWNLOAD_TIMEOUT,
-            known: Some(known),
+            known_version: Some(known),
         };
         Ok(fetcher.fetch(wanted).await.map_err(|error| error.reason))
     }
 
-    fn key(&self, url: &str) -> Option<String> {
+    fn api_key_for(&self, url: &str) -> Option<String> {
         if !url.contains(provider::KEY) {
             return None;
         }
-        let key = self.keys.get(&provider::server(url)?)?;
+        let key = self.keys.get(&provider::server_name(url)?)?;
         Some(String::from_utf8_lossy(key.as_bytes()).into_owned())
     }
 
     /// Formats the reason of a failure for the log, without the API key.
     fn describe_failure(&self, url: &str, reason: &Reason) -> String {
-        match (self.key(url), reason) {
+        match (self.api_key_for(url), reason) {
             (Some(_), Reason::Redirect(_)) => {
                 "the server leads to another host; give the URL where the file is".into()
             }
@@ -310,7 +310,7 @@ impl FeedDownloadTask {
     }
 
     /// Adds a page to a download, and returns the URL of the next one.
-    async fn read(
+    async fn add_page(
         &self,
         name: &Text,
         mut download: Download,
@@ -318,7 +318,7 @@ impl FeedDownloadTask {
     ) -> Result<(Download, Option<String>), String> {
         let exempt = self.exempt_networks();
         let now = self.now();
-        let key = self.key(&download.url);
+        let key = self.api_key_for(&download.url);
         let reading = tokio::task::spawn_blocking(move || {
             (download.pages.add(&bytes, &exempt, now), download)
         });
@@ -331,12 +331,12 @@ impl FeedDownloadTask {
             }
         };
         let summary = summary.map_err(|error| hide_if_keyed(error.to_string()))?;
-        download.count += 1;
+        download.page_count += 1;
         let next = summary
             .next_page
             .and_then(|id| provider::next_page(&download.url, &id));
         if next.is_none() {
-            let pages = download.count;
+            let pages = download.page_count;
             let left_out = download.pages.first_left_out();
             tracing::info!(
                 feed = name.visible(),
@@ -355,7 +355,7 @@ impl FeedDownloadTask {
         let storing = tokio::task::spawn_blocking(move || {
             let read = pages.finish().map_err(|error| error.to_string())?;
             let file = files
-                .put(read.named.write().as_bytes())
+                .put(read.named.to_text().as_bytes())
                 .map_err(|error| error.to_string())?;
             let count = |number: usize| u32::try_from(number).unwrap_or(u32::MAX);
             Ok(FeedRefreshed {
@@ -371,7 +371,7 @@ impl FeedDownloadTask {
     }
 
     /// Writes the result of a download to the log.
-    async fn record(&self, name: &Text, feed: &Feed, result: Result<FeedRefreshed, String>) {
+    async fn submit_result(&self, name: &Text, feed: &Feed, result: Result<FeedRefreshed, String>) {
         let event = result.map(FeedEvent::Refreshed).unwrap_or_else(|reason| {
             tracing::warn!(
                 feed = name.visible(),

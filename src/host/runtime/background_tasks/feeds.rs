@@ -35,7 +35,7 @@ impl BackgroundTask for FeedTask {
     const NAME: &'static str = "feeds";
 
     async fn run_once(&mut self) -> BackgroundTaskOutcome {
-        let (wanted, quorum) = self.live();
+        let (wanted, quorum) = self.valid_files_and_quorum();
         // Files arrive and expire without an entry in the log.
         let next = if self.host.views().feeds.iter().next().is_none() {
             Next::OnLog
@@ -91,13 +91,13 @@ impl BackgroundTask for FeedTask {
 
 impl FeedTask {
     /// The valid files, and how many feeds must list an address.
-    fn live(&self) -> (Vec<(Text, RuleMode, SharedFile)>, usize) {
+    fn valid_files_and_quorum(&self) -> (Vec<(Text, RuleMode, SharedFile)>, usize) {
         let views = self.host.views();
         let now = views.log_time(self.host.clocks.now().wall);
         let live = views
             .feeds
             .iter()
-            .filter_map(|(name, feed)| Some((name.clone(), feed.mode, feed.live(now)?.file)));
+            .filter_map(|(name, feed)| Some((name.clone(), feed.mode, feed.valid_file(now)?.file)));
         (
             live.collect(),
             usize::try_from(views.settings.current().feed_quorum).unwrap_or(usize::MAX),
@@ -151,6 +151,6 @@ fn apply(loaded: &[LoadedFeed], quorum: usize, firewall: &FirewallHandle) -> Blo
         v4: dropped.v4.len(),
         v6: dropped.v6.len(),
     };
-    firewall.feeds(Arc::new(dropped));
+    firewall.set_feeds(Arc::new(dropped));
     blocked
 }

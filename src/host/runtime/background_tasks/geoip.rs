@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use actuators::fetch::{self, FetchError, FetchRequest, Fetched, Fetcher, Reason};
-use actuators::geo::{Database, Geo, installed};
+use actuators::geo::{Database, Geo, installed_path};
 use api::ports::{GeoDatabase, GeoSource, OnSuspiciousDatabase};
 use chrono::{DateTime, Months, Utc};
 use config::{Config, URL_IS_EMPTY};
@@ -55,7 +55,7 @@ struct ChosenDatabase {
 impl GeoIpTask {
     /// Loads the available database at once, so that sensors have it from their start.
     pub(crate) fn start(config: &Config, files: Arc<SharedFiles>, host: Arc<HostHandle>) -> Self {
-        let fallback = config.geo.database.clone().or_else(installed);
+        let fallback = config.geo.database.clone().or_else(installed_path);
         let chosen = ChosenDatabase {
             geo: Geo::default(),
             files,
@@ -80,8 +80,8 @@ impl BackgroundTask for GeoIpTask {
     const NAME: &'static str = "geoip";
 
     async fn run_once(&mut self) -> BackgroundTaskOutcome {
-        let wanted = self.chosen.wanted();
-        if self.chosen.is_settled(wanted) {
+        let wanted = self.chosen.chosen_file();
+        if self.chosen.is_chosen_in_use(wanted) {
             self.reminder = None;
             return BackgroundTaskOutcome::ok(Next::OnLog);
         }
@@ -94,7 +94,7 @@ impl BackgroundTask for GeoIpTask {
             let chosen = Arc::clone(&self.chosen);
             let _ = tokio::task::spawn_blocking(move || chosen.load_chosen()).await; // The next run retries it.
         }
-        let problem = self.chosen.geo.now().problem;
+        let problem = self.chosen.geo.current().problem;
         if self.reminder.take_if(|due| *due <= now).is_some() && !problem.is_empty() {
             tracing::warn!(problem, "countries");
         }
@@ -110,7 +110,7 @@ impl BackgroundTask for GeoIpTask {
 
 impl ChosenDatabase {
     /// The database file that the cluster has chosen.
-    fn wanted(&self) -> Option<SharedFile> {
+    fn chosen_file(&self) -> Option<SharedFile> {
         let views = self.host.views();
         views
             .settings
@@ -120,15 +120,15 @@ impl ChosenDatabase {
             .map(|chosen| chosen.file)
     }
 
-    fn is_settled(&self, wanted: Option<SharedFile>) -> bool {
-        let in_use = self.geo.now().database.map(|database| database.file);
+    fn is_chosen_in_use(&self, wanted: Option<SharedFile>) -> bool {
+        let in_use = self.geo.current().database.map(|database| database.file);
         in_use.is_some() && (wanted.is_none() || in_use == wanted)
     }
 
     /// Loads the chosen database. If that fails, the current one stays in use.
     fn load_chosen(&self) {
-        let wanted = self.wanted();
-        if self.is_settled(wanted) {
+        let wanted = self.chosen_file();
+        if self.is_chosen_in_use(wanted) {
             return;
         }
         let mut problem = String::new();
@@ -140,7 +140,7 @@ impl ChosenDatabase {
                 }
             }
         }
-        if self.geo.now().database.is_none() {
+        if self.geo.current().database.is_none() {
             let fallback = self.fallback.as_deref().map(Database::open);
             match fallback {
                 Some(Ok(database)) => self.install(database),
@@ -152,7 +152,7 @@ impl ChosenDatabase {
                 Some(Err(_)) | None => {}
             }
         }
-        if !problem.is_empty() && problem != self.geo.now().problem {
+        if !problem.is_empty() && problem != self.geo.current().problem {
             tracing::warn!(problem, "countries");
         }
         self.geo.set_problem(problem);
@@ -176,8 +176,8 @@ impl ChosenDatabase {
 }
 
 /// The status of the database, as this host reports it to the cluster.
-pub(crate) fn state(geo: &Geo) -> GeoStatus {
-    let in_use = geo.now();
+pub(crate) fn status(geo: &Geo) -> GeoStatus {
+    let in_use = geo.current();
     let database = in_use
         .database
         .map(|database| (database.file.digest, database.countries.built_at()));
@@ -218,7 +218,7 @@ impl DatabaseValidator {
         let geo = self.geo.clone();
         let files = Arc::clone(&self.files);
         let examined =
-            tokio::task::spawn_blocking(move || examine(&geo, &files, bytes, on_suspicious, now))
+            tokio::task::spawn_blocking(move || validate_and_store(&geo, &files, bytes, on_suspicious, now))
                 .await;
         examined.map_err(|error| refusal("not_examined", None, error.to_string()))?
     }
@@ -230,7 +230,7 @@ impl DatabaseValidator {
                 url: &url,
                 max_bytes: MAX_COUNTRIES_BYTES,
                 within: FETCH_TIMEOUT,
-                known: None,
+                known_version: None,
             };
             self.fetcher
                 .with_hosts(self.host.hosts_addresses())
@@ -253,7 +253,7 @@ impl DatabaseValidator {
     }
 }
 
-fn examine(
+fn validate_and_store(
     geo: &Geo,
     files: &SharedFiles,
     bytes: Vec<u8>,
@@ -270,10 +270,10 @@ fn examine(
     let bytes = fetch::unpack(bytes, MAX_COUNTRIES_BYTES)
         .map_err(|error| not_a_database(error.to_string()))?;
     let new = Database::read(&bytes).map_err(|error| not_a_database(format!("{error:#}")))?;
-    let current = geo.now().database;
+    let current = geo.current().database;
     match new
         .countries
-        .examine(current.as_ref().map(|current| &current.countries), now)
+        .check_as_replacement(current.as_ref().map(|current| &current.countries), now)
     {
         Ok(()) => {}
         Err(Unsuitable::Changed { .. }) if on_suspicious == OnSuspiciousDatabase::Accept => {}

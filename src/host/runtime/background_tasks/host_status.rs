@@ -47,7 +47,7 @@ impl BackgroundTask for StatusReporter {
 
     async fn run_once(&mut self) -> BackgroundTaskOutcome {
         let _ = self.host.inbox.offer(self.status()); // The next report replaces it.
-        let exemptions = self.exemptions.now(self.signed_in.now());
+        let exemptions = self.exemptions.current(self.signed_in.addresses());
         let is_new = *self
             .host
             .state
@@ -94,7 +94,7 @@ impl StatusReporter {
             drop_delay: shared.monitoring_counters.drop_delay(),
             geo: GeoStatus {
                 registered: shared.registered_from.borrow().clone(),
-                ..geoip::state(&self.geo)
+                ..geoip::status(&self.geo)
             },
             disk: self.space.state(),
             authority: shared.certificates.borrow().signer,

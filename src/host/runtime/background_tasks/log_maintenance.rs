@@ -46,7 +46,7 @@ impl BackgroundTask for LogMaintenance {
 
 impl SharedState {
     /// Records that a kind of maintenance has failed, or with `None` that it has succeeded.
-    pub(crate) fn note_log_trouble(&self, kind: &'static str, trouble: Option<String>) {
+    pub(crate) fn set_log_trouble(&self, kind: &'static str, trouble: Option<String>) {
         let mut troubles = self
             .log_troubles
             .lock()
@@ -57,13 +57,13 @@ impl SharedState {
 
     /// Records the chapter whose saved state differs from another host's; `None` clears the
     /// dispute.
-    pub(crate) fn note_dispute(&self, chapter: Option<ChapterNumber>) {
+    pub(crate) fn set_disputed_chapter(&self, chapter: Option<ChapterNumber>) {
         let describe = |chapter| {
             format!(
                 "its saved state of chapter {chapter} differs from another host's, and nothing is erased until two \
                  agree; run `palisade log verify` on each host"
             )
         };
-        self.note_log_trouble("agree", chapter.map(describe));
+        self.set_log_trouble("agree", chapter.map(describe));
     }
 }

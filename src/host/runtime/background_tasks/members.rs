@@ -16,7 +16,7 @@ use crate::runtime::storage::data_dir::DataDirectory;
 pub(crate) struct MemberList {
     pub(crate) host: Arc<HostHandle>,
     /// The last saved list; `None` before the first run.
-    pub(crate) written: Option<BTreeMap<HostId, SocketAddr>>,
+    pub(crate) last_saved: Option<BTreeMap<HostId, SocketAddr>>,
     pub(crate) paths: PathTracker,
 }
 
@@ -35,11 +35,11 @@ impl BackgroundTask for MemberList {
 impl MemberList {
     fn save_members(&mut self) -> anyhow::Result<()> {
         let members = self.host.peers();
-        if self.written.as_ref() == Some(&members) {
+        if self.last_saved.as_ref() == Some(&members) {
             return Ok(());
         }
         let saved =
-            DataDirectory::open(&self.host.data).remember_members(self.written.insert(members));
+            DataDirectory::open(&self.host.data).remember_members(self.last_saved.insert(members));
         Ok(saved.inspect_err(|error| {
             tracing::warn!(%error, "cannot save the list of members; with a damaged log this host would ask only the configured hosts");
         })?)

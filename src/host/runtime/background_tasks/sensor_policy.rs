@@ -10,7 +10,7 @@ use config::NetworkHints;
 use ipnet::IpNet;
 use sensors::{LocalNetworks, Policy};
 
-use crate::exemptions::{connected, networks};
+use crate::exemptions::{connected_networks, networks};
 use crate::runtime::firewall::commands::FirewallHandle;
 use crate::runtime::handle::HostHandle;
 use crate::runtime::runner::{BackgroundTask, BackgroundTaskOutcome, Next};
@@ -51,7 +51,7 @@ impl SensorPolicy {
     fn guests(&mut self) -> Vec<[u8; 6]> {
         let now = self.host.clocks.now().monotonic;
         if self.guests.1 <= now {
-            self.guests = (guests::addresses(), now + POLL_INTERVAL / 2);
+            self.guests = (guests::mac_addresses(), now + POLL_INTERVAL / 2);
         }
         self.guests.0.clone()
     }
@@ -66,7 +66,7 @@ impl SensorPolicy {
                 .flat_map(|device| device.addresses)
                 .take(MAX_ADDRESSES)
                 .collect();
-            let networks = connected().into_iter().collect();
+            let networks = connected_networks().into_iter().collect();
             self.local_networks = (
                 LocalNetworks {
                     addresses,
@@ -119,7 +119,7 @@ impl BackgroundTask for SensorPolicy {
             }
             views.settings.current().clone()
         };
-        let policy = self.servers.added_to(policy_of(
+        let policy = self.servers.add_to_policy(policy_of(
             &settings,
             &self.host_addresses,
             &never_block,
@@ -145,7 +145,7 @@ impl BackgroundTask for SensorPolicy {
             allowlist,
             ..policy
         };
-        let followed = self.sensors.service.follow(&self.host);
+        let followed = self.sensors.service.update_tracked_systems(&self.host);
         self.sensors.set_policy(Policy {
             partners: known_sources,
             no_partners,

@@ -35,7 +35,7 @@ impl SupportNotes {
     /// Submits the pending notes. A damaged note stays and is reported, but delays no other.
     async fn submit(&self) -> anyhow::Result<()> {
         let mut damaged = Ok(());
-        for file in support::waiting(&self.host.data)? {
+        for file in support::waiting_note_files(&self.host.data)? {
             match Note::read(&file) {
                 Ok(note) => {
                     self.host

@@ -45,7 +45,7 @@ pub(crate) struct Syslog {
     audit: AuditReader,
     config: SyslogConfig,
     /// This host's name in the syslog messages.
-    sender: String,
+    host_name: String,
     /// The first entry that was not delivered; `None` until its file is read.
     next: Option<LogIndex>,
     /// The pause before the next retry; zero unless the last run failed.
@@ -80,7 +80,7 @@ impl Syslog {
             host,
             audit,
             config,
-            sender,
+            host_name: sender,
             next: None,
             pause: Duration::ZERO,
         }
@@ -92,7 +92,7 @@ impl Syslog {
             Some(next) => next,
             // If the file is damaged, start from the first entry: repeating records is better than
             // skipping any.
-            None => LogIndex::new(data.text(POSITION_FILE)?.trim().parse().unwrap_or(1)),
+            None => LogIndex::new(data.read_text(POSITION_FILE)?.trim().parse().unwrap_or(1)),
         };
         let since = kept_since(
             self.host.views().accounts.audit_days(),
@@ -108,7 +108,7 @@ impl Syslog {
             next,
             sealed_upto,
             as_of,
-        } = self.audit.records(Query::onwards(from, filter)).await?;
+        } = self.audit.records(Query::oldest_first_from(from, filter)).await?;
         let next_undelivered = next.unwrap_or(as_of.next()).max(from);
         let SyslogConfig {
             server,
@@ -118,7 +118,7 @@ impl Syslog {
         } = &self.config;
         let batch: String = records
             .iter()
-            .map(|record| frames(record, sealed_upto, *format, &self.sender))
+            .map(|record| frames(record, sealed_upto, *format, &self.host_name))
             .collect();
         if !batch.is_empty() {
             let delivered = timeout(DELIVERY_TIMEOUT, deliver(&self.config, &batch)).await;
@@ -138,7 +138,7 @@ impl Syslog {
 }
 
 async fn deliver(config: &SyslogConfig, batch: &str) -> anyhow::Result<()> {
-    let connector = TlsConnector::from(Arc::new(tls(config)?));
+    let connector = TlsConnector::from(Arc::new(tls_config(config)?));
     let resolved = actuators::resolver::resolve(&config.server.to_str()).await?;
     let addresses: Vec<_> = resolved
         .into_iter()
@@ -173,7 +173,7 @@ async fn deliver(config: &SyslogConfig, batch: &str) -> anyhow::Result<()> {
 
 /// Builds the TLS configuration. The files are read for each connection, so that renewed
 /// certificates need no restart.
-fn tls(config: &SyslogConfig) -> anyhow::Result<ClientConfig> {
+fn tls_config(config: &SyslogConfig) -> anyhow::Result<ClientConfig> {
     let pem =
         |path: &Path| text_file::read_pem(path).with_context(|| format!("read {}", path.display()));
     let read = |path: &Path| {

@@ -20,7 +20,7 @@ pub(crate) struct DefaultTimeZone {
 
 impl DefaultTimeZone {
     fn may_write(&self) -> bool {
-        self.host.is_leader() && Feature::ChosenSettings.is_in(self.host.views().level())
+        self.host.is_leader() && Feature::ChosenSettings.is_enabled_at(self.host.views().level())
     }
 
     /// Builds the command that sets the time zone; `None` if the cluster cannot accept one.
@@ -37,7 +37,7 @@ impl DefaultTimeZone {
             read_at: Some(views.applied()),
             ..Caller::SYSTEM
         };
-        views.compute.can_take_time_zone().then(|| {
+        views.compute.can_set_time_zone_safely().then(|| {
             (
                 caller,
                 CommandBody::mail(NotificationsSet { after, before }),

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use api::ports::{RunsOn, Secrets};
 use log_format::event::{Actor, Kind, Text, UrlSealed};
-use projections::decide::{Caller, CommandBody, HOUSEKEEPING, clear_url};
+use projections::decide::{Caller, CommandBody, HOUSEKEEPING, first_unsealed_url};
 use projections::url::shortened;
 
 use crate::runtime::handle::HostHandle;
@@ -24,10 +24,10 @@ impl BackgroundTask for UrlSealingTask {
     const RUNS_ON: RunsOn = RunsOn::LeaderOnly;
 
     async fn run_once(&mut self) -> BackgroundTaskOutcome {
-        let Some((feed, url)) = self.due() else {
+        let Some((feed, url)) = self.next_plaintext_url() else {
             return BackgroundTaskOutcome::ok(Next::OnLog);
         };
-        match self.seal(feed, &url).await {
+        match self.encrypt_and_submit(feed, &url).await {
             Ok(()) => BackgroundTaskOutcome::ok(Next::OnLogOrAfter(RETRY_DELAY)),
             Err(problem) => BackgroundTaskOutcome::failed(
                 Next::After(RETRY_DELAY),
@@ -38,15 +38,15 @@ impl BackgroundTask for UrlSealingTask {
 }
 
 impl UrlSealingTask {
-    fn due(&self) -> Option<(Option<Text>, Text)> {
+    fn next_plaintext_url(&self) -> Option<(Option<Text>, Text)> {
         let views = self.host.views();
         if views.level() < Kind::UrlSealed.level() {
             return None;
         }
-        clear_url(views.settings.current(), &views.feeds)
+        first_unsealed_url(views.settings.current(), &views.feeds)
     }
 
-    async fn seal(&self, feed: Option<Text>, url: &Text) -> Result<(), String> {
+    async fn encrypt_and_submit(&self, feed: Option<Text>, url: &Text) -> Result<(), String> {
         let sealed = self
             .vault
             .seal(url.as_bytes().to_vec(), UrlSealed::purpose(feed.as_ref()))

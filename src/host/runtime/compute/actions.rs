@@ -35,13 +35,13 @@ const BOOT_PERIOD: Duration = Duration::from_secs(300);
 const CALL_COUNT_INTERVAL: Duration = Duration::from_millis(100);
 /// How many counts in a row must find no call. The sensors report calls twice a second, so a
 /// shorter gap may be over already.
-const IDLE_COUNTS: u32 = 10;
+const REQUIRED_IDLE_COUNTS: u32 = 10;
 
 /// Runs an action, and submits the report that it returns, unless the reconciler does.
 pub(super) async fn run(engines: &EngineHost, planned: &PlannedAction) -> Option<Report> {
     if let (ActionKey::Power(server), true) = (&planned.name, planned.is_restart)
         && engines::since_boot() < engines.started + BOOT_PERIOD
-        && engines.runs_elsewhere(*server).await
+        && engines.is_running_on_standby(*server).await
     {
         return None;
     }
@@ -65,33 +65,33 @@ pub(super) async fn run(engines: &EngineHost, planned: &PlannedAction) -> Option
             planned.report_step(send_result.map(Output::Sent))
         }
         Action::Request(EngineRequest::TestBoot(epoch_token, definition), _) => {
-            planned.report(test_boot(engines, planned, *epoch_token, definition).await)
+            planned.report_of_answer(test_boot(engines, planned, *epoch_token, definition).await)
         }
-        Action::Request(engine_request, secret) => planned.report(
+        Action::Request(engine_request, secret) => planned.report_of_answer(
             send_engine_request(engines, planned, engine_request.clone(), secret.clone()).await,
         ),
         Action::StartLeased(engine_request) => planned
-            .report(send_engine_request(engines, planned, engine_request.clone(), None).await),
+            .report_of_answer(send_engine_request(engines, planned, engine_request.clone(), None).await),
         Action::Both(first, second) => {
-            planned.report(send_both(engines, planned, first, second).await)
+            planned.report_of_answer(send_both(engines, planned, first, second).await)
         }
         Action::Probed(server, probe, snapshot) => {
             let reply = engines.check_health(*server, probe.clone()).await;
             let snapshot_result =
                 send_engine_request(engines, planned, snapshot.clone(), None).await;
-            planned.report(snapshot_result.map(|_| EngineResponse::of_health_check(reply)))
+            planned.report_of_answer(snapshot_result.map(|_| EngineResponse::from_health_check(reply)))
         }
         Action::Remote(task) => planned.report_step(engines.run_remote_step(*task).await),
-        Action::CheckHardware(machine) => planned.report(engines.check_hardware(machine).await),
-        Action::Migrate(machine) => planned.report(
+        Action::CheckHardware(machine) => planned.report_of_answer(engines.check_hardware(machine).await),
+        Action::Migrate(machine) => planned.report_of_answer(
             engines
                 .migrate(machine, |progress| {
-                    note_progress(engines, planned, progress)
+                    record_progress(engines, planned, progress)
                 })
                 .await,
         ),
         Action::AwaitIdle(server) => {
-            await_gap(engines, planned, *server).await;
+            await_gap_between_calls(engines, planned, *server).await;
             planned.report_step(Ok(Output::Done))
         }
         Action::RunCommand(task) => planned.report_step(engines.run_command(*task).await),
@@ -102,7 +102,7 @@ pub(super) async fn run(engines: &EngineHost, planned: &PlannedAction) -> Option
     if planned.name.is_batched() {
         return Some(report);
     }
-    let report = with_size(engines, adapt_to_cluster_level(engines, report)).await;
+    let report = add_measured_size(engines, adapt_to_cluster_level(engines, report)).await;
     // Retry a step's report until the log accepts it. That is safe: the leader ignores late
     // reports.
     let max_attempts = if matches!(planned.name, ActionKey::Power(_)) {
@@ -111,7 +111,7 @@ pub(super) async fn run(engines: &EngineHost, planned: &PlannedAction) -> Option
         u32::MAX
     };
     for _ in 0..max_attempts {
-        match engines.report(report.clone()).await {
+        match engines.submit_report(report.clone()).await {
             Ok(()) => break,
             Err(_) => sleep(REPORT_RETRY_DELAY).await,
         }
@@ -134,7 +134,7 @@ fn adapt_to_cluster_level(engines: &EngineHost, mut report: Report) -> Report {
 }
 
 /// Adds the size of what a step has made to its report, if a quota depends on that.
-async fn with_size(engines: &EngineHost, mut report: Report) -> Report {
+async fn add_measured_size(engines: &EngineHost, mut report: Report) -> Report {
     if let Report::Step {
         task,
         step,
@@ -161,7 +161,7 @@ async fn with_size(engines: &EngineHost, mut report: Report) -> Report {
     report
 }
 
-fn note_progress(engines: &EngineHost, planned: &PlannedAction, progress: Progress) {
+fn record_progress(engines: &EngineHost, planned: &PlannedAction, progress: Progress) {
     if let ActionKey::Step(task, ..) = planned.name {
         engines.progress().insert(task, progress);
     }
@@ -169,7 +169,7 @@ fn note_progress(engines: &EngineHost, planned: &PlannedAction, progress: Progre
 
 /// Waits for a moment without calls. Before the last wait of an update it makes the test call,
 /// since a phone may begin a call during the test. Afterwards it permits the update's command.
-async fn await_gap(engines: &EngineHost, planned: &PlannedAction, server: ServerId) {
+async fn await_gap_between_calls(engines: &EngineHost, planned: &PlannedAction, server: ServerId) {
     let ActionKey::Step(task, Step::AwaitIdleAgain, _) = planned.name else {
         return await_idle(engines, server).await;
     };
@@ -183,11 +183,11 @@ async fn await_gap(engines: &EngineHost, planned: &PlannedAction, server: Server
 /// Waits until a server has had no call for a second. The task's deadline aborts the wait.
 async fn await_idle(engines: &EngineHost, server: ServerId) {
     let mut idle_counts = 0;
-    while idle_counts < IDLE_COUNTS {
+    while idle_counts < REQUIRED_IDLE_COUNTS {
         let is_idle = match engines.sensors.get() {
             Some(sensors) => {
                 let calls = calls_of(engines, sensors, server);
-                sensors.gaps.is_idle(&engines.client, server, calls).await
+                sensors.call_gaps.is_idle(&engines.client, server, calls).await
             }
             None => false,
         };
@@ -283,7 +283,7 @@ async fn send_engine_request(
     secret: Option<Sealed>,
 ) -> Result<EngineResponse, Problem> {
     add_secrets(engines, planned, &mut engine_request, secret).await?;
-    if planned.uses_volume_of().is_some() {
+    if planned.server_whose_volume_is_used().is_some() {
         check_for_lost_snapshots(engines, planned).await?;
     } else if let Some(server) = engine_request.snapshot_owner() {
         // Report lost snapshots first, which also fails any task that needs one of them.
@@ -297,7 +297,7 @@ async fn send_engine_request(
         let generation = planned.generation;
         drop(
             engines
-                .report(Report::Condition {
+                .submit_report(Report::Condition {
                     server,
                     generation,
                     condition: Condition::Stopped(None),
@@ -306,7 +306,7 @@ async fn send_engine_request(
         );
     }
     hide_resets(engines, planned, &engine_request).await;
-    let report_progress = |progress| note_progress(engines, planned, progress);
+    let report_progress = |progress| record_progress(engines, planned, progress);
     let mut answer = engines
         .client
         .execute_with_progress(engine_request.clone(), report_progress)
@@ -403,7 +403,7 @@ async fn check_for_lost_snapshots(
     engines: &EngineHost,
     planned: &PlannedAction,
 ) -> Result<(), Problem> {
-    let Some(server) = planned.uses_volume_of() else {
+    let Some(server) = planned.server_whose_volume_is_used() else {
         return Ok(());
     };
     if !planned.is_start {
@@ -443,7 +443,7 @@ async fn hide_resets(
             .map(|sensors| sensors.connected_ports(&addresses))
             .unwrap_or_default()
     };
-    let request = resets::before(
+    let request = resets::request_before(
         &engines.host.views().compute,
         planned,
         engine_request,

@@ -17,17 +17,17 @@ use crate::runtime::runner::{BackgroundTask, BackgroundTaskOutcome, Next};
 
 const INTERVAL: Duration = Duration::from_secs(2);
 /// A host counts as silent once its last ping is older than this.
-const HEARD_WITHIN: Duration = Duration::from_secs(5);
+const MAX_PING_AGE: Duration = Duration::from_secs(5);
 /// The most changed servers in one request to the engine service.
-const MAX_CHANGED: usize = 256;
+const MAX_CHANGED_PER_REQUEST: usize = 256;
 
 /// The revision of a state, and the list that was made from it.
-type List = (u64, BTreeMap<ServerId, Startable>);
+type StartableList = (u64, BTreeMap<ServerId, Startable>);
 
 pub(crate) struct AloneTask {
     engines: Arc<EngineHost>,
     /// The list that the engine service has.
-    sent: Option<List>,
+    sent: Option<StartableList>,
     /// The servers that an administrator has started from that list, without the cluster.
     borrowed: Vec<Startable>,
 }
@@ -55,13 +55,13 @@ impl AloneTask {
 
     /// Builds the request that updates the engine service's list, and returns it with the list that
     /// the service will then have.
-    fn request(&self) -> Option<(AloneRequest, Option<List>)> {
+    fn build_request(&self) -> Option<(AloneRequest, Option<StartableList>)> {
         let local_host = self.engines.local_host_id();
-        let heard_hosts = self.engines.hosts_heard_within(HEARD_WITHIN).0;
+        let heard_hosts = self.engines.hosts_heard_within(MAX_PING_AGE).0;
         let compute = &self.engines.host.views().compute;
         compute.host(local_host)?;
         let is_settled =
-            |startable: &&Startable| alone::report(compute, local_host, startable).is_none();
+            |startable: &&Startable| alone::ran_alone_report(compute, local_host, startable).is_none();
         let settled = self
             .borrowed
             .iter()
@@ -92,7 +92,7 @@ impl AloneTask {
         let wanted = if is_removed {
             Vec::new()
         } else {
-            alone::startable(compute, local_host)
+            alone::startable_servers(compute, local_host)
         };
         let last_sent =
             |startable: &Startable| self.sent.as_ref()?.1.get(&startable.epoch_token.server);
@@ -107,12 +107,12 @@ impl AloneTask {
             .partition(|startable| last_sent(startable) == Some(startable));
         // If too many servers have changed, store an impossible revision, so that the next round
         // sends the rest.
-        let revision = if changed.len() <= MAX_CHANGED {
+        let revision = if changed.len() <= MAX_CHANGED_PER_REQUEST {
             compute.revision()
         } else {
             u64::MAX
         };
-        changed.truncate(MAX_CHANGED);
+        changed.truncate(MAX_CHANGED_PER_REQUEST);
         known_to_service.extend(changed.iter().cloned());
         let list = known_to_service
             .into_iter()
@@ -130,7 +130,7 @@ impl AloneTask {
     }
 
     async fn sync_startable_list(&mut self) -> Result<(), String> {
-        let Some((request, list)) = self.request() else {
+        let Some((request, list)) = self.build_request() else {
             return Ok(());
         };
         match self.engines.query(EngineRequest::Alone(request)).await {
@@ -151,13 +151,13 @@ impl AloneTask {
             Vec::from_iter(
                 self.borrowed
                     .iter()
-                    .filter_map(|startable| alone::report(compute, local_host, startable)),
+                    .filter_map(|startable| alone::ran_alone_report(compute, local_host, startable)),
             )
         };
         join_all(
             reports
                 .into_iter()
-                .map(|report| self.engines.report(report)),
+                .map(|report| self.engines.submit_report(report)),
         )
         .await;
         Ok(())

@@ -69,7 +69,7 @@ pub(crate) fn start_engine_service(folder: &Path) -> Option<impl Future<Output =
 /// engine service records nothing.
 pub(crate) struct CapabilityReportTask {
     pub(crate) engines: Arc<EngineHost>,
-    pub(crate) misses: u32,
+    pub(crate) failed_queries: u32,
 }
 
 impl BackgroundTask for CapabilityReportTask {
@@ -79,8 +79,8 @@ impl BackgroundTask for CapabilityReportTask {
         let query_start = since_boot();
         let mut refresh_result = self.engines.refresh_capabilities().await;
         let was_slow = query_start + ENGINE_QUERY_TIMEOUT <= since_boot();
-        self.misses = if refresh_result == Ok(false) {
-            self.misses.saturating_add(1)
+        self.failed_queries = if refresh_result == Ok(false) {
+            self.failed_queries.saturating_add(1)
         } else {
             0
         };
@@ -92,9 +92,9 @@ impl BackgroundTask for CapabilityReportTask {
         {
             Some(Ok(())) => false,
             Some(Err(problem)) if problem.code == ProblemCode::EnginesUnreachable && was_slow => {
-                self.misses > 0
+                self.failed_queries > 0
             }
-            Some(Err(_)) | None => self.misses >= MAX_FAILED_CAPABILITY_QUERIES,
+            Some(Err(_)) | None => self.failed_queries >= MAX_FAILED_CAPABILITY_QUERIES,
         };
         if is_down
             && self
@@ -185,7 +185,7 @@ impl BackgroundTask for ScheduleTask {
             return BackgroundTaskOutcome::ok(next);
         }
         self.last_due_report = (revision, now.monotonic);
-        self.engines.report(Report::Due).await.map_or_else(
+        self.engines.submit_report(Report::Due).await.map_or_else(
             |problem| BackgroundTaskOutcome::failed(next, problem),
             |()| BackgroundTaskOutcome::ok(next),
         )

@@ -37,7 +37,7 @@ impl BackgroundTask for BridgeTask {
 impl EngineHost {
     /// Checks this host's bridges and their uplinks, and reports what the log does not have yet.
     pub(super) async fn report_bridge_states(&self) -> Result<(), String> {
-        let mut networks_with_uplink = self.reporting_bridges.lock().await;
+        let mut networks_with_uplink = self.networks_with_uplink.lock().await;
         let networks: Vec<ServerNetwork> = self.host.views().compute.networks().cloned().collect();
         let is_witness = self.host.views().hosts.is_witness(self.local_host_id());
         if networks.is_empty() || is_witness || self.is_sensor_only(self.local_host_id()) {
@@ -59,11 +59,11 @@ impl EngineHost {
             let compute = &self.host.views().compute;
             unreported.retain(|(network, state)| {
                 compute.bridge_state(network, self.local_host_id()) != Some(*state)
-                    || compute.is_own(network).is_none()
+                    || compute.is_cluster_internal(network).is_none()
             });
         }
         for batch in unreported.chunks(Compute::MAX_BRIDGES_REPORTED) {
-            self.report(Report::Bridges(batch.to_vec())).await?;
+            self.submit_report(Report::Bridges(batch.to_vec())).await?;
         }
         networks_with_uplink
             .retain(|name| inspected.iter().any(|(network, ..)| network.name == *name));
@@ -83,7 +83,7 @@ impl EngineHost {
                 verdict,
             );
             if let Some(report) = report {
-                self.report(report).await?;
+                self.submit_report(report).await?;
             }
         }
         Ok(())
@@ -96,7 +96,7 @@ fn with_bridge_state(
     let view = inspect_bridge(&network.bridge, network.range, network.gateway)
         .map_err(|error| format!("cannot look for the bridge {}: {error}", network.bridge))?;
     let state = match view.interface {
-        Interface::Missing if view.is_range_reached => BridgeState::RangeReached,
+        Interface::Missing if view.is_range_already_routed => BridgeState::RangeReached,
         Interface::Missing => BridgeState::Missing,
         Interface::OwnBridge => BridgeState::Own,
         Interface::OtherBridge => BridgeState::Other,

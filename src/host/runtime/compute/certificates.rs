@@ -19,14 +19,14 @@ use tokio::time::timeout;
 use super::host::EngineHost;
 
 /// The purpose under which a certificate and its key are encrypted.
-const CERTIFICATE: &str = "key of a certificate";
+const CERTIFICATE_PURPOSE: &str = "key of a certificate";
 /// How long a session in a guest may take. A guest is not trusted, so its output is limited too.
 const SESSION_TIMEOUT: Duration = Duration::from_secs(60);
 const MAX_OUTPUT_BYTES: usize = 8 << 10;
 /// The most characters of an error in the log.
 const MAX_ERROR_CHARACTERS: usize = 600;
 
-fn one_line(error: &str) -> String {
+fn to_short_line(error: &str) -> String {
     Vec::from_iter(error.split_whitespace())
         .join(" ")
         .chars()
@@ -45,10 +45,10 @@ fn shell_request(server: ServerId, script: &str) -> SessionRequest {
 }
 
 impl EngineHost {
-    async fn open_certificate(&self, issued: &CertificateIssued) -> anyhow::Result<Vec<u8>> {
+    async fn decrypt_certificate(&self, issued: &CertificateIssued) -> anyhow::Result<Vec<u8>> {
         Ok(self
             .secrets
-            .open(issued.pem.clone(), CERTIFICATE.to_owned())
+            .open(issued.pem.clone(), CERTIFICATE_PURPOSE.to_owned())
             .await?)
     }
 

@@ -38,11 +38,11 @@ impl CustomerSessions {
         };
         let _of_server = self
             .by_server
-            .take(server, MAX_PER_SERVER)
+            .try_acquire(server, MAX_PER_SERVER)
             .ok_or_else(|| too_many("this server"))?;
         let share = self
             .by_customer
-            .take_share(&[customer], usize::MAX, MAX_IN_ALL_SERVERS);
+            .try_acquire_fair_share(&[customer], usize::MAX, MAX_IN_ALL_SERVERS);
         Ok(SessionPermit {
             _of_server,
             _of_customer: share.ok_or_else(|| too_many("the servers of this host"))?,

@@ -106,20 +106,20 @@ pub(crate) struct EngineHost {
     /// The progress of the task steps that this host is running, by task id.
     progress: Mutex<BTreeMap<TaskId, Progress>>,
     /// The running updates whose command this process is still permitted to start.
-    pub(super) due_commands: Mutex<BTreeSet<TaskId>>,
+    pub(super) permitted_commands: Mutex<BTreeSet<TaskId>>,
     /// The running updates whose server answered a health check from outside before their command
     /// ran.
     pub(super) reached_before_update: Mutex<BTreeSet<TaskId>>,
     /// Serialises capability queries, so that an old result is never reported after a newer one.
     capability_query_lock: tokio::sync::Mutex<()>,
     /// The networks whose bridge has had an uplink. The lock is held while bridges are reported.
-    pub(super) reporting_bridges: tokio::sync::Mutex<BTreeSet<String>>,
+    pub(super) networks_with_uplink: tokio::sync::Mutex<BTreeSet<String>>,
     /// The fence agent's latest verdict on each network's gateway.
     pub(super) probe_verdicts: Mutex<BTreeMap<String, ProbeVerdict>>,
     /// The reconciler, with its effects that have yet to be carried out.
     pub(super) reconciler: Mutex<(Reconciler, Vec<Effect>)>,
     /// Changes whenever the reconciler has received a result.
-    pub(super) results: watch::Sender<()>,
+    pub(super) result_signal: watch::Sender<()>,
 }
 
 impl EngineHost {
@@ -134,7 +134,7 @@ impl EngineHost {
                 Reconciler::new(host.identity.host, since_boot()),
                 Vec::new(),
             )),
-            results: watch::Sender::new(()),
+            result_signal: watch::Sender::new(()),
             host,
             client: Client::at(config.engines.clone()),
             secrets,
@@ -150,9 +150,9 @@ impl EngineHost {
             customer_sessions: CustomerSessions::default(),
             progress: Mutex::default(),
             reached_before_update: Mutex::default(),
-            due_commands: Mutex::default(),
+            permitted_commands: Mutex::default(),
             capability_query_lock: tokio::sync::Mutex::default(),
-            reporting_bridges: tokio::sync::Mutex::default(),
+            networks_with_uplink: tokio::sync::Mutex::default(),
         }
     }
 
@@ -212,7 +212,7 @@ impl EngineHost {
         }
     }
 
-    pub(super) async fn report(&self, report: Report) -> Result<(), String> {
+    pub(super) async fn submit_report(&self, report: Report) -> Result<(), String> {
         let body = CommandBody::compute(ComputeCommand::Report(report));
         match self.host.submit(HOUSEKEEPING, Caller::SYSTEM, body).await {
             Ok(_) => Ok(()),
@@ -257,7 +257,7 @@ impl EngineHost {
             .compute
             .is_capacity_unrecorded(self.local_host_id(), &capacity);
         if has_changed {
-            self.report(Report::Capacity(capacity)).await
+            self.submit_report(Report::Capacity(capacity)).await
         } else {
             Ok(())
         }
@@ -281,13 +281,13 @@ impl EngineHost {
             && !self.host.views().compute.has_leases(self.local_host_id())
         {
             let since = since_boot();
-            let renewal = self.wait_for(|reconciler| reconciler.leases.renewal_since(since));
+            let renewal = self.wait_for_reconciler(|reconciler| reconciler.leases.renewal_since(since));
             let renewal = timeout(ENGINE_QUERY_TIMEOUT, renewal)
                 .await
                 .map_err(|_| "no lease was renewed")?;
             renewal.map_err(|problem| problem.detail)?;
         }
-        self.report(Report::Capabilities {
+        self.submit_report(Report::Capabilities {
             capabilities,
             lease_seconds,
         })
@@ -307,7 +307,7 @@ impl EngineHost {
     }
 
     /// The client for the heavy steps of a task.
-    pub(super) fn client_for(&self, task: TaskId) -> Client {
+    pub(super) fn client_with_priority_of(&self, task: TaskId) -> Client {
         self.client
             .with_priority(servers::priority_of(&self.host.views().compute, task))
     }
@@ -319,7 +319,7 @@ impl EngineHost {
         let report_progress = |progress| {
             self.progress().insert(transfer.task, progress);
         };
-        let client = self.client_for(transfer.task);
+        let client = self.client_with_priority_of(transfer.task);
         let sent = if transfer.to_host == self.local_host_id() {
             streams::copy(&client, transfer, report_progress).await
         } else {
@@ -374,7 +374,7 @@ impl EngineHost {
                         "the target hears no majority",
                     )
                 };
-                host.confirm().await.ok_or_else(unconfirmed)?;
+                host.catch_up_with_leader().await.ok_or_else(unconfirmed)?;
                 // Report lost snapshots first, or the new recovery point could displace the only
                 // intact one.
                 engines
@@ -443,7 +443,7 @@ impl EngineHost {
 
     /// Answers another host's request about engines; `None` if the request lacks this module's
     /// prefix.
-    pub(crate) async fn answer(
+    pub(crate) async fn answer_peer_request(
         &self,
         from: HostId,
         request: &[u8],
@@ -491,7 +491,7 @@ impl EngineHost {
             ),
             PeerEngineRequest::TestCall(server) => {
                 // Catch up with the log: the requesting host may have just changed the account.
-                self.host.confirm().await;
+                self.host.catch_up_with_leader().await;
                 serde_json::to_vec(&self.call_echo(server).await)
             }
             PeerEngineRequest::Capabilities => {
@@ -499,7 +499,7 @@ impl EngineHost {
             }
             PeerEngineRequest::Bridges => {
                 // Catch up with the log: the requesting host may have just added a network.
-                self.host.confirm().await;
+                self.host.catch_up_with_leader().await;
                 serde_json::to_vec(&self.report_bridge_states().await?)
             }
             PeerEngineRequest::StoredServers(pool) => serde_json::to_vec(

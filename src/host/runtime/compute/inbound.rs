@@ -10,7 +10,7 @@ use super::host::EngineHost;
 
 impl EngineHost {
     /// What the filters of these servers admit now.
-    pub(super) fn inbound(&self, servers: &[Reach]) -> Inbound {
+    pub(super) fn admitted_inbound(&self, servers: &[Reach]) -> Inbound {
         let now = self.host.clocks.now().wall;
         let views = self.host.views();
         let servers = Vec::from_iter(

@@ -25,7 +25,7 @@ const POLL_INTERVAL: Duration = Duration::from_secs(5);
 pub(crate) struct IsolationTask {
     engines: Arc<EngineHost>,
     /// The revision of the state for which the service last answered, and the monotonic time.
-    answered: Option<(u64, Duration)>,
+    last_answer: Option<(u64, Duration)>,
     /// When to list the machine's addresses again, by the monotonic clock.
     next_listing: Duration,
     /// The drops from other hosts' servers for which this host has logged a warning.
@@ -47,18 +47,18 @@ impl BackgroundTask for IsolationTask {
             )
         };
         let now = host.clocks.now().monotonic;
-        let is_current = self.answered.is_some_and(|(answered_revision, at)| {
+        let is_current = self.last_answer.is_some_and(|(answered_revision, at)| {
             answered_revision == revision && now < at + POLL_INTERVAL
         });
         if has_service && !is_current {
             if let Err(problem) = self.isolate_and_report().await {
                 return BackgroundTaskOutcome::failed(Next::After(POLL_INTERVAL), problem);
             }
-            self.answered = Some((revision, now));
+            self.last_answer = Some((revision, now));
         }
         if self.next_listing <= now || host.views().compute.is_unguarded(host.identity.host) {
             self.next_listing = now + POLL_INTERVAL;
-            if let Err(problem) = self.report_addresses(has_service).await {
+            if let Err(problem) = self.report_public_addresses(has_service).await {
                 let problem = format!("guests of other hosts may reach this one: {problem}");
                 return BackgroundTaskOutcome::failed(Next::After(POLL_INTERVAL), problem);
             }
@@ -71,7 +71,7 @@ impl IsolationTask {
     pub(crate) const fn new(engines: Arc<EngineHost>) -> Self {
         Self {
             engines,
-            answered: None,
+            last_answer: None,
             next_listing: Duration::ZERO,
             reported: BTreeSet::new(),
         }
@@ -84,7 +84,7 @@ impl IsolationTask {
         let guard = if is_unguarded {
             Guard::default()
         } else {
-            self.guard(&isolation)
+            self.wanted_guard(&isolation)
         };
         let answer = self.engines.query(EngineRequest::Isolate(isolation)).await;
         let describe_failure =
@@ -97,18 +97,18 @@ impl IsolationTask {
             return Ok(());
         };
         self.warn_of_foreign_servers(&guard_reports);
-        let changes = self.new_findings(&guard_reports, &filter_reports);
+        let changes = self.unrecorded_filtered_packets(&guard_reports, &filter_reports);
         if changes.is_empty() {
             Ok(())
         } else {
-            self.engines.report(Report::Filtered(changes)).await
+            self.engines.submit_report(Report::Filtered(changes)).await
         }
     }
 
     /// Reports the addresses at which guests of other hosts could reach this host. Guests cannot
     /// reach private addresses anyway. After an upgrade, this also reports the services that the
     /// guests use.
-    async fn report_addresses(&self, has_service: bool) -> Result<(), String> {
+    async fn report_public_addresses(&self, has_service: bool) -> Result<(), String> {
         let host = &self.engines.host;
         if !host.views().compute.needs_public_addresses() {
             return Ok(());
@@ -140,7 +140,7 @@ impl IsolationTask {
             return Ok(());
         }
         self.engines
-            .report(Report::PublicAddresses {
+            .submit_report(Report::PublicAddresses {
                 addresses: public_addresses,
                 services_in_use: in_use,
             })
@@ -148,7 +148,7 @@ impl IsolationTask {
     }
 
     async fn services_in_use(&self) -> Result<Option<Vec<(IpAddr, SocketAddr)>>, String> {
-        let request = EngineRequest::ServicesInUse(self.guard(&self.wanted_isolation()));
+        let request = EngineRequest::ServicesInUse(self.wanted_guard(&self.wanted_isolation()));
         let answer = self
             .engines
             .query(request)
@@ -174,7 +174,7 @@ impl IsolationTask {
     }
 
     /// Builds the filter that protects this host from the guests of other hosts.
-    fn guard(&self, isolation: &Isolation) -> Guard {
+    fn wanted_guard(&self, isolation: &Isolation) -> Guard {
         let views = self.engines.host.views();
         let base_guard = Guard {
             hosts: isolation.hosts.clone(),
@@ -200,7 +200,7 @@ impl IsolationTask {
             for packet in report.packets.iter().copied() {
                 dropped.insert((server.id, packet));
                 if !self.reported.contains(&(server.id, packet)) {
-                    let to = packet.value().unwrap_or_default();
+                    let to = packet.address_or_port().unwrap_or_default();
                     tracing::warn!(server = %server.profile.name, %to, "dropped; `palisade network set --reach` opens it");
                 }
             }
@@ -220,7 +220,7 @@ impl IsolationTask {
                 .chain(peers.values().map(|peer| peer.ip()))
                 .chain(
                     host.paths
-                        .further()
+                        .fallback_addresses()
                         .values()
                         .flatten()
                         .map(|further| further.ip()),
@@ -234,12 +234,12 @@ impl IsolationTask {
             console_ports: [console_port].into(),
         };
         let mut wanted = isolation(&host.views().compute, host.identity.host, cluster);
-        wanted.inbound = self.engines.inbound(&wanted.servers);
+        wanted.inbound = self.engines.admitted_inbound(&wanted.servers);
         wanted
     }
 
     /// Finds this host's servers whose list of filtered packets must be updated in the log.
-    fn new_findings(
+    fn unrecorded_filtered_packets(
         &self,
         guard_reports: &[FilterReport],
         filter_reports: &[FilterReport],

@@ -27,7 +27,7 @@ const LINGER: (Duration, Duration) = (Duration::from_secs(3), Duration::from_mil
 impl EngineHost {
     /// Gets a long lease, or stops the servers if the machine shuts down, and reports that to the
     /// cluster. A cluster without replicated servers needs none of this.
-    pub(crate) async fn leave(&self) {
+    pub(crate) async fn prepare_for_stop(&self) {
         let has_leased_servers = self.reconcile(|reconciler, context, _| {
             reconciler.stop();
             let is_known = context.compute.host(self.local_host_id()).is_some();
@@ -48,7 +48,7 @@ impl EngineHost {
             local_servers.any(|server| server.is_on && context.compute.is_leased(server))
         });
         let is_answering =
-            timeout(ENGINE_TIMEOUT, self.reach_engine_service(has_leases)).await == Ok(true);
+            timeout(ENGINE_TIMEOUT, self.await_engine_service(has_leases)).await == Ok(true);
         let absence = if is_answering && self.stop_servers_at_shutdown().await {
             if timeout(LAST_COPIES_TIMEOUT, self.copy_last_writes()).await != Ok(true) {
                 tracing::warn!("has not copied the last writes of all servers");
@@ -65,7 +65,7 @@ impl EngineHost {
         drop(
             timeout(
                 LEAVE_TIMEOUT,
-                self.wait_for(|reconciler| reconciler.leases.has_left().then_some(())),
+                self.wait_for_reconciler(|reconciler| reconciler.leases.has_left().then_some(())),
             )
             .await,
         );
@@ -99,7 +99,7 @@ impl EngineHost {
     }
 
     /// Whether the engine service answers. If leases depend on it, this waits until it does.
-    async fn reach_engine_service(&self, has_leases: bool) -> bool {
+    async fn await_engine_service(&self, has_leases: bool) -> bool {
         while self.client.execute(EngineRequest::Version).await.is_err() {
             if !has_leases {
                 return false;
@@ -127,7 +127,7 @@ impl EngineHost {
         }
         self.apply_result(|reconciler, _, _| reconciler.copy_last_writes());
         let is_requested =
-            self.report(Report::LastCopies).await.is_ok() && self.host.confirm().await.is_some();
+            self.submit_report(Report::LastCopies).await.is_ok() && self.host.catch_up_with_leader().await.is_some();
         while is_requested && self.host.leader().is_some() {
             if !self
                 .host

@@ -32,7 +32,7 @@ pub(crate) struct ManifestTask {
     /// The revision of the cluster's state that `written` is for.
     revision: Option<u64>,
     /// The monotonic time at which `written` was last empty.
-    begun_at: Duration,
+    last_reset_at: Duration,
 }
 
 impl ManifestTask {
@@ -41,12 +41,12 @@ impl ManifestTask {
             engines,
             written: SentManifests::default(),
             revision: None,
-            begun_at: Duration::ZERO,
+            last_reset_at: Duration::ZERO,
         }
     }
 
     /// Returns the manifests that the pools should have, and the subset that must still be sent.
-    fn plan(&self, manifests: Manifests<'_>) -> (SentManifests, Vec<(String, Manifest)>) {
+    fn wanted_and_unsent(&self, manifests: Manifests<'_>) -> (SentManifests, Vec<(String, Manifest)>) {
         let host = self.engines.local_host_id();
         let mut wanted = SentManifests::default();
         let mut unsent = Vec::new();
@@ -88,10 +88,10 @@ impl BackgroundTask for ManifestTask {
         let host = &self.engines.host;
         let next = Next::OnLogOrAfter(REPEAT_INTERVAL);
         let now = host.clocks.now().monotonic;
-        if self.begun_at + REPEAT_INTERVAL <= now {
+        if self.last_reset_at + REPEAT_INTERVAL <= now {
             self.written = SentManifests::default();
             self.revision = None;
-            self.begun_at = now;
+            self.last_reset_at = now;
         }
         let (revision, (wanted, unsent)) = {
             let compute = &host.views().compute;
@@ -103,7 +103,7 @@ impl BackgroundTask for ManifestTask {
             }
             (
                 compute.revision(),
-                self.plan(Manifests {
+                self.wanted_and_unsent(Manifests {
                     compute,
                     cluster: host.identity.cluster,
                 }),

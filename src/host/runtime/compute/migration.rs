@@ -145,7 +145,7 @@ impl EngineHost {
                 "the source hears no majority",
             )
         };
-        self.host.confirm().await.ok_or_else(unconfirmed)?;
+        self.host.catch_up_with_leader().await.ok_or_else(unconfirmed)?;
         let views = self.host.views();
         let mut moves = views
             .compute

@@ -53,17 +53,17 @@ impl BackgroundTask for LostSnapshotCheckTask {
 pub(crate) struct SnapshotSizeTask {
     engines: Arc<EngineHost>,
     /// The snapshots whose measurement was attempted, each with the monotonic time of the attempt.
-    tried: BTreeMap<RecoveryPointId, Duration>,
+    attempted_at: BTreeMap<RecoveryPointId, Duration>,
     /// The revision of the cluster's state at which no snapshot was left to measure.
-    done_at: Option<u64>,
+    completed_revision: Option<u64>,
 }
 
 impl SnapshotSizeTask {
     pub(crate) const fn new(engines: Arc<EngineHost>) -> Self {
         Self {
             engines,
-            tried: BTreeMap::new(),
-            done_at: None,
+            attempted_at: BTreeMap::new(),
+            completed_revision: None,
         }
     }
 }
@@ -75,30 +75,30 @@ impl BackgroundTask for SnapshotSizeTask {
     async fn run_once(&mut self) -> BackgroundTaskOutcome {
         let now = self.engines.host.clocks.now().monotonic;
         if self
-            .tried
+            .attempted_at
             .extract_if(.., |_, at| *at + SIZE_MEASUREMENT_RETRY_DELAY <= now)
             .count()
             > 0
         {
-            self.done_at = None;
+            self.completed_revision = None;
         }
         let next = {
             let compute = &self.engines.host.views().compute;
-            let is_due = self.done_at != Some(compute.revision());
+            let is_due = self.completed_revision != Some(compute.revision());
             let next = if is_due {
                 compute
-                    .unmeasured(self.engines.local_host_id())
-                    .find(|point| !self.tried.contains_key(&point.id))
+                    .unmeasured_points(self.engines.local_host_id())
+                    .find(|point| !self.attempted_at.contains_key(&point.id))
             } else {
                 None
             };
-            self.done_at = next.is_none().then(|| compute.revision());
+            self.completed_revision = next.is_none().then(|| compute.revision());
             next.map(|point| (point.server, point.place.pool.clone(), point.id))
         };
         let Some((server, pool, point)) = next else {
             return BackgroundTaskOutcome::ok(Next::OnLogOrAfter(SIZE_MEASUREMENT_RETRY_DELAY));
         };
-        self.tried.insert(point, now);
+        self.attempted_at.insert(point, now);
         // Failures are ignored: the snapshot's size stays unknown until a later attempt succeeds.
         if let Ok(Ok(EngineResponse::Bytes(bytes))) = timeout(
             SIZE_MEASUREMENT_TIMEOUT,
@@ -112,7 +112,7 @@ impl BackgroundTask for SnapshotSizeTask {
         {
             drop(
                 self.engines
-                    .report(Report::Measured {
+                    .submit_report(Report::Measured {
                         server,
                         point,
                         bytes,
@@ -155,7 +155,7 @@ impl EngineHost {
                 .await;
             if !points.is_empty()
                 && let Err(problem) = self
-                    .report(Report::Lost {
+                    .submit_report(Report::Lost {
                         server,
                         pool,
                         points,

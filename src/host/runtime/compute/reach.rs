@@ -68,7 +68,7 @@ impl EngineHost {
         let Some(moved) = self.server_moved_by(task) else {
             return Output::TestBooted(false);
         };
-        match self.reach_of(&moved).await {
+        match self.check_reachability(&moved).await {
             Reach::Outside => Output::Reached,
             Reach::Nearby => Output::TestBooted(true),
             Reach::Silent | Reach::NoGateway | Reach::Ended | Reach::Unknown => {
@@ -85,7 +85,7 @@ impl EngineHost {
             return Ok(Output::Done);
         };
         while self.server_moved_by(task).is_some() {
-            let reach = self.reach_of(&moved).await;
+            let reach = self.check_reachability(&moved).await;
             let has_served = self.has_served_since(&moved.addresses, began.wall);
             let waited = self
                 .host
@@ -103,7 +103,7 @@ impl EngineHost {
         Ok(Output::Done)
     }
 
-    async fn reach_of(&self, moved: &MovedServer) -> Reach {
+    async fn check_reachability(&self, moved: &MovedServer) -> Reach {
         let reply = self
             .check_health(moved.server, Some(moved.check.clone()))
             .await;
@@ -151,7 +151,7 @@ impl EngineHost {
 
     /// Records how a server answered the health check before its update. Returns whether it
     /// answered.
-    pub(super) fn note_reply_before_update(&self, task: TaskId, reply: HealthCheckResult) -> bool {
+    pub(super) fn record_reply_before_update(&self, task: TaskId, reply: HealthCheckResult) -> bool {
         let views = self.host.views();
         let mut reached = lock(&self.reached_before_update);
         reached.retain(|id| {

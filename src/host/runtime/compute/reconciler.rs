@@ -25,7 +25,7 @@ use crate::runtime::runner::{BackgroundTask, BackgroundTaskOutcome, Next};
 const MAX_SLEEP: Duration = Duration::from_secs(2);
 /// How long a booting host delays its servers while a site does not answer.
 const SITE_TIMEOUT: Duration = Duration::from_secs(10);
-const SITE_PAUSE: Duration = Duration::from_millis(250);
+const SITE_RETRY_DELAY: Duration = Duration::from_millis(250);
 
 impl EngineHost {
     /// Calls the reconciler with the current state and time. Its effects are queued for the
@@ -59,15 +59,15 @@ impl EngineHost {
         call: impl FnOnce(&mut Reconciler, HostContext<'_>, &mut Vec<Effect>),
     ) {
         self.reconcile(call);
-        self.results.send_replace(());
+        self.result_signal.send_replace(());
     }
 
     /// Waits until the reconciler gives an answer.
-    pub(super) async fn wait_for<T>(
+    pub(super) async fn wait_for_reconciler<T>(
         &self,
         mut answer: impl FnMut(&mut Reconciler) -> Option<T>,
     ) -> T {
-        let mut results = self.results.subscribe();
+        let mut results = self.result_signal.subscribe();
         let mut first_answer = None;
         self.apply_result(|reconciler, _, _| first_answer = answer(reconciler));
         loop {
@@ -86,9 +86,9 @@ impl EngineHost {
     /// its start, a host cannot decrypt the pairing's key, and its link may still be down.
     async fn servers_at_site(&self, site: &str) -> Vec<ServerId> {
         loop {
-            match self.notify_site(site, Vec::new()).await {
+            match self.exchange_server_states(site, Vec::new()).await {
                 Err(problem) if problem.code == ProblemCode::TargetUnreachable => {
-                    sleep(SITE_PAUSE).await
+                    sleep(SITE_RETRY_DELAY).await
                 }
                 answer => {
                     return answer
@@ -125,7 +125,7 @@ impl BackgroundTask for ReconcilerTask {
             .is_some_and(|overview| overview.is_removed);
         let (effects, sleep_time) = self.engines.reconcile(|reconciler, context, effects| {
             if is_removed {
-                reconciler.removed();
+                reconciler.on_host_removed();
             }
             reconciler.advance(context, effects);
             let sleep_time = reconciler
@@ -161,7 +161,7 @@ impl BackgroundTask for ReconcilerTask {
 impl ReconcilerTask {
     pub(crate) fn new(engines: Arc<EngineHost>) -> Self {
         let applied = engines.host.state.applied.subscribe();
-        let results = engines.results.subscribe();
+        let results = engines.result_signal.subscribe();
         Self {
             engines,
             running: BTreeMap::new(),
@@ -178,7 +178,7 @@ impl ReconcilerTask {
                 let action = tokio::spawn(async move {
                     let report = actions::run(&engines, &planned).await;
                     engines.apply_result(|reconciler, _, _| {
-                        reconciler.ended(&planned.name, report.as_ref())
+                        reconciler.on_action_ended(&planned.name, report.as_ref())
                     });
                 });
                 self.running.insert(name, action);
@@ -196,19 +196,19 @@ impl ReconcilerTask {
                     None
                 };
                 engines.apply_result(|reconciler, context, effects| {
-                    reconciler.observed(context, running.as_deref(), effects)
+                    reconciler.on_observed(context, running.as_deref(), effects)
                 });
             })),
             Effect::Confirm => drop(tokio::spawn(async move {
-                let is_confirmed = engines.host.confirm().await.is_some();
+                let is_confirmed = engines.host.catch_up_with_leader().await.is_some();
                 engines.apply_result(|reconciler, context, effects| {
-                    reconciler.leases.confirmed(context, is_confirmed, effects)
+                    reconciler.leases.on_confirmation(context, is_confirmed, effects)
                 });
             })),
             Effect::Lease(request) => drop(tokio::spawn(async move {
                 let answer = engines.query(request).await;
                 engines.apply_result(|reconciler, context, effects| {
-                    reconciler.leases.granted(context, answer, effects)
+                    reconciler.leases.on_grant_answer(context, answer, effects)
                 });
             })),
             Effect::AskSite(site) => drop(tokio::spawn(async move {
@@ -216,18 +216,18 @@ impl ReconcilerTask {
                     tokio::time::timeout(SITE_TIMEOUT, engines.servers_at_site(&site)).await;
                 let taken_over = answer.unwrap_or_default();
                 engines.apply_result(|reconciler, context, _| {
-                    reconciler.site_answered(context, &site, taken_over)
+                    reconciler.on_site_answer(context, &site, taken_over)
                 });
             })),
             Effect::AskStandbys(seconds, requested) => drop(tokio::spawn(async move {
                 let promised = engines.ask_for_promises(seconds, requested).await;
                 engines.apply_result(|reconciler, context, effects| {
-                    reconciler.leases.promised(context, &promised, effects)
+                    reconciler.leases.on_promises(context, &promised, effects)
                 });
             })),
             // A report that is lost is made again after the next renewal.
             Effect::Report(report) => {
-                drop(tokio::spawn(async move { engines.report(report).await }))
+                drop(tokio::spawn(async move { engines.submit_report(report).await }))
             }
         }
     }

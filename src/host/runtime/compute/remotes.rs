@@ -34,7 +34,7 @@ impl EngineHost {
             )
         };
         match self.host.submit(HOUSEKEEPING, Caller::SYSTEM, body).await {
-            Ok(_) => self.host.confirm().await.map(drop).ok_or_else(unavailable),
+            Ok(_) => self.host.catch_up_with_leader().await.map(drop).ok_or_else(unavailable),
             Err(SubmitError::Rejected(refusal)) => {
                 let code = if refusal.code == "quota_exceeded" {
                     ProblemCode::NoSpace
@@ -65,7 +65,7 @@ impl EngineHost {
             Problem::new(ProblemCode::Missing, "its server, pool or target is gone")
         })? {
             RemoteStep::InRepository(dataset, request) => {
-                self.work_in_repository(task, dataset, request).await
+                self.run_repository_step(task, dataset, request).await
             }
             RemoteStep::Send {
                 site,
@@ -116,7 +116,7 @@ impl Remotes for EngineHost {
         invitation: String,
         id: Option<PairingId>,
     ) -> BoxFuture<'_, Result<Pairing, Problem>> {
-        async move { self.use_invitation(&invitation, id).await }.boxed()
+        async move { self.accept_invitation(&invitation, id).await }.boxed()
     }
 
     fn inventory(&self, site: String) -> BoxFuture<'_, Result<SiteInventory, Problem>> {
@@ -124,7 +124,7 @@ impl Remotes for EngineHost {
     }
 
     fn refresh_site(&self, site: String) -> BoxFuture<'_, Result<(), Problem>> {
-        async move { self.follow_site(&site).await }.boxed()
+        async move { self.poll_site(&site).await }.boxed()
     }
 
     fn measure_site(&self, site: String) -> BoxFuture<'_, Result<Rate, Problem>> {
@@ -142,14 +142,14 @@ impl Remotes for EngineHost {
     }
 
     fn check_repository(&self, location: String) -> BoxFuture<'_, Result<(), Problem>> {
-        async move { self.check_address_of(&location).await }.boxed()
+        async move { self.check_repository_address(&location).await }.boxed()
     }
 
     fn repository_access(
         &self,
         dataset: String,
     ) -> BoxFuture<'_, Result<RepositoryAccess, Problem>> {
-        async move { self.access_to(&dataset).await }.boxed()
+        async move { self.repository_access_for(&dataset).await }.boxed()
     }
 
     fn stored_servers(&self, place: PoolRef) -> BoxFuture<'_, Result<Vec<StoredServer>, Problem>> {

@@ -50,7 +50,7 @@ fn server_of(location: &str) -> Option<(&str, bool)> {
 impl EngineHost {
     /// Refuses a repository whose server only this host can reach, unless the configuration allows
     /// it.
-    pub(super) async fn check_address_of(&self, location: &str) -> Result<(), Problem> {
+    pub(super) async fn check_repository_address(&self, location: &str) -> Result<(), Problem> {
         let Some((server, is_encrypted)) = server_of(location) else {
             return Ok(());
         };
@@ -71,7 +71,7 @@ impl EngineHost {
         }
     }
 
-    pub(super) async fn access_to(&self, dataset: &str) -> Result<RepositoryAccess, Problem> {
+    pub(super) async fn repository_access_for(&self, dataset: &str) -> Result<RepositoryAccess, Problem> {
         let repository = self
             .host
             .views()
@@ -85,7 +85,7 @@ impl EngineHost {
             )
         };
         let repository = repository.ok_or_else(no_repository)?;
-        self.check_address_of(&repository.location).await?;
+        self.check_repository_address(&repository.location).await?;
         let opened = self
             .secrets
             .open(repository.secrets, REPOSITORY_SECRETS.to_owned())
@@ -103,18 +103,18 @@ impl EngineHost {
         })
     }
 
-    pub(super) async fn work_in_repository(
+    pub(super) async fn run_repository_step(
         &self,
         task: TaskId,
         dataset: String,
         request: RepositoryRequest,
     ) -> Result<Output, Problem> {
-        let engine_request = EngineRequest::Repository(self.access_to(&dataset).await?, request);
+        let engine_request = EngineRequest::Repository(self.repository_access_for(&dataset).await?, request);
         let report_progress = |progress| {
             self.progress().insert(task, progress);
         };
         let answer = self
-            .client_for(task)
+            .client_with_priority_of(task)
             .execute_with_progress(engine_request, report_progress)
             .await?;
         if let EngineResponse::Backups(stored) = &answer {

@@ -24,7 +24,7 @@ const TUNNEL_TIMEOUT: Duration = Duration::from_secs(15);
 pub(crate) struct RoutingTask {
     engines: Arc<EngineHost>,
     /// The routing for which the service last answered, and the monotonic time.
-    answered: Option<(Routing, Duration)>,
+    last_answer: Option<(Routing, Duration)>,
     /// The revision of the state that was last checked.
     revision: u64,
     silent_since: BTreeMap<HostId, Duration>,
@@ -35,16 +35,16 @@ impl BackgroundTask for RoutingTask {
     const PAUSE: Duration = Duration::from_millis(100);
 
     async fn run_once(&mut self) -> BackgroundTaskOutcome {
-        if let Some(wanted) = self.due()
-            && let Err(problem) = self.route(wanted).await
+        if let Some(wanted) = self.due_routing()
+            && let Err(problem) = self.send_routing(wanted).await
         {
-            self.answered = None;
+            self.last_answer = None;
             return BackgroundTaskOutcome::failed(
                 Next::After(POLL_INTERVAL),
                 format!("packets may not reach their servers: {problem}"),
             );
         }
-        BackgroundTaskOutcome::ok(Next::OnLogOrAfter(self.interval()))
+        BackgroundTaskOutcome::ok(Next::OnLogOrAfter(self.poll_interval()))
     }
 }
 
@@ -52,14 +52,14 @@ impl RoutingTask {
     pub(crate) const fn new(engines: Arc<EngineHost>) -> Self {
         Self {
             engines,
-            answered: None,
+            last_answer: None,
             revision: 0,
             silent_since: BTreeMap::new(),
         }
     }
 
-    fn interval(&self) -> Duration {
-        let mut claims = self.answered.iter().flat_map(|(last, _)| &last.claims);
+    fn poll_interval(&self) -> Duration {
+        let mut claims = self.last_answer.iter().flat_map(|(last, _)| &last.claims);
         if claims.any(|claim| claim.hook.is_some()) {
             POLL_INTERVAL_FOR_HOOKS
         } else {
@@ -68,7 +68,7 @@ impl RoutingTask {
     }
 
     /// Returns the routing to send, if it has changed or the next poll of the service is due.
-    fn due(&mut self) -> Option<Routing> {
+    fn due_routing(&mut self) -> Option<Routing> {
         let host = &self.engines.host;
         let local_host = host.identity.host;
         let now = host.clocks.now();
@@ -79,9 +79,9 @@ impl RoutingTask {
         let views = host.views();
         views.compute.capabilities_of(local_host).ok()?;
         let recent_answer = self
-            .answered
+            .last_answer
             .as_ref()
-            .filter(|(last, at)| last.is_empty() || now.monotonic < *at + self.interval());
+            .filter(|(last, at)| last.is_empty() || now.monotonic < *at + self.poll_interval());
         // Stores the current revision. Nothing is due if it is unchanged and the answer is recent.
         if std::mem::replace(&mut self.revision, views.compute.revision()) == self.revision
             && recent_answer.is_some()
@@ -104,10 +104,10 @@ impl RoutingTask {
             .then_some(wanted)
     }
 
-    async fn route(&mut self, wanted: Routing) -> Result<(), String> {
+    async fn send_routing(&mut self, wanted: Routing) -> Result<(), String> {
         let host = Arc::clone(&self.engines.host);
         let now = host.clocks.now().monotonic;
-        self.answered = Some((wanted.clone(), now));
+        self.last_answer = Some((wanted.clone(), now));
         let mut state = match self.engines.query(EngineRequest::Route(wanted)).await {
             Ok(EngineResponse::Routed(state)) => *state,
             other => return other.map(drop).map_err(|problem| problem.to_string()),
@@ -119,7 +119,7 @@ impl RoutingTask {
             unrecorded_reports(compute, host.identity.host, state)
         };
         for report in reports {
-            self.engines.report(report).await?;
+            self.engines.submit_report(report).await?;
         }
         problem.map_or(Ok(()), Err)
     }

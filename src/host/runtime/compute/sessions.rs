@@ -69,7 +69,7 @@ impl EngineHost {
                 let permit = if is_provider {
                     None
                 } else {
-                    self.customer_permit(&request)?
+                    self.acquire_customer_permit(&request)?
                 };
                 return Ok(connect_channels(
                     self.client.open_session(request).await?,
@@ -96,7 +96,7 @@ impl EngineHost {
         mut stream: BufReader<RawStream>,
     ) -> io::Result<()> {
         let socket = Socket::from(stream.get_ref().as_fd().try_clone_to_owned()?);
-        keep_alive(&socket)?;
+        enable_keep_alive(&socket)?;
         let reading = async {
             stream.read_u8().await?;
             read_frame(&mut stream).await
@@ -146,12 +146,12 @@ impl EngineHost {
         }
         // The request does not name its caller, so the session counts against the limit of the
         // server's customer.
-        let permit = self.customer_permit(&request)?;
+        let permit = self.acquire_customer_permit(&request)?;
         Ok((self.client.open_session(request).await?, permit))
     }
 
     /// Acquires a permit for a session, if it enters a customer's server or one of its backups.
-    fn customer_permit(&self, request: &SessionRequest) -> Result<Option<SessionPermit>, Problem> {
+    fn acquire_customer_permit(&self, request: &SessionRequest) -> Result<Option<SessionPermit>, Problem> {
         let Some(server_id) = request.server() else {
             return Ok(None);
         };
@@ -180,7 +180,7 @@ impl EngineHost {
 }
 
 async fn ask_for_session(stream: &mut RawStream, request: &SessionRequest) -> io::Result<Frame> {
-    keep_alive(&SockRef::from(&*stream))?;
+    enable_keep_alive(&SockRef::from(&*stream))?;
     // With no linger time, closing resets the connection, which the other host notices even while
     // it reads nothing.
     SockRef::from(&*stream).set_linger(Some(Duration::ZERO))?;
@@ -191,7 +191,7 @@ async fn ask_for_session(stream: &mut RawStream, request: &SessionRequest) -> io
 
 /// Turns TCP keep-alive on, so that an idle session ends within a minute once the other host is
 /// gone.
-fn keep_alive(socket: &Socket) -> io::Result<()> {
+fn enable_keep_alive(socket: &Socket) -> io::Result<()> {
     socket.set_tcp_keepalive(
         &TcpKeepalive::new()
             .with_time(KEEPALIVE_INTERVAL)

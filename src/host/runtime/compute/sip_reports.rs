@@ -46,7 +46,7 @@ impl SipReportTask {
     }
 
     /// Passes reports on until the session ends. The error is the reason that the service gave.
-    async fn receive(&self, session: UnixStream) -> Result<(), String> {
+    async fn forward_reports(&self, session: UnixStream) -> Result<(), String> {
         let mut session = BufReader::new(session);
         loop {
             match read_frame(&mut session).await {
@@ -82,7 +82,7 @@ impl SipReportTask {
         if datagram.is_empty() {
             self.sensors
                 .coverage_hints()
-                .note_reporting_server(&addresses, self.engines.host.clocks.now().wall);
+                .record_reporting_server(&addresses, self.engines.host.clocks.now().wall);
         } else {
             self.sensors.guest_reports.offer(&GuestReport {
                 addresses,
@@ -98,7 +98,7 @@ impl BackgroundTask for SipReportTask {
     async fn run_once(&mut self) -> BackgroundTaskOutcome {
         let next = Next::After(RETRY_INTERVAL);
         if let Some(session) = self.opened.take() {
-            let ended = self.receive(session).await;
+            let ended = self.forward_reports(session).await;
             return ended.map_or_else(
                 |problem| BackgroundTaskOutcome::failed(next, problem),
                 |()| BackgroundTaskOutcome::ok(next),

@@ -65,7 +65,7 @@ impl EngineHost {
 
     /// Whether a standby is running one of this host's servers without the cluster. The log records
     /// that only a moment later.
-    pub(super) async fn runs_elsewhere(&self, id: ServerId) -> bool {
+    pub(super) async fn is_running_on_standby(&self, id: ServerId) -> bool {
         let standbys = {
             let compute = &self.host.views().compute;
             let points = compute

@@ -52,12 +52,12 @@ impl StateBackupTask {
         due.map(|(name, _)| name.clone()).collect()
     }
 
-    async fn collect(&self) -> anyhow::Result<Vec<u8>> {
+    async fn encode_current_state(&self) -> anyhow::Result<Vec<u8>> {
         let host = Arc::clone(&self.engines.host);
         let files = Arc::clone(&self.files);
         // Confirm with the leader first: a host that is cut off would store an old state as the
         // newest backup.
-        host.confirm()
+        host.catch_up_with_leader()
             .await
             .context("the cluster has no leader now")?;
         let key_ids = {
@@ -73,7 +73,7 @@ impl StateBackupTask {
             &(&views.accounts.secret_keys() | &views.mail.secret_keys())
                 | &other_keys.chain(url_keys).collect()
         };
-        let keys = self.vault.keys(key_ids).await?;
+        let keys = self.vault.collect_keys(key_ids).await?;
         tokio::task::spawn_blocking(move || {
             State {
                 keys,
@@ -85,7 +85,7 @@ impl StateBackupTask {
     }
 
     async fn store(&self, dataset: &str, bytes: &[u8]) -> Result<(), Problem> {
-        let access = self.engines.access_to(dataset).await?;
+        let access = self.engines.repository_access_for(dataset).await?;
         let keeps_all = self
             .engines
             .host
@@ -140,7 +140,7 @@ impl StateBackupTask {
 
     async fn back_up(&self, datasets: &[String]) -> anyhow::Result<()> {
         let tidy_times = Vec::from_iter(datasets.iter().map(|dataset| self.tidied_at(dataset)));
-        let bytes = self.collect().await?;
+        let bytes = self.encode_current_state().await?;
         let mut result = Ok(());
         for (dataset, tidied_at) in datasets.iter().zip(tidy_times) {
             let timeout_problem = || Problem::new(ProblemCode::CopyTimeout, "no answer in an hour");
@@ -182,9 +182,9 @@ fn read_state(host: &HostHandle, files: &SharedFiles) -> anyhow::Result<State> {
         applied,
     )?;
     let mut collect_result = Ok(());
-    log.each_of_kinds(Collector::needs, |_, envelope| {
+    log.for_each_entry_of_kinds(Collector::needs, |_, envelope| {
         if collect_result.is_ok() {
-            collect_result = collector.take(envelope);
+            collect_result = collector.add_entry(envelope);
         }
     })?;
     collect_result.context("encode an audit record")?;

@@ -23,14 +23,14 @@ use crate::runtime::runner::{BackgroundTask, BackgroundTaskOutcome, Next};
 const CALL_TIMEOUT: Duration = Duration::from_secs(29);
 /// How many times a call that has worked before is tried, until it counts as failed. A PBX answers
 /// its health check before it has loaded its dial plan.
-const ATTEMPTS: u32 = 3;
+const MAX_ATTEMPTS: u32 = 3;
 const ATTEMPT_PAUSE: Duration = Duration::from_secs(5);
 const REPORT_RETRY_DELAY: Duration = Duration::from_secs(1);
 /// How often the log is searched for calls that are due.
 const POLL_INTERVAL: Duration = Duration::from_secs(3);
 /// The most due calls that are made at once. The number is small, since a host is busy after a
 /// failover.
-const MAX_AT_ONCE: usize = 4;
+const MAX_CONCURRENT_CALLS: usize = 4;
 
 impl EngineHost {
     /// Calls the echo service of one of this host's servers. An error means that the call could not
@@ -130,9 +130,9 @@ impl EngineHost {
         should_work: bool,
     ) {
         let mut last_call = None;
-        for attempt in 1..=ATTEMPTS {
+        for attempt in 1..=MAX_ATTEMPTS {
             let is_final = match self.call_echo(server).await {
-                Ok(call) => last_call.insert(call).works() || !should_work,
+                Ok(call) => last_call.insert(call).has_succeeded() || !should_work,
                 Err(problem)
                     if matches!(problem.code, ProblemCode::Missing | ProblemCode::Invalid) =>
                 {
@@ -143,7 +143,7 @@ impl EngineHost {
                     false
                 }
             };
-            if is_final || attempt == ATTEMPTS {
+            if is_final || attempt == MAX_ATTEMPTS {
                 break;
             }
             sleep(ATTEMPT_PAUSE).await;
@@ -162,7 +162,7 @@ impl EngineHost {
     /// Submits the report of a test call, and retries until the log has it. The report of the
     /// task's step must not arrive first.
     async fn report_test_call(&self, report: Report) {
-        while self.report(report.clone()).await.is_err() {
+        while self.submit_report(report.clone()).await.is_err() {
             sleep(REPORT_RETRY_DELAY).await;
         }
     }
@@ -203,14 +203,14 @@ pub(crate) struct TestCallTask {
     /// When each server was last called for each task, by the monotonic clock. The log cannot
     /// provide this: it records neither a call that could not be made, nor a retry that failed as
     /// before.
-    tried: BTreeMap<(ServerId, Option<TaskId>), Duration>,
+    last_called_at: BTreeMap<(ServerId, Option<TaskId>), Duration>,
 }
 
 impl TestCallTask {
     pub(crate) fn new(engines: &Arc<EngineHost>) -> Self {
         Self {
             engines: Arc::clone(engines),
-            tried: BTreeMap::new(),
+            last_called_at: BTreeMap::new(),
         }
     }
 }
@@ -221,7 +221,7 @@ impl BackgroundTask for TestCallTask {
     async fn run_once(&mut self) -> BackgroundTaskOutcome {
         let engines = &self.engines;
         let now = engines.host.clocks.now();
-        self.tried
+        self.last_called_at
             .retain(|_, at| now.monotonic.saturating_sub(*at) < TEST_CALL_RETRY);
         let mut calls = Vec::new();
         {
@@ -233,8 +233,8 @@ impl BackgroundTask for TestCallTask {
                 let Some((occasion, task)) = compute.due_test_call(server, now.wall) else {
                     continue;
                 };
-                if calls.len() < MAX_AT_ONCE && !self.tried.contains_key(&(server.id, task)) {
-                    self.tried.insert((server.id, task), now.monotonic);
+                if calls.len() < MAX_CONCURRENT_CALLS && !self.last_called_at.contains_key(&(server.id, task)) {
+                    self.last_called_at.insert((server.id, task), now.monotonic);
                     let should_work = task.is_some() && compute.test_calls(server.id).has_worked;
                     calls.push(engines.call_and_report(server.id, occasion, task, should_work));
                 }

@@ -24,14 +24,14 @@ use super::host::EngineHost;
 use crate::runtime::locks::lock;
 
 /// How many bytes from the end of a command's output are kept.
-const KEPT_BYTES: usize = 4_096;
+const KEPT_OUTPUT_BYTES: usize = 4_096;
 /// The pause between two health checks. No PBX restarts in less time.
 const CHECK_INTERVAL: Duration = Duration::from_millis(300);
 /// How long the engine service may search a container for what a failed command has changed.
-const SEARCH_LIMIT: Duration = Duration::from_secs(60);
+const CHANGE_SEARCH_TIMEOUT: Duration = Duration::from_secs(60);
 /// The command's environment. It keeps a package manager from prompting, since the command has no
 /// input.
-const VARIABLES: [&str; 1] = ["DEBIAN_FRONTEND=noninteractive"];
+const COMMAND_ENVIRONMENT: [&str; 1] = ["DEBIAN_FRONTEND=noninteractive"];
 
 /// The log's data about an update.
 struct Update {
@@ -43,7 +43,7 @@ struct Update {
     run: Option<CommandRun>,
 }
 
-fn failed(detail: impl std::fmt::Display) -> Problem {
+fn engine_failure(detail: impl std::fmt::Display) -> Problem {
     Problem::new(ProblemCode::EngineFailed, detail)
 }
 
@@ -53,7 +53,7 @@ async fn is_unchanged(mut watch: GuestSession) -> bool {
     // If the send fails, the session's last frame says why.
     let _ = watch.input.send(Frame::End).await;
     matches!(
-        timeout(SEARCH_LIMIT, watch.output.recv()).await,
+        timeout(CHANGE_SEARCH_TIMEOUT, watch.output.recv()).await,
         Ok(Some(Frame::Exit(0)))
     )
 }
@@ -64,7 +64,7 @@ impl EngineHost {
     /// the command, and only once.
     pub(super) fn allow_command(&self, task: TaskId) {
         let views = self.host.views();
-        let mut due = lock(&self.due_commands);
+        let mut due = lock(&self.permitted_commands);
         due.retain(|id| {
             views
                 .compute
@@ -74,7 +74,7 @@ impl EngineHost {
         due.insert(task);
     }
 
-    fn update(&self, task: TaskId) -> Result<Update, Problem> {
+    fn update_from_log(&self, task: TaskId) -> Result<Update, Problem> {
         let compute = &self.host.views().compute;
         let found = compute.task(task).and_then(|task| {
             let server = compute.server(task.server()?)?;
@@ -89,7 +89,7 @@ impl EngineHost {
                     .required_check(server)
                     .and_then(|check| health_probe_of(compute, server, check)),
                 boot_limit: server.boot_limit(),
-                command: compute.update_of(task)?.clone(),
+                command: compute.update_command_of(task)?.clone(),
                 run: task.command_run().cloned(),
             })
         });
@@ -106,19 +106,19 @@ impl EngineHost {
     }
 
     pub(super) async fn run_command(&self, task: TaskId) -> Result<Output, Problem> {
-        if !lock(&self.due_commands).remove(&task) {
-            return Err(failed(
+        if !lock(&self.permitted_commands).remove(&task) {
+            return Err(engine_failure(
                 "the command was interrupted, since Palisade was restarted on its host",
             ));
         }
-        let update = self.update(task)?;
+        let update = self.update_from_log(task)?;
         let opened = self
             .secrets
             .open(update.command.words.clone(), UPDATE_COMMAND.to_owned())
             .await;
-        let arguments = serde_json::from_slice(&opened.map_err(failed)?)
-            .map_err(|_| failed("the command cannot be read"))?;
-        let has_answered = self.note_reply_before_update(
+        let arguments = serde_json::from_slice(&opened.map_err(engine_failure)?)
+            .map_err(|_| engine_failure("the command cannot be read"))?;
+        let has_answered = self.record_reply_before_update(
             task,
             self.check_health(update.server, update.probe.clone()).await,
         );
@@ -132,8 +132,8 @@ impl EngineHost {
             .open_session_at(self.local_host_id(), SessionRequest::Changes(update.server))
             .await;
         let exit_code = tokio::select! {
-            ended = timeout(limit, self.execute(update.server, arguments, &mut output)) => ended.ok().transpose()?,
-            never = self.note_silence(&update, &mut silent_at) => match never {},
+            ended = timeout(limit, self.execute_in_guest(update.server, arguments, &mut output)) => ended.ok().transpose()?,
+            never = self.record_first_silence(&update, &mut silent_at) => match never {},
         };
         let has_changed_nothing = match (exit_code, watch) {
             // A command that was ended at its time limit may still be writing.
@@ -146,7 +146,7 @@ impl EngineHost {
         };
         let run = Box::new(CommandRun {
             exit_code,
-            output: self.seal_output(output).await,
+            output: self.encrypt_output(output).await,
             before,
             silent_at,
         });
@@ -159,7 +159,7 @@ impl EngineHost {
     }
 
     /// Runs the command and keeps the end of its output. Dropping the future ends the command.
-    async fn execute(
+    async fn execute_in_guest(
         &self,
         server: ServerId,
         command: Vec<String>,
@@ -167,7 +167,7 @@ impl EngineHost {
     ) -> Result<u8, Problem> {
         let exec = Exec {
             command,
-            env: VARIABLES.map(str::to_owned).into(),
+            env: COMMAND_ENVIRONMENT.map(str::to_owned).into(),
             ..Exec::default()
         };
         let mut session = self
@@ -180,19 +180,19 @@ impl EngineHost {
                 .output
                 .recv()
                 .await
-                .ok_or_else(|| failed("the command's session was cut"))?
+                .ok_or_else(|| engine_failure("the command's session was cut"))?
             {
                 Frame::Data(bytes) | Frame::Errors(bytes) => output.extend(bytes),
                 Frame::Exit(code) => return Ok(code),
                 Frame::Failed(problem) => return Err(problem),
                 Frame::End | Frame::Resize(_) => {}
             }
-            output.drain(..output.len().saturating_sub(KEPT_BYTES));
+            output.drain(..output.len().saturating_sub(KEPT_OUTPUT_BYTES));
         }
     }
 
     /// Finds out whether the command restarts the PBX, whose trunks must then register again.
-    async fn note_silence(
+    async fn record_first_silence(
         &self,
         update: &Update,
         silent_at: &mut Option<Timestamp>,
@@ -209,7 +209,7 @@ impl EngineHost {
         std::future::pending().await
     }
 
-    async fn seal_output(&self, output: Vec<u8>) -> Option<Sealed> {
+    async fn encrypt_output(&self, output: Vec<u8>) -> Option<Sealed> {
         let sealed = self
             .secrets
             .seal(
@@ -223,11 +223,11 @@ impl EngineHost {
     }
 
     pub(super) async fn await_service(&self, task: TaskId) -> Result<Output, Problem> {
-        let update = self.update(task)?;
+        let update = self.update_from_log(task)?;
         let run = update
             .run
             .as_ref()
-            .ok_or_else(|| failed("the command has not ended"))?;
+            .ok_or_else(|| engine_failure("the command has not ended"))?;
         let mut wait = Wait::new(run, update.boot_limit);
         let began = self.host.clocks.now().monotonic;
         loop {
@@ -239,7 +239,7 @@ impl EngineHost {
             if let Some(verdict) =
                 wait.record_check(reply, asked_at, &self.summary_of(&update), waited)
             {
-                verdict.map_err(failed)?;
+                verdict.map_err(engine_failure)?;
                 // If the server drops unknown sources, its phones have shown that it works, and the
                 // guest's new firewall would only drop the test call.
                 if !drops_unknown_sources {

@@ -19,7 +19,7 @@ use crate::runtime::locks::lock;
 use crate::runtime::runner::{BackgroundTask, BackgroundTaskOutcome, Next};
 
 /// The purpose under which the cluster's fence key is encrypted.
-const FENCE_KEY: &str = "fence key";
+const FENCE_KEY_PURPOSE: &str = "fence key";
 /// How often the pings are checked, and how often the agent is asked while it watches a server.
 const BUSY_INTERVAL: Duration = Duration::from_millis(200);
 /// How often the agent is asked while it watches no server, or only servers in the mode `Replace`.
@@ -32,9 +32,9 @@ pub(crate) struct WatchTask {
     watch: Watch,
     key: Option<FenceKey>,
     /// The revision of the state and the overdue hosts for which the last orders were made.
-    seen: (u64, Vec<HostId>),
+    last_inputs: (u64, Vec<HostId>),
     /// The last orders, when they were sent, and why they failed.
-    sent: (Orders, Duration, Option<String>),
+    last_sent: (Orders, Duration, Option<String>),
 }
 
 impl BackgroundTask for WatchTask {
@@ -42,15 +42,15 @@ impl BackgroundTask for WatchTask {
 
     async fn run_once(&mut self) -> BackgroundTaskOutcome {
         if let Some(orders) = self.due_orders() {
-            let problem = self.send(orders.clone()).await.err();
-            self.sent = (orders, since_boot(), problem);
+            let problem = self.send_orders_and_report(orders.clone()).await.err();
+            self.last_sent = (orders, since_boot(), problem);
         }
-        let next = Next::After(if self.sent.0.networks.is_empty() {
+        let next = Next::After(if self.last_sent.0.networks.is_empty() {
             QUIET_INTERVAL / 2
         } else {
             BUSY_INTERVAL
         });
-        self.sent.2.clone().map_or_else(
+        self.last_sent.2.clone().map_or_else(
             || BackgroundTaskOutcome::ok(next),
             |problem| BackgroundTaskOutcome::failed(next, problem),
         )
@@ -64,8 +64,8 @@ impl WatchTask {
             engines,
             watch,
             key: None,
-            seen: Default::default(),
-            sent: Default::default(),
+            last_inputs: Default::default(),
+            last_sent: Default::default(),
         }
     }
 
@@ -74,21 +74,21 @@ impl WatchTask {
         let now = since_boot();
         let compute = &self.engines.host.views().compute;
         compute.host(self.engines.local_host_id())?;
-        let (last_orders, sent_at, _) = &self.sent;
+        let (last_orders, sent_at, _) = &self.last_sent;
         let is_busy = last_orders
             .watched
             .iter()
             .any(|server| server.mode != WatchMode::Replace);
         let is_due = is_busy || *sent_at + QUIET_INTERVAL <= now;
         let inputs = (compute.revision(), unheard);
-        (is_due || inputs != self.seen).then_some(())?;
+        (is_due || inputs != self.last_inputs).then_some(())?;
         let orders = self.watch.orders(compute, &inputs.1, now);
-        self.seen = inputs;
+        self.last_inputs = inputs;
         let is_needed = !orders.networks.is_empty() || !last_orders.networks.is_empty();
         (is_needed && (is_due || orders != *last_orders)).then_some(orders)
     }
 
-    async fn send(&mut self, orders: Orders) -> Result<(), String> {
+    async fn send_orders_and_report(&mut self, orders: Orders) -> Result<(), String> {
         let Some(key) = self.key().await? else {
             return Ok(());
         };
@@ -120,7 +120,7 @@ impl WatchTask {
             let reporting = join_all(
                 reports
                     .into_iter()
-                    .map(|report| self.engines.report(report)),
+                    .map(|report| self.engines.submit_report(report)),
             );
             drop(timeout(REPORT_TIMEOUT, reporting).await);
         }
@@ -130,15 +130,13 @@ impl WatchTask {
     /// The cluster's fence key; `None` if it has none yet. The first key that a host proposes is
     /// used.
     async fn key(&mut self) -> Result<Option<FenceKey>, String> {
-        let (sealed, secrets) = (
-            self.engines.host.views().compute.fence_key().cloned(),
-            &self.engines.secrets,
-        );
+        let sealed = self.engines.host.views().compute.fence_key().cloned();
+let secrets = &self.engines.secrets;
         match sealed {
             _ if self.key.is_some() => {}
             Some(sealed) => {
                 let opened = secrets
-                    .open(sealed, FENCE_KEY.to_owned())
+                    .open(sealed, FENCE_KEY_PURPOSE.to_owned())
                     .await
                     .map_err(|error| error.0)?;
                 self.key = Some(FenceKey(
@@ -151,11 +149,11 @@ impl WatchTask {
                 let mut key = FenceKey::default();
                 getrandom::fill(&mut key.0).map_err(|error| error.to_string())?;
                 let sealed = secrets
-                    .seal(key.0.to_vec(), FENCE_KEY.to_owned())
+                    .seal(key.0.to_vec(), FENCE_KEY_PURPOSE.to_owned())
                     .await
                     .map_err(|error| error.0)?;
                 self.engines
-                    .report(Report::Fencing(FencingReport::Key(sealed)))
+                    .submit_report(Report::Fencing(FencingReport::Key(sealed)))
                     .await?;
             }
             None => {}

@@ -115,7 +115,7 @@ struct Argument(u8, SeccompCmpOp, i64);
 struct Allowed(BTreeMap<c_long, Vec<SeccompRule>>);
 
 impl Allowed {
-    fn always(&mut self, lists: &[&[c_long]]) {
+    fn allow_always(&mut self, lists: &[&[c_long]]) {
         self.0.extend(
             lists
                 .iter()
@@ -126,7 +126,7 @@ impl Allowed {
     }
 
     /// Allows a call whose arguments pass all these comparisons.
-    fn when(
+    fn allow_if(
         &mut self,
         call: c_long,
         comparisons: impl IntoIterator<Item = Argument>,
@@ -151,10 +151,10 @@ impl Allowed {
     }
 
     /// Allows a call if its argument at `position` has one of these values.
-    fn with(&mut self, call: c_long, position: u8, values: &[c_int]) -> anyhow::Result<()> {
+    fn allow_with_values(&mut self, call: c_long, position: u8, values: &[c_int]) -> anyhow::Result<()> {
         values
             .iter()
-            .try_for_each(|value| self.when(call, [Argument(position, Eq, (*value).into())]))
+            .try_for_each(|value| self.allow_if(call, [Argument(position, Eq, (*value).into())]))
     }
 }
 
@@ -165,7 +165,7 @@ pub(super) fn restrict(calls: Calls) -> anyhow::Result<SandboxState> {
     };
     let unknown = SeccompAction::Errno(ENOSYS.cast_unsigned());
     let filter = SeccompFilter::new(
-        allowed(calls)?.0,
+        allowed_calls(calls)?.0,
         unknown,
         SeccompAction::Allow,
         architecture,
@@ -178,12 +178,12 @@ pub(super) fn restrict(calls: Calls) -> anyhow::Result<SandboxState> {
     }
 }
 
-fn allowed(calls: Calls) -> anyhow::Result<Allowed> {
+fn allowed_calls(calls: Calls) -> anyhow::Result<Allowed> {
     let mut allowed = Allowed::default();
-    allowed.always(&[BASIC, arch::BASIC]);
+    allowed.allow_always(&[BASIC, arch::BASIC]);
     // Allow creating threads but not processes, and signalling the process itself, which an abort
     // needs.
-    allowed.when(
+    allowed.allow_if(
         SYS_clone,
         [Argument(
             0,
@@ -191,11 +191,11 @@ fn allowed(calls: Calls) -> anyhow::Result<Allowed> {
             CLONE_THREAD.into(),
         )],
     )?;
-    allowed.when(SYS_tgkill, [Argument(0, Eq, std::process::id().into())])?;
+    allowed.allow_if(SYS_tgkill, [Argument(0, Eq, std::process::id().into())])?;
     if !matches!(calls, Calls::Reader { .. }) {
-        allowed.always(&[ORDINARY, arch::ORDINARY]);
+        allowed.allow_always(&[ORDINARY, arch::ORDINARY]);
         // Allow all ioctls except these two, which could inject input into a terminal.
-        allowed.when(
+        allowed.allow_if(
             SYS_ioctl,
             [
                 Argument(1, Ne, TIOCSTI as i64),
@@ -207,26 +207,26 @@ fn allowed(calls: Calls) -> anyhow::Result<Allowed> {
         Calls::Reader { channel } => allow_reader_calls(&mut allowed, channel)?,
         Calls::Survey => {}
         Calls::Firewall => {
-            allowed.always(&[NETWORK, FIREWALL]);
-            allowed.with(SYS_socket, 0, &[AF_NETLINK])?;
+            allowed.allow_always(&[NETWORK, FIREWALL]);
+            allowed.allow_with_values(SYS_socket, 0, &[AF_NETLINK])?;
             // The C library needs such a socket to look up the index of a network device. The mask
             // 0xf selects the socket's type without its flags.
             let is_datagram = Argument(1, MaskedEq(0xf), SOCK_DGRAM.into());
-            allowed.when(SYS_socket, [Argument(0, Eq, AF_UNIX.into()), is_datagram])?;
+            allowed.allow_if(SYS_socket, [Argument(0, Eq, AF_UNIX.into()), is_datagram])?;
         }
         Calls::Host => {
-            allowed.always(&[NETWORK, HOST, arch::HOST]);
-            allowed.with(SYS_socket, 0, &[AF_INET, AF_INET6, AF_UNIX])?;
+            allowed.allow_always(&[NETWORK, HOST, arch::HOST]);
+            allowed.allow_with_values(SYS_socket, 0, &[AF_INET, AF_INET6, AF_UNIX])?;
             // `NETLINK_SOCK_DIAG` reports how long the connection of a transfer was busy.
             for protocol in [NETLINK_ROUTE, NETLINK_SOCK_DIAG] {
                 let netlink = [
                     Argument(0, Eq, AF_NETLINK.into()),
                     Argument(2, Eq, protocol.into()),
                 ];
-                allowed.when(SYS_socket, netlink)?;
+                allowed.allow_if(SYS_socket, netlink)?;
             }
         }
-        Calls::Launcher => allowed.always(&[NETWORK, FIREWALL, LAUNCHER]),
+        Calls::Launcher => allowed.allow_always(&[NETWORK, FIREWALL, LAUNCHER]),
     }
     Ok(allowed)
 }
@@ -236,16 +236,16 @@ fn allowed(calls: Calls) -> anyhow::Result<Allowed> {
 /// number.
 fn allow_reader_calls(allowed: &mut Allowed, channel: RawFd) -> anyhow::Result<()> {
     for call in [SYS_write, SYS_writev, SYS_sendto] {
-        allowed.with(call, 0, &[channel, STDERR_FILENO])?;
+        allowed.allow_with_values(call, 0, &[channel, STDERR_FILENO])?;
     }
     for call in [SYS_mmap, SYS_mprotect] {
-        allowed.when(call, [Argument(2, MaskedEq(PROT_EXEC as u64), 0)])?;
+        allowed.allow_if(call, [Argument(2, MaskedEq(PROT_EXEC as u64), 0)])?;
     }
-    allowed.with(SYS_prctl, 0, &[PR_SET_NAME])?;
+    allowed.allow_with_values(SYS_prctl, 0, &[PR_SET_NAME])?;
     // libpcap needs these calls to change its filter, and to notice that a device is gone.
-    allowed.with(SYS_fcntl, 1, &[F_GETFD, F_GETFL, F_SETFL])?;
-    allowed.with(SYS_setsockopt, 1, &[SOL_SOCKET])?;
-    allowed.when(SYS_ioctl, [Argument(1, Eq, SIOCGIFFLAGS as i64)])
+    allowed.allow_with_values(SYS_fcntl, 1, &[F_GETFD, F_GETFL, F_SETFL])?;
+    allowed.allow_with_values(SYS_setsockopt, 1, &[SOL_SOCKET])?;
+    allowed.allow_if(SYS_ioctl, [Argument(1, Eq, SIOCGIFFLAGS as i64)])
 }
 
 #[cfg(test)]

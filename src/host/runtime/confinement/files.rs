@@ -12,7 +12,7 @@ use landlock::{
 /// devices and sockets, which the seccomp filter covers.
 const VERSION: ABI = ABI::V3;
 /// Where programs such as `nft` and their libraries are.
-const PROGRAMS: [&str; 5] = ["/usr", "/bin", "/sbin", "/lib", "/lib64"];
+const PROGRAM_PATHS: [&str; 5] = ["/usr", "/bin", "/sbin", "/lib", "/lib64"];
 /// The paths that programs such as `nft` and the XDP loader read. Most of `/etc` is left out, since
 /// it contains keys.
 const SYSTEM_INFO_PATHS: [&str; 9] = [
@@ -51,7 +51,7 @@ pub(super) fn restrict(files: &Files) -> anyhow::Result<SandboxState> {
         Files::Programs => (
             AccessFs::from_all(VERSION),
             vec![
-                (paths(&PROGRAMS), read | AccessFs::Execute),
+                (paths(&PROGRAM_PATHS), read | AccessFs::Execute),
                 (paths(&SYSTEM_INFO_PATHS), read),
                 (paths(&["/dev/null"]), read | write),
             ],

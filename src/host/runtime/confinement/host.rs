@@ -63,18 +63,18 @@ fn writable_paths(config: &Config, log_file: Option<&Path>) -> Vec<PathBuf> {
             &cluster.key,
             &cluster.ca_key,
         ]
-        .map(|file| folder(file)),
+        .map(|file| parent_folder(file)),
     );
     if let Some(file) = log_file {
         paths.push(file.to_owned());
         if file.is_file() {
-            paths.push(folder(file));
+            paths.push(parent_folder(file));
         }
     }
     paths
 }
 
-fn folder(file: &Path) -> PathBuf {
+fn parent_folder(file: &Path) -> PathBuf {
     file.with_file_name(".")
 }
 

@@ -37,22 +37,22 @@ impl BlocksAtSystems {
             return Vec::new();
         }
         let until = sparing.until.min(now.after(LONGEST_VERDICT));
-        self.edit(key, now, |blocks| {
+        self.edit_block(key, now, |blocks| {
             drop(blocks.provisional.insert(key, Sparing { until, ..sparing }))
         })
     }
 
     /// Replaces the log's decisions about a source, and returns what that changes in the kernel.
-    pub(super) fn decide(
+    pub(super) fn replace_decisions(
         &mut self,
         source: IpAddr,
         decided: &SystemBlocks,
         now: Timestamp,
     ) -> Vec<Change> {
         let keys =
-            BTreeSet::from_iter(of_source(&self.decided, source).chain(decided.keys().copied()));
+            BTreeSet::from_iter(keys_of_source(&self.decided, source).chain(decided.keys().copied()));
         let changes = keys.into_iter().flat_map(|key| {
-            self.edit(key, now, |blocks| match decided.get(&key) {
+            self.edit_block(key, now, |blocks| match decided.get(&key) {
                 Some(sparing) => drop(blocks.decided.insert(key, sparing.clone())),
                 None => drop(blocks.decided.remove(&key)),
             })
@@ -61,7 +61,7 @@ impl BlocksAtSystems {
     }
 
     /// Replaces all decisions of the log, before a convergence.
-    pub(super) fn decide_all(&mut self, decided: &BTreeMap<IpAddr, SystemBlocks>) {
+    pub(super) fn replace_all_decisions(&mut self, decided: &BTreeMap<IpAddr, SystemBlocks>) {
         self.decided = decided
             .values()
             .flatten()
@@ -71,13 +71,13 @@ impl BlocksAtSystems {
 
     /// Ends the provisional blocks of an address, and returns what that changes in the kernel.
     pub(super) fn lift(&mut self, address: IpAddr, now: Timestamp) -> Vec<Change> {
-        let around_phones = of_source(&self.provisional, PhonesSpared::source_of(address))
+        let around_phones = keys_of_source(&self.provisional, PhonesSpared::source_of(address))
             .filter(|key| key.port.is_none());
         let lifted =
-            BTreeSet::from_iter(of_source(&self.provisional, address).chain(around_phones));
+            BTreeSet::from_iter(keys_of_source(&self.provisional, address).chain(around_phones));
         let changes = lifted
             .into_iter()
-            .flat_map(|key| self.edit(key, now, |blocks| drop(blocks.provisional.remove(&key))));
+            .flat_map(|key| self.edit_block(key, now, |blocks| drop(blocks.provisional.remove(&key))));
         changes.collect()
     }
 
@@ -112,7 +112,7 @@ impl BlocksAtSystems {
     }
 
     /// Changes one block, and returns the kernel's changes for that.
-    fn edit(&mut self, key: AtSystem, now: Timestamp, edit: impl FnOnce(&mut Self)) -> Vec<Change> {
+    fn edit_block(&mut self, key: AtSystem, now: Timestamp, edit: impl FnOnce(&mut Self)) -> Vec<Change> {
         let before = self.merged_block(key, now);
         edit(self);
         let after = self.merged_block(key, now);
@@ -145,7 +145,7 @@ impl BlocksAtSystems {
     }
 }
 
-fn of_source(blocks: &SystemBlocks, source: IpAddr) -> impl Iterator<Item = AtSystem> {
+fn keys_of_source(blocks: &SystemBlocks, source: IpAddr) -> impl Iterator<Item = AtSystem> {
     let lowest = AtSystem {
         source,
         system: Ipv4Addr::UNSPECIFIED.into(),
@@ -204,10 +204,10 @@ mod tests {
 
         let decided = SystemBlocks::from([(AT, sparing([2]))]);
         assert_eq!(
-            blocks.decide(AT.source, &decided, NOW),
+            blocks.replace_decisions(AT.source, &decided, NOW),
             [spare(1, LASTS), spare(2, LASTS), block(LASTS)]
         );
-        assert_eq!(blocks.decide(AT.source, &decided, NOW), []);
+        assert_eq!(blocks.replace_decisions(AT.source, &decided, NOW), []);
         assert_eq!(
             blocks.desired(NOW),
             SystemBlocks::from([(AT, sparing([1, 2]))])
@@ -217,7 +217,7 @@ mod tests {
             [end(1), spare(2, LASTS), block(LASTS)]
         );
         assert_eq!(
-            blocks.decide(AT.source, &SystemBlocks::new(), NOW),
+            blocks.replace_decisions(AT.source, &SystemBlocks::new(), NOW),
             [end(2), Change::UnblockAtSystem(AT)]
         );
         assert!(blocks.desired(NOW).is_empty());

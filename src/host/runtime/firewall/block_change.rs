@@ -16,7 +16,7 @@ const UNTIL_RESENT: Duration = Duration::from_secs(600);
 const CHECKED_PREFIX_LENGTH: u8 = 64;
 
 /// Converts changes of the kernel's blocks into changes for the sensors.
-pub(super) fn of_changes(changes: &[Change]) -> Vec<BlockChange> {
+pub(super) fn from_kernel_changes(changes: &[Change]) -> Vec<BlockChange> {
     let mut block_changes = Vec::new();
     for change in changes {
         match *change {
@@ -76,7 +76,7 @@ pub(super) fn of_changes(changes: &[Change]) -> Vec<BlockChange> {
 
 /// All blocks in the kernel after a convergence. If they exceed the sensors' capacity, denied
 /// addresses are left out first.
-pub(super) fn of_all(desired: &Desired, now: Timestamp) -> Vec<BlockChange> {
+pub(super) fn from_desired_state(desired: &Desired, now: Timestamp) -> Vec<BlockChange> {
     let timed =
         |source, reach, until: &Timestamp| BlockChange::Began(source, reach, until.since(now));
     let mut blocks = Vec::new();

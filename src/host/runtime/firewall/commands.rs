@@ -131,7 +131,7 @@ impl CommandReceiver {
     }
 
     /// Returns the commands that are already queued, without waiting.
-    pub(crate) fn ready(&self) -> impl Iterator<Item = FirewallCommand> {
+    pub(crate) fn take_queued(&self) -> impl Iterator<Item = FirewallCommand> {
         self.commands.try_iter()
     }
 
@@ -155,8 +155,8 @@ impl FirewallHandle {
     }
 
     /// Applies a change that the log made to the plan.
-    pub(crate) fn change(&self, change: FirewallChange, upto: LogIndex) {
-        self.offer(FirewallCommand::Change {
+    pub(crate) fn apply_change(&self, change: FirewallChange, upto: LogIndex) {
+        self.try_enqueue(FirewallCommand::Change {
             change: Box::new(change),
             upto,
         });
@@ -165,63 +165,63 @@ impl FirewallHandle {
     /// Blocks a source that a sensor found, or one port of it, until the log has decided.
     /// `triggered_at` is the monotonic time of the packet that triggered the rule, if it came just
     /// now.
-    pub(crate) fn provisional(&self, warning: Warning, triggered_at: Option<Duration>) {
-        self.offer(FirewallCommand::Provisional {
+    pub(crate) fn block_provisionally(&self, warning: Warning, triggered_at: Option<Duration>) {
+        self.try_enqueue(FirewallCommand::Provisional {
             warning,
             triggered_at,
         });
     }
 
     /// Blocks a server at the server that it attacks, until the log has decided.
-    pub(crate) fn provisional_pair(&self, pair: Pair, lasts: Duration) {
-        self.offer(FirewallCommand::ProvisionalPair { pair, lasts });
+    pub(crate) fn block_pair_provisionally(&self, pair: Pair, lasts: Duration) {
+        self.try_enqueue(FirewallCommand::ProvisionalPair { pair, lasts });
     }
 
     /// Blocks a source with working phones only at the telephone system that it attacks, until the
     /// log has decided.
-    pub(crate) fn provisional_at_system(&self, block: ProvisionalAtSystem) {
-        self.offer(FirewallCommand::ProvisionalAtSystem(Box::new(block)));
+    pub(crate) fn block_at_system_provisionally(&self, block: ProvisionalAtSystem) {
+        self.try_enqueue(FirewallCommand::ProvisionalAtSystem(Box::new(block)));
     }
 
     /// Ends a provisional block: the log decided against it.
     pub(crate) fn lift(&self, source: IpAddr) {
-        self.offer(FirewallCommand::Lift { source });
+        self.try_enqueue(FirewallCommand::Lift { source });
     }
 
     /// Replaces the networks that this host never drops, whatever the log says. Returns false if
     /// the queue is full: call again then.
     #[must_use]
     pub(crate) fn set_exemptions(&self, networks: BTreeSet<IpNet>) -> bool {
-        self.offer(FirewallCommand::SetExemptions { networks })
+        self.try_enqueue(FirewallCommand::SetExemptions { networks })
     }
 
     /// Replaces the addresses that feeds block. Waits while the queue is full.
-    pub(crate) fn feeds(&self, dropped: Arc<Dropped>) {
+    pub(crate) fn set_feeds(&self, dropped: Arc<Dropped>) {
         let _ = self.sender.send(FirewallCommand::Feeds { dropped }); // The process is stopping.
     }
 
     /// Exempts registered sources from country blocks.
     pub(crate) fn exempt_registered(&self, sources: Vec<IpAddr>) {
-        self.offer(FirewallCommand::ExemptRegistered { sources });
+        self.try_enqueue(FirewallCommand::ExemptRegistered { sources });
     }
 
     /// Replaces the networks that country blocks drop. Waits while the queue is full.
-    pub(crate) fn countries(&self, networks: Networks) {
+    pub(crate) fn set_countries(&self, networks: Networks) {
         let _ = self.sender.send(FirewallCommand::Countries {
             networks: Box::new(networks),
         }); // The process is stopping.
     }
 
     /// Replaces the networks of the countries in customers' rules. Waits while the queue is full.
-    pub(crate) fn customer_countries(&self, networks: actuators::firewall::CountryNetworks) {
+    pub(crate) fn set_customer_countries(&self, networks: actuators::firewall::CountryNetworks) {
         let _ = self
             .sender
             .send(FirewallCommand::CustomerCountries(networks)); // The process is stopping.
     }
 
     /// Converges the kernel with the whole plan.
-    pub(crate) fn plan(&self, plan: FirewallPlan, upto: LogIndex) {
-        self.offer(FirewallCommand::Plan {
+    pub(crate) fn apply_plan(&self, plan: FirewallPlan, upto: LogIndex) {
+        self.try_enqueue(FirewallCommand::Plan {
             plan: Box::new(plan),
             upto,
         });
@@ -229,12 +229,12 @@ impl FirewallHandle {
 
     /// Rate-limits new sources at a flooded telephone system. Another call extends the limit.
     pub(crate) fn rate_limit(&self, system: IpAddr, lasts: Duration) {
-        self.offer(FirewallCommand::RateLimit { system, lasts });
+        self.try_enqueue(FirewallCommand::RateLimit { system, lasts });
     }
 
     /// Lets the sensors see the packets of blocked sources. Another call extends the pause.
     pub(crate) fn pause_fast_path(&self, lasts: Duration) {
-        self.offer(FirewallCommand::PauseFastPath { lasts });
+        self.try_enqueue(FirewallCommand::PauseFastPath { lasts });
     }
 
     /// Drops the UDP packets from this address and port for a protection test, even if the address
@@ -242,7 +242,7 @@ impl FirewallHandle {
     /// [`PROBE_LONGEST`](actuators::firewall::PROBE_LONGEST). Blocks the calling thread until the
     /// kernel has the rule.
     pub(crate) fn probe(&self, source: SocketAddr, lasts: Duration) -> Result<(), ProbeRefusal> {
-        self.ask(|reply| FirewallCommand::Probe {
+        self.send_and_await_reply(|reply| FirewallCommand::Probe {
             source,
             lasts,
             reply,
@@ -251,10 +251,10 @@ impl FirewallHandle {
 
     /// Ends a probe. Blocks the calling thread until the kernel accepts the port again.
     pub(crate) fn end_probe(&self, source: SocketAddr) -> Result<(), ProbeRefusal> {
-        self.ask(|reply| FirewallCommand::EndProbe { source, reply })
+        self.send_and_await_reply(|reply| FirewallCommand::EndProbe { source, reply })
     }
 
-    fn ask(
+    fn send_and_await_reply(
         &self,
         command: impl FnOnce(SyncSender<Result<(), ProbeRefusal>>) -> FirewallCommand,
     ) -> Result<(), ProbeRefusal> {
@@ -270,7 +270,7 @@ impl FirewallHandle {
 
     /// Requests a check of the table. If the queue is full, the whole plan is compared instead.
     pub(super) fn request_table_check(&self) {
-        self.offer(FirewallCommand::Noticed);
+        self.try_enqueue(FirewallCommand::Noticed);
     }
 
     /// Ends the thread after all earlier commands.
@@ -278,7 +278,7 @@ impl FirewallHandle {
         let _ = self.sender.send(FirewallCommand::Stop); // It has ended already.
     }
 
-    fn offer(&self, command: FirewallCommand) -> bool {
+    fn try_enqueue(&self, command: FirewallCommand) -> bool {
         let has_room = self.sender.try_send(command).is_ok();
         self.lost.fetch_or(!has_room, Ordering::Relaxed);
         has_room

@@ -13,7 +13,7 @@ use log_format::event::PortRange;
 
 use super::process::describe;
 use crate::runtime::workers::role::WorkerRole;
-use crate::runtime::workers::worker::{Link, Starting};
+use crate::runtime::workers::worker::{Link, UnconfinedWorker};
 use crate::runtime::workers::{Worker, Workers};
 
 /// The maximum number of queued sources. The connections of further ones are left to time out.
@@ -54,7 +54,7 @@ fn run(workers: &Arc<Workers>, blocked: &Receiver<BlockedSource>) {
         let mut sources = BTreeSet::from([first]);
         sources.extend(blocked.try_iter().map(|(source, _)| source));
         let batch_start = Instant::now();
-        match worker_process.and_then(|mut worker_process| Ok((end(&mut worker_process, &sources, &ports)?, worker_process))) {
+        match worker_process.and_then(|mut worker_process| Ok((end_connections(&mut worker_process, &sources, &ports)?, worker_process))) {
             Ok((ended, worker_process)) => {
                 tracing::debug!(ended, "connection tracking forgot flows of blocked sources");
                 worker = Some(worker_process);
@@ -68,7 +68,7 @@ fn run(workers: &Arc<Workers>, blocked: &Receiver<BlockedSource>) {
     }
 }
 
-fn end(
+fn end_connections(
     worker: &mut Worker,
     sources: &BTreeSet<IpAddr>,
     ports: &[PortRange],
@@ -85,7 +85,7 @@ pub(crate) fn serve() -> anyhow::Result<()> {
     let Link {
         mut commands,
         mut reports,
-    } = Starting::begin::<()>(&WorkerRole::Flows)?.0.confine()?;
+    } = UnconfinedWorker::begin::<()>(&WorkerRole::Flows)?.0.confine()?;
     while let Ok((sources, ports)) = commands.receive::<(BTreeSet<IpAddr>, Vec<PortRange>)>() {
         reports.send(
             &Flows::open()

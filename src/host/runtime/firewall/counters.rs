@@ -18,7 +18,7 @@ pub(crate) struct Counters {
     /// The state of the fast path, with the packets that it dropped: nftables does not count these.
     pub(crate) fast_path_text: String,
     /// When to read the counters again, by the monotonic clock.
-    pub(crate) next: Duration,
+    pub(crate) next_read_at: Duration,
 }
 
 impl Counters {
@@ -26,16 +26,16 @@ impl Counters {
         Self {
             fast_path: FastPathState::Off,
             fast_path_text: String::new(),
-            next: Duration::ZERO,
+            next_read_at: Duration::ZERO,
         }
     }
 
     pub(crate) fn are_due(&self, host: &HostHandle) -> bool {
-        self.next <= host.clocks.now().monotonic
+        self.next_read_at <= host.clocks.now().monotonic
     }
 
     /// Reads the kernel's counters, if the next reading is due.
-    pub(crate) fn read(
+    pub(crate) fn read_if_due(
         &mut self,
         firewall: Option<&mut FirewallProcess>,
         host: &HostHandle,
@@ -44,7 +44,7 @@ impl Counters {
             return Ok(());
         }
         let now = host.clocks.now();
-        self.next = now.monotonic + COUNT_INTERVAL;
+        self.next_read_at = now.monotonic + COUNT_INTERVAL;
         let Some(firewall) = firewall else {
             return Ok(());
         };
@@ -65,7 +65,7 @@ impl Counters {
             .into_iter()
             .map(|SetFill { set, held, size }| TableCounters {
                 name: set.to_owned(),
-                held: u64::try_from(held).unwrap_or(u64::MAX),
+                entries: u64::try_from(held).unwrap_or(u64::MAX),
                 capacity: u64::from(size),
             });
         let mut monitoring = host.state.monitoring_counters.firewall();
@@ -99,7 +99,7 @@ fn drop_counters(
 }
 
 /// Adds to `sum` the differences between kernel and plan that a convergence had to correct.
-pub(crate) fn note_drift(drift: &Drift, sum: &mut DriftCounters) {
+pub(crate) fn add_drift(drift: &Drift, sum: &mut DriftCounters) {
     let Drift {
         added,
         renewed,

@@ -159,7 +159,7 @@ impl BlockUpdate {
                     engine.mark_blocked(*source, now, *until);
                 }
             }
-            Self::Checked(changes) => engine.follow_blocks(changes, now),
+            Self::Checked(changes) => engine.apply_block_changes(changes, now),
             Self::AllChecked(blocks) => engine.replace_blocks(blocks, now),
             Self::Nothing => {
                 engine.replace_blocks(&[], now);
@@ -201,7 +201,7 @@ mod tests {
                 original_length: 30,
                 number: 1,
             };
-            engine.frame(&frame, &mut Vec::new());
+            engine.process_frame(&frame, &mut Vec::new());
         }
         engine.statistics().passed_over - before
     }

@@ -12,7 +12,7 @@ use config::{Config, FirewallConfig};
 use futures_util::future::join_all;
 use ipnet::IpNet;
 
-use crate::exemptions::hostnames::Names;
+use crate::exemptions::hostnames::DnsAnswerCache;
 use crate::exemptions::{self, ExemptNetworks};
 use crate::runtime::clocks::Clocks;
 use crate::runtime::runner::{BackgroundTask, BackgroundTaskOutcome, Next};
@@ -20,7 +20,7 @@ use crate::runtime::storage::data_dir::DataDirectory;
 
 /// How often each name is resolved. Providers change addresses within minutes, and the system's
 /// resolver does not report TTLs.
-const INTERVAL: Duration = Duration::from_secs(60);
+const RESOLVE_INTERVAL: Duration = Duration::from_secs(60);
 /// How long an answer may take. The system's resolver gives up earlier (resolv.conf(5): two tries
 /// of 5 s).
 const RESOLVE_TIMEOUT: Duration = Duration::from_secs(30);
@@ -39,7 +39,7 @@ struct Shared {
     /// The hostnames in `firewall.never_block`.
     names: BTreeSet<String>,
     /// The last good DNS answer for each hostname.
-    known: Names,
+    last_answers: DnsAnswerCache,
     /// When to resolve the hostnames again, by the monotonic clock; `None` until the background
     /// task exists.
     due: Option<Duration>,
@@ -51,13 +51,13 @@ impl Exemptions {
         let permanent = exemptions::exempt_networks(&config.firewall.never_block);
         let names = config.firewall.never_block_names.clone();
         let data = DataDirectory::open(&config.data);
-        let saved_text = data.text(FILE).unwrap_or_else(|error| {
+        let saved_text = data.read_text(FILE).unwrap_or_else(|error| {
             tracing::warn!(%error, "cannot read the last addresses of names in firewall.never_block; resolving them again");
             String::new()
         });
         let shared = Shared {
             permanent,
-            known: Names::read(&saved_text, &names),
+            last_answers: DnsAnswerCache::read(&saved_text, &names),
             names,
             due: None,
         };
@@ -89,7 +89,7 @@ impl Exemptions {
         let permanent = exemptions::exempt_networks(&config.never_block);
         {
             let mut shared = self.lock();
-            shared.known = Names::read(&shared.known.write(), &config.never_block_names);
+            shared.last_answers = DnsAnswerCache::read(&shared.last_answers.write(), &config.never_block_names);
             shared.names = config.never_block_names.clone();
             shared.permanent = permanent;
         }
@@ -98,12 +98,12 @@ impl Exemptions {
 
     /// Returns all exemptions, each with its reason. Signed-in users are exempt, since a block of
     /// their address would lock out the users who could lift it.
-    pub(crate) fn now(&self, signed_in: impl IntoIterator<Item = IpAddr>) -> ExemptNetworks {
+    pub(crate) fn current(&self, signed_in: impl IntoIterator<Item = IpAddr>) -> ExemptNetworks {
         let signed_in = signed_in
             .into_iter()
             .map(|address| (IpNet::from(address), ExemptReason::SignIn));
         let shared = self.lock();
-        let hostname_addresses = shared.known.addresses(self.clocks.now().wall);
+        let hostname_addresses = shared.last_answers.addresses(self.clocks.now().wall);
         let hostname_addresses = hostname_addresses
             .map(|(address, name)| (IpNet::from(address), ExemptReason::Name(name.to_owned())));
         // If several reasons apply, the permanent one wins.
@@ -136,7 +136,7 @@ impl BackgroundTask for ResolveNames {
         let (names, due) = {
             let mut shared = self.exemptions.lock();
             let future_due = shared.due.filter(|due| now < *due);
-            let due = *shared.due.insert(future_due.unwrap_or(now + INTERVAL));
+            let due = *shared.due.insert(future_due.unwrap_or(now + RESOLVE_INTERVAL));
             (future_due.is_none().then(|| shared.names.clone()), due)
         };
         if let Some(names) = names {
@@ -160,7 +160,7 @@ impl ResolveNames {
         let text = {
             let Shared {
                 names: configured,
-                known,
+                last_answers: known,
                 ..
             } = &mut *self.exemptions.lock();
             // A reload may have removed a name meanwhile.

@@ -13,7 +13,7 @@ pub fn layout(config: &FirewallConfig) -> Result<Layout, LayoutError> {
 }
 
 /// Adapts the layout to guests behind this machine's bridges.
-pub fn suited_to_bridges(layout: Layout, config: &Config) -> Layout {
+pub fn adapt_to_bridges(layout: Layout, config: &Config) -> Layout {
     let watched = match &config.sensor {
         SensorConfig::Devices(devices) => devices.as_slice(),
         SensorConfig::Playback(_) | SensorConfig::Off => &[],

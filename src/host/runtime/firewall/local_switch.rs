@@ -36,10 +36,10 @@ impl LocalSwitch {
         if now < self.next_poll {
             return;
         }
-        match self.data.text(FILE) {
+        match self.data.read_text(FILE) {
             Ok(text) => {
                 self.next_poll = now + POLL_INTERVAL;
-                self.switch = (!text.is_empty()).then(|| Switch::read(&text));
+                self.switch = (!text.is_empty()).then(|| Switch::parse(&text));
             }
             Err(error) => {
                 let error = format!("{:#}", anyhow::Error::from(error));
@@ -70,7 +70,7 @@ impl LocalSwitch {
     }
 
     /// Describes who stopped the drops, why, and how to resume them.
-    pub(crate) fn text(&self) -> String {
+    pub(crate) fn description(&self) -> String {
         let Some(Switch { by, note, .. }) = &self.switch else {
             return String::new();
         };

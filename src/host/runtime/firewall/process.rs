@@ -25,7 +25,7 @@ use serde::{Deserialize, Serialize};
 use super::commands::FirewallHandle;
 use crate::runtime::workers::channel::Sender;
 use crate::runtime::workers::role::WorkerRole;
-use crate::runtime::workers::worker::{Link, Starting};
+use crate::runtime::workers::worker::{Link, UnconfinedWorker};
 use crate::runtime::workers::{Worker, Workers};
 
 /// How long a request may take: `nft` gets a minute, and up to four tries.
@@ -115,7 +115,7 @@ impl FirewallProcess {
     }
 
     pub(crate) fn apply(&mut self, changes: &[Change], now: Timestamp) -> anyhow::Result<Applied> {
-        self.ask(&FirewallRequest::Apply {
+        self.request(&FirewallRequest::Apply {
             changes: changes.into(),
             now,
         })
@@ -128,57 +128,57 @@ impl FirewallProcess {
                 .as_ref()
                 .is_some_and(|sent| Arc::ptr_eq(sent, feeds))
         {
-            self.ask::<()>(&FirewallRequest::Feeds(Cow::Borrowed(feeds)))?;
+            self.request::<()>(&FirewallRequest::Feeds(Cow::Borrowed(feeds)))?;
             self.feeds = Some(Arc::clone(feeds));
         }
-        self.ask(&FirewallRequest::Converge {
+        self.request(&FirewallRequest::Converge {
             desired: Box::new(Cow::Borrowed(desired)),
             now,
         })
     }
 
     pub(crate) fn load_feeds(&mut self) -> anyhow::Result<bool> {
-        self.ask(&FirewallRequest::LoadFeeds)
+        self.request(&FirewallRequest::LoadFeeds)
     }
 
     pub(crate) fn relayout(&mut self, layout: Layout) -> anyhow::Result<TableState> {
-        self.ask(&FirewallRequest::Relayout(layout))
+        self.request(&FirewallRequest::Relayout(layout))
     }
 
     pub(crate) fn set_countries(&mut self, ranges: Vec<(IpAddr, IpAddr)>) -> anyhow::Result<()> {
-        self.ask(&FirewallRequest::SetCountries(ranges))
+        self.request(&FirewallRequest::SetCountries(ranges))
     }
 
     pub(crate) fn set_customer_countries(
         &mut self,
         networks: &actuators::firewall::CountryNetworks,
     ) -> anyhow::Result<()> {
-        self.ask(&FirewallRequest::SetCustomerCountries(Cow::Borrowed(
+        self.request(&FirewallRequest::SetCustomerCountries(Cow::Borrowed(
             networks,
         )))
     }
 
     pub(crate) fn step_countries(&mut self) -> anyhow::Result<usize> {
-        self.ask(&FirewallRequest::StepCountries)
+        self.request(&FirewallRequest::StepCountries)
     }
 
     pub(crate) fn follow_devices(&mut self) -> anyhow::Result<bool> {
-        self.ask(&FirewallRequest::FollowDevices)
+        self.request(&FirewallRequest::FollowDevices)
     }
 
     pub(crate) fn is_intact(&mut self) -> anyhow::Result<bool> {
-        self.ask(&FirewallRequest::IsIntact)
+        self.request(&FirewallRequest::IsIntact)
     }
 
     pub(crate) fn counts(&mut self, now: Timestamp) -> anyhow::Result<Counts> {
-        self.ask(&FirewallRequest::Count(now))
+        self.request(&FirewallRequest::Count(now))
     }
 
     pub(crate) fn remove(mut self) -> anyhow::Result<()> {
-        self.ask(&FirewallRequest::Remove)
+        self.request(&FirewallRequest::Remove)
     }
 
-    fn ask<T: DeserializeOwned>(&mut self, request: &FirewallRequest<'_>) -> anyhow::Result<T> {
+    fn request<T: DeserializeOwned>(&mut self, request: &FirewallRequest<'_>) -> anyhow::Result<T> {
         // Read the answer even if sending fails: if the process has ended, reading gives the
         // clearer error.
         let sent = self.worker.commands.send(request);
@@ -206,7 +206,7 @@ struct FirewallService {
 /// Carries out requests about this table until the host ends.
 pub(crate) fn serve(table: &str) -> anyhow::Result<()> {
     let (mut starting, layout) =
-        Starting::begin::<Layout>(&WorkerRole::Firewall(table.to_owned()))?;
+        UnconfinedWorker::begin::<Layout>(&WorkerRole::Firewall(table.to_owned()))?;
     let require_own_table = |layout: &Layout| {
         ensure!(
             layout.table().get() == table,
@@ -237,39 +237,39 @@ pub(crate) fn serve(table: &str) -> anyhow::Result<()> {
     while let Ok(request) = commands.receive() {
         match request {
             FirewallRequest::Apply { changes, now } => {
-                service.answer(|firewall| firewall.apply(&changes, now))
+                service.run_and_reply(|firewall| firewall.apply(&changes, now))
             }
             FirewallRequest::Feeds(dropped) => {
                 feeds = Some(Arc::new(dropped.into_owned()));
-                service.answer(|_| Ok(()))
+                service.run_and_reply(|_| Ok(()))
             }
             FirewallRequest::Converge { desired, now } => {
                 let desired = Desired {
                     feeds: feeds.clone(),
                     ..desired.into_owned()
                 };
-                service.answer(|firewall| firewall.converge(&desired, now))
+                service.run_and_reply(|firewall| firewall.converge(&desired, now))
             }
             FirewallRequest::LoadFeeds => {
-                service.answer(|firewall| watch.load(|| firewall.load_feeds(), &false))
+                service.run_and_reply(|firewall| watch.load_chunk_muted(|| firewall.load_feeds(), &false))
             }
             FirewallRequest::Relayout(layout) => {
                 require_own_table(&layout)?;
-                service.answer(|firewall| firewall.relayout(layout))
+                service.run_and_reply(|firewall| firewall.relayout(layout))
             }
             FirewallRequest::SetCountries(ranges) => {
                 service.firewall.set_countries(ranges.into_iter());
-                service.answer(|_| Ok(()))
+                service.run_and_reply(|_| Ok(()))
             }
             FirewallRequest::SetCustomerCountries(networks) => {
-                service.answer(|firewall| firewall.set_customer_countries(networks.into_owned()))
+                service.run_and_reply(|firewall| firewall.set_customer_countries(networks.into_owned()))
             }
             FirewallRequest::StepCountries => {
-                service.answer(|firewall| watch.load(|| firewall.step_countries(), &0))
+                service.run_and_reply(|firewall| watch.load_chunk_muted(|| firewall.load_more_countries(), &0))
             }
-            FirewallRequest::FollowDevices => service.answer(Firewall::follow_devices),
-            FirewallRequest::IsIntact => service.answer(Firewall::is_intact),
-            FirewallRequest::Count(now) => service.answer(|firewall| Ok(counts(firewall, now))),
+            FirewallRequest::FollowDevices => service.run_and_reply(Firewall::hook_new_devices),
+            FirewallRequest::IsIntact => service.run_and_reply(Firewall::is_intact),
+            FirewallRequest::Count(now) => service.run_and_reply(|firewall| Ok(counts(firewall, now))),
             FirewallRequest::Remove => {
                 let outcome = service.firewall.remove().map_err(describe);
                 return Ok(service.host.send(&Answer {
@@ -302,7 +302,7 @@ impl TableWatcher {
                 while shared
                     .notices
                     .as_ref()
-                    .is_some_and(|notices| notices.wait().is_ok())
+                    .is_some_and(|notices| notices.wait_for_change().is_ok())
                 {
                     shared.notify_host();
                 }
@@ -316,7 +316,7 @@ impl TableWatcher {
 
     /// Loads one chunk of a long list with notices switched off. A result equal to `last` marks the
     /// last chunk. The host is then asked to check the table, since a notice may have been missed.
-    fn load<T: PartialEq>(
+    fn load_chunk_muted<T: PartialEq>(
         &self,
         load_chunk: impl FnOnce() -> Result<T, FirewallError>,
         final_result: &T,
@@ -324,7 +324,7 @@ impl TableWatcher {
         let Some(notices) = &self.notices else {
             return load_chunk();
         };
-        let remaining = notices.muted(load_chunk)?;
+        let remaining = notices.while_muted(load_chunk)?;
         if remaining == *final_result {
             self.notify_host();
         }
@@ -333,7 +333,7 @@ impl TableWatcher {
 }
 
 impl FirewallService {
-    fn answer<T: Serialize>(
+    fn run_and_reply<T: Serialize>(
         &mut self,
         work: impl FnOnce(&mut Firewall) -> Result<T, FirewallError>,
     ) -> std::io::Result<()> {
@@ -350,8 +350,8 @@ fn counts(firewall: &mut Firewall, now: Timestamp) -> Counts {
     Counts {
         fast_path: firewall.fast_path(),
         fast_path_drops: firewall.fast_path_drops(),
-        fills: firewall.fills(now),
-        drops: firewall.drops().map_err(describe),
+        fills: firewall.fill_levels(now),
+        drops: firewall.drop_counts().map_err(describe),
     }
 }
 

@@ -82,7 +82,7 @@ impl ProvisionalBlocks {
             .get(&address)
             .filter(|existing| now < existing.until);
         let is_covered = existing.is_some_and(|existing| block.sanction <= existing.sanction)
-            || self.is_decided(address, block.sanction, now);
+            || self.is_covered_by_log(address, block.sanction, now);
         let is_new = !is_covered && self.addresses.len() < MAX_BLOCKS;
         if is_new {
             self.addresses.insert(address, block);
@@ -98,7 +98,7 @@ impl ProvisionalBlocks {
             .ports
             .get(&(address, port))
             .is_some_and(|until| now < *until)
-            || self.is_decided(address, Sanction::SoftBlock, now);
+            || self.is_covered_by_log(address, Sanction::SoftBlock, now);
         let is_new = !is_covered && self.ports.len() < MAX_BLOCKS;
         if is_new {
             self.ports.insert((address, port), until);
@@ -106,14 +106,14 @@ impl ProvisionalBlocks {
         is_new
     }
 
-    fn is_decided(&self, address: IpAddr, sanction: Sanction, now: Timestamp) -> bool {
+    fn is_covered_by_log(&self, address: IpAddr, sanction: Sanction, now: Timestamp) -> bool {
         self.decided
             .get(&address)
             .is_some_and(|plan| covers(*plan, sanction, now))
     }
 
     /// Replaces the provisional block of an address with the log's decision.
-    pub(crate) fn decide(&mut self, address: IpAddr, plan: AddressPlan) {
+    pub(crate) fn record_decision(&mut self, address: IpAddr, plan: AddressPlan) {
         self.addresses.remove(&address);
         match plan {
             AddressPlan::Free => drop(self.decided.remove(&address)),
@@ -231,7 +231,7 @@ mod tests {
         ] {
             let mut blocks = ProvisionalBlocks::default();
             if let Some(plan) = decided {
-                blocks.decide(ADDRESS, plan);
+                blocks.record_decision(ADDRESS, plan);
             }
             if let Some(sanction) = before {
                 blocks.block(&warning(sanction, None, 600), NOW);
@@ -287,7 +287,7 @@ mod tests {
                 .is_some()
         );
         assert_eq!((blocks.count(), blocks.lift_ports(ADDRESS)), (1, false));
-        blocks.decide(ADDRESS, AddressPlan::Free);
+        blocks.record_decision(ADDRESS, AddressPlan::Free);
         assert_eq!((blocks.count(), blocks.lift(ADDRESS)), (0, false));
     }
 

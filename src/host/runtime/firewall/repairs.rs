@@ -14,21 +14,21 @@ const PAUSE_RESET_AFTER: Duration = Duration::from_secs(30);
 /// The schedule of checks and repairs. All times are by the monotonic clock.
 #[derive(Default)]
 pub(super) struct Repairs {
-    is_noticed: bool,
+    is_check_pending: bool,
     not_before: Duration,
     /// The last repair, and the pause after it.
-    last: Option<(Duration, Duration)>,
+    last_repair: Option<(Duration, Duration)>,
 }
 
 impl Repairs {
     /// Records that the table may have changed.
-    pub(super) const fn notice(&mut self) {
-        self.is_noticed = true;
+    pub(super) const fn record_change_notice(&mut self) {
+        self.is_check_pending = true;
     }
 
     /// When the next check is due; `Duration::MAX` if no check is pending.
-    pub(super) const fn next(&self) -> Duration {
-        if self.is_noticed {
+    pub(super) const fn next_check_at(&self) -> Duration {
+        if self.is_check_pending {
             self.not_before
         } else {
             Duration::MAX
@@ -37,9 +37,9 @@ impl Repairs {
 
     /// Whether to check now.
     pub(super) fn take_due(&mut self, now: Duration) -> bool {
-        let is_due = self.next() <= now;
+        let is_due = self.next_check_at() <= now;
         if is_due {
-            self.is_noticed = false;
+            self.is_check_pending = false;
             self.not_before = now + SHORTEST_PAUSE;
         }
         is_due
@@ -47,10 +47,10 @@ impl Repairs {
 
     /// Records that a check found damage and a repair begins. Returns whether it is the first of a
     /// series.
-    pub(super) fn repair(&mut self, now: Duration) -> bool {
-        let recent = self.last.filter(|(at, _)| now < *at + PAUSE_RESET_AFTER);
+    pub(super) fn record_repair(&mut self, now: Duration) -> bool {
+        let recent = self.last_repair.filter(|(at, _)| now < *at + PAUSE_RESET_AFTER);
         let pause = recent.map_or(SHORTEST_PAUSE, |(_, pause)| LONGEST_PAUSE.min(pause * 2));
-        self.last = Some((now, pause));
+        self.last_repair = Some((now, pause));
         self.not_before = now + pause;
         recent.is_none()
     }
@@ -70,9 +70,9 @@ mod tests {
         );
         for millis in (0..20_000).chain(50_000..50_200) {
             let now = Duration::from_millis(millis);
-            repairs.notice();
+            repairs.record_change_notice();
             if repairs.take_due(now) {
-                assert_eq!(repairs.repair(now), millis == 0 || millis == 50_000);
+                assert_eq!(repairs.record_repair(now), millis == 0 || millis == 50_000);
                 times.push(millis);
             }
         }
@@ -88,9 +88,9 @@ mod tests {
     fn our_own_changes_cause_one_check_and_no_longer_pauses() {
         let mut repairs = Repairs::default();
         for tenth in 0..100 {
-            repairs.notice();
+            repairs.record_change_notice();
             assert!(repairs.take_due(SHORTEST_PAUSE * tenth));
-            assert_eq!(repairs.next(), Duration::MAX);
+            assert_eq!(repairs.next_check_at(), Duration::MAX);
         }
     }
 }

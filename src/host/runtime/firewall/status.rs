@@ -44,7 +44,7 @@ impl FirewallStatus {
     }
 
     /// Records that the kernel enforces the plan up to this entry.
-    pub(crate) fn enforce(&self, upto: LogIndex) {
+    pub(crate) fn record_enforced(&self, upto: LogIndex) {
         self.enforced.fetch_max(upto.get(), Ordering::Release);
     }
 
@@ -54,7 +54,7 @@ impl FirewallStatus {
 
     /// Waits until the kernel enforces the plan up to an entry. Returns false if the firewall fails
     /// or takes longer than `timeout`. Returns at once if the firewall is switched off.
-    pub(crate) fn wait_for(&self, decided: LogIndex, timeout: Duration) -> bool {
+    pub(crate) fn wait_until_enforced(&self, decided: LogIndex, timeout: Duration) -> bool {
         let report = self.report.lock().unwrap_or_else(PoisonError::into_inner);
         let is_pending = |report: &mut Report| {
             report.state != FirewallMode::Failing && self.enforced() < decided

@@ -21,7 +21,7 @@ use super::commands::FirewallHandle;
 const MAX_WAITING: usize = 1_024;
 /// The delays after the verdict at which a warning is sent. Even if a fifth of the datagrams are
 /// lost, only one of 600 warnings does not arrive.
-const SENT_AFTER: [Duration; 4] = [
+const SEND_DELAYS: [Duration; 4] = [
     Duration::ZERO,
     Duration::from_millis(4),
     Duration::from_millis(12),
@@ -54,7 +54,7 @@ impl Warnings {
 async fn send(mut warnings: mpsc::Receiver<Warning>, peers: PeerSender) {
     let mut pending = PendingWarnings::default();
     loop {
-        let next = pending.next();
+        let next = pending.next_due_at();
         tokio::select! {
             warning = warnings.recv() => match warning {
                 Some(warning) => pending.add(warning, Instant::now()),
@@ -65,7 +65,7 @@ async fn send(mut warnings: mpsc::Receiver<Warning>, peers: PeerSender) {
         while let Ok(warning) = warnings.try_recv() {
             pending.add(warning, Instant::now());
         }
-        for batch in pending.due(Instant::now()).chunks(MAX_PER_DATAGRAM) {
+        for batch in pending.take_due(Instant::now()).chunks(MAX_PER_DATAGRAM) {
             peers.broadcast(&encode_warnings(batch));
         }
     }
@@ -82,24 +82,24 @@ impl PendingWarnings {
         }
     }
 
-    fn next(&self) -> Option<Instant> {
+    fn next_due_at(&self) -> Option<Instant> {
         let due = |(_, at, times_sent): &(Warning, Instant, usize)| {
-            SENT_AFTER.get(*times_sent).map(|delay| *at + *delay)
+            SEND_DELAYS.get(*times_sent).map(|delay| *at + *delay)
         };
         self.0.iter().filter_map(due).min()
     }
 
-    fn due(&mut self, now: Instant) -> Vec<Warning> {
+    fn take_due(&mut self, now: Instant) -> Vec<Warning> {
         let mut due = Vec::new();
         self.0.retain_mut(|(warning, at, times_sent)| {
-            if SENT_AFTER
+            if SEND_DELAYS
                 .get(*times_sent)
                 .is_some_and(|delay| *at + *delay <= now)
             {
                 due.push(*warning);
                 *times_sent += 1;
             }
-            *times_sent < SENT_AFTER.len()
+            *times_sent < SEND_DELAYS.len()
         });
         due
     }
@@ -113,7 +113,7 @@ impl TakeDatagrams for WarningReceiver {
         for warning in decode_warnings(payload) {
             let (address, port) = warning.source;
             tracing::debug!(%from, %address, port, "warned by another host");
-            self.0.provisional(
+            self.0.block_provisionally(
                 Warning {
                     lasts: warning.lasts.min(LONGEST_BLOCK),
                     ..warning
@@ -140,15 +140,15 @@ mod tests {
         let mut waiting = PendingWarnings::default();
         let start = Instant::now();
         waiting.add(warning, start);
-        for after in SENT_AFTER {
-            assert_eq!(waiting.next(), Some(start + after));
-            assert_eq!(waiting.due(start + after), [warning]);
-            assert_eq!(waiting.due(start + after), []);
+        for after in SEND_DELAYS {
+            assert_eq!(waiting.next_due_at(), Some(start + after));
+            assert_eq!(waiting.take_due(start + after), [warning]);
+            assert_eq!(waiting.take_due(start + after), []);
         }
-        assert_eq!(waiting.next(), None);
+        assert_eq!(waiting.next_due_at(), None);
         for _ in 0..2 * MAX_WAITING {
             waiting.add(warning, start);
         }
-        assert_eq!(waiting.due(start).len(), MAX_WAITING);
+        assert_eq!(waiting.take_due(start).len(), MAX_WAITING);
     }
 }

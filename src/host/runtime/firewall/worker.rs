@@ -27,10 +27,10 @@ use super::commands::{
     CommandReceiver, FirewallCommand, FirewallHandle, ProbeRefusal, ProvisionalAtSystem,
 };
 use super::conntrack;
-use super::counters::{Counters, note_drift};
+use super::counters::{Counters, add_drift};
 use super::enforced::{BlockFeed, BlockUpdate, SourceChange, SourceState};
 use super::kernel_changes::{kernel_changes, traffic, without_refused};
-use super::layout::suited_to_bridges;
+use super::layout::adapt_to_bridges;
 use super::local_switch::LocalSwitch;
 use super::pairs::PairBlocks;
 use super::process::FirewallProcess;
@@ -64,7 +64,7 @@ struct FirewallWorker {
     repairs: Repairs,
     host: Arc<HostHandle>,
     workers: Arc<Workers>,
-    shared: Arc<FirewallStatus>,
+    status: Arc<FirewallStatus>,
     /// Whether the kernel has matched the plan once: later differences count as drift.
     has_converged: bool,
     layout: Layout,
@@ -77,7 +77,7 @@ struct FirewallWorker {
     is_enabled: bool,
     on_stop: OnStop,
     switch: LocalSwitch,
-    flows: SyncSender<conntrack::BlockedSource>,
+    conntrack_sender: SyncSender<conntrack::BlockedSource>,
     /// Ports that a block closes; empty: all.
     closed_ports: Arc<[PortRange]>,
     /// Networks that this host never drops, besides those of the plan.
@@ -88,7 +88,7 @@ struct FirewallWorker {
     is_loading_feeds: bool,
     failure: Option<String>,
     /// Why the log has put this host into watch mode; `None` if it blocks.
-    watching: Option<String>,
+    watch_only_reason: Option<String>,
     /// This host's ports for SIP over TCP, TLS and WebSocket.
     connection_ports: Vec<PortRange>,
     provisional: ProvisionalBlocks,
@@ -139,19 +139,19 @@ pub(crate) fn start(
     } = setup;
     let (sender, commands) = FirewallHandle::channel();
     let status = Arc::new(FirewallStatus::default());
-    let layout = suited_to_bridges(layout, config);
+    let layout = adapt_to_bridges(layout, config);
     let worker = FirewallWorker {
         commands,
         own_handle: sender.clone(),
         repairs: Repairs::default(),
         host,
-        shared: Arc::clone(&status),
+        status: Arc::clone(&status),
         has_converged: false,
         firewall: None,
         is_enabled: config.firewall.enabled,
         on_stop: config.firewall.on_stop,
         switch: LocalSwitch::new(&config.data),
-        flows: conntrack::start(Arc::clone(&workers))?,
+        conntrack_sender: conntrack::start(Arc::clone(&workers))?,
         workers,
         closed_ports: layout.traffic().block_ports.as_slice().into(),
         layout,
@@ -161,7 +161,7 @@ pub(crate) fn start(
         feeds: None,
         is_loading_feeds: false,
         failure: None,
-        watching: None,
+        watch_only_reason: None,
         connection_ports,
         provisional: ProvisionalBlocks::default(),
         pairs: PairBlocks::default(),
@@ -185,14 +185,14 @@ pub(crate) fn start(
 impl FirewallWorker {
     fn run(mut self) {
         self.poll_switch();
-        self.open();
+        self.open_firewall();
         loop {
             self.poll_switch();
-            self.follow_devices();
-            if let Err(error) = self.counters.read(self.firewall.as_mut(), &self.host) {
-                self.fail(&error);
+            self.add_new_devices();
+            if let Err(error) = self.counters.read_if_due(self.firewall.as_mut(), &self.host) {
+                self.record_failure(&error);
             }
-            self.publish();
+            self.publish_status();
             self.load_countries();
             // Loading continues only with an open firewall.
             let has_more = self.firewall.is_some()
@@ -201,9 +201,9 @@ impl FirewallWorker {
                 Duration::ZERO
             } else {
                 self.next_converge
-                    .min(self.counters.next)
+                    .min(self.counters.next_read_at)
                     .min(self.switch.next_poll)
-                    .min(self.repairs.next())
+                    .min(self.repairs.next_check_at())
             };
             let wait = until.saturating_sub(self.host.clocks.now().monotonic);
             let first = match self.commands.next(wait) {
@@ -213,7 +213,7 @@ impl FirewallWorker {
             };
             let batch: Vec<FirewallCommand> = first
                 .into_iter()
-                .chain(self.commands.ready().take(MAX_BATCH))
+                .chain(self.commands.take_queued().take(MAX_BATCH))
                 .collect();
             // Check the switch first: a plan would restore the table that `palisade panic-open` has
             // just removed.
@@ -226,7 +226,7 @@ impl FirewallWorker {
             }
             if self.execute(batch) {
                 self.stop();
-                return self.publish();
+                return self.publish_status();
             }
             self.check_table();
             self.load_feeds();
@@ -239,7 +239,7 @@ impl FirewallWorker {
         if self.on_stop == OnStop::Open
             && let Some(Err(error)) = firewall.map(FirewallProcess::remove)
         {
-            self.fail(&error);
+            self.record_failure(&error);
         }
     }
 
@@ -250,7 +250,7 @@ impl FirewallWorker {
 
     /// Whether blocks reach the kernel; not in watch mode, nor before the first plan.
     fn is_blocking(&self) -> bool {
-        self.may_drop() && self.has_converged && self.watching.is_none()
+        self.may_drop() && self.has_converged && self.watch_only_reason.is_none()
     }
 
     /// Reads the switch of `palisade panic-open`, and acts on a change.
@@ -268,7 +268,7 @@ impl FirewallWorker {
         }
         tracing::warn!(switch = ?self.switch.switch(), "palisade panic-open changed whether this host drops packets");
         if let Some(Err(error)) = self.firewall.take().map(FirewallProcess::remove) {
-            self.fail(&error);
+            self.record_failure(&error);
         }
         self.clear_provisional();
         self.block_feed.send(&BlockUpdate::Nothing);
@@ -283,7 +283,7 @@ impl FirewallWorker {
         self.rate_limits.clear();
     }
 
-    fn open(&mut self) {
+    fn open_firewall(&mut self) {
         if !self.may_drop() {
             return;
         }
@@ -297,7 +297,7 @@ impl FirewallWorker {
                 }
                 self.firewall = Some(firewall);
             }
-            Err(error) => self.fail(&error),
+            Err(error) => self.record_failure(&error),
         }
     }
 
@@ -310,7 +310,7 @@ impl FirewallWorker {
         for command in batch {
             match command {
                 FirewallCommand::Change { change, upto } => {
-                    changes.extend(self.follow(&change, now));
+                    changes.extend(self.apply_plan_change(&change, now));
                     self.upto = upto;
                 }
                 FirewallCommand::Provisional {
@@ -336,7 +336,7 @@ impl FirewallWorker {
                 FirewallCommand::ExemptRegistered { sources } => {
                     let exempt = |address| Change::ExemptRegistered {
                         address,
-                        lasts: recent_registrations::LASTS,
+                        lasts: recent_registrations::RETENTION,
                     };
                     changes.extend(sources.into_iter().map(exempt));
                 }
@@ -385,15 +385,15 @@ impl FirewallWorker {
                 }
                 FirewallCommand::Plan { plan, upto } => {
                     // Apply the batch's earlier changes first, since the plan may lack them.
-                    self.apply(&std::mem::take(&mut changes), now);
+                    self.apply_to_kernel(&std::mem::take(&mut changes), now);
                     self.converge(&plan, upto, now);
                 }
                 FirewallCommand::PauseFastPath { lasts } => self.pause_fast_path(lasts),
-                FirewallCommand::Noticed => self.repairs.notice(),
+                FirewallCommand::Noticed => self.repairs.record_change_notice(),
                 FirewallCommand::Stop => must_stop = true,
             }
         }
-        let accepted = self.apply(&changes, now);
+        let accepted = self.apply_to_kernel(&changes, now);
         self.notify_released();
         if accepted == KernelAccepted::Yes {
             let now = self.host.clocks.now().monotonic;
@@ -401,7 +401,7 @@ impl FirewallWorker {
                 self.host
                     .state
                     .monitoring_counters
-                    .note_delay(now.saturating_sub(at));
+                    .record_drop_delay(now.saturating_sub(at));
             }
         }
         must_stop
@@ -421,17 +421,17 @@ impl FirewallWorker {
     }
 
     /// Records a change of the plan, and returns the kernel's changes for it.
-    fn follow(&mut self, change: &FirewallChange, now: Timestamp) -> Vec<Change> {
+    fn apply_plan_change(&mut self, change: &FirewallChange, now: Timestamp) -> Vec<Change> {
         let mut changes: Vec<Change> = change
             .overruled
             .iter()
             .filter_map(|source| self.lift_global_blocks(*source))
             .collect();
-        self.note_change(change);
+        self.record_plan_change(change);
         changes.extend(kernel_changes(change, now));
         changes.extend(self.pair_changes(change, now));
         for (source, blocks) in &change.at_systems {
-            changes.extend(self.at_systems.decide(*source, blocks, now));
+            changes.extend(self.at_systems.replace_decisions(*source, blocks, now));
         }
         changes.extend(
             change
@@ -511,9 +511,9 @@ impl FirewallWorker {
             return Err(ProbeRefusal::SwitchedOff);
         }
         if !self.may_drop() {
-            return Err(ProbeRefusal::PanicOpen(self.switch.text()));
+            return Err(ProbeRefusal::PanicOpen(self.switch.description()));
         }
-        if let Some(reason) = &self.watching {
+        if let Some(reason) = &self.watch_only_reason {
             return Err(ProbeRefusal::Watching(reason.clone()));
         }
         let Some(firewall) = &mut self.firewall else {
@@ -529,15 +529,15 @@ impl FirewallWorker {
             Ok(Applied { refused, .. }) if refused.is_empty() => Ok(()),
             Ok(_) => Err(ProbeRefusal::Failing("too many tests at once".to_owned())),
             Err(error) => {
-                self.fail(&error);
+                self.record_failure(&error);
                 Err(ProbeRefusal::Failing(format!("{error:#}")))
             }
         }
     }
 
-    fn note_change(&mut self, change: &FirewallChange) {
+    fn record_plan_change(&mut self, change: &FirewallChange) {
         for (&address, plan) in &change.addresses {
-            self.provisional.decide(address, *plan);
+            self.provisional.record_decision(address, *plan);
             if *plan == AddressPlan::Free {
                 self.released.push(address);
             }
@@ -554,8 +554,8 @@ impl FirewallWorker {
         }
     }
 
-    fn apply(&mut self, changes: &[Change], now: Timestamp) -> KernelAccepted {
-        let is_watching = self.watching.is_some();
+    fn apply_to_kernel(&mut self, changes: &[Change], now: Timestamp) -> KernelAccepted {
+        let is_watching = self.watch_only_reason.is_some();
         let mut accepted = KernelAccepted::No;
         if let (Some(firewall), false, false) =
             (&mut self.firewall, changes.is_empty(), is_watching)
@@ -566,22 +566,22 @@ impl FirewallWorker {
                     accepted = KernelAccepted::Yes;
                     let dropped = without_refused(changes, &applied.refused);
                     self.block_feed.send_changes(&dropped, now);
-                    let block_changes = block_change::of_changes(&dropped);
+                    let block_changes = block_change::from_kernel_changes(&dropped);
                     if !block_changes.is_empty()
                         && matches!(firewall.mode(), Enforcement::Enforcing { .. })
                     {
                         self.block_feed
                             .send(&BlockUpdate::Checked(block_changes.into()));
                     }
-                    self.end_flows(&dropped);
+                    self.end_connections(&dropped);
                 }
                 Err(error) => {
-                    self.fail(&error);
+                    self.record_failure(&error);
                     return KernelAccepted::No;
                 }
             }
         }
-        self.note_enforced();
+        self.mark_enforced_if_current();
         accepted
     }
 
@@ -589,17 +589,17 @@ impl FirewallWorker {
         self.is_plan_requested = false;
         self.awaits_plan = false;
         self.next_converge = self.host.clocks.now().monotonic + CONVERGE_INTERVAL;
-        self.counters.next = Duration::ZERO;
+        self.counters.next_read_at = Duration::ZERO;
         let watching = why_watching(&plan.settings, self.host.identity.host);
-        let has_mode_changed = self.watching.is_some() != watching.is_some();
-        self.watching = watching;
+        let has_mode_changed = self.watch_only_reason.is_some() != watching.is_some();
+        self.watch_only_reason = watching;
         self.upto = upto;
         self.provisional.decide_all(plan);
         self.pairs.decide(&plan.pairs, now);
-        self.at_systems.decide_all(&plan.at_systems);
+        self.at_systems.replace_all_decisions(&plan.at_systems);
         let was_closed = self.firewall.is_none();
         if was_closed {
-            self.open();
+            self.open_firewall();
             if self.firewall.is_none() && self.may_drop() {
                 return; // The failure is reported, and the thread tries again.
             }
@@ -613,7 +613,7 @@ impl FirewallWorker {
             }
         }
         if let Err(error) = self.try_converge(plan, now) {
-            return self.fail(&error);
+            return self.record_failure(&error);
         }
         self.failure = None;
         if needs_full_reload {
@@ -626,12 +626,12 @@ impl FirewallWorker {
                     address,
                     lasts: lasts(until),
                 });
-            self.apply(&exempt.collect::<Vec<_>>(), now);
+            self.apply_to_kernel(&exempt.collect::<Vec<_>>(), now);
         }
         self.is_loading_feeds = true;
         self.loads_countries_since
             .get_or_insert(self.host.clocks.now().monotonic); // Another program may have removed some.
-        self.note_enforced();
+        self.mark_enforced_if_current();
     }
 
     /// Loads feeds in steps: a million addresses take a second, and other commands must not wait.
@@ -651,7 +651,7 @@ impl FirewallWorker {
                     tracing::debug!(v4, v6, "feed addresses loaded into nftables");
                 }
             }
-            Err(error) => self.fail(&error),
+            Err(error) => self.record_failure(&error),
         }
     }
 
@@ -680,7 +680,7 @@ impl FirewallWorker {
             tracing::info!(?drift, "firewall converged");
         }
         if self.has_converged {
-            note_drift(
+            add_drift(
                 &drift,
                 &mut self.host.state.monitoring_counters.firewall().drift,
             );
@@ -692,7 +692,7 @@ impl FirewallWorker {
             return Ok(());
         }
         self.block_feed.send(&BlockUpdate::AllChecked(
-            block_change::of_all(&desired, now).into(),
+            block_change::from_desired_state(&desired, now).into(),
         ));
         let dropped = desired.provisional.into_iter().chain(desired.blocked);
         self.block_feed
@@ -702,11 +702,11 @@ impl FirewallWorker {
 
     /// Ends the open connections of newly blocked sources. If the queue is full, the connections
     /// are left to time out.
-    fn end_flows(&self, changes: &[Change]) {
+    fn end_connections(&self, changes: &[Change]) {
         for change in changes {
             if let Change::Block { address, .. } | Change::Provisional { address, .. } = change {
                 let _ = self
-                    .flows
+                    .conntrack_sender
                     .try_send((*address, Arc::clone(&self.closed_ports)));
             }
         }
@@ -769,14 +769,14 @@ impl FirewallWorker {
         let v6 = v6
             .iter()
             .map(|range| ((*range.start()).into(), (*range.end()).into()));
-        let ranges = if self.watching.is_some() {
+        let ranges = if self.watch_only_reason.is_some() {
             Vec::new()
         } else {
             v4.chain(v6).collect()
         };
         match firewall.set_countries(ranges) {
             Ok(()) => self.loads_countries_since = Some(self.host.clocks.now().monotonic),
-            Err(error) => self.fail(&error),
+            Err(error) => self.record_failure(&error),
         }
     }
 
@@ -788,7 +788,7 @@ impl FirewallWorker {
             .map(|firewall| firewall.set_customer_countries(&self.customer_countries))
         {
             Some(Ok(())) => self.loads_countries_since = Some(self.host.clocks.now().monotonic),
-            Some(Err(error)) => self.fail(&error),
+            Some(Err(error)) => self.record_failure(&error),
             None => {}
         }
     }
@@ -806,17 +806,17 @@ impl FirewallWorker {
                 tracing::debug!(networks, ?took, "country networks loaded into nftables");
             }
             Ok(_) => {}
-            Err(error) => self.fail(&error),
+            Err(error) => self.record_failure(&error),
         }
     }
 
-    fn note_enforced(&self) {
+    fn mark_enforced_if_current(&self) {
         if self.failure.is_none() && !self.awaits_plan {
-            self.shared.enforce(self.upto);
+            self.status.record_enforced(self.upto);
         }
     }
 
-    fn fail(&mut self, error: &anyhow::Error) {
+    fn record_failure(&mut self, error: &anyhow::Error) {
         tracing::error!(error = format!("{error:#}"), "firewall");
         self.failure = Some(format!("{error:#}"));
         self.block_feed.send(&BlockUpdate::Nothing);
@@ -858,7 +858,7 @@ impl FirewallWorker {
         // The table may change while it is read, so an error leads to a repair and is not reported
         // as a failure.
         if !firewall.is_intact().unwrap_or(false) {
-            if self.repairs.repair(now) {
+            if self.repairs.record_repair(now) {
                 tracing::info!("the firewall's table was changed from outside");
             }
             self.ask_for_plan();
@@ -868,7 +868,7 @@ impl FirewallWorker {
     /// Adds new network devices to the firewall, so that a guest is protected within a second of
     /// its start. It shares the counters' timer, so it must run before reading the counters resets
     /// that timer.
-    fn follow_devices(&mut self) {
+    fn add_new_devices(&mut self) {
         let is_due = self.counters.are_due(&self.host);
         if !is_due {
             return;
@@ -882,28 +882,28 @@ impl FirewallWorker {
                 tracing::info!(mode = %firewall.mode(), "network devices came or went");
                 self.ask_for_plan(); // The table's content is read again.
             }
-            Err(error) => self.fail(&error),
+            Err(error) => self.record_failure(&error),
         }
     }
 
-    fn publish(&self) {
+    fn publish_status(&self) {
         let (state, detail) = match (&self.failure, &self.firewall) {
             (Some(failure), _) => (FirewallMode::Failing, failure.clone()),
             (None, None) if !self.is_enabled => (
                 FirewallMode::Off,
                 "switched off in this host's configuration (firewall.enabled)".to_owned(),
             ),
-            (None, None) if !self.may_drop() => (FirewallMode::WatchOnly, self.switch.text()),
+            (None, None) if !self.may_drop() => (FirewallMode::WatchOnly, self.switch.description()),
             (None, None) => (FirewallMode::Failing, "not opened yet".to_owned()),
             (None, Some(firewall)) => state_of(
                 firewall.mode(),
-                self.watching.as_deref(),
+                self.watch_only_reason.as_deref(),
                 &self.counters.fast_path_text,
             ),
         };
         let provisional = self.provisional.count();
         let switch = self.switch.switch().cloned();
-        self.shared.publish(Report {
+        self.status.publish(Report {
             state,
             detail,
             provisional,

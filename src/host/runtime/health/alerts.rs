@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use api::ports::RunsOn;
 use log_format::event::{AlertsEnded, AlertsRaised};
-use projections::alerts::{Changes, Tracker, count_fitting_in_event, findings, is_orphan};
+use projections::alerts::{AlertChanges, Tracker, count_fitting_in_event, shared_findings, is_orphan};
 use projections::decide::{Caller, CommandBody, HOUSEKEEPING};
 
 use crate::runtime::handle::HostHandle;
@@ -47,7 +47,7 @@ impl BackgroundTask for AlertListTask {
             let mut changes =
                 self.tracker
                     .1
-                    .changes(&findings(&views, &cluster, now), &views.mail.alerts, now);
+                    .changes(&shared_findings(&views, &cluster, now), &views.mail.alerts, now);
             let open = views.mail.alerts.open().map(|open| &open.alert);
             changes
                 .ended
@@ -57,14 +57,14 @@ impl BackgroundTask for AlertListTask {
                 .truncate(count_fitting_in_event(&changes.ended));
             changes
         };
-        record(&self.host, changes).await;
+        submit_alert_changes(&self.host, changes).await;
         BackgroundTaskOutcome::ok(Next::After(POLL_INTERVAL))
     }
 }
 
 /// Asks the leader to raise and end alerts. Changes that do not reach the log are repeated by the
 /// next poll.
-pub(super) async fn record(host: &HostHandle, Changes { raised, ended }: Changes) {
+pub(super) async fn submit_alert_changes(host: &HostHandle, AlertChanges { raised, ended }: AlertChanges) {
     let ended = (!ended.is_empty()).then(|| {
         CommandBody::mail(AlertsEnded {
             alerts: ended,

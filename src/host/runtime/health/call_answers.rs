@@ -47,7 +47,7 @@ pub(super) fn answer(
                 let Some(call) = search.calls(&filter, open_calls).pop() else {
                     answer
                         .gaps
-                        .extend(gaps(&search, &CallQuestion::List(filter), 0));
+                        .extend(gaps_in_records(&search, &CallQuestion::List(filter), 0));
                     continue;
                 };
                 (answer.messages, answer.more) = search.messages_of_call(&call, *after);
@@ -75,8 +75,8 @@ pub(super) fn answer(
             answer
                 .lacks
                 .extend(search.losses(since).gaps.into_iter().map(|missing_calls| {
-                    let since = (missing_calls.since != 0).then(|| time(missing_calls.since));
-                    let until = Some(time(missing_calls.until));
+                    let since = (missing_calls.since != 0).then(|| time_from_micros(missing_calls.since));
+                    let until = Some(time_from_micros(missing_calls.until));
                     (
                         missing_calls.host,
                         CallGap {
@@ -88,7 +88,7 @@ pub(super) fn answer(
                     )
                 }));
         }
-        for gap in gaps(&search, question, since) {
+        for gap in gaps_in_records(&search, question, since) {
             match answer
                 .gaps
                 .iter_mut()
@@ -112,7 +112,7 @@ pub(super) fn answer(
     answer
 }
 
-fn gaps(
+fn gaps_in_records(
     search: &Search,
     question: &CallQuestion,
     since: u64,
@@ -141,13 +141,13 @@ fn gaps(
     });
     lost.map(move |(code, until, count)| CallGap {
         code,
-        until: Some(time(until)),
+        until: Some(time_from_micros(until)),
         count,
         ..CallGap::default()
     })
     .chain(damage)
 }
 
-fn time(micros: u64) -> api_types::Time {
+fn time_from_micros(micros: u64) -> api_types::Time {
     Timestamp::from_nanos(micros.saturating_mul(1_000)).into()
 }

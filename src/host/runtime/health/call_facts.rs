@@ -11,7 +11,7 @@ use crate::runtime::sensing::calls::{CallRecords, RecordingSettings};
 
 /// Adds a system's failing accounts and recent calls to its service. Returns the audio quality of
 /// its calls, and the last hour's quality for its offices and trunks.
-pub(super) fn of_system(
+pub(super) fn add_call_facts(
     blocks: Blocks<'_>,
     records: &CallRecords,
     system: RecordedSystem,
@@ -38,7 +38,7 @@ pub(super) fn of_system(
         (AlertKind::AudioOffice, Some(PeerSide::Phone)),
         (AlertKind::AudioCarrier, Some(PeerSide::Carrier)),
     ] {
-        dismiss(blocks, target, kind, recording.trend.streaks(side));
+        apply_dismissal(blocks, target, kind, recording.trend.streaks(side));
     }
     let (overall, peers): (Vec<_>, _) = recording
         .trend
@@ -59,9 +59,9 @@ pub(super) fn of_system(
     (recording.trend.outcomes(), peers)
 }
 
-pub(super) fn of_uplink(blocks: Blocks<'_>, records: &CallRecords) -> Outcome<u32> {
+pub(super) fn uplink_audio_outcome(blocks: Blocks<'_>, records: &CallRecords) -> Outcome<u32> {
     let uplink = &mut records.recordings().uplink;
-    dismiss(
+    apply_dismissal(
         blocks,
         &AlertTarget::host(blocks.host.identity.host, ""),
         AlertKind::AudioUplink,
@@ -71,7 +71,7 @@ pub(super) fn of_uplink(blocks: Blocks<'_>, records: &CallRecords) -> Outcome<u3
 }
 
 /// Dismisses these streaks if a user has dismissed their alert.
-fn dismiss<'a>(
+fn apply_dismissal<'a>(
     blocks: Blocks<'_>,
     target: &AlertTarget,
     kind: AlertKind,

@@ -19,14 +19,14 @@ use projections::read::ReadModels;
 use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 
-use super::monitor::has_come_live;
+use super::monitor::has_arrived_by_live_move;
 use super::toll_fraud::{self, TollWork};
 use crate::runtime::handle::HostHandle;
 use crate::runtime::runner::{BackgroundTask, BackgroundTaskOutcome, Next};
 use crate::runtime::sensing::calls::{RecordingSettings, Step};
 use crate::runtime::sensing::sensor::SensorState;
 
-const STEP: Duration = Duration::from_secs(1);
+const STEP_INTERVAL: Duration = Duration::from_secs(1);
 const ENGINE_TIMEOUT: Duration = Duration::from_secs(3);
 /// For every this many audio streams, the next reading of the counters is delayed by one second, up
 /// to `LONGEST_PAUSE`.
@@ -53,7 +53,7 @@ pub(crate) struct CallTask {
     /// The revision of the servers' state for which the store was last tidied.
     pruned_revision: Option<u64>,
     /// The addresses whose call ledgers have been given their phones since the last maintenance.
-    informed: BTreeSet<IpAddr>,
+    addresses_given_phones: BTreeSet<IpAddr>,
     audio_problem: Option<String>,
     store_problem: Option<String>,
     toll_fraud: TollWork,
@@ -67,14 +67,14 @@ impl BackgroundTask for CallTask {
         if self.next_maintenance <= now {
             self.next_maintenance = now + MAINTENANCE_INTERVAL;
             self.pruned_revision = None;
-            self.informed = BTreeSet::new();
+            self.addresses_given_phones = BTreeSet::new();
         }
         // Collect the messages before reading the audio counters, so that a call that has ended has
         // all its packets counted.
         let mut step = self.collect_messages();
         if self.next_reading <= now {
-            step.audio = self.audio(&step).await;
-            self.sensors.gaps.note_audio(with_addresses(&step));
+            step.audio = self.read_audio_counters(&step).await;
+            self.sensors.call_gaps.record_audio(audio_with_addresses(&step));
             let streams = u32::try_from(
                 step.audio
                     .iter()
@@ -83,7 +83,7 @@ impl BackgroundTask for CallTask {
             )
             .unwrap_or(u32::MAX);
             self.next_reading =
-                now + (STEP * streams / STREAMS_PER_SECOND_OF_DELAY).min(LONGEST_PAUSE);
+                now + (STEP_INTERVAL * streams / STREAMS_PER_SECOND_OF_DELAY).min(LONGEST_PAUSE);
         }
         // Use the system's clock, since packets are stamped with it, even just after it was set.
         step.now = self.host.clocks.system();
@@ -120,7 +120,7 @@ impl BackgroundTask for CallTask {
             }
         });
         let (written, actions) = writing.await.unwrap_or((Ok(false), Vec::new()));
-        self.toll_fraud.act(&self.host, &self.engines, actions);
+        self.toll_fraud.carry_out(&self.host, &self.engines, actions);
         match written {
             Ok(false) => {}
             Ok(true) => self.store_problem = None,
@@ -129,7 +129,7 @@ impl BackgroundTask for CallTask {
                     Some(format!("write into the data directory's `calls`: {error}"))
             }
         }
-        let next = Next::After(STEP);
+        let next = Next::After(STEP_INTERVAL);
         let problem = self
             .toll_fraud
             .problem()
@@ -155,7 +155,7 @@ impl CallTask {
             has_leader_since: None,
             next_maintenance,
             pruned_revision,
-            informed,
+            addresses_given_phones: informed,
             audio_problem,
             store_problem,
             toll_fraud: TollWork::default(),
@@ -187,7 +187,7 @@ impl CallTask {
             .collect();
         let has_lost_its_calls = |system: &RecordedSystem| {
             !step.systems.contains_key(system)
-                && matches!(system, RecordedSystem::Server(id) if !has_come_live(&views.compute, *id, now))
+                && matches!(system, RecordedSystem::Server(id) if !has_arrived_by_live_move(&views.compute, *id, now))
         };
         step.cut = recorded_systems.iter().copied().filter(has_lost_its_calls).collect();
         let servers = step.systems.iter().flat_map(|(system, settings)| {
@@ -205,7 +205,7 @@ impl CallTask {
             step.systems
                 .extend(RecordingSettings::of(&views, system).map(|settings| (system, settings)));
             step.phones.extend(
-                self.informed
+                self.addresses_given_phones
                     .insert(address)
                     .then(|| (system, self.sensors.phones(&[address], now))),
             );
@@ -216,7 +216,7 @@ impl CallTask {
 
     /// Reads the audio counters. Returns nothing if the engine service does not answer, or is too
     /// old to know the request.
-    async fn audio(&mut self, step: &Step) -> Vec<ServerAudio> {
+    async fn read_audio_counters(&mut self, step: &Step) -> Vec<ServerAudio> {
         let servers =
             Vec::from_iter(
                 step.systems
@@ -246,7 +246,7 @@ impl CallTask {
 }
 
 /// The audio of each server, with that server's addresses.
-fn with_addresses(step: &Step) -> impl Iterator<Item = (&ServerAudio, &[IpAddr])> {
+fn audio_with_addresses(step: &Step) -> impl Iterator<Item = (&ServerAudio, &[IpAddr])> {
     step.audio.iter().filter_map(|audio| {
         let settings = step.systems.get(&RecordedSystem::Server(audio.server))?;
         Some((audio, settings.addresses.as_slice()))
@@ -311,6 +311,6 @@ fn prune_store(host: &HostHandle, sensors: &SensorState, must_expire: bool) -> i
         .reduce(|first, _| first);
     let free = rustix::fs::statvfs(&host.data)
         .map_or(u64::MAX, |disk| disk.f_bavail.saturating_mul(disk.f_frsize));
-    store.limit = size_limit.min(store.bytes().saturating_add(free) / DISK_SHARE_DIVISOR);
-    store.shrink(now).and(first_error.map_or(Ok(()), Err))
+    store.max_bytes = size_limit.min(store.bytes().saturating_add(free) / DISK_SHARE_DIVISOR);
+    store.shrink_to_limit(now).and(first_error.map_or(Ok(()), Err))
 }

@@ -19,7 +19,7 @@ const INTERVAL: Duration = Duration::from_secs(10);
 const ADDRESSES_PER_ROUND: usize = 4;
 
 pub(crate) struct ConflictTask {
-    shared: Arc<HealthReports>,
+    health_reports: Arc<HealthReports>,
     engines: Arc<dyn Engines>,
     last_probed: Option<IpAddr>,
 }
@@ -27,7 +27,7 @@ pub(crate) struct ConflictTask {
 impl ConflictTask {
     pub(crate) fn new(shared: Arc<HealthReports>, engines: Arc<dyn Engines>) -> Self {
         Self {
-            shared,
+            health_reports: shared,
             engines,
             last_probed: None,
         }
@@ -38,9 +38,9 @@ impl BackgroundTask for ConflictTask {
     const NAME: &'static str = "address_conflicts";
 
     async fn run_once(&mut self) -> BackgroundTaskOutcome {
-        let local_host = self.shared.host.identity.host;
-        let watched = watched_addresses(&self.shared.host.views().compute, local_host);
-        lock(&self.shared.foreign_machines).retain(|address, _| watched.contains_key(address));
+        let local_host = self.health_reports.host.identity.host;
+        let watched = watched_addresses(&self.health_reports.host.views().compute, local_host);
+        lock(&self.health_reports.foreign_machines).retain(|address, _| watched.contains_key(address));
         let mut by_network: BTreeMap<String, Vec<IpAddr>> = BTreeMap::new();
         for (address, network) in next_batch(watched, self.last_probed) {
             self.last_probed = Some(address);
@@ -55,7 +55,7 @@ impl BackgroundTask for ConflictTask {
             else {
                 continue;
             };
-            let mut foreign_machines = lock(&self.shared.foreign_machines);
+            let mut foreign_machines = lock(&self.health_reports.foreign_machines);
             foreign_machines.retain(|address, _| !addresses.contains(address));
             foreign_machines.extend(found);
         }

@@ -37,7 +37,7 @@ use sensors::service::{Arrival, Summary};
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
 
-use super::alerts::record;
+use super::alerts::submit_alert_changes;
 use super::phones::{Blocks, addresses_in, addresses_of};
 use super::reports::HealthReports;
 use super::uptime::{ServiceSample, Uptime};
@@ -59,9 +59,9 @@ const ENGINE_TIMEOUT: Duration = Duration::from_secs(8);
 /// has served a request.
 const SYSTEM_ANSWER_LASTS: Duration = Duration::from_secs(300);
 /// How long after its start a server's phones are woken and counted for a task.
-const YOUNG_RUN: Duration = Duration::from_secs(600);
+const RECENT_START_PERIOD: Duration = Duration::from_secs(600);
 /// A server without a health check is assumed to serve after this time.
-const UNCHECKED_BOOT: Duration = Duration::from_secs(10);
+const ASSUMED_BOOT_TIME: Duration = Duration::from_secs(10);
 
 /// A server's [`Watch`], with the health check that its replies belong to.
 #[derive(Default)]
@@ -70,23 +70,23 @@ struct WatchedServer {
     check: Option<HealthCheckSetting>,
     /// The port of a pending OPTIONS request to a server that has no health check in the log yet.
     /// If the server answers, the port is reported to the log.
-    new_port: Option<u16>,
+    unreported_sip_port: Option<u16>,
     /// Whether a run has ended on this host, which shows that the present one did not arrive by a
     /// live move.
     has_restarted: bool,
     waking: Waking,
     uptime: Uptime,
     /// Whether a run of the server has been seen on this host, or the server was switched off here.
-    is_known: bool,
+    has_been_observed: bool,
     /// Whether this site has just taken the server over, and has yet to learn whether it speaks
     /// SIP.
-    is_awaited: bool,
+    awaits_sip_detection: bool,
 }
 
 impl WatchedServer {
     /// Counts SIP traffic that the server has served as an answer to its health check, if it
     /// matches that check. Returns the port of that traffic if the host may choose the check.
-    fn note_traffic(&mut self, server: &Server, summary: &Summary, now: Now) -> Option<u16> {
+    fn record_served_traffic(&mut self, server: &Server, summary: &Summary, now: Now) -> Option<u16> {
         let chosen_check = ServerOption::check(&server.profile.options);
         let (at, port) = summary.served?;
         if matches!(chosen_check, None | Some(HealthCheckSetting::Off))
@@ -100,12 +100,12 @@ impl WatchedServer {
     /// The health check that is due now. A server without a required check is checked only once it
     /// has been seen to speak SIP.
     fn due_check(&mut self, sip_port: Option<u16>, now: Duration) -> Option<HealthCheckSetting> {
-        let port = sip_port.or(self.is_awaited.then_some(DEFAULT_SIP_PORT));
+        let port = sip_port.or(self.awaits_sip_detection.then_some(DEFAULT_SIP_PORT));
         let check = self.check.clone().or(port.map(HealthCheckSetting::Sip))?;
         self.watch
-            .start_check_if_due(self.check.is_some() || self.is_awaited, now)
+            .start_check_if_due(self.check.is_some() || self.awaits_sip_detection, now)
             .then(|| {
-                self.new_port = if self.check.is_none() { port } else { None };
+                self.unreported_sip_port = if self.check.is_none() { port } else { None };
                 check
             })
     }
@@ -133,14 +133,14 @@ struct PollOutcome {
 }
 
 pub(crate) struct ServiceMonitor {
-    shared: Arc<HealthReports>,
+    health_reports: Arc<HealthReports>,
     sensors: Arc<SensorState>,
     engines: Client,
     servers: BTreeMap<ServerId, WatchedServer>,
     running_checks: Option<JoinHandle<Vec<(ServerId, HealthCheckResult)>>>,
     /// The commands of an earlier poll that are still being submitted. Polls continue without a
     /// leader.
-    recording: Option<JoinHandle<()>>,
+    pending_submission: Option<JoinHandle<()>>,
     tracker: Tracker,
     /// The revision of the servers' state at the last poll, and when the next one is due.
     last_poll: (u64, Duration),
@@ -151,7 +151,7 @@ impl BackgroundTask for ServiceMonitor {
     const PAUSE: Duration = Duration::from_millis(200);
 
     async fn run_once(&mut self) -> BackgroundTaskOutcome {
-        let host = Arc::clone(&self.shared.host);
+        let host = Arc::clone(&self.health_reports.host);
         let local_host = host.identity.host;
         let began = host.clocks.now().monotonic;
         let (revision, has_engines, log_since) = {
@@ -184,7 +184,7 @@ impl BackgroundTask for ServiceMonitor {
             .any(|health| health.condition == Some(ServerCondition::Starting))
             || log_since
                 .keys()
-                .any(|id| self.shared.phone_states().awaits(*id));
+                .any(|id| self.health_reports.phone_states().awaits_state_of(*id));
         let interval = if is_starting {
             POLL_INTERVAL_WHILE_STARTING
         } else {
@@ -192,8 +192,8 @@ impl BackgroundTask for ServiceMonitor {
         };
         self.last_poll = (revision, began + interval);
         self.sensors
-            .gaps
-            .note_failing_checks(failing_checks(&poll.facts.servers));
+            .call_gaps
+            .set_failing_checks(failing_checks(&poll.facts.servers));
         self.act_on(poll);
         BackgroundTaskOutcome::ok(Next::OnLogOrAfter(interval))
     }
@@ -205,15 +205,15 @@ impl ServiceMonitor {
         shared: Arc<HealthReports>,
         sensors: Arc<SensorState>,
     ) -> Self {
-        shared.use_sensors(Arc::clone(&sensors));
+        shared.set_sensors(Arc::clone(&sensors));
         Self {
             tracker: Tracker::new(Some(shared.host.identity.host), config.alert_delay),
-            shared,
+            health_reports: shared,
             sensors,
             engines: Client::at(config.engines.clone()),
             servers: BTreeMap::new(),
             running_checks: None,
-            recording: None,
+            pending_submission: None,
             last_poll: (0, Duration::ZERO),
         }
     }
@@ -235,10 +235,10 @@ impl ServiceMonitor {
 
     /// Imports the handed-over state of servers that have arrived.
     fn import_arrived_states(&self) {
-        let host = &self.shared.host;
+        let host = &self.health_reports.host;
         let arrived = {
             let compute = &host.views().compute;
-            self.shared.phone_states().take_arrived(
+            self.health_reports.phone_states().take_arrived(
                 compute,
                 host.identity.host,
                 host.clocks.now().monotonic,
@@ -255,8 +255,8 @@ impl ServiceMonitor {
         liveness: Option<&Liveness>,
         log_since: &BTreeMap<ServerId, Timestamp>,
     ) -> PollOutcome {
-        let shared = Arc::clone(&self.shared);
-        let host = Arc::clone(&self.shared.host);
+        let shared = Arc::clone(&self.health_reports);
+        let host = Arc::clone(&self.health_reports.host);
         let cluster = host.cluster();
         let now = host.clocks.now();
         let mut poll = PollOutcome::default();
@@ -270,7 +270,7 @@ impl ServiceMonitor {
             now: now.wall,
         };
         let compute = &blocks.views.compute;
-        self.take_replies(&mut poll);
+        self.collect_check_replies(&mut poll);
         self.servers.retain(|id, _| log_since.contains_key(id));
         for (id, log_since) in log_since {
             let Some(server) = compute.server(*id) else {
@@ -288,15 +288,15 @@ impl ServiceMonitor {
             );
         }
         self.poll_systems(blocks, &mut poll);
-        poll.facts.uplink_audio = call_facts::of_uplink(blocks, &self.sensors.calls);
+        poll.facts.uplink_audio = call_facts::uplink_audio_outcome(blocks, &self.sensors.calls);
         poll.reports.extend(
             liveness
                 .into_iter()
-                .flat_map(|liveness| pool_changes(compute, cluster.this, &liveness.pools)),
+                .flat_map(|liveness| pool_changes(compute, cluster.this_host, &liveness.pools)),
         );
-        poll.reports.extend(mounts::changes(compute, cluster.this));
+        poll.reports.extend(mounts::changes(compute, cluster.this_host));
         poll.facts.foreign_machines = lock(&shared.foreign_machines).clone();
-        poll.facts.authority_ends = host.state.certificates.borrow().ends;
+        poll.facts.authority_expires_at = host.state.certificates.borrow().ends;
         poll.findings = own_findings(Hosting::new(blocks.views, now.wall), &cluster, &poll.facts);
         poll
     }
@@ -306,7 +306,7 @@ impl ServiceMonitor {
         let log = &blocks.views.mail.alerts;
         if log.has_dismissals() {
             for kind in AlertKind::ALL {
-                if let Some(part) = kind.part()
+                if let Some(part) = kind.service_part()
                     && let Some(at) = log.dismissed_at(&target.id(*kind), blocks.now)
                 {
                     self.sensors.dismiss(addresses, part, at);
@@ -316,7 +316,7 @@ impl ServiceMonitor {
         self.sensors.summary(addresses, blocks.now)
     }
 
-    fn take_replies(&mut self, poll: &mut PollOutcome) {
+    fn collect_check_replies(&mut self, poll: &mut PollOutcome) {
         let finished = self.running_checks.take_if(|checks| checks.is_finished());
         for (id, reply) in finished
             .and_then(|checks| checks.now_or_never()?.ok())
@@ -326,7 +326,7 @@ impl ServiceMonitor {
                 continue;
             };
             watched.watch.record_reply(reply);
-            let port = watched.new_port.take();
+            let port = watched.unreported_sip_port.take();
             if reply.is_alive()
                 && let Some(port) = port
             {
@@ -359,11 +359,11 @@ impl ServiceMonitor {
         let run_time = server_liveness
             .and_then(|server_liveness| server_liveness.run_millis)
             .map(Duration::from_millis);
-        let has_started_recently = liveness.is_some() && self.follow_run(blocks.views, sample, server_liveness);
+        let has_started_recently = liveness.is_some() && self.track_run(blocks.views, sample, server_liveness);
         let summary = self.summary(blocks, &target, &addresses);
         let watched = self.servers.entry(server.id).or_default();
         if !server.is_on {
-            watched.is_known = true;
+            watched.has_been_observed = true;
             return;
         }
         let check = compute.required_check(server);
@@ -372,11 +372,11 @@ impl ServiceMonitor {
             watched.watch.reset_checks();
             watched.check.clone_from(&check);
         }
-        watched.is_awaited = check.is_none() && is_new_at_site(compute, server, run_time);
+        watched.awaits_sip_detection = check.is_none() && is_new_at_site(compute, server, run_time);
         watched
             .watch
-            .note_phones(phones_of(compute, server, server_liveness, &summary));
-        let sip_port = watched.note_traffic(server, &summary, now);
+            .set_phones(phones_of(compute, server, server_liveness, &summary));
+        let sip_port = watched.record_served_traffic(server, &summary, now);
         if is_in_service && self.running_checks.is_none() {
             let due = watched.due_check(sip_port, now.monotonic);
             poll.health_checks
@@ -399,7 +399,7 @@ impl ServiceMonitor {
             _ => ServiceState::Unknown,
         };
         let phones_back = summary.back.clone();
-        let (mut service, mut phones) = blocks.service(&target, &addresses, state, summary);
+        let (mut service, mut phones) = blocks.summarise_service(&target, &addresses, state, summary);
         service.pbx = server_liveness.and_then(|liveness| liveness.pbx.clone());
         service.reach = if is_in_service {
             watched.watch.reach(now.monotonic)
@@ -408,9 +408,9 @@ impl ServiceMonitor {
         };
         let system = RecordedSystem::Server(server.id);
         let (audio, peers) =
-            call_facts::of_system(blocks, &self.sensors.calls, system, &target, &mut service);
-        let has_phone_state = run_time.is_some() && !self.shared.phone_states().awaits(server.id);
-        phones.back = PhoneFacts::judge_return(
+            call_facts::add_call_facts(blocks, &self.sensors.calls, system, &target, &mut service);
+        let has_phone_state = run_time.is_some() && !self.health_reports.phone_states().awaits_state_of(server.id);
+        phones.phones_back = PhoneFacts::outcome_of_return(
             phones_back.as_ref(),
             if has_phone_state { run_time } else { None },
         );
@@ -430,11 +430,11 @@ impl ServiceMonitor {
             id: server.id,
             condition,
             pause: server_liveness.and_then(|liveness| liveness.pause),
-            last_ending: endings
+            last_exit_cause: endings
                 .as_ref()
                 .map(|endings| endings.cause.clone())
                 .unwrap_or_default(),
-            is_proven: is_in_service && watched.watch.is_proven(now.monotonic),
+            has_passed_check: is_in_service && watched.watch.is_known_to_answer(now.monotonic),
             gauges,
             memory_kills: server_liveness.and_then(|liveness| liveness.memory_kills.clone()),
             audio,
@@ -454,9 +454,9 @@ impl ServiceMonitor {
         }
         let Some(run_time) = run_time else { return };
         poll.reports
-            .extend(self.follow_service(blocks, sample, run_time, condition));
+            .extend(self.track_service(blocks, sample, run_time, condition));
         let phones_back = phones_back.unwrap_or_default();
-        let task_to_update = compute.task_with_older_count(server, &phones_back, now.wall);
+        let task_to_update = compute.task_with_outdated_phone_count(server, &phones_back, now.wall);
         poll.reports
             .extend(task_to_update.map(|task| Report::PhonesBack {
                 task: task.id,
@@ -464,12 +464,12 @@ impl ServiceMonitor {
             }));
         if has_started_recently {
             poll.reports
-                .extend(self.bring_phones_back(compute, sample, run_time, phones_back));
+                .extend(self.wake_and_count_phones(compute, sample, run_time, phones_back));
         }
     }
 
     /// Tracks whether a running server serves its phones. Returns the report that ends its outage.
-    fn follow_service(
+    fn track_service(
         &mut self,
         blocks: Blocks<'_>,
         HealthSample {
@@ -492,7 +492,7 @@ impl ServiceMonitor {
         let log_now = blocks.views.log_time(now.wall);
         let to_log_time = |at: Duration| log_now.before(now.monotonic.saturating_sub(at));
         let is_off_the_network = is_off_network(compute, server, connection);
-        let service_sample = match (condition?, watched.watch.proven_at(now.monotonic)) {
+        let service_sample = match (condition?, watched.watch.last_answer_at(now.monotonic)) {
             (ServerCondition::Silent, _) => ServiceSample::Down(
                 watched.watch.silent_since().map_or(log_now, to_log_time),
                 OutageCause::Silent,
@@ -506,8 +506,8 @@ impl ServiceMonitor {
             // Nothing more can be known of a server without a check, or of one that the host cannot
             // check.
             (ServerCondition::Running, None)
-                if (watched.check.is_none() && !watched.is_awaited)
-                    || watched.watch.is_beyond_reach() =>
+                if (watched.check.is_none() && !watched.awaits_sip_detection)
+                    || watched.watch.cannot_be_checked() =>
             {
                 ServiceSample::Serves(log_now.before(run_time))
             }
@@ -520,13 +520,13 @@ impl ServiceMonitor {
         let is_running = condition == Some(ServerCondition::Running);
         let report = watched
             .uptime
-            .report(has_open_outage, last_end, log_now.before(run_time))?;
+            .unrecorded_report(has_open_outage, last_end, log_now.before(run_time))?;
         if !is_running {
             return None;
         }
         Some(Report::Serves {
             server: server.id,
-            report: ServiceReport {
+            unrecorded_report: ServiceReport {
                 calls_cut: self.sensors.calls_cut(&addresses_of(server)),
                 ..report
             },
@@ -535,7 +535,7 @@ impl ServiceMonitor {
 
     /// Notifies the tracker of the end and the beginning of a server's runs. Returns whether the
     /// present run began recently, on this host.
-    fn follow_run(
+    fn track_run(
         &mut self,
         views: &ReadModels,
         sample: HealthSample<'_>,
@@ -553,7 +553,7 @@ impl ServiceMonitor {
         // A power cut may have ended before the other hosts missed this one, or may have hit them
         // too.
         if run_time.is_some()
-            && !std::mem::replace(&mut watched.is_known, true)
+            && !std::mem::replace(&mut watched.has_been_observed, true)
             && let Some(last_seen) = self
                 .sensors
                 .unwatched_from(&addresses)
@@ -565,7 +565,7 @@ impl ServiceMonitor {
             );
         }
         let last_poll = watched.watch.seen_running_at();
-        if watched.watch.follow_run(run_time, now.monotonic) {
+        if watched.watch.record_run_length(run_time, now.monotonic) {
             watched.has_restarted = true;
             watched.waking = Waking::default();
             watched.uptime.end_run();
@@ -586,17 +586,17 @@ impl ServiceMonitor {
                     log_now.before(ago),
                 );
             }
-            self.sensors.system_ended(&addresses, began);
+            self.sensors.record_system_end(&addresses, began);
             self.sensors
                 .calls
                 .recordings()
                 .systems
                 .entry(RecordedSystem::Server(server.id))
-                .and_modify(|recording| recording.ledger.interrupt(began));
+                .and_modify(|recording| recording.ledger.close_calls_begun_by(began));
         }
-        let has_started_recently = run_time.is_some_and(|run_time| run_time < YOUNG_RUN)
-            && !self.shared.phone_states().awaits(server.id)
-            && (watched.has_restarted || !has_come_live(compute, server.id, now.wall));
+        let has_started_recently = run_time.is_some_and(|run_time| run_time < RECENT_START_PERIOD)
+            && !self.health_reports.phone_states().awaits_state_of(server.id)
+            && (watched.has_restarted || !has_arrived_by_live_move(compute, server.id, now.wall));
         if has_started_recently {
             let last_outage = compute
                 .last_interruption(server, now.wall)
@@ -607,7 +607,7 @@ impl ServiceMonitor {
                     log_now.before(run_time.unwrap_or_default()) <= until.after(POLL_INTERVAL)
                 })
             });
-            self.sensors.system_started(
+            self.sensors.record_system_start(
                 &addresses,
                 began,
                 last_outage.and_then(|record| record.outage.lost_since),
@@ -618,7 +618,7 @@ impl ServiceMonitor {
 
     /// Wakes the phones of a server that has begun to answer. Once all phones are back or the wait
     /// is over, returns their count for the server's task.
-    fn bring_phones_back(
+    fn wake_and_count_phones(
         &mut self,
         compute: &Compute,
         sample: HealthSample<'_>,
@@ -630,26 +630,26 @@ impl ServiceMonitor {
         // Wait until the server answers: a phone that connects too early is refused, and then waits
         // for a minute or more.
         let is_answering = watched.watch.has_answered_lately(now.monotonic)
-            || (watched.check.is_none() && run_time >= UNCHECKED_BOOT);
-        let is_serving = is_answering && compute.unreachable(server).is_none();
+            || (watched.check.is_none() && run_time >= ASSUMED_BOOT_TIME);
+        let is_serving = is_answering && compute.unreachable_address(server).is_none();
         if is_serving && watched.waking.is_due(now.monotonic) {
             let requests = watched.waking.requests(
                 compute,
                 server,
                 &self.sensors.dead_connections(&addresses_of(server)),
             );
-            watched.waking.send(
+            watched.waking.send_round(
                 self.engines.clone(),
                 server.profile.name.clone(),
                 requests,
                 now.monotonic,
             );
         }
-        let is_over = (is_serving && count.missing() == 0) || run_time >= PhonesBack::WAIT;
+        let is_over = (is_serving && count.missing() == 0) || run_time >= PhonesBack::MAX_WAIT;
         let has_count = is_over && (compute.is_telephone_system(server) || count.phones > 0);
         Some(Report::PhonesBack {
             task: has_count
-                .then(|| compute.task_without_count(server, now.wall))??
+                .then(|| compute.task_without_phone_count(server, now.wall))??
                 .id,
             phones: count,
         })
@@ -686,8 +686,8 @@ impl ServiceMonitor {
                 Some((at, _)) if now.since(at) < SYSTEM_ANSWER_LASTS => ServiceState::Answering,
                 Some(_) | None => ServiceState::Unknown,
             };
-            let (mut service, phones) = blocks.service(&target, &addresses, state, summary);
-            call_facts::of_system(
+            let (mut service, phones) = blocks.summarise_service(&target, &addresses, state, summary);
+            call_facts::add_call_facts(
                 blocks,
                 &self.sensors.calls,
                 RecordedSystem::Named(network),
@@ -695,7 +695,7 @@ impl ServiceMonitor {
                 &mut service,
             );
             poll.facts.systems.push(SystemFacts {
-                about: target,
+                target,
                 phones,
             });
             poll.health.systems.insert(network, service);
@@ -712,8 +712,8 @@ impl ServiceMonitor {
             ..
         }: PollOutcome,
     ) {
-        let host = Arc::clone(&self.shared.host);
-        self.shared.publish(health);
+        let host = Arc::clone(&self.health_reports.host);
+        self.health_reports.publish(health);
         if !health_checks.is_empty() {
             self.running_checks = Some(tokio::spawn(check_health(
                 self.engines.clone(),
@@ -724,14 +724,14 @@ impl ServiceMonitor {
             self.tracker
                 .changes(&findings, &host.views().mail.alerts, host.clocks.now().wall);
         let is_idle = reports.is_empty() && changes.raised.is_empty() && changes.ended.is_empty();
-        if !is_idle && self.recording.as_ref().is_none_or(JoinHandle::is_finished) {
+        if !is_idle && self.pending_submission.as_ref().is_none_or(JoinHandle::is_finished) {
             let sensors = Arc::clone(&self.sensors);
             let engines = self.engines.clone();
-            self.recording = Some(tokio::spawn(async move {
-                record(&host, changes).await;
+            self.pending_submission = Some(tokio::spawn(async move {
+                submit_alert_changes(&host, changes).await;
                 for report in reports {
                     if let Report::Silent { server, .. } = report
-                        && !sensors.gaps.stays_quiet(&engines, server).await
+                        && !sensors.call_gaps.stays_quiet(&engines, server).await
                     {
                         continue;
                     }
@@ -746,7 +746,7 @@ impl ServiceMonitor {
 
 fn is_off_network(compute: &Compute, server: &Server, connection: Option<Connection>) -> bool {
     connection.is_some_and(|connection| connection != Connection::Connected)
-        || compute.unreachable(server).is_some()
+        || compute.unreachable_address(server).is_some()
         || compute
             .lost_uplink(server.place.host, &server.profile.nics)
             .is_some()
@@ -788,17 +788,17 @@ fn is_new_at_site(compute: &Compute, server: &Server, run_time: Option<Duration>
 }
 
 /// Whether a server has recently arrived by a live move.
-pub(super) fn has_come_live(compute: &Compute, id: ServerId, now: Timestamp) -> bool {
+pub(super) fn has_arrived_by_live_move(compute: &Compute, id: ServerId, now: Timestamp) -> bool {
     compute
         .server(id)
         .and_then(|server| compute.last_interruption(server, now))
-        .is_some_and(|task| task.arrival().is_some())
+        .is_some_and(|task| task.pause_millis_on_arrival().is_some())
 }
 
 fn arrival_of(compute: &Compute, id: ServerId, now: Timestamp) -> Arrival {
     match compute.server(id) {
         Some(server) if server.former_place.is_none() => Arrival::Restored,
-        _ if has_come_live(compute, id, now) => Arrival::Live,
+        _ if has_arrived_by_live_move(compute, id, now) => Arrival::Live,
         _ => Arrival::Cold,
     }
 }

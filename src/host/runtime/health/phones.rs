@@ -43,7 +43,7 @@ impl<'a> Blocks<'a> {
         CustomerView::new(self.views, owner.unwrap_or(SYSTEM), self.now)
     }
 
-    fn drops(self, protection: &CustomerView<'_>, system: &[IpAddr], source: SocketAddr) -> bool {
+    fn is_dropped(self, protection: &CustomerView<'_>, system: &[IpAddr], source: SocketAddr) -> bool {
         let state = &self.host.state;
         let address = source.ip();
         let matching_feeds = naming(
@@ -55,51 +55,51 @@ impl<'a> Blocks<'a> {
             is_known_source: state
                 .registered
                 .has(projections::canonical(address), self.now),
-            opened: self.host.opened(),
+            opened: self.host.active_panic_open(),
             ..api::ports::local_facts(self.views, self.host.identity.host, &matching_feeds)
         };
         protection.drops(source, system, &local_facts)
     }
 
     /// The blocked addresses among those of a system's phones.
-    fn blocked(self, system: &[IpAddr], sources: impl Iterator<Item = SocketAddr>) -> usize {
+    fn count_blocked_addresses(self, system: &[IpAddr], sources: impl Iterator<Item = SocketAddr>) -> usize {
         let protection = self.protection(system);
         BTreeSet::from_iter(
             sources
-                .filter(|source| self.drops(&protection, system, *source))
+                .filter(|source| self.is_dropped(&protection, system, *source))
                 .map(|source| source.ip()),
         )
         .len()
     }
 
     /// Summarises a system's service, both in the API's form and as facts for the alerts.
-    pub(super) fn service(
+    pub(super) fn summarise_service(
         self,
         target: &AlertTarget,
         system: &[IpAddr],
         state: ServiceState,
         summary: Summary,
     ) -> (Service, PhoneFacts) {
-        let blocked = self.blocked(system, summary.sources.iter().copied());
+        let blocked = self.count_blocked_addresses(system, summary.sources.iter().copied());
         // Sources of toll fraud are left out, so that no alert advises to unblock one.
         let is_not_fraud_source =
             |source: &SocketAddr| !is_fraud_source(self.views, source.ip(), system, self.now);
         let blocked_offices = if blocked == 0 {
             0
         } else {
-            self.blocked(system, summary.sources.iter().copied().filter(is_not_fraud_source))
+            self.count_blocked_addresses(system, summary.sources.iter().copied().filter(is_not_fraud_source))
         };
         let blocking_outcome = self.blocking_outcome(target, system, blocked_offices, &summary);
         let mut facts = PhoneFacts {
             outcomes: summary.outcomes,
-            passage: blocking_outcome,
-            back: Outcome::Unknown,
+            packets_pass: blocking_outcome,
+            phones_back: Outcome::Unknown,
         };
-        facts.excuse_blocked_offices(target, &self.views.mail.alerts, self.now);
+        facts.ignore_offices_gone_after_block(target, &self.views.mail.alerts, self.now);
         let failing_sides = if state == ServiceState::Silent {
             Vec::new()
         } else {
-            facts.sides()
+            facts.sides_at_fault()
         };
         let service = Service {
             state: if failing_sides.is_empty() {
@@ -118,7 +118,7 @@ impl<'a> Blocks<'a> {
                 .ok()
                 .filter(|count| *count > 0 || summary.phones.is_some()),
             failed_percent: summary.failed_percent,
-            trunks: summary.trunks.iter().map(trunk).collect(),
+            trunks: summary.trunks.iter().map(trunk_view).collect(),
             longest_registration_seconds: summary.longest_registration,
             phones_back: summary.back.as_ref().map(dto::PhonesBack::from),
             ..Service::default()
@@ -153,7 +153,7 @@ impl<'a> Blocks<'a> {
             })
         });
         let offices = Vec::from_iter(pairs.map(|pair| SocketAddr::new(pair.source, 0)));
-        if blocked + self.blocked(system, offices.iter().copied()) > 0 {
+        if blocked + self.count_blocked_addresses(system, offices.iter().copied()) > 0 {
             Outcome::Fails(())
         } else if summary.phones.is_some() || !summary.sources.is_empty() || !offices.is_empty() {
             Outcome::Works
@@ -163,7 +163,7 @@ impl<'a> Blocks<'a> {
     }
 }
 
-fn trunk(trunk: &sensors::service::Trunk) -> Trunk {
+fn trunk_view(trunk: &sensors::service::Trunk) -> Trunk {
     let (state, status) = match trunk.state {
         TrunkState::Registered => (dto::TrunkState::Registered, None),
         TrunkState::Refused(status) => (dto::TrunkState::Refused, Some(status)),
@@ -268,7 +268,7 @@ pub(super) fn list(
                 user_agent: phone.user_agent.visible(),
                 until: phone.until.into(),
                 registered: now < phone.until,
-                blocked: blocks.drops(&protection, &addresses, phone.address),
+                blocked: blocks.is_dropped(&protection, &addresses, phone.address),
                 unreachable: phone.is_unreachable,
                 server: server
                     .as_ref()
@@ -289,7 +289,7 @@ pub(super) fn list(
         .take(query.take.min(MAX_PHONES_IN_AN_ANSWER))
         .collect();
     let mut failing = if query.skip == 0 {
-        failing(host, sensors, query)
+        failing_accounts(host, sensors, query)
     } else {
         Vec::new()
     };
@@ -307,7 +307,7 @@ pub(super) fn list(
         let (Ok(system), Ok(source)) = (account.system.parse(), account.address.parse()) else {
             continue;
         };
-        account.blocked = blocks.drops(
+        account.blocked = blocks.is_dropped(
             &blocks.protection(&[system]),
             &[system],
             SocketAddr::new(source, account.port),
@@ -321,7 +321,7 @@ pub(super) fn list(
     }
 }
 
-fn failing(host: &HostHandle, sensors: &SensorState, query: &PhoneQuery) -> Vec<FailingAccount> {
+fn failing_accounts(host: &HostHandle, sensors: &SensorState, query: &PhoneQuery) -> Vec<FailingAccount> {
     let now = host.clocks.system();
     let of_servers = query.servers.iter().flat_map(|id| {
         let server = host

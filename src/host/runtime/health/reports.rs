@@ -73,7 +73,7 @@ impl HealthReports {
         }
     }
 
-    pub(super) fn use_stores(&self, stores: Arc<Stores>) {
+    pub(super) fn set_stores(&self, stores: Arc<Stores>) {
         self.stores.get_or_init(|| stores);
     }
 
@@ -84,7 +84,7 @@ impl HealthReports {
         lock(&self.phone_states)
     }
 
-    pub(super) fn use_sensors(&self, sensors: Arc<SensorState>) {
+    pub(super) fn set_sensors(&self, sensors: Arc<SensorState>) {
         self.sensors.get_or_init(|| sensors);
     }
 
@@ -144,18 +144,18 @@ impl HealthReports {
     }
 
     /// Fetches another host's data for as many of these servers as fit into an answer.
-    pub(super) async fn handover(
+    pub(super) async fn fetch_handover(
         &self,
         host: HostId,
         phones: Vec<ServerId>,
         files: Vec<FilesRequest>,
     ) -> (Vec<Exported>, Option<Vec<FilesResponse>>) {
-        self.ask(host, PeerRequest::Handover(phones, files), PHONES_TIMEOUT)
+        self.request_from_host(host, PeerRequest::Handover(phones, files), PHONES_TIMEOUT)
             .await
             .unwrap_or_default()
     }
 
-    async fn ask<T: DeserializeOwned>(
+    async fn request_from_host<T: DeserializeOwned>(
         &self,
         host: HostId,
         request: PeerRequest,
@@ -184,7 +184,7 @@ impl Health for HealthReports {
         async move {
             if host != self.host.identity.host
                 && self.cached_report(host, REPORT_REFRESH_AFTER).is_none()
-                && let Some(health) = self.ask(host, PeerRequest::Report, REPORT_TIMEOUT).await
+                && let Some(health) = self.request_from_host(host, PeerRequest::Report, REPORT_TIMEOUT).await
             {
                 self.cache_report(host, health);
             }
@@ -197,7 +197,7 @@ impl Health for HealthReports {
         async move {
             if host != self.host.identity.host {
                 return self
-                    .ask(host, PeerRequest::Calls(query), CALLS_TIMEOUT)
+                    .request_from_host(host, PeerRequest::Calls(query), CALLS_TIMEOUT)
                     .await;
             }
             let host = Arc::clone(&self.host);
@@ -217,7 +217,7 @@ impl Health for HealthReports {
         async move {
             if host != self.host.identity.host {
                 return self
-                    .ask(host, PeerRequest::Phones(query), PHONES_TIMEOUT)
+                    .request_from_host(host, PeerRequest::Phones(query), PHONES_TIMEOUT)
                     .await;
             }
             let host = Arc::clone(&self.host);

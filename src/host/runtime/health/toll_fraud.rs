@@ -53,11 +53,11 @@ pub(super) fn policy(
                 home: server
                     .profile
                     .home_country()
-                    .or_else(|| compute.home_of(Some(&server.profile.customer))),
+                    .or_else(|| compute.configured_home_country(Some(&server.profile.customer))),
                 prefixes: server.profile.trunk_prefixes().to_vec(),
                 dialling: compute.dialling(id).cloned().unwrap_or_default(),
                 dismissed_at: compute.toll_calls_allowed_at(id),
-                always: compute.always_called(&server.profile),
+                extra_home_countries: compute.always_called(&server.profile),
                 baseline: compute.call_baseline(id).cloned().unwrap_or_default(),
                 ..TollPolicy::default()
             };
@@ -86,7 +86,7 @@ pub(super) fn policy(
         .max(policy.dismissed_at);
     Some(TollPolicy {
         dismissed_at,
-        cluster_home: compute.home_of(None),
+        cluster_home: compute.configured_home_country(None),
         ..policy
     })
 }
@@ -100,7 +100,7 @@ pub(super) struct TollWork {
 }
 
 impl TollWork {
-    pub(super) fn act(
+    pub(super) fn carry_out(
         &mut self,
         host: &Arc<HostHandle>,
         engines: &Client,
@@ -136,7 +136,7 @@ impl TollWork {
                 baseline: Box::new(baseline),
             }));
             if let Some(dialling) = dialling
-                && views.compute.keeps_toll_stops()
+                && views.compute.supports_toll_stops()
             {
                 reports.push(Report::Dialling {
                     server: id,
@@ -146,7 +146,7 @@ impl TollWork {
             let has_restriction = |server| {
                 views
                     .compute
-                    .restriction(server, views.settings.current())
+                    .spec_after_toll_fraud(server, views.settings.current())
                     .is_some()
             };
             if is_fraud && views.compute.server(id).is_some_and(has_restriction) {
@@ -157,7 +157,7 @@ impl TollWork {
                 stop: Box::new(stop),
             }));
             if orders != TollOrders::default() {
-                self.orders.entry(id).or_default().0.add(orders);
+                self.orders.entry(id).or_default().0.merge(orders);
             }
         }
         self.orders.retain(|id, (orders, request)| {

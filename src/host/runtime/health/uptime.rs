@@ -28,7 +28,7 @@ pub(super) struct Uptime {
     /// Since when the server has served without a break.
     since: Option<Timestamp>,
     /// The beginning of an outage that the log may lack.
-    down: Option<(Timestamp, OutageCause)>,
+    outage_start: Option<(Timestamp, OutageCause)>,
     /// When the server was last seen to be down.
     last_down: Timestamp,
 }
@@ -41,21 +41,21 @@ impl Uptime {
 
     /// Whether the server has served in this run, or is known to be down.
     pub(super) const fn has_served(&self) -> bool {
-        self.since.is_some() || self.down.is_some()
+        self.since.is_some() || self.outage_start.is_some()
     }
 
     pub(super) fn record_sample(&mut self, sample: ServiceSample, now: Timestamp) {
         match sample {
             ServiceSample::Serves(at) => {
                 let since = *self.since.get_or_insert(at.max(self.last_down));
-                self.down.take_if(|(from, cause)| {
+                self.outage_start.take_if(|(from, cause)| {
                     *cause == OutageCause::Network && since.since(*from) < SHORTEST_ABSENCE
                 });
             }
             ServiceSample::Down(from, cause) => {
                 self.since = None;
                 self.last_down = now;
-                self.down.get_or_insert((from, cause));
+                self.outage_start.get_or_insert((from, cause));
             }
             ServiceSample::Unclear => {}
         }
@@ -63,19 +63,19 @@ impl Uptime {
 
     /// Returns the report that the log still lacks. `is_open` says whether the log has an open
     /// outage, and `last_end` is the end of the previous outage.
-    pub(super) fn report(
+    pub(super) fn unrecorded_report(
         &mut self,
         is_open: bool,
         last_end: Timestamp,
         run_began: Timestamp,
     ) -> Option<ServiceReport> {
         let since = self.since?;
-        self.down
+        self.outage_start
             .take_if(|(from, _)| *from <= last_end || since <= *from);
-        (is_open || self.down.is_some()).then_some(ServiceReport {
+        (is_open || self.outage_start.is_some()).then_some(ServiceReport {
             since,
             run_began,
-            down: self.down,
+            down: self.outage_start,
             calls_cut: None,
         })
     }
@@ -93,17 +93,17 @@ mod tests {
     fn a_silence_is_reported_until_the_log_has_it() {
         let mut uptime = Uptime::default();
         uptime.record_sample(ServiceSample::Serves(at(10)), at(11));
-        assert_eq!(uptime.report(false, at(0), at(1)), None);
+        assert_eq!(uptime.unrecorded_report(false, at(0), at(1)), None);
         uptime.record_sample(ServiceSample::Down(at(20), OutageCause::Silent), at(31));
-        assert_eq!(uptime.report(true, at(0), at(1)), None);
+        assert_eq!(uptime.unrecorded_report(true, at(0), at(1)), None);
         uptime.record_sample(ServiceSample::Serves(at(40)), at(41));
         uptime.record_sample(ServiceSample::Serves(at(44)), at(45));
-        let report = uptime.report(false, at(0), at(1)).unwrap();
+        let report = uptime.unrecorded_report(false, at(0), at(1)).unwrap();
         assert_eq!(
             (report.since, report.down),
             (at(40), Some((at(20), OutageCause::Silent)))
         );
-        assert_eq!(uptime.report(false, at(40), at(1)), None);
+        assert_eq!(uptime.unrecorded_report(false, at(40), at(1)), None);
     }
 
     #[test]
@@ -111,6 +111,6 @@ mod tests {
         let mut uptime = Uptime::default();
         uptime.record_sample(ServiceSample::Down(at(20), OutageCause::Network), at(20));
         uptime.record_sample(ServiceSample::Serves(at(21)), at(22));
-        assert_eq!(uptime.report(false, at(0), at(1)), None);
+        assert_eq!(uptime.unrecorded_report(false, at(0), at(1)), None);
     }
 }

@@ -9,14 +9,14 @@ use engine_protocol::{HealthCheckResult, ServerLiveness};
 use sensors::service::{Summary, TrunkState};
 
 /// How long after its last answer, or the last health check, a server is checked again.
-const ASK_INTERVAL: Duration = Duration::from_millis(3_900);
+const CHECK_INTERVAL: Duration = Duration::from_millis(3_900);
 /// The interval of checks while the first answer of a run is awaited.
-const ASK_INTERVAL_WHILE_STARTING: Duration = Duration::from_millis(900);
+const CHECK_INTERVAL_WHILE_STARTING: Duration = Duration::from_millis(900);
 /// The interval for a server that is not required to answer, and has ignored a check.
-const ASK_INTERVAL_WHILE_IGNORED: Duration = Duration::from_secs(60);
+const CHECK_INTERVAL_WHILE_IGNORED: Duration = Duration::from_secs(60);
 /// The interval for a server whose traffic already shows that it works. It is still checked,
 /// because the answer names its PBX.
-const ASK_INTERVAL_WHILE_BUSY: Duration = Duration::from_secs(300);
+const CHECK_INTERVAL_WHILE_BUSY: Duration = Duration::from_secs(300);
 /// A server is silent once its unanswered checks span this time. A program that is restarted inside
 /// the server is mostly back sooner.
 const SILENT_AFTER: Duration = Duration::from_secs(10);
@@ -70,9 +70,9 @@ pub(super) struct Watch {
     answered_at: Option<Duration>,
     asked_at: Option<Duration>,
     /// The times of the first and the last unanswered check since the last answer.
-    misses: Option<(Duration, Duration)>,
+    unanswered_checks: Option<(Duration, Duration)>,
     /// Whether the last check could not be sent.
-    is_unreachable: bool,
+    was_check_unsendable: bool,
     /// Whether the server has answered a check from outside in this run.
     has_answered_unknown_sources: bool,
     /// Since when the server has answered checks only from nearby (its own network).
@@ -86,7 +86,7 @@ pub(super) struct Watch {
 impl Watch {
     /// Records the length of the server's current run. Returns whether the run seen at the last
     /// poll has ended.
-    pub(super) fn follow_run(&mut self, length: Option<Duration>, now: Duration) -> bool {
+    pub(super) fn record_run_length(&mut self, length: Option<Duration>, now: Duration) -> bool {
         let has_ended = self.run.is_some_and(|(last_length, at)| {
             length.is_none_or(|length| {
                 length < last_length
@@ -116,26 +116,26 @@ impl Watch {
         }
     }
 
-    pub(super) const fn note_phones(&mut self, phones: Phones) {
+    pub(super) const fn set_phones(&mut self, phones: Phones) {
         self.phones = phones;
     }
 
     fn record_answer(&mut self, at: Duration) {
         self.answered_at = self.answered_at.max(Some(at));
-        self.misses = self.misses.filter(|(first, _)| at < *first);
+        self.unanswered_checks = self.unanswered_checks.filter(|(first, _)| at < *first);
     }
 
     /// Records that a check is sent now, if one is due. Traffic replaces the checks of a server
     /// that is required to answer. Any other server is checked until it has also answered a check.
     pub(super) fn start_check_if_due(&mut self, is_required: bool, now: Duration) -> bool {
         let (last, interval) = match (is_required, self.answered_at) {
-            (false, _) => (self.asked_at, ASK_INTERVAL_WHILE_IGNORED),
-            (true, None) if !self.is_unreachable => (self.asked_at, ASK_INTERVAL_WHILE_STARTING),
-            (true, answered_at) => (self.asked_at.max(answered_at), ASK_INTERVAL),
+            (false, _) => (self.asked_at, CHECK_INTERVAL_WHILE_IGNORED),
+            (true, None) if !self.was_check_unsendable => (self.asked_at, CHECK_INTERVAL_WHILE_STARTING),
+            (true, answered_at) => (self.asked_at.max(answered_at), CHECK_INTERVAL),
         };
         let is_pbx_name_due = self
             .asked_at
-            .is_none_or(|at| at + ASK_INTERVAL_WHILE_BUSY <= now);
+            .is_none_or(|at| at + CHECK_INTERVAL_WHILE_BUSY <= now);
         let is_due = self.run.is_some()
             && (is_pbx_name_due || last.is_none_or(|last| last + interval <= now));
         if is_due {
@@ -149,7 +149,7 @@ impl Watch {
         let Some(asked_at) = self.asked_at else {
             return;
         };
-        self.is_unreachable = reply == HealthCheckResult::Unknown;
+        self.was_check_unsendable = reply == HealthCheckResult::Unknown;
         self.lacks_gateway = reply == HealthCheckResult::WithoutGateway;
         self.has_answered_unknown_sources |= reply == HealthCheckResult::Answered;
         self.nearby_since = reply
@@ -167,12 +167,12 @@ impl Watch {
             | HealthCheckResult::WithoutGateway
                 if self.answered_at.is_none_or(|at| at < asked_at) =>
             {
-                self.misses = Some((self.misses.map_or(asked_at, |(first, _)| first), asked_at));
+                self.unanswered_checks = Some((self.unanswered_checks.map_or(asked_at, |(first, _)| first), asked_at));
             }
             HealthCheckResult::Silent
             | HealthCheckResult::Nearby
             | HealthCheckResult::WithoutGateway => {}
-            HealthCheckResult::Unknown => self.misses = None,
+            HealthCheckResult::Unknown => self.unanswered_checks = None,
         }
     }
 
@@ -208,7 +208,7 @@ impl Watch {
             Some(Reach::NoGateway)
         } else if self.has_answered_unknown_sources
             && self.nearby_since.is_none()
-            && self.is_proven(now)
+            && self.is_known_to_answer(now)
         {
             Some(Reach::Outside)
         } else if self.has_served_lately(now) {
@@ -221,15 +221,15 @@ impl Watch {
     /// Forgets the replies, because the server's health check has changed.
     pub(super) fn reset_checks(&mut self) {
         self.asked_at = None;
-        self.misses = None;
-        self.is_unreachable = false;
+        self.unanswered_checks = None;
+        self.was_check_unsendable = false;
         self.has_answered_unknown_sources = false;
         self.nearby_since = None;
     }
 
     /// Whether the server has answered recently, and has missed no check since.
-    pub(super) fn is_proven(&self, now: Duration) -> bool {
-        self.misses.is_none() && self.has_answered_lately(now)
+    pub(super) fn is_known_to_answer(&self, now: Duration) -> bool {
+        self.unanswered_checks.is_none() && self.has_answered_lately(now)
     }
 
     pub(super) fn has_answered_lately(&self, now: Duration) -> bool {
@@ -237,8 +237,8 @@ impl Watch {
     }
 
     /// When the server last answered, unless it has missed a check since.
-    pub(super) fn proven_at(&self, now: Duration) -> Option<Duration> {
-        if self.is_proven(now) {
+    pub(super) fn last_answer_at(&self, now: Duration) -> Option<Duration> {
+        if self.is_known_to_answer(now) {
             self.answered_at
         } else {
             None
@@ -246,8 +246,8 @@ impl Watch {
     }
 
     /// Whether the last check could not be sent.
-    pub(super) const fn is_beyond_reach(&self) -> bool {
-        self.is_unreachable
+    pub(super) const fn cannot_be_checked(&self) -> bool {
+        self.was_check_unsendable
     }
 
     /// The time of the last poll that saw the server running.
@@ -257,7 +257,7 @@ impl Watch {
 
     /// When the first unanswered check was sent.
     pub(super) fn silent_since(&self) -> Option<Duration> {
-        self.misses.map(|(first, _)| first)
+        self.unanswered_checks.map(|(first, _)| first)
     }
 
     /// Whether a silent server has had enough time to recover by itself. A PBX that answers from
@@ -265,7 +265,7 @@ impl Watch {
     pub(super) fn is_restart_due(&self) -> bool {
         self.nearby_since.is_none()
             && self
-                .misses
+                .unanswered_checks
                 .is_some_and(|(first, last)| first + SILENT_AFTER + RESTART_AFTER <= last)
     }
 
@@ -277,19 +277,19 @@ impl Watch {
         boot_limit: Option<Duration>,
     ) -> ServerCondition {
         let (Some(liveness), Some((length, _))) = (liveness, self.run) else {
-            return if liveness.is_some_and(keeps_ending) {
+            return if liveness.is_some_and(is_in_crash_loop) {
                 ServerCondition::KeepsEnding
             } else {
                 ServerCondition::Starting
             };
         };
         let is_silent = self
-            .misses
+            .unanswered_checks
             .is_some_and(|(first, last)| first + SILENT_AFTER <= last);
         match boot_limit {
-            _ if keeps_ending(liveness) => ServerCondition::KeepsEnding,
+            _ if is_in_crash_loop(liveness) => ServerCondition::KeepsEnding,
             _ if liveness.pause.is_some() => ServerCondition::Paused,
-            Some(limit) if self.answered_at.is_none() && !self.is_unreachable && length < limit => {
+            Some(limit) if self.answered_at.is_none() && !self.was_check_unsendable && length < limit => {
                 ServerCondition::Starting
             }
             Some(_) if is_silent => ServerCondition::Silent,
@@ -298,7 +298,7 @@ impl Watch {
     }
 }
 
-fn keeps_ending(liveness: &ServerLiveness) -> bool {
+fn is_in_crash_loop(liveness: &ServerLiveness) -> bool {
     let (count, window) = REPEATED_ENDINGS;
     let recent = liveness
         .endings
@@ -351,7 +351,7 @@ mod tests {
     ) -> Vec<(u64, ServerCondition)> {
         let mut watch = Watch::default();
         let poll = |at| {
-            watch.follow_run(Some(seconds(at)), seconds(at));
+            watch.record_run_length(Some(seconds(at)), seconds(at));
             if serves {
                 watch.record_served(Duration::ZERO, seconds(at));
             }
@@ -402,8 +402,8 @@ mod tests {
     ) -> (Watch, ServerCondition) {
         let mut watch = Watch::default();
         for at in (0..=600).step_by(2) {
-            watch.follow_run(Some(seconds(at)), seconds(at));
-            watch.note_phones(phones);
+            watch.record_run_length(Some(seconds(at)), seconds(at));
+            watch.set_phones(phones);
             if serves_at == Some(at) {
                 watch.record_served(Duration::ZERO, seconds(at));
             }
@@ -469,7 +469,7 @@ mod tests {
         let is_answering = |replies: &[HealthCheckResult]| {
             let mut watch = Watch::default();
             for (reply, at) in replies.iter().zip((0..).step_by(4)) {
-                watch.follow_run(Some(seconds(at)), seconds(at));
+                watch.record_run_length(Some(seconds(at)), seconds(at));
                 assert!(watch.start_check_if_due(true, seconds(at)));
                 watch.record_reply(*reply);
             }
@@ -486,9 +486,9 @@ mod tests {
     #[test]
     fn a_new_run_owes_its_own_answer() {
         let mut watch = Watch::default();
-        assert!(!watch.follow_run(Some(seconds(500)), seconds(10)));
+        assert!(!watch.record_run_length(Some(seconds(500)), seconds(10)));
         assert!(watch.start_check_if_due(true, seconds(10)));
-        assert!(watch.follow_run(Some(seconds(1)), seconds(12)));
+        assert!(watch.record_run_length(Some(seconds(1)), seconds(12)));
         watch.record_reply(HealthCheckResult::Answered);
         watch.record_served(seconds(2), seconds(12));
         assert_eq!(
@@ -505,7 +505,7 @@ mod tests {
     fn an_answer_on_its_former_host_is_none_of_a_new_run() {
         let mut watch = Watch::default();
         watch.record_served(seconds(3), seconds(10));
-        watch.follow_run(Some(seconds(1)), seconds(12));
+        watch.record_run_length(Some(seconds(1)), seconds(12));
         assert_eq!(
             watch.condition(Some(&liveness(1)), Some(BOOT_LIMIT)),
             ServerCondition::Starting
@@ -523,7 +523,7 @@ mod tests {
                 ran_millis: ran * 1_000,
                 cause: ExitCause::Exit(1),
             };
-            keeps_ending(&ServerLiveness {
+            is_in_crash_loop(&ServerLiveness {
                 endings: endings.iter().map(ending).collect(),
                 ..liveness(run)
             })

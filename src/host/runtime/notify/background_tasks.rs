@@ -43,7 +43,7 @@ impl BackgroundTask for MailTask {
                 let views = host.views();
                 let now = host.clocks.system();
                 [
-                    views.mail.due(&views.accounts, now),
+                    views.mail.due_topics(&views.accounts, now),
                     views.mail.customer_summaries_due(&views.accounts, now),
                     views.stale_devices_due(now),
                 ]

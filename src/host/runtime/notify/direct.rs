@@ -42,7 +42,7 @@ impl BackgroundTask for DirectAlertTask {
             self.alerts.update(&findings, now);
             self.save().await;
         }
-        let [mail, webhook] = Channel::ALL.map(|channel| self.alerts.next(channel, now));
+        let [mail, webhook] = Channel::ALL.map(|channel| self.alerts.next_messages(channel, now));
         let results = join(self.send(&mail), self.send(&webhook)).await;
         if let Err(Undelivered {
             retry_after: Some(pause),
@@ -52,9 +52,9 @@ impl BackgroundTask for DirectAlertTask {
             self.alerts.defer_webhook(pause, host.clocks.now().wall);
         }
         for (messages, result) in [(mail, results.0), (webhook, results.1)] {
-            let failure = result.as_ref().err().map(|undelivered| undelivered.setback);
+            let failure = result.as_ref().err().map(|undelivered| undelivered.failure_scope);
             self.alerts
-                .record(&messages, failure, host.clocks.now().wall);
+                .record_attempt(&messages, failure, host.clocks.now().wall);
             if let Err(Undelivered { reason, .. }) = result {
                 tracing::warn!(reason, "a direct alert was not delivered");
                 self.error = Some(reason);
@@ -114,7 +114,7 @@ impl DirectAlertTask {
 }
 
 fn load(data: &DataDirectory) -> anyhow::Result<DirectOutbox> {
-    let text = data.text(OUTBOX_FILE)?;
+    let text = data.read_text(OUTBOX_FILE)?;
     Ok(if text.is_empty() {
         DirectOutbox::default()
     } else {
@@ -154,7 +154,7 @@ fn findings(views: &ReadModels, cluster: &ClusterView) -> DirectFindings {
     };
     let recipients = addresses.into_iter().map(Some);
     let webhook = (!views.settings.current().webhook.is_empty()).then_some(None);
-    let is_sender = sender == Some(cluster.this) && !cluster.is_removed;
+    let is_sender = sender == Some(cluster.this_host) && !cluster.is_removed;
     DirectFindings {
         found,
         is_sender,

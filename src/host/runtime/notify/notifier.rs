@@ -20,7 +20,7 @@ use projections::alerts::DirectMessage;
 use projections::decide::{Calendar, Day, Message};
 use projections::host_status::FirewallMode;
 use projections::mail_text::{DayOfAttacks, RenderContext, RenderedMail, Writer};
-use projections::url::without_keys_of;
+use projections::url::redact_url_keys;
 use tokio::sync::Semaphore;
 use tokio::task::spawn_blocking;
 
@@ -46,10 +46,10 @@ pub(crate) struct Notifier {
     pub(super) host: Arc<HostHandle>,
     fetcher: Fetcher,
     vault: Vault,
-    console: String,
+    console_url: String,
     /// The HMAC key that signs the bodies of webhook requests.
-    key: Option<SharedKey>,
-    tests: Semaphore,
+    webhook_key: Option<SharedKey>,
+    test_permits: Semaphore,
     /// The access token of the last mail that was accepted.
     token: Mutex<Option<CachedToken>>,
 }
@@ -67,12 +67,12 @@ struct MailDeliveryOptions<'a> {
     to: &'a str,
     id: String,
     at: Timestamp,
-    within: Duration,
+    timeout: Duration,
 }
 
 impl Delivery for Notifier {
     fn own_console(&self) -> String {
-        self.console.clone()
+        self.console_url.clone()
     }
 
     fn letter(&self, message: Message) -> BoxFuture<'_, Result<RenderedMail, String>> {
@@ -95,14 +95,14 @@ impl Delivery for Notifier {
         rendered: RenderedMail,
     ) -> BoxFuture<'_, DeliveryTest> {
         async move {
-            let _permit = self.tests.acquire().await;
+            let _permit = self.test_permits.acquire().await;
             let at = self.host.clocks.system();
             let mut dialogue = Vec::new();
             let options = MailDeliveryOptions {
                 to: &to,
                 id: self.message_id(at, "test"),
                 at,
-                within: TEST_MAIL_TIMEOUT,
+                timeout: TEST_MAIL_TIMEOUT,
             };
             let sent = self
                 .send_over_smtp(&server, options, &rendered, &mut dialogue)
@@ -117,8 +117,8 @@ impl Delivery for Notifier {
 
     fn try_webhook(&self) -> BoxFuture<'_, DeliveryTest> {
         async move {
-            let _permit = self.tests.acquire().await;
-            let test = incidents::test(&self.host.cluster(), self.host.clocks.system());
+            let _permit = self.test_permits.acquire().await;
+            let test = incidents::webhook_test(&self.host.cluster(), self.host.clocks.system());
             DeliveryTest {
                 dialogue: Vec::new(),
                 error: self.post(&test).await.err().map(|failed| failed.reason),
@@ -142,9 +142,9 @@ impl Notifier {
             host,
             fetcher,
             vault,
-            console,
-            key,
-            tests,
+            console_url: console,
+            webhook_key: key,
+            test_permits: tests,
             token: Mutex::default(),
         }
     }
@@ -160,7 +160,7 @@ impl Notifier {
         };
         if let Some(sealed) = encrypted_login_link(&context) {
             context.link = Some(
-                self.open(sealed, MAILED_LINK)
+                self.decrypt_text(sealed, MAILED_LINK)
                     .await
                     .map_err(Undelivered::temporary)?,
             );
@@ -174,7 +174,7 @@ impl Notifier {
                 to,
                 id,
                 at: message.queued_at,
-                within: MAIL_TIMEOUT,
+                timeout: MAIL_TIMEOUT,
             },
             &rendered,
             &mut Vec::new(),
@@ -190,7 +190,7 @@ impl Notifier {
     ) -> Result<(), Undelivered> {
         let Some(to) = &message.to else {
             return self
-                .post(&incidents::Incident::of_direct(
+                .post(&incidents::Incident::from_direct_message(
                     message,
                     &self.host.cluster(),
                 ))
@@ -199,14 +199,14 @@ impl Notifier {
         let server = self.mail_server()?;
         let at = message.at;
         let rendered =
-            Writer::new(&self.host.views(), &self.console).alerts(alerts, message.is_end, at);
+            Writer::new(&self.host.views(), &self.console_url).alerts(alerts, message.is_end, at);
         let rendered = rendered.ok_or_else(|| Undelivered::permanent("the mail has no alert"))?;
         let id = self.message_id(at, &message.alert.id);
         let options = MailDeliveryOptions {
             to,
             id,
             at,
-            within: DIRECT_MAIL_TIMEOUT,
+            timeout: DIRECT_MAIL_TIMEOUT,
         };
         self.send_over_smtp(&server, options, &rendered, &mut Vec::new())
             .await
@@ -236,21 +236,21 @@ impl Notifier {
             ));
         }
         let request =
-            webhook::request(incident, form, self.key.as_ref()).map_err(Undelivered::permanent)?;
+            webhook::build_request(incident, form, self.webhook_key.as_ref()).map_err(Undelivered::permanent)?;
         let url = self
             .vault
-            .whole_url(None, &settings.webhook, settings.sealed_webhook)
+            .decrypt_url(None, &settings.webhook, settings.sealed_webhook)
             .await;
         let url = url.map_err(Undelivered::by_server)?;
         let posted = self
             .fetcher()
-            .post(&webhook::url(url.clone(), form), request, WEBHOOK_TIMEOUT)
+            .post(&webhook::url_to_post_to(url.clone(), form), request, WEBHOOK_TIMEOUT)
             .await;
         // Leave the URL out of the error, since the URL of a chat's webhook is a secret.
         posted.map_err(|error| {
-            let failed = webhook::undelivered(&error.reason, attempt, self.host.clocks.system());
+            let failed = webhook::classify_failure(&error.reason, attempt, self.host.clocks.system());
             Undelivered {
-                reason: without_keys_of(&url, &failed.reason),
+                reason: redact_url_keys(&url, &failed.reason),
                 ..failed
             }
         })
@@ -263,7 +263,7 @@ impl Notifier {
             to,
             id,
             at,
-            within: timeout,
+            timeout,
         }: MailDeliveryOptions<'_>,
         rendered: &RenderedMail,
         dialogue: &mut Vec<String>,
@@ -308,7 +308,7 @@ impl Notifier {
         let Some(sealed) = server.password.clone() else {
             return Ok((None, None));
         };
-        let secret = self.open(sealed, MAIL_PASSWORD).await?;
+        let secret = self.decrypt_text(sealed, MAIL_PASSWORD).await?;
         let Some(oauth) = &server.oauth else {
             return Ok((Some(secret), None));
         };
@@ -318,7 +318,7 @@ impl Notifier {
             .await?;
         Ok((
             Some(token.text),
-            Some(now + token.life.saturating_sub(MAIL_TIMEOUT)),
+            Some(now + token.lifetime.saturating_sub(MAIL_TIMEOUT)),
         ))
     }
 
@@ -340,7 +340,7 @@ impl Notifier {
         self.fetcher.with_hosts(self.host.hosts_addresses())
     }
 
-    async fn open(&self, sealed: Sealed, purpose: &str) -> Result<String, String> {
+    async fn decrypt_text(&self, sealed: Sealed, purpose: &str) -> Result<String, String> {
         let opened = self.vault.open(sealed, purpose.to_owned()).await;
         let bytes = opened.map_err(|error| format!("the {purpose} cannot be read: {error}"))?;
         Ok(String::from_utf8_lossy(&bytes).into_owned())
@@ -358,7 +358,7 @@ impl Notifier {
             .filter_map(|host| Some(host.status.as_ref()?.firewall.mode))
             .collect();
         let views = self.host.views();
-        let mut writer = Writer::new(&views, &self.console);
+        let mut writer = Writer::new(&views, &self.console_url);
         if !modes.is_empty() && !modes.contains(&FirewallMode::Enforcing) {
             writer = writer.only_watching();
         }
@@ -379,12 +379,10 @@ impl Notifier {
                 });
             };
             let calendar = Calendar::of(&host.views().mail.notifications);
-            let (log, mut filter) = (
-                host.views().attacks.clone(),
-                projections::read::AttackFilter::default(),
-            );
+            let log = host.views().attacks.clone();
+let mut filter = projections::read::AttackFilter::default();
             if let Topic::CustomerSummary { customer, .. } = &topic {
-                filter = filter.on(host.views().owners().systems(|owner| owner == customer));
+                filter = filter.on_systems(host.views().owners().systems(|owner| owner == customer));
             }
             anyhow::Ok(RenderContext {
                 attacks: Some(DayOfAttacks::count_only(log, filter, calendar, Day(day))),

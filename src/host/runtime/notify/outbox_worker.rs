@@ -26,7 +26,7 @@ pub(super) struct OutboxWorker {
     pub(super) notifier: Arc<Notifier>,
     channel: Channel,
     /// The result of a delivery that is not in the log yet. Keeping it prevents a second delivery.
-    unrecorded: Option<MailEvent>,
+    unrecorded_result: Option<MailEvent>,
 }
 
 impl OutboxWorker {
@@ -34,7 +34,7 @@ impl OutboxWorker {
         Self {
             notifier,
             channel,
-            unrecorded: None,
+            unrecorded_result: None,
         }
     }
 
@@ -74,8 +74,8 @@ impl OutboxWorker {
     }
 
     async fn send_all(&mut self) -> Result<(), SubmitError> {
-        self.unrecorded = self
-            .unrecorded
+        self.unrecorded_result = self
+            .unrecorded_result
             .take()
             .or_else(|| self.interrupted_attempt_event());
         self.record_pending_result().await?;
@@ -86,7 +86,7 @@ impl OutboxWorker {
             let Some(attempt) = message.attempt() else {
                 break;
             };
-            self.unrecorded = Some(match self.notifier.deliver(&message).await {
+            self.unrecorded_result = Some(match self.notifier.deliver(&message).await {
                 Ok(()) => MessageSent { attempt }.into(),
                 Err(undelivered) => self.failure_event(attempt, undelivered),
             });
@@ -99,7 +99,7 @@ impl OutboxWorker {
         &self,
         attempt: Attempt,
         Undelivered {
-            setback,
+            failure_scope: setback,
             reason,
             retry_after,
         }: Undelivered,
@@ -147,10 +147,10 @@ impl OutboxWorker {
     }
 
     async fn record_pending_result(&mut self) -> Result<(), SubmitError> {
-        if let Some(result) = self.unrecorded.clone() {
+        if let Some(result) = self.unrecorded_result.clone() {
             self.submit(result).await?;
         }
-        self.unrecorded = None;
+        self.unrecorded_result = None;
         Ok(())
     }
 
@@ -182,7 +182,7 @@ impl OutboxWorker {
         let now = views
             .log_time(host.clocks.now().wall)
             .max(views.last_accepted_at());
-        let message = views.mail.outbox.next(self.channel, is_active, now)?;
+        let message = views.mail.outbox.next_to_send(self.channel, is_active, now)?;
         Some(Attempt {
             message: message.number,
             number: message.attempts.saturating_add(1),

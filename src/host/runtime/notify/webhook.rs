@@ -21,7 +21,7 @@ const GONE_PAUSE: Duration = Duration::from_secs(3_600);
 
 /// The URL to post to. Discord reports a failure to store a message only if the URL asks it to
 /// wait.
-pub(super) fn url(url: String, form: WebhookForm) -> String {
+pub(super) fn url_to_post_to(url: String, form: WebhookForm) -> String {
     if form != WebhookForm::Discord || url.contains("wait=") {
         return url;
     }
@@ -32,7 +32,7 @@ pub(super) fn url(url: String, form: WebhookForm) -> String {
 }
 
 /// Decides what a failed attempt means for this message and for those queued behind it.
-pub(super) fn undelivered(reason: &Reason, attempt: u32, now: Timestamp) -> Undelivered {
+pub(super) fn classify_failure(reason: &Reason, attempt: u32, now: Timestamp) -> Undelivered {
     let (status, retry_after) = if let Reason::Status(status) = reason {
         (*status, None)
     } else if let Reason::Declined {
@@ -73,7 +73,7 @@ pub(super) fn undelivered(reason: &Reason, attempt: u32, now: Timestamp) -> Unde
     }
 }
 
-pub(super) fn request(
+pub(super) fn build_request(
     incident: &Incident,
     form: WebhookForm,
     key: Option<&SharedKey>,
@@ -148,10 +148,10 @@ mod tests {
                 body: Vec::new(),
             };
             let Undelivered {
-                setback,
+                failure_scope: setback,
                 retry_after,
                 ..
-            } = undelivered(&reason, attempt, Timestamp::ZERO);
+            } = classify_failure(&reason, attempt, Timestamp::ZERO);
             (setback.name(), retry_after.map(|pause| pause.as_secs()))
         };
         assert_eq!(classify(429, Some("600"), 1), ("server", Some(600)));

@@ -21,14 +21,14 @@ use node::Trust;
 use rustls_pki_types::CertificateDer;
 use rustls_pki_types::pem::PemObject;
 
-use crate::runtime::identity::{remove, rename};
+use crate::runtime::identity::{remove_if_exists, rename_durably};
 
 /// How many bytes of a prepared key's hash go into its file name.
 const HASH_PREFIX_BYTES: usize = 8;
 
 /// Lists the trusted CAs: first those in the host's own file that are not retired, then those that
 /// the log has added.
-pub(crate) fn merged(file: &[u8], trust: &Trust) -> anyhow::Result<Vec<u8>> {
+pub(crate) fn trusted_cas_pem(file: &[u8], trust: &Trust) -> anyhow::Result<Vec<u8>> {
     let from_file: Result<Vec<CertificateDer<'static>>, _> =
         CertificateDer::pem_slice_iter(file).collect();
     let from_file = from_file.context("read the authorities from PEM")?;
@@ -49,7 +49,7 @@ pub(crate) fn merged(file: &[u8], trust: &Trust) -> anyhow::Result<Vec<u8>> {
 }
 
 /// The key hash of the newest CA in the log, which is the one that signs certificates.
-pub(crate) fn newest(trust: &Trust) -> Option<[u8; 32]> {
+pub(crate) fn newest_ca_hash(trust: &Trust) -> Option<[u8; 32]> {
     trust
         .added
         .last()
@@ -57,7 +57,7 @@ pub(crate) fn newest(trust: &Trust) -> Option<[u8; 32]> {
 }
 
 /// The cross-signed certificate that links this CA to its predecessor; `None` for the first CA.
-pub(crate) fn link(trust: &Trust, signer: [u8; 32]) -> Option<String> {
+pub(crate) fn cross_signed_certificate(trust: &Trust, signer: [u8; 32]) -> Option<String> {
     let certificate = trust.added.iter().find(|der| {
         key_hash(&CertificateDer::from((*der).clone())).is_ok_and(|hash| hash == signer)
     });
@@ -65,7 +65,7 @@ pub(crate) fn link(trust: &Trust, signer: [u8; 32]) -> Option<String> {
 }
 
 /// The key hashes of all authorities in PEM, the oldest first.
-pub(crate) fn hashes(ca_pem: &[u8]) -> anyhow::Result<Vec<[u8; 32]>> {
+pub(crate) fn ca_key_hashes(ca_pem: &[u8]) -> anyhow::Result<Vec<[u8; 32]>> {
     Ok(authority_hashes(ca_pem)?)
 }
 
@@ -83,7 +83,7 @@ impl KeyFile {
     /// which one becomes the CA's key.
     pub(crate) fn prepare(&self, key_pem: &str) -> anyhow::Result<()> {
         let path = self.prepared_path(&provision::key_hash(key_pem)?);
-        remove(&path)?;
+        remove_if_exists(&path)?;
         Ok(provision::write_new(&path, key_pem)?)
     }
 
@@ -91,20 +91,20 @@ impl KeyFile {
     /// one.
     pub(crate) fn install(&self, key_pem: &str) -> anyhow::Result<()> {
         self.prepare(key_pem)?;
-        rename(&self.prepared_path(&provision::key_hash(key_pem)?), &self.0)
+        rename_durably(&self.prepared_path(&provision::key_hash(key_pem)?), &self.0)
     }
 
     /// Makes a prepared key the signing key, if it belongs to the newest CA. Safe to repeat after a
     /// crash, and to call from two tasks at once.
-    pub(crate) fn adopt(&self, trust: &Trust) -> anyhow::Result<()> {
-        let Some(newest) = newest(trust) else {
+    pub(crate) fn activate_prepared_key(&self, trust: &Trust) -> anyhow::Result<()> {
+        let Some(newest) = newest_ca_hash(trust) else {
             return Ok(());
         };
         let prepared = self.prepared_path(&newest);
         if hash_at(&prepared) != Some(newest) {
             return Ok(());
         }
-        match rename(&prepared, &self.0) {
+        match rename_durably(&prepared, &self.0) {
             Err(_) if self.hash() == Some(newest) => Ok(()),
             result => result,
         }
@@ -120,7 +120,7 @@ impl KeyFile {
 
     /// Whether the file has the key of the CA that currently signs.
     pub(crate) fn is_current(&self, trust: &Trust) -> bool {
-        match newest(trust) {
+        match newest_ca_hash(trust) {
             Some(newest) => self.hash() == Some(newest),
             None => self.hash().is_some(),
         }
@@ -157,31 +157,31 @@ mod tests {
 
     #[test]
     fn authorities_follow_each_other_and_what_is_retired_goes() {
-        let (first, first_key) = Authority::first(CLUSTER).unwrap();
+        let (first, first_key) = Authority::create_first_pem(CLUSTER).unwrap();
         let one = Authority::load(CLUSTER, first.clone(), first_key).unwrap();
         let two = one.make_successor(CLUSTER, NOW).unwrap();
         let (second, hash) = pem_and_hash(&two.key_pem, &two.certificate);
         let mut trust = Trust::default();
-        assert_eq!(merged(first.as_bytes(), &trust).unwrap(), first.as_bytes());
+        assert_eq!(trusted_cas_pem(first.as_bytes(), &trust).unwrap(), first.as_bytes());
         trust.added.push(two.certificate);
-        let merged_pem = merged(first.as_bytes(), &trust).unwrap();
+        let merged_pem = trusted_cas_pem(first.as_bytes(), &trust).unwrap();
         assert_eq!(
             String::from_utf8(merged_pem.clone()).unwrap(),
             format!("{first}{second}")
         );
         assert_eq!(
-            merged(&merged_pem, &trust).unwrap(),
+            trusted_cas_pem(&merged_pem, &trust).unwrap(),
             merged_pem,
             "once each"
         );
         assert_eq!(
-            (newest(&trust), link(&trust, hash)),
+            (newest_ca_hash(&trust), cross_signed_certificate(&trust, hash)),
             (Some(hash), Some(second.clone()))
         );
-        let old = hashes(&merged_pem).unwrap()[0];
-        assert_eq!(link(&trust, old), None);
+        let old = ca_key_hashes(&merged_pem).unwrap()[0];
+        assert_eq!(cross_signed_certificate(&trust, old), None);
         trust.retired = BTreeSet::from([old]);
-        assert_eq!(merged(&merged_pem, &trust).unwrap(), second.as_bytes());
+        assert_eq!(trusted_cas_pem(&merged_pem, &trust).unwrap(), second.as_bytes());
     }
 
     #[test]
@@ -190,7 +190,7 @@ mod tests {
         let folder = std::env::temp_dir().join(format!("palisade-adopt-{}", std::process::id()));
         std::fs::create_dir_all(&folder).unwrap();
         let file = KeyFile(folder.join("ca.key"));
-        let (first, first_key) = Authority::first(CLUSTER).unwrap();
+        let (first, first_key) = Authority::create_first_pem(CLUSTER).unwrap();
         let two = Authority::load(CLUSTER, first, first_key.clone())
             .unwrap()
             .make_successor(CLUSTER, NOW)
@@ -205,7 +205,7 @@ mod tests {
             let ready = std::sync::Barrier::new(2);
             let adopt = || {
                 ready.wait();
-                file.adopt(&trust)
+                file.activate_prepared_key(&trust)
             };
             let adopted = std::thread::scope(|scope| {
                 [scope.spawn(adopt), scope.spawn(adopt)].map(|thread| thread.join().unwrap())
@@ -224,7 +224,7 @@ mod tests {
             std::env::temp_dir().join(format!("palisade-authority-{}", std::process::id()));
         std::fs::create_dir_all(&folder).unwrap();
         let file = KeyFile(folder.join("ca.key"));
-        let (first, first_key) = Authority::first(CLUSTER).unwrap();
+        let (first, first_key) = Authority::create_first_pem(CLUSTER).unwrap();
         let one = Authority::load(CLUSTER, first, first_key.clone()).unwrap();
         let two = one.make_successor(CLUSTER, NOW).unwrap();
         let unused_authority = one.make_successor(CLUSTER, NOW).unwrap();
@@ -235,14 +235,14 @@ mod tests {
         let before = file.hash();
         file.prepare(&two.key_pem).unwrap();
         file.prepare(&unused_authority.key_pem).unwrap();
-        file.adopt(&Trust::default()).unwrap();
+        file.activate_prepared_key(&Trust::default()).unwrap();
         assert_eq!(file.hash(), before);
         let trust = Trust {
             added: vec![two.certificate],
             retired: BTreeSet::new(),
         };
         assert!(!file.is_current(&trust));
-        file.adopt(&trust).unwrap();
+        file.activate_prepared_key(&trust).unwrap();
         assert!(file.is_current(&trust));
         std::fs::remove_dir_all(&folder).unwrap();
     }

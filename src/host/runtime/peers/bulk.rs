@@ -36,7 +36,7 @@ const NEW_AUTHORITY_REQUEST: &[u8] = b"new-authority:";
 /// A request for a new CA that carries the caller's credential.
 const NEW_AUTHORITY_AS_CALLER_REQUEST: &[u8] = b"new-authority-as:";
 
-pub(crate) struct Source {
+pub(crate) struct BulkService {
     pub(crate) history: History<StdDisk>,
     pub(crate) ca_key: PathBuf,
     pub(crate) host: Arc<HostHandle>,
@@ -50,7 +50,7 @@ pub(crate) struct Source {
     pub(crate) tokio: Handle,
 }
 
-impl BulkSource for Source {
+impl BulkSource for BulkService {
     fn entries(
         &self,
         from: LogIndex,
@@ -70,7 +70,7 @@ impl BulkSource for Source {
         offset: u64,
         max_bytes: usize,
     ) -> Result<FilePart, String> {
-        fetch::file_part(
+        fetch::read_file_part(
             &StdDisk,
             &self.host.data,
             ChapterNumber::new(chapter),
@@ -86,10 +86,10 @@ impl BulkSource for Source {
 
     fn owner(&self, from: HostId, request: Bytes) -> Result<Bytes, String> {
         if let Some(caller_bytes) = request.strip_prefix(NEW_AUTHORITY_REQUEST) {
-            return self.rotate(from, wire::actor(caller_bytes).into());
+            return self.rotate_authority(from, wire::decode_actor(caller_bytes).into());
         }
         if let Some(caller_bytes) = request.strip_prefix(NEW_AUTHORITY_AS_CALLER_REQUEST) {
-            return self.rotate(
+            return self.rotate_authority(
                 from,
                 wire::decode_caller(caller_bytes).map_err(|error| error.to_string())?,
             );
@@ -97,13 +97,13 @@ impl BulkSource for Source {
         if let Some(answer) = self.vault.answer(from, &request) {
             return answer;
         }
-        if let Some(part) = file_sync::answer(&self.shared_files, &request) {
+        if let Some(part) = file_sync::answer_part_request(&self.shared_files, &request) {
             return part;
         }
         if let Some(answer) = self.tokio.block_on(self.selftest.answer(from, &request)) {
             return answer;
         }
-        if let Some(answer) = self.tokio.block_on(self.engines.answer(from, &request)) {
+        if let Some(answer) = self.tokio.block_on(self.engines.answer_peer_request(from, &request)) {
             return answer;
         }
         if let Some(answer) = self.health.answer(from, &request) {
@@ -130,10 +130,10 @@ impl BulkSource for Source {
     }
 }
 
-impl Source {
+impl BulkService {
     /// Creates a new CA at another host's request. Sensor-only hosts are refused here: the leader
     /// submits the command as its own, so the rules cannot see which host asked.
-    fn rotate(&self, from: HostId, caller: Caller) -> Result<Bytes, String> {
+    fn rotate_authority(&self, from: HostId, caller: Caller) -> Result<Bytes, String> {
         if self
             .host
             .views()
@@ -150,7 +150,7 @@ impl Source {
 }
 
 /// Asks the leader for a new CA, when the leader is another host.
-pub(crate) async fn ask_for_authority(
+pub(crate) async fn request_new_authority(
     host: &HostHandle,
     leader: HostId,
     address: SocketAddr,

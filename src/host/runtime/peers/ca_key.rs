@@ -10,7 +10,7 @@ use config::provision;
 use log_format::ids::HostId;
 use node::{ClusterOverview, Trust};
 
-use super::authority::{KeyFile, newest};
+use super::authority::{KeyFile, newest_ca_hash};
 use super::bulk::CA_KEY_REQUEST;
 use crate::runtime::handle::HostHandle;
 use crate::runtime::runner::{BackgroundTask, BackgroundTaskOutcome, Next};
@@ -60,7 +60,7 @@ impl CaKeyTask {
         let mut client = self.host.connect(host, address).await?;
         let key = client.owner(Bytes::from_static(CA_KEY_REQUEST)).await?;
         let key = std::str::from_utf8(&key)?;
-        if let Some(newest) = newest(trust) {
+        if let Some(newest) = newest_ca_hash(trust) {
             anyhow::ensure!(
                 provision::key_hash(key)? == newest,
                 "the host has the key of another authority"

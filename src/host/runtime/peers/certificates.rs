@@ -10,7 +10,7 @@ use anyhow::{Context, bail, ensure};
 use api::CertificateSetter;
 use chrono::NaiveDateTime;
 use consensus::rt::join::{self, Certified, HostKey, JoinHandler};
-use consensus::rt::tls::{PeerTls, authority_of};
+use consensus::rt::tls::{PeerTls, signing_authority_hash};
 use consensus::rt::transport::PeerSender;
 use log_format::time::Timestamp;
 use node::Trust;
@@ -49,7 +49,7 @@ pub(crate) struct CertificateTask {
     /// The CAs that the log has recorded.
     pub(crate) trust: watch::Receiver<Trust>,
     /// When to check again, by the monotonic clock.
-    pub(crate) next: Duration,
+    pub(crate) next_check_at: Duration,
     /// The result of [`Self::address_in_log`] at the last run.
     pub(crate) address: Option<IpAddr>,
 }
@@ -67,12 +67,12 @@ impl BackgroundTask for CertificateTask {
                 .certificate
                 .tls()
                 .is_ok_and(|tls| self.lacks_address(&tls));
-        if now < self.next && !has_other_authorities && !has_moved {
-            return BackgroundTaskOutcome::ok(Next::OnLogOrAfter(self.next - now));
+        if now < self.next_check_at && !has_other_authorities && !has_moved {
+            return BackgroundTaskOutcome::ok(Next::OnLogOrAfter(self.next_check_at - now));
         }
         self.trust.mark_unchanged();
         let polled = match self.update_trust_from_log() {
-            Ok(()) => self.poll().await,
+            Ok(()) => self.renew_if_due().await,
             Err(error) => Err(error),
         };
         let (pause, problem) = match polled {
@@ -85,7 +85,7 @@ impl BackgroundTask for CertificateTask {
                 tracing::warn!(error, "cannot renew the certificate; trying again soon");
                 // Retry soon after a start, since the host that can sign may have started a moment
                 // later.
-                let is_urgent = now < STARTUP_GRACE && self.is_out_of_date();
+                let is_urgent = now < STARTUP_GRACE && self.has_invalid_dates();
                 (
                     if is_urgent {
                         POLL_INTERVAL_URGENT
@@ -96,7 +96,7 @@ impl BackgroundTask for CertificateTask {
                 )
             }
         };
-        self.next = self.host.clocks.now().monotonic + pause;
+        self.next_check_at = self.host.clocks.now().monotonic + pause;
         let next = Next::OnLogOrAfter(pause);
         problem.map_or(BackgroundTaskOutcome::ok(next), |problem| {
             BackgroundTaskOutcome::failed(next, problem)
@@ -110,18 +110,18 @@ impl CertificateTask {
     pub(crate) fn update_trust_from_log(&self) -> anyhow::Result<()> {
         let trust = self.host.state.trust.borrow().clone();
         self.ca_key
-            .adopt(&trust)
+            .activate_prepared_key(&trust)
             .context("use the key of the new authority")?;
         let mut tls = self.host.certificate.tls()?;
-        let trusted = authority::merged(&tls.ca_pem, &trust)?;
+        let trusted = authority::trusted_cas_pem(&tls.ca_pem, &trust)?;
         if trusted != tls.ca_pem {
-            let old_hashes = authority::hashes(&tls.ca_pem)?;
+            let old_hashes = authority::ca_key_hashes(&tls.ca_pem)?;
             tls.ca_pem = trusted;
             self.peers
                 .set_tls(&tls)
                 .context("trust other authorities")?;
             self.host.certificate.replace_authorities(&tls.ca_pem)?;
-            let new_hashes = authority::hashes(&tls.ca_pem)?;
+            let new_hashes = authority::ca_key_hashes(&tls.ca_pem)?;
             tracing::info!(
                 authorities = new_hashes.len(),
                 "the trusted authorities changed"
@@ -137,24 +137,24 @@ impl CertificateTask {
     fn publish_certificates(&self, tls: &PeerTls) -> anyhow::Result<()> {
         let at = valid_from(&tls.cert_pem).context("read the certificate's age")?;
         let at = UnixTime::since_unix_epoch(Duration::from_nanos(at.nanos()));
-        let signer = authority_of(&tls.cert_pem, &tls.ca_pem, at)?;
+        let signer = signing_authority_hash(&tls.cert_pem, &tls.ca_pem, at)?;
         let certificates = Certificates {
             signer,
-            trusted: authority::hashes(&tls.ca_pem)?,
-            ends: last_end(&tls.ca_pem),
+            trusted: authority::ca_key_hashes(&tls.ca_pem)?,
+            ends: latest_expiry(&tls.ca_pem),
         };
         self.host.state.certificates.send_replace(certificates);
         Ok(())
     }
 
-    async fn poll(&self) -> anyhow::Result<Duration> {
+    async fn renew_if_due(&self) -> anyhow::Result<Duration> {
         let tls = self.host.certificate.tls()?;
         let issued_at = valid_from(&tls.cert_pem).context("read the certificate's age")?;
         // A certificate that is not valid yet was signed while the clock was ahead.
         let now = self.host.clocks.system();
         let is_due =
             now.since(issued_at) >= RENEW_AFTER || now < issued_at || self.lacks_address(&tls);
-        let newest = authority::newest(&self.host.state.trust.borrow());
+        let newest = authority::newest_ca_hash(&self.host.state.trust.borrow());
         let has_old_signer =
             newest.is_some() && self.host.state.certificates.borrow().signer != newest;
         if !is_due && has_old_signer && !self.leader_signs_with(newest) {
@@ -168,13 +168,13 @@ impl CertificateTask {
             host: Arc::clone(&self.host),
             ca_key: self.ca_key.clone(),
         };
-        let was_out_of_date = self.is_out_of_date();
+        let was_out_of_date = self.has_invalid_dates();
         let (cert_pem, ca_pem) = match was_out_of_date && temporary_signer.may_sign() {
             true => temporary_signer.sign(self.host.identity.host, &key.public_key())?,
-            false => self.next_certificate(&tls, &key).await?,
+            false => self.request_certificate(&tls, &key).await?,
         };
         // The leader may have applied more of the log than this host.
-        let ca_pem = authority::merged(
+        let ca_pem = authority::trusted_cas_pem(
             &[tls.ca_pem, ca_pem].concat(),
             &self.host.state.trust.borrow(),
         )?;
@@ -185,7 +185,7 @@ impl CertificateTask {
         };
         // Check that peers would accept the new certificate. If not, keep the old one, which is
         // valid for weeks.
-        let signer = authority_of(&new_tls.cert_pem, &new_tls.ca_pem, UnixTime::now())?;
+        let signer = signing_authority_hash(&new_tls.cert_pem, &new_tls.ca_pem, UnixTime::now())?;
         ensure!(
             signer.is_some(),
             "the new certificate is not good now: compare this host's clock with the leader's"
@@ -235,13 +235,13 @@ impl CertificateTask {
     }
 
     /// Whether a trusted CA signed this host's certificate, and only its dates are wrong.
-    fn is_out_of_date(&self) -> bool {
+    fn has_invalid_dates(&self) -> bool {
         let Ok(tls) = self.host.certificate.tls() else {
             return false;
         };
         self.host.state.certificates.borrow().signer.is_some()
             && matches!(
-                authority_of(&tls.cert_pem, &tls.ca_pem, UnixTime::now()),
+                signing_authority_hash(&tls.cert_pem, &tls.ca_pem, UnixTime::now()),
                 Ok(None)
             )
     }
@@ -265,7 +265,7 @@ impl CertificateTask {
 
     /// Requests a new certificate from the leader, which may be this host, or from any host if the
     /// leader is unknown.
-    async fn next_certificate(
+    async fn request_certificate(
         &self,
         tls: &PeerTls,
         key: &HostKey,
@@ -273,7 +273,7 @@ impl CertificateTask {
         let this_host = self.host.identity.host;
         let leader = self.host.leader();
         if leader == Some(this_host) {
-            return issued(self.enrolment.renew(this_host, key.public_key()).await)?
+            return issued_pems(self.enrolment.renew(this_host, key.public_key()).await)?
                 .context("nobody leads now");
         }
         let members = self.host.peers();
@@ -284,14 +284,14 @@ impl CertificateTask {
         let mut refusal = None;
         let mut last_error = None;
         for (member, address) in candidates.take(MAX_HOSTS_ASKED) {
-            let address = self.host.paths.route(*member, *address);
+            let address = self.host.paths.address_for(*member, *address);
             match join::renew(tls, self.host.identity.cluster, this_host, address, key).await {
                 Ok(Certified::Elsewhere { .. }) => {}
                 // Without a leader, the next host may have the key for a temporary certificate.
                 Ok(Certified::Refused { reason }) if leader.is_none() => {
                     refusal = refusal.or(Some(reason))
                 }
-                Ok(answer) => return issued(answer)?.context("nobody leads now"),
+                Ok(answer) => return issued_pems(answer)?.context("nobody leads now"),
                 Err(error) => last_error = Some(error),
             }
         }
@@ -303,7 +303,7 @@ impl CertificateTask {
     }
 }
 
-fn issued(answer: Certified) -> anyhow::Result<Option<(Vec<u8>, Vec<u8>)>> {
+fn issued_pems(answer: Certified) -> anyhow::Result<Option<(Vec<u8>, Vec<u8>)>> {
     match answer {
         Certified::Issued {
             certificate_pem,
@@ -331,7 +331,7 @@ fn valid_from(pem: &[u8]) -> Option<Timestamp> {
 }
 
 /// The latest expiry among these certificates.
-fn last_end(pem: &[u8]) -> Option<Timestamp> {
+fn latest_expiry(pem: &[u8]) -> Option<Timestamp> {
     CertificateDer::pem_slice_iter(pem)
         .filter_map(|certificate| Some(validity(&certificate.ok()?)?.1))
         .max()
@@ -340,22 +340,22 @@ fn last_end(pem: &[u8]) -> Option<Timestamp> {
 /// The beginning and the end of a certificate's validity. A minimal DER reader is enough, since the
 /// certificate is this cluster's own.
 fn validity(certificate: &[u8]) -> Option<(Timestamp, Timestamp)> {
-    let (_, certificate, _) = element(certificate)?;
-    let (_, mut signed, _) = element(certificate)?;
+    let (_, certificate, _) = split_der_element(certificate)?;
+    let (_, mut signed, _) = split_der_element(certificate)?;
     // Skips the optional version, the serial number, the algorithm and the issuer.
     // 0xa0 is the DER tag of the version.
     if signed.first() == Some(&0xa0) {
-        signed = element(signed)?.2;
+        signed = split_der_element(signed)?.2;
     }
     for _ in 0..3 {
-        signed = element(signed)?.2;
+        signed = split_der_element(signed)?.2;
     }
-    let (_, validity, _) = element(signed)?;
-    Some((time_in(validity)?, time_in(element(validity)?.2)?))
+    let (_, validity, _) = split_der_element(signed)?;
+    Some((parse_der_time(validity)?, parse_der_time(split_der_element(validity)?.2)?))
 }
 
-fn time_in(der: &[u8]) -> Option<Timestamp> {
-    let (kind, time, _) = element(der)?;
+fn parse_der_time(der: &[u8]) -> Option<Timestamp> {
+    let (kind, time, _) = split_der_element(der)?;
     let text = std::str::from_utf8(time).ok()?;
     let text = match kind {
         // UTCTime: years until 2049 in two digits.
@@ -369,7 +369,7 @@ fn time_in(der: &[u8]) -> Option<Timestamp> {
 }
 
 /// Splits off the first DER element: its tag, its contents, and the remaining bytes.
-fn element(der: &[u8]) -> Option<(u8, &[u8], &[u8])> {
+fn split_der_element(der: &[u8]) -> Option<(u8, &[u8], &[u8])> {
     let (tag, rest) = der.split_first()?;
     let (length_byte, rest) = rest.split_first()?;
     let (length, rest) = match length_byte {
@@ -410,14 +410,14 @@ mod tests {
             );
         }
         assert_eq!(valid_from(b"nothing"), None);
-        assert_eq!(element(&[0x30, 0x82, 0xff]), None);
+        assert_eq!(split_der_element(&[0x30, 0x82, 0xff]), None);
     }
 
     #[test]
     fn a_certificate_is_valid_by_either_clock_of_its_signer() {
         const CLUSTER: ClusterId = ClusterId::new([7; 16]);
         const DAY: Duration = Duration::from_secs(86_400);
-        let (ca, ca_key) = Authority::first(CLUSTER).unwrap();
+        let (ca, ca_key) = Authority::create_first_pem(CLUSTER).unwrap();
         let authority = Authority::load(CLUSTER, ca.clone(), ca_key).unwrap();
         let earliest = Timestamp::from_seconds(1_770_000_000);
         let latest = earliest.after(200 * DAY);
@@ -433,7 +433,7 @@ mod tests {
             .unwrap();
         let is_good = |at: Timestamp| {
             let at = UnixTime::since_unix_epoch(Duration::from_nanos(at.nanos()));
-            authority_of(certificate.as_bytes(), ca.as_bytes(), at)
+            signing_authority_hash(certificate.as_bytes(), ca.as_bytes(), at)
                 .unwrap()
                 .is_some()
         };

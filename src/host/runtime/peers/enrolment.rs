@@ -69,7 +69,7 @@ impl JoinHandler for EnrolmentService {
     }
 
     fn was_removed(&self, host: HostId) -> bool {
-        self.row(|row| row.host == host && row.state == HostState::Removed)
+        self.find_host_row(|row| row.host == host && row.state == HostState::Removed)
             .is_some()
     }
 
@@ -104,7 +104,7 @@ impl EnrolmentService {
             .ok_or_else(|| {
                 refused("token: it is unknown, or its secret is another; issue a new one")
             })?;
-        self.note_source(&request);
+        self.record_source_address(&request);
         let details = JoinDetails::decode(&request.details);
         let details = details
             .filter(|details| is_name(&details.name))
@@ -123,7 +123,7 @@ impl EnrolmentService {
         }
         // Load the CA before anything is written to the log, since an admitted host without a
         // certificate would be useless.
-        let authority = self.authority().await?;
+        let authority = self.load_authority().await?;
         let token = JoinTokenId::new(request.token);
         self.check_address(&details, token)?;
         let claimed = details
@@ -132,7 +132,7 @@ impl EnrolmentService {
             .copied()
             .chain([details.address.ip()]);
         let (addresses, unproven) =
-            claimed.partition(|address| self.is_proven(&request, &details, *address));
+            claimed.partition(|address| self.has_connected_from(&request, &details, *address));
         let name = Text::new(details.name.as_bytes());
         let peer = details.address;
         let join = CommandBody::JoinHost {
@@ -144,13 +144,13 @@ impl EnrolmentService {
         };
         self.submit(command_id(&request), Caller::SYSTEM, join)
             .await?;
-        let row = self.row(|row| row.token == Some(token));
+        let row = self.find_host_row(|row| row.token == Some(token));
         let row = row.ok_or_else(|| refused("the host was admitted and removed again"))?;
         tracing::info!(host = %row.host, name = details.name, "a host joins");
-        self.issue(&authority, &row, &request.public_key, unproven)
+        self.issue_certificate(&authority, &row, &request.public_key, unproven)
     }
 
-    fn note_source(&self, request: &JoinRequest) {
+    fn record_source_address(&self, request: &JoinRequest) {
         let mut sources = self.sources.lock().unwrap_or_else(PoisonError::into_inner);
         if sources.len() >= MAX_SOURCES {
             sources.pop_front();
@@ -161,11 +161,9 @@ impl EnrolmentService {
     /// Whether the joining host has connected from an address. Only such an address is certified
     /// and exempted from blocks. Any process can use any loopback address, so among those only the
     /// host's main address counts.
-    fn is_proven(&self, request: &JoinRequest, details: &JoinDetails, address: IpAddr) -> bool {
-        let (sources, source) = (
-            self.sources.lock().unwrap_or_else(PoisonError::into_inner),
-            address.to_canonical(),
-        );
+    fn has_connected_from(&self, request: &JoinRequest, details: &JoinDetails, address: IpAddr) -> bool {
+        let sources = self.sources.lock().unwrap_or_else(PoisonError::into_inner);
+let source = address.to_canonical();
         sources.contains(&(request.token, source))
             && (!source.is_loopback() || address == details.address.ip())
     }
@@ -174,14 +172,14 @@ impl EnrolmentService {
     /// founder's address is in no entry of the log.
     fn check_address(&self, details: &JoinDetails, token: JoinTokenId) -> Result<(), Declined> {
         let address = details.address;
-        if !provision::is_reachable(address) {
+        if !provision::is_usable_host_address(address) {
             return Err(refused(&format!(
                 "address: {address} cannot be reached; give the host's own and a port"
             )));
         }
         // A joining host that repeats its request is already recorded with this address, which is
         // no conflict.
-        let joiner = self.row(|row| row.token == Some(token)).map(|row| row.host);
+        let joiner = self.find_host_row(|row| row.token == Some(token)).map(|row| row.host);
         let occupant = self
             .members()
             .into_iter()
@@ -202,14 +200,14 @@ impl EnrolmentService {
         public_key: &[u8],
     ) -> Result<Certified, Declined> {
         self.require_leader()?;
-        let authority = self.authority().await?;
+        let authority = self.load_authority().await?;
         let row = self
-            .row(|row| row.host == host)
+            .find_host_row(|row| row.host == host)
             .ok_or_else(|| refused(NOT_RECORDED))?;
         if row.state == HostState::Removed {
             return Err(refused("the host does not belong to the cluster any more"));
         }
-        self.issue(&authority, &row, public_key, Vec::new())
+        self.issue_certificate(&authority, &row, public_key, Vec::new())
     }
 
     /// Creates the next CA, and returns the hash of its key. Only the leader does this.
@@ -236,21 +234,21 @@ impl EnrolmentService {
         let trust = self.host.state.trust.borrow().clone();
         let trusted = self.trusted(&trust)?;
         let trusted =
-            authority::hashes(&trusted).map_err(|error| failed("read its authorities", &*error))?;
+            authority::ca_key_hashes(&trusted).map_err(|error| log_and_refuse("read its authorities", &*error))?;
         if trusted.len() > 1 {
             let advice = "the last rotation is not finished: retire the old authority first (`palisade cluster authority retire`)";
             return Err(refused(advice));
         }
         let next = self
-            .authority()
+            .load_authority()
             .await?
-            .make_successor(self.host.identity.cluster, self.host.clocks.between().0);
-        let next = next.map_err(|error| failed("make an authority", &error))?;
+            .make_successor(self.host.identity.cluster, self.host.clocks.earlier_and_later_now().0);
+        let next = next.map_err(|error| log_and_refuse("make an authority", &error))?;
         let key_hash = provision::key_hash(&next.key_pem)
-            .map_err(|error| failed("make an authority", &error))?;
+            .map_err(|error| log_and_refuse("make an authority", &error))?;
         self.ca_key
             .prepare(&next.key_pem)
-            .map_err(|error| failed("keep the new key", &*error))?;
+            .map_err(|error| log_and_refuse("keep the new key", &*error))?;
         let mut id = [0; 16];
         getrandom::fill(&mut id)
             .map_err(|_| refused("the leader has no random numbers now; try again"))?;
@@ -260,19 +258,19 @@ impl EnrolmentService {
         self.submit(CommandId::new(id), by, add).await?;
         let trust = self.host.state.trust.borrow().clone();
         self.ca_key
-            .adopt(&trust)
-            .map_err(|error| failed("use the new key", &*error))?;
+            .activate_prepared_key(&trust)
+            .map_err(|error| log_and_refuse("use the new key", &*error))?;
         tracing::info!("a new authority signs certificates");
         Ok(key_hash)
     }
 
     /// The CAs that this host trusts, in PEM.
     fn trusted(&self, trust: &Trust) -> Result<Vec<u8>, Declined> {
-        let merged = authority::merged(read(&self.ca)?.as_bytes(), trust);
-        merged.map_err(|error| failed("read its authorities", &*error))
+        let merged = authority::trusted_cas_pem(read_pem_file(&self.ca)?.as_bytes(), trust);
+        merged.map_err(|error| log_and_refuse("read its authorities", &*error))
     }
 
-    fn issue(
+    fn issue_certificate(
         &self,
         authority: &Authority,
         row: &HostRow,
@@ -297,15 +295,15 @@ impl EnrolmentService {
             name,
             addresses,
         };
-        let (earliest, latest) = self.host.clocks.between();
+        let (earliest, latest) = self.host.clocks.earlier_and_later_now();
         let certificate = authority.sign(&subject, public_key, earliest, latest);
         let mut certificate =
-            certificate.map_err(|error| failed("sign the certificate", &error))?;
+            certificate.map_err(|error| log_and_refuse("sign the certificate", &error))?;
         let trust = self.host.state.trust.borrow().clone();
         if let Some(link) = self
             .ca_key
             .hash()
-            .and_then(|signer| authority::link(&trust, signer))
+            .and_then(|signer| authority::cross_signed_certificate(&trust, signer))
         {
             certificate.push_str(&link);
         }
@@ -332,7 +330,7 @@ impl EnrolmentService {
         if leader == self.host.identity.host {
             return Ok(());
         }
-        let logged_address = self.row(|row| row.host == leader).and_then(|row| row.peer);
+        let logged_address = self.find_host_row(|row| row.host == leader).and_then(|row| row.peer);
         Err(self.host.addresses.of(leader, logged_address).map_or_else(
             || refused("this host does not lead, and does not know where the leader is"),
             |address| Certified::Elsewhere { address },
@@ -352,7 +350,7 @@ impl EnrolmentService {
         }
     }
 
-    async fn authority(&self) -> Result<Authority, Declined> {
+    async fn load_authority(&self) -> Result<Authority, Declined> {
         if self.host.views().hosts.is_witness(self.host.identity.host) {
             return Err(self.refer_to_next_leader().await);
         }
@@ -364,10 +362,10 @@ impl EnrolmentService {
         }
         let load = Authority::load(
             self.host.identity.cluster,
-            read(&self.ca)?,
-            read(&self.ca_key.0)?,
+            read_pem_file(&self.ca)?,
+            read_pem_file(&self.ca_key.0)?,
         );
-        load.map_err(|error| failed("use the authority's key", &error))
+        load.map_err(|error| log_and_refuse("use the authority's key", &error))
     }
 
     /// Waits for the next leader and redirects to it. A witness has no CA key, and hands over the
@@ -392,7 +390,7 @@ impl EnrolmentService {
             .map(|join_token| join_token.verifier)
     }
 
-    fn row(&self, matches: impl Fn(&HostRow) -> bool) -> Option<HostRow> {
+    fn find_host_row(&self, matches: impl Fn(&HostRow) -> bool) -> Option<HostRow> {
         let views = self.host.views();
         views.hosts.rows().find(|row| matches(row)).cloned()
     }
@@ -436,7 +434,7 @@ fn command_id(request: &JoinRequest) -> CommandId {
     CommandId::new(id)
 }
 
-fn read(path: &Path) -> Result<String, Declined> {
+fn read_pem_file(path: &Path) -> Result<String, Declined> {
     config::text_file::read_pem(path).map_err(|error| {
         tracing::error!(path = %path.display(), %error, "read what certificates are made with");
         refused(&format!("the leader cannot read its {}", path.display()))
@@ -449,7 +447,7 @@ fn refused(reason: &str) -> Certified {
     }
 }
 
-fn failed(operation: &str, error: &(dyn std::error::Error + 'static)) -> Certified {
+fn log_and_refuse(operation: &str, error: &(dyn std::error::Error + 'static)) -> Certified {
     tracing::error!(error, doing = operation, "a certificate was asked for");
     refused(&format!("the leader could not {operation}"))
 }

@@ -25,9 +25,9 @@ pub(crate) struct FileSyncTask {
     host: Arc<HostHandle>,
     shared_files: Arc<SharedFiles>,
     /// The files named in the log at the last run.
-    known: BTreeMap<FileDigest, u64>,
+    referenced_files: BTreeMap<FileDigest, u64>,
     /// When to fetch missing files again, by the monotonic clock.
-    next: Duration,
+    next_fetch_at: Duration,
 }
 
 impl BackgroundTask for FileSyncTask {
@@ -36,8 +36,8 @@ impl BackgroundTask for FileSyncTask {
     async fn run_once(&mut self) -> BackgroundTaskOutcome {
         let referenced = self.host.views().named_files();
         let now = self.host.clocks.now().monotonic;
-        if referenced == self.known && now < self.next {
-            return BackgroundTaskOutcome::ok(Next::OnLogOrAfter(self.next - now));
+        if referenced == self.referenced_files && now < self.next_fetch_at {
+            return BackgroundTaskOutcome::ok(Next::OnLogOrAfter(self.next_fetch_at - now));
         }
         let mut problem = None;
         for (digest, size) in &referenced {
@@ -56,8 +56,8 @@ impl BackgroundTask for FileSyncTask {
             }
         }
         self.remove_unreferenced(&referenced).await;
-        self.known = referenced;
-        self.next = self.host.clocks.now().monotonic + RETRY_INTERVAL;
+        self.referenced_files = referenced;
+        self.next_fetch_at = self.host.clocks.now().monotonic + RETRY_INTERVAL;
         let next = Next::OnLogOrAfter(RETRY_INTERVAL);
         problem.map_or(BackgroundTaskOutcome::ok(next), |problem| {
             BackgroundTaskOutcome::failed(next, problem)
@@ -70,15 +70,15 @@ impl FileSyncTask {
         Self {
             host,
             shared_files,
-            known: BTreeMap::new(),
-            next: Duration::ZERO,
+            referenced_files: BTreeMap::new(),
+            next_fetch_at: Duration::ZERO,
         }
     }
 
     async fn remove_unreferenced(&self, referenced: &BTreeMap<FileDigest, u64>) {
         let files = Arc::clone(&self.shared_files);
         let referenced = referenced.keys().copied().collect::<BTreeSet<_>>();
-        if let Ok(1..) = tokio::task::spawn_blocking(move || files.keep_only(&referenced)).await {
+        if let Ok(1..) = tokio::task::spawn_blocking(move || files.remove_unreferenced(&referenced)).await {
             tracing::info!("removed unused files");
         }
     }
@@ -115,7 +115,7 @@ impl FileSyncTask {
         let mut client = self.host.connect(host, address).await?;
         let mut bytes = Vec::new();
         while bytes.len() < size {
-            let part = client.owner(request(file.digest, bytes.len())).await?;
+            let part = client.owner(part_request(file.digest, bytes.len())).await?;
             ensure!(
                 !part.is_empty() && part.len() <= size - bytes.len(),
                 "host {host} has another file"
@@ -130,7 +130,7 @@ impl FileSyncTask {
     }
 }
 
-fn request(digest: FileDigest, offset: usize) -> Bytes {
+fn part_request(digest: FileDigest, offset: usize) -> Bytes {
     let offset = u64::try_from(offset).unwrap_or(u64::MAX).to_be_bytes();
     [PART_REQUEST_PREFIX, &digest.get(), &offset]
         .concat()
@@ -138,12 +138,12 @@ fn request(digest: FileDigest, offset: usize) -> Bytes {
 }
 
 /// Answers a request for a part of a file; `None` if it is another request.
-pub(crate) fn answer(files: &SharedFiles, request: &[u8]) -> Option<Result<Bytes, String>> {
+pub(crate) fn answer_part_request(files: &SharedFiles, request: &[u8]) -> Option<Result<Bytes, String>> {
     let (digest, offset) = request
         .strip_prefix(PART_REQUEST_PREFIX)?
         .split_first_chunk::<32>()?;
     let offset = u64::from_be_bytes(offset.try_into().ok()?);
-    let part = files.part(FileDigest::new(*digest), offset, MAX_PART);
+    let part = files.read_part(FileDigest::new(*digest), offset, MAX_PART);
     Some(part.map(Bytes::from).map_err(|error| {
         if matches!(error, SharedFileError::Missing(_)) {
             return "it is not here".to_owned();

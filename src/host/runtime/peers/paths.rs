@@ -26,7 +26,7 @@ pub(crate) struct PathTracker {
     listen: SocketAddr,
     saved: AlternateAddresses,
     /// When to list the addresses again, by the monotonic clock.
-    next: Duration,
+    next_listing_at: Duration,
 }
 
 impl PathTracker {
@@ -35,13 +35,13 @@ impl PathTracker {
         // The peers announce their addresses again, so an unreadable file is no reason to stop.
         let saved = from_text(
             &DataDirectory::open(&host.data)
-                .text(FILE)
+                .read_text(FILE)
                 .unwrap_or_default(),
         );
         for (peer, addresses) in saved.iter() {
-            host.paths.learn(*peer, addresses.clone());
+            host.paths.store_announced_addresses(*peer, addresses.clone());
         }
-        host.paths.set_named(host.addresses.configured.clone());
+        host.paths.set_configured_addresses(host.addresses.configured.clone());
         let allowed = cluster.further_addresses;
         let listen = cluster.listen;
         let tracker = Self {
@@ -49,25 +49,25 @@ impl PathTracker {
             allowed,
             listen,
             saved,
-            next: Duration::ZERO,
+            next_listing_at: Duration::ZERO,
         };
         tracker
             .host
             .paths
-            .offer(tracker.further_addresses().unwrap_or_default());
+            .set_own_fallback_addresses(tracker.further_addresses().unwrap_or_default());
         tracker
     }
 
     pub(crate) fn poll(&mut self) -> anyhow::Result<()> {
         let now = self.host.clocks.now().monotonic;
-        if self.next <= now {
-            self.host.paths.offer(
+        if self.next_listing_at <= now {
+            self.host.paths.set_own_fallback_addresses(
                 self.further_addresses()
                     .context("list this machine's addresses")?,
             );
-            self.next = now + POLL_INTERVAL;
+            self.next_listing_at = now + POLL_INTERVAL;
         }
-        let additional_addresses = self.host.paths.further();
+        let additional_addresses = self.host.paths.fallback_addresses();
         if additional_addresses != self.saved {
             DataDirectory::open(&self.host.data).replace(FILE, &to_text(&additional_addresses))?;
             self.saved = additional_addresses;
@@ -97,7 +97,7 @@ impl PathTracker {
                 .address_of(self.host.identity.host)
                 .map(|address| address.ip()),
         );
-        let chosen = choose(&devices, self.allowed, &excluded).into_iter();
+        let chosen = addresses_to_announce(&devices, self.allowed, &excluded).into_iter();
         Ok(chosen
             .map(|address| SocketAddr::new(address, self.listen.port()))
             .collect())
@@ -106,7 +106,7 @@ impl PathTracker {
 
 /// Selects the addresses to announce. The first address of each device comes first, since the
 /// transport accepts only a few.
-fn choose(devices: &[Device], allowed: FurtherAddresses, excluded: &[IpAddr]) -> Vec<IpAddr> {
+fn addresses_to_announce(devices: &[Device], allowed: FurtherAddresses, excluded: &[IpAddr]) -> Vec<IpAddr> {
     let is_eligible = |address: &&IpAddr| {
         allowed.allows(**address) && is_routable(**address) && !excluded.contains(address)
     };
@@ -145,7 +145,7 @@ fn from_text(text: &str) -> AlternateAddresses {
 mod tests {
     use super::*;
 
-    fn all(text: &str) -> Vec<IpAddr> {
+    fn parse_addresses(text: &str) -> Vec<IpAddr> {
         text.split_whitespace()
             .map(|address| address.parse().unwrap())
             .collect()
@@ -161,18 +161,18 @@ mod tests {
         ]
         .map(|addresses| Device {
             name: String::new(),
-            addresses: all(addresses),
+            addresses: parse_addresses(addresses),
             seen_on: Vec::new(),
         });
-        let chosen = |allowed| choose(&devices, allowed, &all("10.0.0.1 10.9.0.1"));
-        assert_eq!(chosen(FurtherAddresses::Off), all(""));
+        let chosen = |allowed| addresses_to_announce(&devices, allowed, &parse_addresses("10.0.0.1 10.9.0.1"));
+        assert_eq!(chosen(FurtherAddresses::Off), parse_addresses(""));
         assert_eq!(
             chosen(FurtherAddresses::Private),
-            all("10.1.0.1 10.2.0.1 fd00::1")
+            parse_addresses("10.1.0.1 10.2.0.1 fd00::1")
         );
         assert_eq!(
             chosen(FurtherAddresses::All),
-            all("10.1.0.1 10.2.0.1 fd00::1 192.0.2.1")
+            parse_addresses("10.1.0.1 10.2.0.1 fd00::1 192.0.2.1")
         );
     }
 

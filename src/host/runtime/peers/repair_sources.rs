@@ -31,7 +31,7 @@ impl<'a> PeerRepairSources<'a> {
         Self {
             identity,
             files: CertificateFiles::new(&config.cluster),
-            peers: Addresses::new(config).with(&remembered),
+            peers: Addresses::new(config).hosts_to_ask(&remembered),
             first_members: config.cluster.first_members(),
             tokio,
         }
@@ -61,7 +61,7 @@ async fn fetch(
 }
 
 impl RecordSources for PeerRepairSources<'_> {
-    fn ask(&mut self, need: NeededRecords) -> Box<dyn Iterator<Item = Fetched> + '_> {
+    fn fetch_from_each_host(&mut self, need: NeededRecords) -> Box<dyn Iterator<Item = Fetched> + '_> {
         let members = vec![self.first_members.clone()];
         let Some(range) = need.entries else {
             return Box::new(std::iter::empty());

@@ -24,7 +24,7 @@ use tokio::time::timeout;
 
 use super::load;
 use super::machine::Machine;
-use super::store::{HOST, Store};
+use super::store::{HOST_RING_NAME, Store};
 use crate::runtime::handle::HostHandle;
 use crate::runtime::locks::lock;
 
@@ -103,7 +103,7 @@ impl MetricsReports {
         let now = self.host.clocks.now().wall;
         let reading = self.with_store(move |store| store.read(owner).points(step, now));
         let points = timeout(ANSWER_TIMEOUT, reading).await.ok()??;
-        Some(points.into_iter().map(|point| point.shown(step)).collect())
+        Some(points.into_iter().map(|point| point.to_figures(step)).collect())
     }
 
     /// Answers another host's request; `None` if the request lacks this module's prefix.
@@ -139,7 +139,7 @@ impl MetricsReports {
         Some(json.map(Bytes::from).map_err(|error| error.to_string()))
     }
 
-    async fn ask<T: DeserializeOwned>(
+    async fn request_from_host<T: DeserializeOwned>(
         &self,
         host: HostId,
         request: PeerRequest,
@@ -204,7 +204,7 @@ impl ResourceMetrics for MetricsReports {
         async move {
             if host != self.host.identity.host {
                 return self
-                    .ask(host, PeerRequest::History(server, step), ANSWER_TIMEOUT)
+                    .request_from_host(host, PeerRequest::History(server, step), ANSWER_TIMEOUT)
                     .await;
             }
             self.stored_history(server.to_string(), step).await
@@ -220,10 +220,10 @@ impl ResourceMetrics for MetricsReports {
         async move {
             if host != self.host.identity.host {
                 return self
-                    .ask(host, PeerRequest::HostHistory(step), ANSWER_TIMEOUT)
+                    .request_from_host(host, PeerRequest::HostHistory(step), ANSWER_TIMEOUT)
                     .await;
             }
-            self.stored_history(HOST.to_owned(), step).await
+            self.stored_history(HOST_RING_NAME.to_owned(), step).await
         }
         .boxed()
     }
@@ -232,7 +232,7 @@ impl ResourceMetrics for MetricsReports {
         async move {
             if host != self.host.identity.host {
                 return self
-                    .ask(host, PeerRequest::RecentLoad, RECENT_LOAD_TIMEOUT)
+                    .request_from_host(host, PeerRequest::RecentLoad, RECENT_LOAD_TIMEOUT)
                     .await;
             }
             let load = Machine::read().load_since(&self.at_start);
@@ -248,7 +248,7 @@ impl ResourceMetrics for MetricsReports {
         async move {
             if host != self.host.identity.host {
                 return self
-                    .ask(host, PeerRequest::Memory, RECENT_LOAD_TIMEOUT)
+                    .request_from_host(host, PeerRequest::Memory, RECENT_LOAD_TIMEOUT)
                     .await;
             }
             let load = self.recent_load(host).await?;
@@ -269,7 +269,7 @@ impl ResourceMetrics for MetricsReports {
     fn open_usage(&self, host: HostId) -> BoxFuture<'_, Option<Vec<(HostId, OpenDays)>>> {
         async move {
             if host != self.host.identity.host {
-                return self.ask(host, PeerRequest::Usage, ANSWER_TIMEOUT).await;
+                return self.request_from_host(host, PeerRequest::Usage, ANSWER_TIMEOUT).await;
             }
             Some(lock(&self.usage).clone())
         }
@@ -281,7 +281,7 @@ impl ResourceMetrics for MetricsReports {
             let load = if host == self.host.identity.host {
                 Some(load::measure(&self.host, &self.engines).await)
             } else {
-                self.ask(host, PeerRequest::Load, ANSWER_TIMEOUT).await
+                self.request_from_host(host, PeerRequest::Load, ANSWER_TIMEOUT).await
             };
             self.cache_or_last_load(host, load)
         }

@@ -120,7 +120,7 @@ impl Values {
 }
 
 impl Point {
-    pub(super) fn shown(self, step: HistoryStep) -> ServerFigures {
+    pub(super) fn to_figures(self, step: HistoryStep) -> ServerFigures {
         let Values {
             cpu,
             memory_bytes,
@@ -173,7 +173,7 @@ fn checksum(bytes: &[u8]) -> [u8; 4] {
 }
 
 /// The number of the minute or hour that contains a time.
-pub(super) fn number_at(time: Timestamp, step: HistoryStep) -> u32 {
+pub(super) fn step_number_at(time: Timestamp, step: HistoryStep) -> u32 {
     (time.nanos() / 1_000_000_000 / u64::from(step.seconds()))
         .try_into()
         .unwrap_or(u32::MAX)
@@ -181,7 +181,7 @@ pub(super) fn number_at(time: Timestamp, step: HistoryStep) -> u32 {
 
 /// The numbers of the steps that a ring holds at this time.
 fn window(now: Timestamp, step: HistoryStep) -> Range<u32> {
-    let end = number_at(now, step).saturating_add(1);
+    let end = step_number_at(now, step).saturating_add(1);
     end.saturating_sub(if step == HistoryStep::Minute {
         MINUTES
     } else {
@@ -189,7 +189,7 @@ fn window(now: Timestamp, step: HistoryStep) -> Range<u32> {
     })..end
 }
 
-fn slot(step: HistoryStep, number: u32) -> Range<usize> {
+fn slot_range(step: HistoryStep, number: u32) -> Range<usize> {
     let index = if step == HistoryStep::Minute {
         number % MINUTES
     } else {
@@ -203,16 +203,16 @@ fn minutes_of(hour: u32) -> Range<u32> {
 }
 
 /// The bytes that [`Ring::record`] reads for this minute: the slots of all minutes of its hour.
-pub(super) fn read_for(minute: u32) -> Range<usize> {
-    let start = slot(HistoryStep::Minute, minute - minute % MINUTES_PER_HOUR).start;
+pub(super) fn bytes_read_for(minute: u32) -> Range<usize> {
+    let start = slot_range(HistoryStep::Minute, minute - minute % MINUTES_PER_HOUR).start;
     start..start + MINUTES_PER_HOUR as usize * SLOT_BYTES
 }
 
 /// The bytes that [`Ring::record`] writes: the slots of the minute and of its hour.
-pub(super) fn written_for(minute: u32) -> [Range<usize>; 2] {
+pub(super) fn bytes_written_for(minute: u32) -> [Range<usize>; 2] {
     [
-        slot(HistoryStep::Minute, minute),
-        slot(HistoryStep::Hour, minute / MINUTES_PER_HOUR),
+        slot_range(HistoryStep::Minute, minute),
+        slot_range(HistoryStep::Hour, minute / MINUTES_PER_HOUR),
     ]
 }
 
@@ -225,11 +225,11 @@ impl Ring {
     }
 
     fn get(&self, step: HistoryStep, number: u32) -> Option<Point> {
-        Point::decode(self.0.get(slot(step, number))?, number)
+        Point::decode(self.0.get(slot_range(step, number))?, number)
     }
 
     fn put(&mut self, step: HistoryStep, point: Point) {
-        if let Some(slot) = self.0.get_mut(slot(step, point.number)) {
+        if let Some(slot) = self.0.get_mut(slot_range(step, point.number)) {
             slot.copy_from_slice(&point.encode());
         }
     }
@@ -286,7 +286,7 @@ impl Ring {
 
     /// The points for another ring's gaps, and whether there are any. The last minutes are always
     /// included, since both hosts measure a part of the minute of a move.
-    pub(crate) fn history(
+    pub(crate) fn points_for_gaps(
         &self,
         Gaps([minute_gaps, hour_gaps]): &Gaps,
         now: Timestamp,
@@ -453,13 +453,13 @@ mod tests {
     }
 
     fn all_of(ring: &Ring, now: Timestamp) -> History {
-        ring.history(&Ring::empty().gaps(now), now).0
+        ring.points_for_gaps(&Ring::empty().gaps(now), now).0
     }
 
     #[test]
     fn any_damaged_byte_costs_only_its_slot() {
         let mut ring = ring_of([sample(START, 1), sample(START + 1, 2)]);
-        for index in slot(Minute, START) {
+        for index in slot_range(Minute, START) {
             ring.0[index] ^= 1;
             assert_eq!(ring.points(Minute, at(START + 1)), [sample(START + 1, 2)]);
             ring.0[index] ^= 1;
@@ -481,7 +481,7 @@ mod tests {
         let mut new = ring_of(samples(moved..end));
         let whole = all_of(&ring_of(samples(START..end)), at(end));
         for is_first in [true, false] {
-            let (history, has_changed) = old.history(&new.gaps(at(end)), at(end));
+            let (history, has_changed) = old.points_for_gaps(&new.gaps(at(end)), at(end));
             new.merge(&history, at(end));
             assert_eq!((has_changed, &all_of(&new, at(end))), (is_first, &whole));
         }

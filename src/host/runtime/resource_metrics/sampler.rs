@@ -18,8 +18,8 @@ use tokio::time::timeout;
 use super::machine::Machine;
 use super::rates::{Rates, Reading};
 use super::reports::MetricsReports;
-use super::ring::{Point, Values, number_at};
-use super::store::HOST;
+use super::ring::{Point, Values, step_number_at};
+use super::store::HOST_RING_NAME;
 use crate::runtime::runner::{BackgroundTask, BackgroundTaskOutcome, Next};
 
 const MINUTE: Duration = Duration::from_secs(60);
@@ -33,15 +33,15 @@ struct SampledServer {
     rates: Rates,
     /// How many extra samples are still due after the server's change of state, and when the next
     /// one is due.
-    early: (u8, Duration),
+    extra_samples: (u8, Duration),
 }
 
 pub(crate) struct SamplerTask {
-    shared: Arc<MetricsReports>,
+    metrics_reports: Arc<MetricsReports>,
     health: Arc<dyn Health>,
     servers: BTreeMap<ServerId, SampledServer>,
     /// The minute of the last sample of all servers, and the machine at that time.
-    last: (Option<u32>, Machine),
+    last_full_sample: (Option<u32>, Machine),
     latest: LatestMetrics,
     /// Why the last samples were not stored.
     problem: Option<String>,
@@ -51,17 +51,17 @@ impl BackgroundTask for SamplerTask {
     const NAME: &'static str = "figures";
 
     async fn run_once(&mut self) -> BackgroundTaskOutcome {
-        self.follow_servers();
-        let now = self.shared.host.clocks.now();
-        let minute = number_at(now.wall, HistoryStep::Minute);
-        let is_new_minute = self.last.0 != Some(minute);
+        self.update_server_list();
+        let now = self.metrics_reports.host.clocks.now();
+        let minute = step_number_at(now.wall, HistoryStep::Minute);
+        let is_new_minute = self.last_full_sample.0 != Some(minute);
         if is_new_minute {
             let machine = Machine::read();
-            self.latest.host = machine.load_since(&self.last.1);
-            self.last = (Some(minute), machine);
+            self.latest.host = machine.load_since(&self.last_full_sample.1);
+            self.last_full_sample = (Some(minute), machine);
         }
         let is_due = |server: &SampledServer| {
-            is_new_minute || (server.early.0 > 0 && server.early.1 <= now.monotonic)
+            is_new_minute || (server.extra_samples.0 > 0 && server.extra_samples.1 <= now.monotonic)
         };
         let due = Vec::from_iter(
             self.servers
@@ -71,7 +71,7 @@ impl BackgroundTask for SamplerTask {
         );
         if is_new_minute || !due.is_empty() {
             let samples = self.sample(due).await;
-            self.shared.publish(self.latest.clone());
+            self.metrics_reports.publish(self.latest.clone());
             self.store(samples).await;
             self.store_host(minute).await;
         }
@@ -88,18 +88,18 @@ impl SamplerTask {
     pub(crate) fn new(shared: Arc<MetricsReports>, health: Arc<dyn Health>) -> Self {
         let (last, latest) = Default::default();
         Self {
-            shared,
+            metrics_reports: shared,
             health,
             servers: BTreeMap::new(),
-            last,
+            last_full_sample: last,
             latest,
             problem: None,
         }
     }
 
-    fn follow_servers(&mut self) {
-        let local_host = self.shared.host.identity.host;
-        let views = self.shared.host.views();
+    fn update_server_list(&mut self) {
+        let local_host = self.metrics_reports.host.identity.host;
+        let views = self.metrics_reports.host.views();
         let mut former = std::mem::take(&mut self.servers);
         for server in views
             .compute
@@ -113,7 +113,7 @@ impl SamplerTask {
             let fresh_state = || SampledServer {
                 since,
                 rates: Rates::default(),
-                early: (2, Duration::ZERO),
+                extra_samples: (2, Duration::ZERO),
             };
             self.servers
                 .insert(server.id, unchanged.unwrap_or_else(fresh_state));
@@ -125,13 +125,13 @@ impl SamplerTask {
 
     /// Queries the servers' counters. Returns none if the engine service does not answer, or is too
     /// old to know the request.
-    async fn counters(&self, servers: Vec<ServerId>) -> BTreeMap<ServerId, Counters> {
+    async fn query_counters(&self, servers: Vec<ServerId>) -> BTreeMap<ServerId, Counters> {
         if servers.is_empty() {
             return BTreeMap::new();
         }
         match timeout(
             ENGINE_TIMEOUT,
-            self.shared
+            self.metrics_reports
                 .engines
                 .execute(EngineRequest::Counters(servers)),
         )
@@ -143,10 +143,10 @@ impl SamplerTask {
     }
 
     async fn sample(&mut self, due: Vec<ServerId>) -> Vec<(ServerId, Point)> {
-        let counters = self.counters(due.clone()).await;
-        let monotonic = self.shared.host.clocks.now().monotonic;
+        let counters = self.query_counters(due.clone()).await;
+        let monotonic = self.metrics_reports.host.clocks.now().monotonic;
         let health = self.health.own_report();
-        let minute = self.last.0.unwrap_or_default();
+        let minute = self.last_full_sample.0.unwrap_or_default();
         let mut samples = Vec::new();
         for id in due {
             let Some(server) = self.servers.get_mut(&id) else {
@@ -160,17 +160,17 @@ impl SamplerTask {
             });
             // If a new minute begins between the two early samples, the second one is postponed.
             let samples_left = server
-                .early
+                .extra_samples
                 .0
-                .saturating_sub((server.early.1 <= monotonic).into());
-            server.early = (samples_left, monotonic + SECOND_SAMPLE_AFTER);
+                .saturating_sub((server.extra_samples.1 <= monotonic).into());
+            server.extra_samples = (samples_left, monotonic + SECOND_SAMPLE_AFTER);
             if let Some(server_health) = health.servers.get(&id.to_string()) {
                 sample.values.phones = server_health.service.phones.map(u64::from);
                 sample.values.calls = server_health.service.calls.map(u64::from);
             }
             self.latest
                 .servers
-                .insert(id, sample.shown(HistoryStep::Minute));
+                .insert(id, sample.to_figures(HistoryStep::Minute));
             if sample.values != Values::default() {
                 samples.push((id, sample));
             }
@@ -180,8 +180,8 @@ impl SamplerTask {
 
     async fn store(&mut self, samples: Vec<(ServerId, Point)>) {
         // One file that cannot be written does not keep the others from being written.
-        let host = Arc::clone(&self.shared.host);
-        let writing = self.shared.with_store(move |store| {
+        let host = Arc::clone(&self.metrics_reports.host);
+        let writing = self.metrics_reports.with_store(move |store| {
             // A late sample must not recreate the file of a server that has left this host.
             let is_here = |id| {
                 host.views()
@@ -222,8 +222,8 @@ impl SamplerTask {
         };
         // Another alert reports a full disk. Here it only leaves a gap in the history.
         if let Some(Err(error)) = self
-            .shared
-            .with_store(move |store| store.record(HOST, Point { number, values }))
+            .metrics_reports
+            .with_store(move |store| store.record(HOST_RING_NAME, Point { number, values }))
             .await
         {
             tracing::debug!(%error, "write the history of this host");
@@ -231,11 +231,11 @@ impl SamplerTask {
     }
 
     fn time_to_next_sample(&self) -> Duration {
-        let now = self.shared.host.clocks.now();
+        let now = self.metrics_reports.host.clocks.now();
         let minute_start =
-            Timestamp::from_seconds(u64::from(self.last.0.unwrap_or_default()) * MINUTE.as_secs());
-        let early = self.servers.values().filter(|server| server.early.0 > 0);
-        let early = early.map(|server| server.early.1.saturating_sub(now.monotonic));
+            Timestamp::from_seconds(u64::from(self.last_full_sample.0.unwrap_or_default()) * MINUTE.as_secs());
+        let early = self.servers.values().filter(|server| server.extra_samples.0 > 0);
+        let early = early.map(|server| server.extra_samples.1.saturating_sub(now.monotonic));
         early.fold(
             minute_start.after(MINUTE).since(now.wall).min(MINUTE),
             Duration::min,

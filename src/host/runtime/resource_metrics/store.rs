@@ -9,7 +9,7 @@ use std::ops::Range;
 use std::os::unix::fs::{DirBuilderExt, FileExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
-use log_format::disk::{NO_LINK, leave_to_owner};
+use log_format::disk::{NO_LINK, chown_to_directory_owner};
 use log_format::ids::ServerId;
 use log_format::time::Timestamp;
 
@@ -17,7 +17,7 @@ use super::ring::{self, History, Point, RING_BYTES, Ring};
 
 const FOLDER: &str = "figures";
 /// The file name of the host's own ring. A server's file is named by its id.
-pub(super) const HOST: &str = "host";
+pub(super) const HOST_RING_NAME: &str = "host";
 /// The most files that are listed.
 const MAX_FILES: usize = 65_536;
 /// The unit in which a merge writes. It writes only the pages that it has changed.
@@ -87,9 +87,9 @@ impl Store {
                     .read(true)
                     .custom_flags(NO_LINK)
                     .open(&self.folder)?;
-                leave_to_owner(&folder, &self.folder)?;
+                chown_to_directory_owner(&folder, &self.folder)?;
                 let file = options.create(true).open(&path)?;
-                leave_to_owner(&file, &path)?;
+                chown_to_directory_owner(&file, &path)?;
                 file
             }
             opened => opened?,
@@ -102,7 +102,7 @@ impl Store {
 
     pub(super) fn record(&mut self, owner: impl Display, sample: Point) -> io::Result<()> {
         let file = self.open(owner)?;
-        let hour = ring::read_for(sample.number);
+        let hour = ring::bytes_read_for(sample.number);
         file.read_exact_at(
             self.scratch.0.get_mut(hour.clone()).unwrap_or_default(),
             hour.start as u64,
@@ -114,7 +114,7 @@ impl Store {
                 slot.start as u64,
             )
         };
-        ring::written_for(sample.number)
+        ring::bytes_written_for(sample.number)
             .into_iter()
             .try_for_each(write)
     }

@@ -39,9 +39,9 @@ const IDLE_INTERVAL: Duration = Duration::from_secs(60);
 /// over. If they are still its own afterwards, their counters cover that time.
 const CUT_OFF_AFTER: Duration = Duration::from_secs(5);
 /// How long after a day's end another host records the usage of a host that does not answer.
-const STAND_IN_AFTER: Duration = Duration::from_secs(10 * 60);
+const RECORD_FOR_ABSENT_HOST_AFTER: Duration = Duration::from_secs(10 * 60);
 /// How many other hosts keep a copy of a host's open days (those not yet in the log).
-const COPIES: usize = 2;
+const COPY_HOLDERS: usize = 2;
 const ENGINE_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// The contents of the usage file.
@@ -53,7 +53,7 @@ struct Saved {
 }
 
 pub(crate) struct UsageTask {
-    shared: Arc<MetricsReports>,
+    metrics_reports: Arc<MetricsReports>,
     health: Arc<dyn Health>,
     data: Arc<DataDirectory>,
     meter: Meter,
@@ -63,7 +63,7 @@ pub(crate) struct UsageTask {
     saved_at: Option<Duration>,
     problem: Option<String>,
     /// The kernel's id of this boot.
-    boot: String,
+    boot_id: String,
 }
 
 impl BackgroundTask for UsageTask {
@@ -71,18 +71,18 @@ impl BackgroundTask for UsageTask {
     const PAUSE: Duration = Duration::from_millis(100);
 
     async fn run_once(&mut self) -> BackgroundTaskOutcome {
-        let now = self.shared.host.clocks.now().monotonic;
+        let now = self.metrics_reports.host.clocks.now().monotonic;
         let (read_interval, save_interval) = self.intervals();
         let is_due =
             |last: Option<Duration>, interval| last.is_none_or(|last| last + interval <= now);
         if is_due(self.read_at, read_interval) {
             self.read_at = Some(now);
-            self.read().await;
+            self.read_counters().await;
             if is_due(self.saved_at, save_interval) {
                 self.saved_at = Some(now);
                 self.problem = self.save_and_record().await.err();
             }
-            self.shared.publish_usage(self.open_days());
+            self.metrics_reports.publish_usage(self.open_days());
         }
         let next =
             Next::OnLogOrAfter((self.read_at.unwrap_or(now) + read_interval).saturating_sub(now));
@@ -101,7 +101,7 @@ impl UsageTask {
         health: Arc<dyn Health>,
     ) -> Self {
         let data = Arc::new(DataDirectory::open(&config.data));
-        let text = data.text(FILE).map_err(|error| error.to_string());
+        let text = data.read_text(FILE).map_err(|error| error.to_string());
         let read = text.and_then(|text| match text.is_empty() {
             true => Ok(Saved::default()),
             false => serde_json::from_str(&text).map_err(|error| error.to_string()),
@@ -116,7 +116,7 @@ impl UsageTask {
         let copies = BTreeMap::from_iter(copies);
         let boot = engines::boot_id();
         let task = Self {
-            shared,
+            metrics_reports: shared,
             health,
             data,
             meter,
@@ -124,16 +124,16 @@ impl UsageTask {
             read_at: None,
             saved_at: None,
             problem: None,
-            boot,
+            boot_id: boot,
         };
-        task.shared.publish_usage(task.open_days());
+        task.metrics_reports.publish_usage(task.open_days());
         task
     }
 
     /// How often to read the counters, and how often to save.
     fn intervals(&self) -> (Duration, Duration) {
-        let local_host = self.shared.host.identity.host;
-        let views = self.shared.host.views();
+        let local_host = self.metrics_reports.host.identity.host;
+        let views = self.metrics_reports.host.views();
         let compute = &views.compute;
         let is_settled = |state| {
             matches!(
@@ -156,7 +156,7 @@ impl UsageTask {
     }
 
     fn open_days(&self) -> Vec<(HostId, OpenDays)> {
-        let local_days = (self.shared.host.identity.host, self.meter.open.clone());
+        let local_days = (self.metrics_reports.host.identity.host, self.meter.open.clone());
         self.copies
             .clone()
             .into_iter()
@@ -166,9 +166,9 @@ impl UsageTask {
 
     /// Reads the counters. A failure leaves the meter unchanged, since the next reading covers this
     /// one.
-    async fn read(&mut self) {
-        let host = Arc::clone(&self.shared.host);
-        let local_host = self.shared.host.identity.host;
+    async fn read_counters(&mut self) {
+        let host = Arc::clone(&self.metrics_reports.host);
+        let local_host = self.metrics_reports.host.identity.host;
         let cluster = host.cluster();
         let is_current = cluster.leader.is_some()
             && cluster.staleness < CUT_OFF_AFTER
@@ -183,7 +183,7 @@ impl UsageTask {
                 .filter(|server| server.place.host == local_host)
                 .map(|server| server.id),
         );
-        let Some(counters) = self.counters(local_servers).await else {
+        let Some(counters) = self.query_counters(local_servers).await else {
             return;
         };
         self.report_volumes(&counters).await;
@@ -200,7 +200,7 @@ impl UsageTask {
         self.meter.open.forget_recorded(local_host, usage_book);
         let clocks = Clocks {
             wall: host.clocks.now().wall,
-            boot: &self.boot,
+            boot: &self.boot_id,
             uptime: engines::since_boot(),
         };
         self.meter.advance(
@@ -215,7 +215,7 @@ impl UsageTask {
     /// shrunk back.
     async fn report_volumes(&self, counters: &BTreeMap<ServerId, Counters>) {
         let size_report = {
-            let compute = &self.shared.host.views().compute;
+            let compute = &self.metrics_reports.host.views().compute;
             let mut sizes = counters.iter().filter_map(|(id, server_counters)| {
                 Some((compute.server(*id)?, server_counters.volume_bytes?))
             });
@@ -230,7 +230,7 @@ impl UsageTask {
             let command = CommandBody::compute(ComputeCommand::Report(report));
             // If the report is lost, the next reading repeats it.
             drop(
-                self.shared
+                self.metrics_reports
                     .host
                     .submit(HOUSEKEEPING, Caller::SYSTEM, command)
                     .await,
@@ -238,13 +238,13 @@ impl UsageTask {
         }
     }
 
-    async fn counters(&self, servers: Vec<ServerId>) -> Option<BTreeMap<ServerId, Counters>> {
+    async fn query_counters(&self, servers: Vec<ServerId>) -> Option<BTreeMap<ServerId, Counters>> {
         if servers.is_empty() {
             return Some(BTreeMap::new());
         }
         match timeout(
             ENGINE_TIMEOUT,
-            self.shared
+            self.metrics_reports
                 .engines
                 .execute(EngineRequest::Counters(servers)),
         )
@@ -276,7 +276,7 @@ impl UsageTask {
             // Ignore a failure: without a leader the day is recorded later, and other alerts report
             // the cause.
             drop(
-                self.shared
+                self.metrics_reports
                     .host
                     .submit(HOUSEKEEPING, Caller::SYSTEM, command)
                     .await,
@@ -289,7 +289,7 @@ impl UsageTask {
     /// Fetches the open days of the next hosts with servers, in the order of ids. Hosts that do not
     /// answer are skipped, and their last copies are kept.
     async fn fetch_copies(&mut self) {
-        let host = Arc::clone(&self.shared.host);
+        let host = Arc::clone(&self.metrics_reports.host);
         let local_host = host.identity.host;
         let peers = {
             let views = host.views();
@@ -310,11 +310,11 @@ impl UsageTask {
                 .into_iter()
                 .chain(before)
                 .filter(|id| *id != host.identity.host)
-                .take(COPIES);
+                .take(COPY_HOLDERS);
             let may_keep = is_peer(host.identity.host);
             Vec::from_iter(next.filter(|id| may_keep && views.compute.host(*id).is_some()))
         };
-        let answers = join_all(peers.iter().map(|id| self.shared.open_usage(*id))).await;
+        let answers = join_all(peers.iter().map(|id| self.metrics_reports.open_usage(*id))).await;
         for (from, answer) in peers.into_iter().zip(answers) {
             self.copies.extend(
                 answer
@@ -331,16 +331,16 @@ impl UsageTask {
     }
 
     fn due_reports(&self) -> Vec<UsageReport> {
-        let host = &self.shared.host;
-        let views = self.shared.host.views();
+        let host = &self.metrics_reports.host;
+        let views = self.metrics_reports.host.views();
         let usage_book = views.compute.usage();
-        let now = self.meter.proven_time();
+        let now = self.meter.trusted_time();
         let calendar = usage_book.calendar();
         // A day is complete only after a reading past its end.
         let local_report = self
             .meter
             .open
-            .report(host.identity.host, usage_book, calendar.day_of(now));
+            .next_report(host.identity.host, usage_book, calendar.day_of(now));
         // A host without servers reads nothing.
         let now = if now == Timestamp::ZERO {
             host.clocks.now().wall
@@ -353,9 +353,9 @@ impl UsageTask {
                 .filter_map(|(owner, days)| match views.hosts.get(*owner)?.state {
                     HostState::Active => None,
                     HostState::Inactive { .. } => {
-                        days.report(*owner, usage_book, calendar.day_of(now.before(STAND_IN_AFTER)))
+                        days.next_report(*owner, usage_book, calendar.day_of(now.before(RECORD_FOR_ABSENT_HOST_AFTER)))
                     }
-                    HostState::Removed => days.report(*owner, usage_book, calendar.day_of(now).next()),
+                    HostState::Removed => days.next_report(*owner, usage_book, calendar.day_of(now).next()),
                 });
         local_report.into_iter().chain(reports_for_others).collect()
     }

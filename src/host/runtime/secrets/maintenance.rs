@@ -32,7 +32,7 @@ pub(crate) struct SecretKeyTask {
     spent: BTreeSet<SecretId>,
     waiting: PendingSince,
     /// When the next check is due, by the monotonic clock.
-    next: Duration,
+    next_check_at: Duration,
     problem: Option<String>,
 }
 
@@ -40,13 +40,13 @@ impl BackgroundTask for SecretKeyTask {
     const NAME: &'static str = "secret_keys";
 
     async fn run_once(&mut self) -> BackgroundTaskOutcome {
-        let used = self.in_use();
+        let used = self.keys_in_use();
         let spent = self.vault.host.views().mail.outbox.spent_keys().collect();
-        if used != self.used || spent != self.spent || self.next <= self.now() {
+        if used != self.used || spent != self.spent || self.next_check_at <= self.now() {
             self.used = used;
             self.spent = spent;
-            let checked = self.check().await.map_err(|error| format!("{error:#}"));
-            self.next = self.now() + checked.clone().unwrap_or(RETRY_INTERVAL);
+            let checked = self.reconcile_key_files().await.map_err(|error| format!("{error:#}"));
+            self.next_check_at = self.now() + checked.clone().unwrap_or(RETRY_INTERVAL);
             let previous_problem = std::mem::replace(&mut self.problem, checked.err());
             if previous_problem != self.problem
                 && let Some(problem) = &self.problem
@@ -54,7 +54,7 @@ impl BackgroundTask for SecretKeyTask {
                 tracing::warn!("{problem}");
             }
         }
-        let next = Next::OnLogOrAfter(self.next.saturating_sub(self.now()));
+        let next = Next::OnLogOrAfter(self.next_check_at.saturating_sub(self.now()));
         self.problem
             .clone()
             .map_or(BackgroundTaskOutcome::ok(next), |problem| {
@@ -70,13 +70,13 @@ impl SecretKeyTask {
             used: BTreeSet::new(),
             spent: BTreeSet::new(),
             waiting: PendingSince::default(),
-            next: Duration::ZERO,
+            next_check_at: Duration::ZERO,
             problem: None,
         }
     }
 
     /// Brings the key files in line with the keys in use. Returns the time until the next check.
-    async fn check(&mut self) -> anyhow::Result<Duration> {
+    async fn reconcile_key_files(&mut self) -> anyhow::Result<Duration> {
         if !self.vault.is_key_holder() {
             return Ok(RETRY_INTERVAL);
         }
@@ -87,7 +87,7 @@ impl SecretKeyTask {
             pending,
         } = self
             .vault
-            .on_disk(move |store| KeyDiff::take(store, &used))
+            .with_key_store(move |store| KeyDiff::commit_and_compare(store, &used))
             .await?;
         let retired = &retired | &(&pending & &self.spent);
         let unused = &retired | &self.waiting.overdue(&pending, self.now());
@@ -98,12 +98,12 @@ impl SecretKeyTask {
         let missing = self.fetch_missing(missing).await;
         // Catch up with the log first: to a host that is behind, a new key looks unused and an
         // erased one looks missing.
-        if self.vault.host.confirm().await.is_none() {
+        if self.vault.host.catch_up_with_leader().await.is_none() {
             return missing.map(|_| RETRY_INTERVAL);
         }
-        let used = self.in_use();
+        let used = self.keys_in_use();
         for id in &unused - &used {
-            self.vault.on_disk(move |store| store.delete(id)).await?;
+            self.vault.with_key_store(move |store| store.delete(id)).await?;
             tracing::info!(%id, "deleted the key of a secret");
         }
         let lost = missing?.intersection(&used).count();
@@ -123,14 +123,14 @@ impl SecretKeyTask {
     ) -> anyhow::Result<BTreeSet<SecretId>> {
         for (id, key) in self.vault.fetch(&missing).await {
             self.vault
-                .on_disk(move |store| store.put(id, key, Stage::Committed))
+                .with_key_store(move |store| store.put(id, key, Stage::Committed))
                 .await?;
             missing.remove(&id);
         }
         Ok(missing)
     }
 
-    fn in_use(&self) -> BTreeSet<SecretId> {
+    fn keys_in_use(&self) -> BTreeSet<SecretId> {
         let views = self.vault.host.views();
         let mut keys = keys_of_urls(views.settings.current(), &views.feeds);
         keys.extend(views.accounts.secret_keys());
@@ -157,7 +157,7 @@ struct KeyDiff {
 impl KeyDiff {
     /// Commits the pending keys that have come into use, and compares the files with the keys in
     /// use.
-    fn take(store: &mut KeyStore, used: &BTreeSet<SecretId>) -> anyhow::Result<Self> {
+    fn commit_and_compare(store: &mut KeyStore, used: &BTreeSet<SecretId>) -> anyhow::Result<Self> {
         let pending = store.list(Stage::Pending)?;
         pending
             .intersection(used)

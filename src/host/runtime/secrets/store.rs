@@ -10,7 +10,7 @@ use actuators::system::random;
 use anyhow::{Context, ensure};
 use config::Config;
 use config::secret_files::{SECRET_KEYS, wrapping_key};
-use log_format::disk::{Disk, StdDisk, leave_to_owner};
+use log_format::disk::{Disk, StdDisk, chown_to_directory_owner};
 use log_format::ids::SecretId;
 
 use super::cipher::{KEY_BYTES, Key};
@@ -77,12 +77,12 @@ impl KeyStore {
             has_room,
             "{MAX_PENDING} new keys are unused; try again in ten minutes"
         );
-        let wrapped = self.wrapping()?.encrypt(key.0.to_vec(), &id.get())?;
+        let wrapped = self.load_or_create_wrapping_key()?.encrypt(key.0.to_vec(), &id.get())?;
         StdDisk.create_dir(&self.folder)?;
         let path = self.path(id, stage);
         // The file is written in place: a torn file counts as missing, and erasure need not find a
         // temporary copy.
-        write(&path, &wrapped).with_context(|| format!("write {}", path.display()))?;
+        write_private_file(&path, &wrapped).with_context(|| format!("write {}", path.display()))?;
         Ok(StdDisk.sync_dir(&self.folder)?)
     }
 
@@ -110,7 +110,7 @@ impl KeyStore {
     /// Deletes a key durably.
     pub(super) fn delete(&mut self, id: SecretId) -> anyhow::Result<()> {
         for path in [Stage::Pending, Stage::Committed].map(|stage| self.path(id, stage)) {
-            remove(&path).with_context(|| format!("remove {}", path.display()))?;
+            remove_if_exists(&path).with_context(|| format!("remove {}", path.display()))?;
         }
         Ok(StdDisk.sync_dir(&self.folder)?)
     }
@@ -121,7 +121,7 @@ impl KeyStore {
 
     /// Loads the wrapping key, which encrypts the other keys. It is generated when it is first
     /// needed.
-    fn wrapping(&mut self) -> anyhow::Result<Key> {
+    fn load_or_create_wrapping_key(&mut self) -> anyhow::Result<Key> {
         let path = &self.wrapping_key;
         let path_text = self.wrapping_key.display();
         if !path
@@ -129,7 +129,7 @@ impl KeyStore {
             .with_context(|| format!("look for {path_text}"))?
         {
             let temporary_path = path.with_extension("new");
-            write(&temporary_path, &random::<KEY_BYTES>()?).with_context(|| {
+            write_private_file(&temporary_path, &random::<KEY_BYTES>()?).with_context(|| {
                 format!("create {path_text} (in a read-only folder, provide it: 32 random bytes)")
             })?;
             StdDisk.rename(&temporary_path, path)?;
@@ -144,19 +144,19 @@ impl KeyStore {
 }
 
 /// Writes a file that only its owner can read.
-fn write(path: &Path, bytes: &[u8]) -> io::Result<()> {
-    remove(path)?;
+fn write_private_file(path: &Path, bytes: &[u8]) -> io::Result<()> {
+    remove_if_exists(path)?;
     let mut file = OpenOptions::new()
         .write(true)
         .create_new(true)
         .mode(0o400)
         .open(path)?;
-    leave_to_owner(&file, path)?;
+    chown_to_directory_owner(&file, path)?;
     file.write_all(bytes)?;
     file.sync_all()
 }
 
-fn remove(path: &Path) -> io::Result<()> {
+fn remove_if_exists(path: &Path) -> io::Result<()> {
     fs::remove_file(path).or_else(|error| {
         if error.kind() == ErrorKind::NotFound {
             Ok(())
@@ -193,14 +193,14 @@ mod tests {
                 .any(|bytes| bytes == first.0)
         );
 
-        write(&store.wrapping_key, b"short").unwrap();
+        write_private_file(&store.wrapping_key, b"short").unwrap();
         assert!(store.get(id).is_none());
         let error = store.put(id, second, Stage::Committed).unwrap_err();
         assert!(
             error.to_string().contains("restore it or remove it"),
             "{error}"
         );
-        remove(&store.wrapping_key).unwrap();
+        remove_if_exists(&store.wrapping_key).unwrap();
         store.put(id, second, Stage::Committed).unwrap();
         assert_eq!(store.get(id).unwrap().0, second.0);
 

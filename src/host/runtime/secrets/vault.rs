@@ -46,22 +46,22 @@ pub(crate) struct Vault {
 
 impl Secrets for Vault {
     fn seal(&self, secret: Vec<u8>, purpose: String) -> BoxFuture<'_, Result<Sealed, SecretError>> {
-        self.for_caller(async move {
+        self.run_as_key_holder(async move {
             let id = SecretId::new(random()?);
             let key = Key(random()?);
             let bytes = key.encrypt(secret, purpose.as_bytes())?;
-            self.on_disk(move |store| store.put(id, key, Stage::Pending))
+            self.with_key_store(move |store| store.put(id, key, Stage::Pending))
                 .await?;
-            self.share(id, key).await?;
+            self.share_with_majority(id, key).await?;
             Ok(Sealed { key: id, bytes })
         })
         .boxed()
     }
 
     fn open(&self, sealed: Sealed, purpose: String) -> BoxFuture<'_, Result<Vec<u8>, SecretError>> {
-        self.for_caller(async move {
+        self.run_as_key_holder(async move {
             let Sealed { key: id, bytes } = sealed;
-            let mut key = self.on_disk(move |store| Ok(store.get(id))).await?;
+            let mut key = self.with_key_store(move |store| Ok(store.get(id))).await?;
             if key.is_none() {
                 let _permit = self.permits.acquire().await?;
                 key = self.fetch(&BTreeSet::from([id])).await.remove(&id);
@@ -121,7 +121,7 @@ impl Vault {
     }
 
     /// Collects the given keys from this host and the others, for a backup of the cluster's state.
-    pub(crate) async fn keys(
+    pub(crate) async fn collect_keys(
         &self,
         mut wanted: BTreeSet<SecretId>,
     ) -> anyhow::Result<Vec<(SecretId, [u8; 32])>> {
@@ -132,7 +132,7 @@ impl Vault {
                 .filter_map(|id| Some((id, store.get(id)?)))
                 .collect())
         };
-        let mut keys: BTreeMap<_, _> = self.on_disk(read).await?;
+        let mut keys: BTreeMap<_, _> = self.with_key_store(read).await?;
         wanted.retain(|id| !keys.contains_key(id));
         keys.extend(
             timeout(TIMEOUT, self.fetch(&wanted))
@@ -143,7 +143,7 @@ impl Vault {
     }
 
     /// Decrypts the whole URL of a feed, or of the webhook, from its stored form.
-    pub(crate) async fn whole_url(
+    pub(crate) async fn decrypt_url(
         &self,
         feed: Option<&Text>,
         stored_url: &Text,
@@ -165,7 +165,7 @@ impl Vault {
     }
 
     /// Runs file operations on the key store in a blocking thread.
-    pub(super) async fn on_disk<T: Send + 'static>(
+    pub(super) async fn with_key_store<T: Send + 'static>(
         &self,
         work: impl FnOnce(&mut KeyStore) -> anyhow::Result<T> + Send + 'static,
     ) -> anyhow::Result<T> {
@@ -212,7 +212,7 @@ impl Vault {
     }
 
     /// Runs a caller's request with a timeout, if this host is ready and may hold keys.
-    async fn for_caller<T>(
+    async fn run_as_key_holder<T>(
         &self,
         work: impl Future<Output = anyhow::Result<T>>,
     ) -> Result<T, SecretError> {
@@ -234,13 +234,13 @@ impl Vault {
 
     /// Sends a new key to all key holders, and returns when a majority of the voters has it. The
     /// key then survives any failure that its event survives.
-    async fn share(&self, id: SecretId, key: Key) -> anyhow::Result<()> {
+    async fn share_with_majority(&self, id: SecretId, key: Key) -> anyhow::Result<()> {
         let _permit = self.permits.acquire().await?;
         let mut answers = FuturesUnordered::new();
         for host in self.other_key_holders() {
             answers.push(tokio::spawn(timeout(
                 TIMEOUT,
-                self.clone().hand_over(host, id, key),
+                self.clone().send_key_with_retries(host, id, key),
             )));
         }
         let voters = self.voters();
@@ -259,7 +259,7 @@ impl Vault {
         Ok(())
     }
 
-    async fn hand_over(self, host: HostId, id: SecretId, key: Key) -> anyhow::Result<HostId> {
+    async fn send_key_with_retries(self, host: HostId, id: SecretId, key: Key) -> anyhow::Result<HostId> {
         let attempt = || async {
             self.connect(host)
                 .await?

@@ -8,13 +8,13 @@ use ipnet::IpNet;
 use log_format::event::PortRange;
 use node::wire::MAX_REPORTED;
 
-use super::options_sender::may_ask;
+use super::options_sender::check_destination;
 
 /// The default SIP port.
 const DEFAULT_SIP_PORT: u16 = 5060;
 
 /// The sources from which the systems to test are chosen.
-pub(super) struct Known<'a> {
+pub(super) struct CandidateSources<'a> {
     pub(super) config: &'a SelfTestConfig,
     pub(super) own_addresses: Vec<IpAddr>,
     /// The networks that this host reaches without a gateway.
@@ -36,7 +36,7 @@ pub(super) struct Candidate {
     pub(super) is_expected: bool,
 }
 
-impl Known<'_> {
+impl CandidateSources<'_> {
     /// The systems to test, configured ones first, at most [`MAX_REPORTED`].
     pub(super) fn candidates(&self) -> Vec<Candidate> {
         let ports = || self.sip_ports.iter().map(|range| range.first);
@@ -54,7 +54,7 @@ impl Known<'_> {
             .passed
             .iter()
             .chain(&self.seen)
-            .filter(|system| self.belongs_here(system.ip()));
+            .filter(|system| self.is_in_own_networks(system.ip()));
         let others = others.map(|system| Candidate {
             system: *system,
             is_expected: true,
@@ -70,7 +70,7 @@ impl Known<'_> {
         // Configured systems are not filtered, so that the tester reports what is wrong with them.
         let others = others
             .chain(on_host)
-            .filter(|candidate| may_ask(candidate.system, self.sip_ports).is_ok());
+            .filter(|candidate| check_destination(candidate.system, self.sip_ports).is_ok());
         let mut listed = BTreeSet::new();
         configured
             .chain(others)
@@ -82,7 +82,7 @@ impl Known<'_> {
     /// Whether a system that the sensors have seen may be tested. They also see third parties'
     /// systems, such as carriers, which must not get requests. If no networks are configured, the
     /// systems on directly connected networks count as guests.
-    fn belongs_here(&self, address: IpAddr) -> bool {
+    fn is_in_own_networks(&self, address: IpAddr) -> bool {
         let configured = &self.config.networks;
         let networks = if configured.is_empty() {
             &self.connected
@@ -113,7 +113,7 @@ mod tests {
     }
 
     fn tested(config: &SelfTestConfig) -> Vec<(String, bool)> {
-        let known = Known {
+        let known = CandidateSources {
             config,
             own_addresses: vec!["192.0.2.1".parse().unwrap(), "127.0.0.1".parse().unwrap()],
             connected: BTreeSet::from(["198.51.100.0/31".parse().unwrap()]),

@@ -21,11 +21,11 @@ use tokio::net::UdpSocket;
 use tokio::time::{Instant, sleep_until, timeout_at};
 
 /// How many requests each system gets per round, since one may be lost.
-const SENDS: u32 = 3;
+const REQUESTS_PER_ROUND: u32 = 3;
 /// How long to wait for answers after each request.
 const TIMEOUT: Duration = Duration::from_millis(500);
 /// How long a test's sockets stay open; its three rounds take a few seconds.
-const KEPT_FOR: Duration = Duration::from_secs(30);
+const SOCKET_LIFETIME: Duration = Duration::from_secs(30);
 /// The burst of each host's rate limit, which is enough for the largest test.
 const RATE_LIMIT_BURST: u32 = 1_024;
 /// How many requests are added to a host's allowance each second.
@@ -42,7 +42,7 @@ pub(in crate::runtime) struct OptionsSender(Mutex<BTreeMap<HostId, Client>>);
 /// The state that is kept for another host that tests itself.
 #[derive(Default)]
 struct Client {
-    allowance: Allowance,
+    rate_limit: RateLimit,
     sockets: Option<Arc<Sockets>>,
 }
 
@@ -55,7 +55,7 @@ struct Sockets {
 
 impl OptionsSender {
     /// Sends the requests and waits for answers. Errors go to the host that tests itself.
-    pub(in crate::runtime) async fn ask(
+    pub(in crate::runtime) async fn send_requests(
         self: &Arc<Self>,
         from: HostId,
         question: &Question,
@@ -65,7 +65,7 @@ impl OptionsSender {
         let mut answers = Vec::new();
         let mut unanswered = BTreeMap::new();
         for &(number, system) in &question.systems {
-            let source = may_ask(system, sip_ports).and_then(|()| sockets.source_towards(system));
+            let source = check_destination(system, sip_ports).and_then(|()| sockets.source_towards(system));
             let refusal = source.as_ref().err().cloned().unwrap_or_default();
             let source = source.ok();
             if let Some(source) = source {
@@ -87,7 +87,7 @@ impl OptionsSender {
         Ok(answers)
     }
 
-    /// Returns the sockets of this test. They are closed after `KEPT_FOR`, or when the host starts
+    /// Returns the sockets of this test. They are closed after `SOCKET_LIFETIME`, or when the host starts
     /// its next test.
     async fn sockets(
         self: &Arc<Self>,
@@ -99,7 +99,7 @@ impl OptionsSender {
             let mut clients = self.0.lock().unwrap_or_else(PoisonError::into_inner);
             let client = clients.entry(from).or_default();
             let count = u32::try_from(question.systems.len()).unwrap_or(u32::MAX);
-            if !client.allowance.take(count, now) {
+            if !client.rate_limit.try_consume(count, now) {
                 return Err("too many questions; try again in a few minutes".to_owned());
             }
             if let Some(sockets) = client
@@ -111,18 +111,18 @@ impl OptionsSender {
             }
         }
         let sockets = Arc::new(Sockets::open(question.token).await?);
-        self.keep(from, Some(Arc::clone(&sockets)), None);
+        self.replace_sockets(from, Some(Arc::clone(&sockets)), None);
         let options_sender = Arc::clone(self);
         let token = question.token;
         tokio::spawn(async move {
-            sleep_until(now + KEPT_FOR).await;
-            options_sender.keep(from, None, Some(token));
+            sleep_until(now + SOCKET_LIFETIME).await;
+            options_sender.replace_sockets(from, None, Some(token));
         });
         Ok(sockets)
     }
 
     /// Replaces a host's sockets, if they belong to this test.
-    fn keep(&self, host: HostId, sockets: Option<Arc<Sockets>>, only_if_token: Option<[u8; 16]>) {
+    fn replace_sockets(&self, host: HostId, sockets: Option<Arc<Sockets>>, only_if_token: Option<[u8; 16]>) {
         let mut clients = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let client = clients.entry(host).or_default();
         let current_token = client.sockets.as_ref().map(|current| current.token);
@@ -145,7 +145,7 @@ impl Sockets {
         })
     }
 
-    fn of(&self, address: IpAddr) -> Option<&UdpSocket> {
+    fn socket_for(&self, address: IpAddr) -> Option<&UdpSocket> {
         match address {
             IpAddr::V4(_) => self.v4.as_ref(),
             IpAddr::V6(_) => self.v6.as_ref(),
@@ -170,7 +170,7 @@ impl Sockets {
             return Err(format!("{system} is the host that asks"));
         }
         let port = self
-            .of(address)
+            .socket_for(address)
             .and_then(|socket| socket.local_addr().ok())
             .map(|local_address| local_address.port());
         port.map(|port| SocketAddr::new(address, port))
@@ -185,7 +185,7 @@ impl Sockets {
         mut unanswered: BTreeMap<u32, (SocketAddr, SocketAddr)>,
     ) -> BTreeSet<u32> {
         let mut answered = BTreeSet::new();
-        for send in 0..SENDS {
+        for send in 0..REQUESTS_PER_ROUND {
             for (number, (system, source)) in &unanswered {
                 let options_request = OptionsRequest {
                     token: &self.token,
@@ -194,13 +194,13 @@ impl Sockets {
                     send,
                 };
                 let request = options_request.text(*system, *source);
-                if let Some(socket) = self.of(system.ip()) {
+                if let Some(socket) = self.socket_for(system.ip()) {
                     let _ = socket.send_to(request.as_bytes(), system).await; // No answer is a result, too.
                 }
             }
             let until = Instant::now() + TIMEOUT;
             while !unanswered.is_empty() {
-                let Some(number) = self.answer(round, until).await else {
+                let Some(number) = self.await_answer(round, until).await else {
                     break;
                 };
                 if unanswered.remove(&number).is_some() {
@@ -215,7 +215,7 @@ impl Sockets {
     }
 
     /// Waits for the next answer, and returns the number of the system that sent it.
-    async fn answer(&self, round: u32, until: Instant) -> Option<u32> {
+    async fn await_answer(&self, round: u32, until: Instant) -> Option<u32> {
         let mut v4_buffer = [0; MAX_ANSWER];
         let mut v6_buffer = [0; MAX_ANSWER];
         loop {
@@ -232,7 +232,7 @@ impl Sockets {
                 .get(..length)
                 .filter(|answer| answer.starts_with(b"SIP/2.0 "));
             if let Some((answer_round, number)) =
-                answer.and_then(|answer| numbers_of(answer, &self.token))
+                answer.and_then(|answer| round_and_system_of(answer, &self.token))
                 && answer_round == round
             {
                 return Some(number);
@@ -255,7 +255,7 @@ async fn receive(socket: Option<&UdpSocket>, bytes: &mut [u8]) -> usize {
 }
 
 /// The round and the system's number in a request or answer with this token.
-pub(super) fn numbers_of(message: &[u8], token: &[u8; 16]) -> Option<(u32, u32)> {
+pub(super) fn round_and_system_of(message: &[u8], token: &[u8; 16]) -> Option<(u32, u32)> {
     let prefix = format!("{CALL_ID_PREFIX}{}-", hex(token));
     let at = memchr::memmem::find(message, prefix.as_bytes())?;
     let rest = message.get(at + prefix.len()..)?;
@@ -305,7 +305,7 @@ impl OptionsRequest<'_> {
 }
 
 /// Whether requests to this address are allowed; an error says why not.
-pub(super) fn may_ask(system: SocketAddr, sip_ports: &[PortRange]) -> Result<(), String> {
+pub(super) fn check_destination(system: SocketAddr, sip_ports: &[PortRange]) -> Result<(), String> {
     let is_sip = sip_ports
         .iter()
         .any(|range| (range.first..=range.last).contains(&system.port()));
@@ -341,13 +341,13 @@ pub(super) fn may_ask(system: SocketAddr, sip_ports: &[PortRange]) -> Result<(),
 
 /// The rate limit for the requests that are sent on one host's behalf.
 #[derive(Debug, Default)]
-struct Allowance {
+struct RateLimit {
     used: u32,
     at: Option<Instant>,
 }
 
-impl Allowance {
-    fn take(&mut self, count: u32, now: Instant) -> bool {
+impl RateLimit {
+    fn try_consume(&mut self, count: u32, now: Instant) -> bool {
         let elapsed_seconds = self
             .at
             .map_or(0, |at| now.saturating_duration_since(at).as_secs());
@@ -379,7 +379,7 @@ mod tests {
     #[test]
     fn only_sip_ports_of_other_machines_may_be_asked() {
         for allowed in ["192.0.2.1:5060", "10.1.2.3:5061", "[2001:db8::1]:5060"] {
-            assert_eq!(may_ask(allowed.parse().unwrap(), &SIP), Ok(()), "{allowed}");
+            assert_eq!(check_destination(allowed.parse().unwrap(), &SIP), Ok(()), "{allowed}");
         }
         for refused in [
             "192.0.2.1:22",
@@ -397,7 +397,7 @@ mod tests {
             "[::ffff:169.254.1.1]:5060",
         ] {
             assert!(
-                may_ask(refused.parse().unwrap(), &SIP).is_err(),
+                check_destination(refused.parse().unwrap(), &SIP).is_err(),
                 "{refused}"
             );
         }
@@ -416,10 +416,10 @@ mod tests {
             "192.0.2.1:5060".parse().unwrap(),
             "192.0.2.9:4000".parse().unwrap(),
         );
-        assert_eq!(numbers_of(question.as_bytes(), &token), Some((2, 31)));
-        assert_eq!(numbers_of(question.as_bytes(), &[0xac; 16]), None);
+        assert_eq!(round_and_system_of(question.as_bytes(), &token), Some((2, 31)));
+        assert_eq!(round_and_system_of(question.as_bytes(), &[0xac; 16]), None);
         assert_eq!(
-            numbers_of(
+            round_and_system_of(
                 &question.as_bytes()[..question.find("Call-ID").unwrap() + 60],
                 &token
             ),
@@ -431,12 +431,12 @@ mod tests {
 
     #[test]
     fn a_host_may_test_itself_again_but_not_for_ever() {
-        let mut allowance = Allowance::default();
+        let mut allowance = RateLimit::default();
         let start = Instant::now();
-        assert!(allowance.take(RATE_LIMIT_BURST, start));
-        assert!(!allowance.take(1, start));
+        assert!(allowance.try_consume(RATE_LIMIT_BURST, start));
+        assert!(!allowance.try_consume(1, start));
         let later = start + Duration::from_secs(1);
-        assert!(allowance.take(RATE_LIMIT_PER_SECOND, later) && !allowance.take(1, later));
-        assert!(allowance.take(RATE_LIMIT_BURST, start + Duration::from_secs(3_600)));
+        assert!(allowance.try_consume(RATE_LIMIT_PER_SECOND, later) && !allowance.try_consume(1, later));
+        assert!(allowance.try_consume(RATE_LIMIT_BURST, start + Duration::from_secs(3_600)));
     }
 }

@@ -25,17 +25,17 @@ pub(super) trait TestActions {
 
     /// Returns for each system the source addresses with which the first round's requests passed
     /// this host. There are none if the requests did not pass it.
-    async fn passed(&mut self, answered: &[&SystemAnswer]) -> BTreeMap<u32, BTreeSet<SocketAddr>>;
+    async fn captured_sources(&mut self, answered: &[&SystemAnswer]) -> BTreeMap<u32, BTreeSet<SocketAddr>>;
 
     /// Drops a source in the kernel; an error says why not.
-    async fn drop(&mut self, source: SocketAddr) -> Result<(), String>;
+    async fn drop_source(&mut self, source: SocketAddr) -> Result<(), String>;
 
     /// Ends the drop.
-    async fn lift(&mut self, source: SocketAddr) -> Result<(), String>;
+    async fn end_drop(&mut self, source: SocketAddr) -> Result<(), String>;
 }
 
 /// Tests systems; the results have the same order.
-pub(super) async fn test(
+pub(super) async fn run_rounds(
     actions: &mut impl TestActions,
     systems: &[(u32, SocketAddr)],
 ) -> anyhow::Result<Vec<TestedSystem>> {
@@ -54,7 +54,7 @@ pub(super) async fn test(
             (Some(TestOutcome::Unanswered), detail.to_owned()),
         );
     }
-    let captured_sources = actions.passed(&answered).await;
+    let captured_sources = actions.captured_sources(&answered).await;
     for answer in &answered {
         if captured_sources.get(&answer.number).is_none_or(BTreeSet::is_empty) {
             let detail = "the packets do not pass this host";
@@ -120,7 +120,7 @@ async fn drop_all(
     sources: &BTreeSet<SocketAddr>,
 ) -> Option<String> {
     for source in sources {
-        if let Err(reason) = actions.drop(*source).await {
+        if let Err(reason) = actions.drop_source(*source).await {
             return Some(reason);
         }
     }
@@ -134,7 +134,7 @@ async fn lift_all(
 ) -> Option<String> {
     let mut first_error = None;
     for source in sources {
-        first_error = first_error.or(actions.lift(*source).await.err());
+        first_error = first_error.or(actions.end_drop(*source).await.err());
     }
     first_error
 }
@@ -203,7 +203,7 @@ mod tests {
             Ok(answers.collect())
         }
 
-        async fn passed(
+        async fn captured_sources(
             &mut self,
             answered: &[&SystemAnswer],
         ) -> BTreeMap<u32, BTreeSet<SocketAddr>> {
@@ -217,13 +217,13 @@ mod tests {
                 .collect()
         }
 
-        async fn drop(&mut self, source: SocketAddr) -> Result<(), String> {
+        async fn drop_source(&mut self, source: SocketAddr) -> Result<(), String> {
             self.kernel.clone()?;
             self.dropped.insert(source);
             Ok(())
         }
 
-        async fn lift(&mut self, source: SocketAddr) -> Result<(), String> {
+        async fn end_drop(&mut self, source: SocketAddr) -> Result<(), String> {
             self.dropped.remove(&source);
             Ok(())
         }
@@ -235,7 +235,7 @@ mod tests {
             .zip(&fake.behaviours)
             .map(|(number, _)| (number, system))
             .collect();
-        let tested = test(fake, &systems).await.unwrap();
+        let tested = run_rounds(fake, &systems).await.unwrap();
         assert!(fake.dropped.is_empty(), "the tester is dropped for ever");
         tested
             .into_iter()

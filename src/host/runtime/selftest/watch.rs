@@ -11,10 +11,10 @@ use log_format::event::PortRange;
 use sensors::{Frame, LinkType, LiveCapture};
 use serde::{Deserialize, Serialize};
 
-use super::options_sender::numbers_of;
+use super::options_sender::round_and_system_of;
 use crate::runtime::workers::channel::Sender;
 use crate::runtime::workers::role::WorkerRole;
-use crate::runtime::workers::worker::{Link, Starting};
+use crate::runtime::workers::worker::{Link, UnconfinedWorker};
 use crate::runtime::workers::{Worker, Workers};
 
 /// The maximum number of captured devices.
@@ -37,13 +37,13 @@ struct Wanted {
 }
 
 /// Captures requests until it is dropped, with a worker for each device.
-pub(super) struct Watch {
+pub(super) struct RequestCapture {
     seen: Arc<Mutex<Seen>>,
     /// The channels to the workers. A worker ends when its channel is dropped.
     workers: Vec<Sender>,
 }
 
-impl Watch {
+impl RequestCapture {
     /// Opens the devices. Blocks until packets are captured.
     pub(super) fn open(
         workers: &Arc<Workers>,
@@ -58,7 +58,7 @@ impl Watch {
         let settings = Wanted { ports, token };
         for device in devices.iter().take(MAX_DEVICES) {
             let started = workers.start(&WorkerRole::Selftest(device.clone()), &settings, None);
-            if let Err(error) = started.and_then(|worker| watch.follow(worker)) {
+            if let Err(error) = started.and_then(|worker| watch.collect_reports_of(worker)) {
                 let error = format!("{error:#}");
                 tracing::warn!(
                     device,
@@ -70,18 +70,18 @@ impl Watch {
         watch
     }
 
-    fn follow(&mut self, worker: Worker) -> anyhow::Result<()> {
+    fn collect_reports_of(&mut self, worker: Worker) -> anyhow::Result<()> {
         let seen = Arc::clone(&self.seen);
         let Worker {
             commands,
             mut reports,
-            listed,
+            list_entry: listed,
         } = worker;
         std::thread::Builder::new()
             .name("selftest".to_owned())
             .spawn(move || {
                 while let Ok((number, source)) = reports.receive() {
-                    note(
+                    record_source(
                         &mut seen.lock().unwrap_or_else(PoisonError::into_inner),
                         number,
                         source,
@@ -110,10 +110,10 @@ impl Watch {
 /// The worker process. It reports the requests on this device until the host closes the channel.
 pub(crate) fn report_requests(device: &str) -> anyhow::Result<()> {
     let (starting, Wanted { ports, token }) =
-        Starting::begin(&WorkerRole::Selftest(device.to_owned()))?;
+        UnconfinedWorker::begin(&WorkerRole::Selftest(device.to_owned()))?;
     let mut capture = match LiveCapture::open(device, &ports) {
         Ok(capture) => capture,
-        Err(error) => return starting.give_up(error),
+        Err(error) => return starting.report_start_failure(error),
     };
     let Link {
         mut commands,
@@ -131,7 +131,7 @@ pub(crate) fn report_requests(device: &str) -> anyhow::Result<()> {
     Ok(())
 }
 
-fn note(seen: &mut Seen, number: u32, source: SocketAddr) {
+fn record_source(seen: &mut Seen, number: u32, source: SocketAddr) {
     if seen.len() >= MAX_SYSTEMS && !seen.contains_key(&number) {
         return;
     }
@@ -144,7 +144,7 @@ fn note(seen: &mut Seen, number: u32, source: SocketAddr) {
 /// The system's number and the sender, if the frame is a request of this test.
 fn test_request_in(frame: &Frame<'_>, token: &[u8; 16]) -> Option<(u32, SocketAddr)> {
     // Nearly every frame is rejected here.
-    let (_, number) = numbers_of(frame.bytes, token)?;
+    let (_, number) = round_and_system_of(frame.bytes, token)?;
     let [cooked, cooked_2] = COOKED_HEADER_BYTES;
     let packet = match frame.link {
         LinkType::Ethernet => LaxSlicedPacket::from_ethernet(frame.bytes).ok()?,
@@ -214,7 +214,7 @@ mod tests {
     fn sources_are_bounded() {
         let mut seen = Seen::new();
         for port in 0..100 {
-            note(&mut seen, 1, SocketAddr::from(([192, 0, 2, 9], port)));
+            record_source(&mut seen, 1, SocketAddr::from(([192, 0, 2, 9], port)));
         }
         assert_eq!(seen[&1].len(), MAX_SOURCES);
     }

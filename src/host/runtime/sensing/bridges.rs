@@ -24,7 +24,7 @@ pub(super) struct BridgeSensor {
     pub(super) bridge: String,
     pub(super) number: usize,
     /// Set when the host no longer has a server on the bridge.
-    pub(super) is_over: Arc<AtomicBool>,
+    pub(super) should_stop: Arc<AtomicBool>,
 }
 
 /// The bridges to watch. Those with port forwards come first, since no other sensor judges the
@@ -48,7 +48,7 @@ fn bridges_to_watch(compute: &Compute, host: HostId) -> Vec<String> {
 }
 
 /// Starts and ends the sensors until the host stops.
-pub(super) fn follow(
+pub(super) fn manage_sensors(
     host: &HostHandle,
     shared: &SensorState,
     start: impl Fn(BridgeSensor) -> io::Result<JoinHandle<()>>,
@@ -63,7 +63,7 @@ pub(super) fn follow(
             bridges = bridges_to_watch(&host.views().compute, host.identity.host);
             for (sensor, _) in running.values() {
                 sensor
-                    .is_over
+                    .should_stop
                     .store(!bridges.contains(&sensor.bridge), Ordering::Relaxed);
             }
         }
@@ -85,7 +85,7 @@ pub(super) fn follow(
             let sensor = BridgeSensor {
                 bridge: bridge.clone(),
                 number,
-                is_over: Arc::default(),
+                should_stop: Arc::default(),
             };
             match start(sensor.clone()) {
                 Ok(thread) => drop(running.insert(bridge, (sensor, thread))),

@@ -153,10 +153,10 @@ impl CallRecords {
     }
 
     /// Queues messages. This never waits for a disk, since verdicts arrive on the same channel.
-    pub(super) fn offer(&self, Signals { signals, skipped }: Signals) {
+    pub(super) fn enqueue(&self, Signals { signals, skipped }: Signals) {
         let (waiting, bytes) = &mut *lock(&self.waiting);
         for signal in signals {
-            let Some(queue) = entry(waiting, signal.hop.system.ip()) else {
+            let Some(queue) = queue_for(waiting, signal.hop.system.ip()) else {
                 continue;
             };
             if queue.bytes < MAX_BYTES_PER_ADDRESS && *bytes < MAX_BYTES {
@@ -169,7 +169,7 @@ impl CallRecords {
             }
         }
         for (address, count) in skipped {
-            if let Some(queue) = entry(waiting, address) {
+            if let Some(queue) = queue_for(waiting, address) {
                 queue.skipped = queue.skipped.saturating_add(count);
             }
         }
@@ -240,11 +240,11 @@ impl CallRecords {
     pub(crate) fn step(&self, step: Step) -> io::Result<bool> {
         let mut store = self.store();
         let now = step.now;
-        let (batches, closed_folders) = self.recordings().follow(step);
+        let (batches, closed_folders) = self.recordings().apply_step(step);
         let (Some(store), mut outcome) = (store.as_mut(), Ok(false)) else {
             return Ok(false);
         };
-        let outdated_trends = self.recordings().behind(store);
+        let outdated_trends = self.recordings().outdated_trends(store);
         for (folder, pending_records, mut skipped) in batches {
             let records = pending_records.of_calls.len()
                 + pending_records.of_accounts.len()
@@ -255,7 +255,7 @@ impl CallRecords {
             let noted = if skipped == 0 {
                 Ok(())
             } else {
-                store.note_skipped(&folder, skipped, now)
+                store.record_skipped(&folder, skipped, now)
             };
             outcome = written
                 .and(noted)
@@ -263,10 +263,10 @@ impl CallRecords {
                 .map(|has_written| has_written || records > 0);
         }
         for folder in closed_folders.iter() {
-            store.seal(folder);
+            store.close_segments(folder);
         }
         for (system, settings) in outdated_trends {
-            let stored = Trend::stored(
+            let stored = Trend::read_stored(
                 &Search::new(store, &settings.folder, settings.retention, now),
                 now,
             );
@@ -281,7 +281,7 @@ impl CallRecords {
     }
 }
 
-fn entry(
+fn queue_for(
     waiting: &mut BTreeMap<IpAddr, QueuedSignals>,
     address: IpAddr,
 ) -> Option<&mut QueuedSignals> {
@@ -295,7 +295,7 @@ fn entry(
 impl Recordings {
     /// The systems whose stored calls were changed by something other than their own recording,
     /// such as a handover from a former host.
-    fn behind(&self, store: &Store) -> Vec<(RecordedSystem, RecordingSettings)> {
+    fn outdated_trends(&self, store: &Store) -> Vec<(RecordedSystem, RecordingSettings)> {
         let is_behind = |recording: &Recording| {
             recording.counted_revision != store.revision(&recording.settings.folder)
         };
@@ -309,7 +309,7 @@ impl Recordings {
     }
 
     /// Returns what is to be written, and the folders of the systems that have left.
-    fn follow(
+    fn apply_step(
         &mut self,
         Step {
             now,
@@ -332,9 +332,9 @@ impl Recordings {
         let mut removed = Vec::new();
         for (system, mut recording) in self.systems.extract_if(.., has_left) {
             if cut.contains(&system) {
-                recording.ledger.cut()
+                recording.ledger.cut_off_all_calls()
             } else {
-                recording.ledger.interrupt(Timestamp::MAX)
+                recording.ledger.close_calls_begun_by(Timestamp::MAX)
             }
             removed.push(recording);
         }

@@ -15,11 +15,11 @@ const MAX_COVERAGE_HINTS: usize = 2_048;
 /// Maximum number of systems that a warning names.
 const MAX_NAMED: usize = 5;
 /// How long a hint about TLS traffic stays valid. Phones register at least once an hour.
-const ENCRYPTED_LASTS: Duration = Duration::from_secs(3_600);
+const TLS_HINT_LIFETIME: Duration = Duration::from_secs(3_600);
 /// How long a hint about a HEP report, or about a response on an unwatched port, stays valid. It
 /// must outlast a hint about TLS traffic, since keep-alives between two registrations are not
 /// reported.
-const LASTS: Duration = Duration::from_secs(2 * 3_600);
+const HINT_LIFETIME: Duration = Duration::from_secs(2 * 3_600);
 /// How long the HEP report of a TLS message may take to become known here, even if it comes through
 /// another host's ping.
 const REPORT_DELAY: Duration = Duration::from_secs(10);
@@ -36,7 +36,7 @@ struct SeenTimes {
 /// The recent hints of all sensors of this host.
 #[derive(Default)]
 pub(crate) struct CoverageHints {
-    held: BTreeMap<Coverage, SeenTimes>,
+    hints: BTreeMap<Coverage, SeenTimes>,
     /// The addresses of servers that send HEP reports to this host, and when that was last known.
     reporting_servers: BTreeMap<IpAddr, Timestamp>,
     /// For each running sensor without a capture filter, why the kernel has refused the filter.
@@ -46,29 +46,29 @@ pub(crate) struct CoverageHints {
 }
 
 impl CoverageHints {
-    pub(crate) fn note(&mut self, coverage_hints: &[Coverage], now: Timestamp) {
-        self.held
+    pub(crate) fn record(&mut self, coverage_hints: &[Coverage], now: Timestamp) {
+        self.hints
             .retain(|coverage_hint, seen| is_recent(*coverage_hint, *seen, now));
         for coverage_hint in coverage_hints.iter().take(Coverage::MAX_PER_DRAIN) {
-            self.held
+            self.hints
                 .entry(*coverage_hint)
                 .or_insert(SeenTimes {
                     first: now,
                     last: now,
                 })
                 .last = now;
-            if self.held.len() > MAX_COVERAGE_HINTS
-                && let Some((&oldest, _)) = self.held.iter().min_by_key(|(_, seen)| seen.last)
+            if self.hints.len() > MAX_COVERAGE_HINTS
+                && let Some((&oldest, _)) = self.hints.iter().min_by_key(|(_, seen)| seen.last)
             {
-                self.held.remove(&oldest);
+                self.hints.remove(&oldest);
             }
         }
     }
 
     /// Notes that the engine service listens for the reports of the server with these addresses.
-    pub(crate) fn note_reporting_server(&mut self, addresses: &[IpAddr], now: Timestamp) {
+    pub(crate) fn record_reporting_server(&mut self, addresses: &[IpAddr], now: Timestamp) {
         self.reporting_servers
-            .retain(|_, last| now.since(*last) < LASTS);
+            .retain(|_, last| now.since(*last) < HINT_LIFETIME);
         self.reporting_servers
             .extend(addresses.iter().map(|address| (*address, now)));
     }
@@ -77,12 +77,12 @@ impl CoverageHints {
     pub(super) fn is_reporting_server(&self, address: IpAddr, now: Timestamp) -> bool {
         self.reporting_servers
             .get(&address)
-            .is_some_and(|last| now.since(*last) < LASTS)
+            .is_some_and(|last| now.since(*last) < HINT_LIFETIME)
     }
 
     /// Records whether the kernel has accepted the filter of this sensor. Returns whether that has
     /// changed.
-    pub(super) fn note_filter(&mut self, sensor: usize, result: Result<(), String>) -> bool {
+    pub(super) fn record_filter_result(&mut self, sensor: usize, result: Result<(), String>) -> bool {
         match result {
             Ok(()) => self.unfiltered.remove(&sensor).is_some(),
             Err(why) => self.unfiltered.insert(sensor, why).is_none(),
@@ -256,7 +256,7 @@ impl CoverageHints {
 
     fn recent(&self, now: Timestamp) -> impl Iterator<Item = (Coverage, SeenTimes)> {
         let hints = self
-            .held
+            .hints
             .iter()
             .map(|(coverage_hint, seen)| (*coverage_hint, *seen));
         hints.filter(move |(coverage_hint, seen)| is_recent(*coverage_hint, *seen, now))
@@ -272,13 +272,13 @@ pub(crate) fn silence_warning(
     let is_silent = reports
         .last_at
         .map_or(running >= FIRST_REPORT_TIMEOUT, |last| {
-            now.since(last) >= LASTS
+            now.since(last) >= HINT_LIFETIME
         });
-    is_silent.then(|| no_report(reports.listen, reports.last_at))
+    is_silent.then(|| no_report_text(reports.listen, reports.last_at))
 }
 
 /// Builds the text which says that no report has come since `last`, and what to check.
-pub fn no_report(listen: impl std::fmt::Display, last: Option<Timestamp>) -> String {
+pub fn no_report_text(listen: impl std::fmt::Display, last: Option<Timestamp>) -> String {
     let since = last.map_or_else(
         || "since the host started".to_owned(),
         |_| "for over 2 hours".to_owned(),
@@ -291,9 +291,9 @@ pub fn no_report(listen: impl std::fmt::Display, last: Option<Timestamp>) -> Str
 
 fn is_recent(coverage_hint: Coverage, seen: SeenTimes, now: Timestamp) -> bool {
     let lifetime = match coverage_hint {
-        Coverage::Encrypted(_) => ENCRYPTED_LASTS,
+        Coverage::Encrypted(_) => TLS_HINT_LIFETIME,
         Coverage::AnswersBlocked(_) => BlockChange::PROOF_LASTS,
-        Coverage::UnwatchedUdp(_) | Coverage::UnwatchedTcp(_) | Coverage::Reported(_) => LASTS,
+        Coverage::UnwatchedUdp(_) | Coverage::UnwatchedTcp(_) | Coverage::Reported(_) => HINT_LIFETIME,
     };
     now.since(seen.last) < lifetime
 }
@@ -335,14 +335,14 @@ mod tests {
             .iter()
             .map(|system| Coverage::Reported(system.parse().unwrap()))
             .collect();
-        coverage_hints.note(&systems, at(0));
+        coverage_hints.record(&systems, at(0));
         coverage_hints.reports(socket("10.0.0.2:9060"), at(0))
     }
 
     #[test]
     fn tls_is_named_until_its_system_reports_or_its_sessions_end() {
         let mut coverage_hints = CoverageHints::default();
-        coverage_hints.note(&[Coverage::Encrypted(socket("192.0.2.1:5061"))], at(0));
+        coverage_hints.record(&[Coverage::Encrypted(socket("192.0.2.1:5061"))], at(0));
         let (warning, remedy) = coverage_hints.tls_warning(&[], at(0)).unwrap();
         assert!(
             warning.contains("at 192.0.2.1:5061:") && remedy.contains("Set sensor.hep"),
@@ -371,7 +371,7 @@ mod tests {
             );
         }
         // This private address is a system of its own.
-        coverage_hints.note(&[Coverage::Encrypted(socket("172.17.0.2:5061"))], at(0));
+        coverage_hints.record(&[Coverage::Encrypted(socket("172.17.0.2:5061"))], at(0));
         let warning = coverage_hints
             .tls_warning(&[&reports_about(&["172.17.0.2"])], at(10))
             .unwrap()
@@ -384,8 +384,8 @@ mod tests {
         let mut coverage_hints = CoverageHints::default();
         let ports =
             ["192.0.2.1:5061", "192.0.2.2:5061"].map(|port| Coverage::Encrypted(socket(port)));
-        coverage_hints.note_reporting_server(&[[192, 0, 2, 1].into()], at(0));
-        coverage_hints.note(&ports, at(0));
+        coverage_hints.record_reporting_server(&[[192, 0, 2, 1].into()], at(0));
+        coverage_hints.record(&ports, at(0));
         assert!(
             coverage_hints
                 .tls_warning(&[], at(0))
@@ -393,7 +393,7 @@ mod tests {
                 .0
                 .contains("at 192.0.2.2:5061:")
         );
-        coverage_hints.note(&ports, at(7_200));
+        coverage_hints.record(&ports, at(7_200));
         assert!(
             coverage_hints
                 .tls_warning(&[], at(7_200))
@@ -408,7 +408,7 @@ mod tests {
         let mut coverage_hints = CoverageHints::default();
         let mut policy = Policy::default();
         let system = socket("192.0.2.1:5160");
-        coverage_hints.note(
+        coverage_hints.record(
             &[
                 Coverage::UnwatchedUdp(system),
                 Coverage::UnwatchedTcp(system),
@@ -431,9 +431,9 @@ mod tests {
     #[test]
     fn a_system_that_answers_blocked_sources_is_named_for_an_hour() {
         let mut coverage_hints = CoverageHints::default();
-        coverage_hints.note(&[Coverage::Encrypted(socket("192.0.2.2:5061"))], at(0));
+        coverage_hints.record(&[Coverage::Encrypted(socket("192.0.2.2:5061"))], at(0));
         assert_eq!(coverage_hints.blocks_warning(at(0)), None);
-        coverage_hints.note(&[Coverage::AnswersBlocked(socket("192.0.2.1:5060"))], at(0));
+        coverage_hints.record(&[Coverage::AnswersBlocked(socket("192.0.2.1:5060"))], at(0));
         assert!(
             coverage_hints
                 .blocks_warning(at(3_599))
@@ -448,7 +448,7 @@ mod tests {
     fn coverage_hints_and_warnings_are_bounded() {
         let mut coverage_hints = CoverageHints::default();
         for port in 10_000..12_100 {
-            coverage_hints.note(
+            coverage_hints.record(
                 &[Coverage::UnwatchedUdp(([192, 0, 2, 1], port).into())],
                 at(u64::from(port)),
             );
@@ -477,7 +477,7 @@ mod tests {
                 .contains("on 10.0.0.2:9060 since the host started")
         );
         coverage_hints.count_reports(3, at(400));
-        coverage_hints.note(&[Coverage::Reported([192, 0, 2, 1].into())], at(400));
+        coverage_hints.record(&[Coverage::Reported([192, 0, 2, 1].into())], at(400));
         assert_eq!(warning(&coverage_hints, 7_599), None);
         assert!(
             warning(&coverage_hints, 7_600)

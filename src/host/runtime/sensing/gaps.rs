@@ -39,15 +39,15 @@ pub(crate) enum Calls {
 /// The latest findings of other background tasks about the audio and the health checks of this
 /// host's servers.
 #[derive(Default)]
-pub(crate) struct Gaps {
+pub(crate) struct CallGapDetector {
     /// Whether each server sends RTP. Servers whose streams are not all counted have no entry.
     sends_rtp: Mutex<BTreeMap<ServerId, bool>>,
     failing_checks: Mutex<BTreeSet<ServerId>>,
 }
 
-impl Gaps {
+impl CallGapDetector {
     /// Records a reading of the kernel's audio counters, given with the addresses of each server.
-    pub(crate) fn note_audio<'a>(
+    pub(crate) fn record_audio<'a>(
         &self,
         readings: impl Iterator<Item = (&'a ServerAudio, &'a [IpAddr])>,
     ) {
@@ -56,7 +56,7 @@ impl Gaps {
         *lock(&self.sends_rtp) = known.collect();
     }
 
-    pub(crate) fn note_failing_checks(&self, servers: BTreeSet<ServerId>) {
+    pub(crate) fn set_failing_checks(&self, servers: BTreeSet<ServerId>) {
         *lock(&self.failing_checks) = servers;
     }
 
@@ -165,10 +165,10 @@ mod tests {
         }
     }
 
-    fn seen(audio: &ServerAudio, fails_check: bool) -> Gaps {
-        let gaps = Gaps::default();
-        gaps.note_audio([(audio, [PBX].as_slice())].into_iter());
-        gaps.note_failing_checks(fails_check.then_some(audio.server).into_iter().collect());
+    fn seen(audio: &ServerAudio, fails_check: bool) -> CallGapDetector {
+        let gaps = CallGapDetector::default();
+        gaps.record_audio([(audio, [PBX].as_slice())].into_iter());
+        gaps.set_failing_checks(fails_check.then_some(audio.server).into_iter().collect());
         gaps
     }
 

@@ -14,19 +14,19 @@ const GUEST_PORT_PREFIXES: [&str; 5] = ["tap", "veth", "vnet", "vif", "fwpr"];
 const ENTRY_BYTES: usize = 16;
 
 /// The addresses that the bridges have learnt on the ports of guests.
-pub(crate) fn addresses() -> Vec<[u8; 6]> {
+pub(crate) fn mac_addresses() -> Vec<[u8; 6]> {
     let devices = fs::read_dir("/sys/class/net")
         .into_iter()
         .flatten()
         .flatten();
     let macs: BTreeSet<[u8; 6]> = devices
-        .flat_map(|device| of_bridge(&device.path()))
+        .flat_map(|device| guest_macs_of_bridge(&device.path()))
         .take(MAX_GUESTS)
         .collect();
     macs.into_iter().collect()
 }
 
-fn of_bridge(device: &Path) -> Vec<[u8; 6]> {
+fn guest_macs_of_bridge(device: &Path) -> Vec<[u8; 6]> {
     let ports = fs::read_dir(device.join("brif"))
         .into_iter()
         .flatten()

@@ -11,7 +11,7 @@ use sensors::hep::{self, ParseError, Report};
 use socket2::{Domain, SockRef, Socket, Type};
 
 /// How long [`Listener::next`] waits, so that its caller can do other work.
-const WAIT: Duration = Duration::from_millis(50);
+const READ_TIMEOUT: Duration = Duration::from_millis(50);
 /// The size of the socket's receive buffer, which queues some thousand reports while the detection
 /// engine is busy.
 const RECEIVE_BUFFER_BYTES: usize = 4 << 20;
@@ -67,7 +67,7 @@ pub(crate) fn bind(address: SocketAddr) -> std::io::Result<UdpSocket> {
         Err(error) if error.kind() == ErrorKind::AddrNotAvailable => bind_absent_address(address)?,
         bound => bound?,
     };
-    socket.set_read_timeout(Some(WAIT))?;
+    socket.set_read_timeout(Some(READ_TIMEOUT))?;
     // The error is ignored, since the system may allow only a smaller buffer.
     let _ = SockRef::from(&socket).set_recv_buffer_size(RECEIVE_BUFFER_BYTES);
     Ok(socket)
@@ -83,7 +83,7 @@ impl Listener {
         }
     }
 
-    /// The next datagram; `None` if none arrived within [`WAIT`].
+    /// The next datagram; `None` if none arrived within [`READ_TIMEOUT`].
     pub(crate) fn next(&mut self) -> std::io::Result<Option<Datagram<'_>>> {
         let is_timeout = |error: &std::io::Error| {
             matches!(
@@ -107,18 +107,18 @@ impl Listener {
 
 impl<'a> Datagram<'a> {
     /// Reads the report and checks its key.
-    pub(crate) fn admit(self) -> Result<Report<'a>, Refused> {
+    pub(crate) fn parse_and_authenticate(self) -> Result<Report<'a>, Refused> {
         let Self { bytes, sender, key } = self;
         let report = hep::parse(bytes).map_err(|source| Refused::Unreadable { sender, source })?;
         match key {
-            Some(key) if !is_equal(key, report.key) => Err(Refused::Key { sender }),
+            Some(key) if !constant_time_eq(key, report.key) => Err(Refused::Key { sender }),
             Some(_) | None => Ok(report),
         }
     }
 }
 
 /// Compares in constant time, so that the time does not reveal how much of a key is right.
-fn is_equal(one: &[u8], other: &[u8]) -> bool {
+fn constant_time_eq(one: &[u8], other: &[u8]) -> bool {
     one.len() == other.len()
         && one
             .iter()
@@ -130,20 +130,20 @@ fn is_equal(one: &[u8], other: &[u8]) -> bool {
 /// Limits how often a problem is logged.
 #[derive(Default)]
 pub(crate) struct LogThrottle {
-    refused: u64,
+    occurrences: u64,
     next: Duration,
 }
 
 impl LogThrottle {
     /// Counts an occurrence of the problem. If a log line is due, returns the number of occurrences
     /// since the last line.
-    pub(crate) fn note(&mut self, now: Duration) -> Option<u64> {
-        self.refused += 1;
+    pub(crate) fn count_occurrence(&mut self, now: Duration) -> Option<u64> {
+        self.occurrences += 1;
         if now < self.next {
             return None;
         }
         self.next = now + WARNING_INTERVAL;
-        Some(std::mem::take(&mut self.refused))
+        Some(std::mem::take(&mut self.occurrences))
     }
 }
 

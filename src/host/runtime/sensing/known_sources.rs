@@ -58,7 +58,7 @@ pub(super) struct Reader {
 
 impl Reader {
     /// Returns the changes of the log's known sources since the last call.
-    pub(super) fn read(&mut self, log: &KnownSources, now: Timestamp) -> SensorUpdate {
+    pub(super) fn read_changes(&mut self, log: &KnownSources, now: Timestamp) -> SensorUpdate {
         if self.revision.replace(log.revision()) == Some(log.revision()) {
             return SensorUpdate::default();
         }
@@ -94,7 +94,7 @@ impl Reader {
 
     /// Returns the phones whose registration the sensor cannot have seen.
     pub(super) fn read_phones(&mut self, tracker: &Tracker, now: Timestamp) -> Vec<Registered> {
-        tracker.registered(&mut self.imports, now)
+        tracker.registered_after_import(&mut self.imports, now)
     }
 }
 
@@ -122,7 +122,7 @@ impl Exchange {
                 known_sources
                     .iter()
                     .take(free_slots)
-                    .map(|known_sources| (*known_sources, now.after(KnownSource::LASTS))),
+                    .map(|known_sources| (*known_sources, now.after(KnownSource::VALID_FOR))),
             );
         }
     }
@@ -133,14 +133,14 @@ impl Exchange {
             phones.extend(
                 activities
                     .iter()
-                    .flat_map(Activity::registered)
+                    .flat_map(Activity::registered_phones)
                     .take(free_slots),
             );
         }
     }
 
     /// Adds to the update what the other sensors have seen since this sensor's last call.
-    pub(super) fn receive(&mut self, sensor: usize, sensor_update: &mut SensorUpdate) {
+    pub(super) fn take_pending_into(&mut self, sensor: usize, sensor_update: &mut SensorUpdate) {
         let SensorUpdate {
             known_sources,
             phones,

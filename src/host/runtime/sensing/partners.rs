@@ -73,7 +73,7 @@ impl Partners {
         }
         exempt.dedup();
         if !exempt.is_empty() {
-            self.registered.note(&exempt, now.wall);
+            self.registered.record(&exempt, now.wall);
             firewall_handle.exempt_registered(exempt);
         }
         self.known = known;

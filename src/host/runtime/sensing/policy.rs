@@ -99,7 +99,7 @@ impl SensorServers {
 
     /// Adds the servers to a policy. Sensors judge them differently from unknown sources, the
     /// unused addresses between them may be decoys, and each server may have its own rules.
-    pub(crate) fn added_to(&self, mut policy: Policy) -> Policy {
+    pub(crate) fn add_to_policy(&self, mut policy: Policy) -> Policy {
         policy
             .never
             .extend(self.all.iter().flat_map(|server| &server.addresses));

@@ -26,7 +26,7 @@ use crate::runtime::clocks::Clocks;
 use crate::runtime::firewall::enforced::BlockUpdate;
 use crate::runtime::workers::channel::{Receiver, Sender};
 use crate::runtime::workers::role::WorkerRole;
-use crate::runtime::workers::worker::{Link, Starting};
+use crate::runtime::workers::worker::{Link, UnconfinedWorker};
 
 /// How often failed authentications below the threshold are reported.
 const AUTH_FAILURES_INTERVAL: Duration = Duration::from_millis(500);
@@ -72,7 +72,7 @@ struct Sensor {
     /// Whether commands are waiting. This flag is cheap enough to read for each packet.
     has_commands: Arc<AtomicBool>,
     clocks: Clocks,
-    watched: CaptureFilter,
+    capture_filter: CaptureFilter,
     /// Whether the packets come from a capture file, on which blocks have no effect.
     is_playback: bool,
     findings: Vec<Finding>,
@@ -100,7 +100,7 @@ impl Sensor {
         let mut engine = Engine::new(settings.policy, settings.secret);
         settings.known_sources.apply(&mut engine, settings.now);
         Ok(Self {
-            watched,
+            capture_filter: watched,
             is_playback: false,
             engine,
             host,
@@ -118,7 +118,7 @@ impl Sensor {
     }
 
     /// Passes one packet to the detection engine, and reports its findings.
-    fn read(&mut self, packet: impl FnOnce(&mut Engine, &mut Vec<Finding>)) -> io::Result<()> {
+    fn process_packet(&mut self, packet: impl FnOnce(&mut Engine, &mut Vec<Finding>)) -> io::Result<()> {
         self.handle_commands();
         self.analyse(packet)
     }
@@ -135,7 +135,7 @@ impl Sensor {
         {
             self.analyse(|engine, findings| {
                 if let Ok(report) = sensors::hep::parse(&guest_report.datagram) {
-                    engine.guest_report(&report, &guest_report.addresses, now.wall, findings);
+                    engine.process_guest_report(&report, &guest_report.addresses, now.wall, findings);
                 }
             })?;
         }
@@ -146,7 +146,7 @@ impl Sensor {
     fn analyse(&mut self, packet: impl FnOnce(&mut Engine, &mut Vec<Finding>)) -> io::Result<()> {
         if let Err(message) = panics::contain(|| packet(&mut self.engine, &mut self.findings)) {
             self.panics += 1;
-            if let Some(count) = self.panic_log_throttle.note(self.clocks.now().monotonic) {
+            if let Some(count) = self.panic_log_throttle.count_occurrence(self.clocks.now().monotonic) {
                 self.host.send(&Report::Panicked { count, message })?;
             }
         }
@@ -173,7 +173,7 @@ impl Sensor {
                     self.guest_reports.hold(report, self.clocks.now().monotonic)
                 }
                 SensorCommand::Policy(policy) => {
-                    self.watched = CaptureFilter::of(&policy);
+                    self.capture_filter = CaptureFilter::of(&policy);
                     self.engine.set_policy(*policy);
                 }
             }
@@ -196,7 +196,7 @@ impl Sensor {
             return Ok(Due::No);
         }
         self.next_report = now.monotonic + AUTH_FAILURES_INTERVAL;
-        self.engine.idle(now.wall, &mut self.findings);
+        self.engine.on_idle(now.wall, &mut self.findings);
         self.report_findings()?;
         self.report_counts(now.wall)?;
         if let Some(lasts) = self.engine.take_pause_of_fast_path() {
@@ -234,7 +234,7 @@ impl Sensor {
             .send(&Report::Service(self.engine.drain_activity()))?;
         self.report_signals(0)?;
         let statistics = self.engine.statistics();
-        let tables = self.engine.tables().into_iter();
+        let tables = self.engine.table_fill_levels().into_iter();
         self.host.send(&Report::Counts(Counts {
             packets: statistics.packets,
             sip_messages: statistics.sip_messages,
@@ -251,7 +251,7 @@ impl Sensor {
 
     /// Reports the failed authentications of the last half second, and then that the sensor has
     /// ended.
-    fn end(mut self, ended: anyhow::Result<()>) -> anyhow::Result<()> {
+    fn report_end(mut self, ended: anyhow::Result<()>) -> anyhow::Result<()> {
         self.report_counts(self.clocks.now().wall)?;
         Ok(self
             .host
@@ -277,41 +277,41 @@ fn queue_commands(
 
 /// Watches a device until it disappears.
 pub(crate) fn watch(device: &str) -> anyhow::Result<()> {
-    let (starting, settings) = Starting::begin::<Settings>(&WorkerRole::Sensor(device.to_owned()))?;
+    let (starting, settings) = UnconfinedWorker::begin::<Settings>(&WorkerRole::Sensor(device.to_owned()))?;
     watch_device(device, starting, settings)
 }
 
 /// Watches the bridge that the host names. Only root can have put a device into the required device
 /// group.
 pub(crate) fn watch_bridge() -> anyhow::Result<()> {
-    let (starting, settings) = Starting::begin::<Settings>(&WorkerRole::Bridge(0))?;
+    let (starting, settings) = UnconfinedWorker::begin::<Settings>(&WorkerRole::Bridge(0))?;
     match actuators::firewall::tunnelled_bridges()?
         .into_iter()
         .find(|name| *name == settings.file)
     {
         Some(bridge) => watch_device(&bridge, starting, settings),
-        None => starting.give_up(io::Error::other("it is no bridge with a tunnel")),
+        None => starting.report_start_failure(io::Error::other("it is no bridge with a tunnel")),
     }
 }
 
-fn watch_device(device: &str, starting: Starting, settings: Settings) -> anyhow::Result<()> {
+fn watch_device(device: &str, starting: UnconfinedWorker, settings: Settings) -> anyhow::Result<()> {
     system::raise_priority();
     let mut capture = match LiveCapture::open(device, &settings.policy.watched_ports()) {
         Ok(capture) => capture,
-        Err(error) => return starting.give_up(error),
+        Err(error) => return starting.report_start_failure(error),
     };
     let mut sensor = Sensor::new(starting.confine()?, settings)?;
     sensor.host.send(&Report::Capturing(capture.buffer_mib()))?;
-    let ended = watch_open(&mut capture, &mut sensor);
-    sensor.end(ended)
+    let ended = capture_loop(&mut capture, &mut sensor);
+    sensor.report_end(ended)
 }
 
-fn watch_open(capture: &mut LiveCapture, sensor: &mut Sensor) -> anyhow::Result<()> {
+fn capture_loop(capture: &mut LiveCapture, sensor: &mut Sensor) -> anyhow::Result<()> {
     let mut frames = 0;
     let mut has_seen_attack = false;
     let mut active_filter = CaptureFilter {
         has_marks: false,
-        ..sensor.watched.clone()
+        ..sensor.capture_filter.clone()
     };
     let mut next_filter = Duration::ZERO;
     let is_attack = |finding: &Finding| matches!(finding, Finding::Attack(_));
@@ -319,13 +319,13 @@ fn watch_open(capture: &mut LiveCapture, sensor: &mut Sensor) -> anyhow::Result<
         let mut is_capture_empty = true;
         if let Some(frame) = capture.next()? {
             is_capture_empty = false;
-            sensor.read(|engine, findings| {
+            sensor.process_packet(|engine, findings| {
                 if active_filter.has_marks && sensors::is_marked(&frame) {
-                    engine.marked_frame(&frame, findings);
+                    engine.process_marked_frame(&frame, findings);
                 } else {
-                    engine.frame(&frame, findings);
+                    engine.process_frame(&frame, findings);
                 }
-                has_seen_attack |= engine.take_suspicion() || findings.iter().any(is_attack);
+                has_seen_attack |= engine.take_near_limit_flag() || findings.iter().any(is_attack);
             })?;
             frames += 1;
             if frames < FRAMES_AT_ONCE {
@@ -335,17 +335,17 @@ fn watch_open(capture: &mut LiveCapture, sensor: &mut Sensor) -> anyhow::Result<
         frames = 0;
         sensor.read_guest_reports(is_capture_empty)?;
         if std::mem::take(&mut has_seen_attack) {
-            capture.hurry();
+            capture.shorten_pauses();
         }
         if sensor.housekeeping()? == Due::Yes {
-            sensor.lost = capture.lost().unwrap_or(sensor.lost);
+            sensor.lost = capture.lost_packets().unwrap_or(sensor.lost);
         }
-        if active_filter != sensor.watched
+        if active_filter != sensor.capture_filter
             || (!capture.is_filtered() && next_filter <= sensor.next_report)
         {
-            active_filter.clone_from(&sensor.watched);
+            active_filter.clone_from(&sensor.capture_filter);
             next_filter = sensor.next_report + FILTER_INTERVAL;
-            let filter_result = capture.watch(&active_filter.ports, active_filter.has_marks);
+            let filter_result = capture.set_ports(&active_filter.ports, active_filter.has_marks);
             sensor.host.send(&Report::Filter(
                 filter_result.map_err(|error| format!("{:#}", anyhow::Error::from(error))),
             ))?;
@@ -355,7 +355,7 @@ fn watch_open(capture: &mut LiveCapture, sensor: &mut Sensor) -> anyhow::Result<
 
 /// Receives the HEP reports of telephone systems.
 pub(crate) fn listen() -> anyhow::Result<()> {
-    let (mut starting, mut settings) = Starting::begin::<Settings>(&WorkerRole::Reports)?;
+    let (mut starting, mut settings) = UnconfinedWorker::begin::<Settings>(&WorkerRole::Reports)?;
     let socket = starting
         .file
         .take()
@@ -363,7 +363,7 @@ pub(crate) fn listen() -> anyhow::Result<()> {
     let mut listener = Listener::new(socket.into(), settings.key.take());
     let mut sensor = Sensor::new(starting.confine()?, settings)?;
     let ended = listen_on(&mut listener, &mut sensor);
-    sensor.end(ended)
+    sensor.report_end(ended)
 }
 
 fn listen_on(listener: &mut Listener, sensor: &mut Sensor) -> anyhow::Result<()> {
@@ -372,12 +372,12 @@ fn listen_on(listener: &mut Listener, sensor: &mut Sensor) -> anyhow::Result<()>
         if let Some(datagram) = listener.next()? {
             let now = sensor.clocks.now();
             let mut refused = None;
-            sensor.read(|engine, findings| match datagram.admit() {
-                Ok(report) => engine.hep(&report, now.wall, findings),
+            sensor.process_packet(|engine, findings| match datagram.parse_and_authenticate() {
+                Ok(report) => engine.process_hep_report(&report, now.wall, findings),
                 Err(why) => refused = Some(why),
             })?;
             if let Some((why, count)) =
-                refused.and_then(|why| Some((why, log_throttle.note(now.monotonic)?)))
+                refused.and_then(|why| Some((why, log_throttle.count_occurrence(now.monotonic)?)))
             {
                 let reason = format!("{:#}", anyhow::Error::from(why));
                 sensor.host.send(&Report::Refused { count, reason })?;
@@ -389,7 +389,7 @@ fn listen_on(listener: &mut Listener, sensor: &mut Sensor) -> anyhow::Result<()>
 
 /// Plays a capture back: a file once, a FIFO until its writer ends.
 pub(crate) fn play_back() -> anyhow::Result<()> {
-    let (mut starting, mut settings) = Starting::begin::<Settings>(&WorkerRole::Playback)?;
+    let (mut starting, mut settings) = UnconfinedWorker::begin::<Settings>(&WorkerRole::Playback)?;
     // Pass the file as standard input, the only open file that libpcap accepts by name.
     rustix::stdio::dup2_stdin(
         starting
@@ -403,11 +403,11 @@ pub(crate) fn play_back() -> anyhow::Result<()> {
     let mut play = || {
         let mut file = PcapFile::open_as(Path::new("-"), Path::new(&name))?;
         while let Some(frame) = file.next().transpose()? {
-            sensor.read(|engine, findings| engine.frame(&frame, findings))?;
+            sensor.process_packet(|engine, findings| engine.process_frame(&frame, findings))?;
             sensor.housekeeping()?;
         }
         Ok(())
     };
     let ended = play();
-    sensor.end(ended)
+    sensor.report_end(ended)
 }

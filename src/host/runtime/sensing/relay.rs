@@ -57,7 +57,7 @@ pub(crate) struct SensorTools {
     pub(crate) shared: Arc<SensorState>,
     pub(crate) host: Arc<HostHandle>,
     pub(crate) workers: Arc<Workers>,
-    pub(crate) actuator: FirewallHandle,
+    pub(crate) firewall: FirewallHandle,
     pub(crate) warnings: Warnings,
     pub(crate) block_feed: BlockFeed,
     pub(crate) geo: Geo,
@@ -116,13 +116,13 @@ pub(crate) fn start(
             }
             let tools = tools.clone();
             priority_spawner.spawn("bridge sensors".to_owned(), move || {
-                bridges::follow(
+                bridges::manage_sensors(
                     &tools.host,
                     &tools.shared,
                     |BridgeSensor {
                          bridge,
                          number: bridge_number,
-                         is_over,
+                         should_stop: is_over,
                      }| {
                         let relay = Relay::new(
                             WorkerRole::Bridge(bridge_number),
@@ -132,7 +132,7 @@ pub(crate) fn start(
                         );
                         thread(&format!("sensor {bridge}")).spawn(move || {
                             Relay {
-                                file: bridge,
+                                input_name: bridge,
                                 is_over,
                                 ..relay
                             }
@@ -160,7 +160,7 @@ struct Relay {
     shared_by_sensors: Arc<SharedBySensors>,
     key: Option<Vec<u8>>,
     /// The name of the capture file or of the bridge.
-    file: String,
+    input_name: String,
     /// Set when a bridge no longer needs its sensor.
     is_over: Arc<AtomicBool>,
     /// The last counts of the running process.
@@ -182,7 +182,7 @@ impl Relay {
             tools,
             shared_by_sensors,
             key: None,
-            file: String::new(),
+            input_name: String::new(),
             is_over: Arc::default(),
             counts: Counts::default(),
             missed: 0,
@@ -194,7 +194,7 @@ impl Relay {
         if let WorkerRole::Sensor(device) = &self.role {
             Some(device.as_str())
         } else if let WorkerRole::Bridge(_) = self.role {
-            Some(self.file.as_str())
+            Some(self.input_name.as_str())
         } else {
             None
         }
@@ -203,7 +203,7 @@ impl Relay {
     /// The sensor's name in metrics.
     fn name(&self) -> String {
         if let WorkerRole::Bridge(_) = self.role {
-            format!("bridge {}", self.file)
+            format!("bridge {}", self.input_name)
         } else {
             self.role.to_string()
         }
@@ -225,7 +225,7 @@ impl Relay {
             self.tools
                 .shared
                 .coverage_hints()
-                .note_filter(self.number, Ok(()));
+                .record_filter_result(self.number, Ok(()));
             if self.is_stopped() {
                 self.tools
                     .host
@@ -235,7 +235,7 @@ impl Relay {
                 return self.tools.shared.set_systems(&self.name(), Vec::new());
             }
             if self.counts.packets != 0 {
-                self.tools.shared.service.tracker().interrupt();
+                self.tools.shared.service.tracker().mark_interrupted();
                 self.counts = Counts::default();
             }
             match self.device() {
@@ -252,7 +252,7 @@ impl Relay {
 
     fn play_back(mut self, path: &Path) {
         let mut subscriber = self.tools.block_feed.subscribe();
-        self.file = path.display().to_string();
+        self.input_name = path.display().to_string();
         // For a FIFO this waits for the writer.
         let opened =
             File::open(path).with_context(|| format!("open capture file {}", path.display()));
@@ -286,10 +286,10 @@ impl Relay {
         let mut reader = Reader::default();
         let mut sensor_update = || {
             let mut sensor_update =
-                reader.read(&host.views().known_sources, host.clocks.now().wall);
+                reader.read_changes(&host.views().known_sources, host.clocks.now().wall);
             sensor_update.phones =
                 reader.read_phones(&shared.service.tracker(), host.clocks.now().wall);
-            lock(&shared_by_sensors.exchange).receive(sensor, &mut sensor_update);
+            lock(&shared_by_sensors.exchange).take_pending_into(sensor, &mut sensor_update);
             sensor_update
         };
         let is_device_sensor = matches!(self.role, WorkerRole::Sensor(_));
@@ -309,7 +309,7 @@ impl Relay {
             now,
             known_sources: sensor_update(),
             key: self.key.clone(),
-            file: self.file.clone(),
+            file: self.input_name.clone(),
         };
         let Worker {
             commands, reports, ..
@@ -322,11 +322,11 @@ impl Relay {
             .map(|_| shared.guest_reports.subscribe(sensor));
         std::thread::scope(|threads| {
             let policy = || {
-                let (new_version, policy) = shared.policy_after(policy_version)?;
+                let (new_version, policy) = shared.policy_if_changed(policy_version)?;
                 policy_version = new_version;
                 Some(adapt_policy(policy))
             };
-            let inform = || inform(commands, subscriber, sensor_update, policy, has_ended);
+            let inform = || send_updates(commands, subscriber, sensor_update, policy, has_ended);
             std::thread::Builder::new()
                 .name("sensor orders".to_owned())
                 .spawn_scoped(threads, inform)?;
@@ -341,7 +341,7 @@ impl Relay {
                 match reports.receive().context("hear the sensor's process") {
                     Ok(Report::Ended(ended)) => break ended.map_err(|why| anyhow!(why)),
                     Ok(_) if self.is_stopped() => break Ok(()),
-                    Ok(report) => self.follow(report),
+                    Ok(report) => self.handle_report(report),
                     Err(error) => break Err(error),
                 }
             };
@@ -351,32 +351,32 @@ impl Relay {
         })
     }
 
-    fn follow(&mut self, report: Report) {
+    fn handle_report(&mut self, report: Report) {
         let SensorTools {
             host,
             shared,
-            actuator,
+            firewall: actuator,
             ..
         } = &self.tools;
         let device = self.device();
         let now = host.clocks.now().wall;
         let duplicates = || lock(&self.shared_by_sensors.duplicates);
         match report {
-            Report::Found(finding) if !duplicates().is_new(self.number, &finding, now) => {}
+            Report::Found(finding) if !duplicates().record_finding(self.number, &finding, now) => {}
             Report::Found(finding) => match *finding {
-                Finding::Attack(verdict) => self.act_on(verdict),
+                Finding::Attack(verdict) => self.act_on_verdict(verdict),
                 Finding::Note(note) => {
-                    self.observe(Observation {
+                    self.submit_observation(Observation {
                         observed_at: note.at,
                         fact: AttackEvent::Noted(note.observed),
                     });
                 }
             },
             Report::AuthFailures(rejections) => {
-                let deltas = duplicates().sum(self.number, &rejections, now);
+                let deltas = duplicates().sum_new_rejections(self.number, &rejections, now);
                 if !deltas.is_empty() {
                     let fact = AttackEvent::AuthFailuresCounted(AuthFailuresCounted { deltas });
-                    self.observe(Observation {
+                    self.submit_observation(Observation {
                         observed_at: now,
                         fact,
                     });
@@ -388,14 +388,14 @@ impl Relay {
                     let fact = AttackEvent::KnownSourcesSeen(KnownSourcesSeen {
                         pairs: pairs.to_vec(),
                     });
-                    self.observe(Observation {
+                    self.submit_observation(Observation {
                         observed_at: now,
                         fact,
                     });
                 }
             }
             Report::Registered(sources) => {
-                host.state.registered.note(&sources, now);
+                host.state.registered.record(&sources, now);
                 actuator.exempt_registered(sources);
             }
             Report::Systems { active, flooded } => {
@@ -405,8 +405,8 @@ impl Relay {
                 }
             }
             Report::PauseFastPath(lasts) if device.is_some() => actuator.pause_fast_path(lasts),
-            Report::Counts(counts) => self.count(counts),
-            Report::Signals(signals) => shared.calls.offer(signals),
+            Report::Counts(counts) => self.add_counts(counts),
+            Report::Signals(signals) => shared.calls.enqueue(signals),
             Report::Service(activities) => {
                 lock(&self.shared_by_sensors.exchange).publish_phones(self.number, &activities);
                 shared.service.tracker().ingest(activities, now);
@@ -438,7 +438,7 @@ impl Relay {
                 if let (true, Err(error)) = (
                     shared
                         .coverage_hints()
-                        .note_filter(self.number, filter_result.clone()),
+                        .record_filter_result(self.number, filter_result.clone()),
                     filter_result,
                 ) {
                     tracing::error!(device, error, "the sensor has a problem");
@@ -449,11 +449,11 @@ impl Relay {
     }
 
     /// Blocks the source here, then warns the other hosts, then informs the cluster.
-    fn act_on(&self, mut verdict: Verdict) {
+    fn act_on_verdict(&self, mut verdict: Verdict) {
         let HostHandle { state, clocks, .. } = &*self.tools.host;
         state
             .monitoring_counters
-            .note_verdict(verdict.observed.rule, clocks.now());
+            .count_verdict(verdict.observed.rule, clocks.now());
         let AttackObserved {
             source,
             victim,
@@ -472,8 +472,8 @@ impl Relay {
                 closed: Closed::of(scope, sanction),
             };
             self.tools
-                .actuator
-                .provisional_pair(pair, Duration::from_secs(verdict.seconds));
+                .firewall
+                .block_pair_provisionally(pair, Duration::from_secs(verdict.seconds));
         } else if let Some(at) = AtSystem::of(source, victim, scope) {
             self.block_at_system(at, &mut verdict, triggered_at);
         } else if Sanction::SoftBlock <= sanction {
@@ -484,7 +484,7 @@ impl Relay {
                 sanction,
                 lasts,
             };
-            self.tools.actuator.provisional(warning, triggered_at);
+            self.tools.firewall.block_provisionally(warning, triggered_at);
             self.tools.warnings.send(warning);
         }
         let country = self.tools.geo.country_of(source);
@@ -492,7 +492,7 @@ impl Relay {
             country,
             ..verdict.observed
         });
-        self.observe(Observation {
+        self.submit_observation(Observation {
             observed_at: verdict.at,
             fact,
         });
@@ -521,8 +521,8 @@ impl Relay {
                 phones: list.addresses().collect(),
             };
             self.tools
-                .actuator
-                .provisional_at_system(ProvisionalAtSystem {
+                .firewall
+                .block_at_system_provisionally(ProvisionalAtSystem {
                     at,
                     sparing,
                     triggered_at,
@@ -530,7 +530,7 @@ impl Relay {
         }
         if at.port.is_none() {
             let is_listed = list.is_some_and(|list| {
-                self.observe(Observation {
+                self.submit_observation(Observation {
                     observed_at: verdict.at,
                     fact: AttackEvent::PhonesSpared(list),
                 })
@@ -546,7 +546,7 @@ impl Relay {
     }
 
     /// Submits an observation to the node. Returns whether the node has accepted it.
-    fn observe(&self, observation: Observation) -> bool {
+    fn submit_observation(&self, observation: Observation) -> bool {
         let is_accepted = self
             .tools
             .host
@@ -562,7 +562,7 @@ impl Relay {
 
     /// Adds the increase of a sensor's counts to the host's counters, which continue when a process
     /// is replaced.
-    fn count(&mut self, mut counts: Counts) {
+    fn add_counts(&mut self, mut counts: Counts) {
         let increase =
             |count: fn(&Counts) -> u64| count(&counts).saturating_sub(count(&self.counts));
         let missed = self.device().map_or(0, missed);
@@ -586,7 +586,7 @@ impl Relay {
         } else {
             0
         };
-        self.tools.shared.note_coverage(
+        self.tools.shared.record_coverage(
             &counts.coverage,
             reports,
             self.tools.host.clocks.now().wall,
@@ -605,7 +605,7 @@ impl Relay {
 }
 
 /// Sends a sensor new blocks, known sources and policies, until it has ended.
-fn inform(
+fn send_updates(
     commands: &Mutex<&mut Sender>,
     subscriber: &mut Subscriber,
     mut sensor_update: impl FnMut() -> SensorUpdate,

@@ -17,7 +17,7 @@ use sensors::{Coverage, Policy};
 
 use super::calls::CallRecords;
 use super::coverage::CoverageHints;
-use super::gaps::Gaps;
+use super::gaps::CallGapDetector;
 use super::guest_reports::GuestReportQueues;
 use super::service::ServiceState;
 use crate::runtime::handle::HostHandle;
@@ -39,7 +39,7 @@ pub(crate) struct SensorState {
     pub(crate) service: Arc<ServiceState>,
     pub(crate) calls: CallRecords,
     /// Which servers send RTP, and which fail their checks.
-    pub(crate) gaps: Gaps,
+    pub(crate) call_gaps: CallGapDetector,
 }
 
 impl SensorState {
@@ -53,7 +53,7 @@ impl SensorState {
             guest_reports: GuestReportQueues::default(),
             service: Arc::default(),
             calls: CallRecords::default(),
-            gaps: Gaps::default(),
+            call_gaps: CallGapDetector::default(),
         }
     }
 
@@ -94,9 +94,9 @@ impl SensorState {
         lock(&self.coverage_hints)
     }
 
-    pub(super) fn note_coverage(&self, coverage_hints: &[Coverage], reports: u64, now: Timestamp) {
+    pub(super) fn record_coverage(&self, coverage_hints: &[Coverage], reports: u64, now: Timestamp) {
         let mut hints = self.coverage_hints();
-        hints.note(coverage_hints, now);
+        hints.record(coverage_hints, now);
         hints.count_reports(reports, now);
         let is_gap = |coverage_hint: &&Coverage| !matches!(coverage_hint, Coverage::Encrypted(system) if hints.is_reporting_server(system.ip(), now));
         let gaps = Vec::from_iter(coverage_hints.iter().filter(is_gap).copied());
@@ -118,7 +118,7 @@ impl SensorState {
         lock(&self.counted)
     }
 
-    pub(super) fn policy_after(&self, version: u64) -> Option<(u64, Policy)> {
+    pub(super) fn policy_if_changed(&self, version: u64) -> Option<(u64, Policy)> {
         let versioned = lock(&self.policy);
         (versioned.0 != version).then(|| versioned.clone())
     }
@@ -130,7 +130,7 @@ impl SensorState {
     pub(super) fn start_service(&self, host: &HostHandle) -> std::io::Result<()> {
         self.service.start(&host.data, host.clocks.now().wall)?;
         self.calls.start(&host.data);
-        let followed = self.service.follow(host);
+        let followed = self.service.update_tracked_systems(host);
         self.set_policy(Policy {
             followed,
             ..self.policy().1
@@ -161,7 +161,7 @@ impl SensorState {
         arrival: Arrival,
         bytes: &[u8],
     ) {
-        self.service.follow(host);
+        self.service.update_tracked_systems(host);
         self.service
             .tracker()
             .import(server, arrival, bytes, host.clocks.now().wall);
@@ -173,13 +173,13 @@ impl SensorState {
     }
 
     /// Records that a system's run had ended by this time, so its calls are over.
-    pub(crate) fn system_ended(&self, addresses: &[IpAddr], at: Timestamp) {
+    pub(crate) fn record_system_end(&self, addresses: &[IpAddr], at: Timestamp) {
         self.service.tracker().restarted(addresses, at);
     }
 
     /// Records that a system's present run began at this time, perhaps with the data of an earlier
     /// one.
-    pub(crate) fn system_started(
+    pub(crate) fn record_system_start(
         &self,
         addresses: &[IpAddr],
         at: Timestamp,
@@ -210,7 +210,7 @@ impl SensorState {
 }
 
 /// Checks the sensor's configuration against this machine.
-pub(crate) fn check(config: &Config) -> anyhow::Result<()> {
+pub(crate) fn check_configuration(config: &Config) -> anyhow::Result<()> {
     match &config.sensor {
         SensorConfig::Playback(path) if !path.exists() => {
             bail!(
@@ -229,7 +229,7 @@ pub(crate) fn check(config: &Config) -> anyhow::Result<()> {
 }
 
 /// Describes where the packets come from, for display.
-pub(crate) fn source(config: &Config) -> String {
+pub(crate) fn describe_packet_source(config: &Config) -> String {
     let packets = match &config.sensor {
         SensorConfig::Off => None,
         SensorConfig::Playback(path) => Some(format!("playback of {}", path.display())),

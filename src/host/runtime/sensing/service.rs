@@ -65,12 +65,12 @@ impl ServiceState {
         let state = Arc::downgrade(self);
         std::thread::Builder::new()
             .name("phones".to_owned())
-            .spawn(move || keep_saving(&state))?;
+            .spawn(move || save_periodically(&state))?;
         Ok(())
     }
 
     /// Makes the tracker follow this host's servers and the named systems. Returns their addresses.
-    pub(crate) fn follow(&self, host: &HostHandle) -> Vec<IpNet> {
+    pub(crate) fn update_tracked_systems(&self, host: &HostHandle) -> Vec<IpNet> {
         // Lock order: the read models first, then the tracker. The read models stay locked until
         // the tracker has the list, since an older list would make it forget a server that has just
         // arrived.
@@ -93,7 +93,7 @@ impl ServiceState {
         }));
         let named_systems = Vec::from_iter(views.endpoints.iter().map(|(network, _)| network));
         self.tracker()
-            .follow(&servers, &named_systems, host.clocks.now().wall);
+            .set_followed(&servers, &named_systems, host.clocks.now().wall);
         let addresses = servers.iter().flat_map(|server| &server.addresses);
         addresses
             .map(|address| IpNet::from(*address))
@@ -122,7 +122,7 @@ impl ServiceState {
     }
 }
 
-fn keep_saving(state: &Weak<ServiceState>) {
+fn save_periodically(state: &Weak<ServiceState>) {
     let mut polls = 0;
     loop {
         std::thread::park_timeout(POLL_INTERVAL);

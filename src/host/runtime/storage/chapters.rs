@@ -33,8 +33,8 @@ use crate::runtime::handle::HostHandle;
 const RETRY_DELAY: Duration = Duration::from_secs(5);
 /// How many entries are processed between two pauses. Sealing a chapter of the usual size takes a
 /// second and a tenth of a core.
-const STEP: u32 = 256;
-/// The pause after every `STEP` entries.
+const ENTRIES_PER_PAUSE: u32 = 256;
+/// The pause after every `ENTRIES_PER_PAUSE` entries.
 const PAUSE: Duration = Duration::from_millis(2);
 
 pub(crate) enum ChapterRequest {
@@ -131,25 +131,25 @@ impl ChapterWorker {
                     &mut throttle(),
                 )?;
                 tracing::info!(%seal, "chapter sealed");
-                self.host.inbox.answer(Input::Sealed {
+                self.host.inbox.deliver_result(Input::Sealed {
                     seal: Box::new(seal),
                 });
             }
             ChapterRequest::Count(order) => {
-                let counts = seal::count(&self.history, *order, &mut throttle());
+                let counts = seal::count_attacks(&self.history, *order, &mut throttle());
                 // The leader asks again, so a failed count must not delay other requests.
                 let counts = counts.inspect_err(|error| {
                     let chapter = order.chapter;
                     tracing::error!(%chapter, error = %error, "cannot count a chapter's attacks");
                 });
-                self.host.inbox.answer(Input::Counted {
+                self.host.inbox.deliver_result(Input::Counted {
                     chapter: order.chapter,
                     counts: counts.ok(),
                 });
             }
             ChapterRequest::Erase(order) => {
                 let erased = order.carry_out(&StdDisk, &self.host.data);
-                self.host.state.note_log_trouble(
+                self.host.state.set_log_trouble(
                     "erase",
                     erased.as_ref().err().map(|error| format!("erase: {error}")),
                 );
@@ -170,7 +170,7 @@ impl ChapterWorker {
                 }
                 self.host
                     .inbox
-                    .answer(fetched.unwrap_or(Input::FetchFailed { index: at.index }));
+                    .deliver_result(fetched.unwrap_or(Input::FetchFailed { index: at.index }));
             }
             ChapterRequest::Housekeeping(housekeeping) => self.do_housekeeping(housekeeping),
         }
@@ -180,21 +180,21 @@ impl ChapterWorker {
     /// Does one piece of housekeeping. If it fails, the node requests it again.
     fn do_housekeeping(&self, housekeeping: &Housekeeping) {
         if matches!(housekeeping, Housekeeping::Mend(None)) {
-            self.count_awaited();
+            self.publish_missing_chapter_count();
         }
         let live_parts = self.host.views().attacks.parts();
         let repair_sources = &mut OtherHosts {
             worker: self,
             first: None,
         };
-        let HousekeepingResult { answer, result } = housekeeping.work(&mut HousekeepingContext {
+        let HousekeepingResult { answer, result } = housekeeping.run(&mut HousekeepingContext {
             history: &self.history,
             repair_sources,
             held: &live_parts,
             pause: &mut throttle(),
         });
         if matches!(housekeeping, Housekeeping::Mend(_)) {
-            self.count_awaited();
+            self.publish_missing_chapter_count();
         }
         let trouble = result.err().map(|error| format!("{error:#}"));
         match (&trouble, housekeeping) {
@@ -220,17 +220,17 @@ impl ChapterWorker {
             Housekeeping::Tidy(..) => "tidy",
             Housekeeping::Mend(_) => "mend",
         };
-        self.host.state.note_log_trouble(kind, trouble);
+        self.host.state.set_log_trouble(kind, trouble);
         if let Some(answer) = answer {
-            self.host.inbox.answer(answer);
+            self.host.inbox.deliver_result(answer);
         }
     }
 
     /// Publishes how many old chapters this host has yet to fetch.
-    fn count_awaited(&self) {
+    fn publish_missing_chapter_count(&self) {
         let is_awaited = |seal: &&Seal| {
             matches!(
-                chapter::is_awaited(&StdDisk, &self.host.data, seal.chapter),
+                chapter::has_only_seal(&StdDisk, &self.host.data, seal.chapter),
                 Ok(true)
             )
         };
@@ -297,12 +297,12 @@ impl RepairSources for OtherHosts<'_> {
     }
 }
 
-/// Returns a closure that sleeps after every [`STEP`] calls.
+/// Returns a closure that sleeps after every [`ENTRIES_PER_PAUSE`] calls.
 fn throttle() -> impl FnMut() {
     let mut steps = 0;
     move || {
         steps += 1;
-        if steps % STEP == 0 {
+        if steps % ENTRIES_PER_PAUSE == 0 {
             std::thread::park_timeout(PAUSE);
         }
     }

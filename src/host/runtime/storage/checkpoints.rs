@@ -146,7 +146,7 @@ impl CheckpointWorker {
         let mut rest_until = Instant::now();
         let mut next = Instant::now() + CHECKPOINT_INTERVAL;
         loop {
-            match commands.recv_timeout(self.pause()) {
+            match commands.recv_timeout(self.poll_interval()) {
                 Ok(Command::Rebuild) => self.rebuild(commands),
                 Ok(Command::Answer(_)) => {} // Too late: the rebuild has failed.
                 Err(RecvTimeoutError::Disconnected) => return,
@@ -174,7 +174,7 @@ impl CheckpointWorker {
         *self.host.state.applied.borrow()
     }
 
-    fn pause(&self) -> Duration {
+    fn poll_interval(&self) -> Duration {
         if self.saved < *self.host.state.erased.borrow() {
             POLL_INTERVAL_SHORT
         } else {
@@ -183,15 +183,15 @@ impl CheckpointWorker {
     }
 
     /// The parts of the live read models. Checkpoints share most of their attacks with these parts.
-    fn served(&self) -> Vec<Part> {
+    fn live_attack_parts(&self) -> Vec<Part> {
         self.host.views().attacks.parts()
     }
 
     fn write(&mut self, upto: LogIndex) {
-        let served = self.served();
+        let served = self.live_attack_parts();
         let last = self.checkpoints.read(&served);
         // A host that has caught up by a snapshot may lack the entries after its checkpoint.
-        let mut folded = state::ahead_of(&self.history, &last, upto, &served).unwrap_or(last);
+        let mut folded = state::load_newer_than(&self.history, &last, upto, &served).unwrap_or(last);
         if let Err(error) = self.fold(&mut folded, upto, |_| {}) {
             tracing::warn!(
                 error = format!("{error:#}"),
@@ -227,13 +227,13 @@ impl CheckpointWorker {
         upto: LogIndex,
         report: impl Fn(LogIndex),
     ) -> anyhow::Result<()> {
-        fold::beside(&self.history, folded, upto, report).map(drop)
+        fold::fold_on_this_thread(&self.history, folded, upto, report).map(drop)
     }
 
     /// Rebuilds the projections from the newest saved state on, puts them in use, and compares them
     /// with the old ones.
     fn rebuild(&mut self, commands: &Receiver<Command>) {
-        let result = self.replace(commands);
+        let result = self.replace_live_projections(commands);
         let mut checkpoint_status = checkpoint_status(&self.host.state);
         let number = checkpoint_status.rebuilds;
         checkpoint_status.rebuild = None;
@@ -276,10 +276,10 @@ impl CheckpointWorker {
 
     /// Replaces the live projections with rebuilt ones. Returns the entry at which they took over,
     /// and the old ones that differed.
-    fn replace(&mut self, commands: &Receiver<Command>) -> anyhow::Result<(LogIndex, Vec<String>)> {
+    fn replace_live_projections(&mut self, commands: &Receiver<Command>) -> anyhow::Result<(LogIndex, Vec<String>)> {
         let host = Arc::clone(&self.host);
         let report_progress = |index| checkpoint_status(&host.state).rebuild = Some(index);
-        let saved = state::ahead_of(&self.history, &Folded::default(), self.applied(), &[]);
+        let saved = state::load_newer_than(&self.history, &Folded::default(), self.applied(), &[]);
         let mut rebuilt = Box::new(saved.unwrap_or_default());
         self.fold(&mut rebuilt, self.applied(), report_progress)
             .context("fold chapters and log")?;
@@ -289,11 +289,11 @@ impl CheckpointWorker {
                 .context("fold the log's tail")?;
             let offered = self.host.inbox.offer(Input::Folded(rebuilt));
             offered.map_err(|_| anyhow!("this host is too busy; ask again"))?;
-            match answer(commands)? {
+            match await_driver_answer(commands)? {
                 Handover::Taken { index, old } => {
                     self.fold(&mut copy, index, report_progress)
                         .context("fold the log's tail")?;
-                    let differed = compare(index, &old, &copy);
+                    let differed = differing_projections(index, &old, &copy);
                     return Ok((index, differed));
                 }
                 Handover::TooFarBehind {
@@ -306,7 +306,7 @@ impl CheckpointWorker {
     }
 }
 
-fn answer(commands: &Receiver<Command>) -> anyhow::Result<Handover> {
+fn await_driver_answer(commands: &Receiver<Command>) -> anyhow::Result<Handover> {
     let deadline = Instant::now() + DRIVER_TIMEOUT;
     loop {
         let time_left = deadline.saturating_duration_since(Instant::now());
@@ -321,7 +321,7 @@ fn answer(commands: &Receiver<Command>) -> anyhow::Result<Handover> {
 }
 
 /// Names the live projections whose state differs from a fresh fold of the log at this entry.
-fn compare(index: LogIndex, served: &Folded, folded: &Folded) -> Vec<String> {
+fn differing_projections(index: LogIndex, served: &Folded, folded: &Folded) -> Vec<String> {
     let mut differed = Vec::new();
     for (served, folded) in served.progress().into_iter().zip(folded.progress()) {
         let Progress { state_hash, .. } = served;

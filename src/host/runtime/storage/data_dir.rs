@@ -11,7 +11,7 @@ use std::io;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
-use log_format::disk::{Disk, DiskError, StdDisk, leave_to_owner};
+use log_format::disk::{Disk, DiskError, StdDisk, chown_to_directory_owner};
 use log_format::ids::{HostId, Incarnation};
 use log_format::reserve;
 use plumbing::whole_file::{self, Draft};
@@ -49,7 +49,7 @@ pub enum FileError {
     },
 }
 
-fn io(operation: &'static str, path: &Path) -> impl FnOnce(io::Error) -> FileError {
+fn io_error(operation: &'static str, path: &Path) -> impl FnOnce(io::Error) -> FileError {
     let path = path.to_owned();
     move |source| FileError::Io {
         operation,
@@ -73,7 +73,7 @@ impl DataDirectory {
 
     /// The incarnation of the host in this directory.
     pub fn incarnation(&self) -> Result<Incarnation, FileError> {
-        let number = self.number(INCARNATION)?;
+        let number = self.read_number(INCARNATION)?;
         Ok(number.map_or(LEGACY_INCARNATION, Incarnation::new))
     }
 
@@ -109,13 +109,13 @@ impl DataDirectory {
 
     /// Counts this start, durably. Returns its number, from 1.
     pub fn count_start(&self) -> Result<u32, FileError> {
-        let start_number = self.number(STARTS)?.unwrap_or_default().saturating_add(1);
+        let start_number = self.read_number(STARTS)?.unwrap_or_default().saturating_add(1);
         self.replace(STARTS, &format!("{start_number}\n"))?;
         Ok(start_number)
     }
 
     /// The number in a file; `None` if there is no file.
-    fn number(&self, name: &str) -> Result<Option<u32>, FileError> {
+    fn read_number(&self, name: &str) -> Result<Option<u32>, FileError> {
         let path = self.path.join(name);
         match fs::read_to_string(&path) {
             Ok(text) => text
@@ -124,16 +124,16 @@ impl DataDirectory {
                 .map(Some)
                 .map_err(|_| FileError::Damaged { path: path.clone() }),
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
-            Err(error) => Err(io("read", &path)(error)),
+            Err(error) => Err(io_error("read", &path)(error)),
         }
     }
 
     /// A file's text; empty if there is no file.
-    pub fn text(&self, name: &str) -> Result<String, FileError> {
+    pub fn read_text(&self, name: &str) -> Result<String, FileError> {
         let path = self.path.join(name);
         match fs::read_to_string(&path) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(String::new()),
-            read => read.map_err(io("read", &path)),
+            read => read.map_err(io_error("read", &path)),
         }
     }
 
@@ -147,8 +147,8 @@ impl DataDirectory {
     pub fn replace_bytes(&self, name: &str, bytes: &[u8]) -> Result<(), FileError> {
         let path = self.path.join(name);
         let write = || {
-            let draft = Draft::beside(&path, whole_file::PRIVATE)?;
-            leave_to_owner(draft.file(), &path)?;
+            let draft = Draft::beside(&path, whole_file::PRIVATE_MODE)?;
+            chown_to_directory_owner(draft.file(), &path)?;
             draft.commit(bytes)
         };
         let written = match write() {
@@ -157,7 +157,7 @@ impl DataDirectory {
             Err(error) if is_full(&error) && reserve::spend(&StdDisk, &self.path)? => write(),
             written => written,
         };
-        written.map_err(io("write", &path))
+        written.map_err(io_error("write", &path))
     }
 
     /// Removes a file, if there is one.

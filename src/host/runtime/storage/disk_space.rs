@@ -57,13 +57,13 @@ pub(crate) fn watch(data: &Path) -> std::io::Result<Space> {
             match StdDisk.space(&data) {
                 Ok(measured) => {
                     shared_space.is_filling.store(
-                        limits.are_crossed(DiskSpace {
+                        limits.is_low(DiskSpace {
                             free: measured.free / 2,
                             ..measured
                         }),
                         Ordering::Relaxed,
                     );
-                    publish(&shared_space, limits.are_crossed(measured));
+                    set_low_and_log(&shared_space, limits.is_low(measured));
                 }
                 Err(error) => tracing::warn!(%error, "cannot read the free space of the disk"),
             }
@@ -81,7 +81,7 @@ pub(crate) fn watch(data: &Path) -> std::io::Result<Space> {
     Ok(space)
 }
 
-fn publish(space: &Space, is_low: bool) {
+fn set_low_and_log(space: &Space, is_low: bool) {
     match (space.is_low.swap(is_low, Ordering::Relaxed), is_low) {
         (false, true) => tracing::error!(
             "the disk is nearly full: only unblocking, retention and membership are written until there \

@@ -41,7 +41,7 @@ pub(crate) struct FoldSummary {
 
 /// Folds up to this entry, and reports its progress. It uses several cores, since a starting host
 /// does nothing else. It stops at the end of a chapter if `may_stop` says so there.
-pub(crate) fn at_start<D: Disk>(
+pub(crate) fn fold_in_parallel<D: Disk>(
     history: &History<D>,
     folded: &mut Folded,
     upto: LogIndex,
@@ -57,7 +57,7 @@ pub(crate) fn at_start<D: Disk>(
     let (to_views, for_views) = sync_channel::<Arc<Block>>(MAX_QUEUED_BLOCKS);
     thread::scope(|scope| {
         let reading = move || {
-            read(history, from, upto, may_stop, |block| {
+            read_blocks(history, from, upto, may_stop, |block| {
                 forward(block, [&to_model, &to_views])
             })
         };
@@ -84,13 +84,13 @@ pub(crate) fn at_start<D: Disk>(
 }
 
 /// Folds up to this entry on the calling thread, and reports its progress.
-pub(crate) fn beside<D: Disk>(
+pub(crate) fn fold_on_this_thread<D: Disk>(
     history: &History<D>,
     folded: &mut Folded,
     upto: LogIndex,
     report: impl Fn(LogIndex),
 ) -> anyhow::Result<FoldSummary> {
-    read(history, folded.applied(), upto, &|| false, |block| {
+    read_blocks(history, folded.applied(), upto, &|| false, |block| {
         fold_block(&mut folded.model, &block);
         fold_block(&mut folded.views, &block);
         report(folded.applied());
@@ -98,13 +98,13 @@ pub(crate) fn beside<D: Disk>(
 }
 
 /// Folds only the read models up to this entry, on the calling thread.
-pub(crate) fn views<D: Disk>(
+pub(crate) fn fold_read_models<D: Disk>(
     history: &History<D>,
     views: &mut ReadModels,
     upto: LogIndex,
     report: impl Fn(LogIndex),
 ) -> anyhow::Result<()> {
-    read(history, views.applied(), upto, &|| false, |block| {
+    read_blocks(history, views.applied(), upto, &|| false, |block| {
         fold_block(views, &block);
         report(views.applied());
     })
@@ -129,7 +129,7 @@ fn fold_block<P: Projection>(projection: &mut P, block: &Block) {
 }
 
 /// Reads and decodes the entries after `from`, up to `upto`.
-fn read<D: Disk>(
+fn read_blocks<D: Disk>(
     history: &History<D>,
     from: LogIndex,
     upto: LogIndex,

@@ -67,7 +67,7 @@ struct Inner {
 #[derive(Default)]
 struct Cache {
     /// The cached states, the oldest first.
-    kept: VecDeque<CachedModels>,
+    states: VecDeque<CachedModels>,
     /// The requested moments, each with the time of its last request. The first is in progress.
     wanted: VecDeque<(IndexOrTime, Instant)>,
     progress: Option<Progress>,
@@ -120,7 +120,7 @@ impl HistoryCache {
     pub(crate) async fn find(&self, at: IndexOrTime) -> Result<Past, PastError> {
         let last = *self.0.host.state.applied.borrow();
         let now = self.0.host.clocks.now().wall;
-        check_reached(at, last, now)?;
+        refuse_future(at, last, now)?;
         let mut done = self.0.done.subscribe();
         let found = async {
             loop {
@@ -137,17 +137,17 @@ impl HistoryCache {
             Err(_) => Err(self
                 .cache()
                 .progress
-                .map_or(PastError::Busy, Progress::answer)),
+                .map_or(PastError::Busy, Progress::to_retry_error)),
         }
     }
 
     /// The answer for a moment, if it is known. `None` means that the thread has yet to compute it.
     fn known_answer(&self, at: IndexOrTime) -> Option<Result<Past, PastError>> {
-        let forgotten = self.0.host.views().forgotten();
+        let forgotten = self.0.host.views().erased_data();
         let mut cache = self.cache();
         let now = Instant::now();
-        cache.forget(now, &forgotten);
-        if let Some(cached) = cache.kept.iter().find(|cached| cached.at == at) {
+        cache.evict_outdated(now, &forgotten);
+        if let Some(cached) = cache.states.iter().find(|cached| cached.at == at) {
             return Some(Ok(cached.past.clone()));
         }
         if let Some((_, why)) = cache.failed.take_if(|(failed, _)| *failed == at) {
@@ -170,15 +170,15 @@ impl HistoryCache {
 
     fn run(&self, history: &History<StdDisk>) {
         loop {
-            let at = self.next();
-            let made = self.make(history, at);
+            let at = self.await_request();
+            let made = self.fold_up_to(history, at);
             let mut cache = self.cache();
             cache.wanted.retain(|(wanted, _)| *wanted != at);
             cache.progress = None;
             match made {
                 Ok((past, forgotten)) => {
                     cache.make_room();
-                    cache.kept.push_back(CachedModels {
+                    cache.states.push_back(CachedModels {
                         at,
                         past,
                         until: Instant::now() + CACHE_LIFETIME,
@@ -193,11 +193,11 @@ impl HistoryCache {
     }
 
     /// Waits for a request, and drops expired states.
-    fn next(&self) -> IndexOrTime {
+    fn await_request(&self) -> IndexOrTime {
         let mut cache = self.cache();
         loop {
             let now = Instant::now();
-            cache.forget(now, &self.0.host.views().forgotten());
+            cache.evict_outdated(now, &self.0.host.views().erased_data());
             cache
                 .wanted
                 .retain(|(_, requested_at)| now.duration_since(*requested_at) < REQUEST_LIFETIME);
@@ -209,7 +209,7 @@ impl HistoryCache {
         }
     }
 
-    fn make(
+    fn fold_up_to(
         &self,
         history: &History<StdDisk>,
         at: IndexOrTime,
@@ -222,7 +222,7 @@ impl HistoryCache {
             PastError::Unreadable(format!("{error:#}"))
         };
         let applied = *self.0.host.state.applied.borrow();
-        let mut views = self.nearest(history, at);
+        let mut views = self.nearest_earlier_state(history, at);
         let from = views.applied();
         let since = Instant::now();
         let index = match at {
@@ -241,7 +241,7 @@ impl HistoryCache {
         };
         report(from);
         drop(views.take_attacks());
-        fold::views(history, &mut views, index, report).map_err(
+        fold::fold_read_models(history, &mut views, index, report).map_err(
             |error| match state::expired_at(&error) {
                 Some(expired) => PastError::Expired {
                     nearest: state::nearest_known(history, index, expired),
@@ -264,10 +264,10 @@ impl HistoryCache {
         };
         let (attacks, forgotten) = {
             let present = self.0.host.views();
-            (present.attacks.clone(), present.forgotten())
+            (present.attacks.clone(), present.erased_data())
         };
         views.forget(&forgotten);
-        views.share_attacks(&attacks);
+        views.fill_attacks_from(&attacks);
         Ok((
             Past {
                 views: Arc::new(views),
@@ -279,7 +279,7 @@ impl HistoryCache {
     }
 
     /// The nearest state at or before a moment: a cached one, a saved one, or the empty one.
-    fn nearest(&self, history: &History<StdDisk>, at: IndexOrTime) -> ReadModels {
+    fn nearest_earlier_state(&self, history: &History<StdDisk>, at: IndexOrTime) -> ReadModels {
         let is_before = |index, accepted_at| match at {
             IndexOrTime::Index(wanted) => index <= wanted,
             IndexOrTime::Time(wanted) => accepted_at <= wanted,
@@ -289,7 +289,7 @@ impl HistoryCache {
             .take_nearest(|views| is_before(views.applied(), views.last_accepted_at()));
         let applied = *self.0.host.state.applied.borrow();
         let live_parts = self.0.host.views().attacks.parts();
-        let saved = state::newest(history, &live_parts, |saved| {
+        let saved = state::load_newest(history, &live_parts, |saved| {
             cached.applied() < saved.last
                 && saved.last <= applied
                 && is_before(saved.last, saved.at)
@@ -299,14 +299,14 @@ impl HistoryCache {
 }
 
 impl Cache {
-    fn forget(&mut self, now: Instant, forgotten: &Forgotten) {
-        self.kept
+    fn evict_outdated(&mut self, now: Instant, forgotten: &Forgotten) {
+        self.states
             .retain(|cached| now < cached.until && cached.forgotten == *forgotten);
     }
 
     fn make_room(&mut self) {
-        while self.kept.len() >= MAX_CACHED_STATES {
-            self.kept.pop_front();
+        while self.states.len() >= MAX_CACHED_STATES {
+            self.states.pop_front();
         }
     }
 
@@ -314,7 +314,7 @@ impl Cache {
     /// dropped anyway is reused without a copy.
     fn take_nearest(&mut self, is_before: impl Fn(&ReadModels) -> bool) -> Arc<ReadModels> {
         let earlier_states = self
-            .kept
+            .states
             .iter()
             .map(|cached| &cached.past.views)
             .filter(|views| is_before(views));
@@ -326,7 +326,7 @@ impl Cache {
 
 impl Progress {
     /// The answer for a client that must ask again.
-    fn answer(self) -> PastError {
+    fn to_retry_error(self) -> PastError {
         let Self {
             from,
             folded,
@@ -346,7 +346,7 @@ impl Progress {
 }
 
 /// Refuses moments in the future.
-pub(crate) fn check_reached(
+pub(crate) fn refuse_future(
     at: IndexOrTime,
     last: LogIndex,
     now: Timestamp,
@@ -363,7 +363,7 @@ pub(crate) fn check_reached(
 }
 
 /// Finds the last entry up to which all commands were accepted by this time.
-pub(crate) fn accepted_by<D: Disk>(
+pub(crate) fn last_entry_accepted_by<D: Disk>(
     history: &History<D>,
     time: Timestamp,
     last: LogIndex,
@@ -371,7 +371,7 @@ pub(crate) fn accepted_by<D: Disk>(
     accepted_after(history, time, LogIndex::default(), last)
 }
 
-/// Does the search of [`accepted_by`] from the entry `known` on, which was accepted by that time.
+/// Does the search of [`last_entry_accepted_by`] from the entry `known` on, which was accepted by that time.
 fn accepted_after<D: Disk>(
     history: &History<D>,
     time: Timestamp,

@@ -43,7 +43,7 @@ pub(crate) struct Fetched {
 /// Sources for the records of a damaged batch.
 pub(crate) trait RecordSources {
     /// Asks one host after the other, until an answer restores the same bytes.
-    fn ask(&mut self, need: NeededRecords) -> Box<dyn Iterator<Item = Fetched> + '_>;
+    fn fetch_from_each_host(&mut self, need: NeededRecords) -> Box<dyn Iterator<Item = Fetched> + '_>;
 }
 
 /// Opens the log of a data directory, or creates it with these members and a new incarnation.
@@ -65,11 +65,11 @@ pub(crate) fn open(
     };
     match opened {
         Ok((wal, recovered)) => {
-            report(&wal, &recovered);
+            warn_of_recovery(&wal, &recovered);
             Ok((wal, Restored::from(recovered)))
         }
         Err(RecoverError::Missing { .. }) => {
-            refuse_remains(data)?;
+            refuse_remains_of_lost_log(data)?;
             let incarnation = directory.begin_incarnation(u32::from_le_bytes(system::random()?))?;
             let wal = Wal::create(disk, data, setup(incarnation), founders.clone())?;
             let ConfState { voters, learners } = &founders;
@@ -88,7 +88,7 @@ const REMAINS: [&str; 4] = ["chapters", "spool", "starts", "projections.sled"];
 
 /// Refuses to create a log where there are remains of an earlier one. That log was lost, or its
 /// disk is not mounted.
-fn refuse_remains(data: &Path) -> anyhow::Result<()> {
+fn refuse_remains_of_lost_log(data: &Path) -> anyhow::Result<()> {
     let names = StdDisk.list(data).unwrap_or_default(); // A missing directory is empty.
     if let Some(remains) = REMAINS
         .into_iter()
@@ -103,7 +103,7 @@ fn refuse_remains(data: &Path) -> anyhow::Result<()> {
     Ok(())
 }
 
-fn report(wal: &Wal<StdDisk>, recovered: &Recovered) {
+fn warn_of_recovery(wal: &Wal<StdDisk>, recovered: &Recovered) {
     if let TailEnd::Torn { .. } = recovered.ended {
         tracing::warn!(tail = ?recovered.ended, "removed an unfinished batch at the log's end; it was never acknowledged");
     }
@@ -121,7 +121,7 @@ fn repair(
     repair_sources: &mut dyn RecordSources,
 ) -> anyhow::Result<()> {
     for _ in 0..MAX_REPAIRS {
-        let Some(order) = repair::find(&StdDisk, data, identity)? else {
+        let Some(order) = repair::next_repair(&StdDisk, data, identity)? else {
             return Ok(());
         };
         match order.need {
@@ -148,7 +148,7 @@ fn repair_records(
         members: Vec::new(),
     };
     let empty = need.entries.is_none().then_some(empty);
-    for Fetched { entries, members } in empty.into_iter().chain(repair_sources.ask(need)) {
+    for Fetched { entries, members } in empty.into_iter().chain(repair_sources.fetch_from_each_host(need)) {
         match repair::apply(&StdDisk, data, identity, order, &entries, &members) {
             Err(RepairError::NotReproduced { .. } | RepairError::Entries { .. }) => {}
             repaired => return repaired.context("repair the log"),
@@ -178,7 +178,7 @@ mod tests {
     struct Peer(Vec<Vec<LogEntry>>);
 
     impl RecordSources for Peer {
-        fn ask(&mut self, _: NeededRecords) -> Box<dyn Iterator<Item = Fetched> + '_> {
+        fn fetch_from_each_host(&mut self, _: NeededRecords) -> Box<dyn Iterator<Item = Fetched> + '_> {
             Box::new(self.0.drain(..).map(|entries| Fetched {
                 entries,
                 members: Vec::new(),

@@ -18,17 +18,17 @@ use projections::backtest::Backtest;
 use projections::read::SortOrder;
 use tokio::sync::Semaphore;
 
-use super::history::{accepted_by, check_reached};
+use super::history::{last_entry_accepted_by, refuse_future};
 use crate::audit::StoredLog;
 use crate::runtime::handle::HostHandle;
 
 /// The number of entries that are read at once, which is as many as a chapter has.
-const PART: u64 = 16_384;
+const ENTRIES_PER_READ: u64 = 16_384;
 /// The number of entries that are decoded at once. That is about a page, so a page costs only what
 /// it shows.
-const CHUNK: u64 = 256;
+const ENTRIES_PER_DECODE: u64 = 256;
 /// The maximum number of entries that are read for one answer, which takes some tenths of a second.
-const MAX_ENTRIES_READ: u64 = 8 * PART;
+const MAX_ENTRIES_READ: u64 = 8 * ENTRIES_PER_READ;
 /// The maximum number of entries that a back-test folds, which takes one or two seconds.
 const MAX_BACKTEST_ENTRIES: u64 = 500_000;
 /// The maximum number of concurrent searches. Each uses one core.
@@ -36,7 +36,7 @@ const MAX_SEARCHES: usize = 2;
 
 pub(crate) struct LogSearch {
     history: Arc<History<StdDisk>>,
-    searches: Arc<Semaphore>,
+    search_permits: Arc<Semaphore>,
     host: Arc<HostHandle>,
 }
 
@@ -45,7 +45,7 @@ impl LogSearch {
     pub(crate) fn new(host: Arc<HostHandle>) -> Self {
         Self {
             history: Arc::new(host.history()),
-            searches: Arc::new(Semaphore::new(MAX_SEARCHES)),
+            search_permits: Arc::new(Semaphore::new(MAX_SEARCHES)),
             host,
         }
     }
@@ -54,7 +54,7 @@ impl LogSearch {
     pub(crate) async fn find(&self, query: EntryQuery) -> Result<EntriesFound, PastError> {
         let last = *self.host.state.applied.borrow();
         let now = self.host.clocks.now().wall;
-        query.at.map_or(Ok(()), |at| check_reached(at, last, now))?;
+        query.at.map_or(Ok(()), |at| refuse_future(at, last, now))?;
         self.read(move |history| search(history, &query, last))
             .await
     }
@@ -67,7 +67,7 @@ impl LogSearch {
     ) -> Result<Backtested, PastError> {
         let last = *self.host.state.applied.borrow();
         let now = self.host.clocks.now().wall;
-        check_reached(since, last, now)?;
+        refuse_future(since, last, now)?;
         self.read(move |history| run_backtests(history, tests, since, last, now))
             .await
     }
@@ -77,7 +77,7 @@ impl LogSearch {
         &self,
         read: impl FnOnce(&History<StdDisk>) -> anyhow::Result<T> + Send + 'static,
     ) -> Result<T, PastError> {
-        let permit = Arc::clone(&self.searches)
+        let permit = Arc::clone(&self.search_permits)
             .acquire_owned()
             .await
             .map_err(|_| PastError::Busy)?;
@@ -106,14 +106,14 @@ fn search<D: Disk + Clone>(
     let upto = |at: Option<IndexOrTime>| match at {
         None => Ok(last),
         Some(IndexOrTime::Index(index)) => Ok(index.min(last)),
-        Some(IndexOrTime::Time(time)) => accepted_by(history, time, last),
+        Some(IndexOrTime::Time(time)) => last_entry_accepted_by(history, time, last),
     };
     let as_of = upto(query.at)?;
     let end = upto(query.until)?.min(as_of);
     let begin = query.since.map_or(Ok(LogIndex::new(1)), |since| {
         first_since(history, since, last)
     })?;
-    let (disk, data) = history.place();
+    let (disk, data) = history.disk_and_data_dir();
     let log = StoredLog::applied(disk, data, history, Default::default(), last)?;
     let (entries, next) = match query.order {
         SortOrder::Ascending => find_oldest(&log, query, begin, end)?,
@@ -136,7 +136,7 @@ fn first_since<D: Disk>(
         IndexOrTime::Index(index) => Ok(index.max(LogIndex::new(1))),
         IndexOrTime::Time(time) => {
             let before = Timestamp::from_nanos(time.nanos().saturating_sub(1));
-            Ok(accepted_by(history, before, last)?.next())
+            Ok(last_entry_accepted_by(history, before, last)?.next())
         }
     }
 }
@@ -152,7 +152,7 @@ fn run_backtests<D: Disk>(
     let begin = first_since(history, since, last)?.max(earliest_allowed);
     let mut first = None;
     let mut until = now;
-    for entry in decoded(history, begin, last) {
+    for entry in decoded_entries(history, begin, last) {
         let (index, envelope) = entry?;
         for test in tests.iter_mut() {
             test.fold(index, &envelope);
@@ -179,13 +179,13 @@ fn find_oldest<D: Disk>(
         begin.get().saturating_add(MAX_ENTRIES_READ - 1),
     ));
     let mut found = Vec::new();
-    for entry in matching(log, query, begin, upto) {
+    for entry in matching_entries(log, query, begin, upto) {
         found.push(entry?);
-        if found.len() == query.most {
+        if found.len() == query.limit {
             break;
         }
     }
-    let is_full = found.len() == query.most;
+    let is_full = found.len() == query.limit;
     let last_read = match found.last() {
         Some((index, _)) if is_full => *index,
         _ => upto,
@@ -203,19 +203,19 @@ fn find_newest<D: Disk>(
     let mut found = Vec::new();
     let mut upto = end;
     let read_limit = end.get().saturating_sub(MAX_ENTRIES_READ);
-    while begin <= upto && read_limit < upto.get() && found.len() < query.most {
+    while begin <= upto && read_limit < upto.get() && found.len() < query.limit {
         let chapter = seals.partition_point(|seal| seal.last.index < upto);
         let first = seals
             .get(chapter)
             .map(|seal| seal.first.index)
             .filter(|first| *first <= upto);
-        let part_start = LogIndex::new(upto.get().saturating_sub(PART - 1));
+        let part_start = LogIndex::new(upto.get().saturating_sub(ENTRIES_PER_READ - 1));
         // After the last chapter, a part may overlap that chapter, which costs little and repeats
         // nothing.
         let from = first.unwrap_or(part_start).max(begin).max(LogIndex::new(1));
-        let free_slots = query.most - found.len();
+        let free_slots = query.limit - found.len();
         let mut newest_matches = VecDeque::new();
-        for entry in matching(log, query, from, upto) {
+        for entry in matching_entries(log, query, from, upto) {
             if newest_matches.len() == free_slots {
                 newest_matches.pop_front();
             }
@@ -235,7 +235,7 @@ fn find_newest<D: Disk>(
     ))
 }
 
-fn matching<'a, D: Disk>(
+fn matching_entries<'a, D: Disk>(
     log: &'a StoredLog<'_, D>,
     query: &'a EntryQuery,
     from: LogIndex,
@@ -245,24 +245,24 @@ fn matching<'a, D: Disk>(
     // their own.
     let is_permanent = query.filter.wants_only_lasting();
     let spans = if is_permanent {
-        Span::all(log, from, upto)
+        Span::covering(log, from, upto)
     } else {
         Vec::new()
     };
     let chunks = spans
         .into_iter()
         .flat_map(move |span| chunks_of(span, from, upto));
-    let permanent = chunks.flat_map(|span| match log.permanent(&span) {
+    let permanent = chunks.flat_map(|span| match log.permanent_entries(&span) {
         Ok(entries) => entries.into_iter().map(Ok).collect(),
         Err(error) => vec![Err(error)],
     });
     let all_entries = (!is_permanent)
-        .then(|| decoded(log.history(), from, upto))
+        .then(|| decoded_entries(log.history(), from, upto))
         .into_iter()
         .flatten();
     permanent.chain(all_entries).filter(move |entry| {
         entry.as_ref().map_or(true, |(index, envelope)| {
-            (from..=upto).contains(index) && query.filter.fits(envelope)
+            (from..=upto).contains(index) && query.filter.matches(envelope)
         })
     })
 }
@@ -271,16 +271,16 @@ fn matching<'a, D: Disk>(
 fn chunks_of(span: Span<'_>, from: LogIndex, upto: LogIndex) -> impl Iterator<Item = Span<'_>> {
     let last = span.last.min(upto);
     (span.first.max(from).get()..=last.get())
-        .step_by(CHUNK as usize)
+        .step_by(ENTRIES_PER_DECODE as usize)
         .map(move |first| Span {
             first: LogIndex::new(first),
-            last: LogIndex::new(first.saturating_add(CHUNK - 1)).min(last),
+            last: LogIndex::new(first.saturating_add(ENTRIES_PER_DECODE - 1)).min(last),
             seal: span.seal,
         })
 }
 
 /// The decoded entries that have events.
-fn decoded<D: Disk>(
+fn decoded_entries<D: Disk>(
     history: &History<D>,
     from: LogIndex,
     upto: LogIndex,

@@ -23,7 +23,7 @@ use node::{Input, Spooled};
 use crate::runtime::inbox::{Inbox, InboxError};
 
 /// After this time without commands the next file is prepared.
-const IDLE: Duration = Duration::from_millis(50);
+const IDLE_TIMEOUT: Duration = Duration::from_millis(50);
 /// How often the free space is checked once all files are prepared.
 const SPACE_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// The maximum number of records in one group, which takes one write and one sync.
@@ -41,13 +41,13 @@ impl SpoolHandle {
     }
 
     /// Removes the records up to this number, because the log has them.
-    pub(crate) fn taken(&self, upto: OriginSequence) {
+    pub(crate) fn remove_upto(&self, upto: OriginSequence) {
         self.send(SpoolOrder::Taken(upto));
     }
 
     /// Removes all records that the log has, including those in the current file. This is needed
     /// when old attack data is erased.
-    pub(crate) fn leave_behind(&self) {
+    pub(crate) fn purge_logged_records(&self) {
         self.send(SpoolOrder::LeaveBehind);
     }
 
@@ -74,19 +74,19 @@ pub(crate) fn start(spool: Spool<StdDisk>, inbox: Inbox) -> io::Result<SpoolHand
 }
 
 fn run(mut worker: SpoolWorker<StdDisk>, inbox: &Inbox, orders: &Receiver<SpoolOrder>) {
-    let mut timeout = IDLE;
+    let mut timeout = IDLE_TIMEOUT;
     loop {
         timeout = match orders.recv_timeout(timeout) {
             Ok(first) => {
                 let group = std::iter::once(first).chain(orders.try_iter().take(MAX_GROUP_RECORDS));
                 if let Err(error) = worker.carry_out(group, &mut |spooled| notify(inbox, &spooled))
                 {
-                    give_up(&error);
+                    abort_process(&error);
                 }
-                IDLE
+                IDLE_TIMEOUT
             }
             Err(RecvTimeoutError::Timeout) => match worker.prepare_spare() {
-                Ok(SpareProgress::Working) => IDLE,
+                Ok(SpareProgress::Working) => IDLE_TIMEOUT,
                 // After an error, the file is made when it is needed.
                 Ok(_) | Err(_) => SPACE_CHECK_INTERVAL,
             },
@@ -103,7 +103,7 @@ fn notify(inbox: &Inbox, spooled: &Spooled) {
 }
 
 /// Ends the process, since after a failed write the disk's content is unknown until the next start.
-fn give_up(error: &SpoolError) -> ! {
+fn abort_process(error: &SpoolError) -> ! {
     tracing::error!(
         error = error as &dyn std::error::Error,
         "cannot write the spool; stopping the process"

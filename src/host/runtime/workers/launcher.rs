@@ -44,17 +44,17 @@ pub(crate) fn run(roles: &[WorkerRole]) -> anyhow::Result<()> {
             Err(error) if error.kind() == ErrorKind::WouldBlock => continue,
             Err(_) => break,
         };
-        let (Some(role), Some(socket)) = (WorkerRole::numbered(roles, number.into()), socket)
+        let (Some(role), Some(socket)) = (WorkerRole::from_number(roles, number.into()), socket)
         else {
             continue;
         };
         if let Some(earlier) = running.remove(&number) {
-            end(earlier);
+            kill_and_reap(earlier);
         }
         running.extend(start(role, socket.into()).map(|child| (number, child)));
     }
     for child in running.into_values() {
-        end(child);
+        kill_and_reap(child);
     }
     Ok(())
 }
@@ -69,7 +69,7 @@ fn start(role: &WorkerRole, socket: UnixStream) -> Option<Child> {
     started.map_err(report_failure).ok()
 }
 
-fn end(mut child: Child) {
+fn kill_and_reap(mut child: Child) {
     // Both calls fail only if the child is gone already.
     drop(child.kill());
     drop(child.wait());

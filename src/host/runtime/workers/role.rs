@@ -42,14 +42,14 @@ impl WorkerRole {
     }
 
     /// The role with this number.
-    pub(super) fn numbered(roles: &[Self], number: usize) -> Option<&Self> {
+    pub(super) fn from_number(roles: &[Self], number: usize) -> Option<&Self> {
         roles.get(number).or(roles
             .last()
             .filter(|last| **last == Self::Bridge(0) && number < roles.len() + Self::MAX_BRIDGES))
     }
 
     /// The roles that a host with this configuration may need.
-    pub(super) fn all_of(config: &Config) -> Vec<Self> {
+    pub(super) fn all_needed_by(config: &Config) -> Vec<Self> {
         let mut roles = vec![Self::Survey];
         match &config.sensor {
             SensorConfig::Devices(devices) => {

@@ -27,7 +27,7 @@ pub const COMMAND: &str = "worker";
 pub(super) type Hello = Result<ProcessView, String>;
 
 /// A worker that has not confined itself yet.
-pub(crate) struct Starting {
+pub(crate) struct UnconfinedWorker {
     role: WorkerRole,
     channel: RawFd,
     host: Link,
@@ -69,7 +69,7 @@ pub(super) fn begin(name: &str) -> anyhow::Result<UnixStream> {
     rustix::process::set_parent_process_death_signal(Some(Signal::KILL))?;
     rustix::thread::set_name(&CString::new(format!("palisade-{name}"))?)?;
     ignore_signals().context("ignore signals")?;
-    confinement::prepare()?;
+    confinement::harden_process()?;
     Ok(socket.into())
 }
 
@@ -90,7 +90,7 @@ fn ignore_signals() -> std::io::Result<()> {
         .try_for_each(|kind| signal(kind).map(drop))
 }
 
-impl Starting {
+impl UnconfinedWorker {
     /// Receives the worker's settings.
     pub(crate) fn begin<T: DeserializeOwned>(role: &WorkerRole) -> anyhow::Result<(Self, T)> {
         let socket = begin(role.name())?;
@@ -145,7 +145,7 @@ impl Starting {
     }
 
     /// Reports to the host why the worker cannot start.
-    pub(crate) fn give_up(mut self, error: impl Into<anyhow::Error>) -> anyhow::Result<()> {
+    pub(crate) fn report_start_failure(mut self, error: impl Into<anyhow::Error>) -> anyhow::Result<()> {
         Ok(self
             .host
             .reports

@@ -60,8 +60,8 @@ impl Fetcher {
                 .map(|(chapter, _)| first_needed(*chapter))
                 .unwrap_or_default();
             let may_wait = |seal: &Seal| seal.chapter < needed && order.last < seal.first.index;
-            self.seals.push(super::chapter(
-                history.place(),
+            self.seals.push(super::fetch_chapter(
+                history.disk_and_data_dir(),
                 repair_source,
                 *hash,
                 self.seals.last(),
@@ -101,14 +101,14 @@ fn newest_state<D: Disk>(
         let hash = order
             .seals
             .get(usize::try_from(chapter.get()).ok()?.checked_sub(1)?)?;
-        super::seal(repair_source, chapter, *hash).ok()
+        super::fetch_seal(repair_source, chapter, *hash).ok()
     };
     let newest = seal_of(repair_source, ChapterNumber::new(order.seals.len() as u64))?;
     if repair_source.host() != order.from && !newest.members.voters.contains(&repair_source.host())
     {
         return None;
     }
-    states::offered(repair_source)
+    states::list_remote_states(repair_source)
         .into_iter()
         .rev()
         .filter(|name| !name.is_past)
@@ -128,7 +128,7 @@ fn lacks_events<D: Disk>(
     seal: &Seal,
     folded: LogIndex,
 ) -> anyhow::Result<bool> {
-    let (disk, data) = history.place();
+    let (disk, data) = history.disk_and_data_dir();
     if !chapter::is_noted_erased(disk, data, seal.chapter) {
         return Ok(false);
     }

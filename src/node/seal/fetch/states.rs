@@ -24,7 +24,7 @@ pub(crate) fn voters<D: Disk>(history: &History<D>) -> Vec<HostId> {
 }
 
 /// The states that a host has, the oldest first. A host of an earlier version has none.
-pub(super) fn offered(repair_source: &mut dyn RepairSource) -> Vec<Name> {
+pub(super) fn list_remote_states(repair_source: &mut dyn RepairSource) -> Vec<Name> {
     let text = repair_source
         .file(ChapterNumber::default(), STATES, 0)
         .map(|part| part.data)
@@ -42,9 +42,9 @@ pub(crate) fn state<D: Disk>(
     name: Name,
     fits: &dyn Fn(&Header) -> bool,
 ) -> anyhow::Result<(Header, Folded)> {
-    let (disk, data) = history.place();
+    let (disk, data) = history.disk_and_data_dir();
     let mut fetch = || {
-        let file = state::stage(disk, data)?;
+        let file = state::create_staged(disk, data)?;
         let mut offset = 0;
         loop {
             let part = repair_source.file(name.chapter, name.extension(), offset)?;
@@ -55,7 +55,7 @@ pub(crate) fn state<D: Disk>(
                 break;
             }
         }
-        let (header, folded) = load(Reader::staged(disk, data, name)?, &[])?;
+        let (header, folded) = load(Reader::open_staged(disk, data, name)?, &[])?;
         ensure!(
             fits(&header) && folded.farthest() <= header.last,
             "it is not the one that was asked for"
@@ -65,12 +65,12 @@ pub(crate) fn state<D: Disk>(
     };
     fetch().inspect_err(|error: &anyhow::Error| {
         tracing::warn!(state = %name, error = format!("{error:#}"), "a host could not give a saved state");
-        drop(state::unstage(disk, data)); // The next attempt replaces it.
+        drop(state::remove_staged(disk, data)); // The next attempt replaces it.
     })
 }
 
 /// Fetches the newest whole state up to this entry from the first voter that has one.
-pub(crate) fn state_of_a_voter<D: Disk>(
+pub(crate) fn fetch_state_from_a_voter<D: Disk>(
     history: &History<D>,
     repair_sources: &mut dyn RepairSources,
     upto: LogIndex,
@@ -82,7 +82,7 @@ pub(crate) fn state_of_a_voter<D: Disk>(
         .each()
         .filter(|repair_source| voters.contains(&repair_source.host()))
         .find_map(|mut repair_source| {
-            offered(&mut *repair_source)
+            list_remote_states(&mut *repair_source)
                 .into_iter()
                 .rev()
                 .filter(|name| !name.is_past)
@@ -103,8 +103,8 @@ pub(crate) fn state_of_a_voter<D: Disk>(
 
 /// Fetches the older states that this host lacks. They are optional: without them the host only
 /// shows less history.
-pub(crate) fn past_states<D: Disk>(history: &History<D>, repair_source: &mut dyn RepairSource) {
-    let (disk, data) = history.place();
+pub(crate) fn fetch_past_states<D: Disk>(history: &History<D>, repair_source: &mut dyn RepairSource) {
+    let (disk, data) = history.disk_and_data_dir();
     let local_states = state::list(disk, data).unwrap_or_default();
     let Some(newest) = local_states.last() else {
         return;
@@ -118,7 +118,7 @@ pub(crate) fn past_states<D: Disk>(history: &History<D>, repair_source: &mut dyn
                 .iter()
                 .all(|local| local.chapter != name.chapter)
     };
-    for name in offered(repair_source).into_iter().rev().filter(is_lacking) {
+    for name in list_remote_states(repair_source).into_iter().rev().filter(is_lacking) {
         if state(history, repair_source, name, &|_| true).is_err() {
             return;
         }

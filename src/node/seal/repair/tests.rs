@@ -24,12 +24,12 @@ use log_format::wal::{
 
 use super::*;
 use crate::SealOrder;
-use crate::seal::fetch::file_part;
+use crate::seal::fetch::read_file_part;
 
 const HOST: HostId = HostId::new(1);
 const CLUSTER: ClusterId = ClusterId::new([7; 16]);
 /// The number of entries in each of the three chapters.
-const ENTRIES: u64 = 4;
+const ENTRIES_PER_CHAPTER: u64 = 4;
 
 /// Other hosts, represented by their data directories.
 struct Others(Vec<PathBuf>);
@@ -60,7 +60,7 @@ impl RepairSource for Folder {
         let refused = |reason| BulkError::Refused { host: HOST, reason };
         // A large file comes in parts.
         let max_bytes = if name.ends_with(".zst") { 50 } else { 1 << 20 };
-        file_part(&StdDisk, &self.0, chapter, name, offset, max_bytes).map_err(refused)
+        read_file_part(&StdDisk, &self.0, chapter, name, offset, max_bytes).map_err(refused)
     }
 }
 
@@ -73,7 +73,7 @@ fn every_damaged_file_of_every_chapter_comes_back_from_a_host_that_has_it() {
     {
         let path = directory(&local, chapter).join(name);
         let original = fs::read(&path).unwrap();
-        for damage in [Some(flipped(&original)), None] {
+        for damage in [Some(with_flipped_bit(&original)), None] {
             match &damage {
                 Some(bytes) => fs::write(&path, bytes).unwrap(),
                 None => fs::remove_file(&path).unwrap(),
@@ -112,7 +112,7 @@ fn a_chapter_that_no_host_has_stops_the_start_and_stays_as_it_is() {
     let local = Host::new("refused-own");
     let liar = Host::new("refused-liar");
     let path = directory(&local, 2).join("control.zst");
-    let damaged = flipped(&fs::read(&path).unwrap());
+    let damaged = with_flipped_bit(&fs::read(&path).unwrap());
     fs::write(&path, &damaged).unwrap();
     fs::write(directory(&liar, 2).join("control.zst"), &damaged).unwrap();
     let text = local
@@ -160,7 +160,7 @@ fn what_is_erased_here_does_not_come_back() {
     let peer = Host::new("kept-peer");
     chapter::erase(&StdDisk, &local.data, ChapterNumber::new(1)).unwrap();
     let path = directory(&local, 1).join("control.zst");
-    fs::write(&path, flipped(&fs::read(&path).unwrap())).unwrap();
+    fs::write(&path, with_flipped_bit(&fs::read(&path).unwrap())).unwrap();
     local.repair(&mut Others(vec![peer.data.clone()])).unwrap();
     local.check();
     let names: Vec<_> = fs::read_dir(directory(&local, 1))
@@ -180,12 +180,12 @@ fn a_chapter_whose_entries_are_in_the_log_is_sealed_again() {
     let mut local = Host::new("held");
     local.seal(4);
     let path = directory(&local, 4).join("entries.zst");
-    fs::write(&path, flipped(&fs::read(&path).unwrap())).unwrap();
+    fs::write(&path, with_flipped_bit(&fs::read(&path).unwrap())).unwrap();
     local.repair(&mut Others(Vec::new())).unwrap();
-    assert_eq!(chapter::seals(&StdDisk, &local.data).unwrap().len(), 3);
+    assert_eq!(chapter::read_seals(&StdDisk, &local.data).unwrap().len(), 3);
     let again = local.seal(4);
     assert!(
-        chapter::damage(&StdDisk, &local.data, &again)
+        chapter::find_damage(&StdDisk, &local.data, &again)
             .unwrap()
             .is_none()
     );
@@ -211,7 +211,7 @@ impl Host {
         )
         .unwrap();
         let mut host = Self { data, wal, last: 0 };
-        for _ in 0..3 * ENTRIES {
+        for _ in 0..3 * ENTRIES_PER_CHAPTER {
             host.append(Event::Host(HostEvent::Active(HostActive { host: HOST })));
         }
         for chapter in 1..=3 {
@@ -223,8 +223,8 @@ impl Host {
             host.append(Event::Chapter(ChapterEvent::Sealed(sealed)));
         }
         host.append(Event::Host(HostEvent::Active(HostActive { host: HOST })));
-        host.wal.retire(LogIndex::new(3 * ENTRIES + 1)).unwrap();
-        assert_eq!(host.wal.reader().base().index, LogIndex::new(3 * ENTRIES));
+        host.wal.retire(LogIndex::new(3 * ENTRIES_PER_CHAPTER + 1)).unwrap();
+        assert_eq!(host.wal.reader().base().index, LogIndex::new(3 * ENTRIES_PER_CHAPTER));
         host
     }
 
@@ -273,9 +273,9 @@ impl Host {
         let history = History::new(Arc::new(StdDisk), &self.data, self.wal.reader());
         let order = SealOrder {
             chapter: ChapterNumber::new(chapter),
-            first: LogIndex::new((chapter - 1) * ENTRIES + 1),
-            last: LogIndex::new(chapter * ENTRIES),
-            previous: chapter::seals(&StdDisk, &self.data).unwrap().pop(),
+            first: LogIndex::new((chapter - 1) * ENTRIES_PER_CHAPTER + 1),
+            last: LogIndex::new(chapter * ENTRIES_PER_CHAPTER),
+            previous: chapter::read_seals(&StdDisk, &self.data).unwrap().pop(),
         };
         crate::seal::seal(&StdDisk, &self.data, CLUSTER, &history, &order, &mut || {}).unwrap()
     }
@@ -291,12 +291,12 @@ impl Host {
 
     /// Asserts that every chapter is intact and can be read.
     fn check(&self) {
-        let seals = chapter::seals(&StdDisk, &self.data).unwrap();
+        let seals = chapter::read_seals(&StdDisk, &self.data).unwrap();
         assert_eq!(seals.len(), 3);
         for seal in &seals {
             chapter::verify(&StdDisk, &self.data, seal).unwrap();
             let entries = ChapterReader::open(&StdDisk, &self.data, seal).unwrap();
-            assert_eq!(entries.map(Result::unwrap).count() as u64, ENTRIES);
+            assert_eq!(entries.map(Result::unwrap).count() as u64, ENTRIES_PER_CHAPTER);
         }
     }
 }
@@ -311,7 +311,7 @@ fn directory(host: &Host, chapter: u64) -> PathBuf {
     chapter::directory_of(&host.data, ChapterNumber::new(chapter))
 }
 
-fn flipped(bytes: &[u8]) -> Vec<u8> {
+fn with_flipped_bit(bytes: &[u8]) -> Vec<u8> {
     let mut bytes = bytes.to_vec();
     let middle = bytes.len() / 2;
     bytes[middle] ^= 0x10;

@@ -8,7 +8,7 @@ pub(super) const AGENT: &str =
     "friendly-scanner <img src=x onerror=alert(1)>\r\n Bcc: thief@example.org \u{202e}\u{1b}[2J";
 
 /// A scanner at 203.0.113.66 and a thief of TFTP files at 203.0.113.67 attack 198.51.100.10.
-pub(super) fn record(path: &Path) {
+pub(super) fn write_attack_pcap(path: &Path) {
     let scan = format!(
         "OPTIONS sip:100@198.51.100.10 SIP/2.0\r\nVia: SIP/2.0/UDP 203.0.113.66:40000;branch=z9hG4bK-1\r\n\
          From: <sip:100@203.0.113.66>;tag=1\r\nTo: <sip:100@198.51.100.10>\r\nCall-ID: 1\r\nCSeq: 1 OPTIONS\r\n\

@@ -12,7 +12,7 @@ use crate::cluster::secrets::files_with;
 use crate::support::wait_until;
 
 /// Sets the server with a secret, or with the stored one, and returns what the command says.
-fn set(cluster: &Cluster, server: &SmtpServer, options: &str, secret: Option<&str>) -> String {
+fn set_mail_server(cluster: &Cluster, server: &SmtpServer, options: &str, secret: Option<&str>) -> String {
     let port = server.ports[1];
     let file = server.file("secret");
     let mut line = format!(
@@ -33,14 +33,14 @@ fn output_of_command(cluster: &Cluster, line: &str) -> String {
 #[test]
 fn mail_signs_in_with_each_grant_and_waits_at_a_daily_limit() {
     let server = SmtpServer::start();
-    let cluster = server.with_cluster(1);
+    let cluster = server.start_cluster(1);
     let key = Command::new("openssl")
         .args(["genpkey", "-algorithm", "RSA"])
         .output()
         .unwrap()
         .stdout;
     fs::write(server.file("account.pem"), &key).unwrap();
-    let endpoint = format!("--token-url https://127.0.0.1:{}/token", server.tokens);
+    let endpoint = format!("--token-url https://127.0.0.1:{}/token", server.token_port);
     let microsoft =
         format!("--oauth microsoft --client-id app {endpoint} --ehlo-name PBX.example.net");
     let google = format!("--oauth google {endpoint}");
@@ -60,7 +60,7 @@ fn mail_signs_in_with_each_grant_and_waits_at_a_daily_limit() {
         (&microsoft, format!("{PASSWORD}\r\n"), accepted),
     ] {
         assert_has(
-            &set(&cluster, &server, options, Some(&secret)),
+            &set_mail_server(&cluster, &server, options, Some(&secret)),
             &["mail server: 127.0.0.1"],
         );
         assert_has(&test(), &[expected_text]);
@@ -74,16 +74,16 @@ fn mail_signs_in_with_each_grant_and_waits_at_a_daily_limit() {
     assert_has(&test(), &[accepted]);
 
     assert_has(
-        &set(&cluster, &server, &google, Some(PASSWORD)),
+        &set_mail_server(&cluster, &server, &google, Some(PASSWORD)),
         &["is not Google's JSON file"],
     );
     let elsewhere = microsoft.replace("/token", "/other");
     assert_has(
-        &set(&cluster, &server, &elsewhere, None),
+        &set_mail_server(&cluster, &server, &elsewhere, None),
         &["give the password again"],
     );
     assert_has(
-        &set(&cluster, &server, "--oauth microsoft --client-id app", None),
+        &set_mail_server(&cluster, &server, "--oauth microsoft --client-id app", None),
         &["is not a tenant's ID"],
     );
     let secrets =

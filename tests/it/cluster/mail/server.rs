@@ -24,7 +24,7 @@ pub(crate) struct SmtpServer {
     /// The ports for the encryptions `tls`, `starttls` and `none`.
     pub(crate) ports: [u16; 3],
     /// The port of the OAuth token endpoint.
-    pub(super) tokens: u16,
+    pub(super) token_port: u16,
     _process: KilledOnDrop,
     folder: Scratch,
 }
@@ -65,7 +65,7 @@ impl SmtpServer {
             .unwrap();
         let mut ports: Vec<u16> = line.split(' ').map(|port| port.parse().unwrap()).collect();
         Self {
-            tokens: ports.pop().unwrap(),
+            token_port: ports.pop().unwrap(),
             ports: ports.try_into().unwrap(),
             _process: process,
             folder,
@@ -78,7 +78,7 @@ impl SmtpServer {
     }
 
     /// Starts hosts that trust this server's certificate, and send their mail to it.
-    pub(super) fn with_cluster(&self, hosts: usize) -> Cluster {
+    pub(super) fn start_cluster(&self, hosts: usize) -> Cluster {
         let mut cluster = Cluster::make(hosts);
         for host in 0..hosts {
             cluster.configure(host, |text| {
@@ -86,7 +86,7 @@ impl SmtpServer {
             });
             cluster.restart(host);
         }
-        cluster.wait_until_whole();
+        cluster.wait_until_all_active();
         wait_until("the cluster takes the server", || {
             cluster
                 .set_mail(self.ports[0], "tls", Some(PASSWORD))

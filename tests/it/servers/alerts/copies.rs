@@ -9,7 +9,7 @@ use crate::support::wait_for;
 
 /// Writes incompressible data.
 fn write_noise(site: &AlertFixture, name: &str, mib: u32) {
-    site.lab.inside(
+    site.lab.shell_output(
         name,
         &format!("dd if=/dev/urandom of=/noise bs=1M count={mib} 2>/dev/null; sync"),
     );
@@ -43,7 +43,7 @@ fn copies_that_fail_or_are_missing_are_told_of() {
     site.wait_for_alerts(&[("check-failed", "pbx1")]);
     fs::write(&program, good).unwrap();
     site.run("backup job run nightly");
-    site.ends(&[("check-failed", "pbx1")]);
+    site.wait_for_alerts_to_end(&[("check-failed", "pbx1")]);
 
     site.run("server add pbx2 --host host2 --grace 1");
     site.run("replication add offsite --to host1 --every 24h --servers pbx2 --no-measure");
@@ -53,7 +53,7 @@ fn copies_that_fail_or_are_missing_are_told_of() {
     let missing = [("no-copy", "pbx2"), ("job-empty", "offsite")];
     site.wait_for_alerts(&missing);
     site.run("host undrain host2 --deadline 1s");
-    site.ends(&missing);
+    site.wait_for_alerts_to_end(&missing);
 }
 
 #[test]
@@ -76,7 +76,7 @@ fn copies_that_find_no_room_or_a_slow_link_are_told_of() {
     site.empty_pool(Host2);
     limit_link(&site, "15mbit");
     site.run("replication run offsite");
-    site.ends(&[("run-failed", "offsite")]);
+    site.wait_for_alerts_to_end(&[("run-failed", "offsite")]);
     site.wait_for_alerts(&[("slow-link", "offsite")]);
 
     write_noise(&site, "pbx1", 200);
@@ -88,11 +88,11 @@ fn copies_that_find_no_room_or_a_slow_link_are_told_of() {
         ("slow-link", "offsite"),
     ];
     wait_for(10, "the copy is late", || {
-        site.posted(late[0], false).is_some()
+        site.posted_alert(late[0], false).is_some()
     });
     site.wait_for_alerts(&late);
     site.shell(Host1, "tc qdisc delete dev eth0 root");
-    site.ends(&late[..2]);
+    site.wait_for_alerts_to_end(&late[..2]);
     write_noise(&site, "pbx1", 40);
-    site.ends(&late[2..]);
+    site.wait_for_alerts_to_end(&late[2..]);
 }

@@ -5,12 +5,12 @@ use std::fs;
 use serde_json::Value;
 use traffic::namespaces::DemoNamespace::{self, Host1, Host2, Host3};
 
-use super::{AlertFixture, DEADLINES, RECIPIENT};
+use super::{AlertFixture, DEADLINE_FACTOR, RECIPIENT};
 use crate::support::wait_for;
 
 impl AlertFixture {
     /// Asserts that one mail and one incident have reported an alert's beginning, and its end.
-    fn was_sent_once(&self, alert: &Value, title: &str) {
+    fn assert_sent_once(&self, alert: &Value, title: &str) {
         assert_eq!(self.mail.mails_to(RECIPIENT, title).len(), 2);
         assert_eq!(
             [false, true].map(|has_ended| self.mails_about(alert, has_ended)),
@@ -48,7 +48,7 @@ fn a_cluster_without_a_majority_is_mailed_once_also_if_the_sender_restarts() {
     );
     let file = site.lab.cluster.data(Host1).join("direct-alerts.json");
     wait_for(
-        DEADLINES,
+        DEADLINE_FACTOR,
         "the host has saved that it has sent the alert",
         || fs::read_to_string(&file).is_ok_and(|saved| saved.contains("\"waiting\":[]")),
     );
@@ -57,5 +57,5 @@ fn a_cluster_without_a_majority_is_mailed_once_also_if_the_sender_restarts() {
     }
     site.wait_for_all_channels(("no-leader", ""), true);
     site.pass_an_alert_through_the_log();
-    site.was_sent_once(&alert, "No Leader");
+    site.assert_sent_once(&alert, "No Leader");
 }

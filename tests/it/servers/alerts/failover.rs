@@ -2,12 +2,12 @@
 
 use traffic::namespaces::DemoNamespace::{Host1, Host2};
 
-use super::{AlertFixture, DEADLINES, RECIPIENT};
+use super::{AlertFixture, DEADLINE_FACTOR, RECIPIENT};
 use crate::support::{wait_for, wait_until};
 
 impl AlertFixture {
     fn wait_until_it_runs_on(&self, name: &str, host: &str) {
-        wait_for(DEADLINES, &format!("{name} runs on {host}"), || {
+        wait_for(DEADLINE_FACTOR, &format!("{name} runs on {host}"), || {
             let server = self.lab.server(name);
             server["state"] == "running"
                 && server["host"]["name"] == host
@@ -85,7 +85,7 @@ fn one_mail_says_which_servers_of_a_dead_host_fail_over_and_which_wait() {
         site.mail.mails_to(RECIPIENT, "Servers Back").len() == 1
     });
     assert!(site.lab.shut_down(Host2));
-    site.lab.refused(
+    site.lab.assert_refused(
         "server takeover --all-of host2 --force --i-know-the-source-is-off",
         1,
         "held is left out: no other host has a recovery point",
@@ -103,7 +103,7 @@ fn one_mail_says_which_servers_of_a_dead_host_fail_over_and_which_wait() {
     );
 
     site.lab.revive(Host2);
-    site.ends(&dead);
+    site.wait_for_alerts_to_end(&dead);
     site.wait_until_it_runs_on("held", "host2");
     let output = site.run("server failback --all-of host2 --when-idle --deadline 1m");
     assert!(
@@ -122,7 +122,7 @@ fn a_drain_without_room_is_told_of_and_goes_on_once_there_is_some() {
     wait_until("the log has the engine service as down", || {
         site.run("storage list").contains("host1 is not ready")
     });
-    site.lab.refused(
+    site.lab.assert_refused(
         "host drain host2 --deadline 1m",
         1,
         "pbx1 has not moved: no other host has",
@@ -131,7 +131,7 @@ fn a_drain_without_room_is_told_of_and_goes_on_once_there_is_some() {
     let stuck = [("drain-stuck", "host2")];
     site.wait_for_alerts(&stuck);
     site.lab.start_engine_service(Host1, false);
-    site.ends(&stuck);
+    site.wait_for_alerts_to_end(&stuck);
     site.wait_until_it_runs_on("pbx1", "host1");
     assert!(
         site.run("host undrain host2 --deadline 1m")

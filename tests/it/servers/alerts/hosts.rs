@@ -26,7 +26,7 @@ fn a_dead_host_is_told_of_with_its_servers_and_customers() {
     site.lab.kill_engine_service(Host2);
     site.wait_for_alerts(&engines);
     site.lab.start_engine_service(Host2, false);
-    site.ends(&engines);
+    site.wait_for_alerts_to_end(&engines);
 
     let dead = [("host-inactive", "host2")];
     site.lab.kill(Host2);
@@ -35,7 +35,7 @@ fn a_dead_host_is_told_of_with_its_servers_and_customers() {
     assert!(text.contains("pbx1") && text.contains("acme"), "{text}");
     assert_eq!(site.lab.server("pbx1")["service"]["state"], "unknown");
     site.lab.revive(Host2);
-    site.ends(&dead);
+    site.wait_for_alerts_to_end(&dead);
     site.wait_for_state("pbx1", "running");
     assert!(
         site.kinds_about("pbx1").is_empty(),
@@ -83,11 +83,11 @@ fn a_host_that_does_not_protect_is_told_of() {
         site.reconfigure(Host3, original, broken);
         site.wait_for_alerts(&[(kind, "host3")]);
         site.reconfigure(Host3, broken, original);
-        site.ends(&[(kind, "host3")]);
+        site.wait_for_alerts_to_end(&[(kind, "host3")]);
     }
 
     // Another program owns the table.
-    let mut nft = site.lab.cluster.network.run_in(Host3, "/usr/sbin/nft");
+    let mut nft = site.lab.cluster.network.command_in(Host3, "/usr/sbin/nft");
     let mut owner = KilledOnDrop(
         nft.arg("-i")
             .stdin(Stdio::piped())
@@ -99,7 +99,7 @@ fn a_host_that_does_not_protect_is_told_of() {
     writeln!(owner.0.stdin.as_mut().unwrap(), "{take}").unwrap();
     site.wait_for_alerts(&[("firewall-failing", "host3")]);
     drop(owner);
-    site.ends(&[("firewall-failing", "host3")]);
+    site.wait_for_alerts_to_end(&[("firewall-failing", "host3")]);
 
     let slow_clock = [
         ("LD_PRELOAD", FAKETIME),
@@ -109,7 +109,7 @@ fn a_host_that_does_not_protect_is_told_of() {
     site.lab.cluster.restart_with(Host3, &slow_clock);
     site.wait_for_alerts(&[("clock", "host3")]);
     site.lab.cluster.restart_with(Host3, &[]);
-    site.ends(&[("clock", "host3")]);
+    site.wait_for_alerts_to_end(&[("clock", "host3")]);
 }
 
 #[test]
@@ -146,7 +146,7 @@ fn a_copied_host_is_told_of() {
             .replace("10.77.0.13:7100", &office),
     )
     .unwrap();
-    let mut serve = site.lab.cluster.network.run_in(Office, binary());
+    let mut serve = site.lab.cluster.network.command_in(Office, binary());
     let twin = KilledOnDrop(
         serve
             .args(["serve", "--config"])
@@ -162,5 +162,5 @@ fn a_copied_host_is_told_of() {
         site.lab.cluster.restart_with(place, &[]);
         wait_until("the host is back", || site.lab.cluster.is_whole());
     }
-    site.ends(&[("twin", "host3")]);
+    site.wait_for_alerts_to_end(&[("twin", "host3")]);
 }

@@ -8,8 +8,8 @@ use traffic::namespaces::DemoNamespace::Office;
 use traffic::phones::office::{self, OfficeOptions};
 use traffic::stop::Stop;
 
-use super::set_up::registrar;
-use super::{AlertFixture, DEADLINES};
+use super::set_up::start_registrar;
+use super::{AlertFixture, DEADLINE_FACTOR};
 use crate::servers::telephone::create_pbx;
 use crate::support::{thread_in, wait_for};
 
@@ -82,7 +82,7 @@ impl AlertFixture {
         let files = format!(
             "cd /etc/asterisk; echo '{modules}' >>modules.conf; echo '{trunk}' >>pjsip.conf"
         );
-        self.lab.inside("pbx", &files);
+        self.lab.shell_output("pbx", &files);
         self.run("server restart pbx");
     }
 }
@@ -95,7 +95,7 @@ fn a_blocked_office_a_refused_trunk_and_a_frozen_asterisk_are_told_of() {
     let office = Office.ipv4().unwrap();
     site.add_asterisk_with_trunk("forgotten");
     let _phones = Phones::register_at(&site, "10.77.0.20");
-    wait_for(DEADLINES, "its phones are known", || {
+    wait_for(DEADLINE_FACTOR, "its phones are known", || {
         site.lab.items("/vps/pbx/phones").len() == 3
     });
 
@@ -116,17 +116,17 @@ fn a_blocked_office_a_refused_trunk_and_a_frozen_asterisk_are_told_of() {
     site.run(&format!("unblock {office}"));
     let fix_password =
         "sed -i s/forgotten/Kx7-110-vQ/ /etc/asterisk/pjsip.conf; asterisk -rx 'core reload'";
-    site.lab.inside("pbx", fix_password);
-    site.ends(&troubles);
+    site.lab.shell_output("pbx", fix_password);
+    site.wait_for_alerts_to_end(&troubles);
 
     let signal = |name| {
         site.lab
-            .inside("pbx", &format!("systemctl kill --signal {name} asterisk"))
+            .shell_output("pbx", &format!("systemctl kill --signal {name} asterisk"))
     };
     signal("STOP");
     site.wait_for_alerts(&[("server-silent", "pbx")]);
     signal("CONT");
-    site.ends(&[("server-silent", "pbx")]);
+    site.wait_for_alerts_to_end(&[("server-silent", "pbx")]);
     let log = site.run("log dump");
     let about_alerts = Vec::from_iter(log.lines().filter(|line| line.contains("Alert")));
     assert!(!about_alerts.is_empty() && !about_alerts.concat().contains(&office.to_string()));
@@ -153,30 +153,30 @@ fn a_named_system_that_is_silent_or_loses_its_phones_is_told_of() {
         return;
     };
     site.run("settings endpoints set 10.77.0.11 Switchboard");
-    let system = registrar(&site);
+    let system = start_registrar(&site);
     let phones = Phones::register_at(&site, "10.77.0.11");
     let count = || site.lab.items("/endpoints")[0]["service"]["phones"].as_u64();
-    wait_for(DEADLINES, "its phones are known", || Some(3) <= count());
+    wait_for(DEADLINE_FACTOR, "its phones are known", || Some(3) <= count());
     assert!(Some(3) <= site.lab.rows("settings endpoints")[0]["service"]["phones"].as_u64());
     drop(system);
     site.wait_for_alerts(&[("system-silent", "")]);
-    let _system = registrar(&site);
-    site.ends(&[("system-silent", "")]);
+    let _system = start_registrar(&site);
+    site.wait_for_alerts_to_end(&[("system-silent", "")]);
 
     let serves =
         || site.lab.items("/endpoints")[0]["service"]["state"] == "answering" && Some(3) <= count();
-    wait_for(DEADLINES, "its phones are back", serves);
+    wait_for(DEADLINE_FACTOR, "its phones are back", serves);
     drop(phones);
     site.wait_for_alerts(&[("phones-gone", "")]);
     let phones = Phones::register_at(&site, "10.77.0.11");
-    site.ends(&[("phones-gone", "")]);
+    site.wait_for_alerts_to_end(&[("phones-gone", "")]);
 
-    wait_for(DEADLINES, "its phones are back", serves);
+    wait_for(DEADLINE_FACTOR, "its phones are back", serves);
     drop(phones);
     let alert = site.wait_for_alerts(&[("phones-gone", "")]);
     site.run(&format!("alerts dismiss {}", alert["id"].as_str().unwrap()));
-    site.ends(&[("phones-gone", "")]);
-    wait_for(DEADLINES, "the host forgets the office", || {
+    site.wait_for_alerts_to_end(&[("phones-gone", "")]);
+    wait_for(DEADLINE_FACTOR, "the host forgets the office", || {
         site.lab.items("/endpoints")[0]["service"]["state"] != "failing"
     });
 }

@@ -40,18 +40,18 @@ fn a_pool_that_fills_turns_read_only_or_goes_is_told_of() {
             .contains("pbx1")
     );
     site.empty_pool(Host1);
-    site.ends(&full);
+    site.wait_for_alerts_to_end(&full);
 
     site.run("server stop pbx1");
     in_service(&format!("mount -o remount,ro {mount}"));
     site.wait_for_alerts(&[("pool-read-only", "")]);
     in_service(&format!("mount -o remount,rw {mount}"));
-    site.ends(&[("pool-read-only", "")]);
+    site.wait_for_alerts_to_end(&[("pool-read-only", "")]);
 
     in_service(&format!("mount -t tmpfs none {mount}"));
     site.wait_for_alerts(&[("pool-gone", "")]);
     in_service(&format!("umount {mount}"));
-    site.ends(&[("pool-gone", "")]);
+    site.wait_for_alerts_to_end(&[("pool-gone", "")]);
 }
 
 #[test]
@@ -88,7 +88,7 @@ fn a_failed_disk_of_a_mirror_is_told_of_until_it_is_replaced() {
     ));
     in_service(&format!("losetup -d {third}"));
     site.run("storage scrub mirror");
-    site.ends(&failing);
+    site.wait_for_alerts_to_end(&failing);
     // The kernel remembers the devices of a mirror, and could mistake another test's disk for one
     // of them.
     in_service(
@@ -139,6 +139,6 @@ fn a_machine_that_a_full_pool_has_paused_is_told_of_and_goes_on() {
     );
     assert_eq!(site.lab.server("vm")["state"], "paused");
     fs::remove_file(filler).unwrap();
-    site.ends(&paused);
+    site.wait_for_alerts_to_end(&paused);
     assert_eq!(site.kinds_about("vm"), ["server-paused"]);
 }

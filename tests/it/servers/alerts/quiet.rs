@@ -8,16 +8,16 @@ use traffic::namespaces::DemoNamespace::{Host1, Host2, Office};
 use traffic::stop::Stop;
 
 use super::phones::Phones;
-use super::{AlertFixture, DEADLINES};
+use super::{AlertFixture, DEADLINE_FACTOR};
 use crate::servers::telephone::Call;
 use crate::support::wait_for;
 
 /// The length of the call that follows each step.
-const CALL: Duration = Duration::from_secs(20);
+const CALL_DURATION: Duration = Duration::from_secs(20);
 
 #[test]
 fn honest_traffic_and_restarts_that_were_asked_for_raise_no_alert() {
-    let Some(mut site) = AlertFixture::with_patience("honest_traffic_raises_no_alert", 300) else {
+    let Some(mut site) = AlertFixture::with_alert_delay("honest_traffic_raises_no_alert", 300) else {
         return;
     };
     site.lab.add_pools("3G");
@@ -37,7 +37,7 @@ fn honest_traffic_and_restarts_that_were_asked_for_raise_no_alert() {
     let start = Instant::now();
     let mut steps = 0;
     while steps == 0 || start.elapsed() < Duration::from_secs(60 * minutes) {
-        steps += round(&mut site);
+        steps += run_round(&mut site);
         let alerts = site.lab.rows("alerts --all");
         let recorded = Vec::from_iter(alerts.iter().filter(|alert| alert["ended_at"].is_string()));
         assert!(
@@ -53,7 +53,7 @@ fn honest_traffic_and_restarts_that_were_asked_for_raise_no_alert() {
 }
 
 /// Runs one round, and returns the number of its steps.
-fn round(site: &mut AlertFixture) -> usize {
+fn run_round(site: &mut AlertFixture) -> usize {
     let steps: [&dyn Fn(&mut AlertFixture); 7] = [
         &|site| drop(site.run("server restart pbx --now")),
         &|site| drop(site.run("server move pbx2 --to host2")),
@@ -62,7 +62,7 @@ fn round(site: &mut AlertFixture) -> usize {
             site.run("server stop pbx");
             site.run("server start pbx");
         },
-        &|site| drop(site.lab.inside("pbx", "systemctl restart asterisk")),
+        &|site| drop(site.lab.shell_output("pbx", "systemctl restart asterisk")),
         &|site| drop(site.run("server move pbx2 --to host1")),
         &|site| {
             site.lab.kill_engine_service(Host2);
@@ -71,7 +71,7 @@ fn round(site: &mut AlertFixture) -> usize {
     ];
     for step in steps {
         step(site);
-        wait_for(DEADLINES, "the cluster is whole", || {
+        wait_for(DEADLINE_FACTOR, "the cluster is whole", || {
             site.lab.cluster.is_whole()
         });
         site.wait_for_state("pbx", "running");
@@ -79,8 +79,8 @@ fn round(site: &mut AlertFixture) -> usize {
         let talk = move || {
             office.enter().unwrap();
             let call = Call::to_the_echo(104);
-            call.hears_its_echo();
-            Stop::new().wait(CALL);
+            call.wait_for_echo();
+            Stop::new().wait(CALL_DURATION);
             call.hang_up();
         };
         thread::spawn(talk).join().unwrap();

@@ -95,7 +95,7 @@ fn matters_of_set_up_are_told_of() {
     site.run("feeds remove lost");
     apply_license(&site, 400);
     fs::set_permissions(&key, fs::Permissions::from_mode(0o600)).unwrap();
-    site.ends(&expected);
+    site.wait_for_alerts_to_end(&expected);
     assert!(
         site.kinds_about("host1").is_empty(),
         "the setting explains that no host drops"
@@ -104,12 +104,12 @@ fn matters_of_set_up_are_told_of() {
     site.run("settings geo deny DE --confirm");
     site.wait_for_alerts(&[("countries-on-trial", "")]);
     site.run("settings confirm");
-    site.ends(&[("countries-on-trial", "")]);
+    site.wait_for_alerts_to_end(&[("countries-on-trial", "")]);
 }
 
 /// Starts a telephone system on the machine of the first host.
-pub(super) fn registrar(site: &AlertFixture) -> KilledOnDrop {
-    let mut command = site.lab.cluster.network.run_in(Host1, binary());
+pub(super) fn start_registrar(site: &AlertFixture) -> KilledOnDrop {
+    let mut command = site.lab.cluster.network.command_in(Host1, binary());
     let process = KilledOnDrop(
         command
             .arg("registrar")
@@ -138,9 +138,9 @@ fn traffic_that_is_not_protected_is_told_of() {
     wait_until("the host is back", || site.lab.cluster.is_whole());
     site.lab.attempt(Host1, "selftest");
     site.wait_for_alerts(&[("untested", "host1")]);
-    let _system = registrar(&site);
+    let _system = start_registrar(&site);
     site.run("selftest");
-    site.ends(&[("untested", "host1")]);
+    site.wait_for_alerts_to_end(&[("untested", "host1")]);
     site.run("settings mode watch");
     site.wait_for_alerts(&[("watch-only", "")]);
     site.lab.attempt(Host1, "selftest");
@@ -158,31 +158,31 @@ fn traffic_that_is_not_protected_is_told_of() {
     };
     wait_until("it is mailed and shown", || {
         listed().is_some_and(|alert| {
-            site.mails_about(&alert, false) == 1 && site.all_show(&alert, true)
+            site.mails_about(&alert, false) == 1 && site.all_channels_agree(&alert, true)
         })
     });
     site.run("settings mode block");
     wait_until("the test passes", || {
         site.lab.attempt(Host1, "selftest").0 == 0
     });
-    site.ends(&[("unprotected", "host1")]);
+    site.wait_for_alerts_to_end(&[("unprotected", "host1")]);
 
     use_other_ports(&site);
     let unseen = [("tls", "host1"), ("ports", "host1")];
     site.wait_for_alerts(&unseen);
     site.run("settings set sip_ports 5060,5160");
-    site.ends(&unseen[1..]);
+    site.wait_for_alerts_to_end(&unseen[1..]);
     // Otherwise the host remembers the connection for an hour.
     site.lab.cluster.restart_with(Host1, &[]);
     wait_until("the host is back", || site.lab.cluster.is_whole());
-    site.ends(&unseen[..1]);
+    site.wait_for_alerts_to_end(&unseen[..1]);
 
     wait_for(7, "no report has come", || {
-        site.posted(("no-reports", "host3"), false).is_some()
+        site.posted_alert(("no-reports", "host3"), false).is_some()
     });
     site.wait_for_alerts(&[("no-reports", "host3")]);
     site.reconfigure(Host3, reports, "[sensor]\n");
-    site.ends(&[("no-reports", "host3")]);
+    site.wait_for_alerts_to_end(&[("no-reports", "host3")]);
 }
 
 /// The system on the first host answers on another port, and has a phone that uses TLS.

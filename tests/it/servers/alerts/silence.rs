@@ -5,7 +5,7 @@ use std::os::unix::fs::PermissionsExt;
 
 use traffic::namespaces::DemoNamespace::Host1;
 
-use super::{AlertFixture, DEADLINES};
+use super::{AlertFixture, DEADLINE_FACTOR};
 use crate::support::wait_for;
 
 const FREEZE: &str = "kill -STOP $(pidof palisade)";
@@ -22,14 +22,14 @@ fn a_frozen_telephone_system_gives_one_mail_and_a_server_without_sip_none() {
     site.run("server add web --grace 1");
     site.lab.register_at("10.77.0.20");
     let is_answering = |name| site.lab.server(name)["service"]["state"] == "answering";
-    wait_for(DEADLINES, "both answer", || {
+    wait_for(DEADLINE_FACTOR, "both answer", || {
         is_answering("pbx1") && is_answering("pbx2")
     });
     site.run("server restart pbx1");
     site.wait_for_state("pbx1", "running");
 
     for name in ["pbx1", "pbx2"] {
-        site.lab.inside(name, FREEZE);
+        site.lab.shell_output(name, FREEZE);
     }
     let silent = [("server-silent", "pbx2"), ("server-silent", "pbx1")];
     let alert = site.wait_for_alerts(&silent[1..]);
@@ -47,9 +47,9 @@ fn a_frozen_telephone_system_gives_one_mail_and_a_server_without_sip_none() {
             .contains("silenced until")
     );
     site.run(&format!("alerts unsilence {id}"));
-    site.lab.inside("pbx1", THAW);
+    site.lab.shell_output("pbx1", THAW);
     // Nothing thaws the second server, so it is restarted.
-    site.ends(&silent);
+    site.wait_for_alerts_to_end(&silent);
 
     assert_eq!(
         [false, true].map(|has_ended| site.mails_about(&alert, has_ended)),
@@ -72,14 +72,14 @@ fn a_restart_that_does_not_help_does_not_end_the_alert() {
     site.run("server add pbx1 --template registrar --grace 5 --check sip");
     site.wait_for_state("pbx1", "running");
     site.lab
-        .inside("pbx1", &format!("rm /etc/services.d/registrar; {FREEZE}"));
+        .shell_output("pbx1", &format!("rm /etc/services.d/registrar; {FREEZE}"));
     let silent = ("server-silent", "pbx1");
     let alert = site.wait_for_alerts(&[silent]);
     site.run("server restart pbx1");
     site.wait_for_state("pbx1", "not_answering");
-    assert!(site.posted(silent, true).is_none() && site.mails_about(&alert, false) == 1);
+    assert!(site.posted_alert(silent, true).is_none() && site.mails_about(&alert, false) == 1);
     site.run("server stop pbx1");
-    site.ends(&[silent]);
+    site.wait_for_alerts_to_end(&[silent]);
 }
 
 #[test]
@@ -107,7 +107,7 @@ fn servers_that_end_fail_or_forge_addresses_are_told_of() {
     site.shell(Host1, "ip link delete br1");
     let forge =
         "ip address add 10.77.0.90/32 dev eth0; arping -q -U -c 1 -I eth0 -s 10.77.0.90 10.77.0.90";
-    site.lab.inside("forger", forge);
+    site.lab.shell_output("forger", forge);
 
     let expected = [
         ("filter-observed", "old"),
@@ -139,6 +139,6 @@ fn servers_that_end_fail_or_forge_addresses_are_told_of() {
     site.shell(Host1, "ip link add br1 up type bridge");
     site.run("server set forger --allow-address 10.77.0.90");
     site.run("server set old --address-filter on");
-    site.ends(&expected);
+    site.wait_for_alerts_to_end(&expected);
     assert_eq!(site.kinds_about("broken"), ["server-keeps-ending"]);
 }

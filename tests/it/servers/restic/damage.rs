@@ -10,7 +10,7 @@ use traffic::prng::Prng;
 use super::Lab;
 use crate::support::{output_of, wait_for};
 
-fn number_in(variable: &str, usual: u64) -> u64 {
+fn number_from_env(variable: &str, usual: u64) -> u64 {
     std::env::var(variable).map_or(usual, |text| text.parse().unwrap())
 }
 
@@ -29,7 +29,7 @@ fn files_in(folder: &Path) -> Vec<PathBuf> {
 impl Lab {
     /// Runs a command that needs exclusive use of the repository, and returns whether it has
     /// succeeded.
-    pub(in crate::servers) fn when_repository_is_free(&self, line: &str) -> bool {
+    pub(in crate::servers) fn run_when_repository_is_free(&self, line: &str) -> bool {
         let mut result = (0, String::new());
         wait_for(3, "the repository is free", || {
             result = self.attempt(Host1, line);
@@ -57,9 +57,9 @@ fn damage_is_told_or_healed_and_the_next_backup_restores() {
     lab.shell_at(Host1, "pbx1", "head -c 2000000 /dev/urandom >/greeting");
     let password = lab.add_repository(&format!("{} --keep-last 1", repository.display()));
     lab.run("backup job run nightly");
-    assert!(lab.when_repository_is_free("backup dataset check cloud"));
-    let mut prng = Prng::new(number_in("PALISADE_SEED", 1));
-    for round in 0..number_in("PALISADE_DAMAGE_ROUNDS", 1) as usize {
+    assert!(lab.run_when_repository_is_free("backup dataset check cloud"));
+    let mut prng = Prng::new(number_from_env("PALISADE_SEED", 1));
+    for round in 0..number_from_env("PALISADE_DAMAGE_ROUNDS", 1) as usize {
         let file_choice = prng.next_u64() as usize;
         let offset = prng.next_u64() as usize;
         let folder = ["data", "index", "snapshots"][round % 3];
@@ -80,7 +80,7 @@ fn damage_is_told_or_healed_and_the_next_backup_restores() {
         }
 
         // This reads in one go what the daily checks read piece by piece.
-        if !lab.when_repository_is_free("backup dataset check cloud") {
+        if !lab.run_when_repository_is_free("backup dataset check cloud") {
             wait_for(1, "the damage is an alert", || lab.has_failing_repository());
         }
         let sums = "cat /greeting /voicemail /bin/busybox | md5sum";
@@ -96,7 +96,7 @@ fn damage_is_told_or_healed_and_the_next_backup_restores() {
         wait_for(3, "the repository has healed", || {
             !lab.has_failing_repository()
         });
-        lab.settle();
+        lab.wait_until_tasks_end();
         let mut restic = Command::new("restic");
         restic
             .args(["check", "--read-data", "--no-lock", "--no-cache", "--repo"])

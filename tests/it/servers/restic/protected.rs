@@ -47,7 +47,7 @@ impl RestServer {
         let script = format!(
             r#"mount --bind -o {mode} "$1" "$1" && exec "$0" --append-only --listen {ADDRESS} --path "$1" --htpasswd-file "$2""#
         );
-        let mut server = lab.cluster.network.run_in(Office, "/usr/bin/unshare");
+        let mut server = lab.cluster.network.command_in(Office, "/usr/bin/unshare");
         server
             .args(["--mount", "sh", "-c", &script, PROGRAM])
             .args([&folder, &users]);
@@ -62,7 +62,7 @@ impl RestServer {
             options: format!("rest:http://{ADDRESS}/ --env-file {}", keys.display()),
         };
         wait_until("the server listens", || {
-            output_of(lab.cluster.network.run_in(Office, "/bin/ss").arg("-ltn")).contains(ADDRESS)
+            output_of(lab.cluster.network.command_in(Office, "/bin/ss").arg("-ltn")).contains(ADDRESS)
         });
         server
     }
@@ -89,7 +89,7 @@ fn an_append_only_repository_keeps_and_lists_all_backups_and_they_are_proven() {
         lab.shell_at(Host1, "pbx1", &format!("echo {mark} >/mark"));
         lab.run("backup job run nightly");
     }
-    assert!(lab.when_repository_is_free("backup dataset check cloud"));
+    assert!(lab.run_when_repository_is_free("backup dataset check cloud"));
     let mark = |backup: serde_json::Value| {
         lab.run(&format!(
             "server cp pbx1:/mark - --from {}",

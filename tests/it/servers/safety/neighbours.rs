@@ -122,7 +122,7 @@ fn a_server_that_guesses_is_dropped_at_other_customers_and_keeps_its_phones_and_
     let [sibling, victim, other] = [("own", "alpha"), ("victim", "bravo"), ("other", "bravo")]
         .map(|(name, customer)| Guest::create(&lab, name, customer, Host2));
     let _registrars = [&hacked, &sibling, &victim, &other].map(Guest::registrar);
-    let _carrier = Registrar::start(&mut lab.cluster.network.run_in(Office, binary()));
+    let _carrier = Registrar::start(&mut lab.cluster.network.command_in(Office, binary()));
     let carrier = Office.ipv4().unwrap().to_string();
     for address in [&sibling.address, &victim.address, &other.address, &carrier] {
         wait_until("the registrar answers", || hacked.reaches(address));

@@ -57,7 +57,7 @@ fn inject_fault(lab: &mut Lab, fault: Fault) {
                 output_of(
                     lab.cluster
                         .network
-                        .run_in(ELSEWHERE, "/usr/sbin/nft")
+                        .command_in(ELSEWHERE, "/usr/sbin/nft")
                         .arg(line),
                 )
             };
@@ -121,7 +121,7 @@ fn no_cut_stall_or_kill_of_a_transfer_leaves_a_damaged_point() {
     else {
         return;
     };
-    lab.cluster.network.shape(ELSEWHERE, LINK_MBPS).unwrap();
+    lab.cluster.network.limit_bandwidth(ELSEWHERE, LINK_MBPS).unwrap();
     let number =
         |name, usual| std::env::var(name).map_or(usual, |text: String| text.parse().unwrap());
     let mut state: u64 = number("PALISADE_SEED", 42);
@@ -149,7 +149,7 @@ fn no_cut_stall_or_kill_of_a_transfer_leaves_a_damaged_point() {
             before + fault_offset <= lab.received_bytes(ELSEWHERE)
         });
         inject_fault(&mut lab, fault);
-        lab.settle();
+        lab.wait_until_tasks_end();
         let task = newest_copy(&lab);
         println!(
             "{fault:?} at byte {fault_offset}: {} in attempt {}, resumed from {}",
@@ -180,7 +180,7 @@ fn a_full_or_silent_site_fails_the_copy_with_a_reason_and_keeps_its_points() {
     let kept = sums_at_site(&lab);
     write_noise(&lab);
     lab.run_at(ELSEWHERE, "site set main --quota 40M");
-    lab.refused("replication run geo", 1, "palisade site set main --quota");
+    lab.assert_refused("replication run geo", 1, "palisade site set main --quota");
     lab.run_at(ELSEWHERE, "site set main --quota 10G");
 
     let big = lab.pool(ELSEWHERE).join("big").display().to_string();
@@ -188,14 +188,14 @@ fn a_full_or_silent_site_fails_the_copy_with_a_reason_and_keeps_its_points() {
         "for n in $(seq 256); do fallocate -l $((n * 4))M {big} 2>/dev/null || break; done; sync -f {big}"
     );
     output_of(std::process::Command::new("sh").args(["-c", &fill]));
-    lab.refused("replication run geo", 1, "the site offsite has");
+    lab.assert_refused("replication run geo", 1, "the site offsite has");
     output_of(
         std::process::Command::new("sh")
             .args(["-c", &format!("truncate -s 0 {big}; sync -f {big}")]),
     );
 
     lab.cluster.signal(ELSEWHERE, "STOP");
-    lab.refused("replication run geo", 1, "the site offsite");
+    lab.assert_refused("replication run geo", 1, "the site offsite");
     lab.cluster.kill(ELSEWHERE);
     lab.cluster.restart(ELSEWHERE);
     wait_for(2, "the site answers", || {
@@ -214,7 +214,7 @@ fn a_slow_link_to_a_site_is_warned_of_and_an_ended_pairing_opens_nothing() {
     else {
         return;
     };
-    lab.cluster.network.shape(ELSEWHERE, 20).unwrap();
+    lab.cluster.network.limit_bandwidth(ELSEWHERE, 20).unwrap();
     let added =
         lab.run("replication add slow --to-site offsite --every 4h --at 23:15 --servers pbx1");
     assert!(added.contains("less than the 25 Mbps"), "{added}");
@@ -223,7 +223,7 @@ fn a_slow_link_to_a_site_is_warned_of_and_an_ended_pairing_opens_nothing() {
 
     for place in [Host1, ELSEWHERE] {
         let header = format!("Authorization: Bearer {}", invitation.trim());
-        let mut curl = lab.cluster.network.run_in(place, "/usr/bin/curl");
+        let mut curl = lab.cluster.network.command_in(place, "/usr/bin/curl");
         curl.args([
             "-s",
             "-o",

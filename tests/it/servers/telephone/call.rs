@@ -14,17 +14,17 @@ use traffic::prng::Prng;
 use traffic::registrar::password_of;
 use traffic::stop::Stop;
 
-use super::{PBX, patience, wait};
+use super::{PBX, timeout_factor, wait};
 
 const ECHO: &str = "600";
 /// A request is repeated after this silence.
-const REPEAT: Duration = Duration::from_millis(500);
+const RETRANSMIT_AFTER: Duration = Duration::from_millis(500);
 /// One packet has 20 ms of G.711.
 const FRAME: Duration = Duration::from_millis(20);
 const SAMPLES: u32 = 160;
 const RTP_HEADER_BYTES: usize = 12;
 /// The number of returned packets that counts as an echo.
-const AUDIBLE: u32 = 15;
+const MIN_ECHOED_PACKETS: u32 = 15;
 
 /// Distinguishes the calls of a test.
 static CALLS: AtomicU32 = AtomicU32::new(0);
@@ -67,7 +67,7 @@ impl Call {
         let socket = bind();
         let media = bind();
         socket.connect((server, 5060)).unwrap();
-        socket.set_read_timeout(Some(REPEAT)).unwrap();
+        socket.set_read_timeout(Some(RETRANSMIT_AFTER)).unwrap();
         let id = format!("call-{}", CALLS.fetch_add(1, SeqCst));
         let mut dialog = Dialog {
             socket,
@@ -79,7 +79,7 @@ impl Call {
         media
             .connect((server, dialog.invite(media.local_addr().unwrap())))
             .unwrap();
-        media.set_read_timeout(Some(REPEAT)).unwrap();
+        media.set_read_timeout(Some(RETRANSMIT_AFTER)).unwrap();
         let sound = Arc::new(Sound::default());
         let speaking = Arc::clone(&sound);
         let listening = Arc::clone(&sound);
@@ -89,10 +89,10 @@ impl Call {
         Self { dialog, sound }
     }
 
-    pub(in crate::servers) fn hears_its_echo(&self) {
+    pub(in crate::servers) fn wait_for_echo(&self) {
         let before = self.sound.echoed.load(SeqCst);
         wait("the call hears its echo", || {
-            before + AUDIBLE <= self.sound.echoed.load(SeqCst)
+            before + MIN_ECHOED_PACKETS <= self.sound.echoed.load(SeqCst)
         });
         assert_eq!(
             self.sound.garbled.load(SeqCst),
@@ -102,12 +102,12 @@ impl Call {
     }
 
     /// Checks that every packet that is sent during `work` comes back.
-    pub(super) fn loses_no_packet_during(&self, work: impl FnOnce()) {
+    pub(super) fn assert_no_loss_during(&self, work: impl FnOnce()) {
         let first = self.sound.sent.load(SeqCst);
         work();
         let end = self.sound.sent.load(SeqCst);
         wait("later packets come back", || {
-            self.sound.heard.lock().unwrap().last() > Some(&(end + AUDIBLE))
+            self.sound.heard.lock().unwrap().last() > Some(&(end + MIN_ECHOED_PACKETS))
         });
         let heard = self.sound.heard.lock().unwrap();
         let lost = Vec::from_iter((first..end).filter(|number| !heard.contains(number)));
@@ -121,15 +121,15 @@ impl Call {
 
     /// The longest time between two packets that come back while `work` is done.
     pub(super) fn longest_gap_during(&self, work: impl FnOnce()) -> Duration {
-        self.hears_its_echo();
+        self.wait_for_echo();
         *self.sound.longest_gap.lock().unwrap() = Duration::ZERO;
         work();
-        self.hears_its_echo();
+        self.wait_for_echo();
         *self.sound.longest_gap.lock().unwrap()
     }
 
     pub(in crate::servers) fn hang_up(mut self) {
-        let answer = self.dialog.ask("BYE", |request| request);
+        let answer = self.dialog.transact("BYE", |request| request);
         assert_eq!(
             sip::parse(&answer).unwrap().status(),
             Some(200),
@@ -148,7 +148,7 @@ impl Drop for Call {
 impl Sound {
     fn speak(&self, media: &UdpSocket) {
         for number in 0..u32::MAX / SAMPLES {
-            if self.stop.wait(FRAME * patience()) {
+            if self.stop.wait(FRAME * timeout_factor()) {
                 break;
             }
             // Version 2, PCMU, the sequence number, the time, and a source.
@@ -209,7 +209,7 @@ impl Dialog {
                 .header("Content-Type", "application/sdp")
                 .body(&offer)
         };
-        let refusal = self.ask("INVITE", with_offer);
+        let refusal = self.transact("INVITE", with_offer);
         let answer = digest::Answer {
             username: &self.account,
             password: &password_of(&self.account),
@@ -224,7 +224,7 @@ impl Dialog {
             .map(|challenge| digest::authorization(&challenge, &answer));
         let proof =
             proof.unwrap_or_else(|| panic!("no challenge: {}", String::from_utf8_lossy(&refusal)));
-        let answer = self.ask("INVITE", |request| {
+        let answer = self.transact("INVITE", |request| {
             with_offer(request).header("Authorization", &proof)
         });
         let answer = String::from_utf8(answer).unwrap();
@@ -235,7 +235,7 @@ impl Dialog {
     }
 
     /// Sends a request until it has a final answer, and acknowledges that of an INVITE.
-    fn ask(&mut self, method: &str, finish: impl Fn(Request) -> Request) -> Vec<u8> {
+    fn transact(&mut self, method: &str, finish: impl Fn(Request) -> Request) -> Vec<u8> {
         self.cseq += 1;
         if method == "INVITE" {
             self.to = format!("<{}>", uri());

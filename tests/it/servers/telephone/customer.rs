@@ -13,12 +13,12 @@ use traffic::stop::Stop;
 
 use super::call::Call;
 use super::database::{self, Database};
-use super::{PBX, patience, wait};
+use super::{PBX, timeout_factor, wait};
 
 /// The first account makes the long calls, and the second makes the short ones.
 const ACCOUNTS: [u32; 3] = [100, 101, 102];
 /// The number of new rows and new call records that shows that the guest works.
-const PROGRESS: usize = 3;
+const MIN_NEW_ROWS: usize = 3;
 
 type Rows = BTreeSet<String>;
 
@@ -44,7 +44,7 @@ pub(super) struct CustomerWorkload {
 
 impl CustomerWorkload {
     /// Starts the workload, and returns when the guest has booted and serves a call.
-    pub(super) fn arrive() -> Self {
+    pub(super) fn start() -> Self {
         let registrations = <[Arc<AtomicU64>; 3]>::default();
         let phones = <[Stop; 3]>::default();
         for ((account, count), stop) in ACCOUNTS
@@ -70,32 +70,32 @@ impl CustomerWorkload {
             required_rows: Rows::new(),
             call: None,
         };
-        customer.is_served_again();
+        customer.assert_served_again();
         customer
     }
 
     /// Checks that the same call goes on, that the guest writes, and that no row is missing.
-    pub(super) fn has_noticed_nothing(&mut self) {
-        self.call.as_ref().unwrap().hears_its_echo();
+    pub(super) fn assert_undisturbed(&mut self) {
+        self.call.as_ref().unwrap().wait_for_echo();
         let rows = self.next_rows();
         self.required_rows.extend(rows);
-        let mut database = Database::reach();
+        let mut database = Database::connect_when_ready();
         let records = database.call_records().len();
         wait("Asterisk writes call records", || {
-            records + PROGRESS <= database.call_records().len()
+            records + MIN_NEW_ROWS <= database.call_records().len()
         });
         self.assert_has_all_rows(&mut database);
     }
 
     /// Checks that the call loses no packet, and that the database refuses no row.
-    pub(super) fn loses_nothing_during(&mut self, work: impl FnOnce()) {
+    pub(super) fn assert_nothing_lost_during(&mut self, work: impl FnOnce()) {
         let mut rows = self.next_rows();
         let first = rows
             .iter()
             .map(|row| row.parse::<u32>().unwrap())
             .max()
             .unwrap();
-        self.call.as_ref().unwrap().loses_no_packet_during(work);
+        self.call.as_ref().unwrap().assert_no_loss_during(work);
         rows.extend(self.next_rows());
         let last = rows
             .iter()
@@ -107,16 +107,16 @@ impl CustomerWorkload {
         println!("{} of {} writes have failed", failed.len(), last - first);
         assert!(failed.is_empty(), "failed: {failed:?}");
         self.required_rows.extend(rows);
-        self.has_noticed_nothing();
+        self.assert_undisturbed();
     }
 
     /// Runs `copy`, which copies the server, and returns the rows that the copy must hold.
-    pub(super) fn works_during(&mut self, copy: impl FnOnce()) -> ExpectedRows {
-        self.assert_has_all_rows(&mut Database::reach());
+    pub(super) fn rows_around_copy(&mut self, copy: impl FnOnce()) -> ExpectedRows {
+        self.assert_has_all_rows(&mut Database::connect_when_ready());
         let before = self.required_rows.clone();
         copy();
         // The first of these rows may have been on its way while the snapshot was taken.
-        self.has_noticed_nothing();
+        self.assert_undisturbed();
         let after = self.next_rows();
         self.required_rows.extend(after.clone());
         ExpectedRows { before, after }
@@ -124,18 +124,18 @@ impl CustomerWorkload {
 
     /// Runs `moving`, which moves the server. Rows that are acknowledged meanwhile must survive,
     /// too.
-    pub(super) fn loses_no_row_in(&mut self, moving: impl FnOnce()) {
-        self.assert_has_all_rows(&mut Database::reach());
+    pub(super) fn assert_no_row_lost_in(&mut self, moving: impl FnOnce()) {
+        self.assert_has_all_rows(&mut Database::connect_when_ready());
         moving();
-        self.is_served_again();
+        self.assert_served_again();
     }
 
     /// Continues the workload after the server has started from a copy.
-    pub(super) fn continues_from(&mut self, point: ExpectedRows) {
+    pub(super) fn continue_from(&mut self, point: ExpectedRows) {
         // The former server has ended, but its last answer may not have been read yet.
         self.next_rows();
         self.required_rows = point.before;
-        self.is_served_again();
+        self.assert_served_again();
         assert!(
             self.required_rows.is_disjoint(&point.after),
             "the server has rows from after its point"
@@ -144,7 +144,7 @@ impl CustomerWorkload {
 
     /// Checks after a start that the phones register, and that a call is echoed and recorded.
     /// Another call stays open.
-    fn is_served_again(&mut self) {
+    fn assert_served_again(&mut self) {
         self.call = None;
         let counts = || {
             for phone in &self.phones {
@@ -161,7 +161,7 @@ impl CustomerWorkload {
                 counts().iter().zip(before).all(|(now, then)| then < *now)
             });
         }
-        let mut database = Database::reach();
+        let mut database = Database::connect_when_ready();
         let mut echoes = || {
             database
                 .rows("SELECT id FROM cdr WHERE dst = '600' AND channel LIKE 'PJSIP/101-%'")
@@ -169,18 +169,18 @@ impl CustomerWorkload {
         };
         let before = echoes();
         let call = Call::to_the_echo(ACCOUNTS[1]);
-        call.hears_its_echo();
+        call.wait_for_echo();
         call.hang_up();
         wait("the call has its record", || before < echoes());
         self.call = Some(Call::to_the_echo(ACCOUNTS[0]));
-        self.has_noticed_nothing();
+        self.assert_undisturbed();
     }
 
     /// The rows that were acknowledged since the last call, of which some are acknowledged just
     /// now.
     fn next_rows(&self) -> Rows {
         let mut rows: Rows = self.acknowledged.try_iter().collect();
-        let wanted = rows.len() + PROGRESS;
+        let wanted = rows.len() + MIN_NEW_ROWS;
         wait("the database takes rows", || {
             rows.extend(self.acknowledged.try_iter());
             wanted <= rows.len()
@@ -198,7 +198,7 @@ impl CustomerWorkload {
             ["pbx.cdr check status OK", "pbx.ledger check status OK"]
         );
         let stored: Rows = database
-            .whole_rows()
+            .intact_rows()
             .into_iter()
             .chain(database.call_records())
             .collect();
@@ -229,7 +229,7 @@ fn phone(account: u32) -> OfficeOptions {
         first_account: account,
         domain: PBX.to_string(),
         registrar: SocketAddr::new(PBX, 5060),
-        interval: Duration::from_secs(patience().into()),
+        interval: Duration::from_secs(timeout_factor().into()),
         keep_alive: None,
         spread: Duration::ZERO,
     }

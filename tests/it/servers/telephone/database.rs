@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use traffic::stop::Stop;
 
-use super::{PBX, patience, wait};
+use super::{PBX, timeout_factor, wait};
 use crate::support::DEADLINE;
 
 const PORT: u16 = 3306;
@@ -37,10 +37,10 @@ fn filling(id: &str) -> String {
 pub(super) fn write_rows(stop: &Stop, acknowledge: &mpsc::Sender<String>) {
     let mut connection = None;
     for id in (1..u32::MAX).map(|id| id.to_string()) {
-        if stop.wait(BETWEEN_ROWS * patience()) {
+        if stop.wait(BETWEEN_ROWS * timeout_factor()) {
             break;
         }
-        connection = connection.or_else(|| Database::connect(WRITER_SILENCE * patience()).ok());
+        connection = connection.or_else(|| Database::connect(WRITER_SILENCE * timeout_factor()).ok());
         let insert = format!("INSERT INTO ledger VALUES ({id}, {})", filling(&id));
         match connection.as_mut().map(|database| database.query(&insert)) {
             Some(Ok(_)) => acknowledge.send(id).unwrap_or_default(),
@@ -51,10 +51,10 @@ pub(super) fn write_rows(stop: &Stop, acknowledge: &mpsc::Sender<String>) {
 
 impl Database {
     /// Waits until the database accepts a connection.
-    pub(super) fn reach() -> Self {
+    pub(super) fn connect_when_ready() -> Self {
         let mut connection = None;
         wait("the database answers", || {
-            connection = Self::connect(DEADLINE * patience()).ok();
+            connection = Self::connect(DEADLINE * timeout_factor()).ok();
             connection.is_some()
         });
         connection.unwrap()
@@ -67,7 +67,7 @@ impl Database {
     }
 
     /// The rows of [`write_rows`] that hold what was written.
-    pub(super) fn whole_rows(&mut self) -> Vec<String> {
+    pub(super) fn intact_rows(&mut self) -> Vec<String> {
         self.rows(&format!(
             "SELECT id FROM ledger WHERE filling = {}",
             filling("id")
@@ -105,15 +105,15 @@ impl Database {
         if self.receive()?[0] == OK {
             return Ok(Vec::new());
         }
-        let _columns = self.until_the_end()?;
+        let _columns = self.receive_until_end()?;
         Ok(self
-            .until_the_end()?
+            .receive_until_end()?
             .iter()
             .map(|row| text_of(row))
             .collect())
     }
 
-    fn until_the_end(&mut self) -> io::Result<Vec<Vec<u8>>> {
+    fn receive_until_end(&mut self) -> io::Result<Vec<Vec<u8>>> {
         let packets = std::iter::repeat_with(|| self.receive());
         packets
             .take_while(|packet| !packet.as_ref().is_ok_and(|packet| packet[0] == END))

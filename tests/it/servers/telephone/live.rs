@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use traffic::namespaces::DemoNamespace::{self, Host1, Host2, Office};
 
-use super::{Call, CustomerWorkload, Lab, PBX, TOOLS, copy, run_and_check_tasks, take_over, wait};
+use super::{Call, CustomerWorkload, Lab, PBX, TOOLS, run_copy, run_and_check_tasks, take_over, wait};
 use crate::servers::lab::EMULATION_STARVES_HOSTS;
 use crate::servers::small_machine::{is_running, monitor};
 use crate::support::{Scratch, output_of};
@@ -43,7 +43,7 @@ fn lab_for_machines(test: &str) -> Option<Lab> {
     Some(lab)
 }
 
-fn create(lab: &Lab, image: &str, options: &str) {
+fn create_pbx_machine(lab: &Lab, image: &str, options: &str) {
     let image = Path::new(TOOLS)
         .join(image)
         .canonicalize()
@@ -89,9 +89,9 @@ fn a_cloud_image_moves_live_is_taken_over_and_restored_with_whole_data() {
         "--memory 768M --disk 2G --firmware {firmware} --ssh-key {} --user-data {user_data}",
         public.display()
     );
-    create(&lab, "cloud-disk/disk.qcow2", &options);
+    create_pbx_machine(&lab, "cloud-disk/disk.qcow2", &options);
     in_office(&lab, || {
-        let mut customer = CustomerWorkload::arrive();
+        let mut customer = CustomerWorkload::start();
         let mut ssh = Command::new("ssh");
         ssh.args([
             "-F",
@@ -113,20 +113,20 @@ fn a_cloud_image_moves_live_is_taken_over_and_restored_with_whole_data() {
             "paused for {} ms",
             run_and_check_tasks(&lab, "server move pbx --to host3 --live")[0]["pause_ms"]
         );
-        customer.has_noticed_nothing();
+        customer.assert_undisturbed();
 
         lab.run("replication add offsite --to host2 --every 24h --servers pbx --no-measure");
         lab.run("replication pause offsite");
         lab.run("backup dataset add vault --host host3 --keep-last 1");
         lab.run("backup job add nightly --dataset vault --every 24h --servers pbx");
         lab.run("backup job pause nightly");
-        assert_eq!(copy(&lab, "replication run offsite")["sync"], "full");
+        assert_eq!(run_copy(&lab, "replication run offsite")["sync"], "full");
         let backup =
-            customer.works_during(|| drop(run_and_check_tasks(&lab, "backup job run nightly")));
+            customer.rows_around_copy(|| drop(run_and_check_tasks(&lab, "backup job run nightly")));
         take_over(&lab, &mut customer);
         run_and_check_tasks(&lab, "server remove pbx");
         run_and_check_tasks(&lab, "backup restore pbx");
-        customer.continues_from(backup);
+        customer.continue_from(backup);
     });
 }
 
@@ -164,7 +164,7 @@ impl<'a> BareQemu<'a> {
                 -device virtio-rng-pci -netdev tap,id=net,script=./up,downscript=no -device virtio-net-pci,netdev=net,romfile= \\
                 -kernel $0/vmlinuz -initrd $0/initrd -append 'quiet net.ifnames=0 ip={BARE_PBX}::10.77.0.1:255.255.255.0:'"
         );
-        let mut shell = lab.cluster.network.run_in(place, "/bin/sh");
+        let mut shell = lab.cluster.network.command_in(place, "/bin/sh");
         shell
             .args(["-s"])
             .current_dir(folder.path())
@@ -204,18 +204,18 @@ impl<'a> BareQemu<'a> {
         );
         let [mut qmp, mut target_qmp] =
             [self, &target].map(|side| Qmp::connect(side.folder.path()));
-        qmp.until("query-jobs", "\"ready\"");
+        qmp.poll_until("query-jobs", "\"ready\"");
         qmp.ask(r#""migrate-set-capabilities", "arguments": {"capabilities": [{"capability": "pause-before-switchover", "state": true}]}"#);
         qmp.ask(&format!(
             r#""migrate", "arguments": {{"uri": "tcp:{address}:4444"}}"#
         ));
-        qmp.until("query-migrate", "pre-switchover");
+        qmp.poll_until("query-migrate", "pre-switchover");
         qmp.ask(r#""block-job-cancel", "arguments": {"device": "disk"}"#);
-        qmp.until("query-jobs", "[]");
+        qmp.poll_until("query-jobs", "[]");
         target_qmp.ask("\"nbd-server-stop\"");
         drop(target_qmp);
         qmp.ask(r#""migrate-continue", "arguments": {"state": "pre-switchover"}"#);
-        qmp.until("query-migrate", "\"completed\"");
+        qmp.poll_until("query-migrate", "\"completed\"");
         wait("it runs at the target", || is_running(target.folder.path()));
         target
     }
@@ -255,7 +255,7 @@ impl Qmp {
         answer
     }
 
-    fn until(&mut self, query: &str, expected: &str) {
+    fn poll_until(&mut self, query: &str, expected: &str) {
         let mut rounds = (0..600_000).inspect(|_| thread::park_timeout(Duration::from_millis(1)));
         assert!(
             rounds.any(|_| self.ask(&format!("\"{query}\"")).contains(expected)),
@@ -272,7 +272,7 @@ fn the_gap_in_a_call_is_measured_beside_that_of_a_bare_migration() {
     else {
         return;
     };
-    create(&lab, "reference-machine", "--memory 512M");
+    create_pbx_machine(&lab, "reference-machine", "--memory 512M");
     in_office(&lab, || {
         let mut bare = BareQemu::start(&lab, Host1, false);
         let [mut palisade_gaps, mut bare_gaps] = [Vec::new(), Vec::new()];
@@ -281,7 +281,7 @@ fn the_gap_in_a_call_is_measured_beside_that_of_a_bare_migration() {
             let line = format!("server move pbx --to host{} --live", 2 - round % 2);
             palisade_gaps.push(call.longest_gap_during(|| drop(lab.run(&line))));
             call.hang_up();
-            lab.settle();
+            lab.wait_until_tasks_end();
             let call = Call::to_the_echo_of(BARE_PBX, 100);
             bare_gaps.push(call.longest_gap_during(|| bare = bare.migrate()));
             call.hang_up();

@@ -9,7 +9,7 @@ use traffic::namespaces::DemoNamespace::{self, Host1, Host2, Host3, Office};
 
 use super::customer::{CustomerWorkload, ExpectedRows};
 use super::{Lab, PBX, Store, bare_lab, create, run_and_check_tasks, wait};
-use crate::servers::lab::{ELSEWHERE, OWN_SERVERS, READY};
+use crate::servers::lab::{ELSEWHERE, OWN_SERVERS, ENGINE_HOSTS};
 use crate::servers::restic::protected::RestServer;
 use crate::support::{Scratch, wait_until};
 
@@ -19,21 +19,21 @@ fn with_customer(test: &str, scenario: impl FnOnce(&mut Lab, &mut CustomerWorklo
         return;
     };
     let store = Store::chosen();
-    store.add_pools(&mut lab, &READY);
+    store.add_pools(&mut lab, &ENGINE_HOSTS);
     create(&lab, &store);
     lab.add_other_cluster(store.needs_zfs_fuse);
     let office = lab.cluster.network.handle(Office).unwrap();
     std::thread::scope(|scope| {
         scope.spawn(|| {
             office.enter().unwrap();
-            scenario(&mut lab, &mut CustomerWorkload::arrive());
+            scenario(&mut lab, &mut CustomerWorkload::start());
         });
     });
 }
 
 /// Runs a job while the customer works, and cuts all hosts off.
 fn copy_and_lose_hosts(lab: &mut Lab, customer: &mut CustomerWorkload, line: &str) -> ExpectedRows {
-    let point = customer.works_during(|| drop(run_and_check_tasks(lab, line)));
+    let point = customer.rows_around_copy(|| drop(run_and_check_tasks(lab, line)));
     lab.lose_hosts();
     point
 }
@@ -54,7 +54,7 @@ fn a_site_of_one_host_takes_the_telephone_system_over_when_all_else_is_lost() {
                 ELSEWHERE,
                 "site takeover main --all --i-know-the-source-is-off",
             );
-            customer.continues_from(point);
+            customer.continue_from(point);
         },
     );
 }
@@ -81,7 +81,7 @@ fn a_new_cluster_restores_the_telephone_system_from_the_one_pool_that_is_left() 
                 )
             );
             lab.run_at(ELSEWHERE, "backup restore pbx --with-trunks");
-            customer.continues_from(point);
+            customer.continue_from(point);
         },
     );
 }
@@ -147,7 +147,7 @@ fn a_new_cluster_restores_the_telephone_system_from_a_repository_in_s3() {
                 ELSEWHERE,
                 "backup restore pbx --with-trunks --network SPARE",
             );
-            customer.continues_from(point);
+            customer.continue_from(point);
         },
     );
 }
@@ -175,7 +175,7 @@ fn a_new_cluster_restores_from_an_append_only_server_with_keys_that_only_read() 
                 ELSEWHERE,
                 "backup restore pbx --with-trunks --network SPARE",
             );
-            customer.continues_from(point);
+            customer.continue_from(point);
             ring_a_phone(lab, ELSEWHERE);
             lab.run_at(ELSEWHERE, "backup dataset check cloud");
             assert!(

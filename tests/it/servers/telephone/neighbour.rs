@@ -11,14 +11,14 @@ use std::thread;
 use traffic::namespaces::DemoNamespace::{self, Host1, Office};
 
 use super::customer::CustomerWorkload;
-use super::{Lab, PBX, Store, TOOLS, bare_lab, create, patience, wait};
+use super::{Lab, PBX, Store, TOOLS, bare_lab, create, timeout_factor, wait};
 use crate::support::{Scratch, output_of};
 
 const SCRIPT: &str = include_str!("../../../guest/neighbour.sh");
 const PBX_IPV6: &str = "fd77::20";
 const NEIGHBOUR: &str = "10.77.0.21";
 /// How long the neighbour spins and floods.
-const SECONDS: u32 = 4;
+const LOAD_SECONDS: u32 = 4;
 const WHAT_THE_GUEST_SAW: &str = "df -h /; journalctl --lines 30 --unit mariadb; true";
 /// Boots as the reference machine does, and then serves a shell instead of mounting a disk.
 const PACK_MACHINE: &str = r#"set -e; umask 022; mkdir -p root/bin root/proc root/sys root/dev; cp /bin/busybox root/bin
@@ -55,12 +55,12 @@ fn a_call_and_its_database_lose_nothing_beside_the_worst_neighbour() {
         let work = scope.spawn(|| {
             office.enter().unwrap();
             let mut output = String::new();
-            CustomerWorkload::arrive()
-                .loses_nothing_during(|| output = do_the_worst(&lab, is_machine));
+            CustomerWorkload::start()
+                .assert_nothing_lost_during(|| output = run_hostile_script(&lab, is_machine));
             output
         });
         work.join()
-            .unwrap_or_else(|_| panic!("in the guest:\n{}", lab.inside("pbx", WHAT_THE_GUEST_SAW)))
+            .unwrap_or_else(|_| panic!("in the guest:\n{}", lab.shell_output("pbx", WHAT_THE_GUEST_SAW)))
     });
     assert!(output.contains("the disk is full"), "{output}");
     // A VM's processes belong to its own kernel, and under emulation they end as fast as they
@@ -98,7 +98,7 @@ fn carry_vlan(lab: &Lab, number: &str) -> String {
     output_of(
         lab.cluster
             .network
-            .run_in(Host1, "sh")
+            .command_in(Host1, "sh")
             .args(["-ec", &script]),
     );
     format!(" --vlan {number}")
@@ -129,21 +129,21 @@ fn create_neighbour(lab: &Lab, machine: Option<(&Path, &Store)>) {
 }
 
 /// Runs the neighbour's script, and returns what it has printed.
-fn do_the_worst(lab: &Lab, is_machine: bool) -> String {
+fn run_hostile_script(lab: &Lab, is_machine: bool) -> String {
     let sink = TcpListener::bind((Office.ipv4().unwrap(), 0)).unwrap();
     let address = sink.local_addr().unwrap();
     let mac = lab.server("pbx")["mac"].clone();
     let flood = thread::spawn(move || io::copy(&mut sink.accept()?.0, &mut io::sink()));
     let script = format!(
         "LASTS={} FILE={} SINK={} PORT={} IPV4={PBX} IPV6={PBX_IPV6} MAC={mac}\n{SCRIPT}",
-        SECONDS * patience(),
+        LOAD_SECONDS * timeout_factor(),
         if is_machine { "/dev/vda" } else { "/root/full" },
         address.ip(),
         address.port(),
     );
     let output = match is_machine {
         true => run_in_machine(&script),
-        false => lab.inside("neighbour", &script),
+        false => lab.shell_output("neighbour", &script),
     };
     assert!(
         flood.is_finished(),

@@ -8,7 +8,7 @@ use traffic::namespaces::DemoNamespace::{Host1, Host2, Host3, Office};
 use super::{Lab, PBX, wait};
 use crate::support::{output_of, wait_for};
 
-const CALL: &str = "/vps/pbx/test-call";
+const TEST_CALL_PATH: &str = "/vps/pbx/test-call";
 /// Removes the echo number, while registrations and OPTIONS work as before.
 const BREAK_DIAL_PLAN: &str =
     "sed -i 's/^.phones.$/[fones]/' /etc/asterisk/extensions.conf && systemctl reload asterisk";
@@ -31,7 +31,7 @@ fn lab_with(test: &str, template: &str) -> Option<Lab> {
 
 /// Adds a gateway. Without one, a server is called from its own address.
 fn add_gateway(lab: &Lab) {
-    let mut ip = lab.cluster.network.run_in(Office, "/usr/sbin/ip");
+    let mut ip = lab.cluster.network.command_in(Office, "/usr/sbin/ip");
     output_of(ip.args(["address", "add", "10.77.0.1/24", "dev", "eth0"]));
     shell(lab, "ip neighbour flush all");
 }
@@ -54,7 +54,7 @@ fn update(lab: &Lab, script: &str) -> String {
         .unwrap()
         .to_owned();
     wait_for(10, "the update ends", || {
-        lab.cluster.answer(Host1, &format!("/vps-batches/{id}"))["state"] != "running"
+        lab.cluster.wait_for_answer(Host1, &format!("/vps-batches/{id}"))["state"] != "running"
     });
     lab.attempt(Host1, &format!("server updates {id}")).1
 }
@@ -67,7 +67,7 @@ fn has_alert(lab: &Lab) -> bool {
 
 #[track_caller]
 fn wait_for_call(lab: &Lab, member: &str, occasion: &str) {
-    let last = || lab.cluster.answer(Host3, CALL)[member].clone();
+    let last = || lab.cluster.wait_for_answer(Host3, TEST_CALL_PATH)[member].clone();
     wait_for(5, &format!("the call of the {occasion} is made"), || {
         last()["occasion"] == occasion
     });
@@ -159,7 +159,7 @@ fn an_update_that_breaks_only_the_calls_of_asterisk_is_rolled_back() {
     }
 
     shell(&lab, BREAK_DIAL_PLAN);
-    lab.refused("server test-call pbx", 1, "refused with 404");
+    lab.assert_refused("server test-call pbx", 1, "refused with 404");
     let spared = update(&lab, "echo kept >/etc/kept");
     assert!(spared.contains("1 of 1"), "{spared}");
     assert_eq!(shell(&lab, "cat /etc/kept"), "kept\n");
@@ -178,7 +178,7 @@ fn asterisk_is_called_in_a_restore_test_and_after_a_failover_and_spares_its_trun
     shell(&lab, &format!("{route}; systemctl reload asterisk"));
     assert_only_other_accounts_reach_a_trunk(&lab, "asterisk", "0301234");
 
-    lab.wait_until_it_is_safe("pbx");
+    lab.wait_until_it_can_fail_over("pbx");
     // The first copy was made during the boot, so nothing waits for that one to answer.
     lab.run("server copy pbx");
     lab.run("server drill pbx --on host2");

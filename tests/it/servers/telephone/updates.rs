@@ -26,12 +26,12 @@ fn address(number: u8) -> IpAddr {
 
 fn call(number: u8) -> Call {
     let call = Call::to_the_echo_of(address(number), 100);
-    call.hears_its_echo();
+    call.wait_for_echo();
     call
 }
 
 /// Begins an update of all servers, and returns the path of its batch.
-fn update(lab: &Lab, script: &str) -> String {
+fn start_update(lab: &Lab, script: &str) -> String {
     let mut command = lab.command(Host1, "server update --all --at-once 3 --no-wait");
     crate::support::output_of(command.args(["--", "sh", "-c", script]));
     format!(
@@ -48,9 +48,9 @@ fn waits_for_its_call(lab: &Lab, number: u8) -> bool {
 
 fn wait_for_batch(lab: &Lab, path: &str) -> Value {
     wait_for(10, "the batch ends", || {
-        lab.cluster.answer(Host1, path)["state"] != "running"
+        lab.cluster.wait_for_answer(Host1, path)["state"] != "running"
     });
-    lab.cluster.answer(Host1, path)
+    lab.cluster.wait_for_answer(Host1, path)
 }
 
 #[test]
@@ -85,15 +85,15 @@ fn a_good_update_cuts_no_call_and_a_bad_one_stops_after_the_first_server() {
     thread::scope(|scope| {
         scope.spawn(|| {
             office.enter().unwrap();
-            update_well(&lab);
-            update_badly(&lab);
+            check_good_update(&lab);
+            check_bad_update(&lab);
         });
     });
 }
 
-fn update_well(lab: &Lab) {
+fn check_good_update(lab: &Lab) {
     let calls = Vec::from_iter((0..SERVERS).map(call));
-    let path = update(lab, "systemctl restart asterisk && echo restarted");
+    let path = start_update(lab, "systemctl restart asterisk && echo restarted");
     for (number, call) in (0..SERVERS).zip(calls) {
         wait_for(6, "the update waits for the call", || {
             waits_for_its_call(lab, number)
@@ -103,7 +103,7 @@ fn update_well(lab: &Lab) {
         }
         // This takes longer than the gap between calls for which an update waits.
         for _ in 0..4 {
-            call.hears_its_echo();
+            call.wait_for_echo();
         }
         call.hang_up();
     }
@@ -122,9 +122,9 @@ fn update_well(lab: &Lab) {
     );
 }
 
-fn update_badly(lab: &Lab) {
+fn check_bad_update(lab: &Lab) {
     let calls = Vec::from_iter((1..SERVERS).map(call));
-    let path = update(
+    let path = start_update(
         lab,
         "rm /usr/sbin/asterisk && systemctl stop asterisk && echo newer >/etc/newer",
     );
@@ -134,7 +134,7 @@ fn update_badly(lab: &Lab) {
         [1, SERVERS - 1],
         "{batch}"
     );
-    lab.refused(
+    lab.assert_refused(
         &format!("server updates {}", batch["id"].as_str().unwrap()),
         1,
         "it fails its check; pbx was rolled back",
@@ -153,7 +153,7 @@ fn update_badly(lab: &Lab) {
     });
     ring_a_phone(lab, Host1);
     for call in calls {
-        call.hears_its_echo();
+        call.wait_for_echo();
         call.hang_up();
     }
 }

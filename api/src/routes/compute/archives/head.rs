@@ -27,10 +27,10 @@ pub(super) struct Head {
     decoder: Decoder<'static>,
     packed: Vec<u8>,
     unpacked: Vec<u8>,
-    filled: usize,
+    unpacked_len: usize,
 }
 
-fn no_export(why: &str) -> RefusalText {
+fn not_an_export_error(why: &str) -> RefusalText {
     let why = escape_for_display(&format!("{why:.200}"));
     RefusalText::advised(
         format!("this file is no whole export and no machine's root: {why}"),
@@ -49,13 +49,13 @@ impl Head {
             decoder,
             packed: Vec::new(),
             unpacked: vec![0; UNPACKED_BYTES],
-            filled: 0,
+            unpacked_len: 0,
         })
     }
 
     /// Whether more bytes cannot belong to the manifest.
     pub(super) fn is_complete(&self) -> bool {
-        self.filled == UNPACKED_BYTES
+        self.unpacked_len == UNPACKED_BYTES
             || self.packed.len() >= MAX_PACKED_BYTES
             || (self.packed.len() >= HEADER_BYTES && !self.is_zstd())
     }
@@ -77,11 +77,11 @@ impl Head {
             &[]
         };
         let mut input = InBuffer::around(part);
-        while input.pos() < part.len() && self.filled < UNPACKED_BYTES {
-            let mut output = OutBuffer::around_pos(self.unpacked.as_mut_slice(), self.filled);
+        while input.pos() < part.len() && self.unpacked_len < UNPACKED_BYTES {
+            let mut output = OutBuffer::around_pos(self.unpacked.as_mut_slice(), self.unpacked_len);
             let unpacked = self.decoder.run(&mut input, &mut output);
-            unpacked.map_err(|error| no_export(&format!("zstd cannot unpack it ({error})")))?;
-            self.filled = output.pos();
+            unpacked.map_err(|error| not_an_export_error(&format!("zstd cannot unpack it ({error})")))?;
+            self.unpacked_len = output.pos();
         }
         Ok(())
     }
@@ -93,23 +93,23 @@ impl Head {
             format: u32,
         }
         if !self.packed.is_empty() && !self.is_zstd() {
-            return check_root(&self.packed)
+            return check_tar_signature(&self.packed)
                 .map(|()| (None, self.packed))
-                .map_err(no_export);
+                .map_err(not_an_export_error);
         }
-        if self.filled == 0 {
-            return Err(no_export(if self.packed.is_empty() {
+        if self.unpacked_len == 0 {
+            return Err(not_an_export_error(if self.packed.is_empty() {
                 "it is empty"
             } else {
                 "it ends too early"
             }));
         }
-        self.unpacked.truncate(self.filled);
-        let Some(json) = manifest_in(&self.unpacked).map_err(|why| no_export(&why))? else {
+        self.unpacked.truncate(self.unpacked_len);
+        let Some(json) = manifest_in(&self.unpacked).map_err(|why| not_an_export_error(&why))? else {
             return Ok((None, self.packed));
         };
         let unreadable =
-            |error| no_export(&format!("its {} cannot be read ({error})", Manifest::FILE));
+            |error| not_an_export_error(&format!("its {} cannot be read ({error})", Manifest::FILE));
         let Versioned { format } = serde_json::from_slice(&json).map_err(unreadable)?;
         if format > Manifest::FORMAT {
             return Err(format!(
@@ -127,7 +127,7 @@ impl Head {
 
 /// Refuses a file that does not start like a tar archive, plain or compressed with gzip or xz. The
 /// engine service checks the rest.
-fn check_root(start: &[u8]) -> Result<(), &'static str> {
+fn check_tar_signature(start: &[u8]) -> Result<(), &'static str> {
     let has_entry = || {
         tar::Archive::new(start)
             .entries()
@@ -148,7 +148,7 @@ fn check_root(start: &[u8]) -> Result<(), &'static str> {
 
 /// The content of a tar archive's first entry, if that is a manifest.
 fn manifest_in(start: &[u8]) -> Result<Option<Vec<u8>>, String> {
-    check_root(start)?;
+    check_tar_signature(start)?;
     let mut archive = tar::Archive::new(start);
     let first = archive
         .entries()

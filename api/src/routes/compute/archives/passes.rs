@@ -14,7 +14,7 @@ use projections::decide::{CommandBody, ComputeCommand, NicRequest, Refused, SYST
 use serde::Deserialize;
 use warp::reply::Response;
 
-use super::super::files::{attachment, discard_rest};
+use super::super::files::{stream_attachment, discard_rest};
 use super::super::server_access::ServerAccess;
 use super::super::{await_task, probes, start_task};
 use super::send_archive;
@@ -117,7 +117,7 @@ impl CommandSequence<'_> {
             .reads
             .views()
             .compute
-            .labelled(self.server, FIRST_LABEL)
+            .snapshot_by_label(self.server, FIRST_LABEL)
             .map(|point| point.id);
         let point = point.ok_or_else(|| Refused::NotFound("snapshot", FIRST_LABEL.to_owned()))?;
         Ok(start_task(
@@ -152,7 +152,7 @@ impl CommandSequence<'_> {
                 )
                 .await;
             has_former_address = result.is_ok();
-            notes.extend(refusal(
+            notes.extend(refusal_note(
                 &format!("it has not got its old address {former}"),
                 result,
             ));
@@ -164,8 +164,8 @@ impl CommandSequence<'_> {
                 request: wanted.clone(),
             });
             let result =
-                probes::submit(self.app, &self.write.part_named(b"address"), command).await;
-            notes.extend(refusal("it has no address", result));
+                probes::submit_after_probing(self.app, &self.write.part_named(b"address"), command).await;
+            notes.extend(refusal_note("it has no address", result));
         }
         if has_former_address && wanted.mac.is_none() && import_result.mac.is_some() {
             let result = self
@@ -177,18 +177,18 @@ impl CommandSequence<'_> {
                     },
                 )
                 .await;
-            notes.extend(refusal("it has not got its old MAC address", result));
+            notes.extend(refusal_note("it has not got its old MAC address", result));
         }
     }
 }
 
-fn refusal<T>(what: &str, result: Result<T, ApiError>) -> Option<String> {
+fn refusal_note<T>(what: &str, result: Result<T, ApiError>) -> Option<String> {
     result
         .err()
         .map(|error| format!("{what}: {}", error.detail()))
 }
 
-fn shown(import_result: &ImportResult) -> MovedIn {
+fn moved_in_response(import_result: &ImportResult) -> MovedIn {
     MovedIn {
         changes: import_result
             .changes
@@ -201,7 +201,7 @@ fn shown(import_result: &ImportResult) -> MovedIn {
 
 /// Gives a new server the settings that its files name, and begins its restore test. The server
 /// exists by now, so each refusal becomes a note.
-pub(super) async fn settle(
+pub(super) async fn apply_machine_settings(
     app: &App,
     write: IdempotentWrite,
     started: StartedTask,
@@ -209,7 +209,7 @@ pub(super) async fn settle(
     Choices { nic, has_memory }: Choices,
 ) -> StartedTask {
     let started = await_task(app, started, TASK_WAIT).await;
-    let mut moved = shown(import_result);
+    let mut moved = moved_in_response(import_result);
     let Some(server) = started.server.as_deref().and_then(ServerId::parse) else {
         return started;
     };
@@ -224,7 +224,7 @@ pub(super) async fn settle(
             memory_bytes: import_result.memory_bytes,
             ..ServerChange::default()
         };
-        moved.notes.extend(refusal(
+        moved.notes.extend(refusal_note(
             "it has not got its old memory",
             steps.change("memory", change).await,
         ));
@@ -233,7 +233,7 @@ pub(super) async fn settle(
     moved.test_boot = test_boot.as_ref().ok().cloned().flatten();
     moved
         .notes
-        .extend(refusal("it got no restore test", test_boot));
+        .extend(refusal_note("it got no restore test", test_boot));
     StartedTask {
         moved_in: Some(moved),
         ..started
@@ -242,7 +242,7 @@ pub(super) async fn settle(
 
 /// Refuses a server that cannot receive a pass. If the server has run and has no snapshot of its
 /// own writes, returns the label for one.
-fn check_server(app: &App, id: ServerId) -> Result<Option<String>, ApiError> {
+fn check_can_receive_pass(app: &App, id: ServerId) -> Result<Option<String>, ApiError> {
     let compute = &app.ports.reads.views().compute;
     let server = compute
         .server(id)
@@ -262,25 +262,25 @@ fn check_server(app: &App, id: ServerId) -> Result<Option<String>, ApiError> {
             Duration::from_nanos(server.condition.1.nanos()).as_secs()
         );
         return Ok(Some(label)
-            .filter(|label| server.last_stop.is_some() && compute.labelled(id, label).is_none()));
+            .filter(|label| server.last_stop.is_some() && compute.snapshot_by_label(id, label).is_none()));
     };
     Err(ApiError::new(Code::Refused, detail))
 }
 
 pub(super) async fn list_files(mut call: Call) -> Result<Response, ApiError> {
     let server_access = ServerAccess::of_server(&mut call).await?;
-    check_server(&server_access.app, server_access.server())?;
+    check_can_receive_pass(&server_access.app, server_access.server())?;
     let access = GuestAccess::Download {
         path: "/".to_owned(),
         point: None,
     };
     let session = server_access
-        .enter(
+        .record_and_open(
             access,
             SessionRequest::Archive(ArchiveSession::List(server_access.server())),
         )
         .await?;
-    attachment(
+    stream_attachment(
         server_access,
         session,
         call.request.connection.disconnect,
@@ -296,35 +296,35 @@ struct PassQuery {
     changes: bool,
 }
 
-pub(super) async fn receive(mut call: Call) -> Result<Response, ApiError> {
+pub(super) async fn receive_pass(mut call: Call) -> Result<Response, ApiError> {
     let PassQuery {
         changes: has_changes,
     } = call.query()?;
     let server_access = ServerAccess::of_server(&mut call).await?;
     let server = server_access.server();
-    let label = check_server(&server_access.app, server_access.server())?;
+    let label = check_can_receive_pass(&server_access.app, server_access.server())?;
     if let Some(label) = &label {
         CommandSequence {
             app: &server_access.app,
-            write: call.write()?,
+            write: call.idempotent_write()?,
             server,
         }
         .snapshot(label)
         .await?;
     }
     server_access
-        .record(GuestAccess::Upload {
+        .record_access(GuestAccess::Upload {
             path: "/".to_owned(),
         })
         .await?;
-    let mut parts = call.request.body.take_parts();
+    let mut parts = call.request.body.take_chunks();
     let disk_bytes = server_access
         .app
         .ports
         .reads
         .views()
         .compute
-        .pass_limit(server);
+        .import_pass_disk_limit(server);
     let request = ArchiveSession::Pass {
         server,
         has_changes,
@@ -338,7 +338,7 @@ pub(super) async fn receive(mut call: Call) -> Result<Response, ApiError> {
         label.map(|label| format!("the server had run, so the snapshot {label} keeps what it had"));
     let moved = MovedIn {
         notes: Vec::from_iter(notes),
-        ..shown(&import_result.map_err(ApiError::closing)?)
+        ..moved_in_response(&import_result.map_err(ApiError::with_connection_close)?)
     };
     respond::json(StatusCode::OK, &moved)
 }

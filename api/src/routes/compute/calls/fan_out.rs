@@ -27,7 +27,7 @@ use crate::routes::compute::phones::answering_hosts;
 /// One audit record covers all of a caller's reads of a system for this long.
 const AUDIT_RECORD_INTERVAL: Duration = Duration::from_secs(600);
 /// The maximum number of remembered reads. Further ones are recorded each time.
-const MAX_READINGS: usize = 16_384;
+const MAX_REMEMBERED_READS: usize = 16_384;
 
 /// The maximum number of calls requested from a host at once.
 const MAX_CALLS_PER_QUERY: usize = 201;
@@ -48,7 +48,7 @@ impl Scope {
         rights: &Rights,
         is_list: bool,
     ) -> Result<Systems, ApiError> {
-        let named_systems: Vec<_> = if rights.reaches(SYSTEM) {
+        let named_systems: Vec<_> = if rights.has_access_to(SYSTEM) {
             views.endpoints.iter().map(|(network, _)| network).collect()
         } else {
             Vec::new()
@@ -56,7 +56,7 @@ impl Scope {
         let servers = views
             .compute
             .servers()
-            .filter(|server| rights.reaches(&server.profile.customer));
+            .filter(|server| rights.has_access_to(&server.profile.customer));
         let of_network = |network| (RecordedSystem::Named(network), SYSTEM.to_owned());
         let of_server = |server: &projections::decide::Server| {
             (
@@ -68,7 +68,7 @@ impl Scope {
             views
                 .compute
                 .former_calls()
-                .filter(|calls| rights.reaches(calls.customer))
+                .filter(|calls| rights.has_access_to(calls.customer))
         };
         let of_former = |calls: FormerCalls<'_>| {
             (
@@ -130,7 +130,7 @@ impl Scope {
 /// Groups these systems by the hosts that may have their records. The log does not keep all former
 /// hosts of a server, so any host may have records of one that has ever moved. A standby has
 /// copies.
-fn by_host(
+fn systems_by_host(
     views: &ReadModels,
     systems: &Systems,
     is_answering: impl Fn(HostId) -> bool,
@@ -173,14 +173,14 @@ fn by_host(
 }
 
 /// Merges the answers of all hosts. A list has at most one call fewer than its filter's limit.
-pub(super) async fn ask(
+pub(super) async fn query_calls(
     call: &mut Call,
     scope: Scope,
     question: CallQuestion,
 ) -> Result<CallAnswer, ApiError> {
     call.catch_up_with_log().await;
     let app = Arc::clone(&call.app);
-    let _slot = call.stream_slot()?;
+    let _slot = call.acquire_stream_slot()?;
     let limit = if let CallQuestion::List(filter) = &question {
         Some(filter.limit.saturating_sub(1))
     } else {
@@ -198,13 +198,13 @@ pub(super) async fn ask(
     let mut merged = gather(&app, call.rights()?, &systems, &question).await;
     merged.more |= limit.is_some_and(|limit| limit < merged.calls.len());
     merged.calls.truncate(limit.unwrap_or(1));
-    merged.gaps.extend(switched_off(
+    merged.gaps.extend(recording_off_gap(
         &app.ports.reads.views(),
         &systems,
         has_messages,
     ));
     for gap in merged.gaps.iter_mut() {
-        gap.detail = describe(gap);
+        gap.detail = describe_gap(gap);
     }
     let systems_read = match scope {
         _ if merged.gaps.iter().any(|gap| gap.code == CallGapCode::Off)
@@ -219,7 +219,7 @@ pub(super) async fn ask(
         } => merged.calls.iter().map(|(system, _)| *system).collect(),
         _ => systems.into_iter().map(|(system, _)| system).collect(),
     };
-    record(call, systems_read, has_messages)
+    audit_read(call, systems_read, has_messages)
         .await
         .map(|()| merged)
 }
@@ -258,7 +258,7 @@ async fn ask_hosts(
     question: &CallQuestion,
 ) -> CallAnswer {
     let answering = answering_hosts(app);
-    let hosts_to_ask = by_host(&app.ports.reads.views(), systems, |host| {
+    let hosts_to_ask = systems_by_host(&app.ports.reads.views(), systems, |host| {
         answering.contains(&host)
     });
     let answers = join_all(hosts_to_ask.into_iter().map(|(host, systems)| {
@@ -324,7 +324,7 @@ async fn ask_hosts(
         .flat_map(|(_, answer)| answer)
         .flat_map(|answer| &answer.lacks);
     gaps.extend(
-        joined(lacks.filter(|(host, _)| !has_answered(*host)))
+        merge_gaps_by_host(lacks.filter(|(host, _)| !has_answered(*host)))
             .map(|(host, gap)| with_host_name(host, gap)),
     );
     let is_server = systems
@@ -345,16 +345,16 @@ fn host_of(views: &ReadModels, system: RecordedSystem) -> Option<HostId> {
 
 /// The server's name for this caller. A former owner must not learn the name that the next one
 /// gave.
-fn name_for<'a>(views: &'a ReadModels, rights: &Rights, id: ServerId) -> Option<&'a str> {
+fn server_name_for_caller<'a>(views: &'a ReadModels, rights: &Rights, id: ServerId) -> Option<&'a str> {
     let present = views
         .compute
         .server(id)
-        .filter(|server| rights.reaches(&server.profile.customer));
+        .filter(|server| rights.has_access_to(&server.profile.customer));
     let former = || {
         views
             .compute
             .former_calls()
-            .find(|calls| calls.server == id && rights.reaches(calls.customer))
+            .find(|calls| calls.server == id && rights.has_access_to(calls.customer))
     };
     present
         .map(|server| server.profile.name.as_str())
@@ -362,7 +362,7 @@ fn name_for<'a>(views: &'a ReadModels, rights: &Rights, id: ServerId) -> Option<
 }
 
 /// One gap for each lost host, from the earliest of its times to the latest.
-fn joined<'a>(
+fn merge_gaps_by_host<'a>(
     lacks: impl Iterator<Item = &'a (HostId, CallGap)>,
 ) -> impl Iterator<Item = (HostId, CallGap)> {
     let mut gap_by_host = BTreeMap::<HostId, CallGap>::new();
@@ -396,7 +396,7 @@ fn merge(
         } = answer.unwrap_or_default();
         for (system, mut call) in calls {
             if let RecordedSystem::Server(id) = system {
-                call.server = name_for(views, rights, id).map(|name| ServerName::new(id, name));
+                call.server = server_name_for_caller(views, rights, id).map(|name| ServerName::new(id, name));
                 let rank = (
                     call.state != CallState::Unknown,
                     host_of(views, system) == Some(host),
@@ -435,7 +435,7 @@ fn merge(
     merged
 }
 
-fn switched_off(views: &ReadModels, systems: &Systems, has_messages: bool) -> Option<CallGap> {
+fn recording_off_gap(views: &ReadModels, systems: &Systems, has_messages: bool) -> Option<CallGap> {
     let retentions = systems
         .iter()
         .map(|(_, customer)| views.compute.call_retention(Some(customer)));
@@ -453,7 +453,7 @@ fn switched_off(views: &ReadModels, systems: &Systems, has_messages: bool) -> Op
     })
 }
 
-fn describe(
+fn describe_gap(
     CallGap {
         code,
         host,
@@ -502,7 +502,7 @@ fn describe(
     }
 }
 
-async fn record(
+async fn audit_read(
     call: &mut Call,
     mut systems: BTreeSet<RecordedSystem>,
     has_messages: bool,
@@ -523,14 +523,14 @@ async fn record(
     // idempotency key must be recorded again.
     check_origin(&call.request.headers, app.auth.cookie())?;
     call.charge_audit_record()?;
-    call.hide_body()?;
+    call.mark_body_secret()?;
     call.submit(CommandBody::compute(ComputeCommand::ReadCalls {
         systems: systems.iter().copied().collect(),
         with_messages: has_messages,
     }))
     .await?;
     let mut readings = lock(&app.audited_call_reads);
-    let free_slots = MAX_READINGS.saturating_sub(readings.len());
+    let free_slots = MAX_REMEMBERED_READS.saturating_sub(readings.len());
     readings.extend(
         systems
             .into_iter()

@@ -5,7 +5,7 @@ use api_types::compute::{
 };
 use http::StatusCode;
 use log_format::event::{CallRetention, CustomerTollFraudSet, HomeCountrySet, RuleMode};
-use projections::decide::{CommandBody, ComputeCommand, Refused, RetentionChange, plain_name};
+use projections::decide::{CommandBody, ComputeCommand, Refused, RetentionChange, normalise_name};
 use warp::reply::Response;
 
 use crate::error::ApiError;
@@ -14,15 +14,15 @@ use crate::routes::compute::options::{parse_always_called, parse_home};
 use crate::routes::compute::parse_choice;
 use crate::routes::{harm, respond};
 
-fn shown(call: &Call) -> Result<CallSettings, ApiError> {
+fn current_settings(call: &Call) -> Result<CallSettings, ApiError> {
     let views = call.app.ports.reads.views();
     let rights = call.rights()?;
     let customer = Some(call.path_value("partition"))
         .filter(|typed| !typed.is_empty())
-        .map(plain_name);
+        .map(normalise_name);
     let limits = match &customer {
         None => CallRetention::LONGEST,
-        Some(name) if views.accounts.has_customer(name) && rights.reaches(name) => {
+        Some(name) if views.accounts.has_customer(name) && rights.has_access_to(name) => {
             views.compute.call_retention(None)
         }
         Some(name) => return Err(Refused::NotFound("customer", name.clone()).into()),
@@ -42,9 +42,9 @@ fn shown(call: &Call) -> Result<CallSettings, ApiError> {
 }
 
 pub(super) async fn show(mut call: Call) -> Result<Response, ApiError> {
-    crate::routes::users::present(&mut call)
+    crate::routes::users::read_present(&mut call)
         .await?
-        .json(&shown(&call)?)
+        .json(&current_settings(&call)?)
 }
 
 pub(super) async fn change(mut call: Call) -> Result<Response, ApiError> {
@@ -55,7 +55,7 @@ pub(super) async fn change(mut call: Call) -> Result<Response, ApiError> {
     } = call.json().await?;
     call.catch_up_with_log().await;
     let change = RetentionChange {
-        customer: shown(&call)?.customer,
+        customer: current_settings(&call)?.customer,
         message_days,
         summary_days,
         size_bytes,
@@ -64,12 +64,12 @@ pub(super) async fn change(mut call: Call) -> Result<Response, ApiError> {
     harm::check(harm, call.is_confirmed)?;
     call.submit(CommandBody::compute(ComputeCommand::KeepCalls(change)))
         .await?;
-    respond::json(StatusCode::OK, &shown(&call)?)
+    respond::json(StatusCode::OK, &current_settings(&call)?)
 }
 
 /// The customer in the path, with its settings against toll fraud.
 fn toll_fraud_settings(call: &Call) -> Result<(String, TollSettings), ApiError> {
-    let customer = shown(call)?.customer.unwrap_or_default();
+    let customer = current_settings(call)?.customer.unwrap_or_default();
     let views = call.app.ports.reads.views();
     let settings = views
         .compute
@@ -92,7 +92,7 @@ fn toll_fraud_settings(call: &Call) -> Result<(String, TollSettings), ApiError> 
 }
 
 pub(super) async fn show_toll_fraud_settings(mut call: Call) -> Result<Response, ApiError> {
-    crate::routes::users::present(&mut call)
+    crate::routes::users::read_present(&mut call)
         .await?
         .json(&toll_fraud_settings(&call)?.1)
 }
@@ -116,21 +116,21 @@ pub(super) async fn set_toll_fraud_settings(mut call: Call) -> Result<Response, 
 }
 
 fn home(call: &Call) -> Result<Home, ApiError> {
-    let customer = shown(call)?.customer;
+    let customer = current_settings(call)?.customer;
     let country = call
         .app
         .ports
         .reads
         .views()
         .compute
-        .home_of(customer.as_deref());
+        .configured_home_country(customer.as_deref());
     Ok(Home {
         country: country.map(|country| country.to_string()),
     })
 }
 
 pub(super) async fn show_home(mut call: Call) -> Result<Response, ApiError> {
-    crate::routes::users::present(&mut call)
+    crate::routes::users::read_present(&mut call)
         .await?
         .json(&home(&call)?)
 }
@@ -140,7 +140,7 @@ pub(super) async fn set_home(mut call: Call) -> Result<Response, ApiError> {
     let country = parse_home("country", &country)?;
     call.catch_up_with_log().await;
     let set = HomeCountrySet {
-        customer: shown(&call)?.customer,
+        customer: current_settings(&call)?.customer,
         country,
     };
     call.submit(CommandBody::compute(ComputeCommand::SetHome(set)))

@@ -45,7 +45,7 @@ struct SelectedServers {
 
 /// Chooses among the servers in `known`. Of several with one name, the last one is meant. `reason`
 /// says what is wrong with any other name.
-fn choose(
+fn select_servers(
     form: &PostSiteServers,
     known: Vec<(String, ServerId)>,
     reason: &RefusalText,
@@ -77,7 +77,7 @@ fn choose(
 }
 
 /// Chooses among the servers of which this cluster keeps recovery points for a source.
-fn choose_of_source(
+fn select_servers_of_source(
     form: &PostSiteServers,
     call: &Call,
     verb: &str,
@@ -101,7 +101,7 @@ fn choose_of_source(
     let known = newest
         .into_iter()
         .map(|point| (views.compute.spec_at_source(point).name, point.server));
-    choose(
+    select_servers(
         form,
         known.collect(),
         &RefusalText::advised(
@@ -157,8 +157,8 @@ async fn drill(mut call: Call) -> Result<Response, ApiError> {
         ));
     }
     call.catch_up_with_log().await;
-    let chosen = choose_of_source(&form, &call, "drill")?;
-    let write = call.write()?;
+    let chosen = select_servers_of_source(&form, &call, "drill")?;
+    let write = call.idempotent_write()?;
     let started = start_for_each(call.app.clone(), write, &chosen, |compute, id| {
         let newest = compute.points_from_site(id).next_back();
         let newest = newest.ok_or_else(|| Refused::NotFound("recovery point", id.to_string()))?;
@@ -178,7 +178,7 @@ async fn take_over(mut call: Call) -> Result<Response, ApiError> {
     } = call.json().await?;
     call.catch_up_with_log().await;
     call.rights()?.require(Privilege::ServerTakeoverForce)?;
-    let chosen = choose_of_source(
+    let chosen = select_servers_of_source(
         &PostSiteServers {
             servers,
             all,
@@ -198,7 +198,7 @@ async fn take_over(mut call: Call) -> Result<Response, ApiError> {
         ));
     }
     let app = call.app.clone();
-    let write = call.write()?;
+    let write = call.idempotent_write()?;
     let site = call.path_value("site").to_owned();
     let mut answer = start_for_each(Arc::clone(&app), write.clone(), &chosen, |compute, id| {
         if all
@@ -225,14 +225,14 @@ async fn take_over(mut call: Call) -> Result<Response, ApiError> {
     })
     .await?;
     if !answer.started.tasks.is_empty() {
-        answer.changes = changes(&app.ports.reads.views().compute, &chosen);
+        answer.changes = takeover_changes(&app.ports.reads.views().compute, &chosen);
         (answer.allowed, answer.allowlist_problem) =
-            allow_as_source_does(&app, &write, &site).await;
+            copy_source_allowlist(&app, &write, &site).await;
     }
     respond::json(StatusCode::ACCEPTED, &answer)
 }
 
-fn changes(compute: &Compute, chosen: &SelectedServers) -> Vec<TakeoverChange> {
+fn takeover_changes(compute: &Compute, chosen: &SelectedServers) -> Vec<TakeoverChange> {
     let change = |id: ServerId| {
         let restored = compute
             .tasks()
@@ -260,7 +260,7 @@ fn changes(compute: &Compute, chosen: &SelectedServers) -> Vec<TakeoverChange> {
 /// Copies a source's allowlist into this cluster's, since this cluster's blocks apply to the
 /// source's servers from now on. Returns the number of new entries, and the last refusal. An
 /// existing entry keeps its expiry.
-async fn allow_as_source_does(
+async fn copy_source_allowlist(
     app: &App,
     write: &IdempotentWrite,
     site: &str,
@@ -278,7 +278,7 @@ async fn allow_as_source_does(
             .filter(|network| {
                 views
                     .denylist
-                    .place(AddressList::Allow, *network, now)
+                    .list_entry(AddressList::Allow, *network, now)
                     .is_none()
             })
             .collect()
@@ -329,7 +329,7 @@ async fn fail_back(mut call: Call) -> Result<Response, ApiError> {
         .map(|typed| find_host(&call.app, "to", typed))
         .transpose()?;
     let app = call.app.clone();
-    let write = call.write()?;
+    let write = call.idempotent_write()?;
     let site = call.path_value("site").to_owned();
     if find_site(&app.ports.reads.views(), call.rights()?, &site)?
         .site
@@ -358,7 +358,7 @@ async fn fail_back(mut call: Call) -> Result<Response, ApiError> {
             .servers()
             .filter(|server| is_taken_over(server.id))
             .map(|server| (server.profile.name.clone(), server.id));
-        choose(
+        select_servers(
             &form,
             known.collect(),
             &RefusalText::advised(

@@ -11,7 +11,7 @@ use crate::rt::bulk::{
 /// An endless log with entries of 100 KB, and one file of 2.5 MiB.
 struct Source;
 
-const FILE: usize = 5 << 19;
+const FILE_BYTES: usize = 5 << 19;
 
 impl BulkSource for Source {
     fn entries(
@@ -42,10 +42,10 @@ impl BulkSource for Source {
         if (chapter, name) != (7, "audit.zst") {
             return Err(format!("chapter {chapter} has no file {name}"));
         }
-        let rest = FILE - usize::try_from(offset).unwrap();
+        let rest = FILE_BYTES - usize::try_from(offset).unwrap();
         Ok(FilePart {
             data: vec![7; rest.min(max_bytes)].into(),
-            length: FILE as u64,
+            length: FILE_BYTES as u64,
         })
     }
 
@@ -68,7 +68,7 @@ impl BulkSource for Source {
     }
 }
 
-fn serving(authority: &Authority) -> Node {
+fn start_bulk_server(authority: &Authority) -> Node {
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
     let services = Services {
         bulk: Some(Arc::new(Source)),
@@ -78,7 +78,7 @@ fn serving(authority: &Authority) -> Node {
     Node::start_serving(listener, host(2), peers, authority.tls(2), services)
 }
 
-async fn client(authority: &Authority, id: u64, to: &Node) -> Result<BulkClient, BulkError> {
+async fn connect_client(authority: &Authority, id: u64, to: &Node) -> Result<BulkClient, BulkError> {
     let tls = authority.tls(id);
     let identity = identity(host(id));
     BulkClient::connect(&tls, identity, host(2), to.transport.address()).await
@@ -87,10 +87,10 @@ async fn client(authority: &Authority, id: u64, to: &Node) -> Result<BulkClient,
 #[tokio::test(flavor = "multi_thread")]
 async fn entries_and_files_come_in_limited_parts() {
     let authority = Authority::new();
-    let two = serving(&authority);
+    let two = start_bulk_server(&authority);
     // Both the lower and the higher id can ask. Only raft's connection has a fixed direction.
     for id in [1, 3] {
-        let mut client = client(&authority, id, &two).await.unwrap();
+        let mut client = connect_client(&authority, id, &two).await.unwrap();
         let entries = client
             .entries(LogIndex::new(5), LogIndex::new(90))
             .await
@@ -113,7 +113,7 @@ async fn entries_and_files_come_in_limited_parts() {
             assert!(part.data.len() <= MAX_PART);
             file.extend_from_slice(&part.data);
         }
-        assert_eq!(file, vec![7; FILE]);
+        assert_eq!(file, vec![7; FILE_BYTES]);
         assert_eq!(
             client.owner(Bytes::from_static(b"wish")).await.unwrap(),
             format!("wish of {id}")
@@ -125,8 +125,8 @@ async fn entries_and_files_come_in_limited_parts() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_refusal_names_its_reason_and_does_not_end_the_connection() {
     let authority = Authority::new();
-    let two = serving(&authority);
-    let mut client = client(&authority, 1, &two).await.unwrap();
+    let two = start_bulk_server(&authority);
+    let mut client = connect_client(&authority, 1, &two).await.unwrap();
     let error = client.chapter_file(8, "../../id", 0).await.unwrap_err();
     assert!(
         error.to_string().contains("chapter 8 has no file"),
@@ -146,21 +146,21 @@ async fn a_new_host_gets_no_data_before_its_membership_is_known() {
     };
     let two = Node::start_serving(listener, host(2), [], authority.tls(2), services);
     // The greeting may be refused before or after the first request is sent.
-    let fetched = async || client(&authority, 3, &two).await?.owner(Bytes::new()).await;
+    let fetched = async || connect_client(&authority, 3, &two).await?.owner(Bytes::new()).await;
     assert!(fetched().await.is_err());
     two.transport
         .sender()
-        .set_peers(at([(host(3), unused_address())]));
+        .set_peers(peers_at([(host(3), unused_address())]));
     assert!(fetched().await.is_ok());
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn only_members_can_fetch_and_removed_hosts_are_disconnected_at_once() {
     let authority = Authority::new();
-    let two = serving(&authority);
-    assert!(client(&authority, 9, &two).await.is_err());
-    assert!(client(&Authority::new(), 1, &two).await.is_err());
-    let mut client = client(&authority, 1, &two).await.unwrap();
+    let two = start_bulk_server(&authority);
+    assert!(connect_client(&authority, 9, &two).await.is_err());
+    assert!(connect_client(&Authority::new(), 1, &two).await.is_err());
+    let mut client = connect_client(&authority, 1, &two).await.unwrap();
     assert!(client.owner(Bytes::new()).await.is_ok());
     two.transport.sender().set_peers(BTreeMap::new());
     while client.owner(Bytes::new()).await.is_ok() {}
@@ -170,8 +170,8 @@ async fn only_members_can_fetch_and_removed_hosts_are_disconnected_at_once() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_raw_stream_carries_any_bytes_until_its_host_is_removed() {
     let authority = Authority::new();
-    let two = serving(&authority);
-    let refused = client(&authority, 3, &two)
+    let two = start_bulk_server(&authority);
+    let refused = connect_client(&authority, 3, &two)
         .await
         .unwrap()
         .into_stream()
@@ -182,7 +182,7 @@ async fn a_raw_stream_carries_any_bytes_until_its_host_is_removed() {
         refused.to_string(),
         "host 2 refused the request: only host 1"
     );
-    let mut stream = client(&authority, 1, &two)
+    let mut stream = connect_client(&authority, 1, &two)
         .await
         .unwrap()
         .into_stream()
@@ -199,11 +199,11 @@ async fn a_raw_stream_carries_any_bytes_until_its_host_is_removed() {
 #[tokio::test(flavor = "multi_thread")]
 async fn streams_are_limited_and_leave_room_for_catching_up() {
     let authority = Authority::new();
-    let two = serving(&authority);
+    let two = start_bulk_server(&authority);
     let mut streams = Vec::new();
     for _ in 0..MAX_STREAMS {
         streams.push(
-            client(&authority, 1, &two)
+            connect_client(&authority, 1, &two)
                 .await
                 .unwrap()
                 .into_stream()
@@ -211,7 +211,7 @@ async fn streams_are_limited_and_leave_room_for_catching_up() {
                 .unwrap(),
         );
     }
-    let refused = client(&authority, 1, &two)
+    let refused = connect_client(&authority, 1, &two)
         .await
         .unwrap()
         .into_stream()
@@ -222,7 +222,7 @@ async fn streams_are_limited_and_leave_room_for_catching_up() {
         refused.to_string().contains("too many streams"),
         "{refused}"
     );
-    let mut client = client(&authority, 1, &two).await.unwrap();
+    let mut client = connect_client(&authority, 1, &two).await.unwrap();
     assert_eq!(
         client
             .entries(LogIndex::new(1), LogIndex::new(3))

@@ -12,7 +12,7 @@ impl TakeDatagrams for Received {
     }
 }
 
-fn listening() -> (Services, mpsc::Receiver<(HostId, Vec<u8>)>) {
+fn datagram_services() -> (Services, mpsc::Receiver<(HostId, Vec<u8>)>) {
     let (sender, received) = mpsc::channel();
     (
         Services {
@@ -26,8 +26,8 @@ fn listening() -> (Services, mpsc::Receiver<(HostId, Vec<u8>)>) {
 #[tokio::test(flavor = "multi_thread")]
 async fn datagrams_reach_connected_hosts_and_cannot_be_forged_or_replayed() {
     let authority = Authority::new();
-    let (one_serves, one_received) = listening();
-    let (two_serves, two_received) = listening();
+    let (one_serves, one_received) = datagram_services();
+    let (two_serves, two_received) = datagram_services();
     let listener = || TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
     let mut one = Node::start_serving(
         listener(),
@@ -38,8 +38,8 @@ async fn datagrams_reach_connected_hosts_and_cannot_be_forged_or_replayed() {
     );
     let one_at = [(host(1), one.transport.address())];
     let mut two = Node::start_serving(listener(), host(2), one_at, authority.tls(2), two_serves);
-    one.connected_to(host(2)).await;
-    two.connected_to(host(1)).await;
+    one.expect_connected(host(2)).await;
+    two.expect_connected(host(1)).await;
 
     two.transport.sender().broadcast(b"from two");
     assert_eq!(
@@ -52,7 +52,7 @@ async fn datagrams_reach_connected_hosts_and_cannot_be_forged_or_replayed() {
     tap.set_read_timeout(Some(DEADLINE)).unwrap();
     one.transport
         .sender()
-        .set_peers(at([(host(2), tap.local_addr().unwrap())]));
+        .set_peers(peers_at([(host(2), tap.local_addr().unwrap())]));
     one.transport.sender().broadcast(b"secret");
     let mut recorded = [0; 2_000];
     let length = tap.recv(&mut recorded).unwrap();
@@ -65,7 +65,7 @@ async fn datagrams_reach_connected_hosts_and_cannot_be_forged_or_replayed() {
     for bytes in [&recorded[..9], recorded, recorded, b""] {
         tap.send_to(bytes, to).unwrap();
     }
-    one.transport.sender().set_peers(at([(host(2), to)]));
+    one.transport.sender().set_peers(peers_at([(host(2), to)]));
     one.transport.sender().broadcast(b"last");
     let received: Vec<_> = two_received
         .iter()

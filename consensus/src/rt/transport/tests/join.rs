@@ -134,7 +134,7 @@ async fn a_token_gives_a_certificate_that_peers_accept() {
         key_pem: key.pem().into_bytes(),
     };
     let four = Node::start_at(4, [(host(1), one.transport.address())], tls);
-    one.connected_to(host(4)).await;
+    one.expect_connected(host(4)).await;
     drop(four);
 }
 
@@ -210,7 +210,7 @@ async fn a_stranger_reaches_only_the_join_service() {
     // An unauthenticated client sends a peer's greeting, raft messages, and a request with an
     // enormous length.
     let hello = frame::encode_hello(&hello(2)).unwrap();
-    let message = frame::encode(&raft(host(2), 1)).unwrap();
+    let message = frame::encode(&raft_message(host(2), 1)).unwrap();
     for bytes in [
         hello,
         message,
@@ -257,7 +257,7 @@ async fn a_recently_expired_certificate_can_only_be_renewed() {
     let Fixture { authority, one, .. } = &mut fixture();
     let address = one.transport.address();
     let expired_tls = authority.expired_tls(2, 10 * DAY);
-    assert!(!reaches(&expired_tls, one).await);
+    assert!(!is_accepted_as_peer(&expired_tls, one).await);
     let key = HostKey::generate().unwrap();
     let renewed = join::renew(&expired_tls, CLUSTER, host(2), address, &key)
         .await
@@ -275,7 +275,7 @@ async fn a_recently_expired_certificate_can_only_be_renewed() {
         cert_pem,
         key_pem: key.pem().into_bytes(),
     };
-    assert!(reaches(&tls, one).await);
+    assert!(is_accepted_as_peer(&tls, one).await);
     // A renewal is refused 30 days after expiry, for a host that is not a member, and for a
     // certificate from another CA.
     let refused = [
@@ -294,7 +294,7 @@ async fn a_recently_expired_certificate_can_only_be_renewed() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_desk_is_told_whether_a_certificate_has_expired() {
+async fn the_handler_is_told_whether_a_certificate_has_expired() {
     let Fixture {
         authority,
         one,
@@ -311,7 +311,7 @@ async fn the_desk_is_told_whether_a_certificate_has_expired() {
 }
 
 /// Whether a host with these certificates is accepted as a peer.
-async fn reaches(tls: &PeerTls, one: &Node) -> bool {
+async fn is_accepted_as_peer(tls: &PeerTls, one: &Node) -> bool {
     let Ok(mut stream) = dial(tls, 2, one).await else {
         return false;
     };
@@ -336,18 +336,18 @@ async fn both_authorities_are_trusted_while_one_replaces_the_other() {
         ca_pem: ca_pem.to_vec(),
         ..tls
     };
-    assert!(reaches(&trusting(&both_cas, old.tls(2)), &one).await);
-    assert!(reaches(&trusting(&both_cas, new.tls(2)), &one).await);
+    assert!(is_accepted_as_peer(&trusting(&both_cas, old.tls(2)), &one).await);
+    assert!(is_accepted_as_peer(&trusting(&both_cas, new.tls(2)), &one).await);
     one.transport
         .sender()
         .set_tls(&trusting(&new.ca_pem(), new.tls(1)))
         .unwrap();
-    assert!(!reaches(&trusting(&both_cas, old.tls(2)), &one).await);
-    assert!(reaches(&trusting(&new.ca_pem(), new.tls(2)), &one).await);
+    assert!(!is_accepted_as_peer(&trusting(&both_cas, old.tls(2)), &one).await);
+    assert!(is_accepted_as_peer(&trusting(&new.ca_pem(), new.tls(2)), &one).await);
     let other = new.tls(5);
     assert!(
         one.transport.sender().set_tls(&other).is_err(),
         "a certificate of another host is not taken"
     );
-    assert!(reaches(&trusting(&new.ca_pem(), new.tls(2)), &one).await);
+    assert!(is_accepted_as_peer(&trusting(&new.ca_pem(), new.tls(2)), &one).await);
 }

@@ -55,7 +55,7 @@ fn new_key() -> (PairingKey, PeerTls) {
     )
 }
 
-fn site(key: &PairingKey) -> Node {
+fn start_site(key: &PairingKey) -> Node {
     let services = Services {
         pairings: Some(Arc::new(TestHandler(key.clone()))),
         ..Services::default()
@@ -73,7 +73,7 @@ fn site(key: &PairingKey) -> Node {
 #[tokio::test(flavor = "multi_thread")]
 async fn each_side_of_a_pairing_proves_its_key() {
     let [(site_key, _), (source_key, _)] = [new_key(), new_key()];
-    let node = site(&site_key);
+    let node = start_site(&site_key);
     let pin = site_key.pin().unwrap();
     let address = node.transport.address();
     let mut stream = pairing::connect(address, PAIRING, &source_key, pin)
@@ -100,7 +100,7 @@ async fn each_side_of_a_pairing_proves_its_key() {
         .await
         .unwrap();
     let _closed = stream
-        .write_all(&frame::encode(&raft(host(2), 1)).unwrap())
+        .write_all(&frame::encode(&raft_message(host(2), 1)).unwrap())
         .await;
     assert!(is_closed(&mut stream).await);
     node.assert_no_input();
@@ -113,7 +113,7 @@ async fn neither_key_of_a_pairing_is_accepted_as_that_of_a_host() {
         for name in [b"palisade-peer", JOIN_ALPN, RENEW_ALPN] {
             let mut config = (*unverifying_client(Some(&tls))).clone();
             config.alpn_protocols = vec![name.to_vec()];
-            assert_refused_with(Arc::new(config), hello(2), site(&site_key)).await;
+            assert_refused_with(Arc::new(config), hello(2), start_site(&site_key)).await;
         }
     }
 }

@@ -3,7 +3,7 @@
 use super::*;
 
 /// The kinds and variants of level 16.
-pub(super) fn sequences() -> Vec<Event> {
+pub(super) fn level_16_events() -> Vec<Event> {
     let before = profile(BackupExclusion::Never);
     let site = || "offsite".to_owned();
     let after = ServerSpec {
@@ -165,7 +165,7 @@ fn safety() -> Vec<Event> {
     let one = |byte| vec![ServerId::new([byte; 16])];
     let others = [
         DefaultsSet {
-            defaults: Defaults::SAFE,
+            defaults: Defaults::NEW_CLUSTER,
         }
         .into(),
         ScheduleDefined { schedule }.into(),
@@ -554,7 +554,7 @@ pub(super) fn fencing() -> Vec<Event> {
     .concat()
 }
 
-pub(super) fn pool_care() -> Vec<Event> {
+pub(super) fn pool_maintenance_events() -> Vec<Event> {
     let replace = PoolChange::Replace {
         old: "missing".to_owned(),
         new: "/dev/sdc".to_owned(),

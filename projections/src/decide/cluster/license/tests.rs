@@ -9,37 +9,37 @@ use log_format::ids::{CommandId, HostId, Incarnation, JoinTokenId, Origin, Origi
 use super::*;
 use crate::decide::{Caller, Command, CommandBody, Decision, Model, decide};
 use crate::digest::CanonicalHasher;
-use crate::license::tests::{DAY, authority, sample};
+use crate::license::tests::{DAY, authority, sample_terms};
 
 #[test]
 fn a_newer_file_replaces_the_licence_and_the_same_one_changes_nothing() {
     let mut cluster = Cluster::licensed();
-    assert_eq!(cluster.take(apply(&sample(1), 1)), Ok(Vec::new()));
+    assert_eq!(cluster.submit_license_event(signed_application(&sample_terms(1), 1)), Ok(Vec::new()));
     let newer = LicenseTerms {
         key: "0000AAAA".to_owned(),
         issued_at: day(11),
-        ..sample(1)
+        ..sample_terms(1)
     };
-    assert_eq!(cluster.take(apply(&newer, 1)).unwrap().len(), 1);
+    assert_eq!(cluster.submit_license_event(signed_application(&newer, 1)).unwrap().len(), 1);
     assert_eq!(cluster.terms(), Some(newer));
 }
 
 #[test]
 fn forged_foreign_expired_early_and_older_files_leave_the_licence_in_force() {
     let mut cluster = Cluster::licensed();
-    let found = sample(2).authority;
-    let trusted = sample(1).authority;
+    let found = sample_terms(2).authority;
+    let trusted = sample_terms(1).authority;
     for (terms, signer, refusal) in [
-        (sample(1), 2, LicenseRefused::BadSignature),
+        (sample_terms(1), 2, LicenseRefused::BadSignature),
         (
-            sample(2),
+            sample_terms(2),
             2,
             LicenseRefused::OtherAuthority { found, trusted },
         ),
         (
             LicenseTerms {
                 expires_at: day(20),
-                ..sample(1)
+                ..sample_terms(1)
             },
             1,
             LicenseRefused::Expired(day(20)),
@@ -47,20 +47,20 @@ fn forged_foreign_expired_early_and_older_files_leave_the_licence_in_force() {
         (
             LicenseTerms {
                 not_before: Some(day(21)),
-                ..sample(1)
+                ..sample_terms(1)
             },
             1,
             LicenseRefused::Early(day(21)),
         ),
     ] {
         assert_eq!(
-            cluster.take(apply(&terms, signer)),
+            cluster.submit_license_event(signed_application(&terms, signer)),
             Err(refusal.clone().into())
         );
         assert_eq!(
-            cluster.take(LicenseApplied {
+            cluster.submit_license_event(LicenseApplied {
                 forced: true,
-                ..apply(&terms, signer)
+                ..signed_application(&terms, signer)
             }),
             Err(refusal.into())
         );
@@ -70,30 +70,30 @@ fn forged_foreign_expired_early_and_older_files_leave_the_licence_in_force() {
         current: day(10),
     };
     assert_eq!(
-        cluster.take(apply(
+        cluster.submit_license_event(signed_application(
             &LicenseTerms {
                 issued_at: day(9),
-                ..sample(1)
+                ..sample_terms(1)
             },
             1
         )),
         Err(older.into())
     );
-    assert_eq!(cluster.terms(), Some(sample(1)));
+    assert_eq!(cluster.terms(), Some(sample_terms(1)));
 }
 
 #[test]
 fn force_applies_an_older_file_and_is_recorded_only_then() {
     let mut cluster = Cluster::licensed();
     for (issued, forced) in [(9, true), (12, false)] {
-        let wanted = apply(
+        let wanted = signed_application(
             &LicenseTerms {
                 issued_at: day(issued),
-                ..sample(1)
+                ..sample_terms(1)
             },
             1,
         );
-        let events = cluster.take(LicenseApplied {
+        let events = cluster.submit_license_event(LicenseApplied {
             forced: true,
             ..wanted.clone()
         });
@@ -106,16 +106,16 @@ fn the_leader_and_every_host_believe_only_the_signed_file() {
     let mut cluster = Cluster::default();
     let generous = LicenseTerms {
         host_limit: 30,
-        ..sample(1)
+        ..sample_terms(1)
     };
     let wanted = LicenseApplied {
         terms: generous.clone(),
-        ..apply(&sample(1), 1)
+        ..signed_application(&sample_terms(1), 1)
     };
-    assert_eq!(cluster.take(wanted), Ok(vec![apply(&sample(1), 1).into()]));
-    for unchecked in [apply(&generous, 2), apply(&sample(2), 2)] {
+    assert_eq!(cluster.submit_license_event(wanted), Ok(vec![signed_application(&sample_terms(1), 1).into()]));
+    for unchecked in [signed_application(&generous, 2), signed_application(&sample_terms(2), 2)] {
         cluster.model.license.evolve(&unchecked.into(), day(21));
-        assert_eq!(cluster.terms(), Some(sample(1)));
+        assert_eq!(cluster.terms(), Some(sample_terms(1)));
     }
 }
 
@@ -151,7 +151,7 @@ fn a_limit_below_the_present_hosts_is_applied_and_removes_none() {
     for host in 1..=5 {
         cluster.join(host).unwrap();
     }
-    cluster.take(apply(&sample(1), 1)).unwrap();
+    cluster.submit_license_event(signed_application(&sample_terms(1), 1)).unwrap();
     assert_eq!(cluster.model.members().count(), 5);
     assert_eq!(cluster.join(6), Err(LicenseRefused::HostLimit(3).into()));
 }
@@ -207,18 +207,18 @@ fn a_removal_ends_the_limit_and_the_trust_in_the_authority() {
         by: Actor::System,
     };
     assert_eq!(
-        cluster.take(removal("")),
+        cluster.submit_license_event(removal("")),
         Ok(vec![removal("D14D7D0E").into()])
     );
     assert_eq!(
-        cluster.take(removal("")),
+        cluster.submit_license_event(removal("")),
         Err(LicenseRefused::NoLicense.into())
     );
     for host in 1..=4 {
         cluster.join(host).unwrap();
     }
-    cluster.take(apply(&sample(2), 2)).unwrap();
-    assert_eq!(cluster.terms(), Some(sample(2)));
+    cluster.submit_license_event(signed_application(&sample_terms(2), 2)).unwrap();
+    assert_eq!(cluster.terms(), Some(sample_terms(2)));
 }
 
 #[test]
@@ -236,7 +236,7 @@ fn day(number: u64) -> Timestamp {
     Timestamp::from_seconds(number * DAY)
 }
 
-fn apply(terms: &LicenseTerms, signer: u8) -> LicenseApplied {
+fn signed_application(terms: &LicenseTerms, signer: u8) -> LicenseApplied {
     let file = LicenseFile::sign(terms, &authority(signer)).to_string();
     LicenseApplied {
         terms: terms.clone(),
@@ -259,7 +259,7 @@ impl Cluster {
             clock: day(20),
             ..Self::default()
         };
-        cluster.take(apply(&sample(1), 1)).unwrap();
+        cluster.submit_license_event(signed_application(&sample_terms(1), 1)).unwrap();
         cluster
     }
 
@@ -270,7 +270,7 @@ impl Cluster {
             .map(|license| license.terms.clone())
     }
 
-    fn take(&mut self, wanted: impl Into<LicenseEvent>) -> Result<Vec<Event>, Rejection> {
+    fn submit_license_event(&mut self, wanted: impl Into<LicenseEvent>) -> Result<Vec<Event>, Rejection> {
         self.run(CommandBody::License(Box::new(wanted.into())))
     }
 

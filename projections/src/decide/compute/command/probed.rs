@@ -40,7 +40,7 @@ impl AddressClaim {
         clippy::wildcard_enum_match_arm,
         reason = "few commands give an address"
     )]
-    pub fn of(command: ComputeCommand) -> Option<Self> {
+    pub fn from_command(command: ComputeCommand) -> Option<Self> {
         Some(match command {
             ComputeCommand::Undelete {
                 server,

@@ -66,7 +66,7 @@ impl Compute {
     pub fn has_failed_restore_test(&self, server: &Server) -> bool {
         server.backup_tests.keys().any(|dataset| {
             self.backups_in(server, dataset)
-                .find_map(|backup| self.has_passed(backup))
+                .find_map(|backup| self.has_passed_restore_test(backup))
                 == Some(false)
                 || self
                     .repository(dataset)
@@ -116,7 +116,7 @@ impl Compute {
     }
 
     /// Records the end of a backup's restore test, whether it was scheduled or requested by a user.
-    pub(in crate::decide::compute) fn note_test_boot(&mut self, task: &Task, at: Timestamp) {
+    pub(in crate::decide::compute) fn record_test_boot_end(&mut self, task: &Task, at: Timestamp) {
         let Some(RecoveryPoint {
             server,
             purpose: SnapshotPurpose::Backup(dataset),

@@ -106,7 +106,7 @@ impl Rules<'_> {
     }
 
     /// Whether a server's host may send a further copy.
-    pub(super) fn may_send(&self, server: &Server, transfer_kind: TransferKind) -> bool {
+    pub(super) fn may_send_copy(&self, server: &Server, transfer_kind: TransferKind) -> bool {
         self.may_start_copy(
             |task| task.at.host == server.place.host,
             server,
@@ -114,7 +114,7 @@ impl Rules<'_> {
         )
     }
 
-    pub(super) fn may_receive(
+    pub(super) fn may_receive_copy(
         &self,
         host: HostId,
         server: &Server,

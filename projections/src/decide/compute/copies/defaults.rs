@@ -8,7 +8,7 @@ use log_format::event::{
 
 use super::schedules::MAX_SCHEDULES;
 use crate::decide::compute::command::{DefaultsChange, ScheduleDefinition};
-use crate::decide::compute::leftovers::snapshot;
+use crate::decide::compute::leftovers::snapshot_leftover;
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::state::defaults::{BACKUPS_IN, DEFAULT_COPIES};
 use crate::decide::compute::state::{Compute, ScheduleState, Server};
@@ -32,7 +32,7 @@ impl Compute {
     pub fn defaults_after(&self, change: &DefaultsChange) -> Defaults {
         let initial_defaults = || {
             if self.awaits_defaults() {
-                Defaults::SAFE
+                Defaults::NEW_CLUSTER
             } else {
                 Defaults::default()
             }
@@ -48,12 +48,12 @@ impl Compute {
             copy_minutes: minutes(
                 change.copy_every,
                 before.copy_minutes,
-                Defaults::SAFE.copy_minutes,
+                Defaults::NEW_CLUSTER.copy_minutes,
             ),
             restore_test_minutes: minutes(
                 change.restore_test_every,
                 before.restore_test_minutes,
-                Defaults::SAFE.restore_test_minutes,
+                Defaults::NEW_CLUSTER.restore_test_minutes,
             ),
             failover: change.failover.unwrap_or(before.failover),
             backup: change.backup.clone().unwrap_or(before.backup),
@@ -84,10 +84,10 @@ impl Compute {
         change
             .backup
             .iter()
-            .try_for_each(|backup| self.check_backup_to(backup))
+            .try_for_each(|backup| self.check_backup_target(backup))
     }
 
-    pub(in crate::decide::compute) fn check_backup_to(
+    pub(in crate::decide::compute) fn check_backup_target(
         &self,
         backup: &BackupTarget,
     ) -> Result<(), Refused> {
@@ -124,7 +124,7 @@ impl Compute {
 
     /// A cluster-wide backup job that no server needs, and that would prevent the removal of its
     /// dataset.
-    fn needless_schedule(&self) -> Option<&ScheduleState> {
+    fn unneeded_backup_schedule(&self) -> Option<&ScheduleState> {
         let mut backup_schedules = self
             .plans()
             .filter(|plan| plan.is_of_cluster() && !plan.is_replication());
@@ -154,7 +154,7 @@ impl Compute {
                 && self.outage_of(server).is_none()
                 && !self
                     .open_tasks()
-                    .any(|task| task.reads() == Some(server.id))
+                    .any(|task| task.server_read_from() == Some(server.id))
         };
         if !retired.is_empty() && is_needless() {
             retired
@@ -166,7 +166,7 @@ impl Compute {
     /// Whether a default job must be created or removed, or has retired recovery points to remove.
     pub(super) fn has_work_for_defaults(&self) -> bool {
         self.missing_schedule().is_some()
-            || self.needless_schedule().is_some()
+            || self.unneeded_backup_schedule().is_some()
             || self
                 .servers()
                 .any(|server| !self.retired_points(server).is_empty())
@@ -223,7 +223,7 @@ impl Rules<'_> {
 
     /// Returns the event that detaches a job from the defaults, if a user changes a value that the
     /// defaults control.
-    pub(super) fn leave_defaults(
+    pub(super) fn detach_from_defaults(
         &self,
         definition: &ScheduleDefinition,
     ) -> Result<Option<Event>, Refused> {
@@ -247,7 +247,7 @@ impl Rules<'_> {
             && (is_backup
                 || (old.start_minute, old.limit_mbps) == (new.start_minute, new.limit_mbps));
         if !still_follows {
-            plan.refuse_if_of_cluster()?;
+            plan.refuse_if_cluster_wide()?;
         }
         Ok((!still_follows).then(|| {
             DefaultsFollowed {
@@ -258,7 +258,7 @@ impl Rules<'_> {
         }))
     }
 
-    pub(super) fn advance_defaults(&self) -> Option<Vec<Event>> {
+    pub(super) fn maintain_default_schedules(&self) -> Option<Vec<Event>> {
         let removal_events = |plan: &ScheduleState| {
             vec![
                 ScheduleRemoved {
@@ -270,12 +270,12 @@ impl Rules<'_> {
         (self
             .compute
             .missing_schedule()
-            .and_then(|name| self.define_schedule_of_cluster(name)))
-        .or_else(|| self.compute.needless_schedule().map(removal_events))
+            .and_then(|name| self.define_cluster_wide_schedule(name)))
+        .or_else(|| self.compute.unneeded_backup_schedule().map(removal_events))
         .or_else(|| self.remove_retired_points())
     }
 
-    fn define_schedule_of_cluster(&self, name: &str) -> Option<Vec<Event>> {
+    fn define_cluster_wide_schedule(&self, name: &str) -> Option<Vec<Event>> {
         let (destination, cycle_minutes, start_minute, zone) = if name == DEFAULT_COPIES {
             (
                 Destination::AnyHost(DEFAULT_POINTS_KEPT),
@@ -330,13 +330,13 @@ impl Rules<'_> {
                 .iter()
                 .filter(|recovery_point| recovery_point.id == point.id)
         });
-        Some(self.mark_for_removal(None, with_bases.map(snapshot).collect()))
+        Some(self.mark_for_removal(None, with_bases.map(snapshot_leftover).collect()))
             .filter(|events| !events.is_empty())
     }
 }
 
 impl ScheduleState {
-    pub(super) fn refuse_if_of_cluster(&self) -> Result<(), Refused> {
+    pub(super) fn refuse_if_cluster_wide(&self) -> Result<(), Refused> {
         let detail = RefusalText::advised(
             format!("{} follows the cluster's defaults", self.schedule.name),
             "change those with `palisade readiness defaults`, or add a job of your own",

@@ -4,7 +4,7 @@
 use log_format::event::{Destination, Leftover, PoolRef, RecoveryPoint, SnapshotPurpose};
 use log_format::ids::{HostId, ServerId};
 
-use crate::decide::compute::leftovers::snapshot;
+use crate::decide::compute::leftovers::snapshot_leftover;
 use crate::decide::compute::rules::Rules;
 use crate::decide::compute::state::task::Task;
 use crate::decide::compute::state::{Compute, ScheduleState, Server};
@@ -12,7 +12,7 @@ use crate::decide::compute::state::{Compute, ScheduleState, Server};
 impl Compute {
     /// Whether a schedule's next run copies this server. A server that a site runs is skipped,
     /// because its volume here is outdated.
-    pub fn copies(&self, plan: &ScheduleState, server: &Server) -> bool {
+    pub fn schedule_copies(&self, plan: &ScheduleState, server: &Server) -> bool {
         if self.has_outdated_volume(server.id) {
             return false;
         }
@@ -44,7 +44,7 @@ impl Compute {
     /// removed.
     pub fn copy_host(&self, plan: &ScheduleState, server: &Server) -> Option<HostId> {
         if let Destination::AnyHost(_) = plan.schedule.destination {
-            return self.kept_target(plan, server);
+            return self.current_target(plan, server);
         }
         let Destination::Host(target, _) = &plan.schedule.destination else {
             return None;
@@ -103,7 +103,7 @@ impl Compute {
     fn awaits_copy_to_new_host(&self, plan: &ScheduleState, server: &Server) -> bool {
         if let Destination::AnyHost(_) = plan.schedule.destination {
             return self.awaits_target(plan, server)
-                && self.copies(plan, server)
+                && self.schedule_copies(plan, server)
                 && self.is_settled(server);
         }
         let last_target = plan.copied_to.get(&server.id);
@@ -139,7 +139,7 @@ impl Compute {
                 .points_of(server.id)
                 .iter()
                 .any(|point| point.purpose == purpose())
-            && self.copies(plan, server)
+            && self.schedule_copies(plan, server)
             && self.is_settled(server)
             && self.is_target_reachable(plan, server)
             && !server
@@ -149,7 +149,7 @@ impl Compute {
                 .is_some_and(comes_first)
     }
 
-    pub(in crate::decide::compute) fn note_copy_target(&mut self, task: &Task) {
+    pub(in crate::decide::compute) fn record_copy_target(&mut self, task: &Task) {
         let name = task
             .run()
             .and_then(|run| self.run(run))
@@ -169,7 +169,7 @@ impl Rules<'_> {
     /// The snapshots that a new recovery point in the pool `to` makes obsolete: the job's recovery
     /// points on substitute hosts, their incremental bases, and the bases from when the server ran
     /// in `to`.
-    pub(in crate::decide::compute) fn left_by_former_targets(
+    pub(in crate::decide::compute) fn obsolete_snapshots_of_former_targets(
         &self,
         server: &Server,
         to: &PoolRef,
@@ -234,6 +234,6 @@ impl Rules<'_> {
             | SnapshotPurpose::SentToSite(_)
             | SnapshotPurpose::FromSite(_) => false,
         };
-        points.iter().filter(is_needless).map(snapshot).collect()
+        points.iter().filter(is_needless).map(snapshot_leftover).collect()
     }
 }

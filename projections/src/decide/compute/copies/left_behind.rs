@@ -12,7 +12,7 @@ use crate::decide::compute::state::Compute;
 impl Compute {
     /// Whether a snapshot holds data left behind that no user has examined yet: from a former host,
     /// from before a failback, or from a copy that may be newer than the server's volume.
-    pub fn is_unseen(&self, point: &RecoveryPoint) -> bool {
+    pub fn is_unexamined(&self, point: &RecoveryPoint) -> bool {
         self.facts(point).is_some_and(|facts| facts.is_unseen)
     }
 
@@ -24,7 +24,7 @@ impl Compute {
             .filter_map(|leftover| {
                 Some((
                     leftover.server,
-                    self.spec_of_abandoned(leftover.server, leftover.remains.kept_as()?)?,
+                    self.spec_of_abandoned(leftover.server, leftover.remains.rescue_snapshot()?)?,
                 ))
             })
     }
@@ -35,17 +35,17 @@ impl Compute {
             .or(self.abandoned.get(&point).map(|(_, spec)| spec))
     }
 
-    pub(in crate::decide::compute) fn note_abandoned(
+    pub(in crate::decide::compute) fn record_abandoned_volume(
         &mut self,
         leftover: &Leftover,
         task: Option<TaskId>,
     ) {
-        let Some(point) = leftover.remains.kept_as() else {
+        let Some(point) = leftover.remains.rescue_snapshot() else {
             return;
         };
         let granted_spec = || {
             if self.has(Feature::GatewayFencing) {
-                self.granted_to(leftover.server).cloned()
+                self.settings_granted_to(leftover.server).cloned()
             } else {
                 None
             }
@@ -60,22 +60,22 @@ impl Compute {
     pub(in crate::decide::compute) fn forget_leftover(&mut self, leftover: &Leftover) {
         self.leftovers.remove(leftover);
         self.routines.spent.remove(leftover);
-        if let Some(point) = leftover.remains.kept_as() {
+        if let Some(point) = leftover.remains.rescue_snapshot() {
             self.abandoned.remove(&point);
         }
     }
 
-    pub(in crate::decide::compute) fn note_access(&mut self, access: &GuestAccess) {
+    pub(in crate::decide::compute) fn mark_examined_by_access(&mut self, access: &GuestAccess) {
         if let GuestAccess::Download {
             point: Some(point), ..
         }
         | GuestAccess::Export(Some(point)) = access
         {
-            self.note_seen(*point);
+            self.mark_examined(*point);
         }
     }
 
-    pub(super) fn note_seen(&mut self, point: RecoveryPointId) {
+    pub(super) fn mark_examined(&mut self, point: RecoveryPointId) {
         self.facts
             .entry(point)
             .and_modify(|facts| facts.is_unseen = false);

@@ -22,7 +22,7 @@ impl Compute {
                 && self
                     .copy_host(plan, server)
                     .is_some_and(|host| !self.is_away(host))
-                && self.is_copied_now(plan, server)
+                && self.would_copy_now(plan, server)
         };
         self.plans()
             .filter(has_points)
@@ -34,7 +34,7 @@ impl Compute {
         let servers = self.servers().filter(|server| server.place.host == host);
         servers
             .filter_map(|server| Some((server, self.schedule_for_last_copy(server)?)))
-            .any(|(server, plan)| self.pending_in(plan).contains(&server.id))
+            .any(|(server, plan)| self.pending_servers(plan).contains(&server.id))
     }
 }
 
@@ -93,7 +93,7 @@ impl Rules<'_> {
         let plans = self
             .compute
             .plans()
-            .filter(|plan| plan.is_replication() != is_backup && self.compute.copies(plan, server));
+            .filter(|plan| plan.is_replication() != is_backup && self.compute.schedule_copies(plan, server));
         let plans = Vec::from_iter(plans);
         let reason = match (is_backup, server.safety.copies.is_some()) {
             _ if !plans.is_empty() => return Ok(plans),
@@ -111,7 +111,7 @@ impl Rules<'_> {
     }
 
     /// Begins the runs that copy the servers which the reporting host has stopped for its shutdown.
-    pub(in crate::decide::compute) fn copy_last_writes(&self) -> Vec<Event> {
+    pub(in crate::decide::compute) fn start_shutdown_copies(&self) -> Vec<Event> {
         let mut by_schedule = BTreeMap::<&String, (&ScheduleState, Vec<ServerId>)>::new();
         for server in self.compute.servers_by_priority(self.command.origin.host) {
             let plan = self

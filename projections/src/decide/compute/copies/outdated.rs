@@ -15,7 +15,7 @@ impl Compute {
     }
 
     /// Applies a completed task that has made a volume from a snapshot.
-    pub(in crate::decide::compute) fn note_use_of_point(&mut self, task: &Task) {
+    pub(in crate::decide::compute) fn apply_volume_from_point(&mut self, task: &Task) {
         let (Some(server), Some(used_point)) = (task.server(), task.source_point()) else {
             return;
         };
@@ -29,7 +29,7 @@ impl Compute {
                 TaskKind::Restore { .. } | TaskKind::Rollback { .. }
             )
         {
-            self.note_seen(used_point);
+            self.mark_examined(used_point);
         }
         if !task.has_own_epoch() {
             return;
@@ -90,7 +90,7 @@ impl Compute {
             newest.is_some_and(|point| self.is_outdated(point))
         };
         plan.replaced.contains(&server.id)
-            && self.copies(plan, server)
+            && self.schedule_copies(plan, server)
             && is_newest_outdated()
             && self.is_target_reachable(plan, server)
     }

@@ -36,7 +36,7 @@ impl Compute {
     }
 
     /// Whether a snapshot passed its last restore test; `None`: it had none.
-    pub(in crate::decide::compute) fn has_passed(&self, point: &RecoveryPoint) -> Option<bool> {
+    pub(in crate::decide::compute) fn has_passed_restore_test(&self, point: &RecoveryPoint) -> Option<bool> {
         self.restore_test_of(point)
             .map(|check| check.problem.is_none())
     }
@@ -48,7 +48,7 @@ impl Compute {
     }
 
     /// The snapshots with the same server, purpose and pool as `point`, newest first.
-    pub(in crate::decide::compute) fn peers_of<'a>(
+    pub(in crate::decide::compute) fn points_in_same_series<'a>(
         &'a self,
         point: &'a RecoveryPoint,
     ) -> impl Iterator<Item = &'a RecoveryPoint> {
@@ -85,7 +85,7 @@ impl Compute {
     }
 
     /// The snapshots whose size this host has yet to measure.
-    pub fn unmeasured(&self, host: HostId) -> impl Iterator<Item = &RecoveryPoint> {
+    pub fn unmeasured_points(&self, host: HostId) -> impl Iterator<Item = &RecoveryPoint> {
         let is_wanted = |point: &&RecoveryPoint| match &point.purpose {
             SnapshotPurpose::Base(_) | SnapshotPurpose::SentToSite(_) => false,
             // The source's quota needs the size of the oldest point only.
@@ -112,10 +112,10 @@ impl Compute {
         self.task(TaskId::new(point.get()))
     }
 
-    pub(in crate::decide::compute) fn keep_point(&mut self, point: &RecoveryPoint, at: Timestamp) {
+    pub(in crate::decide::compute) fn apply_point_kept(&mut self, point: &RecoveryPoint, at: Timestamp) {
         let point = &self.with_reachability(point);
         self.usage
-            .note_server(&point.profile.customer, point.server, at);
+            .record_ownership(&point.profile.customer, point.server, at);
         let snapshot_output = self
             .task_that_created(point.id)
             .and_then(|task| task.output_of(Step::Snapshot));
@@ -196,7 +196,7 @@ impl Compute {
                 SnapshotPurpose::Backup(_) | SnapshotPurpose::Diverged
             )
         {
-            self.remember_found(point);
+            self.remember_foreign_server(point);
         }
         if let Some(server) = self.servers.get_mut(&point.server) {
             server.history.had_replica |= matches!(point.purpose, SnapshotPurpose::Replica(_));
@@ -333,7 +333,7 @@ impl Rules<'_> {
             .open_tasks()
             .find_map(|task| Some((task, lost_point_needed_by(task)?)))
         {
-            events.extend(self.end(
+            events.extend(self.end_task(
                 task,
                 TaskOutcome::Failed(self.lost_point_problem(point, ids)),
             ));
@@ -343,7 +343,7 @@ impl Rules<'_> {
 
     /// The error for a lost snapshot. It names the newest remaining one.
     fn lost_point_problem(&self, point: &RecoveryPoint, lost: &[RecoveryPointId]) -> Problem {
-        let newest_left = self.compute.peers_of(point).find(|peer| !lost.contains(&peer.id)).map_or_else(
+        let newest_left = self.compute.points_in_same_series(point).find(|peer| !lost.contains(&peer.id)).map_or_else(
             || "it has no other one there".to_owned(),
             |newest_left| {
                 let id = newest_left.id.to_string();

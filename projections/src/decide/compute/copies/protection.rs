@@ -59,7 +59,7 @@ impl Compute {
                 .map(|plan| plan.schedule.name.as_str())
         };
         let replication_schedule =
-            find_schedule_name(&|plan| plan.is_replication() && self.copies(plan, server));
+            find_schedule_name(&|plan| plan.is_replication() && self.schedule_copies(plan, server));
         let backup_schedule = find_schedule_name(&|plan| !plan.is_replication() && plan.selects(server));
         let history = server.history;
         let is_excluded = server.profile.exclusion == BackupExclusion::Always;
@@ -123,7 +123,7 @@ impl Compute {
         self.points_of(server.id).iter().rev().find_map(|point| {
             let problem = self.restore_test_of(point)?.problem.as_ref()?;
             let newest = self
-                .peers_of(point)
+                .points_in_same_series(point)
                 .find(|peer| self.restore_test_of(peer).is_some())?;
             (newest.id == point.id).then_some(ProtectionGap::RestoreTestFailed(point, problem))
         })
@@ -138,7 +138,7 @@ impl Compute {
         };
         !self
             .servers()
-            .any(|server| self.copies(plan, server) || is_left_out_once(server))
+            .any(|server| self.schedule_copies(plan, server) || is_left_out_once(server))
     }
 
     /// The id that a server had before any restore. The server may be deleted.
@@ -148,7 +148,7 @@ impl Compute {
 
     /// Whether a snapshot belongs to this server: it was taken from it, or from the deleted server
     /// of the same name from which it was restored.
-    pub fn belongs_to(&self, point: &RecoveryPoint, server: &Server) -> bool {
+    pub fn is_point_of_server(&self, point: &RecoveryPoint, server: &Server) -> bool {
         let is_former_self = |deleted: &Deleted| {
             deleted.name == server.profile.name
                 && deleted.history.original == server.history.original
@@ -216,7 +216,7 @@ impl Compute {
 
     /// Records another cluster's server like a deleted one, so that its backups can be found by
     /// name.
-    pub(super) fn remember_found(&mut self, point: &RecoveryPoint) {
+    pub(super) fn remember_foreign_server(&mut self, point: &RecoveryPoint) {
         let history = History::new(point.server);
         let new_record = || Deleted {
             name: String::new(),
@@ -296,7 +296,7 @@ impl Rules<'_> {
             .flat_map(|deleted| &deleted.schedules);
         let plans = names
             .filter_map(|name| self.compute.plan(name))
-            .chain(self.compute.schedules_awaiting(original));
+            .chain(self.compute.schedules_listing_absent(original));
         plans
             .flat_map(|plan| self.replace_in_schedule(plan, original, restored.id))
             .collect()

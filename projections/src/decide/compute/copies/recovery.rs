@@ -15,7 +15,7 @@ impl Compute {
         self.recovered_at
     }
 
-    pub(in crate::decide::compute) fn note_recovery(&mut self, at: Timestamp) {
+    pub(in crate::decide::compute) fn record_recovery(&mut self, at: Timestamp) {
         if self.has(Feature::WholeState) {
             self.recovered_at = at;
         }
@@ -23,7 +23,7 @@ impl Compute {
 
     /// The jobs that still list this server of the lost cluster, until a restored server replaces
     /// it. A server that is deleted in this cluster is removed from its jobs instead.
-    pub(super) fn schedules_awaiting(&self, id: ServerId) -> impl Iterator<Item = &ScheduleState> {
+    pub(super) fn schedules_listing_absent(&self, id: ServerId) -> impl Iterator<Item = &ScheduleState> {
         let is_absent = self.server(id).is_none();
         self.plans().filter(move |plan| {
             is_absent

@@ -17,9 +17,9 @@ use log_format::event::{
 use log_format::ids::RecoveryPointId;
 use log_format::time::Timestamp;
 
-use super::repository_checks::is_damage;
+use super::repository_checks::is_repository_damage;
 use crate::decide::compute::command::FoundRecoveryPoint;
-use crate::decide::compute::leftovers::snapshot;
+use crate::decide::compute::leftovers::snapshot_leftover;
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::state::copies::RepositoryState;
 use crate::decide::compute::state::task::Task;
@@ -91,7 +91,7 @@ impl Compute {
         }
         let id = task.source_point()?;
         let mut copies = self
-            .points_of(task.reads()?)
+            .points_of(task.server_read_from()?)
             .iter()
             .filter(|point| point.id == id);
         copies.find_map(|point| self.repository_of(point)).cloned()
@@ -138,16 +138,16 @@ impl Compute {
     fn is_time_for_tidying(&self, state: &RepositoryState, now: Timestamp) -> bool {
         let calendar = self.calendar();
         let [from, until] = [TIDYING_MINUTES.start, TIDYING_MINUTES.end]
-            .map(|minute| calendar.minute_of(calendar.day_of(now), minute));
+            .map(|minute| calendar.time_at_minute(calendar.day_of(now), minute));
         state.tidied_at.is_none_or(|last| {
             (last < from && (from..until).contains(&now)) || now.since(last) >= MAX_TIME_UNTIDIED
         })
     }
 
     /// The first dataset whose repository can be tidied now, and needs it.
-    pub(super) fn untidy_dataset(&self, now: Timestamp) -> Option<&Dataset> {
+    pub(super) fn dataset_due_for_tidying(&self, now: Timestamp) -> Option<&Dataset> {
         let untidy = self.repositories().filter(|(name, state)| {
-            (state.needs_tidying || self.due_share(state, now).is_some())
+            (state.needs_tidying || self.share_due_for_check(state, now).is_some())
                 && (state.is_tidying_urgent() || self.is_time_for_tidying(state, now))
                 && !self.is_repository_busy(name)
         });
@@ -250,7 +250,7 @@ impl Compute {
     }
 
     /// Marks a backup for removal from its repository. Returns false if it is not in a repository.
-    pub(in crate::decide::compute) fn expire(
+    pub(in crate::decide::compute) fn expire_in_repository(
         &mut self,
         backup: Option<&RecoveryPoint>,
         at: Timestamp,
@@ -268,7 +268,7 @@ impl Compute {
     }
 
     /// Applies the start of a task, or its end, to the repository that it uses.
-    pub(in crate::decide::compute) fn note_task_in_repository(&mut self, task: &Task) {
+    pub(in crate::decide::compute) fn apply_task_to_repository(&mut self, task: &Task) {
         let has_repository_checks = self.has(Feature::RepositoryChecks);
         let has_night_work = self.has(Feature::NightWork);
         let Some(state) = task
@@ -290,9 +290,9 @@ impl Compute {
                 }
             }
             (false, Some(TaskOutcome::Failed(problem)))
-                if has_repository_checks && is_damage(problem) =>
+                if has_repository_checks && is_repository_damage(problem) =>
             {
-                state.checks.suspect_all(problem)
+                state.checks.request_full_check(problem)
             }
             (true, Some(TaskOutcome::Completed)) => {
                 state.is_open = true;
@@ -422,11 +422,11 @@ impl Rules<'_> {
     }
 
     pub(in crate::decide::compute) fn tidy_repository(&self) -> Option<Vec<Event>> {
-        let dataset = self.compute.untidy_dataset(self.now.clock)?;
+        let dataset = self.compute.dataset_due_for_tidying(self.now.clock)?;
         self.start_tidying(
             dataset,
             self.compute
-                .due_share(self.compute.repository(&dataset.name)?, self.now.clock),
+                .share_due_for_check(self.compute.repository(&dataset.name)?, self.now.clock),
         )
         .ok()
     }
@@ -504,7 +504,7 @@ impl Rules<'_> {
         };
         // The machine that prunes the repository may remove backups beyond the dataset's retention.
         let has_expired = |point: &&RecoveryPoint| {
-            let backups = Vec::from_iter(self.compute.peers_of(point));
+            let backups = Vec::from_iter(self.compute.points_in_same_series(point));
             // The machine that prunes knows nothing of restore tests.
             let kept_indices = || self.compute.indices_kept_by(dataset, &backups, |_| None);
             state.keeps_all()
@@ -536,7 +536,7 @@ impl Rules<'_> {
             .into()
         });
         Ok(lost
-            .chain(self.mark_for_removal(None, expired.into_iter().map(snapshot).collect()))
+            .chain(self.mark_for_removal(None, expired.into_iter().map(snapshot_leftover).collect()))
             .collect())
     }
 

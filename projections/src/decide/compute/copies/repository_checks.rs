@@ -19,7 +19,7 @@ use crate::decide::{RefusalText, Refused};
 const DAILY_SHARES: u8 = 64;
 
 /// Whether a task has failed because a file in its repository is lost or altered.
-pub(super) fn is_damage(problem: &Problem) -> bool {
+pub(super) fn is_repository_damage(problem: &Problem) -> bool {
     problem.detail.starts_with(DAMAGE_PREFIX)
 }
 
@@ -31,7 +31,7 @@ impl RepositoryChecks {
 
     /// Requests an immediate check of all data, since a backup or a restore has found unknown
     /// damage.
-    pub(super) fn suspect_all(&mut self, problem: &Problem) {
+    pub(super) fn request_full_check(&mut self, problem: &Problem) {
         if self.damage().is_none() {
             self.suspect = Some(DataShare::WHOLE);
             self.times.tried_at = None;
@@ -53,7 +53,7 @@ impl RepositoryChecks {
         }
     }
 
-    fn conclude(&mut self, integrity: &Integrity, at: Timestamp) {
+    fn record_result(&mut self, integrity: &Integrity, at: Timestamp) {
         match (self.reading, integrity) {
             // A check that reads no data cannot show that a suspect share is intact.
             (None, _) if self.suspect.is_some() => return,
@@ -88,7 +88,7 @@ impl Compute {
     }
 
     /// The share of a repository's data that is due to be read now.
-    pub(super) fn due_share(&self, state: &RepositoryState, now: Timestamp) -> Option<DataShare> {
+    pub(super) fn share_due_for_check(&self, state: &RepositoryState, now: Timestamp) -> Option<DataShare> {
         let RepositoryChecks {
             times,
             suspect,
@@ -130,7 +130,7 @@ impl Compute {
                 state.expired.clear();
             }
             if let Some(integrity) = &examined.integrity {
-                state.checks.conclude(integrity, at);
+                state.checks.record_result(integrity, at);
             }
         });
     }
@@ -159,7 +159,7 @@ impl Rules<'_> {
         Dataset { name, place, .. }: &Dataset,
         share: Option<DataShare>,
     ) -> Decided {
-        let mut events = self.start(None, place.clone(), TaskKind::Tidy(name.clone()))?;
+        let mut events = self.start_task(None, place.clone(), TaskKind::Tidy(name.clone()))?;
         events.extend(share.map(|share| {
             RepositoryCheckBegun {
                 dataset: name.clone(),

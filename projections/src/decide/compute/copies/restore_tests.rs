@@ -17,7 +17,7 @@ impl Compute {
     /// an older kept snapshot was taken. Older ones count so that a telephone system that had died
     /// before the copy is noticed.
     pub fn expects_sip(&self, point: &RecoveryPoint) -> bool {
-        let mut own_and_older = self.peers_of(point).skip_while(|peer| peer.id != point.id);
+        let mut own_and_older = self.points_in_same_series(point).skip_while(|peer| peer.id != point.id);
         own_and_older.any(|peer| self.answered_sip(peer))
     }
 
@@ -116,7 +116,7 @@ impl Rules<'_> {
             TaskOutcome::Completed => Some(None),
             // A snapshot that has passed a check stays good if a later check cannot even boot it.
             TaskOutcome::Failed(problem)
-                if self.compute.has_passed(point) == Some(true)
+                if self.compute.has_passed_restore_test(point) == Some(true)
                     && !is_fault_of_snapshot(task, problem) =>
             {
                 None
@@ -137,13 +137,13 @@ impl Rules<'_> {
             TaskOutcome::Failed(problem) => Some(Some(problem.clone())),
             TaskOutcome::Cancelled(_) => None,
         };
-        let peers: Vec<&RecoveryPoint> = self.compute.peers_of(point).collect();
+        let peers: Vec<&RecoveryPoint> = self.compute.points_in_same_series(point).collect();
         if peers.first() == Some(&point)
             && let Some(dataset) = self.compute.dataset_of(point)
         {
             let has_passed = |peer: &RecoveryPoint| match &verdict {
                 Some(problem) if peer.id == point.id => Some(problem.is_none()),
-                Some(_) | None => self.compute.has_passed(peer),
+                Some(_) | None => self.compute.has_passed_restore_test(peer),
             };
             leftovers.extend(self.surplus_backups(dataset, &peers, has_passed));
         }
@@ -194,7 +194,7 @@ impl Rules<'_> {
 }
 
 fn is_fault_of_snapshot(task: &Task, problem: &Problem) -> bool {
-    super::repository_checks::is_damage(problem)
+    super::repository_checks::is_repository_damage(problem)
         || (task.output_of(Step::MakeVolume).is_some()
             && matches!(
                 problem.code,

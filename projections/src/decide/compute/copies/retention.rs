@@ -8,7 +8,7 @@ use log_format::ids::ServerId;
 use log_format::time::Timestamp;
 
 use crate::decide::Calendar;
-use crate::decide::compute::leftovers::snapshot;
+use crate::decide::compute::leftovers::snapshot_leftover;
 use crate::decide::compute::rules::Rules;
 use crate::decide::compute::state::Compute;
 
@@ -28,7 +28,7 @@ fn indices_to_keep(
     calendar: Calendar,
 ) -> BTreeSet<usize> {
     let mut kept_indices: BTreeSet<usize> =
-        (0..usize::from(retention.newest()).min(times.len())).collect();
+        (0..usize::from(retention.newest_kept()).min(times.len())).collect();
     if retention.keeps_recent()
         && let Some(newest) = times.first()
     {
@@ -89,7 +89,7 @@ fn indices_to_keep_of_deleted(
             .filter(move |(_, at)| newest.since(**at).saturating_add(elapsed) < limit)
     };
     let mut kept_indices: BTreeSet<usize> =
-        (0..usize::from(retention.newest()).min(times.len())).collect();
+        (0..usize::from(retention.newest_kept()).min(times.len())).collect();
     kept_indices.extend(younger_than(horizon).map(|(index, _)| index));
     let day = |at| calendar.day_of(at);
     let spans: [(u32, &dyn Fn(Timestamp) -> u32); 3] = [
@@ -155,10 +155,10 @@ impl Compute {
     /// Whether the cluster's time zone is still unset, and setting one would remove no backup. Two
     /// backups of different days can fall on one day in another zone, so that one is removed unless
     /// a retention count keeps both.
-    pub fn can_take_time_zone(&self) -> bool {
+    pub fn can_set_time_zone_safely(&self) -> bool {
         let is_safe = |point: &RecoveryPoint| {
             self.dataset_of(point).is_none_or(|dataset| {
-                self.peers_of(point).count() <= usize::from(dataset.retention.newest().max(1))
+                self.points_in_same_series(point).count() <= usize::from(dataset.retention.newest_kept().max(1))
             })
         };
         !self.has_time_zone() && self.points().all(is_safe)
@@ -199,7 +199,7 @@ impl Compute {
                 && !self.is_pruned_elsewhere(point)
         };
         let backups = Vec::from_iter(self.points_of(server).iter().rev().filter(is_removable));
-        let kept_indices = self.indices_kept_by(dataset, &backups, |point| self.has_passed(point));
+        let kept_indices = self.indices_kept_by(dataset, &backups, |point| self.has_passed_restore_test(point));
         without_indices(backups, &kept_indices)
     }
 
@@ -212,7 +212,7 @@ impl Compute {
     ) -> BTreeSet<usize> {
         let times = Vec::from_iter(backups.iter().map(|point| point.taken_at));
         let mut kept_indices = indices_to_keep(&times, dataset.retention, self.calendar());
-        kept_indices.extend(best_tested(backups, has_passed));
+        kept_indices.extend(best_tested_index(backups, has_passed));
         kept_indices
     }
 
@@ -233,14 +233,14 @@ impl Compute {
         let mut kept_indices =
             indices_to_keep_of_deleted(&times, dataset.retention, self.calendar(), elapsed);
         if !kept_indices.is_empty() {
-            kept_indices.extend(best_tested(&backups, |point| self.has_passed(point)));
+            kept_indices.extend(best_tested_index(&backups, |point| self.has_passed_restore_test(point)));
         }
         without_indices(backups, &kept_indices)
     }
 }
 
 /// The index of the newest backup that passed its check, or else of the newest unchecked one.
-fn best_tested(
+fn best_tested_index(
     backups: &[&RecoveryPoint],
     has_passed: impl Fn(&RecoveryPoint) -> Option<bool>,
 ) -> Option<usize> {
@@ -266,9 +266,9 @@ fn without_indices<'a>(
 impl Rules<'_> {
     /// Switches an older dataset to retention by time. Its former count applies in addition, so
     /// that no backup is removed earlier than before.
-    pub(in crate::decide::compute) fn keep_older_dataset_by_time(&self) -> Option<Vec<Event>> {
+    pub(in crate::decide::compute) fn upgrade_dataset_retention(&self) -> Option<Vec<Event>> {
         let retention = Retention {
-            last: Retention::recent_and(FORMER_DEFAULT_KEEP_LAST),
+            last: Retention::encode_recent_and_newest(FORMER_DEFAULT_KEEP_LAST),
             ..Retention::BY_TIME
         };
         let dataset = Dataset {
@@ -285,7 +285,7 @@ impl Rules<'_> {
             .filter(|point| !self.is_used_by_open_task(point));
         let events = self.mark_for_removal(
             None,
-            unused.take(MAX_EXPIRED_PER_ENTRY).map(snapshot).collect(),
+            unused.take(MAX_EXPIRED_PER_ENTRY).map(snapshot_leftover).collect(),
         );
         (!events.is_empty()).then_some(events)
     }
@@ -297,7 +297,7 @@ mod tests {
 
     const BY_TIME: Retention = Retention::BY_TIME;
 
-    fn only(times: &[Timestamp], kept: &BTreeSet<usize>) -> Vec<Timestamp> {
+    fn select_by_indices(times: &[Timestamp], kept: &BTreeSet<usize>) -> Vec<Timestamp> {
         kept.iter().map(|index| times[*index]).collect()
     }
 
@@ -306,7 +306,7 @@ mod tests {
         let first = Timestamp::parse("2026-01-01T02:30:00Z").unwrap();
         (0..365).fold(Vec::new(), |mut times, day| {
             times.insert(0, first.after(DAY * day));
-            only(&times, &indices_to_keep(&times, BY_TIME, Calendar::UTC))
+            select_by_indices(&times, &indices_to_keep(&times, BY_TIME, Calendar::UTC))
         })
     }
 
@@ -331,7 +331,7 @@ mod tests {
             (0..6).map(|minutes| newest.before(DAY * 5 + Duration::from_secs(60) * minutes));
         let times = Vec::from_iter([newest].into_iter().chain(by_hand));
         let recent_and_count = Retention {
-            last: Retention::recent_and(FORMER_DEFAULT_KEEP_LAST),
+            last: Retention::encode_recent_and_newest(FORMER_DEFAULT_KEEP_LAST),
             ..BY_TIME
         };
         assert_eq!(
@@ -348,7 +348,7 @@ mod tests {
         let mut counts = Vec::new();
         for day in 0..=258 {
             assert_eq!(times[0], newest);
-            times = only(
+            times = select_by_indices(
                 &times,
                 &indices_to_keep_of_deleted(&times, BY_TIME, Calendar::UTC, DAY * day),
             );

@@ -27,7 +27,7 @@ use crate::decide::compute::state::task::Task;
 use crate::decide::compute::state::{Compute, ScheduleState, Server};
 
 /// The most results in one report of a host.
-pub(crate) const MAX_RESULTS: usize = 512;
+pub(crate) const MAX_RESULTS_PER_REPORT: usize = 512;
 /// The most servers that get a full copy on a better host in one round. Each such copy changes
 /// which host is best for the others.
 const MAX_NEW_TARGETS: usize = 4;
@@ -95,20 +95,20 @@ impl Compute {
                 .filter(|plan| is_time && !is_fresh && plan.schedule.is_enabled)?;
             let is_ready = plan.copied_to.contains_key(&server.id)
                 && plan.open_runs().count() < MAX_OPEN_RUNS
-                && self.is_copied_now(plan, server);
+                && self.would_copy_now(plan, server);
             is_ready.then_some((plan, server))
         });
         let mut due = Vec::from_iter(due);
         if !due.is_empty() {
             let in_rounds = self.plans().filter(|plan| plan.runs_in_rounds());
-            let pending = BTreeSet::from_iter(in_rounds.flat_map(|plan| self.pending_in(plan)));
+            let pending = BTreeSet::from_iter(in_rounds.flat_map(|plan| self.pending_servers(plan)));
             due.retain(|(_, server)| !pending.contains(&server.id));
         }
         due
     }
 
     /// The given servers whose next copy can be a routine copy, which needs no task.
-    fn routine_among(&self, servers: &[(&ScheduleState, &Server)]) -> Vec<ServerId> {
+    fn routine_candidates(&self, servers: &[(&ScheduleState, &Server)]) -> Vec<ServerId> {
         // A change to a better target can wait, so it does not queue behind a full copy.
         let mut new_target_count = if self.has_full_replication() {
             MAX_NEW_TARGETS
@@ -138,7 +138,7 @@ impl Compute {
                 && !busy_servers.contains(&server.id)
                 && !hosts_with_old_volume.contains(&(server.id, base.place.host))
                 && self.point(server.id, base.id, &server.place).is_some()
-                && self.kept_target(plan, server) == Some(base.place.host);
+                && self.current_target(plan, server) == Some(base.place.host);
             let better_host = has_usable_base
                 .then(|| self.best_target(plan, server, &loads))
                 .flatten()
@@ -178,7 +178,7 @@ impl Rules<'_> {
 
     /// The event for the routine copies among the servers of runs that have just been claimed.
     pub(super) fn begin_routines(&self, servers: &[(&ScheduleState, &Server)]) -> Option<Event> {
-        let servers = self.compute.routine_among(servers);
+        let servers = self.compute.routine_candidates(servers);
         (!servers.is_empty()).then(|| {
             RoutinesBegun {
                 at: self.now.clock,
@@ -192,7 +192,7 @@ impl Rules<'_> {
         &self,
         mut results: Vec<(ServerId, RunId, RoutineResult)>,
     ) -> Option<Vec<Event>> {
-        results.truncate(MAX_RESULTS);
+        results.truncate(MAX_RESULTS_PER_REPORT);
         // Lists in the same order compress best.
         results.sort_by_key(|(id, ..)| *id);
         results.dedup_by_key(|(id, ..)| *id);
@@ -222,11 +222,11 @@ impl Rules<'_> {
     }
 
     /// Abandons the routine copies that cannot continue.
-    pub(in crate::decide::compute) fn drop_routines(&self) -> Option<Vec<Event>> {
+    pub(in crate::decide::compute) fn abandon_invalid_routines(&self) -> Option<Vec<Event>> {
         let open = self.compute.routines.open.keys().copied();
         let dropped = open
             .filter(|id| self.compute.routine_of(*id).is_none())
-            .take(MAX_RESULTS)
+            .take(MAX_RESULTS_PER_REPORT)
             .collect();
         self.routines_advanced_events(RoutinesAdvanced {
             dropped,
@@ -256,7 +256,7 @@ impl Rules<'_> {
         mut removed: Vec<Leftover>,
     ) -> Vec<Event> {
         let host = self.command.origin.host;
-        removed.truncate(MAX_RESULTS);
+        removed.truncate(MAX_RESULTS_PER_REPORT);
         let removed = BTreeSet::from_iter(
             removed
                 .into_iter()

@@ -54,7 +54,7 @@ impl Compute {
             || !self.removals.is_empty()
             || self.has_work_for_kept_data(now)
             || self.expired_snapshots(now).next().is_some()
-            || self.untidy_dataset(now).is_some()
+            || self.dataset_due_for_tidying(now).is_some()
             || !self.backups_to_test(now).is_empty()
             || !self.routines.open.is_empty()
             || !self.stages_due().is_empty()
@@ -65,7 +65,7 @@ impl Compute {
     }
 
     /// The servers that the open runs of a schedule copy, or have yet to copy.
-    pub(super) fn pending_in(&self, plan: &ScheduleState) -> BTreeSet<ServerId> {
+    pub(super) fn pending_servers(&self, plan: &ScheduleState) -> BTreeSet<ServerId> {
         let waiting = plan.open_runs().flat_map(|run| run.waiting.iter().copied());
         waiting
             .chain(self.open_copies_of(plan).filter_map(Task::server))
@@ -88,16 +88,16 @@ impl Compute {
 
     /// The servers that a new run of a schedule would copy.
     fn servers_for_run<'a>(&'a self, plan: &'a ScheduleState) -> impl Iterator<Item = &'a Server> {
-        let pending = self.pending_in(plan);
+        let pending = self.pending_servers(plan);
         self.servers()
-            .filter(move |server| self.is_copied_now(plan, server) && !pending.contains(&server.id))
+            .filter(move |server| self.would_copy_now(plan, server) && !pending.contains(&server.id))
     }
 
     /// Whether a run that begins now copies this server. If the cluster chooses the target, a copy
     /// that is bound to fail is not started, since the absent host already has an alert.
-    pub(super) fn is_copied_now(&self, plan: &ScheduleState, server: &Server) -> bool {
+    pub(super) fn would_copy_now(&self, plan: &ScheduleState, server: &Server) -> bool {
         plan.selects(server)
-            && self.copies(plan, server)
+            && self.schedule_copies(plan, server)
             && !self.awaits_move(server)
             && (!matches!(plan.schedule.destination, Destination::AnyHost(_))
                 || self.has_target(plan, server))
@@ -155,7 +155,7 @@ impl ScheduleState {
 
 impl Rules<'_> {
     pub(in crate::decide::compute) fn run_now(&self, name: &str) -> Decided {
-        let plan = self.plan(name)?;
+        let plan = self.authorized_schedule(name)?;
         // A schedule that follows the defaults starts its own runs at any time, which a user's
         // script cannot foresee.
         if plan.follows_defaults
@@ -163,7 +163,7 @@ impl Rules<'_> {
             && !self.compute.is_without_servers(plan)
         {
             let servers = self.compute.servers().filter(|server| {
-                self.compute.copies(plan, server) && !self.compute.awaits_move(server)
+                self.compute.schedule_copies(plan, server) && !self.compute.awaits_move(server)
             });
             let servers = Vec::from_iter(servers.map(|server| (plan, server)));
             let routines = (plan.schedule.name == DEFAULT_COPIES)
@@ -197,19 +197,19 @@ impl Rules<'_> {
             .map(|plan| self.reset_slots(&plan.schedule.name, None));
         reset
             .map(|reset| vec![reset])
-            .or_else(|| self.advance_defaults())
+            .or_else(|| self.maintain_default_schedules())
             .or_else(|| self.claim_round())
             .or_else(|| {
                 self.compute.plans().find_map(|plan| {
                     self.claim_slot(plan)
-                        .or_else(|| plan.open_runs().find_map(|run| self.next_copy(plan, run)))
+                        .or_else(|| plan.open_runs().find_map(|run| self.start_next_copy(plan, run)))
                         .or_else(|| self.claim_run_for_first_copies(plan))
                 })
             })
     }
 
     fn claim_run_for_first_copies(&self, plan: &ScheduleState) -> Option<Vec<Event>> {
-        let pending = self.compute.pending_in(plan);
+        let pending = self.compute.pending_servers(plan);
         let awaiting = self
             .compute
             .awaiting_first_copy(plan)
@@ -304,7 +304,7 @@ impl Rules<'_> {
 
     /// Starts the copy of the first waiting server that no other task changes or copies. The copy
     /// of a server that awaits its move, or that a site has taken over, is cancelled at once.
-    fn next_copy(&self, plan: &ScheduleState, run: &Run) -> Option<Vec<Event>> {
+    fn start_next_copy(&self, plan: &ScheduleState, run: &Run) -> Option<Vec<Event>> {
         let is_in_the_way = |task: &Task| {
             task.run().is_some() || task.controls_start_and_stop() || task.has_own_epoch()
         };
@@ -352,13 +352,13 @@ impl Rules<'_> {
         let (server, (to, problem)) = free_servers.find_map(|server| {
             [TransferKind::Incremental, TransferKind::Full]
                 .into_iter()
-                .find(|transfer_kind| self.may_send(server, *transfer_kind))?;
-            let target = self.target_of(plan, server, destination, &loads)?;
+                .find(|transfer_kind| self.may_send_copy(server, *transfer_kind))?;
+            let target = self.copy_target_pool(plan, server, destination, &loads)?;
             let transfer_kind = self
                 .compute
                 .transfer_kind_of_copy(server, &target.0, &purpose);
-            let may_start = self.may_send(server, transfer_kind)
-                && self.may_receive(target.0.host, server, transfer_kind)
+            let may_start = self.may_send_copy(server, transfer_kind)
+                && self.may_receive_copy(target.0.host, server, transfer_kind)
                 && site.is_none_or(|site| {
                     self.compute
                         .may_start_copy_to_site(site, server, transfer_kind)
@@ -386,7 +386,7 @@ impl Rules<'_> {
         let cancelled = is_skipped.then(|| TaskOutcome::Cancelled(self.actor()));
         let end = cancelled
             .or(problem.map(TaskOutcome::Failed))
-            .map(|outcome| self.end(&task, outcome));
+            .map(|outcome| self.end_task(&task, outcome));
         Some(
             [started.into()]
                 .into_iter()
@@ -416,7 +416,7 @@ impl Rules<'_> {
     }
 
     /// The target pool of a copy, and the problem if the copy cannot even begin.
-    fn target_of(
+    fn copy_target_pool(
         &self,
         plan: &ScheduleState,
         server: &Server,

@@ -8,9 +8,9 @@ use log_format::event::{
 use log_format::time::Timestamp;
 
 use super::slots::{MIN_CYCLE_WITH_START_TIME, Slots};
-use crate::decide::access::reach::allow;
+use crate::decide::access::reach::forbid_unless;
 use crate::decide::compute::command::ScheduleDefinition;
-use crate::decide::compute::leftovers::snapshot;
+use crate::decide::compute::leftovers::snapshot_leftover;
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::state::ScheduleState;
 use crate::decide::compute::values::{check_cycle, check_name, check_range};
@@ -28,7 +28,7 @@ impl<'a> Rules<'a> {
         self.rights.require(Privilege::ReplicationEdit)
     }
 
-    pub(in crate::decide::compute) fn plan(
+    pub(in crate::decide::compute) fn authorized_schedule(
         &self,
         name: &str,
     ) -> Result<&'a ScheduleState, Refused> {
@@ -37,21 +37,21 @@ impl<'a> Rules<'a> {
             .compute
             .plan(name)
             .ok_or_else(|| Refused::NotFound("job", name.to_owned()))?;
-        self.require_all_selected(&plan.schedule.selection)
+        self.require_access_to_selection(&plan.schedule.selection)
             .map(|()| plan)
     }
 
     /// Refuses a caller who does not have access to all of the selected servers.
-    fn require_all_selected(&self, selection: &Selection) -> Result<(), Refused> {
+    fn require_access_to_selection(&self, selection: &Selection) -> Result<(), Refused> {
         let reaches_all = match selection {
-            Selection::All => self.rights.reaches_all(),
-            Selection::Customer(customer) => self.rights.reaches(customer),
+            Selection::All => self.rights.has_access_to_all(),
+            Selection::Customer(customer) => self.rights.has_access_to(customer),
             Selection::Listed(servers) => {
                 let mut servers = servers.iter().filter_map(|id| self.compute.server(*id));
-                servers.all(|server| self.rights.reaches(&server.profile.customer))
+                servers.all(|server| self.rights.has_access_to(&server.profile.customer))
             }
         };
-        allow(
+        forbid_unless(
             reaches_all,
             "the job includes servers of other customers; ask an administrator of all",
         )
@@ -62,7 +62,7 @@ impl<'a> Rules<'a> {
         definition: ScheduleDefinition,
     ) -> Decided {
         let schedule = self.checked_schedule(&definition)?;
-        let left_defaults = Vec::from_iter(self.leave_defaults(&definition)?);
+        let left_defaults = Vec::from_iter(self.detach_from_defaults(&definition)?);
         let failover = definition.failover.map(|policy| {
             Self::check_failover_to_site(&schedule, policy)
                 .and_then(|()| self.set_failover(&schedule, policy))
@@ -73,7 +73,7 @@ impl<'a> Rules<'a> {
             .plan(&schedule.name)
             .is_some_and(|plan| plan.schedule == schedule);
         let defined = if definition.awaits_start_time {
-            let first = Slots::of(&schedule).first_after(self.now.clock);
+            let first = Slots::of(&schedule).next_start_time_after(self.now.clock);
             self.schedule_defined_events(schedule, first)
         } else if is_same {
             Vec::new()
@@ -127,7 +127,7 @@ impl<'a> Rules<'a> {
         let before = if is_new {
             None
         } else {
-            Some(&self.plan(&schedule.name)?.schedule)
+            Some(&self.authorized_schedule(&schedule.name)?.schedule)
         };
         if is_new {
             self.require_license()?;
@@ -161,14 +161,14 @@ impl<'a> Rules<'a> {
             before.map(|before| &before.destination),
         )?;
         match &mut schedule.selection {
-            Selection::All => self.require_all_selected(&Selection::All)?,
+            Selection::All => self.require_access_to_selection(&Selection::All)?,
             Selection::Customer(customer) => self.check_customer(customer)?,
             Selection::Listed(servers) => {
                 servers.sort();
                 servers.dedup();
                 let is_awaited = |id| {
                     self.compute
-                        .schedules_awaiting(id)
+                        .schedules_listing_absent(id)
                         .any(|plan| plan.schedule.name == schedule.name)
                 };
                 let mut present = servers.iter().filter(|id| !is_awaited(**id));
@@ -222,8 +222,8 @@ impl<'a> Rules<'a> {
     }
 
     pub(in crate::decide::compute) fn remove_schedule(&self, name: &str) -> Decided {
-        let plan = self.plan(name)?;
-        plan.refuse_if_of_cluster()?;
+        let plan = self.authorized_schedule(name)?;
+        plan.refuse_if_cluster_wide()?;
         let is_own = |point: &&RecoveryPoint| matches!(&point.purpose, SnapshotPurpose::Replica(schedule) if schedule == name);
         let mut events = vec![
             ScheduleRemoved {
@@ -236,7 +236,7 @@ impl<'a> Rules<'a> {
         );
         let open_copies = self.compute.open_copies_of(plan);
         events.extend(
-            open_copies.flat_map(|task| self.end(task, TaskOutcome::Cancelled(self.actor()))),
+            open_copies.flat_map(|task| self.end_task(task, TaskOutcome::Cancelled(self.actor()))),
         );
         Ok(events)
     }
@@ -248,8 +248,8 @@ impl<'a> Rules<'a> {
         }
         let reaches_all_points = points
             .iter()
-            .all(|point| self.rights.reaches(&point.profile.customer));
-        allow(
+            .all(|point| self.rights.has_access_to(&point.profile.customer));
+        forbid_unless(
             reaches_all_points,
             "that would remove recovery points of other customers; ask an administrator of all",
         )?;
@@ -258,7 +258,7 @@ impl<'a> Rules<'a> {
                 |base: &&RecoveryPoint| matches!(&base.purpose, SnapshotPurpose::Base(base_target) if *base_target == point.place);
             self.compute.points_of(point.server).iter().filter(is_base).chain([point])
         });
-        Ok(self.mark_for_removal(None, with_bases.map(snapshot).collect()))
+        Ok(self.mark_for_removal(None, with_bases.map(snapshot_leftover).collect()))
     }
 
     pub(in crate::decide::compute) fn add_dataset(&self, dataset: Dataset) -> Decided {
@@ -307,7 +307,7 @@ impl<'a> Rules<'a> {
             monthly,
             ..
         } = dataset.retention;
-        let last = dataset.retention.newest();
+        let last = dataset.retention.newest_kept();
         for (field, count) in [
             ("keep_last", last),
             ("keep_daily", daily),

@@ -17,7 +17,7 @@ const MINUTES_A_DAY: u16 = 1_440;
 pub struct Slots {
     calendar: Calendar,
     cycle: u16,
-    start: u16,
+    start_minute: u16,
 }
 
 impl Slots {
@@ -27,7 +27,7 @@ impl Slots {
         Self {
             calendar,
             cycle: schedule.cycle_minutes.max(1),
-            start: schedule.start_minute,
+            start_minute: schedule.start_minute,
         }
     }
 
@@ -35,16 +35,16 @@ impl Slots {
     pub fn after(self, time: Timestamp) -> impl Iterator<Item = Timestamp> {
         // The leader asks for the next slot often, so a binary search skips the day's earlier ones.
         let remaining_minutes_of = move |day| {
-            let slots: Vec<u16> = (self.start % self.cycle..MINUTES_A_DAY)
+            let slots: Vec<u16> = (self.start_minute % self.cycle..MINUTES_A_DAY)
                 .step_by(self.cycle.into())
                 .collect();
             let passed_count =
-                slots.partition_point(|minute| self.calendar.minute_of(day, *minute) <= time);
+                slots.partition_point(|minute| self.calendar.time_at_minute(day, *minute) <= time);
             slots.into_iter().skip(passed_count)
         };
         let days = (self.calendar.day_of(time).0..u32::from(u16::MAX) * 2).map(Day);
         let slots = days.flat_map(move |day| {
-            remaining_minutes_of(day).map(move |minute| self.calendar.minute_of(day, minute))
+            remaining_minutes_of(day).map(move |minute| self.calendar.time_at_minute(day, minute))
         });
         // When daylight saving skips an hour, its slots all fall on one moment. Keep one of them.
         let mut previous = time;
@@ -57,7 +57,7 @@ impl Slots {
     }
 
     /// The next slot at the schedule's start time, such as the next 02:30.
-    pub(super) fn first_after(self, time: Timestamp) -> Option<Timestamp> {
+    pub(super) fn next_start_time_after(self, time: Timestamp) -> Option<Timestamp> {
         Self {
             cycle: MINUTES_A_DAY,
             ..self
@@ -142,7 +142,7 @@ mod tests {
             let slots = Slots {
                 calendar: Calendar::named(zone).unwrap(),
                 cycle,
-                start,
+                start_minute: start,
             };
             let time = |text: &str| Timestamp::parse(&format!("{text}:00Z")).unwrap();
             let expected: Vec<_> = expected

@@ -15,7 +15,7 @@ use log_format::event::{
 };
 use log_format::ids::{RecoveryPointId, ServerId};
 
-use crate::decide::compute::leftovers::{leftover_in, snapshot};
+use crate::decide::compute::leftovers::{leftover_in, snapshot_leftover};
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::state::task::Task;
 use crate::decide::compute::state::{Compute, Server};
@@ -29,7 +29,7 @@ const MAX_SNAPSHOTS_AFTER_ROLLBACK: usize = 64;
 
 impl Compute {
     /// Finds a server's snapshot by its label.
-    pub fn labelled(&self, server: ServerId, label: &str) -> Option<&RecoveryPoint> {
+    pub fn snapshot_by_label(&self, server: ServerId, label: &str) -> Option<&RecoveryPoint> {
         self.labelled_points(server)
             .find_map(|(point_label, point)| (point_label == label).then_some(point))
     }
@@ -70,7 +70,7 @@ impl Rules<'_> {
             task.controls_start_and_stop() || task.has_own_epoch()
         })?;
         self.require_active_host(server.place.host)?;
-        self.start(
+        self.start_task(
             Some(server.subject()),
             server.place.clone(),
             TaskKind::Snapshot { label },
@@ -79,7 +79,7 @@ impl Rules<'_> {
 
     pub(in crate::decide::compute) fn remove_snapshot(&self, id: ServerId, label: &str) -> Decided {
         let subject = self.server(id, Privilege::ServerEdit)?.subject();
-        let point = self.compute.labelled(id, label);
+        let point = self.compute.snapshot_by_label(id, label);
         let point = point.ok_or_else(|| Refused::NotFound("snapshot", label.to_owned()))?;
         if self.is_used_by_open_task(point) {
             return Err(Refused::InUse(label.to_owned(), "tasks at work"));
@@ -91,12 +91,12 @@ impl Rules<'_> {
         };
         Ok([removed.into()]
             .into_iter()
-            .chain(self.mark_for_removal(None, vec![snapshot(point)]))
+            .chain(self.mark_for_removal(None, vec![snapshot_leftover(point)]))
             .collect())
     }
 
     pub(in crate::decide::compute) fn roll_back(&self, id: RecoveryPointId) -> Decided {
-        let point = self.point(id)?;
+        let point = self.find_point(id)?;
         let server = self
             .server(point.server, Privilege::ServerEdit)
             .map_err(|refused| {
@@ -138,7 +138,7 @@ impl Rules<'_> {
             from: from.clone(),
             label,
         };
-        events.extend(self.start(Some(server.subject()), server.place.clone(), work)?);
+        events.extend(self.start_task(Some(server.subject()), server.place.clone(), work)?);
         Ok(events)
     }
 
@@ -243,7 +243,7 @@ impl Rules<'_> {
 
 /// The outcome of a rollback that has failed and tried to restore the old volume. `recovery` is the
 /// result of that attempt.
-pub(in crate::decide::compute) fn failed_rollback(
+pub(in crate::decide::compute) fn failed_rollback_outcome(
     task: &Task,
     recovery: Result<(), &Problem>,
 ) -> Option<TaskOutcome> {

@@ -13,10 +13,10 @@ use crate::decide::compute::state::{Compute, ScheduleState, Server};
 
 /// How long a cleanly stopped host remains the target of its copies. A reboot is shorter than this,
 /// and another host would need a full copy.
-const ORDERLY_ABSENCE: Duration = Duration::from_secs(15 * 60);
+const WAIT_AFTER_CLEAN_STOP: Duration = Duration::from_secs(15 * 60);
 /// How long a host that stopped answering remains the target. A switch reboots within this time,
 /// and so do most machines.
-const SUDDEN_ABSENCE: Duration = Duration::from_secs(5 * 60);
+const WAIT_AFTER_SILENCE: Duration = Duration::from_secs(5 * 60);
 
 impl Compute {
     /// The host to which a job last tried to copy a server, or else the one with its newest point.
@@ -34,10 +34,10 @@ impl Compute {
     }
 
     /// The last target, unless it has to be replaced. It may be briefly unreachable.
-    pub(super) fn kept_target(&self, plan: &ScheduleState, server: &Server) -> Option<HostId> {
+    pub(super) fn current_target(&self, plan: &ScheduleState, server: &Server) -> Option<HostId> {
         self.last_target(plan, server).filter(|host| {
             let now = self.routines.round_at.max(plan.claimed_until);
-            let is_expected = self.expected_until(*host).is_some_and(|end| now < end);
+            let is_expected = self.expected_back_until(*host).is_some_and(|end| now < end);
             let is_former_host = server
                 .former_place
                 .as_ref()
@@ -50,22 +50,22 @@ impl Compute {
     }
 
     /// Until when a host that is away remains the target of its copies.
-    fn expected_until(&self, host: HostId) -> Option<Timestamp> {
+    fn expected_back_until(&self, host: HostId) -> Option<Timestamp> {
         let leases = self.leases_of(host);
         let orderly = leases
             .policy
             .absence
-            .map(|_| leases.since.after(ORDERLY_ABSENCE));
+            .map(|_| leases.since.after(WAIT_AFTER_CLEAN_STOP));
         let sudden = self
             .down_since(host)
-            .map(|since| since.after(SUDDEN_ABSENCE));
+            .map(|since| since.after(WAIT_AFTER_SILENCE));
         #[cfg(bug = "silent_target_replaced")]
         let sudden = if log_format::planted::is_on("silent_target_replaced") {
             None
         } else {
             sudden
         };
-        orderly.max(sudden).max(self.awaited_until(host))
+        orderly.max(sudden).max(self.cold_start_wait_until(host))
     }
 
     /// Whether the wait for an absent target has ended since the last round of copies. The state
@@ -78,7 +78,7 @@ impl Compute {
         let is_over = |end: Timestamp| self.routines.round_at < end && end <= now;
         self.hosts
             .keys()
-            .any(|host| self.expected_until(*host).is_some_and(is_over) && has_copies(host))
+            .any(|host| self.expected_back_until(*host).is_some_and(is_over) && has_copies(host))
     }
 
     /// The pool in which a host could take a copy of a server now.
@@ -108,12 +108,12 @@ impl Compute {
 
     /// The candidate pools for the server's next copy; empty while the current target is expected
     /// back.
-    fn candidates(&self, plan: &ScheduleState, server: &Server) -> impl Iterator<Item = PoolRef> {
+    fn candidate_pools(&self, plan: &ScheduleState, server: &Server) -> impl Iterator<Item = PoolRef> {
         let all_pools = || {
             self.engine_hosts()
                 .filter_map(|host| self.pool_for_copy(host, server))
         };
-        let kept_target = self.kept_target(plan, server);
+        let kept_target = self.current_target(plan, server);
         let is_awaited = kept_target
             .is_some_and(|kept_target| self.pool_for_copy(kept_target, server).is_none());
         let can_replace = kept_target.is_none() && all_pools().nth(1).is_some();
@@ -127,7 +127,7 @@ impl Compute {
 
     /// Whether a copy of a server could begin now.
     pub(super) fn has_target(&self, plan: &ScheduleState, server: &Server) -> bool {
-        !self.is_away(server.place.host) && self.candidates(plan, server).next().is_some()
+        !self.is_away(server.place.host) && self.candidate_pools(plan, server).next().is_some()
     }
 
     /// Whether a server is to be copied immediately because it has no valid target. Failovers from
@@ -135,11 +135,11 @@ impl Compute {
     pub(super) fn awaits_target(&self, plan: &ScheduleState, server: &Server) -> bool {
         let last_target = plan.copied_to.get(&server.id).copied();
         let awaits_start_time = last_target.is_none() && Some(plan.claimed_until) < plan.first_slot;
-        if awaits_start_time || (last_target.is_some() && self.kept_target(plan, server).is_some())
+        if awaits_start_time || (last_target.is_some() && self.current_target(plan, server).is_some())
         {
             return false;
         }
-        self.candidates(plan, server)
+        self.candidate_pools(plan, server)
             .any(|place| Some(place.host) != last_target)
             && !self
                 .open_tasks()
@@ -171,7 +171,7 @@ impl Compute {
         let plan = self.plan(name).filter(|plan| plan.chooses_hosts())?;
         let server = self.server(task.server()?)?;
         let is_back = |place: PoolRef| self.needs_only_changes(server, place.host);
-        (!self.needs_only_changes(server, to.host) && self.candidates(plan, server).any(is_back))
+        (!self.needs_only_changes(server, to.host) && self.candidate_pools(plan, server).any(is_back))
             .then_some(())?;
         #[cfg(bug = "returned_target_unused")]
         (!log_format::planted::is_on("returned_target_unused")).then_some(())?;
@@ -188,13 +188,13 @@ impl Compute {
         server: &Server,
         loads: &Loads,
     ) -> Option<HostId> {
-        let present_target = self.kept_target(plan, server);
+        let present_target = self.current_target(plan, server);
         let store = self.store_of(server);
         let has_points = |host| self.replicas(server).any(|point| point.place.host == host);
         let rank = |place: &PoolRef| {
             let host = place.host;
             let is_new_target = Some(place.host) != present_target;
-            let memory_after_failover = loads.after_failover(server, host);
+            let memory_after_failover = loads.booked_after_failover(server, host);
             let obstacles = (
                 self.usable_pool(
                     host,
@@ -226,10 +226,10 @@ impl Compute {
                 obstacles,
                 loads.affinity_violations_of_copy(server, host),
                 cost,
-                self.share_of(host, memory_after_failover),
+                self.memory_share_of(host, memory_after_failover),
             )
         };
-        self.candidates(plan, server)
+        self.candidate_pools(plan, server)
             .min_by_key(rank)
             .map(|place| place.host)
     }

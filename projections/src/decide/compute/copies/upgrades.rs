@@ -59,12 +59,12 @@ impl Compute {
 impl Rules<'_> {
     /// Sets the next safe default. An upgrade writes several entries, so that the audit log has a
     /// record of each default.
-    pub(in crate::decide::compute) fn set_first_defaults(&self) -> Option<Vec<Event>> {
+    pub(in crate::decide::compute) fn apply_next_safe_default(&self) -> Option<Vec<Event>> {
         let mut events = Vec::new();
         if self.compute.awaits_defaults() {
             events.push(
                 DefaultsSet {
-                    defaults: Defaults::SAFE,
+                    defaults: Defaults::NEW_CLUSTER,
                 }
                 .into(),
             );
@@ -82,15 +82,15 @@ impl Rules<'_> {
         if events.is_empty() {
             return self
                 .fence_older_networks()
-                .or_else(|| self.keep_older_dataset_by_time())
-                .or_else(|| self.switch_restarts_on());
+                .or_else(|| self.upgrade_dataset_retention())
+                .or_else(|| self.enable_restart_when_silent());
         }
         Some(events)
     }
 
     /// Enables the restart after a failed health check for one server. Only the host reads this
     /// option, so the server keeps running.
-    fn switch_restarts_on(&self) -> Option<Vec<Event>> {
+    fn enable_restart_when_silent(&self) -> Option<Vec<Event>> {
         let server = self.model.server_awaiting_restarts()?;
         let mut after = server.profile.clone();
         after.set(ServerOption::RestartWhenSilent(true));

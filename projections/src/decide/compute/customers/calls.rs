@@ -20,8 +20,8 @@ impl Compute {
     pub fn call_retention(&self, customer: Option<&str>) -> CallRetention {
         let retention_set_for =
             |name: Option<&str>| Some(self.call_records.get(&name.map(str::to_owned))?.retention);
-        let of_cluster = retention_set_for(None).unwrap_or_else(|| self.first_call_retention());
-        retention_set_for(customer).map_or(of_cluster, |retention| retention.within(of_cluster))
+        let of_cluster = retention_set_for(None).unwrap_or_else(|| self.initial_call_retention());
+        retention_set_for(customer).map_or(of_cluster, |retention| retention.capped_at(of_cluster))
     }
 
     /// The maximum size of the call records on each host, in bytes.
@@ -34,7 +34,7 @@ impl Compute {
 
     /// The retention that applies until a user chooses one. Calls are personal data, so an upgrade
     /// does not start recording them in a cluster that predates call records.
-    fn first_call_retention(&self) -> CallRetention {
+    fn initial_call_retention(&self) -> CallRetention {
         if self.is_new == Some(true) {
             CallRetention::USUAL
         } else {
@@ -43,8 +43,8 @@ impl Compute {
     }
 
     /// The events that reproduce the current call retention settings in a new cluster.
-    pub fn call_choices(&self) -> impl Iterator<Item = CallRecordsSet> {
-        let retention = self.first_call_retention();
+    pub fn call_retention_events(&self) -> impl Iterator<Item = CallRecordsSet> {
+        let retention = self.initial_call_retention();
         let is_implicit =
             retention != CallRetention::USUAL && !self.call_records.contains_key(&None);
         let initial_setting = is_implicit.then_some(CallRecordsSet {
@@ -59,7 +59,7 @@ impl Compute {
 }
 
 impl Rules<'_> {
-    pub(in crate::decide::compute) fn keep_calls(&self, change: RetentionChange) -> Decided {
+    pub(in crate::decide::compute) fn set_call_retention(&self, change: RetentionChange) -> Decided {
         let RetentionChange {
             customer,
             message_days,
@@ -120,7 +120,7 @@ impl Rules<'_> {
     }
 
     /// Records in the audit log that the caller reads calls. The API answers only after that.
-    pub(in crate::decide::compute) fn read_calls(
+    pub(in crate::decide::compute) fn record_calls_read(
         &self,
         systems: &[RecordedSystem],
         has_messages: bool,
@@ -163,7 +163,7 @@ impl Rules<'_> {
         let former = self
             .compute
             .former_calls()
-            .filter(|calls| calls.server == id && self.rights.reaches(calls.customer));
+            .filter(|calls| calls.server == id && self.rights.has_access_to(calls.customer));
         let mut owners =
             Vec::from_iter(former.map(|calls| (calls.name.to_owned(), calls.customer.to_owned())));
         match self.server(id, Privilege::CallsRead) {

@@ -9,7 +9,7 @@ use log_format::event::{
     GeoPolicy, GeoProtection, Privilege, Text,
 };
 
-use crate::address::{canonical, canonical_network, format_network, special_within};
+use crate::address::{canonical, canonical_network, format_network, special_meaning_within};
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::state::Compute;
 use crate::decide::compute::state::customer_lists::{
@@ -62,7 +62,7 @@ impl Compute {
 impl Rules<'_> {
     /// Unblocks addresses at a customer's systems. Addresses that are not blocked are skipped; if
     /// none is blocked, the command is refused.
-    pub(super) fn unblock_for(&self, customer: &str, sources: Vec<IpAddr>) -> Decided {
+    pub(super) fn unblock_for_customer(&self, customer: &str, sources: Vec<IpAddr>) -> Decided {
         self.require_customer(customer, Privilege::SipBlock)?;
         let sources = checked_items("addresses", sources.into_iter().map(canonical).collect())?;
         let decided = sources
@@ -91,16 +91,16 @@ impl Rules<'_> {
 
     /// Restores the unblocks of an undeleted customer, for addresses that are still under a block
     /// from before the removal.
-    pub(super) fn unblock_again(&self, customer_name: &str, customer: &KeptCustomer) -> Vec<Event> {
+    pub(super) fn restore_unblocks(&self, customer_name: &str, customer: &KeptCustomer) -> Vec<Event> {
         let now = self.now.log;
         let blocks = &self.model.addresses.blocks;
         let still_applies = |(source, _): &(IpAddr, Unblock)| {
-            let network_blocks = blocks.around(*source).map(|(_, block)| block);
+            let network_blocks = blocks.enclosing_network_blocks(*source).map(|(_, block)| block);
             let all_blocks = blocks
                 .blocks(*source)
                 .iter()
                 .chain(network_blocks)
-                .chain(blocks.at_systems(*source, now));
+                .chain(blocks.blocks_at_systems(*source, now));
             let live = all_blocks.filter(|block| block.is_live(now));
             let last_start = live
                 .map(|block| block.until.before(block.detail.length))
@@ -164,7 +164,7 @@ impl Rules<'_> {
             .port_blocks(source, now)
             .map(|(_, block)| block.until);
         let is_own = |system| self.model.owners().of(system) == Some(customer.as_str());
-        let at_systems = self.model.addresses.blocks.at_systems(source, now);
+        let at_systems = self.model.addresses.blocks.blocks_at_systems(source, now);
         let own_system_block_ends = at_systems
             .filter(|block| block.system.is_some_and(is_own))
             .map(|block| block.until);
@@ -187,7 +187,7 @@ impl Rules<'_> {
         Ok(delisted.into_iter().chain(unblocked).collect())
     }
 
-    pub(super) fn list_for(
+    pub(super) fn add_to_customer_list(
         &self,
         customer: &str,
         list: AddressList,
@@ -244,7 +244,7 @@ impl Rules<'_> {
             .collect())
     }
 
-    pub(super) fn delist_for(
+    pub(super) fn remove_from_customer_list(
         &self,
         customer: &str,
         list: AddressList,
@@ -333,7 +333,7 @@ fn check_network(list: AddressList, network: &IpNet) -> Result<(), Refused> {
             advice,
         ));
     }
-    if list == AddressList::Deny && special_within(network).is_some() {
+    if list == AddressList::Deny && special_meaning_within(network).is_some() {
         let advice = "has special addresses, which are never blocked";
         return Err(Refused::invalid(
             "network",

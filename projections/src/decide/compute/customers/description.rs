@@ -102,7 +102,7 @@ impl Compute {
 }
 
 impl Rules<'_> {
-    pub(super) fn describe(&self, customer: String, change: DescriptionChange) -> Decided {
+    pub(super) fn set_description(&self, customer: String, change: DescriptionChange) -> Decided {
         self.rights.require(Privilege::CustomerEdit)?;
         self.require_customer(&customer, Privilege::CustomerEdit)?;
         change.check()?;

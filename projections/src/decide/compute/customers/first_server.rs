@@ -103,7 +103,7 @@ impl Compute {
 impl Rules<'_> {
     /// Offers the first server's network to a new customer, and sets up copies of that server. Both
     /// are optional, so a step that the caller may not take is skipped instead of refused.
-    pub(super) fn equip_first_server(&self, customer: &str, wants_copies: bool) -> Decided {
+    pub(super) fn set_up_first_server(&self, customer: &str, wants_copies: bool) -> Decided {
         self.require_customer(customer, Privilege::CustomerEdit)?;
         let Some(server) = self
             .compute
@@ -132,7 +132,7 @@ impl Rules<'_> {
         );
         if wants_copies && !options.is_empty() {
             events.extend(
-                self.change(server.id, ServerChange::default(), options)
+                self.change_server(server.id, ServerChange::default(), options)
                     .unwrap_or_default(),
             );
         }

@@ -43,7 +43,7 @@ pub struct Contents<'a> {
 
 impl Compute {
     /// Collects what is removed together with a customer.
-    pub fn contents<'a>(
+    pub fn customer_contents<'a>(
         &'a self,
         accounts: &'a Accounts,
         customer: &'a str,
@@ -70,7 +70,7 @@ impl Compute {
                 .roles()
                 .filter(|role| role.customer == customer)
                 .collect(),
-            tokens: accounts.tokens_naming(customer, now).collect(),
+            tokens: accounts.tokens_restricted_to(customer, now).collect(),
         }
     }
 
@@ -90,7 +90,7 @@ impl Compute {
 
     /// Tracks which customer has each of a server's addresses. Call it before the server changes;
     /// `after` is `None` for a server that is removed.
-    pub(in crate::decide::compute) fn note_holder(
+    pub(in crate::decide::compute) fn update_address_holders(
         &mut self,
         id: ServerId,
         after: Option<&ServerSpec>,
@@ -152,7 +152,7 @@ impl Compute {
                     .insert(created.customer.clone());
             }
         } else if let AccountEvent::CustomerRemoved(CustomerRemoved { customer }) = event {
-            self.set_data_aside(customer);
+            self.transfer_data_to_provider(customer);
             self.usage.remove_customer(customer);
             self.customer_limits.of_customers.remove(customer);
             self.customer_limits.of_deleted.remove(customer);
@@ -176,7 +176,7 @@ impl Compute {
             for offers in self.offers.values_mut() {
                 offers.remove(&Some(customer.clone()));
             }
-            self.lists.take(customer);
+            self.lists.remove_customer(customer);
             self.removals.remove(customer);
         } else if let AccountEvent::CustomerSuspended(suspended) = event {
             if suspended.is_removed {
@@ -219,21 +219,21 @@ impl Rules<'_> {
         command: CustomerCommand,
     ) -> Decided {
         match command {
-            CustomerCommand::Unblock(sources) => self.unblock_for(&customer, sources),
+            CustomerCommand::Unblock(sources) => self.unblock_for_customer(&customer, sources),
             CustomerCommand::List {
                 list,
                 networks,
                 seconds,
                 note,
-            } => self.list_for(&customer, list, networks, seconds, note),
+            } => self.add_to_customer_list(&customer, list, networks, seconds, note),
             CustomerCommand::Delist { list, networks } => {
-                self.delist_for(&customer, list, networks)
+                self.remove_from_customer_list(&customer, list, networks)
             }
             CustomerCommand::SetCountries(geo) => self.set_countries_for(&customer, geo),
             CustomerCommand::Suspend(reason) => self.suspend(customer, Some(reason)),
             CustomerCommand::Resume => self.resume(customer),
             CustomerCommand::SetLimits(limits) => self.set_limits(customer, limits),
-            CustomerCommand::Describe(change) => self.describe(customer, change),
+            CustomerCommand::Describe(change) => self.set_description(customer, change),
             CustomerCommand::Remove => self.begin_removal(customer, false),
             CustomerCommand::Purge(None) => self.begin_removal(customer, true),
             CustomerCommand::Purge(Some(removed_at)) => self.purge_customer(&customer, removed_at),
@@ -245,7 +245,7 @@ impl Rules<'_> {
             CustomerCommand::OfferNetwork(network) => self.offer_network_to(customer, &network),
             CustomerCommand::Equip {
                 with_copies: wants_copies,
-            } => self.equip_first_server(&customer, wants_copies),
+            } => self.set_up_first_server(&customer, wants_copies),
         }
     }
 
@@ -338,7 +338,7 @@ impl Rules<'_> {
         let is_locked_out = |user: &User| {
             !user.profile.customers.is_empty() && user.profile.customers.iter().all(is_suspended)
         };
-        let open = sessions.open().map(|sign_in| sign_in.session);
+        let open = sessions.open_sessions().map(|sign_in| sign_in.session);
         let locked_out_sessions = open.filter(|id| {
             sessions
                 .user_of(*id)
@@ -383,7 +383,7 @@ impl Rules<'_> {
     ) -> Result<(), Refused> {
         let Some(customer) = events
             .iter()
-            .find_map(|event| self.suspension_against(event))
+            .find_map(|event| self.suspended_customer_of_start(event))
         else {
             return Ok(());
         };
@@ -393,7 +393,7 @@ impl Rules<'_> {
     }
 
     /// The suspended customer for which an event would start a server.
-    pub(in crate::decide::compute) fn suspension_against<'e>(
+    pub(in crate::decide::compute) fn suspended_customer_of_start<'e>(
         &self,
         event: &'e Event,
     ) -> Option<&'e String> {
@@ -490,7 +490,7 @@ impl Rules<'_> {
         // The server's snapshots and backups are transferred too, and also contain its keys.
         let exposed = self
             .compute
-            .keys_exposed(server.subject(), true, self.now.clock);
+            .keys_exposed_event(server.subject(), true, self.now.clock);
         Ok([
             removals,
             vec![changed.into()],
@@ -505,7 +505,7 @@ impl Rules<'_> {
         ServerPowerSet {
             subject: server.subject(),
             is_on,
-            grace_seconds: self.compute.grace_for_provider(server),
+            grace_seconds: self.compute.provider_grace_seconds(server),
         }
         .into()
     }

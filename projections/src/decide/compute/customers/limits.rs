@@ -22,8 +22,8 @@ impl Compute {
     /// the customer's deleted servers had from the provider.
     pub fn limits_of(&self, customer: &str) -> Limits {
         Limits::default()
-            .and(self.customer_limits.of_customers.get(customer))
-            .and(self.customer_limits.of_deleted.get(customer))
+            .combined_with(self.customer_limits.of_customers.get(customer))
+            .combined_with(self.customer_limits.of_deleted.get(customer))
     }
 
     /// Whether a server's customer is suspended.
@@ -35,7 +35,7 @@ impl Compute {
 
     /// The seconds that a provider's command waits for a server to shut down. A grace period above
     /// the default counts only if the provider has set it.
-    pub fn grace_for_provider(&self, server: &Server) -> u32 {
+    pub fn provider_grace_seconds(&self, server: &Server) -> u32 {
         let imposed_seconds = self
             .customer_limits
             .of_servers
@@ -50,7 +50,7 @@ impl Compute {
     }
 
     /// Lowers a server's limits to the given ones, as far as its engine and pool can enforce them.
-    pub(in crate::decide::compute) fn tighten(
+    pub(in crate::decide::compute) fn tighten_limits(
         &self,
         spec: &mut ServerSpec,
         place: &PoolRef,
@@ -79,7 +79,7 @@ impl Compute {
         } = imposed;
         if let Some(of_deleted) = self.customer_limits.of_deleted.get_mut(customer) {
             for limit in limits {
-                if server.is_none() || !of_deleted.admit(limit) {
+                if server.is_none() || !of_deleted.allows(limit) {
                     of_deleted.lift(limit);
                 }
             }
@@ -103,7 +103,7 @@ impl Compute {
 
     /// Treats a server's present limits as the provider's. This applies when they have no author in
     /// the log, or when the server gets another owner.
-    pub(in crate::decide::compute) fn take_limits_as_imposed(&mut self, id: ServerId) {
+    pub(in crate::decide::compute) fn treat_limits_as_imposed(&mut self, id: ServerId) {
         if let Some(ServerSpec {
             options,
             grace_seconds,
@@ -134,7 +134,7 @@ impl Compute {
                 .of_deleted
                 .entry(server.profile.customer.clone())
                 .or_default();
-            *of_deleted = imposed.limits.and(Some(of_deleted));
+            *of_deleted = imposed.limits.combined_with(Some(of_deleted));
         }
     }
 }
@@ -143,7 +143,7 @@ impl Rules<'_> {
     pub(super) fn set_limits(&self, customer: String, limits: Vec<ServerOption>) -> Decided {
         self.rights.require(Privilege::CustomerEdit)?;
         self.require_customer(&customer, Privilege::CustomerEdit)?;
-        if !self.is_provider() || !limits.iter().all(Limits::covers) {
+        if !self.is_provider() || !limits.iter().all(Limits::is_limit) {
             return Err(Refused::Forbidden(
                 "only the provider sets the limits of a customer".to_owned(),
             ));
@@ -155,7 +155,7 @@ impl Rules<'_> {
             let before = server.profile.clone();
             let mut after = server.profile.clone();
             self.compute
-                .tighten(&mut after, &server.place, Limits::among(&limits).options());
+                .tighten_limits(&mut after, &server.place, Limits::among(&limits).options());
             (after != before).then(|| {
                 ServerChanged {
                     server: server.id,
@@ -204,7 +204,7 @@ impl Rules<'_> {
         let limits = Vec::from_iter(
             options
                 .iter()
-                .filter(|option| Limits::covers(option))
+                .filter(|option| Limits::is_limit(option))
                 .cloned(),
         );
         let grace_seconds = grace_seconds.filter(|seconds| *seconds > DEFAULT_GRACE);
@@ -229,7 +229,7 @@ impl Rules<'_> {
         original: Option<ServerId>,
     ) {
         let limits = if self.is_provider() {
-            let mut of_customer = Limits::default().and(
+            let mut of_customer = Limits::default().combined_with(
                 self.compute
                     .customer_limits
                     .of_customers
@@ -243,8 +243,8 @@ impl Rules<'_> {
             let imposed = original.and_then(|id| self.compute.customer_limits.of_servers.get(&id));
             self.compute
                 .limits_of(&spec.customer)
-                .and(imposed.map(|imposed| &imposed.limits))
+                .combined_with(imposed.map(|imposed| &imposed.limits))
         };
-        self.compute.tighten(spec, place, limits.options());
+        self.compute.tighten_limits(spec, place, limits.options());
     }
 }

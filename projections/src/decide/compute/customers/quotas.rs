@@ -45,7 +45,7 @@ pub fn amount_text(resource: Resource, amount: u64) -> String {
 }
 
 /// How much of a resource one server takes.
-pub(super) fn taken_by(spec: &ServerSpec, resource: Resource) -> u64 {
+pub(super) fn quota_usage_of(spec: &ServerSpec, resource: Resource) -> u64 {
     match resource {
         Resource::Servers => 1,
         Resource::Memory => spec.memory_bytes,
@@ -63,7 +63,7 @@ pub(super) fn taken_by(spec: &ServerSpec, resource: Resource) -> u64 {
 
 impl Compute {
     /// The quota that the provider has set for a customer.
-    pub fn own_quota(&self, customer: &str, resource: Resource) -> Option<u64> {
+    pub fn configured_quota(&self, customer: &str, resource: Resource) -> Option<u64> {
         self.quotas.get(customer)?.get(&resource).copied()
     }
 
@@ -80,7 +80,7 @@ impl Compute {
         };
         let share = total.map_or(u64::MAX, |total| total / MEMORY_SHARE_DIVISOR);
         (customer != SYSTEM).then(|| {
-            self.own_quota(customer, resource)
+            self.configured_quota(customer, resource)
                 .unwrap_or(default_quota(resource).min(share))
         })
     }
@@ -119,17 +119,17 @@ impl Compute {
             .charged_restore_tests()
             .filter(|(task, _)| is_used_by_restore_tests && task.is_of_customer(customer));
         servers
-            .map(|server| self.taken_by_server(server.id, &server.profile, resource))
-            .chain(restore_tests.map(|(_, spec)| taken_by(spec, resource)))
+            .map(|server| self.quota_usage_of_server(server.id, &server.profile, resource))
+            .chain(restore_tests.map(|(_, spec)| quota_usage_of(spec, resource)))
             .fold(0, u64::saturating_add)
     }
 
-    fn taken_by_server(&self, id: ServerId, spec: &ServerSpec, resource: Resource) -> u64 {
+    fn quota_usage_of_server(&self, id: ServerId, spec: &ServerSpec, resource: Resource) -> u64 {
         match resource == Resource::Disk {
             true => self
-                .disk_of(id, spec)
+                .counted_disk_bytes(id, spec)
                 .saturating_add(self.snapshot_bytes_of(id)),
-            false => taken_by(spec, resource),
+            false => quota_usage_of(spec, resource),
         }
     }
 
@@ -153,7 +153,7 @@ impl Compute {
         ];
         let is_missing = |(resource, limit): &(Resource, ServerOption)| {
             spec.engine == EngineKind::Lxc
-                && self.own_quota(&spec.customer, *resource).is_some()
+                && self.configured_quota(&spec.customer, *resource).is_some()
                 && spec
                     .options
                     .iter()
@@ -201,7 +201,7 @@ impl Rules<'_> {
                 .copied()
         };
         let mut quotas = Vec::from_iter(Resource::ALL.into_iter().filter_map(last_of));
-        quotas.retain(|(resource, amount)| self.compute.own_quota(&customer, *resource) != *amount);
+        quotas.retain(|(resource, amount)| self.compute.configured_quota(&customer, *resource) != *amount);
         Ok(Vec::from_iter(
             (!quotas.is_empty()).then(|| QuotasSet { customer, quotas }.into()),
         ))
@@ -231,7 +231,7 @@ impl Rules<'_> {
             return Err(Refused::invalid(limit.name(), "0", advice));
         }
         Resource::ALL.into_iter().try_for_each(|resource| {
-            let taken = |spec| self.compute.taken_by_server(id, spec, resource);
+            let taken = |spec| self.compute.quota_usage_of_server(id, spec, resource);
             self.check_growth(
                 &after.customer,
                 resource,
@@ -255,7 +255,7 @@ impl Rules<'_> {
             .map(|quota| match self.is_provider() {
                 true => self
                     .compute
-                    .own_quota(customer, resource)
+                    .configured_quota(customer, resource)
                     .unwrap_or(default_quota(resource)),
                 false => quota,
             });

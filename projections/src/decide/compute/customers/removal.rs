@@ -11,7 +11,7 @@ use log_format::time::Timestamp;
 
 use super::lifecycle::Contents;
 use crate::decide::compute::command::ScheduleDefinition;
-use crate::decide::compute::leftovers::snapshot;
+use crate::decide::compute::leftovers::snapshot_leftover;
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::servers::deletion::KEPT_FOR;
 use crate::decide::compute::state::kept::{CustomerStage, KeptCustomer, KeptNetwork, KeptSchedule};
@@ -24,7 +24,7 @@ const MAX_KEPT_CUSTOMERS: usize = 1_024;
 
 /// The event that keeps a customer's data so that its removal can be undone, unless the data is
 /// already kept.
-pub(in crate::decide) fn keep_customer(
+pub(in crate::decide) fn customer_kept_event(
     model: &Model,
     customer: &str,
     now: Timestamp,
@@ -59,7 +59,7 @@ pub(in crate::decide) fn keep_customer(
 }
 
 impl<'a> Rules<'a> {
-    fn require_all_of_a_customer(&self) -> Result<(), Refused> {
+    fn require_removal_privileges(&self) -> Result<(), Refused> {
         use Privilege::{
             CustomerEdit, ReplicationEdit, RoleEdit, ServerEdit, StorageEdit, TokenAdmin, UserEdit,
         };
@@ -79,7 +79,7 @@ impl<'a> Rules<'a> {
 
     pub(super) fn begin_removal(&self, customer: String, is_purged: bool) -> Decided {
         self.require_right_to_manage(&customer)?;
-        self.require_all_of_a_customer()?;
+        self.require_removal_privileges()?;
         let mut sources = self.compute.sites().filter_map(|state| state.site.policy());
         if sources.any(|policy| policy.customer == customer) {
             return Err(Refused::InUse(customer, "sites"));
@@ -88,7 +88,7 @@ impl<'a> Rules<'a> {
             (true, kept) => kept.map(|kept| purged_event(kept, PurgeCause::Asked)),
             // A removal that erases data has begun, so it cannot be made undoable any more.
             (false, _) if self.compute.removals.contains(&customer) => None,
-            (false, _) => keep_customer(self.model, &customer, self.now.clock)?,
+            (false, _) => customer_kept_event(self.model, &customer, self.now.clock)?,
         };
         Ok(keep_or_purge
             .into_iter()
@@ -109,7 +109,7 @@ impl<'a> Rules<'a> {
                 tokens,
             } = self
                 .compute
-                .contents(&self.model.accounts, customer, self.now.clock);
+                .customer_contents(&self.model.accounts, customer, self.now.clock);
             let is_purged = self.compute.removal_of(customer).is_none();
             if !schedules.is_empty() {
                 return schedules
@@ -169,7 +169,7 @@ impl<'a> Rules<'a> {
 
     fn remove_copies(&self, copies: impl Iterator<Item = &'a RecoveryPoint>) -> Option<Vec<Event>> {
         let unused = copies.filter(|point| !self.is_used_by_open_task(point));
-        let leftovers = unused.take(MAX_REMOVED_COPIES).map(snapshot).collect();
+        let leftovers = unused.take(MAX_REMOVED_COPIES).map(snapshot_leftover).collect();
         Some(self.mark_for_removal(None, leftovers)).filter(|events| !events.is_empty())
     }
 
@@ -178,7 +178,7 @@ impl<'a> Rules<'a> {
         name: &str,
         removed_at: Timestamp,
     ) -> Result<&'a KeptCustomer, Refused> {
-        self.require_all_of_a_customer()?;
+        self.require_removal_privileges()?;
         self.require_all_customers()?;
         let is_meant = |customer: &&KeptCustomer| {
             customer.name == name
@@ -235,7 +235,7 @@ impl<'a> Rules<'a> {
             }
             .into()
         });
-        let unblocked = self.unblock_again(&customer_name, customer);
+        let unblocked = self.restore_unblocks(&customer_name, customer);
         let undeleted = CustomerUndeleted {
             customer: customer_name,
             removed_at,
@@ -336,14 +336,14 @@ impl<'a> Rules<'a> {
                 customer
                     .schedules
                     .iter()
-                    .find_map(|schedule| self.add_schedule_again(schedule, customer))
+                    .find_map(|schedule| self.restore_schedule(schedule, customer))
             })
             .or_else(|| customer.roles.iter().find_map(role))
             .or_else(|| {
                 customer
                     .users
                     .iter()
-                    .find_map(|user| self.add_user_again(user, customer_name))
+                    .find_map(|user| self.restore_user(user, customer_name))
             })
             .unwrap_or_else(|| {
                 vec![
@@ -357,7 +357,7 @@ impl<'a> Rules<'a> {
             })
     }
 
-    fn add_schedule_again(
+    fn restore_schedule(
         &self,
         kept_schedule: &KeptSchedule,
         KeptCustomer { name, customer, .. }: &KeptCustomer,
@@ -386,7 +386,7 @@ impl<'a> Rules<'a> {
 
     /// Adds a user again. A user who was removed with the customer has lost the password and the
     /// second factor.
-    fn add_user_again(
+    fn restore_user(
         &self,
         KeptUser { user, profile }: &KeptUser,
         customer: &String,

@@ -4,7 +4,7 @@ use log_format::event::{
     Event, PoolRef, RecoveryPoint, Resource, ServerSpec, Subject, TaskCharged, TaskKind,
 };
 
-use super::quotas::taken_by;
+use super::quotas::quota_usage_of;
 use crate::decide::compute::rules::{MAX_OPEN_TASKS, Rules};
 use crate::decide::compute::state::Compute;
 use crate::decide::compute::state::task::Task;
@@ -113,7 +113,7 @@ impl Rules<'_> {
             return Err(Refused::conflict("vps_busy", detail));
         }
         for resource in [Resource::Memory, Resource::Cpus, Resource::Disk] {
-            self.check_growth(&customer, resource, taken_by(&point.profile, resource))?;
+            self.check_growth(&customer, resource, quota_usage_of(&point.profile, resource))?;
         }
         let tests_on_host = self
             .compute

@@ -7,7 +7,7 @@ use log_format::event::{
 };
 use log_format::ids::ServerId;
 
-use super::quotas::{NOMINAL_DISK_BYTES, taken_by};
+use super::quotas::{NOMINAL_DISK_BYTES, quota_usage_of};
 use crate::decide::compute::rules::Rules;
 use crate::decide::compute::state::task::Task;
 use crate::decide::compute::state::{Compute, Server};
@@ -20,7 +20,7 @@ const CLONE_ROOM_DIVISOR: u64 = 4;
 
 /// The bytes that a server counts as in the quota, given its volume's measured size.
 fn counted_bytes(spec: &ServerSpec, measured: u64) -> u64 {
-    let configured = taken_by(spec, Resource::Disk);
+    let configured = quota_usage_of(spec, Resource::Disk);
     if configured.saturating_add(configured / TOLERANCE_DIVISOR) < measured {
         measured
     } else {
@@ -30,7 +30,7 @@ fn counted_bytes(spec: &ServerSpec, measured: u64) -> u64 {
 
 impl Compute {
     /// The bytes with which a server counts for the quota of disks.
-    pub(super) fn disk_of(&self, id: ServerId, spec: &ServerSpec) -> u64 {
+    pub(super) fn counted_disk_bytes(&self, id: ServerId, spec: &ServerSpec) -> u64 {
         counted_bytes(
             spec,
             self.customer_limits.volumes.get(&id).copied().unwrap_or(0),
@@ -80,7 +80,7 @@ impl Compute {
 
     /// Whether the log should record that a server's volume has this size.
     pub fn is_size_unrecorded(&self, server: &Server, bytes: u64) -> bool {
-        let recorded_bytes = self.disk_of(server.id, &server.profile);
+        let recorded_bytes = self.counted_disk_bytes(server.id, &server.profile);
         server.profile.customer != SYSTEM
             && recorded_bytes / TOLERANCE_DIVISOR
                 < recorded_bytes.abs_diff(counted_bytes(&server.profile, bytes))
@@ -93,7 +93,7 @@ impl Compute {
             .server(task.server()?)
             .filter(|server| server.profile.customer != SYSTEM)?;
         let has_quota = self
-            .own_quota(&server.profile.customer, Resource::Disk)
+            .configured_quota(&server.profile.customer, Resource::Disk)
             .is_some();
         let step = task.step()?;
         if task.creates_server() && matches!(step, Step::MakeVolume | Step::Receive) {
@@ -119,17 +119,17 @@ impl Compute {
             return disk.filter(|bytes| *bytes > 0);
         }
         disk.or_else(|| {
-            let quota = self.own_quota(&spec.customer, Resource::Disk)?;
+            let quota = self.configured_quota(&spec.customer, Resource::Disk)?;
             Some(
                 quota.saturating_sub(self.used_by_servers(&spec.customer, Resource::Disk))
-                    + taken_by(spec, Resource::Disk),
+                    + quota_usage_of(spec, Resource::Disk),
             )
         })
     }
 
     /// The largest disk allowed for a later copy pass of a machine that is migrated into the
     /// cluster. A host with an older version would refuse such a limit.
-    pub fn pass_limit(&self, id: ServerId) -> Option<u64> {
+    pub fn import_pass_disk_limit(&self, id: ServerId) -> Option<u64> {
         let disk = ServerOption::disk_bytes(&self.server(id)?.profile.options).copied();
         disk.filter(|bytes| *bytes > 0 && self.has(Feature::ReservedRoom))
     }
@@ -188,7 +188,7 @@ impl Rules<'_> {
     }
 
     /// Fails a step whose result exceeds the quota. The task then removes that result.
-    pub(in crate::decide::compute) fn within_quota(
+    pub(in crate::decide::compute) fn require_output_within_quota(
         &self,
         task: &Task,
         output: Output,
@@ -203,7 +203,7 @@ impl Rules<'_> {
             true => (
                 "volume",
                 counted_bytes(&server.profile, *bytes)
-                    .saturating_sub(self.compute.disk_of(server.id, &server.profile)),
+                    .saturating_sub(self.compute.counted_disk_bytes(server.id, &server.profile)),
             ),
             false => ("snapshot", *bytes),
         };
@@ -295,7 +295,7 @@ impl Rules<'_> {
         };
         let has_quota = self
             .compute
-            .own_quota(&spec.customer, Resource::Disk)
+            .configured_quota(&spec.customer, Resource::Disk)
             .is_some();
         if has_quota && is_unsized(spec) && self.compute.open_tasks().any(is_unsized_import) {
             let detail = RefusalText::advised(

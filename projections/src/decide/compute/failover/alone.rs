@@ -17,7 +17,7 @@ impl Rules<'_> {
     /// Records a start on an isolated host as a forced takeover from `holder`, whose data is left
     /// behind. If the server has got another host meanwhile, the isolated host's data is left
     /// behind instead.
-    pub(super) fn record_run_alone(
+    pub(super) fn record_isolated_start(
         &self,
         id: ServerId,
         pool: String,
@@ -39,7 +39,7 @@ impl Rules<'_> {
                     | TaskKind::Update { .. }
                     | TaskKind::Restart
                     | TaskKind::Stop { .. }
-            ) || (task.changes_host() && !task.has_switched() && !task.may_have_arrived())
+            ) || (task.changes_host() && !task.target_owns_server() && !task.may_have_arrived())
         };
         let mut events = self.end_tasks_or_refuse(server, can_be_ended).ok()?;
         // A pending takeover to this host has made no volume, and its cleanup would wipe this one.
@@ -106,7 +106,7 @@ impl Rules<'_> {
 
     /// Records a start on an isolated host of a server that is deleted in the log. Its data there
     /// is kept as left behind, with the settings that the host reports if the log has none.
-    pub(super) fn record_run_of_deleted(
+    pub(super) fn record_isolated_start_of_deleted(
         &self,
         id: ServerId,
         pool: String,
@@ -118,7 +118,7 @@ impl Rules<'_> {
         let isolated_pool =
             Some(PoolRef { host, pool }).filter(|place| compute.pool(place).is_some())?;
         let mut events = Vec::new();
-        if compute.granted_to(id).is_none() {
+        if compute.settings_granted_to(id).is_none() {
             events.push(
                 ServerRemembered {
                     server: id,

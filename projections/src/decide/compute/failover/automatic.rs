@@ -76,7 +76,7 @@ impl FailoverHold {
 impl ScheduleState {
     /// The maximum age of a recovery point for an automatic failover: the configured one, or else
     /// two replication cycles plus an hour.
-    pub fn max_age(&self, cycle_minutes: u16) -> Duration {
+    pub fn max_point_age(&self, cycle_minutes: u16) -> Duration {
         let default_age = Duration::from_secs(u64::from(cycle_minutes) * 120) + HOUR;
         self.failover
             .max_age_seconds
@@ -90,9 +90,9 @@ pub(super) struct Failure<'a> {
     pub(super) outage: OutageReason,
     pub(super) since: Timestamp,
     /// The last contact with the server's host, if that host is silent.
-    pub(super) heard: Option<Timestamp>,
+    pub(super) last_heard: Option<Timestamp>,
     /// Returns the bytes of memory that the servers of another host have booked.
-    pub(super) booked: &'a dyn Fn(HostId) -> u64,
+    pub(super) booked_memory: &'a dyn Fn(HostId) -> u64,
     /// The servers with affinity settings (apart from or together with others), computed on first
     /// use.
     pub(super) servers_with_affinity: &'a OnceCell<Vec<ServerId>>,
@@ -118,7 +118,7 @@ impl Compute {
     /// Where a server fails over to once its lease has ended, or why it waits for an administrator.
     /// `None`: the server is switched off, its host is healthy, its failover is not automatic, a
     /// takeover is running, or no other host reaches its network either.
-    pub fn failover_of<'a>(
+    pub fn failover_decision<'a>(
         &'a self,
         server: &'a Server,
         now: Timestamp,
@@ -140,13 +140,13 @@ impl Compute {
         let last_heard = self.silent.get(&server.place.host).copied();
         let booked = |host| self.booked_memory(host);
         (!self.open_tasks().any(is_busy)).then(|| {
-            self.failover_after(
+            self.failover_decision_for(
                 server,
                 Failure {
                     outage,
                     since,
-                    heard: last_heard,
-                    booked: &booked,
+                    last_heard,
+                    booked_memory: &booked,
                     servers_with_affinity: &OnceCell::new(),
                 },
                 now,
@@ -203,7 +203,7 @@ impl Compute {
     }
 
     /// The outcome of a failure for a server; `None`: its failover is not automatic.
-    pub(super) fn failover_after<'a>(
+    pub(super) fn failover_decision_for<'a>(
         &'a self,
         server: &'a Server,
         failure: Failure<'_>,
@@ -212,7 +212,7 @@ impl Compute {
         if self.is_shared(&server.place) {
             let choose = || {
                 self.reason_to_hold(server, failure, now)
-                    .map_or_else(|| self.sharing_host(server, failure), Err)
+                    .map_or_else(|| self.choose_sharing_host(server, failure), Err)
             };
             return (server.shared_failover() == FailoverMode::Automatic).then(choose);
         }
@@ -223,11 +223,11 @@ impl Compute {
                 return None;
             };
             let plan = self.plan(schedule).filter(|plan| is_automatic(plan))?;
-            Some((point, plan.max_age(plan.cycle_of(server))))
+            Some((point, plan.max_point_age(plan.cycle_of(server))))
         });
         let points = Vec::from_iter(points);
         let would_copy =
-            |plan: &ScheduleState| plan.schedule.destination.is_host() && self.copies(plan, server);
+            |plan: &ScheduleState| plan.schedule.destination.is_host() && self.schedule_copies(plan, server);
         let is_chosen = !points.is_empty()
             || self
                 .plans_of(server)
@@ -236,10 +236,10 @@ impl Compute {
             || match (self.reason_to_hold(server, failure, now), failure.outage) {
                 (Some(hold), _) => Err(hold),
                 (None, OutageReason::Uplink) => self
-                    .point_at_host_for_move(server, points, failure.since)
+                    .choose_move_target(server, points, failure.since)
                     .map(Recovery::from),
                 (None, OutageReason::Host | OutageReason::Pool) => self
-                    .failover_point(server, points, failure)
+                    .choose_failover_point(server, points, failure)
                     .map(Recovery::from),
             },
         )
@@ -247,7 +247,7 @@ impl Compute {
 
     /// Until when a failover waits for a silent host, if all active hosts started after its last
     /// contact. After such a cold start, the host may only be slow to boot.
-    pub fn awaited_until(&self, host: HostId) -> Option<Timestamp> {
+    pub fn cold_start_wait_until(&self, host: HostId) -> Option<Timestamp> {
         let last_heard = self.silent.get(&host)?;
         // Each host's process begins by setting its lease policy, so that time shows when it
         // started.
@@ -285,7 +285,7 @@ impl Compute {
                 FailoverHold::NoLease
             })
         } else if failure
-            .heard
+            .last_heard
             .is_some_and(|heard| self.is_one_of_many_silent(server.place.host, heard))
         {
             Some(FailoverHold::ManyHosts)
@@ -316,11 +316,11 @@ impl Compute {
     /// Chooses the recovery point for a failover. Each candidate comes with the maximum age that
     /// its schedule allows. A host at which a failover has just failed is the last choice, and a
     /// draining host the second to last.
-    fn failover_point<'a>(
+    fn choose_failover_point<'a>(
         &self,
         server: &Server,
         mut points: Vec<(&'a RecoveryPoint, Duration)>,
-        Failure { since, booked, .. }: Failure<'_>,
+        Failure { since, booked_memory: booked, .. }: Failure<'_>,
     ) -> Result<&'a RecoveryPoint, FailoverHold> {
         points.retain(|(point, _)| {
             self.could_take_over(server, (*point).into())
@@ -338,7 +338,7 @@ impl Compute {
         // The server may have written until its host fell silent, or until its long lease ended.
         let leases = self.leases_of(server.place.host);
         let writes_ended_at = match leases.long_lease() {
-            _ if self.is_armed(server.id) => since,
+            _ if self.is_gateway_fence_armed(server.id) => since,
             Duration::ZERO => since,
             long_lease => leases.since.after(long_lease),
         };
@@ -375,7 +375,7 @@ impl Compute {
 
     /// Chooses the target for a server whose host and pool still work. Such a server is moved, so
     /// the age of its recovery points does not matter.
-    fn point_at_host_for_move<'a>(
+    fn choose_move_target<'a>(
         &self,
         server: &Server,
         mut points: Vec<(&'a RecoveryPoint, Duration)>,
@@ -396,7 +396,7 @@ impl Compute {
 
     /// Chooses among the hosts of a server's shared pool: first by the server's affinity settings,
     /// then by the least booked memory.
-    fn sharing_host<'a>(
+    fn choose_sharing_host<'a>(
         &'a self,
         server: &'a Server,
         failure: Failure<'_>,
@@ -404,7 +404,7 @@ impl Compute {
         let Failure {
             outage,
             since,
-            booked,
+            booked_memory: booked,
             ..
         } = failure;
         let mut candidates = Vec::from_iter(
@@ -522,7 +522,7 @@ impl Compute {
                     .is_some_and(has_no_uplink))
     }
 
-    pub(in crate::decide::compute) fn count_failover(&mut self, task: &Task) {
+    pub(in crate::decide::compute) fn record_failover(&mut self, task: &Task) {
         let target = if task.changes_host() {
             task.work.target()
         } else {
@@ -576,7 +576,7 @@ impl Rules<'_> {
 
     pub(in crate::decide::compute) fn fail_over(&self, id: ServerId) -> Option<Vec<Event>> {
         let server = self.compute.server(id)?;
-        let Recovery { host, point, .. } = self.compute.failover_of(server, self.now.log)?.ok()?;
+        let Recovery { host, point, .. } = self.compute.failover_decision(server, self.now.log)?.ok()?;
         if matches!(
             self.compute.outage_of(server),
             Some((OutageReason::Uplink, _))

@@ -8,7 +8,7 @@ use log_format::ids::{HostId, ServerId};
 use log_format::time::Timestamp;
 
 use crate::decide::Refused;
-use crate::decide::access::reach::allow;
+use crate::decide::access::reach::forbid_unless;
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::servers::placement::Requirements;
 use crate::decide::compute::servers::spread::Loads;
@@ -113,7 +113,7 @@ impl Compute {
     /// has its recovery points, or else the one with the most free memory. After the drain, the
     /// target is the drained host.
     fn drain_target(&self, drained: HostId, server: &Server, loads: &Loads) -> Option<HostId> {
-        let needs = self.in_like_pool(server, Requirements::with_capacity(&server.profile));
+        let needs = self.require_similar_pool(server, Requirements::with_capacity(&server.profile));
         let is_wanted = |host: &HostId| (*host == drained) == (server.place.host != drained);
         let has_points = |host| self.replicas(server).any(|point| point.place.host == host);
         if self.is_away(server.place.host) {
@@ -171,7 +171,7 @@ impl Compute {
         );
     }
 
-    pub(in crate::decide::compute) fn note_attempt_in_drains(&mut self, task: &Task) {
+    pub(in crate::decide::compute) fn record_attempt_in_drains(&mut self, task: &Task) {
         for (host, drain) in &mut self.drains {
             let is_concerned = |id: &ServerId| drain.is_draining || drain.moved.contains_key(id);
             let server = task
@@ -184,7 +184,7 @@ impl Compute {
     /// Records a move in the drains. Call this before the server gets its new host. A server that
     /// moves on from where a drain has put it is not brought back, unless that host is drained in
     /// turn.
-    pub(in crate::decide::compute) fn note_move_in_drains(&mut self, id: ServerId, to: HostId) {
+    pub(in crate::decide::compute) fn record_move_in_drains(&mut self, id: ServerId, to: HostId) {
         let Some(from) = self
             .server(id)
             .map(|server| server.place.host)
@@ -245,8 +245,8 @@ impl Rules<'_> {
 
     fn check_drain(&self, host: HostId, deadline_seconds: u32) -> Result<(), Refused> {
         self.rights.require(Privilege::ServerTakeover)?;
-        allow(
-            self.rights.reaches_all(),
+        forbid_unless(
+            self.rights.has_access_to_all(),
             "a drain moves servers of all customers; ask an administrator of all",
         )?;
         self.model
@@ -276,7 +276,7 @@ impl Rules<'_> {
             .take(MAX_CHANGED_MOVES)
         {
             if is_move_of_drain(task, host, !is_draining) {
-                events.extend(self.end(task, TaskOutcome::Cancelled(self.actor())));
+                events.extend(self.end_task(task, TaskOutcome::Cancelled(self.actor())));
             } else if is_move_of_drain(task, host, is_draining) {
                 events.push(
                     TaskDeadlineSet {

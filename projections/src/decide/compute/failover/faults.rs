@@ -12,7 +12,7 @@ use crate::decide::compute::rules::Rules;
 use crate::decide::compute::state::{Compute, Server};
 
 /// The longest delay between two hosts' reports of the same fault.
-const REPORTS_APART: Duration = Duration::from_secs(20);
+const MAX_REPORT_DELAY: Duration = Duration::from_secs(20);
 
 /// Why a server cannot serve on its host.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -86,7 +86,7 @@ impl Compute {
     /// Whether a host that is silent now still reached these networks after another had lost them.
     fn had_uplink_after(&self, nics: &[Nic], lost_at: Timestamp) -> bool {
         self.silent.iter().any(|(host, heard)| {
-            heard.since(lost_at) > REPORTS_APART
+            heard.since(lost_at) > MAX_REPORT_DELAY
                 && self.capabilities_of(*host).is_ok()
                 && self.lost_uplink(*host, nics).is_none()
         })
@@ -231,7 +231,7 @@ impl Rules<'_> {
                         .outside
                         .forwards
                         .iter()
-                        .any(|forward| forward.ports.has(*port))
+                        .any(|forward| forward.ports.contains(*port))
             }),
             HostFault::Uplink(name) | HostFault::Route(name) => compute
                 .network(name)

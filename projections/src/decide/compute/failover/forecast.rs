@@ -83,8 +83,8 @@ impl Compute {
             let failure = Failure {
                 outage: OutageReason::Host,
                 since,
-                heard: Some(since),
-                booked: &booked,
+                last_heard: Some(since),
+                booked_memory: &booked,
                 servers_with_affinity: &servers_with_affinity,
             };
             let usable = self
@@ -92,7 +92,7 @@ impl Compute {
                 .filter(|recovery| self.could_take_over(server, *recovery));
             let outcome = match (
                 usable.min_by_key(|recovery| recovery.point.map(|point| self.is_outdated(point))),
-                self.failover_after(server, failure, now),
+                self.failover_decision_for(server, failure, now),
             ) {
                 (None, _) => Survival::NoReplica,
                 (Some(target), _) if !server.is_on => Survival::SwitchedOff(target),

@@ -9,7 +9,7 @@ use log_format::ids::{Epoch, HostId, ServerId};
 use log_format::time::Timestamp;
 
 use crate::decide::Refused;
-use crate::decide::access::reach::allow;
+use crate::decide::access::reach::forbid_unless;
 use crate::decide::compute::command::FencingReport;
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::state::fencing::GatewayFence;
@@ -109,7 +109,7 @@ impl Compute {
     }
 
     /// Whether a server stays on the network for as long as its gateway answers.
-    pub fn is_armed(&self, server: ServerId) -> bool {
+    pub fn is_gateway_fence_armed(&self, server: ServerId) -> bool {
         self.fence_of(server)
             .is_some_and(|fence| fence.stage == FenceStage::Armed)
     }
@@ -160,8 +160,8 @@ impl Compute {
             .standbys(server)
             .filter(|host_id| self.path_trouble(*host_id, network).is_none());
         let gap = |host_id| match [
-            self.hears(host, host_id, name),
-            self.hears(host_id, host, name),
+            self.receives_broadcasts_of(host, host_id, name),
+            self.receives_broadcasts_of(host_id, host, name),
         ] {
             // Without the gateway's answers, the standby could not claim the server.
             _ if self.is_probe_unanswered(host_id, name) && self.down_since(host_id).is_none() => {
@@ -228,7 +228,7 @@ impl Compute {
 
     /// Whether a server answers its standbys' probes, and since when. An answer to one standby
     /// outweighs silence towards the others.
-    pub fn answer_of(&self, server: ServerId) -> Option<(bool, Timestamp)> {
+    pub fn probe_answer_of(&self, server: ServerId) -> Option<(bool, Timestamp)> {
         let answers = self
             .fencing
             .answers
@@ -240,18 +240,18 @@ impl Compute {
 
     /// Whether a server is known to answer on its guest network.
     pub fn is_answering(&self, server: ServerId) -> bool {
-        self.answer_of(server).is_some_and(|(answers, _)| answers)
+        self.probe_answer_of(server).is_some_and(|(answers, _)| answers)
     }
 
     /// Since when a server is known not to answer on its guest network.
     pub fn unanswered_since(&self, server: ServerId) -> Option<Timestamp> {
-        self.answer_of(server)
+        self.probe_answer_of(server)
             .filter(|(answers, _)| !answers)
             .map(|(_, since)| since)
     }
 
     /// The servers that a standby probes, each with whether it answers, as the log has it.
-    pub fn answers_to(&self, host: HostId) -> impl Iterator<Item = (ServerId, bool)> {
+    pub fn probe_answers_to(&self, host: HostId) -> impl Iterator<Item = (ServerId, bool)> {
         self.fencing
             .answers
             .iter()
@@ -260,12 +260,12 @@ impl Compute {
 
     /// Whether at least one of a host's servers is known to be silent on its guest network, and
     /// none answers.
-    pub fn has_vanished(&self, host: HostId) -> bool {
+    pub fn are_servers_silent(&self, host: HostId) -> bool {
         let servers = self.fencing.answers.keys().filter(|id| {
             self.server(**id)
                 .is_some_and(|server| server.place.host == host)
         });
-        servers.filter_map(|id| Some(self.answer_of(*id)?.0)).max() == Some(false)
+        servers.filter_map(|id| Some(self.probe_answer_of(*id)?.0)).max() == Some(false)
     }
 
     /// The last epoch in which a server certainly belongs to its host. A takeover claims the next
@@ -294,7 +294,7 @@ impl Compute {
     /// Whether a server's host is known not to receive the claims of a standby.
     pub(super) fn misses_claims_of(&self, server: &Server, standby: HostId) -> bool {
         self.fence_of(server.id).is_some_and(|fence| {
-            self.hears(server.place.host, standby, &fence.network) == Some(false)
+            self.receives_broadcasts_of(server.place.host, standby, &fence.network) == Some(false)
         })
     }
 }
@@ -304,12 +304,12 @@ impl Rules<'_> {
         let network = self.network(name)?;
         let compute = self.compute;
         self.rights.require(Privilege::StorageEdit)?;
-        allow(
+        forbid_unless(
             self.is_provider(),
             "only the provider chooses how a network is fenced",
         )?;
         if fence == NetworkFence::Gateway
-            && compute.is_own(network).is_some()
+            && compute.is_cluster_internal(network).is_some()
             && !compute.has_single_gateway(network)
         {
             let advice = format!(
@@ -369,12 +369,12 @@ impl Rules<'_> {
                 server,
                 pool,
                 holder,
-            } => self.record_run_alone(server, pool, holder),
+            } => self.record_isolated_start(server, pool, holder),
             FencingReport::RanDeleted {
                 server,
                 pool,
                 spec: profile,
-            } => self.record_run_of_deleted(server, pool, *profile),
+            } => self.record_isolated_start_of_deleted(server, pool, *profile),
         }
     }
 

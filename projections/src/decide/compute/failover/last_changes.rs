@@ -125,7 +125,7 @@ impl Rules<'_> {
             "{host} could not send the last changes of {name}, so it stays there; to go on without them, \
              repeat the takeover with --point {point:.8}. The cause: {problem}"
         );
-        Some(self.end(
+        Some(self.end_task(
             task,
             TaskOutcome::Failed(Problem::new(problem.code, detail)),
         ))
@@ -139,6 +139,6 @@ pub(in crate::decide::compute) fn last_snapshots_of(task: &Task) -> Vec<Leftover
     };
     let places = [&task.at].into_iter().chain(task.work.target());
     places
-        .map(|place| leftover_in(place, server, LeftoverKind::Snapshot(task.last_point())))
+        .map(|place| leftover_in(place, server, LeftoverKind::Snapshot(task.last_snapshot_id())))
         .collect()
 }

@@ -111,7 +111,7 @@ impl Compute {
         let is_harmless = |(host, schedule): (HostId, &str)| {
             let needs_person = self
                 .plan(schedule)
-                .is_some_and(|plan| self.needs_person(server, plan.failover_of(server)));
+                .is_some_and(|plan| self.needs_administrator(server, plan.failover_of(server)));
             #[cfg(bug = "lease_kept_for_absent_target")]
             if log_format::planted::is_on("lease_kept_for_absent_target") {
                 return needs_person;
@@ -121,7 +121,7 @@ impl Compute {
         self.is_leased(server)
             && self.takeover_of(server).is_none()
             && self.replication_targets(server).all(is_harmless)
-            && (self.needs_person(server, server.shared_failover())
+            && (self.needs_administrator(server, server.shared_failover())
                 || self
                     .sharing_hosts(server)
                     .all(|recovery| self.is_away(recovery.host) || Some(recovery.host) == leaving))
@@ -130,7 +130,7 @@ impl Compute {
     /// Whether only an administrator could recover a server from a silent host. Until all hosts are
     /// upgraded, this is true only for the mode `forced`, since an older host would end any other
     /// waiver.
-    fn needs_person(&self, server: &Server, mode: FailoverMode) -> bool {
+    fn needs_administrator(&self, server: &Server, mode: FailoverMode) -> bool {
         if self.has(Feature::SchedulesOnlyAdd) {
             mode != FailoverMode::Automatic || self.is_tied_to_host(server)
         } else {
@@ -150,7 +150,7 @@ impl Compute {
 
     /// How long after its host's last renewal a server is certainly off the network.
     pub fn wait_after_renewal(&self, server: &Server) -> Duration {
-        self.wait_for(server, self.lease_length(server.place.host))
+        self.wait_beyond_lease(server, self.lease_length(server.place.host))
     }
 
     /// Whether a takeover has to claim the server on its guest network, because the gateway may
@@ -167,7 +167,7 @@ impl Compute {
                 is_forced: false,
                 ..
             }
-        ) && self.may_lapse(task);
+        ) && self.may_proceed_at_lease_end(task);
         let server = self
             .server(task.server()?)
             .filter(|server| is_waiting && self.needs_claims(server))?;
@@ -208,12 +208,12 @@ impl Compute {
         if lease.is_zero() {
             lease
         } else {
-            self.wait_for(server, lease)
+            self.wait_beyond_lease(server, lease)
         }
     }
 
     /// How long after a lease of this length began the server is certainly off the network.
-    fn wait_for(&self, server: &Server, lease: Duration) -> Duration {
+    fn wait_beyond_lease(&self, server: &Server, lease: Duration) -> Duration {
         let policy = self.leases_of(server.place.host).policy;
         #[cfg(bug = "old_host_not_awaited")]
         let policy = LeasePolicy {
@@ -221,7 +221,7 @@ impl Compute {
             ..policy
         };
         // A server that its gateway fences has no lease that outlasts the target's claims.
-        if self.is_off_for_certain(server) || self.is_armed(server.id) {
+        if self.is_off_for_certain(server) || self.is_gateway_fence_armed(server.id) {
             Duration::ZERO
         } else if policy.unplugs {
             lease + lease / DRIFT_DIVISOR + UNPLUG_MARGIN
@@ -247,7 +247,7 @@ impl Compute {
 
     /// Whether a takeover may go on once its server's lease has ended. A host that reports a failed
     /// stop is alive, so only its kernel can be relied on to take the server off the network.
-    pub fn may_lapse(&self, task: &Task) -> bool {
+    pub fn may_proceed_at_lease_end(&self, task: &Task) -> bool {
         let TaskKind::Takeover { is_forced, .. } = task.work else {
             return false;
         };

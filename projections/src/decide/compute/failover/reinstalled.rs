@@ -157,11 +157,11 @@ impl Compute {
             .values_mut()
             .filter_map(|state| receiver_of(&mut state.site.role))
             .for_each(transfer_host_id);
-        self.follow_defaults();
+        self.reapply_defaults();
     }
 
     /// Moves the forwards at a removed host's address to the host that has that address now.
-    pub(in crate::decide::compute) fn follow_addresses_of(
+    pub(in crate::decide::compute) fn adopt_forwards_at_addresses(
         &mut self,
         host: HostId,
         addresses: &[IpAddr],
@@ -196,7 +196,7 @@ impl Compute {
                 server.is_outdated = true;
             }
         }
-        self.follow_addresses_of(event.host, &event.addresses);
+        self.adopt_forwards_at_addresses(event.host, &event.addresses);
         // A hook may have given a router the old address.
         if event.peer.is_some() {
             self.run_hooks_again(|_, holder| holder.host == event.host);

@@ -7,7 +7,7 @@ use log_format::ids::{HostId, RecoveryPointId, ServerId};
 
 use super::automatic::FAILOVER_REASON;
 use crate::decide::access::values::check_text;
-use crate::decide::compute::leftovers::snapshot;
+use crate::decide::compute::leftovers::snapshot_leftover;
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::servers::placement::Requirements;
 use crate::decide::compute::state::Server;
@@ -33,7 +33,7 @@ impl<'a> Rules<'a> {
         self.require_active_host(server.place.host)?;
         let needs = self
             .compute
-            .in_like_pool(server, Requirements::with_capacity(&server.profile));
+            .require_similar_pool(server, Requirements::with_capacity(&server.profile));
         // Prefer a pool that already has snapshots of the server, since less data must be sent.
         let points_in_pools = self
             .compute
@@ -96,7 +96,7 @@ impl<'a> Rules<'a> {
         let store = self
             .compute
             .pool(to)
-            .map(|pool| pool.kind.inner(server.profile.engine));
+            .map(|pool| pool.kind.snapshot_store(server.profile.engine));
         if let Some(kind) = self
             .compute
             .store_of(server)
@@ -128,7 +128,7 @@ impl<'a> Rules<'a> {
         let may_be_cancelled =
             |task: &Task| task.run().is_some() || (is_user_command && task.is_move_awaiting_idle());
         let mut events = self.end_tasks_or_refuse(server, may_be_cancelled)?;
-        events.extend(self.start(
+        events.extend(self.start_task(
             Some(server.subject()),
             server.place.clone(),
             TaskKind::Move { to },
@@ -156,11 +156,11 @@ impl<'a> Rules<'a> {
         let (needs, point) = if point.is_none() && self.compute.is_shared(&server.place) {
             (
                 self.compute
-                    .in_like_pool(server, Requirements::of(&server.profile)),
+                    .require_similar_pool(server, Requirements::of(&server.profile)),
                 RecoveryPointId::default(),
             )
         } else {
-            let point = self.replica(server, to, point)?;
+            let point = self.find_replica(server, to, point)?;
             (
                 Requirements {
                     pool: Some(&point.place.pool),
@@ -194,7 +194,7 @@ impl<'a> Rules<'a> {
             is_forced,
             reason,
         };
-        let mut started = self.start(Some(server.subject()), server.place.clone(), work)?;
+        let mut started = self.start_task(Some(server.subject()), server.place.clone(), work)?;
         if !is_point_named && let Some(planned) = self.plan_last_changes(&server.place) {
             self.refuse_during_update(server)?;
             started.retain(|event| event.kind() != Kind::TaskPlanned);
@@ -273,7 +273,7 @@ impl<'a> Rules<'a> {
     }
 
     /// Finds a server's recovery point on a host; without `id`, the newest one.
-    fn replica(
+    fn find_replica(
         &self,
         server: &'a Server,
         host: HostId,
@@ -303,11 +303,11 @@ impl<'a> Rules<'a> {
         host: HostId,
     ) -> Decided {
         let server = self.server(id, Privilege::ServerTakeover)?;
-        self.start_test_boot(self.replica(server, host, None)?)
+        self.start_test_boot(self.find_replica(server, host, None)?)
     }
 
     pub(in crate::decide::compute) fn restore_test(&self, point: RecoveryPointId) -> Decided {
-        let point = self.point(point)?;
+        let point = self.find_point(point)?;
         self.rights.require(Privilege::ServerEdit)?;
         self.start_test_boot(point)
     }
@@ -321,7 +321,7 @@ impl<'a> Rules<'a> {
             },
         )?;
         self.require_room_for_restore_test(point, &place)?;
-        self.start(
+        self.start_task(
             Some(self.compute.subject_of(point)),
             place,
             TaskKind::RestoreTest { point: point.id },
@@ -329,7 +329,7 @@ impl<'a> Rules<'a> {
     }
 
     pub(in crate::decide::compute) fn remove_point(&self, id: RecoveryPointId) -> Decided {
-        let point = self.point(id)?;
+        let point = self.find_point(id)?;
         self.rights.require(Privilege::ReplicationEdit)?;
         if self.compute.is_pruned_elsewhere(point) {
             let detail = "this cluster removes nothing from that repository; run `restic forget` where it is pruned";
@@ -343,7 +343,7 @@ impl<'a> Rules<'a> {
             .points_of(point.server)
             .iter()
             .filter(|copy| copy.id == id);
-        Ok(self.mark_for_removal(None, copies.map(snapshot).collect()))
+        Ok(self.mark_for_removal(None, copies.map(snapshot_leftover).collect()))
     }
 
     /// Whether an open task makes a volume from this snapshot.

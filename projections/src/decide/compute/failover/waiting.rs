@@ -44,7 +44,7 @@ impl Compute {
     /// Whether a task is paused until the failover of its server is certain or cancelled.
     pub(in crate::decide::compute) fn waits_for_failover(&self, task: &Task) -> bool {
         let takeover = task
-            .reads()
+            .server_read_from()
             .and_then(|id| self.takeover_of(self.server(id)?));
         self.has(Feature::CallsSpared)
             && task.can_wait_for_failover()
@@ -59,7 +59,7 @@ impl Compute {
     ) -> bool {
         let is_later_failover = |other: &Task| {
             other.is_failover()
-                && other.server() == task.reads()
+                && other.server() == task.server_read_from()
                 && task.started_at <= other.started_at
         };
         code == ProblemCode::Fenced
@@ -92,10 +92,10 @@ impl Rules<'_> {
         let of_server = self
             .compute
             .open_tasks()
-            .filter(|task| task.reads() == failover.server());
+            .filter(|task| task.server_read_from() == failover.server());
         let waiting = of_server.filter(|task| self.compute.waits_for_failover(task));
         waiting
-            .flat_map(|task| self.end(task, TaskOutcome::Cancelled(self.actor())))
+            .flat_map(|task| self.end_task(task, TaskOutcome::Cancelled(self.actor())))
             .collect()
     }
 }

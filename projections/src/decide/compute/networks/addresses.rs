@@ -26,7 +26,7 @@ impl<'a> Rules<'a> {
             .next()
             .map(|address| address.network.as_str());
         let network = self.usable_network(server, &request, primary)?;
-        self.check_choice(network, &request)?;
+        self.check_may_choose_address(network, &request)?;
         let mut after = server.profile.clone();
         self.assign_address(&mut after, network, &request, 0)?;
         if server.profile.nics.is_empty() && self.compute.has_twin(server.id, Some(server.id)) {
@@ -58,7 +58,7 @@ impl<'a> Rules<'a> {
         if request.address == Some(old) && network.range.contains(&old) {
             return Ok(Vec::new());
         }
-        self.check_choice(network, &request)?;
+        self.check_may_choose_address(network, &request)?;
         let mut after = server.profile.clone();
         // A customer may have chosen the NIC's MAC address, and must not bring it to a shared link.
         let may_bring_nic = self.owns_link(network);

@@ -22,13 +22,13 @@ impl Compute {
 
     /// Whether a network is cluster-internal, so hosts create its bridge; `None`: not all hosts
     /// have reported on it.
-    pub fn is_own(&self, network: &ServerNetwork) -> Option<bool> {
+    pub fn is_cluster_internal(&self, network: &ServerNetwork) -> Option<bool> {
         self.bridges_of(network)?.is_own
     }
 
     /// Whether hosts must wait for a network's bridge instead of creating it.
     pub fn awaits_bridge(&self, network: &ServerNetwork) -> bool {
-        self.is_own(network) != Some(true)
+        self.is_cluster_internal(network) != Some(true)
     }
 
     /// What a host last reported of a network's bridge.
@@ -46,7 +46,7 @@ impl Compute {
             ..
         } = network;
         let is_routed = || self.routing_of(network).is_routed;
-        match (self.bridge_state(network, host)?, self.is_own(network)) {
+        match (self.bridge_state(network, host)?, self.is_cluster_internal(network)) {
             (BridgeState::RangeReached, _) if is_routed() => None,
             (BridgeState::Other, _) if is_routed() => Some(RefusalText::advised(
                 format!("has a bridge {bridge} that Palisade did not make"),

@@ -72,7 +72,7 @@ impl Compute {
     }
 
     /// The allowed and former addresses of all servers within a network's range.
-    pub(super) fn further_ranges_in(&self, network: IpNet) -> Vec<IpNet> {
+    pub(super) fn extra_reserved_ranges_in(&self, network: IpNet) -> Vec<IpNet> {
         let addresses = self
             .servers()
             .flat_map(|server| self.further_addresses(server));

@@ -34,7 +34,7 @@ impl Compute {
             .cloned()
             .unwrap_or_default();
         NetworkServices {
-            has_nat: requested.has_nat && self.is_own(network) != Some(false),
+            has_nat: requested.has_nat && self.is_cluster_internal(network) != Some(false),
             ..requested
         }
     }
@@ -162,9 +162,9 @@ impl<'a> Rules<'a> {
         if self.compute.networks.len() >= MAX_NETWORKS {
             return Err(Refused::Full("networks", MAX_NETWORKS));
         }
-        let services_set = self.set_services(&network, services, routing.is_routed)?;
-        let policy_set = self.set_policy(&network, policy, routing.is_routed)?;
-        let routing_set = self.first_routing(&network, routing)?;
+        let services_set = self.services_set_events(&network, services, routing.is_routed)?;
+        let policy_set = self.policy_set_events(&network, policy, routing.is_routed)?;
+        let routing_set = self.initial_routing_events(&network, routing)?;
         Ok([
             vec![NetworkDefined { network }.into()],
             services_set,
@@ -201,15 +201,15 @@ impl<'a> Rules<'a> {
         };
         let is_routed = self.compute.routing_of(before).is_routed;
         let changes = [
-            self.set_services(before, services, is_routed)?,
-            self.set_policy(before, policy, is_routed)?,
+            self.services_set_events(before, services, is_routed)?,
+            self.policy_set_events(before, policy, is_routed)?,
         ]
         .concat();
         Ok(defined.into_iter().chain(changes).collect())
     }
 
     /// The event that sets a network's name servers and NAT; no event if nothing would change.
-    fn set_services(
+    fn services_set_events(
         &self,
         network: &ServerNetwork,
         services: NetworkServices,
@@ -235,7 +235,7 @@ impl<'a> Rules<'a> {
             let advice = "is not the address of a name server, such as 9.9.9.9";
             return Err(Refused::invalid("dns", &address.to_string(), advice));
         }
-        if services.has_nat && self.compute.is_own(network) == Some(false) {
+        if services.has_nat && self.compute.is_cluster_internal(network) == Some(false) {
             let advice = format!(
                 "is on your own bridge {}, so NAT is the work of its router",
                 network.bridge
@@ -281,12 +281,12 @@ impl<'a> Rules<'a> {
         let network = self
             .compute
             .network(name)
-            .filter(|network| self.rights.reaches(&network.customer));
+            .filter(|network| self.rights.has_access_to(&network.customer));
         network.ok_or_else(|| Refused::NotFound("network", name.to_owned()))
     }
 
     pub(in crate::decide::compute) fn check_customer(&self, name: &str) -> Result<(), Refused> {
-        if self.model.accounts.has_customer(name) && self.rights.reaches(name) {
+        if self.model.accounts.has_customer(name) && self.rights.has_access_to(name) {
             return Ok(());
         }
         Err(Refused::invalid(

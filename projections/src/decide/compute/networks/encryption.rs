@@ -9,7 +9,7 @@ use log_format::event::{
 use log_format::ids::HostId;
 use log_format::time::Timestamp;
 
-use crate::decide::access::reach::allow;
+use crate::decide::access::reach::forbid_unless;
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::state::Compute;
 use crate::decide::{RefusalText, Refused};
@@ -62,7 +62,7 @@ pub const fn obstacle_text(obstacle: EncryptionObstacle) -> (&'static str, &'sta
 
 impl Compute {
     /// Which tunnels are to be encrypted.
-    pub const fn encrypts(&self) -> Encrypt {
+    pub const fn encryption_mode(&self) -> Encrypt {
         self.routes.encryption.encrypt
     }
 
@@ -195,7 +195,7 @@ impl Rules<'_> {
         rotate_keys: bool,
     ) -> Decided {
         self.rights.require(Privilege::StorageEdit)?;
-        allow(
+        forbid_unless(
             self.is_provider(),
             "only the provider changes the encryption of the tunnels",
         )?;
@@ -250,7 +250,7 @@ impl Rules<'_> {
         let Some((host, obstacle)) = compute.first_obstacle(compute.tunnel_hosts()) else {
             return Ok(events);
         };
-        if compute.encrypts() == Encrypt::Never || !self.makes_tunnel(&events) {
+        if compute.encryption_mode() == Encrypt::Never || !self.makes_tunnel(&events) {
             return Ok(events);
         }
         let (obstacle_description, remedy) = obstacle_text(obstacle);
@@ -290,7 +290,7 @@ impl Rules<'_> {
             };
             let gets_own_bridges = match self.compute.network(name) {
                 Some(known) => {
-                    self.compute.is_own(known) == Some(true) && !self.compute.has_tunnel(known)
+                    self.compute.is_cluster_internal(known) == Some(true) && !self.compute.has_tunnel(known)
                 }
                 None => routing.is_routed || has_default_bridge,
             };

@@ -125,7 +125,7 @@ impl MoveWarning {
 
 impl Compute {
     /// How the addresses of a network follow their servers.
-    pub fn follows(&self, network: &ServerNetwork) -> AddressFailover {
+    pub fn address_failover_of(&self, network: &ServerNetwork) -> AddressFailover {
         let routing = self.routing_of(network);
         let announces = |host| !self.is_removed(host) && !self.lacks_route(host, network);
         match routing.spans {
@@ -181,7 +181,7 @@ impl Compute {
     ) -> Option<&ServerNetwork> {
         self.faults_of(host).next()?;
         self.networks_reaching(nics).find(|network| {
-            self.lacks_route(host, network) && self.follows(network) != AddressFailover::No
+            self.lacks_route(host, network) && self.address_failover_of(network) != AddressFailover::No
         })
     }
 
@@ -189,7 +189,7 @@ impl Compute {
     pub fn move_warnings(&self, server: &Server) -> Vec<(MoveWarning, &ServerNetwork)> {
         let host = server.place.host;
         let forwards = self.forwards_of(server.id);
-        let warning = |network: &ServerNetwork| match self.follows(network) {
+        let warning = |network: &ServerNetwork| match self.address_failover_of(network) {
             AddressFailover::No if self.neighbours(server, network).next().is_some() => {
                 Some(MoveWarning::PartsServers)
             }
@@ -218,7 +218,7 @@ impl Compute {
         server: &'a Server,
         network: &'a ServerNetwork,
     ) -> impl Iterator<Item = &'a Server> {
-        let is_local = self.is_own(network) == Some(true) && self.is_host_local(network);
+        let is_local = self.is_cluster_internal(network) == Some(true) && self.is_host_local(network);
         let servers = is_local
             .then(|| self.servers_on(network))
             .into_iter()
@@ -238,7 +238,7 @@ impl Compute {
             return true;
         }
         let has_fixed_route = |network: &ServerNetwork| {
-            self.routing_of(network).is_routed && self.follows(network) == AddressFailover::No
+            self.routing_of(network).is_routed && self.address_failover_of(network) == AddressFailover::No
         };
         let has_fixed_forwards = |forwards: &Forwards| match forwards.host {
             Some(host) => host == server.place.host,
@@ -268,7 +268,7 @@ impl Compute {
     }
 
     /// An address that does not reach its running server, and the reason.
-    pub fn unreachable(&self, server: &Server) -> Option<(IpAddr, Unreachable)> {
+    pub fn unreachable_address(&self, server: &Server) -> Option<(IpAddr, Unreachable)> {
         if self.state_of(server) != ServerPhase::Running {
             return None;
         }
@@ -328,7 +328,7 @@ impl Compute {
             .chain(outside)
             .find_map(|address| {
                 let why = match (
-                    self.follows(self.network_with(address)?),
+                    self.address_failover_of(self.network_with(address)?),
                     &self.routes.holders.get(&address)?.hook,
                 ) {
                     (AddressFailover::Hook, None) => Dependence::HookPending,
@@ -343,7 +343,7 @@ impl Compute {
     fn trouble_of_route(&self, address: IpAddr) -> Option<Unreachable> {
         let holder = self.routes.holders.get(&address)?;
         let network = self.network_with(address)?;
-        match (self.follows(network), &holder.hook) {
+        match (self.address_failover_of(network), &holder.hook) {
             (AddressFailover::Hook, None) => Some(Unreachable::HookPending),
             (AddressFailover::Hook, Some(Err(_))) => Some(Unreachable::HookFailed),
             (AddressFailover::Bgp, _) => self
@@ -363,7 +363,7 @@ impl Compute {
         } else {
             self.down_since(holder).is_some()
         };
-        let is_taken = |(fault, _): (&HostFault, _)| matches!(*fault, HostFault::Port(protocol, port) if forwards.outside.forwards.iter().any(|forward| forward.protocol == protocol && forward.ports.has(port)));
+        let is_taken = |(fault, _): (&HostFault, _)| matches!(*fault, HostFault::Port(protocol, port) if forwards.outside.forwards.iter().any(|forward| forward.protocol == protocol && forward.ports.contains(port)));
         if self.inside_address(server).is_none() {
             Some(Unreachable::NoNetwork)
         } else if holder != server.place.host && (is_down || self.is_removed(holder)) {

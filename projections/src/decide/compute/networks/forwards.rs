@@ -9,7 +9,7 @@ use log_format::event::{
 };
 use log_format::ids::{HostId, ServerId};
 
-use crate::decide::access::reach::allow;
+use crate::decide::access::reach::forbid_unless;
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::state::{Compute, Server};
 use crate::decide::{RefusalText, Refused, SYSTEM};
@@ -20,7 +20,7 @@ const FIRST_LOCAL_PORT: u16 = 32_768;
 const HOST_PORTS: [(Protocol, u16); 5] = [
     (Protocol::Tcp, 22),
     (Protocol::Tcp, 179),
-    (Protocol::Udp, NetworkRouting::PORT),
+    (Protocol::Udp, NetworkRouting::TUNNEL_PORT),
     (Protocol::Udp, KeySlot::Even.port()),
     (Protocol::Udp, KeySlot::Odd.port()),
 ];
@@ -96,7 +96,7 @@ impl<'a> Rules<'a> {
                 return Err(Refused::Full("forwards", Reachability::MAX_FORWARDS));
             }
             (Some(existing), _) => (existing.outside.address, existing.host),
-            (None, Some(at)) => (at, self.host_of_outside(&server.profile, at)?),
+            (None, Some(at)) => (at, self.host_of_outside_address(&server.profile, at)?),
             (None, None) => (
                 self.address_of_host(server.place.host)?,
                 Some(server.place.host),
@@ -135,7 +135,7 @@ impl<'a> Rules<'a> {
         {
             return Ok(Vec::new());
         }
-        let host = self.host_of_outside(&server.profile, at)?;
+        let host = self.host_of_outside_address(&server.profile, at)?;
         let forward_event = |forward: &Forward| {
             self.check_ports(*forward, host.is_some())?;
             self.check_free_ports(id, *forward, at)?;
@@ -197,7 +197,7 @@ impl<'a> Rules<'a> {
 
     fn server_for_forwards(&self, id: ServerId) -> Result<&'a Server, Refused> {
         let server = self.server(id, Privilege::StorageEdit)?;
-        allow(self.is_provider(), "only the provider forwards ports").map(|()| server)
+        forbid_unless(self.is_provider(), "only the provider forwards ports").map(|()| server)
     }
 
     /// A host's IPv4 address, a public one if it has any.
@@ -221,7 +221,7 @@ impl<'a> Rules<'a> {
     }
 
     /// The host whose own address this is; `None` for an address of a routed network.
-    pub(in crate::decide::compute) fn host_of_outside(
+    pub(in crate::decide::compute) fn host_of_outside_address(
         &self,
         spec: &ServerSpec,
         at: IpAddr,
@@ -275,7 +275,7 @@ impl<'a> Rules<'a> {
             .filter_map(|member| Some((protocol, member.peer?.port())));
         let reserved_port = cluster_ports
             .chain(HOST_PORTS)
-            .find(|(other_protocol, port)| *other_protocol == protocol && ports.has(*port));
+            .find(|(other_protocol, port)| *other_protocol == protocol && ports.contains(*port));
         let first_ephemeral_port = if is_at_host {
             FIRST_LOCAL_PORT
         } else {

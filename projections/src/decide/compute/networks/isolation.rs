@@ -89,11 +89,11 @@ impl Compute {
                 .network_with(address)
                 .is_none_or(|network| self.is_open_to(network, &spec.customer)),
             Filtered::Host(address, port) => self
-                .openings_of(server)
-                .any(|open| open.leads_to_hosts() && open.covers(address, port)),
+                .reach_rules_of_server(server)
+                .any(|open| open.can_open_hosts() && open.covers(address, port)),
             Filtered::PrivateNetwork(address, port) => self
-                .openings_of(server)
-                .any(|open| open.leads_to_others() && open.covers(address, port)),
+                .reach_rules_of_server(server)
+                .any(|open| open.can_open_other_machines() && open.covers(address, port)),
         }
     }
 
@@ -143,7 +143,7 @@ impl Rules<'_> {
     }
 
     /// The event that gives a network this policy, if that changes anything.
-    pub(super) fn set_policy(
+    pub(super) fn policy_set_events(
         &self,
         network: &ServerNetwork,
         mut policy: NetworkPolicy,

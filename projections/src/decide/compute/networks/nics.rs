@@ -32,7 +32,7 @@ impl Compute {
             .chain(takeover_addresses)
             .collect();
         let whole_range = (network.range.network(), network.range.broadcast());
-        let ranges = self.further_ranges_in(network.range);
+        let ranges = self.extra_reserved_ranges_in(network.range);
         let (first, last) = self
             .policy_of(network)
             .give
@@ -198,19 +198,19 @@ impl Rules<'_> {
     /// Whether the caller owns a network, and all others that share its bridge and VLAN.
     pub(in crate::decide::compute) fn owns_link(&self, network: &ServerNetwork) -> bool {
         let is_foreign = |other: &ServerNetwork| {
-            !self.rights.reaches(&other.customer) && self.compute.share_link(other, network)
+            !self.rights.has_access_to(&other.customer) && self.compute.share_link(other, network)
         };
         self.is_provider() || !self.compute.networks().any(is_foreign)
     }
 
     /// Refuses an IP or MAC address that a customer has chosen on a network it does not own, where
     /// the address could belong to a machine that the cluster does not know.
-    pub(in crate::decide::compute) fn check_choice(
+    pub(in crate::decide::compute) fn check_may_choose_address(
         &self,
         network: &ServerNetwork,
         request: &NicRequest,
     ) -> Result<(), Refused> {
-        let is_own = self.is_provider() || self.rights.reaches(&network.customer);
+        let is_own = self.is_provider() || self.rights.has_access_to(&network.customer);
         let restricted_kind = match request {
             NicRequest {
                 address: Some(_), ..
@@ -232,7 +232,7 @@ impl Rules<'_> {
     ) -> Result<(), Refused> {
         let network = self.network_for(request, &spec.customer, None)?;
         network.map_or(Ok(()), |network| {
-            self.check_choice(network, request)?;
+            self.check_may_choose_address(network, request)?;
             self.assign_address(spec, network, request, 0)
         })
     }
@@ -266,7 +266,7 @@ impl Rules<'_> {
                     None
                 };
                 let is_free = |old: &IpAddr| {
-                    !spec.has_address(*old) && !self.compute.is_kept_for_another(*old, taken_over)
+                    !spec.has_address(*old) && !self.compute.is_reserved_for_other_takeover(*old, taken_over)
                 };
                 let address = self
                     .check_address(spec, network, address.address)
@@ -303,7 +303,7 @@ impl Rules<'_> {
                 .filter(|address| Some(*address) != reused.address),
             mac: request.mac.filter(|mac| Some(*mac) != reused.mac),
         };
-        self.check_choice(network, &chosen)?;
+        self.check_may_choose_address(network, &chosen)?;
         let address = request.address.or(reused.address);
         let mac = request.mac.or(reused.mac);
         self.assign_address(
@@ -355,7 +355,7 @@ impl Rules<'_> {
     ) -> Result<Option<&ServerNetwork>, Refused> {
         let default_network = default_network.and_then(|name| self.former_network(name, customer));
         let may_use = |network: &&ServerNetwork| {
-            let is_shared = network.customer == SYSTEM && self.rights.reaches(SYSTEM);
+            let is_shared = network.customer == SYSTEM && self.rights.has_access_to(SYSTEM);
             let is_offered = self.compute.is_offered(network, customer);
             network.customer == customer
                 || is_shared
@@ -482,7 +482,7 @@ impl Rules<'_> {
                 format!("{flaw}; use one like {}", self.new_mac(&[])),
             ));
         }
-        if self.compute.capacities.knows_mac(mac) && self.compute.holder_of(mac).is_none() {
+        if self.compute.capacities.knows_mac(mac) && self.compute.server_with_mac(mac).is_none() {
             return Err(Refused::conflict(
                 "mac_in_use",
                 format!("{mac} is in use by a host or a router"),
@@ -511,14 +511,14 @@ impl Rules<'_> {
         attempts
             .into_iter()
             .find(|mac| {
-                self.compute.holder_of(*mac).is_none() && own_nics.iter().all(|nic| nic.mac != *mac)
+                self.compute.server_with_mac(*mac).is_none() && own_nics.iter().all(|nic| nic.mac != *mac)
             })
             .unwrap_or(Mac([2, 0, 0, 0, 0, 1]))
     }
 
     /// Describes a server for an error message, by name only if the caller may see it.
     pub(super) fn describe_server_for_caller(&self, server: &Server) -> String {
-        match self.rights.reaches(&server.profile.customer) {
+        match self.rights.has_access_to(&server.profile.customer) {
             true => format!("the virtual server {}", server.profile.name),
             false => "a virtual server of another customer".to_owned(),
         }

@@ -52,7 +52,7 @@ impl Compute {
     /// Whether the hosts probe a network: it is a shared switched network, not a cluster-internal
     /// one.
     pub fn is_probed(&self, network: &ServerNetwork) -> bool {
-        self.is_own(network) == Some(false) && self.follows(network) == AddressFailover::Switch
+        self.is_cluster_internal(network) == Some(false) && self.address_failover_of(network) == AddressFailover::Switch
     }
 
     /// Whether another host could take a server over from this one on a network.
@@ -67,7 +67,7 @@ impl Compute {
 
     /// Whether a verdict means that a host has lost a network. A gateway that has never answered
     /// any host may only ignore probes.
-    pub fn is_loss(&self, network: &ServerNetwork, verdict: ProbeVerdict) -> bool {
+    pub fn means_uplink_lost(&self, network: &ServerNetwork, verdict: ProbeVerdict) -> bool {
         verdict == ProbeVerdict::Lost && self.has_gateway_answered(network)
     }
 
@@ -96,7 +96,7 @@ impl Compute {
     }
 
     /// Whether the broadcasts of `peer` reach `host` on a network; `None`: that is untested.
-    pub fn hears(&self, host: HostId, peer: HostId, network: &str) -> Option<bool> {
+    pub fn receives_broadcasts_of(&self, host: HostId, peer: HostId, network: &str) -> Option<bool> {
         self.path_of(host, network)?
             .peers
             .iter()
@@ -134,7 +134,7 @@ impl Compute {
             peer_path
                 .gateway
                 .is_some_and(|mac| Some(mac) != path.gateway)
-                && self.hears(host, *peer, &network.name) == Some(false)
+                && self.receives_broadcasts_of(host, *peer, &network.name) == Some(false)
                 && is_inside(*peer, peer_path)
         };
         match (path.filter, path.gateway) {
@@ -161,7 +161,7 @@ impl Compute {
         let is_blocked = self
             .path_trouble(host, network)
             .is_some_and(|trouble| trouble != PathTrouble::GatewaySilent);
-        let is_silent = verdict.is_some_and(|verdict| self.is_loss(network, verdict));
+        let is_silent = verdict.is_some_and(|verdict| self.means_uplink_lost(network, verdict));
         let awaits_agent = self.has_gateway_answered(network)
             && self.is_probe_unanswered(host, &network.name)
             && self.is_shared_by_others(host, network);

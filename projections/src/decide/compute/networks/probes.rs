@@ -21,7 +21,7 @@ const MIN_CONTROL_SPAN: u128 = 8;
 /// A machine that answers for this many control addresses is taken to answer for all addresses.
 const CONTROLS_OF_A_PROXY: usize = 2;
 
-fn number_of(address: IpAddr) -> u128 {
+fn address_as_number(address: IpAddr) -> u128 {
     match address {
         IpAddr::V4(address) => address.to_bits().into(),
         IpAddr::V6(address) => address.to_bits(),
@@ -33,13 +33,13 @@ impl Compute {
     /// it.
     pub fn needs_address_probe(&self, network: &ServerNetwork) -> bool {
         self.has(Feature::AddressProbes)
-            && self.is_own(network) == Some(false)
+            && self.is_cluster_internal(network) == Some(false)
             && !self.routing_of(network).is_routed
     }
 
     /// Whether a server has this MAC address, or may send from it.
     pub fn is_mac_of_a_server(&self, mac: Mac) -> bool {
-        self.holder_of(mac).is_some() || self.other_holder(AllowedAddress::Mac(mac), "").is_some()
+        self.server_with_mac(mac).is_some() || self.other_holder(AllowedAddress::Mac(mac), "").is_some()
     }
 
     /// Four widely spaced addresses that expose a machine which answers for every address, as with
@@ -47,13 +47,13 @@ impl Compute {
     /// conflict.
     pub fn control_addresses(&self, network: &ServerNetwork) -> Vec<IpAddr> {
         let whole_range = (
-            number_of(network.range.network()),
-            number_of(network.range.broadcast()),
+            address_as_number(network.range.network()),
+            address_as_number(network.range.broadcast()),
         );
         let assignable_range = self
             .policy_of(network)
             .give
-            .map(|span| (number_of(span.first), number_of(span.last)));
+            .map(|span| (address_as_number(span.first), address_as_number(span.last)));
         let is_wide =
             |(first, last): &(u128, u128)| last.saturating_sub(*first) >= MIN_CONTROL_SPAN;
         let (first, last) = assignable_range.filter(is_wide).unwrap_or(whole_range);

@@ -10,7 +10,7 @@ use log_format::event::{
 use log_format::ids::HostId;
 
 use crate::decide::Refused;
-use crate::decide::access::reach::allow;
+use crate::decide::access::reach::forbid_unless;
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::state::{Compute, Server};
 
@@ -21,19 +21,19 @@ impl Compute {
     }
 
     /// The rules for what a network's servers may reach.
-    pub fn reaches_of(&self, network: &ServerNetwork) -> &[ReachRule] {
+    pub fn reach_rules_of_network(&self, network: &ServerNetwork) -> &[ReachRule] {
         self.reaches
             .get(&network.name.to_ascii_lowercase())
             .map_or(&[], Vec::as_slice)
     }
 
     /// The rules for what a server may reach from any of its addresses.
-    pub(super) fn openings_of<'a>(
+    pub(super) fn reach_rules_of_server<'a>(
         &'a self,
         server: &'a Server,
     ) -> impl Iterator<Item = &'a ReachRule> {
         self.networks_of(&server.profile)
-            .flat_map(|network| self.reaches_of(network))
+            .flat_map(|network| self.reach_rules_of_network(network))
     }
 
     /// The public addresses that a host has found on its machine; `None` until it has reported
@@ -72,12 +72,12 @@ impl Compute {
 
     /// Whether guests can get a host's address, so that the hosts must know all of each other's.
     pub fn needs_public_addresses(&self) -> bool {
-        let has_nat = || self.networks().any(|network| self.is_translated(network));
+        let has_nat = || self.networks().any(|network| self.has_address_translation(network));
         self.guards_hosts() && (!self.unguarded.is_empty() || has_nat())
     }
 
     /// Whether servers of a network send under another address than their own.
-    fn is_translated(&self, network: &ServerNetwork) -> bool {
+    fn has_address_translation(&self, network: &ServerNetwork) -> bool {
         let inside = |server| self.inside_address(server).map(|(_, address)| address);
         let mut forwarded = self.forwards().filter_map(|(server, _)| inside(server));
         self.services_of(network).has_nat
@@ -97,7 +97,7 @@ impl Compute {
         };
         let rules_needed_by = |network: &ServerNetwork| {
             self.servers_on(network).next()?;
-            let is_translated = self.is_translated(network);
+            let is_translated = self.has_address_translation(network);
             is_translated.then(|| (network.name.to_ascii_lowercase(), vec![calls, private]))
         };
         let kept_rules = Vec::from_iter(self.networks().filter_map(rules_needed_by));
@@ -116,7 +116,7 @@ impl Rules<'_> {
     ) -> Decided {
         let network = self.network(name)?;
         self.rights.require(Privilege::StorageEdit)?;
-        allow(
+        forbid_unless(
             self.is_provider(),
             "only the provider opens the hosts and private networks",
         )?;
@@ -128,7 +128,7 @@ impl Rules<'_> {
             );
             return Err(Refused::invalid("reaches", &extra.to_string(), advice));
         }
-        let is_new = reaches != self.compute.reaches_of(network);
+        let is_new = reaches != self.compute.reach_rules_of_network(network);
         Ok(Vec::from_iter(is_new.then(|| {
             NetworkReachSet {
                 name: network.name.clone(),
@@ -177,10 +177,10 @@ impl Rules<'_> {
             let (_, added) = wanted
                 .entry(&network.name)
                 .or_insert_with(|| (network, BTreeSet::new()));
-            added.insert(ReachRule::of(service.ip(), service.port()));
+            added.insert(ReachRule::for_address_and_port(service.ip(), service.port()));
         }
         let event = |(network, mut reaches): (&ServerNetwork, BTreeSet<ReachRule>)| {
-            let before = self.compute.reaches_of(network);
+            let before = self.compute.reach_rules_of_network(network);
             reaches.extend(before);
             if reaches.len() > ReachRule::MAX {
                 reaches = BTreeSet::from_iter(before.iter().copied().take(ReachRule::MAX - 1));

@@ -8,7 +8,7 @@ use ipnet::IpNet;
 use log_format::event::{NetworkRouting, NetworkRoutingSet, Privilege, ServerNetwork};
 
 use crate::address::special_meaning;
-use crate::decide::access::reach::allow;
+use crate::decide::access::reach::forbid_unless;
 use crate::decide::compute::command::NewRouting;
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::state::Compute;
@@ -39,7 +39,7 @@ impl Compute {
     /// it is on an administrator's bridge.
     pub fn routing_of(&self, network: &ServerNetwork) -> NetworkRouting {
         let legacy_routing = || NetworkRouting {
-            spans: self.is_own(network) != Some(true),
+            spans: self.is_cluster_internal(network) != Some(true),
             ..NetworkRouting::default()
         };
         self.routes
@@ -51,7 +51,7 @@ impl Compute {
 
     /// Whether the hosts join a network's bridges by a tunnel.
     pub fn has_tunnel(&self, network: &ServerNetwork) -> bool {
-        self.is_own(network) == Some(true) && self.routing_of(network).spans
+        self.is_cluster_internal(network) == Some(true) && self.routing_of(network).spans
     }
 
     /// The network whose range has this address.
@@ -119,10 +119,10 @@ pub(super) fn check_gateway(network: &ServerNetwork, is_routed: bool) -> Result<
 
 impl Rules<'_> {
     /// The event that says how a new network's addresses reach their hosts.
-    pub(super) fn first_routing(&self, network: &ServerNetwork, new: NewRouting) -> Decided {
+    pub(super) fn initial_routing_events(&self, network: &ServerNetwork, new: NewRouting) -> Decided {
         let is_subnet = network.range.contains(&network.gateway);
         let NewRouting { is_routed, on_move } = new;
-        allow(
+        forbid_unless(
             !is_routed || self.is_provider(),
             "only the provider adds a routed network",
         )?;
@@ -130,7 +130,7 @@ impl Rules<'_> {
         let bridge_neighbour = self
             .compute
             .networks_on(&network.bridge)
-            .find(|other| self.compute.is_own(other).is_some());
+            .find(|other| self.compute.is_cluster_internal(other).is_some());
         if let Some(other) =
             bridge_neighbour.filter(|other| is_routed && !self.compute.has_tunnel(other))
         {
@@ -141,7 +141,7 @@ impl Rules<'_> {
             return Err(Refused::invalid("bridge", &network.bridge, advice));
         }
         let is_bridge_host_local = bridge_neighbour.is_some_and(|other| {
-            self.compute.is_own(other) == Some(true) && !self.compute.has_tunnel(other)
+            self.compute.is_cluster_internal(other) == Some(true) && !self.compute.has_tunnel(other)
         });
         // A hosting provider that names a gateway outside the range usually ties the address to one
         // machine.
@@ -170,11 +170,11 @@ impl Rules<'_> {
         let network = self.network(name)?;
         let compute = self.compute;
         self.rights.require(Privilege::StorageEdit)?;
-        allow(
+        forbid_unless(
             self.is_provider(),
             "only the provider changes how addresses follow their servers",
         )?;
-        let is_own = compute.is_own(network) == Some(true);
+        let is_own = compute.is_cluster_internal(network) == Some(true);
         if let Some(Some(hook)) = &on_move {
             self.check_hook(hook)?;
             if is_own && !compute.routing_of(network).is_routed {
@@ -239,7 +239,7 @@ impl Rules<'_> {
     }
 
     fn check_hook(&self, name: &str) -> Result<(), Refused> {
-        allow(self.is_provider(), "only the provider names a hook")?;
+        forbid_unless(self.is_provider(), "only the provider names a hook")?;
         is_hook_name(name)
             .then_some(())
             .ok_or_else(|| Refused::invalid("on_move", name, HOOK_ADVICE))

@@ -81,12 +81,12 @@ impl Compute {
                 .iter()
                 .any(|mac| !known.taken_macs.contains(mac))
             || measured.pools.iter().any(|pool_space| {
-                has_changed(pool_space) || self.judge_pool(host, pool_space).is_some()
+                has_changed(pool_space) || self.pool_fullness_change(host, pool_space).is_some()
             })
     }
 
     /// The event for a pool that has become nearly full, or has enough space again.
-    fn judge_pool(&self, host: HostId, pool_space: &PoolRoom) -> Option<PoolJudged> {
+    fn pool_fullness_change(&self, host: HostId, pool_space: &PoolRoom) -> Option<PoolJudged> {
         let place = PoolRef {
             host,
             pool: pool_space.pool.clone(),
@@ -171,7 +171,7 @@ impl Rules<'_> {
         let judged = capacity
             .pools
             .iter()
-            .filter_map(|room| self.compute.judge_pool(host, room));
+            .filter_map(|room| self.compute.pool_fullness_change(host, room));
         let judged = Vec::from_iter(judged.map(Event::from));
         [CapacityMeasured { host, capacity }.into()]
             .into_iter()

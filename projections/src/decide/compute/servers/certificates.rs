@@ -7,13 +7,13 @@ use log_format::event::{
 };
 use log_format::ids::ServerId;
 
-use crate::decide::access::reach::allow;
+use crate::decide::access::reach::forbid_unless;
 use crate::decide::access::values::check_email;
 use crate::decide::compute::command::CertificateCommand;
 use crate::decide::compute::networks::routing::HOOK_ADVICE;
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::state::Server;
-use crate::decide::compute::state::certificates::{Certificate, is_among};
+use crate::decide::compute::state::certificates::{Certificate, matches_any_name};
 use crate::decide::{RefusalText, Refused, SYSTEM, quoted};
 use crate::url::WebUrl;
 
@@ -28,7 +28,7 @@ const MAX_URL_BYTES: usize = 512;
 const MAX_CA_BYTES: usize = 32 << 10;
 
 /// Normalizes a DNS name to the log's form: lower case, without a trailing dot.
-pub fn plain_dns_name(input: &str) -> String {
+pub fn normalize_dns_name(input: &str) -> String {
     input.trim().trim_end_matches('.').to_ascii_lowercase()
 }
 
@@ -97,7 +97,7 @@ impl<'a> Rules<'a> {
         command: CertificateCommand,
     ) -> Decided {
         let report = |should_record: bool, event: Event| {
-            allow(
+            forbid_unless(
                 self.command.by.credential.is_none(),
                 "only a host reports that",
             )?;
@@ -119,7 +119,7 @@ impl<'a> Rules<'a> {
         };
         match command {
             CertificateCommand::SetAccount(set) => self
-                .require_all_names()
+                .require_right_to_all_names()
                 .and_then(|()| check_acme(&set.settings))
                 .map(|()| vec![set.into()]),
             CertificateCommand::GiveNames { customer, names } => {
@@ -128,7 +128,7 @@ impl<'a> Rules<'a> {
             CertificateCommand::Add {
                 name,
                 server: server_id,
-            } => self.add_certificate(plain_dns_name(&name), server_id),
+            } => self.add_certificate(normalize_dns_name(&name), server_id),
             CertificateCommand::Renew(name) => {
                 self.change_certificate(&name, CertificateChange::Renew)
             }
@@ -175,7 +175,7 @@ impl<'a> Rules<'a> {
                 report(should_record, noted.into())
             }
             CertificateCommand::Revoked(revoked) => report(
-                self.compute.has_noted(revoked.subject.id, &revoked.serial),
+                self.compute.has_recorded_certificate(revoked.subject.id, &revoked.serial),
                 revoked.into(),
             ),
             CertificateCommand::Failed(certificate_failed) => report(
@@ -201,16 +201,16 @@ impl<'a> Rules<'a> {
 
     /// Requires the privilege to edit settings and access to all customers, since the ACME account
     /// can validate the names of all.
-    fn require_all_names(&self) -> Result<(), Refused> {
+    fn require_right_to_all_names(&self) -> Result<(), Refused> {
         self.rights
             .require(Privilege::SettingsEdit)
             .and_then(|()| self.require_all_customers())
     }
 
     fn assign_names(&self, customer: String, requested_names: &[String]) -> Decided {
-        self.require_all_names()
+        self.require_right_to_all_names()
             .and_then(|()| self.check_customer(&customer))?;
-        let mut names = Vec::from_iter(requested_names.iter().map(|name| plain_dns_name(name)));
+        let mut names = Vec::from_iter(requested_names.iter().map(|name| normalize_dns_name(name)));
         names.sort();
         names.dedup();
         if let Some(bad) = names
@@ -232,8 +232,8 @@ impl<'a> Rules<'a> {
             server
                 .as_ref()
                 .is_some_and(|subject| subject.customer == customer)
-                && is_among(before, name)
-                && !is_among(&names, name)
+                && matches_any_name(before, name)
+                && !matches_any_name(&names, name)
         });
         if withdrawn.len() > MAX_WITHDRAWN {
             return Err(Refused::InUse(
@@ -305,9 +305,9 @@ impl<'a> Rules<'a> {
     }
 
     fn change_certificate(&self, requested_name: &str, change: CertificateChange) -> Decided {
-        let name = plain_dns_name(requested_name);
+        let name = normalize_dns_name(requested_name);
         let is_visible = |certificate: &Certificate<'_>| {
-            self.rights.reaches(
+            self.rights.has_access_to(
                 certificate
                     .server
                     .map_or(SYSTEM, |server| &server.profile.customer),
@@ -328,19 +328,19 @@ impl<'a> Rules<'a> {
         change: CertificateChange,
     ) -> Decided {
         let mut is_charged = false;
-        if let Err(refusal) = self.require_all_names() {
+        if let Err(refusal) = self.require_right_to_all_names() {
             let customer = &server.ok_or(refusal)?.profile.customer;
             let advice = format!(
                 "{} is not among the names that were given to {customer}; ask your provider",
                 quoted(name)
             );
-            allow(
-                is_among(self.compute.certificate_names(customer), name),
+            forbid_unless(
+                matches_any_name(self.compute.certificate_names(customer), name),
                 &advice,
             )?;
             is_charged = change != CertificateChange::Remove;
             if is_charged
-                && self.compute.certificates.orders_of(customer, self.now.log) >= MAX_ORDERS_A_WEEK
+                && self.compute.certificates.charged_order_count(customer, self.now.log) >= MAX_ORDERS_A_WEEK
             {
                 let detail = format!(
                     "{customer} has asked for {MAX_ORDERS_A_WEEK} certificates within a week; wait, or ask your provider"

@@ -15,7 +15,7 @@ use super::lifecycle::MAX_SERVERS;
 use super::placement::Requirements;
 use super::reachability::Origin;
 use crate::decide::compute::command::{NewRestore, NicRequest};
-use crate::decide::compute::leftovers::{leftover_in, snapshot};
+use crate::decide::compute::leftovers::{leftover_in, snapshot_leftover};
 use crate::decide::compute::networks::nics::OldAddresses;
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::state::kept::{CustomerStage, KeptServer};
@@ -48,7 +48,7 @@ impl Compute {
         task.work == TaskKind::Delete
             && task.result_of(Step::Snapshot).is_none()
             && !points
-                .any(|point| point.place == task.at && (self.is_unseen(point) || is_read(point)))
+                .any(|point| point.place == task.at && (self.is_unexamined(point) || is_read(point)))
     }
 
     /// Whether kept data may have to be erased, or a customer is being undeleted.
@@ -67,7 +67,7 @@ impl Compute {
             .keys()
             .filter(|leftover| leftover.server == kept.server.id)
             .find(|leftover| {
-                leftover.remains.kept_as() == Some(kept.point)
+                leftover.remains.rescue_snapshot() == Some(kept.point)
                     || (Some(leftover.place.host) == host
                         && !matches!(leftover.remains, LeftoverKind::Snapshot(_)))
             })
@@ -83,9 +83,9 @@ impl<'a> Rules<'a> {
         }
         let server = self.server(id, Privilege::ServerEdit)?;
         let mut events = self.end_tasks_or_refuse(server, |task| {
-            task.run().is_some() || self.waits_for_ever(task)
+            task.run().is_some() || self.waits_for_silent_host(task)
         })?;
-        events.extend(self.start(
+        events.extend(self.start_task(
             Some(server.subject()),
             server.place.clone(),
             TaskKind::Delete,
@@ -109,7 +109,7 @@ impl<'a> Rules<'a> {
     /// volume. In a full pool it fails, since the user may prefer to erase the server; a customer's
     /// removal cannot offer that choice. In that case, and after any other failure, the host keeps
     /// the volume as data left behind as soon as it can.
-    pub(in crate::decide::compute) fn after_failed_keeping(
+    pub(in crate::decide::compute) fn after_failed_deletion_snapshot(
         &self,
         task: &Task,
         problem: &Problem,
@@ -129,17 +129,17 @@ impl<'a> Rules<'a> {
             .as_ref()
             .filter(|server| self.compute.removal_of(&server.customer).is_none());
         if problem.code != ProblemCode::NoSpace {
-            return self.end(task, TaskOutcome::Completed);
+            return self.end_task(task, TaskOutcome::Completed);
         }
         let Some(server) = deleted_individually else {
-            return self.end(task, TaskOutcome::Completed);
+            return self.end_task(task, TaskOutcome::Completed);
         };
         let name = &server.name;
         let detail = format!(
             "{name} is not removed, since its pool has no room to keep its data for an undelete; make room, \
              or erase it for good with `palisade server remove {name} --purge`"
         );
-        self.end(
+        self.end_task(
             task,
             TaskOutcome::Failed(Problem::new(ProblemCode::NoSpace, detail)),
         )
@@ -174,14 +174,14 @@ impl<'a> Rules<'a> {
             | SnapshotPurpose::Diverged
             | SnapshotPurpose::Labelled(_)
             | SnapshotPurpose::SentToSite(_)
-            | SnapshotPurpose::Deleted => self.compute.is_unseen(point),
+            | SnapshotPurpose::Deleted => self.compute.is_unexamined(point),
         };
         leftovers.extend(
             self.compute
                 .points_of(server.id)
                 .iter()
                 .filter(|point| !stays(point))
-                .map(snapshot),
+                .map(snapshot_leftover),
         );
         leftovers.extend(task.step().map(|_| match is_abandoned {
             true => leftover_in(
@@ -247,7 +247,7 @@ impl<'a> Rules<'a> {
         let kept = self
             .compute
             .kept_server(id)
-            .filter(|kept| self.rights.reaches(&kept.server.profile.customer));
+            .filter(|kept| self.rights.has_access_to(&kept.server.profile.customer));
         let kept = kept.ok_or_else(|| Refused::NotFound("deleted server", id.to_string()))?;
         self.rights.require(Privilege::ServerEdit).map(|()| kept)
     }
@@ -261,10 +261,10 @@ impl<'a> Rules<'a> {
         is_on: Option<bool>,
     ) -> Decided {
         let kept = self.find_kept_server(id)?;
-        let point = self.point_to_return_from(kept)?;
+        let point = self.point_for_undelete(kept)?;
         let old_spec = &kept.server.profile;
         let name = name.unwrap_or_else(|| old_spec.name.clone());
-        if self.compute.named(&name).is_some() {
+        if self.compute.server_named(&name).is_some() {
             let detail = RefusalText::advised(
                 format!("there is another server {name} now"),
                 "bring this one back with `--as NEW-NAME`",
@@ -305,7 +305,7 @@ impl<'a> Rules<'a> {
             customer: profile.customer.clone(),
         };
         let is_on = is_on.unwrap_or(kept.server.is_on);
-        let reachability_events = self.bring_reachability(id, &profile, old_spec, Origin::Log);
+        let reachability_events = self.restore_reachability_events(id, &profile, old_spec, Origin::Log);
         let mut events = vec![
             ServerAdded {
                 server: id,
@@ -320,7 +320,7 @@ impl<'a> Rules<'a> {
             }
             .into(),
         ];
-        events.extend(self.start(
+        events.extend(self.start_task(
             Some(subject),
             place,
             TaskKind::Restore {
@@ -333,7 +333,7 @@ impl<'a> Rules<'a> {
         Ok(events)
     }
 
-    fn point_to_return_from(&self, kept: &KeptServer) -> Result<&'a RecoveryPoint, Refused> {
+    fn point_for_undelete(&self, kept: &KeptServer) -> Result<&'a RecoveryPoint, Refused> {
         let name = &kept.server.profile.name;
         let point = self.compute.point_of_kept(kept);
         if let Some(customer) = self.compute.removed_owner_of(kept.server.id) {
@@ -379,7 +379,7 @@ impl<'a> Rules<'a> {
         leftovers.extend(
             spent
                 .filter(|point| !self.is_read_by_others(point))
-                .map(snapshot),
+                .map(snapshot_leftover),
         );
     }
 
@@ -424,7 +424,7 @@ impl<'a> Rules<'a> {
             .map(|place| leftover_in(place, id, LeftoverKind::Image(kept.server.epoch, None)));
         let leftovers = points_to_erase
             .into_iter()
-            .map(snapshot)
+            .map(snapshot_leftover)
             .chain(whole_image)
             .collect();
         let purged = ServerPurged {

@@ -34,36 +34,36 @@ impl HomeSource {
 
 impl Compute {
     /// The home country that was set for a customer, or with `None` for the cluster.
-    pub fn home_of(&self, customer: Option<&str>) -> Option<Country> {
+    pub fn configured_home_country(&self, customer: Option<&str>) -> Option<Country> {
         self.homes.get(&customer.map(str::to_owned)).copied()
     }
 
     /// A server's home country, and where that comes from.
-    pub fn home(&self, server: &Server) -> Option<(Country, HomeSource)> {
+    pub fn home_country_with_source(&self, server: &Server) -> Option<(Country, HomeSource)> {
         let own_setting = server
             .profile
             .home_country()
             .map(|country| (country, HomeSource::Server));
-        own_setting.or_else(|| self.inherited_home(server))
+        own_setting.or_else(|| self.inherited_home_country(server))
     }
 
     /// The country in which a server's calls are domestic.
     pub fn home_country(&self, server: &Server) -> Option<Country> {
-        self.home(server).map(|(country, _)| country)
+        self.home_country_with_source(server).map(|(country, _)| country)
     }
 
     /// The home country of a server that has no setting of its own.
-    pub(super) fn inherited_home(&self, server: &Server) -> Option<(Country, HomeSource)> {
+    pub(super) fn inherited_home_country(&self, server: &Server) -> Option<(Country, HomeSource)> {
         let homes = [
             (
-                self.home_of(Some(&server.profile.customer)),
+                self.configured_home_country(Some(&server.profile.customer)),
                 HomeSource::Customer,
             ),
             (
                 self.dialling(server.id).and_then(|dialling| dialling.home),
                 HomeSource::Learned,
             ),
-            (self.home_of(None), HomeSource::Cluster),
+            (self.configured_home_country(None), HomeSource::Cluster),
         ];
         homes
             .into_iter()
@@ -133,7 +133,7 @@ impl Rules<'_> {
             .dialling(id)
             .is_none_or(|known| known.at < dialling.at);
         let is_sound =
-            TrunkPrefixes::are_valid(&dialling.prefixes) && self.compute.keeps_toll_stops();
+            TrunkPrefixes::are_valid(&dialling.prefixes) && self.compute.supports_toll_stops();
         if !is_newer || !is_sound {
             return None;
         }
@@ -153,7 +153,7 @@ impl Rules<'_> {
         set.customer
             .iter()
             .try_for_each(|customer| self.check_customer(customer).map(drop))?;
-        let has_changed = self.compute.home_of(set.customer.as_deref()) != set.country;
+        let has_changed = self.compute.configured_home_country(set.customer.as_deref()) != set.country;
         Ok(Vec::from_iter(has_changed.then(|| set.into())))
     }
 }

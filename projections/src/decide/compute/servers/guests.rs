@@ -12,14 +12,14 @@ const LONGEST_PATH: usize = 4_095;
 
 impl Rules<'_> {
     /// The event that puts an access into the audit log. The API opens the session only after it.
-    pub(in crate::decide::compute) fn enter(&self, id: ServerId, access: GuestAccess) -> Decided {
+    pub(in crate::decide::compute) fn record_guest_access(&self, id: ServerId, access: GuestAccess) -> Decided {
         let (subject, engine) = if let GuestAccess::Download {
             point: Some(point), ..
         }
         | GuestAccess::Export(Some(point)) = access
         {
             // A backup can be read after its server was deleted.
-            let point = Some(self.point(point)?).filter(|point| point.server == id);
+            let point = Some(self.find_point(point)?).filter(|point| point.server == id);
             let point = point.ok_or_else(|| Refused::NotFound("virtual server", id.to_string()))?;
             self.rights.require(Privilege::ServerEnter)?;
             (self.compute.subject_of(point), point.profile.engine)
@@ -48,7 +48,7 @@ impl Rules<'_> {
             .into(),
         ];
         if is_export {
-            events.extend(self.compute.keys_copied(subject, engine, self.now.clock));
+            events.extend(self.compute.keys_copied_event(subject, engine, self.now.clock));
         }
         Ok(events)
     }

@@ -141,7 +141,7 @@ impl<'a> Rules<'a> {
                 ..Requirements::CONTAINER
             },
         )?;
-        self.start(
+        self.start_task(
             None,
             place,
             TaskKind::AddImage {
@@ -176,7 +176,7 @@ impl<'a> Rules<'a> {
         let local_pool =
             (!self.compute.is_shared(&server.place)).then(|| server.place.pool.clone());
         Ok((
-            original.named(&server.profile.name),
+            original.to_source_text(&server.profile.name),
             server.place.host,
             pool.or(local_pool),
         ))
@@ -254,7 +254,7 @@ impl<'a> Rules<'a> {
     /// for any customer.
     pub(super) fn offered_image(&self, id: ImageId, customer: &str) -> Result<&'a Image, Refused> {
         let may_use =
-            |added: &&AddedImage| added.is_offered_to(customer) || self.rights.reaches(SYSTEM);
+            |added: &&AddedImage| added.is_offered_to(customer) || self.rights.has_access_to(SYSTEM);
         let added = self.compute.image(id).filter(may_use);
         added
             .map(|added| &added.image)

@@ -63,12 +63,12 @@ impl<'a> Rules<'a> {
         if self.compute.is_made_from_server(&new.source) {
             profile.set(ServerOption::Trunks(Trunks::Off));
         }
-        self.compute.restart_template_when_silent(&mut profile);
+        self.compute.enable_restart_for_template(&mut profile);
         self.compute
             .close_ports_of_template(&mut profile, &new.source);
         let iso = self.iso_option(&new.source, &profile, &options)?;
         let limits_event = self.limits_imposed_event(
-            self.new_id(),
+            self.new_server_id(),
             &profile.customer,
             &options,
             new.grace_seconds,
@@ -116,13 +116,13 @@ impl<'a> Rules<'a> {
 
     /// The customer of a new server for which the caller names none.
     pub(in crate::decide::compute) fn default_customer(&self) -> &'a str {
-        if self.rights.reaches(SYSTEM) {
+        if self.rights.has_access_to(SYSTEM) {
             return SYSTEM;
         }
         self.model
             .accounts
             .customers()
-            .find(|name| self.rights.reaches(name))
+            .find(|name| self.rights.has_access_to(name))
             .unwrap_or(SYSTEM)
     }
 
@@ -182,7 +182,7 @@ impl<'a> Rules<'a> {
             },
         )?;
         let clone = Server {
-            id: self.new_id(),
+            id: self.new_server_id(),
             profile: profile.clone(),
             ..original.clone()
         };
@@ -197,7 +197,7 @@ impl<'a> Rules<'a> {
         if let Some(name) = replicate {
             events.extend(self.add_to_replication_schedule(&name, &clone)?);
         }
-        events.extend(self.compute.keys_copied(
+        events.extend(self.compute.keys_copied_event(
             original.subject(),
             original.profile.engine,
             self.now.clock,
@@ -237,7 +237,7 @@ impl<'a> Rules<'a> {
             with_trunks,
             customer,
         } = new;
-        let point = self.point(point)?;
+        let point = self.find_point(point)?;
         self.rights.require(Privilege::ServerEdit)?;
         let name = name.unwrap_or_else(|| point.profile.name.clone());
         self.check_name_is_free(&name)?;
@@ -254,7 +254,7 @@ impl<'a> Rules<'a> {
             .facts(point)
             .is_some_and(|facts| facts.is_found)
         {
-            saved_spec = self.admitted(&saved_spec, Some(point.server))?;
+            saved_spec = self.admitted_spec(&saved_spec, Some(point.server))?;
         }
         let old = ServerSpec {
             name,
@@ -286,8 +286,8 @@ impl<'a> Rules<'a> {
             self.refuse_foreign_network(&profile, "choose another with --network")?;
         }
         self.add_customers_limits(&mut profile, &place, Some(point.server));
-        let reachability_events = self.bring_reachability(
-            self.new_id(),
+        let reachability_events = self.restore_reachability_events(
+            self.new_server_id(),
             &profile,
             &point.profile,
             self.origin_of(point),
@@ -295,7 +295,7 @@ impl<'a> Rules<'a> {
         let keys_exposed_event =
             if profile.engine == EngineKind::Qemu && profile.customer != point.profile.customer {
                 self.compute
-                    .keys_exposed(self.compute.subject_of(point), true, self.now.clock)
+                    .keys_exposed_event(self.compute.subject_of(point), true, self.now.clock)
             } else {
                 None
             };
@@ -338,14 +338,14 @@ impl<'a> Rules<'a> {
 
     /// Finds a snapshot of the caller's customers. If several pools hold it, a copy that is only a
     /// base for incremental transfers is chosen last.
-    pub(in crate::decide::compute) fn point(
+    pub(in crate::decide::compute) fn find_point(
         &self,
         id: RecoveryPointId,
     ) -> Result<&'a RecoveryPoint, Refused> {
         let copies = self
             .compute
             .points()
-            .filter(|point| point.id == id && self.rights.reaches(&point.profile.customer));
+            .filter(|point| point.id == id && self.rights.has_access_to(&point.profile.customer));
         let point = copies.min_by_key(|point| matches!(point.purpose, SnapshotPurpose::Base(_)));
         point.ok_or_else(|| Refused::NotFound("recovery point", id.to_string()))
     }
@@ -365,7 +365,7 @@ impl<'a> Rules<'a> {
                 .points_of(*id)
                 .iter()
                 .rfind(|point| !self.compute.is_kept_for_undelete(point));
-            last.is_some_and(|point| !self.rights.reaches(&point.profile.customer))
+            last.is_some_and(|point| !self.rights.has_access_to(&point.profile.customer))
                 && self.compute.removed_owner_of(*id).is_none()
         };
         let is_reserved = self
@@ -373,13 +373,13 @@ impl<'a> Rules<'a> {
             .deleted
             .iter()
             .any(|(id, deleted)| deleted.name == name && is_foreign(id));
-        if is_reserved || self.compute.named(name).is_some() {
+        if is_reserved || self.compute.server_named(name).is_some() {
             return Err(Refused::Exists("virtual server", name.to_owned()));
         }
         Ok(())
     }
 
-    pub(in crate::decide::compute) fn new_id(&self) -> ServerId {
+    pub(in crate::decide::compute) fn new_server_id(&self) -> ServerId {
         ServerId::new(self.unique_bytes(b"vps"))
     }
 
@@ -402,7 +402,7 @@ impl<'a> Rules<'a> {
         self.compute.add_limits_for_quotas(&mut profile);
         self.add_customers_limits(&mut profile, &place, None);
         let subject = Subject {
-            id: self.new_id(),
+            id: self.new_server_id(),
             name: profile.name.clone(),
             customer: profile.customer.clone(),
         };
@@ -412,10 +412,10 @@ impl<'a> Rules<'a> {
             place: place.clone(),
             is_on,
         };
-        Ok([vec![added.into()], self.start(Some(subject), place, work)?].concat())
+        Ok([vec![added.into()], self.start_task(Some(subject), place, work)?].concat())
     }
 
-    pub(in crate::decide::compute) fn change(
+    pub(in crate::decide::compute) fn change_server(
         &self,
         id: ServerId,
         change: ServerChange,
@@ -502,7 +502,7 @@ impl<'a> Rules<'a> {
         if let Some(network) = network
             && spec.nics.first().is_some_and(|nic| nic.mac != mac)
         {
-            self.check_choice(
+            self.check_may_choose_address(
                 network,
                 &NicRequest {
                     mac: Some(mac),
@@ -531,7 +531,7 @@ impl<'a> Rules<'a> {
     ) -> Decided {
         let server = self.server(id, Privilege::ServerOperate)?;
         let default_grace = if self.is_provider() {
-            self.compute.grace_for_provider(server)
+            self.compute.provider_grace_seconds(server)
         } else {
             server.profile.grace_seconds
         };
@@ -577,7 +577,7 @@ impl<'a> Rules<'a> {
     fn cancel_waiting_stop(&self, id: ServerId) -> Vec<Event> {
         let waiting = self.compute.waiting_stops(id);
         waiting
-            .flat_map(|task| self.end(task, TaskOutcome::Cancelled(self.actor())))
+            .flat_map(|task| self.end_task(task, TaskOutcome::Cancelled(self.actor())))
             .collect()
     }
 
@@ -601,7 +601,7 @@ impl<'a> Rules<'a> {
             );
             return Err(Refused::conflict("host_not_ready", detail));
         }
-        let started = self.start(
+        let started = self.start_task(
             Some(server.subject()),
             server.place.clone(),
             TaskKind::Restart,
@@ -611,13 +611,13 @@ impl<'a> Rules<'a> {
             .tasks_on(id)
             .filter(|task| task.work == TaskKind::Restart && task.awaits_idle());
         let replaced = waiting
-            .flat_map(|task| self.end(task, TaskOutcome::Cancelled(self.actor())))
+            .flat_map(|task| self.end_task(task, TaskOutcome::Cancelled(self.actor())))
             .collect();
         Ok([self.cancel_waiting_stop(id), replaced, started].concat())
     }
 
     /// Whether a task ends only when its silent host comes back.
-    pub(in crate::decide::compute) fn waits_for_ever(&self, task: &Task) -> bool {
+    pub(in crate::decide::compute) fn waits_for_silent_host(&self, task: &Task) -> bool {
         task.is_replacing_volume() && self.silent_since(task.at.host).is_some()
     }
 
@@ -673,7 +673,7 @@ impl<'a> Rules<'a> {
             return Err(server_busy_error(server, task));
         }
         let ending = |task: &Task| {
-            if task.has_switched() {
+            if task.target_owns_server() {
                 TaskOutcome::Completed
             } else {
                 TaskOutcome::Cancelled(self.actor())
@@ -681,7 +681,7 @@ impl<'a> Rules<'a> {
         };
         Ok(self
             .tasks_on(server.id)
-            .flat_map(|task| self.end(task, ending(task)))
+            .flat_map(|task| self.end_task(task, ending(task)))
             .collect())
     }
 }

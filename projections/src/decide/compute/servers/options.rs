@@ -42,7 +42,7 @@ impl Rules<'_> {
             check_option(&option, spec.engine)?;
             self.check_disk_of_machine(spec, &option)?;
             self.refuse_lifted_disk_limit(spec, &option)?;
-            self.check_safety(spec, &option)?;
+            self.check_copy_option(spec, &option)?;
             if matches!(option, ServerOption::Check(HealthCheckSetting::Command(_)))
                 && !spec.options.contains(&option)
             {
@@ -77,13 +77,13 @@ impl Rules<'_> {
 
     /// Checks an option for replication or backups. Copies use space on other hosts, so it needs
     /// the privilege for schedules.
-    fn check_safety(&self, spec: &ServerSpec, option: &ServerOption) -> Result<(), Refused> {
+    fn check_copy_option(&self, spec: &ServerSpec, option: &ServerOption) -> Result<(), Refused> {
         if !option.is_about_safety() || !is_looser(spec, option) {
             return Ok(());
         }
         self.rights.require(Privilege::ReplicationEdit)?;
         if let ServerOption::Backup(backup) = option {
-            self.compute.check_backup_to(backup)
+            self.compute.check_backup_target(backup)
         } else {
             Ok(())
         }
@@ -164,7 +164,7 @@ impl Rules<'_> {
         };
         self.compute
             .networks()
-            .any(|network| network.range.contains(range) && self.rights.reaches(&network.customer))
+            .any(|network| network.range.contains(range) && self.rights.has_access_to(&network.customer))
     }
 }
 
@@ -376,7 +376,7 @@ fn option_error(option: &ServerOption, engine: EngineKind) -> Option<RefusalText
             (!TrunkPrefixes::are_valid(&prefixes.0)).then_some(NO_PREFIXES)
         }
         (ServerOption::TollStop(stop), _) => {
-            (!stop.is_sound()).then_some("is no list of destinations")
+            (!stop.is_valid()).then_some("is no list of destinations")
         }
         (ServerOption::Reachability(reachability), _) => reachability_error(reachability),
         (ServerOption::Ports(ports), _) => ports_error(ports),

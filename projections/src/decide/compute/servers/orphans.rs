@@ -105,7 +105,7 @@ impl Compute {
                 return;
             };
             self.move_snapshots(server, place, &next_holder);
-            let (point, task) = self.take_volumes(server, place, &next_holder).unzip();
+            let (point, task) = self.remove_volume_leftovers(server, place, &next_holder).unzip();
             let epoch = self
                 .server(server)
                 .map_or(Epoch::new(u64::MAX), |server| server.epoch);
@@ -143,7 +143,7 @@ impl Compute {
 
     /// Removes the leftover entries for an image's volume. Returns the snapshot that one of them
     /// requests, with its task.
-    fn take_volumes(
+    fn remove_volume_leftovers(
         &mut self,
         server: ServerId,
         place: &PoolRef,
@@ -156,7 +156,7 @@ impl Compute {
             leftover.server == server && (leftover.place == *place || is_passed_on(leftover))
         });
         taken
-            .filter_map(|(leftover, task)| Some((leftover.remains.kept_as()?, task)))
+            .filter_map(|(leftover, task)| Some((leftover.remains.rescue_snapshot()?, task)))
             .last()
     }
 

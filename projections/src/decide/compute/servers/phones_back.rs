@@ -13,7 +13,7 @@ use crate::decide::compute::state::{Compute, Server, ServerPhase};
 /// How long after the end of a task a command waits for its phones.
 const LONGEST_WAIT: Duration = Duration::from_secs(150);
 /// How long after the end of a task a start of its server still belongs to the task.
-const RECENT: Duration = Duration::from_secs(900);
+const RECENT_TASK_WINDOW: Duration = Duration::from_secs(900);
 /// How long after the end of a task its phones are recounted. By then most registrations have
 /// expired.
 const RECOUNTED_FOR: Duration = Duration::from_secs(2 * 3_600);
@@ -24,31 +24,31 @@ impl Compute {
         self.tasks().take_while(move |task| {
             task.end
                 .as_ref()
-                .is_none_or(|(at, _)| now.since(*at) < RECENT)
+                .is_none_or(|(at, _)| now.since(*at) < RECENT_TASK_WINDOW)
         })
     }
 
     /// The last task that stopped a server or moved it live, if that was recent.
     pub fn last_interruption(&self, server: &Server, now: Timestamp) -> Option<&Task> {
         let interrupts =
-            |task: &Task| task.result_of(Step::Stop).is_some() || task.arrival().is_some();
+            |task: &Task| task.result_of(Step::Stop).is_some() || task.pause_millis_on_arrival().is_some();
         self.recent_tasks(now)
             .find(|task| task.server() == Some(server.id) && interrupts(task))
     }
 
     /// The task for which a server's host has yet to count the phones.
-    pub fn task_without_count(&self, server: &Server, now: Timestamp) -> Option<&Task> {
+    pub fn task_without_phone_count(&self, server: &Server, now: Timestamp) -> Option<&Task> {
         if !server.is_on {
             return None;
         }
         let task = self.last_interruption(server, now)?;
-        (task.end.is_some() && task.arrival().is_none() && task.phones.is_none()).then_some(task)
+        (task.end.is_some() && task.pause_millis_on_arrival().is_none() && task.phones.is_none()).then_some(task)
     }
 
     /// The task whose recorded count of phones `count` should replace, because all phones are back
     /// now, or a quarter of those that were missing. So a count is replaced only a few times,
     /// however many phones there are.
-    pub fn task_with_older_count(
+    pub fn task_with_outdated_phone_count(
         &self,
         server: &Server,
         count: &PhonesBack,
@@ -88,7 +88,7 @@ impl Compute {
             self.is_telephone_system(server)
                 && self.state_of(server) != ServerPhase::Failed
                 && self
-                    .task_without_count(server, now)
+                    .task_without_phone_count(server, now)
                     .is_some_and(|last| last.id == task.id)
         })
     }
@@ -125,11 +125,11 @@ impl Rules<'_> {
         mut count: PhonesBack,
     ) -> Option<Vec<Event>> {
         let server = self.server_of_reporter(self.compute.task(id)?.server()?)?;
-        let uncounted_task = self.compute.task_without_count(server, self.now.log);
+        let uncounted_task = self.compute.task_without_phone_count(server, self.now.log);
         uncounted_task
             .or_else(|| {
                 self.compute
-                    .task_with_older_count(server, &count, self.now.log)
+                    .task_with_outdated_phone_count(server, &count, self.now.log)
             })
             .filter(|task| task.id == id)?;
         count.offices.truncate(PhonesBack::MAX_OFFICES);

@@ -171,7 +171,7 @@ impl Compute {
 
     /// Whether one of these NICs' networks is local to each host, and has servers only on other
     /// hosts.
-    pub(super) fn is_apart(&self, nics: &[Nic], host: HostId) -> bool {
+    pub(super) fn would_be_isolated_on(&self, nics: &[Nic], host: HostId) -> bool {
         let networks = nics
             .iter()
             .flat_map(|nic| &nic.addresses)
@@ -214,7 +214,7 @@ impl Compute {
                 .map_or(Ok(()), Err)?;
         }
         let suits = |pool: &&Pool| {
-            pool.kind.inner(needs.engine).engine() == needs.engine
+            pool.kind.snapshot_store(needs.engine).engine() == needs.engine
                 && needs
                     .location
                     .is_none_or(|location| pool.location == location)
@@ -403,7 +403,7 @@ impl Rules<'_> {
             .map_or(0, |spec| i128::from(spec.memory_bytes));
         let has_spare = |place: &PoolRef| {
             !self.compute.is_nearly_full(place)
-                && !self.compute.is_apart(needs.nics, host)
+                && !self.compute.would_be_isolated_on(needs.nics, host)
                 && self
                     .compute
                     .unbooked_memory(host)
@@ -431,7 +431,7 @@ impl Rules<'_> {
                 .filter(|server| server.place.host == place.host)
                 .count();
             (
-                self.compute.is_apart(needs.nics, place.host),
+                self.compute.would_be_isolated_on(needs.nics, place.host),
                 self.compute.is_nearly_full(place),
                 Reverse(self.compute.unbooked_memory(place.host)),
                 servers,

@@ -105,7 +105,7 @@ impl Rules<'_> {
         {
             return Err(self.host_not_ready_error(place.host, missing));
         }
-        self.start(None, place, TaskKind::MakePool { kind, site })
+        self.start_task(None, place, TaskKind::MakePool { kind, site })
     }
 
     /// Checks that the caller may add this pool to a host. Returns the host's capabilities.
@@ -151,16 +151,16 @@ impl Rules<'_> {
         let mut events = Vec::new();
         match (&change, self.compute.use_of_pool(&place)) {
             (PoolChange::Grow(bytes), _) => check_pool_size("to", *bytes)?,
-            (PoolChange::Scrub, _) => self.require_disks_at_rest(&place)?,
+            (PoolChange::Scrub, _) => self.require_no_disk_task(&place)?,
             (PoolChange::Replace { old, new }, _) => {
-                check_disks(old, new).and_then(|()| self.require_disks_at_rest(&place))?;
+                check_disks(old, new).and_then(|()| self.require_no_disk_task(&place))?;
             }
             (PoolChange::Remove, Some(what)) => return Err(Refused::InUse(place.pool, what)),
             (PoolChange::Remove, None) => events = self.purge_all_in(&place)?,
         }
         Ok([
             events,
-            self.start(None, place, TaskKind::ChangePool(change))?,
+            self.start_task(None, place, TaskKind::ChangePool(change))?,
         ]
         .concat())
     }
@@ -186,7 +186,7 @@ impl Rules<'_> {
         Ok(purged.collect::<Result<Vec<_>, _>>()?.concat())
     }
 
-    fn require_disks_at_rest(&self, place: &PoolRef) -> Result<(), Refused> {
+    fn require_no_disk_task(&self, place: &PoolRef) -> Result<(), Refused> {
         let is_on_disks = |task: &&Task| {
             matches!(
                 task.work,

@@ -111,7 +111,7 @@ impl PortsChange {
             }
         }
         after.closes_others = self.closes_others.unwrap_or(before.closes_others);
-        join_neighbours(&mut after.rules);
+        merge_adjacent_rules(&mut after.rules);
         match exceeded_limit(&after) {
             Some(advice) => Err(Refused::invalid(
                 "ports",
@@ -135,7 +135,7 @@ impl PortsChange {
                     TOO_MANY_RULES,
                 ));
             }
-            if let Some((_, range)) = list.iter().find(|(_, range)| !is_range(*range)) {
+            if let Some((_, range)) = list.iter().find(|(_, range)| !is_valid_port_range(*range)) {
                 return Err(Refused::invalid(field, &range.to_string(), NO_PORT));
             }
         }
@@ -179,7 +179,7 @@ impl PortsChange {
         let is_sip = |range: PortRange| {
             sip_ports
                 .iter()
-                .any(|sip| sip.has(range.first) && sip.has(range.last))
+                .any(|sip| sip.contains(range.first) && sip.contains(range.last))
         };
         for (field, list) in [("close", self.close.as_slice()), ("open", restricted)] {
             if let Some((_, range)) = list.iter().find(|(_, range)| is_sip(*range)) {
@@ -281,7 +281,7 @@ fn normalized_sources(mut sources: Vec<OpenTo>) -> Vec<OpenTo> {
 }
 
 /// Sorts the rules, and merges adjacent ones that have the same sources.
-fn join_neighbours(rules: &mut Vec<PortRule>) {
+fn merge_adjacent_rules(rules: &mut Vec<PortRule>) {
     rules.sort();
     rules.dedup_by(|next, previous| {
         let can_merge = previous.protocol == next.protocol
@@ -294,7 +294,7 @@ fn join_neighbours(rules: &mut Vec<PortRule>) {
     });
 }
 
-const fn is_range(range: PortRange) -> bool {
+const fn is_valid_port_range(range: PortRange) -> bool {
     0 < range.first && range.first <= range.last
 }
 
@@ -322,7 +322,7 @@ fn exceeded_limit(ports: &InboundPorts) -> Option<&'static str> {
 /// Why a complete set of rules, such as that of a manifest, is invalid.
 pub(super) fn ports_error(ports: &InboundPorts) -> Option<&'static str> {
     let is_sound = |rule: &PortRule| {
-        is_range(rule.ports)
+        is_valid_port_range(rule.ports)
             && rule.from == normalized_sources(rule.from.clone())
             && rule
                 .from

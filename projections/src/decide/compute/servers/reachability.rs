@@ -9,7 +9,7 @@ use log_format::ids::ServerId;
 
 use crate::decide::SYSTEM;
 use crate::decide::compute::rules::Rules;
-use crate::decide::compute::state::certificates::{addition, is_among};
+use crate::decide::compute::state::certificates::{name_addition, matches_any_name};
 use crate::decide::compute::state::{Compute, Server};
 
 /// Who vouches for the forwards and names in a copy's settings.
@@ -65,7 +65,7 @@ impl Compute {
             })
         });
         granted.names.retain(|name| {
-            let is_given = is_among(self.certificate_names(&policy.customer), name);
+            let is_given = matches_any_name(self.certificate_names(&policy.customer), name);
             self.acme()
                 .is_some_and(|acme| is_given || acme.settings.dns_hook.is_none())
         });
@@ -73,15 +73,15 @@ impl Compute {
     }
 
     /// Whether a server keeps this name when it is transferred between these customers.
-    fn name_goes_along(&self, name: &str, from: &str, to: &str) -> bool {
+    fn keeps_name_in_transfer(&self, name: &str, from: &str, to: &str) -> bool {
         #[cfg(bug = "handover_keeps_name")]
         if log_format::planted::is_on("handover_keeps_name") {
             return true;
         }
         match (from, to) {
             _ if from == to || from == SYSTEM => !self.is_name_of_another(name, to),
-            (_, SYSTEM) => !is_among(self.certificate_names(from), name),
-            _ => is_among(self.certificate_names(to), name),
+            (_, SYSTEM) => !matches_any_name(self.certificate_names(from), name),
+            _ => matches_any_name(self.certificate_names(to), name),
         }
     }
 }
@@ -99,7 +99,7 @@ impl<'a> Rules<'a> {
 
     /// The events that follow the `ServerAdded` of the server `id`, whose copy has the settings
     /// `saved_spec`.
-    pub(in crate::decide::compute) fn bring_reachability(
+    pub(in crate::decide::compute) fn restore_reachability_events(
         &self,
         id: ServerId,
         spec: &ServerSpec,
@@ -115,13 +115,13 @@ impl<'a> Rules<'a> {
         if is_isolated_copy {
             return Vec::new();
         }
-        let (original, mut granted) = self.granted_from(spec, saved_spec, origin);
+        let (original, mut granted) = self.original_and_granted(spec, saved_spec, origin);
         let subject = Subject {
             id,
             name: spec.name.clone(),
             customer: spec.customer.clone(),
         };
-        let forwards = self.take_free_forwards(&subject, spec, &mut granted);
+        let forwards = self.retain_free_forwards(&subject, spec, &mut granted);
         // DNS still points to the old address. After a takeover, an administrator changes it.
         let has_address = match original.forwards {
             _ if matches!(origin, Origin::Source(_)) => true,
@@ -140,13 +140,13 @@ impl<'a> Rules<'a> {
             has_address
                 && self.compute.acme().is_some()
                 && self.compute.certificate(name).is_none()
-                && self.compute.name_goes_along(name, from, &spec.customer)
+                && self.compute.keeps_name_in_transfer(name, from, &spec.customer)
         });
         let names = Vec::from_iter(
             granted
                 .names
                 .iter()
-                .map(|name| addition(Some(subject.clone()), name).into()),
+                .map(|name| name_addition(Some(subject.clone()), name).into()),
         );
         forwards
             .into_iter()
@@ -157,7 +157,7 @@ impl<'a> Rules<'a> {
 
     /// The forwards and names of a copy's original, and those of them that the provider has
     /// granted.
-    fn granted_from(
+    fn original_and_granted(
         &self,
         spec: &ServerSpec,
         saved_spec: &ServerSpec,
@@ -168,7 +168,7 @@ impl<'a> Rules<'a> {
             Origin::Source(policy) => (saved, self.compute.granted_to_source(saved_spec, policy)),
             Origin::Manifest(original) if !self.keeps_settings => {
                 let known = if self.is_provider() {
-                    original.and_then(|id| self.compute.last_granted(id))
+                    original.and_then(|id| self.compute.last_granted_spec(id))
                 } else {
                     None
                 };
@@ -185,7 +185,7 @@ impl<'a> Rules<'a> {
     }
 
     /// Leaves in `wanted` the forwards that a new server can have, and returns their events.
-    fn take_free_forwards(
+    fn retain_free_forwards(
         &self,
         subject: &Subject,
         spec: &ServerSpec,
@@ -196,7 +196,7 @@ impl<'a> Rules<'a> {
         } else {
             None
         };
-        let host = outside.and_then(|outside| self.host_of_outside(spec, outside.address).ok());
+        let host = outside.and_then(|outside| self.host_of_outside_address(spec, outside.address).ok());
         let mut events = Vec::new();
         wanted.retain_forwards(|at, &forward| {
             let Some(host) = host else { return false };
@@ -230,12 +230,12 @@ impl<'a> Rules<'a> {
         names.retain(|name| {
             !self
                 .compute
-                .name_goes_along(name, &server.profile.customer, to)
+                .keeps_name_in_transfer(name, &server.profile.customer, to)
         });
         let removal = |name: &String| {
             CertificateChanged {
                 change: CertificateChange::Remove,
-                ..addition(Some(server.subject()), name)
+                ..name_addition(Some(server.subject()), name)
             }
             .into()
         };

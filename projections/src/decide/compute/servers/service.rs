@@ -41,7 +41,7 @@ impl Server {
 impl Compute {
     /// Enables the restart after a failed health check for a new telephone system from a template,
     /// whose health check is known to be suitable.
-    pub(super) fn restart_template_when_silent(&self, profile: &mut ServerSpec) {
+    pub(super) fn enable_restart_for_template(&self, profile: &mut ServerSpec) {
         if self.has(Feature::CallsSpared) && TELEPHONE_TEMPLATES.contains(&profile.origin.as_str())
         {
             profile.set(ServerOption::RestartWhenSilent(true));

@@ -86,11 +86,11 @@ impl Compute {
     /// The kind of local pool that takes a server's snapshots.
     pub fn store_of(&self, server: &Server) -> Option<StoreKind> {
         self.pool(&server.place)
-            .map(|pool| pool.kind.inner(server.profile.engine))
+            .map(|pool| pool.kind.snapshot_store(server.profile.engine))
     }
 
     /// Narrows `needs` to a pool like the server's current one.
-    pub(in crate::decide::compute) fn in_like_pool<'a>(
+    pub(in crate::decide::compute) fn require_similar_pool<'a>(
         &'a self,
         server: &Server,
         needs: Requirements<'a>,
@@ -193,7 +193,7 @@ impl Compute {
     }
 
     /// The host and pool that have a leftover now. A snapshot may have moved with its image.
-    pub(in crate::decide::compute) fn follow_image(&self, leftover: &Leftover) -> Leftover {
+    pub(in crate::decide::compute) fn relocated_leftover(&self, leftover: &Leftover) -> Leftover {
         let holder = self
             .image_to_inherit(leftover.server, &leftover.place)
             .map(|other_leftover| &other_leftover.place);

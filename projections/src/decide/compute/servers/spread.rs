@@ -134,7 +134,7 @@ impl Loads {
     }
 
     /// The memory booked on `host` after a failover of this server's host, including this server.
-    pub(in crate::decide::compute) fn after_failover(&self, server: &Server, host: HostId) -> u64 {
+    pub(in crate::decide::compute) fn booked_after_failover(&self, server: &Server, host: HostId) -> u64 {
         let standby = self
             .standby
             .get(&(server.place.host, host))
@@ -190,7 +190,7 @@ impl Loads {
         )
     }
 
-    fn shift(&mut self, server: &Server, to: HostId) {
+    fn move_booking(&mut self, server: &Server, to: HostId) {
         if let Some(from) = self.hosts.insert(server.id, to) {
             self.booked
                 .entry(from)
@@ -202,7 +202,7 @@ impl Loads {
 
 impl Compute {
     /// Converts bytes into millionths of a host's memory.
-    pub(in crate::decide::compute) fn share_of(&self, host: HostId, bytes: u64) -> u128 {
+    pub(in crate::decide::compute) fn memory_share_of(&self, host: HostId, bytes: u64) -> u128 {
         let memory = self
             .capacity_of(host)
             .map_or(ASSUMED_MEMORY_BYTES, |capacity| capacity.memory_bytes);
@@ -210,7 +210,7 @@ impl Compute {
     }
 
     /// The servers whose affinity settings are violated.
-    pub fn misplaced(&self) -> Vec<&Server> {
+    pub fn misplaced_servers(&self) -> Vec<&Server> {
         let loads = Loads::with_explicit_affinity(self);
         self.servers()
             .filter(|server| loads.affinity_violations(server.id, server.place.host) != (0, 0))
@@ -218,7 +218,7 @@ impl Compute {
     }
 
     /// The moves that satisfy the servers' affinity settings, and then even out the hosts' memory.
-    pub fn balance(&self) -> Vec<(&Server, HostId, MoveReason)> {
+    pub fn balancing_moves(&self) -> Vec<(&Server, HostId, MoveReason)> {
         let busy = BTreeSet::from_iter(
             self.open_tasks()
                 .filter(|task| task.run().is_none())
@@ -233,7 +233,7 @@ impl Compute {
                     .any(|network| self.is_host_local(network))
         };
         let places = |server: &Server| {
-            let needs = self.in_like_pool(server, Requirements::of(&server.profile));
+            let needs = self.require_similar_pool(server, Requirements::of(&server.profile));
             let others = self
                 .engine_hosts()
                 .filter(|host| *host != server.place.host && !self.is_draining(*host));
@@ -270,7 +270,7 @@ impl Compute {
                 (_, 1..) => MoveReason::Together,
                 _ => MoveReason::Load,
             };
-            loads.shift(server, to);
+            loads.move_booking(server, to);
             movable.retain(|(other, _)| other.id != server.id);
             moves.push((server, to, reason));
         }
@@ -297,10 +297,10 @@ impl Compute {
             (from, loads.booked(from)),
             (to, loads.booked(to) + server.profile.memory_bytes),
         ];
-        let [source_share, target_share] = shares.map(|(host, bytes)| self.share_of(host, bytes));
+        let [source_share, target_share] = shares.map(|(host, bytes)| self.memory_share_of(host, bytes));
         // A move interrupts a server, so a gain of less than half of its size is not worth it.
         let is_relief =
-            target_share + self.share_of(to, server.profile.memory_bytes) / 2 <= source_share;
+            target_share + self.memory_share_of(to, server.profile.memory_bytes) / 2 <= source_share;
         ((violations_fixed != (0, 0) || is_relief)
             && self.has_room_beside(place, &server.profile, loads.booked(to)))
         .then(|| {
@@ -318,7 +318,7 @@ impl Rules<'_> {
     /// pool, then by the lowest share of memory in use with the server added.
     pub(super) fn place_for_spread(&self, needs: Requirements<'_>) -> Option<PoolRef> {
         let mut loads = Loads::of(self.compute);
-        let id = self.new_id();
+        let id = self.new_server_id();
         needs
             .must_fit
             .inspect(|spec| loads.add_affinities(id, spec));
@@ -330,10 +330,10 @@ impl Rules<'_> {
                 let host = place.host;
                 let share = self
                     .compute
-                    .share_of(place.host, loads.booked(place.host) + memory);
+                    .memory_share_of(place.host, loads.booked(place.host) + memory);
                 (
                     self.compute.is_away(host),
-                    self.compute.is_apart(needs.nics, host),
+                    self.compute.would_be_isolated_on(needs.nics, host),
                     loads.affinity_violations(id, host),
                     self.compute.is_nearly_full(place),
                     share,

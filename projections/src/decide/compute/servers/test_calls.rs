@@ -63,12 +63,12 @@ impl TestCalls {
         self.last
             .iter()
             .chain(&self.last_of_copy)
-            .find(|recorded| self.is_trouble(&recorded.call))
+            .find(|recorded| self.needs_attention(&recorded.call))
     }
 
     /// Whether a failed call is a problem. A PBX that has never answered a test call may just drop
     /// unknown sources.
-    fn is_trouble(&self, call: &TestCall) -> bool {
+    fn needs_attention(&self, call: &TestCall) -> bool {
         let is_expected = self.has_worked || self.setting != TestCallSetting::Template;
         call.fault
             .is_some_and(|fault| is_expected || fault != TestCallFault::RegistrationUnanswered)
@@ -142,7 +142,7 @@ impl Compute {
     /// Marks a call as failed if the forwards would not let an outside phone's audio through. The
     /// host's own test packets bypass the forwards.
     pub fn judged_by_forwards(&self, id: ServerId, call: TestCall) -> TestCall {
-        if !call.works() {
+        if !call.has_succeeded() {
             return call;
         }
         let Some(port) = call.audio_port else {
@@ -210,7 +210,7 @@ impl Compute {
             return has_settled.then_some((occasion, Some(task.id)));
         }
         let calls = self.test_calls(server.id);
-        let failed = calls.last.filter(|last| calls.is_trouble(&last.call))?;
+        let failed = calls.last.filter(|last| calls.needs_attention(&last.call))?;
         // A wrong password stays wrong, and fail2ban would ban the addresses of the health check.
         let is_harmless = failed.call.fault != Some(TestCallFault::RegistrationRefused);
         (is_harmless && now.since(failed.at) >= TEST_CALL_RETRY)
@@ -218,7 +218,7 @@ impl Compute {
     }
 
     /// Whether the last test call is superseded by an update, an outage or an imminent call.
-    pub(crate) fn is_test_call_overtaken(&self, server: &Server, now: Timestamp) -> bool {
+    pub(crate) fn is_test_call_superseded(&self, server: &Server, now: Timestamp) -> bool {
         self.is_in_update(server.id)
             || self.outages().open_of(server.id).is_some()
             || self.task_without_test_call(server, now).is_some()
@@ -261,9 +261,9 @@ impl Compute {
             return;
         }
         calls.last = recorded;
-        calls.has_worked |= made.call.works();
+        calls.has_worked |= made.call.has_succeeded();
         if made.occasion == TestCallOccasion::BeforeUpdate {
-            calls.worked_before = if made.call.works() { made.task } else { None };
+            calls.worked_before = if made.call.has_succeeded() { made.task } else { None };
         }
     }
 }
@@ -357,7 +357,7 @@ impl Rules<'_> {
             }
             .into(),
         ];
-        let is_broken = occasion == TestCallOccasion::Update && !call.works();
+        let is_broken = occasion == TestCallOccasion::Update && !call.has_succeeded();
         if let Some(update) = task.filter(|task| is_broken && self.compute.call_must_work(task)) {
             let detail = format!("its test call worked before the command, and now {call}");
             events.extend(
@@ -370,14 +370,14 @@ impl Rules<'_> {
 
 /// Refuses an account or an echo number with which no test call may be made.
 pub fn check_test_account(name: &str, echo_number: &str) -> Result<(), Refused> {
-    if !TestAccount::is_name(name) {
+    if !TestAccount::is_valid_name(name) {
         return Err(Refused::invalid(
             "account",
             name,
             "is not an account, such as 199 or 199@example.com",
         ));
     }
-    if !TestAccount::is_number(echo_number) {
+    if !TestAccount::is_valid_number(echo_number) {
         return Err(Refused::invalid(
             "echo_number",
             echo_number,

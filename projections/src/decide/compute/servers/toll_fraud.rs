@@ -96,7 +96,7 @@ impl Compute {
 
     /// Whether all hosts understand the log's events for home countries, number formats and call
     /// stops.
-    pub fn keeps_toll_stops(&self) -> bool {
+    pub fn supports_toll_stops(&self) -> bool {
         self.has(Feature::TollStops)
     }
 
@@ -115,7 +115,7 @@ impl Compute {
             (mode == RuleMode::Off, TollGap::Off),
             (mode == RuleMode::Observe, TollGap::Observed),
             (settings.mode != EnforcementMode::Block, TollGap::WatchOnly),
-            (!self.keeps_toll_stops(), TollGap::OlderHost),
+            (!self.supports_toll_stops(), TollGap::OlderHost),
             (self.home_country(server).is_none(), TollGap::NoHome),
             (
                 self.confirmed_dialling(server).is_none(),
@@ -152,7 +152,7 @@ impl Compute {
     }
 
     /// The settings that a server gets after toll fraud; `None`: the fraud is only reported.
-    pub fn restriction(&self, server: &Server, settings: &Settings) -> Option<ServerSpec> {
+    pub fn spec_after_toll_fraud(&self, server: &Server, settings: &Settings) -> Option<ServerSpec> {
         let is_enforced = settings.mode == EnforcementMode::Block
             && self.fraud_mode(&server.profile, settings) == RuleMode::Enforce;
         let is_open = server.profile.trunks() == Trunks::On && !server.profile.is_home_only();
@@ -246,7 +246,7 @@ impl Rules<'_> {
 
     pub(in crate::decide::compute) fn stop_fraud(&self, id: ServerId) -> Option<Vec<Event>> {
         let server = self.server_of_reporter(id)?;
-        let after = self.compute.restriction(server, &self.model.settings)?;
+        let after = self.compute.spec_after_toll_fraud(server, &self.model.settings)?;
         Some(vec![
             ServerChanged {
                 server: id,
@@ -283,7 +283,7 @@ impl Rules<'_> {
         let may_stop =
             gap.is_none() || (gap == Some(TollGap::Unconfirmed) && server.profile.is_home_only());
         let is_new_stop = is_new && is_open && may_stop && !stop.burst.is_empty();
-        ((only_clears_spared || is_new_stop) && stop.is_sound() && before != Some(&stop))
+        ((only_clears_spared || is_new_stop) && stop.is_valid() && before != Some(&stop))
             .then_some(())?;
         let mut after = server.profile.clone();
         after.set(ServerOption::TollStop(stop));
@@ -346,7 +346,7 @@ impl Rules<'_> {
             );
             let (home, _) = self
                 .compute
-                .inherited_home(server)
+                .inherited_home_country(server)
                 .ok_or_else(|| Refused::invalid("trunks", "home", advice))?;
             after.set(ServerOption::HomeCountry(HomeCountry(Some(home))));
         }

@@ -25,12 +25,12 @@ impl Compute {
             .unwrap_or(id)
     }
 
-    pub(in crate::decide::compute) fn note_ancestor(&mut self, id: ServerId, original: ServerId) {
+    pub(in crate::decide::compute) fn record_ancestor(&mut self, id: ServerId, original: ServerId) {
         let ancestor = self.ancestor_of(original);
         self.servers
             .entry(id)
             .and_modify(|server| server.history.ancestor = ancestor);
-        if let Some(spec) = self.last_granted(original).cloned() {
+        if let Some(spec) = self.last_granted_spec(original).cloned() {
             self.pass_certificate_on(&spec, ancestor);
         }
     }
@@ -64,7 +64,7 @@ impl Compute {
                 .any(|deleted| deleted.is_at_site && deleted.history.ancestor == ancestor)
     }
 
-    pub(in crate::decide::compute) fn note_removed(&mut self, id: ServerId) {
+    pub(in crate::decide::compute) fn record_removed_server(&mut self, id: ServerId) {
         if !self.has(Feature::AddressProbes) {
             return;
         }

@@ -15,7 +15,7 @@ use log_format::event::{
 };
 use log_format::ids::{HostId, RecoveryPointId, ServerId};
 
-use crate::decide::compute::leftovers::{leftover_in, snapshot};
+use crate::decide::compute::leftovers::{leftover_in, snapshot_leftover};
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::servers::placement::Requirements;
 use crate::decide::compute::state::task::Task;
@@ -131,7 +131,7 @@ impl Rules<'_> {
             let changes = self
                 .compute
                 .servers()
-                .map(|server| self.follow_site(site, server, reported, &taken_over));
+                .map(|server| self.events_for_site_answer(site, server, reported, &taken_over));
             events.extend(
                 changes
                     .filter(|change| !change.is_empty())
@@ -140,7 +140,7 @@ impl Rules<'_> {
             );
             let deleted = taken_over
                 .iter()
-                .filter(|id| self.compute.returns_as_itself(**id));
+                .filter(|id| self.compute.keeps_id_on_undelete(**id));
             let at_site = deleted
                 .filter_map(|id| self.compute.kept_server(*id))
                 .map(|kept| {
@@ -159,7 +159,7 @@ impl Rules<'_> {
     }
 
     /// The events that bring a server's location and power in line with what a site has answered.
-    fn follow_site(
+    fn events_for_site_answer(
         &self,
         site: &str,
         server: &Server,
@@ -177,7 +177,7 @@ impl Rules<'_> {
                         .is_none_or(|last| reported.contains(&(server.id, last)))
             }
             None => {
-                self.compute.sent_to(site).contains(&server.id) || self.is_sent_to(site, server)
+                self.compute.servers_sent_to(site).contains(&server.id) || self.is_sent_to(site, server)
             }
         };
         if !is_concerned || self.compute.failbacks_from(site).contains(&server.id) {
@@ -241,14 +241,14 @@ impl Rules<'_> {
         let label = self.label_for_replaced_data(server, "left-behind-")?;
         let point = RecoveryPointId::new(self.unique_bytes(b"failback"));
         let mut events = self.end_tasks_or_refuse(server, |task| {
-            task.run().is_some() || self.waits_for_ever(task)
+            task.run().is_some() || self.waits_for_silent_host(task)
         })?;
         let work = TaskKind::Rollback {
             point,
             from: place.clone(),
             label,
         };
-        events.extend(self.start(Some(server.subject()), place, work)?);
+        events.extend(self.start_task(Some(server.subject()), place, work)?);
         events.push(
             TaskPlanned {
                 task,
@@ -316,7 +316,7 @@ impl Rules<'_> {
             return;
         };
         let fetched = |point| leftover_in(&task.at, server.id, LeftoverKind::Snapshot(point));
-        leftovers.push(fetched(task.second_point()));
+        leftovers.push(fetched(task.second_snapshot_id()));
         if *ending != TaskOutcome::Completed {
             let may_have_volume = task.is_failback_to_another_host()
                 && self.compute.host_with_blocking_leftover(task).is_none();
@@ -386,7 +386,7 @@ impl Rules<'_> {
         older
             .skip(BASES_PER_SITE - 1)
             .filter(|point| !self.is_used_by_open_task(point))
-            .map(snapshot)
+            .map(snapshot_leftover)
             .collect()
     }
 }

@@ -15,7 +15,7 @@ use crate::decide::compute::state::Compute;
 impl Compute {
     /// The settings that this cluster has granted to a server: its current ones, those of its
     /// newest copy, or those from a restored cluster state.
-    pub(in crate::decide::compute) fn granted_to(&self, id: ServerId) -> Option<&ServerSpec> {
+    pub(in crate::decide::compute) fn settings_granted_to(&self, id: ServerId) -> Option<&ServerSpec> {
         let is_own =
             |point: &&RecoveryPoint| self.facts(point).is_some_and(|facts| !facts.is_found);
         let spec_of_newest_copy = || {
@@ -31,7 +31,7 @@ impl Compute {
     }
 
     /// The events that record each server's granted settings in a backup of the cluster's state.
-    pub fn grants(&self) -> Vec<Event> {
+    pub fn granted_settings_events(&self) -> Vec<Event> {
         let mut ids = Vec::from_iter(
             self.servers
                 .keys()
@@ -41,9 +41,9 @@ impl Compute {
         ids.sort();
         ids.dedup();
         let event = |id: &ServerId| {
-            let mut profile = self.granted_to(*id)?.clone();
+            let mut profile = self.settings_granted_to(*id)?.clone();
             let reachability = self
-                .last_granted(*id)
+                .last_granted_spec(*id)
                 .map(|spec| spec.reachability().clone());
             profile.set(ServerOption::Reachability(reachability.unwrap_or_default()));
             Some(
@@ -59,7 +59,7 @@ impl Compute {
 
     /// Strips from foreign settings anything that would loosen a guard. What the same customer was
     /// `granted` is kept, and so are allowed addresses in a customer's own networks.
-    pub(in crate::decide::compute) fn guarded(
+    pub(in crate::decide::compute) fn without_loosened_guards(
         &self,
         foreign: &ServerSpec,
         granted: Option<&ServerSpec>,
@@ -107,7 +107,7 @@ impl Compute {
     /// The settings with which a snapshot may run.
     pub fn guarded_settings_of(&self, point: &RecoveryPoint) -> ServerSpec {
         match self.facts(point).is_some_and(|facts| facts.is_found) {
-            true => self.guarded(&point.profile, self.granted_to(point.server)),
+            true => self.without_loosened_guards(&point.profile, self.settings_granted_to(point.server)),
             false => point.profile.clone(),
         }
     }

@@ -30,7 +30,7 @@ const MAX_ADOPTED_EPOCH: Epoch = Epoch::new(1 << 48);
 
 impl Compute {
     /// The name of the dataset that lists the snapshots of an adopted pool.
-    // The 12 leaves room for "from-" and for a suffix of "-" and six characters.
+    /// The 12 leaves room for "from-" and for a suffix of "-" and six characters.
     pub fn adopted_dataset_name(&self, place: &PoolRef) -> String {
         let base_name = format!("from-{:.1$}", place.pool, LONGEST_NAME - 12);
         let is_taken = self
@@ -50,7 +50,7 @@ impl Compute {
             self.history_of(*server).is_some() || self.source_server(*server).is_some()
         };
         self.sites()
-            .map(|state| state.site.other_id(id))
+            .map(|state| state.site.translate_server_id(id))
             .find(is_known)
             .unwrap_or(id)
     }
@@ -120,7 +120,7 @@ impl Rules<'_> {
     ) -> Result<ServerSpec, Refused> {
         Ok(self
             .compute
-            .guarded(&self.checked_foreign_spec(foreign, customer)?, None))
+            .without_loosened_guards(&self.checked_foreign_spec(foreign, customer)?, None))
     }
 
     /// What the cluster has granted to the server that a manifest names. A customer gets only what
@@ -129,8 +129,8 @@ impl Rules<'_> {
         let original =
             original.filter(|id| self.is_provider() || self.compute.server(*id).is_some())?;
         self.compute
-            .granted_to(original)
-            .filter(|spec| self.rights.reaches(&spec.customer))
+            .settings_granted_to(original)
+            .filter(|spec| self.rights.has_access_to(&spec.customer))
     }
 
     /// The customer of an incoming server if the caller names none. The manifest's customer is used
@@ -152,7 +152,7 @@ impl Rules<'_> {
     }
 
     /// A manifest's settings, reduced to what the new server may have.
-    pub(in crate::decide::compute) fn admitted(
+    pub(in crate::decide::compute) fn admitted_spec(
         &self,
         foreign: &ServerSpec,
         original: Option<ServerId>,
@@ -161,7 +161,7 @@ impl Rules<'_> {
             foreign.clone()
         } else {
             self.compute
-                .guarded(foreign, self.granted_to_original(original))
+                .without_loosened_guards(foreign, self.granted_to_original(original))
         };
         if self.keeps_settings && spec.rules != OwnRules::default() {
             self.rights.require(Privilege::SettingsEdit)?;
@@ -170,7 +170,7 @@ impl Rules<'_> {
     }
 
     /// The settings of an incoming server. It keeps its IP and MAC addresses if they are free.
-    fn spec_of(
+    fn incoming_spec(
         &self,
         new: IncomingServer,
         original: Option<ServerId>,
@@ -197,7 +197,7 @@ impl Rules<'_> {
         ) {
             self.rights.require(Privilege::ServerEnter)?;
         }
-        let old = self.admitted(
+        let old = self.admitted_spec(
             &self.checked_foreign_spec(&renamed_spec, &customer)?,
             original,
         )?;
@@ -266,7 +266,7 @@ impl Rules<'_> {
         let is_on = new.is_on;
         let original = original.map(|id| self.compute.own_id_of(id));
         let manifest_spec = new.spec.clone();
-        let mut spec = self.spec_of(new, original)?;
+        let mut spec = self.incoming_spec(new, original)?;
         self.refuse_second_unsized_import(&spec)?;
         // A migrated machine has no manifest, and is switched off before its server starts.
         if let Some(original) = original {
@@ -275,7 +275,7 @@ impl Rules<'_> {
         }
         self.compute.avoid_conflicts_with_original(
             &mut spec,
-            original.unwrap_or(self.new_id()),
+            original.unwrap_or(self.new_server_id()),
             with_trunks,
         );
         let needs = Requirements {
@@ -296,17 +296,17 @@ impl Rules<'_> {
                 .servers()
                 .filter(|server| server.history.ancestor == ancestor);
             let mut copies = self.compute.points_of(*original).iter();
-            related.all(|server| self.rights.reaches(&server.profile.customer))
-                && copies.all(|point| self.rights.reaches(&point.profile.customer))
+            related.all(|server| self.rights.has_access_to(&server.profile.customer))
+                && copies.all(|point| self.rights.has_access_to(&point.profile.customer))
         };
         let subject = Subject {
-            id: self.new_id(),
+            id: self.new_server_id(),
             name: spec.name.clone(),
             customer: spec.customer.clone(),
         };
         let original = original.filter(is_own);
         self.add_customers_limits(&mut spec, &place, original);
-        let reachability_events = self.bring_reachability(
+        let reachability_events = self.restore_reachability_events(
             subject.id,
             &spec,
             &manifest_spec,
@@ -321,7 +321,7 @@ impl Rules<'_> {
     pub(in crate::decide::compute) fn adopt_pool(&self, place: PoolRef, path: String) -> Decided {
         check_path("path", &path)?;
         self.check_new_pool(&place)?;
-        self.start(None, place, TaskKind::AdoptPool(path))
+        self.start_task(None, place, TaskKind::AdoptPool(path))
     }
 
     /// Refuses a caller who may not adopt, and a pool that the cluster lacks.
@@ -358,7 +358,7 @@ impl Rules<'_> {
         }
         let is_on = new.is_on;
         let manifest_spec = new.spec.clone();
-        let mut profile = self.spec_of(new, Some(id))?;
+        let mut profile = self.incoming_spec(new, Some(id))?;
         self.compute
             .avoid_conflicts_with_original(&mut profile, id, false);
         self.place_on(
@@ -378,7 +378,7 @@ impl Rules<'_> {
         };
         let naming_events = name_all_endpoints(&profile);
         let reachability_events =
-            self.bring_reachability(id, &profile, &manifest_spec, Origin::Manifest(Some(id)));
+            self.restore_reachability_events(id, &profile, &manifest_spec, Origin::Manifest(Some(id)));
         let added = ServerAdded {
             server: id,
             profile,
@@ -414,7 +414,7 @@ impl Rules<'_> {
             let label = copy.label.clone().filter(|label| {
                 is_in_servers_pool
                     && check_name("label", label).is_ok()
-                    && self.compute.labelled(copy.server, label).is_none()
+                    && self.compute.snapshot_by_label(copy.server, label).is_none()
                     && !labels.contains(&(copy.server, label.clone()))
             });
             // A snapshot in a shared pool's image moves with its server, unlike a backup.
@@ -495,7 +495,7 @@ impl Rules<'_> {
             && accounts.customer_since(manifest_customer) <= copy.taken_at;
         let known_customer = self
             .compute
-            .granted_to(copy.server)
+            .settings_granted_to(copy.server)
             .map(|spec| &spec.customer);
         let customer = known_customer
             .or(belongs_to_manifest_customer.then_some(manifest_customer))

@@ -10,9 +10,9 @@ use log_format::event::{
 use log_format::ids::{Epoch, PairingId, RecoveryPointId, ServerId};
 use log_format::time::Timestamp;
 
-use crate::decide::access::reach::allow;
+use crate::decide::access::reach::forbid_unless;
 use crate::decide::compute::command::{NewInvitation, Pairing, SourceChange};
-use crate::decide::compute::leftovers::snapshot;
+use crate::decide::compute::leftovers::snapshot_leftover;
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::state::Compute;
 use crate::decide::compute::state::sites::{ServerAtSite, SiteState, SourceServer};
@@ -40,7 +40,7 @@ impl Compute {
     }
 
     /// The source that uses a pairing to send its copies here.
-    pub fn source_with(&self, id: PairingId) -> Option<&Site> {
+    pub fn source_with_pairing(&self, id: PairingId) -> Option<&Site> {
         self.sites()
             .map(|state| &state.site)
             .find(|site| site.id == id && site.policy().is_some())
@@ -224,8 +224,8 @@ impl Compute {
 impl<'a> Rules<'a> {
     /// Refuses a caller who does not have access to all customers.
     pub(in crate::decide::compute) fn require_all_customers(&self) -> Result<(), Refused> {
-        allow(
-            self.rights.reaches_all(),
+        forbid_unless(
+            self.rights.has_access_to_all(),
             "that concerns all customers; ask an administrator of all",
         )
     }
@@ -244,7 +244,7 @@ impl<'a> Rules<'a> {
     }
 
     /// Finds a cluster that sends its copies here.
-    pub(super) fn source(&self, name: &str) -> Result<(&'a Site, &'a SourcePolicy), Refused> {
+    pub(super) fn source_site(&self, name: &str) -> Result<(&'a Site, &'a SourcePolicy), Refused> {
         let site = self.site(name)?;
         let advice = "keeps replicas of this cluster and sends none; run the command there";
         Ok((
@@ -339,7 +339,7 @@ impl<'a> Rules<'a> {
         secret_hash: [u8; 32],
         pin: [u8; 32],
     ) -> Decided {
-        let (site, policy) = self.source(name)?;
+        let (site, policy) = self.source_site(name)?;
         let refuse = |why: &str| {
             let detail = RefusalText::advised(
                 format!("this invitation {why}"),
@@ -405,8 +405,8 @@ impl<'a> Rules<'a> {
         change: SourceChange,
     ) -> Decided {
         self.require_right_to_pair()?;
-        let (site, policy) = self.source(name)?;
-        Ok(with_policy(site, changed_policy(policy.clone(), change)?))
+        let (site, policy) = self.source_site(name)?;
+        Ok(policy_change_events(site, changed_policy(policy.clone(), change)?))
     }
 
     pub(in crate::decide::compute) fn map_network(
@@ -417,7 +417,7 @@ impl<'a> Rules<'a> {
     ) -> Decided {
         self.rights.require(Privilege::ReplicationEdit)?;
         self.require_all_customers()?;
-        let (site, policy) = self.source(name)?;
+        let (site, policy) = self.source_site(name)?;
         let mut policy = policy.clone();
         check_name("network", &source_network.to_ascii_lowercase())?;
         policy
@@ -439,7 +439,7 @@ impl<'a> Rules<'a> {
                 .push((source_network.to_owned(), local.name.clone()));
             policy.networks.sort();
         }
-        Ok(with_policy(site, policy))
+        Ok(policy_change_events(site, policy))
     }
 
     pub(in crate::decide::compute) fn remove_site(&self, name: &str, with_points: bool) -> Decided {
@@ -496,12 +496,12 @@ impl<'a> Rules<'a> {
                 None,
                 points
                     .into_iter()
-                    .map(snapshot)
+                    .map(snapshot_leftover)
                     .chain(unfinished_points)
                     .collect(),
             ),
         );
-        events.extend(self.unsubscribe_lists(name));
+        events.extend(self.unsubscribe_site_feed(name));
         Ok(events)
     }
 
@@ -530,7 +530,7 @@ fn changed_policy(mut policy: SourcePolicy, change: SourceChange) -> Result<Sour
     check_range("keep_days", policy.keep_days.into(), 0, MAX_KEEP_DAYS).map(|_| policy)
 }
 
-fn with_policy(before: &Site, policy: SourcePolicy) -> Vec<log_format::event::Event> {
+fn policy_change_events(before: &Site, policy: SourcePolicy) -> Vec<log_format::event::Event> {
     let site = Site {
         role: SiteRole::Source(policy),
         ..before.clone()

@@ -18,7 +18,7 @@ use log_format::time::Timestamp;
 use super::incoming::MAX_FOUND_POINTS;
 use crate::decide::compute::command::FoundRecoveryPoint;
 use crate::decide::compute::copies::schedules::MAX_KEPT_POINTS;
-use crate::decide::compute::leftovers::{leftover_in, snapshot};
+use crate::decide::compute::leftovers::{leftover_in, snapshot_leftover};
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::servers::lifecycle::MAX_SERVERS;
 use crate::decide::compute::state::Compute;
@@ -140,7 +140,7 @@ impl Compute {
     }
 
     /// The bytes that a source's quota has left; `None`: it has no quota.
-    pub fn room_of_source(&self, site: &str) -> Option<u64> {
+    pub fn quota_left_of_source(&self, site: &str) -> Option<u64> {
         let quota = self.site(site)?.site.policy()?.quota_bytes?;
         Some(quota.saturating_sub(self.bytes_of_source(site)))
     }
@@ -160,7 +160,7 @@ impl Compute {
 
     /// Adds a dropped point's bytes to the next point, which may share all of that data. The
     /// estimate is corrected only when the oldest point is measured.
-    pub(in crate::decide::compute) fn pass_bytes_on(&mut self, dropped: &RecoveryPoint) {
+    pub(in crate::decide::compute) fn charge_bytes_to_next_point(&mut self, dropped: &RecoveryPoint) {
         let mut later = self
             .points_from_site(dropped.server)
             .skip_while(|point| point.id != dropped.id)
@@ -234,7 +234,7 @@ impl Rules<'_> {
         store: StoreKind,
         keep: u16,
     ) -> Decided {
-        let (_, policy) = self.source(name)?;
+        let (_, policy) = self.source_site(name)?;
         let spec = self.checked_spec_of_source(&copy.spec, &policy.customer)?;
         self.check_source_server(name, copy.server, &spec.name)?;
         if self.compute.is_point_of_another(copy.point, copy.server)
@@ -299,7 +299,7 @@ impl Rules<'_> {
             ));
         }
         match policy.quota_bytes {
-            Some(quota) if self.compute.room_of_source(name) == Some(0) => {
+            Some(quota) if self.compute.quota_left_of_source(name) == Some(0) => {
                 Err(Refused::conflict("quota_exceeded", quota_text(name, quota)))
             }
             _ => Ok(()),
@@ -348,7 +348,7 @@ impl Rules<'_> {
         server_id: ServerId,
         base: Option<RecoveryPointId>,
     ) -> Decided {
-        self.source(name)?;
+        self.source_site(name)?;
         if self
             .compute
             .source_server(server_id)
@@ -373,7 +373,7 @@ impl Rules<'_> {
         answers_sip: bool,
         keep: u16,
     ) -> Decided {
-        let (_, policy) = self.source(name)?;
+        let (_, policy) = self.source_site(name)?;
         if self
             .compute
             .points_from_site(copy.server)
@@ -397,7 +397,7 @@ impl Rules<'_> {
         let bytes = copy.bytes.unwrap_or(0);
         // Parallel transfers were each allowed all the quota that was left when they began.
         if let Some(quota) = policy.quota_bytes
-            && self.compute.room_of_source(name) < Some(bytes)
+            && self.compute.quota_left_of_source(name) < Some(bytes)
         {
             return Err(Refused::conflict("quota_exceeded", quota_text(name, quota)));
         }
@@ -438,7 +438,7 @@ impl Rules<'_> {
             .skip(kept_count);
         let expired = older
             .filter(|(point, until)| *until <= self.now.clock && !self.is_used_by_open_task(point));
-        expired.map(|(point, _)| snapshot(point)).collect()
+        expired.map(|(point, _)| snapshot_leftover(point)).collect()
     }
 }
 

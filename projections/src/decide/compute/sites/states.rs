@@ -25,7 +25,7 @@ const MAX_REPORTED_PER_ENTRY: usize = 64;
 
 /// The source's side.
 impl Compute {
-    pub(in crate::decide::compute) fn note_copy_to_site(&mut self, task: &Task) {
+    pub(in crate::decide::compute) fn record_copy_to_site(&mut self, task: &Task) {
         let (
             TaskKind::Copy {
                 purpose: SnapshotPurpose::SentToSite(site),
@@ -51,7 +51,7 @@ impl Compute {
     }
 
     /// The servers that a site may have a copy of, including deleted ones.
-    pub fn sent_to(&self, site: &str) -> &[ServerId] {
+    pub fn servers_sent_to(&self, site: &str) -> &[ServerId] {
         self.site(site)
             .and_then(|state| self.sites.sent.get(&state.site.id))
             .map_or(&[], Vec::as_slice)
@@ -163,7 +163,7 @@ impl Compute {
             .filter_map(|(id, _)| self.server(id));
         let taken_over = taken_over.filter(|server| self.state_of(server) != ServerPhase::Deleting);
         taken_over
-            .map(|server| (state.site.other_id(server.id), !self.is_off_here(server.id)))
+            .map(|server| (state.site.translate_server_id(server.id), !self.is_off_here(server.id)))
             .collect()
     }
 
@@ -185,11 +185,11 @@ impl Compute {
              }| {
                 let settings = settings.filter(is_valid);
                 let settings = settings.map(|source| SettingsAtSource {
-                    ancestor: pairing.other_id(source.ancestor),
+                    ancestor: pairing.translate_server_id(source.ancestor),
                     ..source
                 });
                 ReportedServer {
-                    server: pairing.other_id(server),
+                    server: pairing.translate_server_id(server),
                     state,
                     settings,
                 }
@@ -265,7 +265,7 @@ impl Rules<'_> {
         site: &str,
         mut servers: Vec<ReportedServer>,
     ) -> Decided {
-        self.source(site)?;
+        self.source_site(site)?;
         let is_below_limit = self
             .compute
             .sites
@@ -281,14 +281,14 @@ impl Rules<'_> {
         });
         Ok(servers
             .into_iter()
-            .flat_map(|reported| self.follow_source(site, reported))
+            .flat_map(|reported| self.events_for_source_report(site, reported))
             .collect())
     }
 
     /// Applies a source's report to a server that runs here. The server stops when its source
     /// deletes it or suspends its customer, and starts again when that suspension ends. A stop at
     /// the source concerns only the copy there.
-    fn follow_source(
+    fn events_for_source_report(
         &self,
         site: &str,
         ReportedServer {

@@ -48,7 +48,7 @@ fn translated_into(address: IpAddr, range: IpNet) -> Option<IpAddr> {
 
 impl Compute {
     /// The servers of a source that this cluster has taken over, and has not given back.
-    pub fn taken_from<'a>(&'a self, site: &'a str) -> impl Iterator<Item = &'a Server> {
+    pub fn servers_taken_over_from<'a>(&'a self, site: &'a str) -> impl Iterator<Item = &'a Server> {
         let local_servers = self
             .servers_of_source(site)
             .filter_map(|(id, _)| self.server(id));
@@ -174,7 +174,7 @@ impl Compute {
 
     /// Whether an address is reserved for the takeover of a server other than `except`. A deleted
     /// server may have the address of one that was restored from it.
-    pub(in crate::decide::compute) fn is_kept_for_another(
+    pub(in crate::decide::compute) fn is_reserved_for_other_takeover(
         &self,
         address: IpAddr,
         except: Option<ServerId>,
@@ -209,7 +209,7 @@ impl<'a> Rules<'a> {
             )
         };
         let site = &self.compute.source_server(id).ok_or_else(not_found)?.site;
-        let (_, policy) = self.source(site)?;
+        let (_, policy) = self.source_site(site)?;
         let start_point = self
             .compute
             .points_from_site(id)
@@ -243,7 +243,7 @@ impl<'a> Rules<'a> {
             customer: profile.customer.clone(),
         };
         let reachability_events =
-            self.bring_reachability(id, &profile, &source_spec, Origin::Source(policy));
+            self.restore_reachability_events(id, &profile, &source_spec, Origin::Source(policy));
         let location = ServerLocation::AtSite;
         let mut events = vec![
             ServerLocationSet {
@@ -260,7 +260,7 @@ impl<'a> Rules<'a> {
             }
             .into(),
         ];
-        events.extend(self.start(
+        events.extend(self.start_task(
             Some(subject),
             place,
             TaskKind::Restore {
@@ -268,7 +268,7 @@ impl<'a> Rules<'a> {
                 point: start_point.id,
             },
         )?);
-        events.extend(self.switch_lists(site, RuleMode::Enforce));
+        events.extend(self.set_site_feed_mode(site, RuleMode::Enforce));
         events.extend(reachability_events);
         Ok(events)
     }
@@ -322,13 +322,13 @@ impl<'a> Rules<'a> {
         left_out: u32,
         mut allowed: Vec<IpNet>,
     ) -> Decided {
-        self.source(site)?;
+        self.source_site(site)?;
         let feed = site_feed_name(site);
         let mut events = Vec::new();
         match self.model.feeds.get(&feed) {
             Some(existing_feed) if existing_feed.url == feed_url(site) => {}
             None if self.model.feeds.iter().count() < MAX_FEEDS => {
-                let is_serving = self.compute.taken_from(site).next().is_some();
+                let is_serving = self.compute.servers_taken_over_from(site).next().is_some();
                 events.push(subscription(
                     site,
                     if is_serving {
@@ -365,7 +365,7 @@ impl<'a> Rules<'a> {
         Ok(events)
     }
 
-    fn switch_lists(&self, site: &str, mode: RuleMode) -> Option<Event> {
+    fn set_site_feed_mode(&self, site: &str, mode: RuleMode) -> Option<Event> {
         let existing_feed = self
             .model
             .feeds
@@ -374,7 +374,7 @@ impl<'a> Rules<'a> {
         (existing_feed.mode != mode).then(|| subscription(site, mode, self.actor()))
     }
 
-    pub(super) fn unsubscribe_lists(&self, site: &str) -> Option<Event> {
+    pub(super) fn unsubscribe_site_feed(&self, site: &str) -> Option<Event> {
         let feed = site_feed_name(site);
         self.model
             .feeds
@@ -388,7 +388,7 @@ impl<'a> Rules<'a> {
 
     /// Finds a server that this cluster runs for a source.
     fn taken_server(&self, site: &'a str, id: ServerId) -> Option<&'a Server> {
-        self.compute.taken_from(site).find(|server| server.id == id)
+        self.compute.servers_taken_over_from(site).find(|server| server.id == id)
     }
 
     /// Advances the snapshot that a source requests for its failback: stops the server if this is
@@ -400,7 +400,7 @@ impl<'a> Rules<'a> {
         point: RecoveryPointId,
         is_last: bool,
     ) -> Decided {
-        let (site, policy) = self.source(name)?;
+        let (site, policy) = self.source_site(name)?;
         let refuse = |detail: String| Err(Refused::conflict("cannot_fail_back", detail));
         let Some(server) = self.taken_server(&site.name, id) else {
             return refuse("the site does not have this server any more".to_owned());
@@ -487,15 +487,15 @@ impl<'a> Rules<'a> {
 
     /// Removes one server that runs at its source again, or else restarts those whose failback has
     /// failed. A server is removed only if it is unchanged since its last snapshot, which is kept.
-    pub(in crate::decide::compute) fn follow_failbacks(
+    pub(in crate::decide::compute) fn settle_failbacks(
         &self,
         name: &str,
         open_failbacks: &[ServerId],
         finished_failbacks: &[(ServerId, RecoveryPointId)],
     ) -> Decided {
-        let (site, _) = self.source(name)?;
+        let (site, _) = self.source_site(name)?;
         let stopped = || {
-            let taken = self.compute.taken_from(&site.name);
+            let taken = self.compute.servers_taken_over_from(&site.name);
             taken.filter_map(|server| {
                 Some((server, self.compute.source_server(server.id)?.returning?))
             })
@@ -513,9 +513,9 @@ impl<'a> Rules<'a> {
                     .is_some()
         };
         if let Some((server, _)) = stopped().find(is_back) {
-            let is_last = self.compute.taken_from(&site.name).count() == 1;
+            let is_last = self.compute.servers_taken_over_from(&site.name).count() == 1;
             let feed_event = if is_last {
-                self.switch_lists(name, RuleMode::Off)
+                self.set_site_feed_mode(name, RuleMode::Off)
             } else {
                 None
             };

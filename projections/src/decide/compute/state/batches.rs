@@ -45,7 +45,7 @@ pub struct Batch {
 }
 
 /// Whether an action switches its servers on or off, if it does either.
-const fn power_of(action: BatchAction) -> Option<bool> {
+const fn power_state_set_by(action: BatchAction) -> Option<bool> {
     match action {
         BatchAction::Start | BatchAction::Restart => Some(true),
         BatchAction::Stop => Some(false),
@@ -95,7 +95,7 @@ impl Compute {
     ) -> bool {
         let mut matching_batches = self
             .open_batches()
-            .filter(|batch| power_of(batch.order.work.action) == Some(is_on));
+            .filter(|batch| power_state_set_by(batch.order.work.action) == Some(is_on));
         matching_batches.any(|batch| {
             !batch.overruled.contains(&id) && batch.waiting().any(|server| server == id)
         })
@@ -107,7 +107,7 @@ impl Compute {
         for batch in self
             .batches
             .iter_mut()
-            .filter(|batch| power_of(batch.order.work.action) == Some(!is_on))
+            .filter(|batch| power_state_set_by(batch.order.work.action) == Some(!is_on))
         {
             let servers = BTreeSet::from_iter(servers.iter().copied());
             let overruled = Vec::from_iter(batch.waiting().filter(|id| servers.contains(id)));
@@ -121,7 +121,7 @@ impl Compute {
         command: CommandId,
         at: Timestamp,
     ) {
-        if let Some(is_on) = power_of(order.work.action) {
+        if let Some(is_on) = power_state_set_by(order.work.action) {
             self.overrule_batches(&order.servers, is_on);
         }
         let subjects = order
@@ -151,7 +151,7 @@ impl Compute {
         self.change_batch(advanced.batch, at, |batch| batch.items.extend(items));
     }
 
-    pub(super) fn note_update(&mut self, started: &TaskStarted, at: Timestamp) {
+    pub(super) fn record_update_task(&mut self, started: &TaskStarted, at: Timestamp) {
         if let (TaskKind::Update { batch, .. }, Some(subject)) = (&started.work, &started.subject) {
             self.change_batch(*batch, at, |batch| {
                 batch.updated_by.insert(subject.id, started.task);

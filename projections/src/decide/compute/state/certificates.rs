@@ -26,7 +26,7 @@ const RETRY_DELAYS: (Duration, Duration) =
 const CHARGED_FOR: Duration = Duration::from_secs(7 * 86_400);
 
 /// Whether a name is in `given`, or matches a wildcard (`*.`) in it.
-pub(in crate::decide::compute) fn is_among(given: &[String], name: &str) -> bool {
+pub(in crate::decide::compute) fn matches_any_name(given: &[String], name: &str) -> bool {
     given.iter().any(|pattern| {
         pattern == name
             || pattern
@@ -123,7 +123,7 @@ impl<'a> Certificate<'a> {
     }
 
     /// When the next order is due.
-    pub fn next_order(self) -> Timestamp {
+    pub fn next_order_at(self) -> Timestamp {
         let CertificateRecord {
             issued,
             failed,
@@ -204,7 +204,7 @@ impl Certificates {
         issued.chain(self.account.iter().map(|account| account.key.key))
     }
 
-    pub(in crate::decide::compute) fn orders_of(&self, customer: &str, now: Timestamp) -> usize {
+    pub(in crate::decide::compute) fn charged_order_count(&self, customer: &str, now: Timestamp) -> usize {
         self.charged
             .get(customer)
             .into_iter()
@@ -227,7 +227,7 @@ impl Certificates {
 
     /// Restores an undeleted customer's names, except those that another customer was given
     /// meanwhile.
-    pub(super) fn give_back(&mut self, customer: &str, saved: CustomerCertificates) {
+    pub(super) fn restore_customer(&mut self, customer: &str, saved: CustomerCertificates) {
         let CustomerCertificates { mut names, orders } = saved;
         for (_, other_names) in self.given.iter().filter(|(to, _)| *to != SYSTEM) {
             names.retain(|name| !other_names.contains(name));
@@ -385,7 +385,7 @@ impl Compute {
     pub fn certificate_to_order(&self, now: Timestamp) -> Option<Certificate<'_>> {
         let due = self
             .certificates()
-            .filter(|certificate| certificate.is_running() && certificate.next_order() <= now);
+            .filter(|certificate| certificate.is_running() && certificate.next_order_at() <= now);
         due.min_by_key(|certificate| {
             let end = certificate
                 .record
@@ -396,7 +396,7 @@ impl Compute {
                 end.is_none(),
                 certificate.record.failures,
                 end,
-                certificate.next_order(),
+                certificate.next_order_at(),
             )
         })
     }
@@ -404,12 +404,12 @@ impl Compute {
     /// Whether a name was given to another customer than this one. The provider may use any.
     pub fn is_name_of_another(&self, name: &str, customer: &str) -> bool {
         customer != SYSTEM
-            && !is_among(self.certificate_names(customer), name)
+            && !matches_any_name(self.certificate_names(customer), name)
             && self
                 .certificates
                 .given
                 .iter()
-                .any(|(to, names)| to != SYSTEM && is_among(names, name))
+                .any(|(to, names)| to != SYSTEM && matches_any_name(names, name))
     }
 
     /// The names that the provider has given to a customer.
@@ -427,10 +427,10 @@ impl Compute {
             .keys()
             .chain(self.points.keys())
             .chain(self.customer_limits.remembered.keys());
-        let specs = BTreeMap::from_iter(ids.filter_map(|id| Some((*id, self.last_granted(*id)?))));
+        let specs = BTreeMap::from_iter(ids.filter_map(|id| Some((*id, self.last_granted_spec(*id)?))));
         let additions = specs.into_iter().flat_map(|(id, spec)| {
             spec.reachability().names.iter().map(move |name| {
-                addition(
+                name_addition(
                     Some(Subject {
                         id,
                         name: spec.name.clone(),
@@ -448,7 +448,7 @@ impl Compute {
         changed: &CertificateChanged,
         at: Timestamp,
     ) {
-        self.apply_name(changed);
+        self.apply_certificate_name(changed);
         let has_names =
             changed
                 .server
@@ -462,7 +462,7 @@ impl Compute {
 
     /// The events that give a new cluster the same account and names. Servers' names travel with
     /// their granted settings instead.
-    pub fn certificate_choices(&self) -> impl Iterator<Item = Event> {
+    pub fn certificate_setup_events(&self) -> impl Iterator<Item = Event> {
         let given = self
             .certificates
             .given
@@ -473,7 +473,7 @@ impl Compute {
             .certificates()
             .take_while(|certificate| certificate.server.is_none())
             .flat_map(|certificate| certificate.names);
-        let additions = of_console.map(|name| addition(None, name).into());
+        let additions = of_console.map(|name| name_addition(None, name).into());
         self.acme()
             .cloned()
             .map(Event::from)
@@ -530,7 +530,7 @@ impl Compute {
 }
 
 /// The event that gives a name to a server, or to the console, and counts against no customer.
-pub(in crate::decide::compute) fn addition(
+pub(in crate::decide::compute) fn name_addition(
     server: Option<Subject>,
     name: &str,
 ) -> CertificateChanged {

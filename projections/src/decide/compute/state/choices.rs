@@ -59,7 +59,7 @@ impl Choices {
             .collect();
     }
 
-    pub(super) fn follow(&mut self, event: &Event) {
+    pub(super) fn record_choice_in(&mut self, event: &Event) {
         if let Some(choice) = Choice::made_by(event) {
             self.open.remove(&choice);
         }

@@ -12,7 +12,7 @@ pub struct Limits(Vec<ServerOption>);
 
 impl Limits {
     /// Whether an option is one of the four limits.
-    pub const fn covers(option: &ServerOption) -> bool {
+    pub const fn is_limit(option: &ServerOption) -> bool {
         matches!(
             option,
             ServerOption::Processes(_)
@@ -49,7 +49,7 @@ impl Limits {
     }
 
     /// Whether an option stays within these limits.
-    pub(in crate::decide::compute) fn admit(&self, option: &ServerOption) -> bool {
+    pub(in crate::decide::compute) fn allows(&self, option: &ServerOption) -> bool {
         let limit = self
             .0
             .iter()
@@ -60,9 +60,9 @@ impl Limits {
 
     /// Combines two sets of limits, taking the lower value of each.
     #[must_use]
-    pub(in crate::decide::compute) fn and(mut self, others: Option<&Self>) -> Self {
+    pub(in crate::decide::compute) fn combined_with(mut self, others: Option<&Self>) -> Self {
         for limit in others.iter().flat_map(|others| &others.0) {
-            if self.admit(limit) {
+            if self.allows(limit) {
                 self.set(limit);
             }
         }

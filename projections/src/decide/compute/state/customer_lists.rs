@@ -104,7 +104,7 @@ pub(in crate::decide::compute) struct AllLists {
 impl AllLists {
     /// Changes a customer's lists, and drops their expired entries.
     fn change(&mut self, customer: &str, at: Timestamp, change: impl FnOnce(&mut CustomerLists)) {
-        let mut lists = self.take(customer);
+        let mut lists = self.remove_customer(customer);
         change(&mut lists);
         lists
             .entries
@@ -122,7 +122,7 @@ impl AllLists {
     }
 
     /// Removes the lists of a customer.
-    pub(in crate::decide::compute) fn take(&mut self, customer: &str) -> CustomerLists {
+    pub(in crate::decide::compute) fn remove_customer(&mut self, customer: &str) -> CustomerLists {
         let lists = self.by_customer.remove(customer).unwrap_or_default();
         for address in lists.unblocks.keys() {
             let mut others = self.by_address.remove(address).unwrap_or_default();

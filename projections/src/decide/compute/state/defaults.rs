@@ -75,7 +75,7 @@ impl ScheduleState {
         self.follows_defaults && self.is_replication()
     }
 
-    fn take_defaults(&mut self, defaults: &Defaults) {
+    fn apply_defaults(&mut self, defaults: &Defaults) {
         let has_own_dataset = self.schedule.name.starts_with(BACKUPS_IN);
         if self.is_replication() {
             self.schedule.cycle_minutes = defaults.copy_minutes.unwrap_or(Defaults::COPY_MINUTES);
@@ -106,7 +106,7 @@ impl Compute {
             self.restore_test_cycle_set_at = at;
         }
         self.defaults = Some(defaults.clone());
-        self.follow_defaults();
+        self.reapply_defaults();
     }
 
     /// The cluster's time zone.
@@ -123,7 +123,7 @@ impl Compute {
 
     /// Moves the cluster's own backup jobs to its new time zone, unless a user has given them
     /// another.
-    pub(super) fn follow_time_zone(&mut self, zone: &str) {
+    pub(super) fn apply_time_zone(&mut self, zone: &str) {
         let before = self.calendar().name();
         self.time_zone = Some(zone.to_owned());
         let after = self.calendar().name();
@@ -141,7 +141,7 @@ impl Compute {
         if let Some(plan) = self.plans.get_mut(&followed.schedule) {
             plan.follows_defaults = followed.is_following;
         }
-        self.follow_defaults();
+        self.reapply_defaults();
     }
 
     /// Makes the defaults apply again to servers for which users' jobs had replaced them. A job is
@@ -157,29 +157,29 @@ impl Compute {
                 .profile
                 .set(ServerOption::Failover(OwnFailover::Manual));
         }
-        self.follow_defaults();
+        self.reapply_defaults();
     }
 
     /// Applies the defaults to all jobs and servers. Call this after a change of the defaults, of a
     /// job or of the datasets.
-    pub(in crate::decide::compute) fn follow_defaults(&mut self) {
+    pub(in crate::decide::compute) fn reapply_defaults(&mut self) {
         let defaults = self.defaults.clone().unwrap_or_default();
         let following = self.plans.values_mut().filter(|plan| plan.follows_defaults);
         for plan in following {
-            plan.take_defaults(&defaults);
+            plan.apply_defaults(&defaults);
         }
         for id in Vec::from_iter(self.servers.keys().copied()) {
-            self.update_safety(id);
+            self.update_effective_defaults(id);
         }
     }
 
     /// Recomputes a server's [`EffectiveDefaults`]. Call this after a change of its settings or
     /// host.
-    pub(super) fn update_safety(&mut self, id: ServerId) {
+    pub(super) fn update_effective_defaults(&mut self, id: ServerId) {
         let Some(server) = self.server(id) else {
             return;
         };
-        let safety = self.safety_under(&self.defaults.clone().unwrap_or_default(), server);
+        let safety = self.effective_defaults_under(&self.defaults.clone().unwrap_or_default(), server);
         self.servers.entry(id).and_modify(|server| {
             server.safety = safety;
             let selecting = self.plans.values().filter(|plan| plan.selects(server));
@@ -189,10 +189,10 @@ impl Compute {
 
     /// The protection that a server would have under these defaults. Its own settings override
     /// them. A user's job never reduces the protection, and can make the failover automatic.
-    pub fn safety_under(&self, defaults: &Defaults, server: &Server) -> EffectiveDefaults {
+    pub fn effective_defaults_under(&self, defaults: &Defaults, server: &Server) -> EffectiveDefaults {
         let selecting = self
             .plans()
-            .filter(|plan| server.is_in(&plan.schedule.selection));
+            .filter(|plan| server.is_selected_by(&plan.schedule.selection));
         let (following, explicit): (Vec<_>, Vec<_>) =
             selecting.partition(|plan| plan.follows_defaults);
         let customer_job = |is_replication: bool| {

@@ -50,12 +50,12 @@ pub(in crate::decide::compute) struct Fencing {
 }
 
 impl Fencing {
-    pub(super) fn network(&mut self, name: &str) -> &mut ProbedNetwork {
+    pub(super) fn network_mut(&mut self, name: &str) -> &mut ProbedNetwork {
         self.networks.entry(name.to_ascii_lowercase()).or_default()
     }
 
     pub(super) fn apply_choice(&mut self, NetworkFenceSet { name, fence }: &NetworkFenceSet) {
-        let network = self.network(name);
+        let network = self.network_mut(name);
         network.fence = *fence;
         network.is_chosen = true;
     }
@@ -68,7 +68,7 @@ impl Fencing {
             path,
         }: &PathProbed,
     ) {
-        let network = self.network(network);
+        let network = self.network_mut(network);
         network.has_answered |= path.gateway.is_some();
         network.paths.insert(*host, path.clone());
     }
@@ -111,9 +111,9 @@ impl Fencing {
 impl Compute {
     /// Sets a new network to fencing by its gateway. Until all hosts support that, a new network
     /// keeps fencing by the majority.
-    pub(super) fn note_new_network(&mut self, name: &str) {
+    pub(super) fn set_fence_of_new_network(&mut self, name: &str) {
         if self.has(Feature::GatewayFencing) && self.network(name).is_none() {
-            self.fencing.network(name).fence = NetworkFence::Gateway;
+            self.fencing.network_mut(name).fence = NetworkFence::Gateway;
         }
     }
 
@@ -122,7 +122,7 @@ impl Compute {
     pub(super) fn fence_first_networks(&mut self, has_had_level_16: bool) {
         if self.has(Feature::GatewayFencing) && self.is_new == Some(true) && !has_had_level_16 {
             for name in self.networks.keys() {
-                self.fencing.network(name).fence = NetworkFence::Gateway;
+                self.fencing.network_mut(name).fence = NetworkFence::Gateway;
             }
         }
     }

@@ -27,24 +27,24 @@ const FIRST_LEVEL_OF_NEW_LOGS: Level = Level::new(15);
 impl Compute {
     /// Applies one event. `command` and `at` are those of the log entry that holds it.
     pub(crate) fn evolve(&mut self, event: &Event, command: CommandId, at: Timestamp) {
-        self.choices.follow(event);
+        self.choices.record_choice_in(event);
         if let Event::Compute(event) = event {
             // A user's access to a guest must not make every host plan its actions again.
             self.revision += u64::from(!matches!(
                 **event,
                 ComputeEvent::ServerEntered(_) | ComputeEvent::CallsRead(_)
             ));
-            self.follow_outages(event, at);
+            self.update_outages_before(event, at);
             self.evolve_compute_event(event, command, at);
-            self.follow_faults(event, at);
-            self.follow_change(event);
+            self.update_outages_after(event, at);
+            self.update_defaults_after(event);
             self.update_holders(event);
         } else if let Event::Host(HostEvent::Enrolled(enrolled)) = event {
             self.is_new
                 .get_or_insert(self.level >= FIRST_LEVEL_OF_NEW_LOGS);
             if self.has(Feature::Returns) {
                 self.revision += 1;
-                self.follow_addresses_of(enrolled.host, &enrolled.addresses);
+                self.adopt_forwards_at_addresses(enrolled.host, &enrolled.addresses);
             }
         } else if let Event::Host(HostEvent::Renumbered(renumbered)) = event {
             self.revision += 1;
@@ -55,11 +55,11 @@ impl Compute {
         } else if let Event::Host(HostEvent::Inactive(inactive)) = event {
             self.revision += 1;
             self.silent.insert(inactive.host, inactive.last_heard);
-            self.follow_host(inactive.host, at);
+            self.update_outages_of_host(inactive.host, at);
         } else if let Event::Host(HostEvent::Active(active)) = event {
             self.revision += 1;
             self.silent.remove(&active.host);
-            self.follow_host(active.host, at);
+            self.update_outages_of_host(active.host, at);
         } else if let Event::Membership(MembershipEvent::LevelRaised(raised)) = event {
             self.revision += 1;
             let had_customer_limits = self.has(Feature::CustomerLimits);
@@ -84,7 +84,7 @@ impl Compute {
             self.fence_first_networks(had_customer_limits);
             if !had_customer_limits && self.has(Feature::CustomerLimits) {
                 for id in Vec::from_iter(self.servers.keys().copied()) {
-                    self.take_limits_as_imposed(id);
+                    self.treat_limits_as_imposed(id);
                 }
             }
         } else if let Event::Account(event) = event {
@@ -96,20 +96,20 @@ impl Compute {
             self.revision += u64::from(is_suspension_change);
             self.evolve_customer(event);
         } else if let Event::Mail(event) = event {
-            self.follow_mail_event(event);
+            self.apply_mail_event(event);
         }
         self.derived = Derived::default();
     }
 
-    fn follow_mail_event(&mut self, event: &MailEvent) {
+    fn apply_mail_event(&mut self, event: &MailEvent) {
         if let MailEvent::AlertDismissed(dismissed) = event {
             self.apply_dismissal(AlertKind::from_name(&dismissed.kind), &dismissed.alert);
         } else if let MailEvent::AlertsRaised(raised) = event {
             for alert in &raised.alerts {
-                self.follow_alert(alert);
+                self.begin_outage_for_alert(alert);
             }
         } else if let MailEvent::NotificationsSet(set) = event {
-            self.follow_time_zone(&set.after.time_zone);
+            self.apply_time_zone(&set.after.time_zone);
         }
     }
 
@@ -125,19 +125,19 @@ impl Compute {
 
     /// Recomputes what follows from the defaults, if this event affects that.
     #[expect(clippy::wildcard_enum_match_arm, reason = "few events change that")]
-    fn follow_change(&mut self, event: &ComputeEvent) {
+    fn update_defaults_after(&mut self, event: &ComputeEvent) {
         match event {
             ComputeEvent::ServerAdded(ServerAdded { server, .. })
             | ComputeEvent::ServerChanged(ServerChanged { server, .. }) => {
-                self.update_safety(*server)
+                self.update_effective_defaults(*server)
             }
-            ComputeEvent::ServerMoved(moved) => self.update_safety(moved.subject.id),
+            ComputeEvent::ServerMoved(moved) => self.update_effective_defaults(moved.subject.id),
             ComputeEvent::TaskHandedOver(_)
             | ComputeEvent::ScheduleDefined(_)
             | ComputeEvent::ScheduleRemoved(_)
             | ComputeEvent::FailoverSet(_)
             | ComputeEvent::DatasetDefined(_)
-            | ComputeEvent::DatasetRemoved(_) => self.follow_defaults(),
+            | ComputeEvent::DatasetRemoved(_) => self.reapply_defaults(),
             _ => {}
         }
     }
@@ -206,7 +206,7 @@ impl Compute {
             ComputeEvent::RepositoryExamined(found) => self.apply_repository_examined(found, at),
             ComputeEvent::StateRestored(_) => {
                 self.apply_state_restored();
-                self.note_recovery(at);
+                self.record_recovery(at);
             }
             ComputeEvent::RecordCarried(_) => {}
             ComputeEvent::ServerAdopted(adopted) => {
@@ -237,10 +237,10 @@ impl Compute {
                     .and_modify(|server| server.was_stopped_at_site = !set.is_on);
             }
             ComputeEvent::ServerImported(imported) => {
-                self.note_ancestor(imported.subject.id, imported.original)
+                self.record_ancestor(imported.subject.id, imported.original)
             }
             ComputeEvent::NetworkDefined(defined) => {
-                self.note_new_network(&defined.network.name);
+                self.set_fence_of_new_network(&defined.network.name);
                 self.networks.insert(
                     defined.network.name.to_ascii_lowercase(),
                     defined.network.clone(),
@@ -320,7 +320,7 @@ impl Compute {
                     .entry(sealed.task)
                     .and_modify(|task| task.setup = Some(sealed.setup.clone()));
             }
-            ComputeEvent::ServerEntered(entered) => self.note_access(&entered.access),
+            ComputeEvent::ServerEntered(entered) => self.mark_examined_by_access(&entered.access),
             ComputeEvent::SnapshotRemoved(_) => {}
             ComputeEvent::BridgeObserved(observed) => {
                 self.bridges_mut(&observed.network)
@@ -332,13 +332,13 @@ impl Compute {
             }
             ComputeEvent::ServerAdded(added) => self.apply_server_added(added, at),
             ComputeEvent::ServerChanged(changed) => {
-                self.note_holder(changed.server, Some(&changed.after), at);
+                self.update_address_holders(changed.server, Some(&changed.after), at);
                 self.hand_over_copies(changed);
                 self.apply_server_changed(changed);
                 if changed.before.customer != changed.after.customer {
                     self.usage
-                        .note_server(&changed.after.customer, changed.server, at);
-                    self.take_limits_as_imposed(changed.server);
+                        .record_ownership(&changed.after.customer, changed.server, at);
+                    self.treat_limits_as_imposed(changed.server);
                 }
             }
             ComputeEvent::ServerPowerSet(set) => {
@@ -375,7 +375,7 @@ impl Compute {
             ComputeEvent::TaskEnded(ended) => self.apply_task_ended(ended, at),
             ComputeEvent::LeftoversNoted(noted) => self.apply_leftovers_noted(noted, at),
             ComputeEvent::LeftoverRemoved(removed) => self.forget_leftover(&removed.leftover),
-            ComputeEvent::RecoveryPointKept(kept) => self.keep_point(&kept.point, at),
+            ComputeEvent::RecoveryPointKept(kept) => self.apply_point_kept(&kept.point, at),
             ComputeEvent::RecoveryPointLost(lost) => {
                 self.forget_points(lost.subject.id, |point| {
                     point.id == lost.point && point.place == lost.place
@@ -499,7 +499,7 @@ impl Compute {
             .insert(name.to_ascii_lowercase(), services.clone());
         let is_affected = |server: &&Server| {
             server.is_on
-                && (server.profile.engine == EngineKind::Lxc || Feature::LiveNat.is_in(self.level))
+                && (server.profile.engine == EngineKind::Lxc || Feature::LiveNat.is_enabled_at(self.level))
                 && server
                     .profile
                     .addresses()
@@ -545,7 +545,7 @@ impl Compute {
                 server.former_addresses.clear();
             });
         }
-        self.enter_epoch(*id);
+        self.give_task_epoch_to_server(*id);
     }
 
     fn apply_host_capabilities(&mut self, reported: &HostCapabilitiesReported, at: Timestamp) {
@@ -628,8 +628,8 @@ impl Compute {
         self.retired
             .retain(|address| !profile.has_address(*address));
         self.deleted.remove(id);
-        self.note_holder(*id, Some(profile), at);
-        self.usage.note_server(&profile.customer, *id, at);
+        self.update_address_holders(*id, Some(profile), at);
+        self.usage.record_ownership(&profile.customer, *id, at);
         self.customer_limits.remembered.remove(id);
         self.servers.insert(*id, server);
     }
@@ -670,7 +670,7 @@ impl Compute {
             EngineKind::Lxc => {
                 after.engine_options().ne(before.engine_options())
                     || after.addresses().ne(before.addresses())
-                    || (Feature::LiveMemory.is_in(self.level)
+                    || (Feature::LiveMemory.is_enabled_at(self.level)
                         && after.memory_bytes != before.memory_bytes)
             }
             EngineKind::Qemu => after
@@ -695,7 +695,7 @@ impl Compute {
         }: &ServerMoved,
         at: Timestamp,
     ) {
-        self.note_move_in_drains(subject.id, to.host);
+        self.record_move_in_drains(subject.id, to.host);
         self.move_image(subject.id, to);
         self.move_fence(subject.id, to.host, at);
         self.set_new_host(subject.id, to, at);
@@ -777,9 +777,9 @@ impl Compute {
     }
 
     fn apply_server_removed(&mut self, id: ServerId, at: Timestamp) {
-        self.note_holder(id, None, at);
+        self.update_address_holders(id, None, at);
         self.remember_deleted(id);
-        self.note_removed(id);
+        self.record_removed_server(id);
         self.keep_limits_of_deleted(id);
         self.customer_limits.volumes.remove(&id);
         self.fencing.forget_server(id);

@@ -29,18 +29,18 @@ impl Compute {
         at: Timestamp,
     ) {
         self.count_restart(started, at);
-        self.note_update(started, at);
+        self.record_update_task(started, at);
         let task = self.task_from_start_event(started, command, at);
-        self.count_failover(&task);
-        self.note_copy_target(&task);
-        self.note_attempt_in_drains(&task);
+        self.record_failover(&task);
+        self.record_copy_target(&task);
+        self.record_attempt_in_drains(&task);
         if matches!(task.work, TaskKind::Stop { .. }) {
             self.overrule_batches(task.server().as_slice(), false);
         }
-        self.note_task_in_repository(&task);
-        self.note_copy_to_site(&task);
+        self.apply_task_to_repository(&task);
+        self.record_copy_to_site(&task);
         if let (TaskKind::Restore { of, .. }, Some(server)) = (&task.work, task.server()) {
-            self.note_ancestor(server, *of);
+            self.record_ancestor(server, *of);
         }
         if let Some((_, run)) = task.run().and_then(|run| self.run_mut(run)) {
             run.waiting
@@ -49,7 +49,7 @@ impl Compute {
         }
         self.open.push(task.id);
         self.tasks.insert(task.id, task);
-        self.enter_epoch(started.task);
+        self.give_task_epoch_to_server(started.task);
     }
 
     pub(super) fn apply_task_plan(
@@ -69,13 +69,13 @@ impl Compute {
             task.epoch = task.epoch.next();
             task.failures = 0;
             task.problem = None;
-            self.enter_epoch(*id);
+            self.give_task_epoch_to_server(*id);
         }
     }
 
     /// Gives the server the new epoch of its move or takeover once that task reaches its stop step.
     /// The stop request then invalidates every earlier start request.
-    pub(super) fn enter_epoch(&mut self, id: TaskId) {
+    pub(super) fn give_task_epoch_to_server(&mut self, id: TaskId) {
         #[cfg(bug = "start_overtakes_stop")]
         if log_format::planted::is_on("start_overtakes_stop")
             && let Some(task) = self.tasks.get(&id)
@@ -215,8 +215,8 @@ impl Compute {
         task.end = Some((at, ending.clone()));
         task.done.shrink_to_fit();
         let task = task.clone();
-        self.note_task_in_repository(&task);
-        self.note_test_boot(&task, at);
+        self.apply_task_to_repository(&task);
+        self.record_test_boot_end(&task, at);
         self.open.retain(|open| open != id);
         self.ended.push_back(*id);
         self.forget_ended_task();
@@ -246,8 +246,8 @@ impl Compute {
                 .and_modify(|server| server.failovers.retain(|(at, _)| *at != task.started_at));
         }
         if *ending == TaskOutcome::Completed {
-            self.note_use_of_point(&task);
-            self.note_undeleted(&task);
+            self.apply_volume_from_point(&task);
+            self.forget_kept_after_undelete(&task);
         }
         if let (TaskKind::Restore { of, .. }, TaskOutcome::Completed) = (&task.work, ending)
             && *of != server
@@ -291,7 +291,7 @@ impl Compute {
         at: Timestamp,
     ) {
         for leftover in leftovers {
-            let leftover = &self.follow_image(leftover);
+            let leftover = &self.relocated_leftover(leftover);
             if let LeftoverKind::Snapshot(id) = leftover.remains {
                 self.change_source_server(leftover.server, |server| {
                     server
@@ -299,9 +299,9 @@ impl Compute {
                         .take_if(|(point, place)| *point == id && *place == leftover.place);
                 });
                 let point = self.point(leftover.server, id, &leftover.place).cloned();
-                let is_in_repository = self.expire(point.as_ref(), at);
+                let is_in_repository = self.expire_in_repository(point.as_ref(), at);
                 if let Some(point) = &point {
-                    self.pass_bytes_on(point);
+                    self.charge_bytes_to_next_point(point);
                 }
                 self.forget_points(leftover.server, |point| {
                     point.id == id && point.place == leftover.place
@@ -310,7 +310,7 @@ impl Compute {
                     continue;
                 }
             }
-            self.note_abandoned(leftover, *task);
+            self.record_abandoned_volume(leftover, *task);
             self.leftovers.insert(leftover.clone(), *task);
             self.pass_image_on(leftover.server, &leftover.place);
         }

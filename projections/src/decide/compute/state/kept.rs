@@ -183,7 +183,7 @@ impl Compute {
     }
 
     /// Whether a deleted server would come back under its id, since no site is known to run it.
-    pub fn returns_as_itself(&self, id: ServerId) -> bool {
+    pub fn keeps_id_on_undelete(&self, id: ServerId) -> bool {
         self.kept_server(id)
             .is_some_and(|kept| !kept.is_of_two_clusters)
     }
@@ -213,7 +213,7 @@ impl Compute {
     pub fn is_kept_for_undelete(&self, point: &RecoveryPoint) -> bool {
         point.purpose == SnapshotPurpose::Deleted
             || (matches!(point.purpose, SnapshotPurpose::Labelled(_))
-                && !self.is_unseen(point)
+                && !self.is_unexamined(point)
                 && self.kept_server(point.server).is_some())
     }
 
@@ -316,7 +316,7 @@ impl Compute {
     }
 
     /// Drops an undeleted server from the kept servers.
-    pub(super) fn note_undeleted(&mut self, task: &Task) {
+    pub(super) fn forget_kept_after_undelete(&mut self, task: &Task) {
         if self.is_undelete(task)
             && let Some(id) = task.server()
         {
@@ -345,7 +345,7 @@ impl Compute {
                 network: network.clone(),
                 services: self.services_of(network),
                 policy: self.policy_of(network),
-                reaches: self.reaches_of(network).to_vec(),
+                reaches: self.reach_rules_of_network(network).to_vec(),
                 routing: NewRouting {
                     is_routed: routing.is_routed,
                     on_move: routing.on_move,
@@ -392,7 +392,7 @@ impl Compute {
                 description: self.descriptions.get(name).cloned(),
                 call_records: self.call_records.get(&Some(name.clone())).cloned(),
                 toll_fraud_settings: self.toll_fraud_settings.get(name).cloned(),
-                home: self.home_of(Some(name)),
+                home: self.configured_home_country(Some(name)),
                 lists: self
                     .lists
                     .by_customer
@@ -429,7 +429,7 @@ impl Compute {
             limits_of_deleted,
             has_memory_share,
         } = grants;
-        self.certificates.give_back(customer, certificates);
+        self.certificates.restore_customer(customer, certificates);
         for added in self
             .images
             .values_mut()
@@ -471,7 +471,7 @@ impl Compute {
 
     /// Transfers a removed customer's remaining data to the provider, so that no later customer of
     /// that name sees it.
-    pub(in crate::decide::compute) fn set_data_aside(&mut self, customer: &str) {
+    pub(in crate::decide::compute) fn transfer_data_to_provider(&mut self, customer: &str) {
         let copies = self.points().map(|point| (point.server, &point.profile));
         let kept = self
             .kept_servers()

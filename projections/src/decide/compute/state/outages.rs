@@ -76,7 +76,7 @@ impl Downtime {
     }
 
     #[must_use]
-    pub fn and(self, other: Self) -> Self {
+    pub fn plus(self, other: Self) -> Self {
         Self {
             unplanned: self.unplanned + other.unplanned,
             planned: self.planned + other.planned,
@@ -136,7 +136,7 @@ impl Outages {
             for ((_, server), downtime) in Vec::from_iter(sums.extract_if(.., belongs_to_customer))
             {
                 let sum = sums.entry((name.to_owned(), server)).or_default();
-                *sum = sum.and(downtime);
+                *sum = sum.plus(downtime);
             }
         }
     }
@@ -152,7 +152,7 @@ impl Outages {
         let Some(record) = self.open.remove(&id) else {
             return;
         };
-        self.keep(
+        self.record_ended(
             OutageRecord {
                 until: Some(until),
                 ..record
@@ -161,7 +161,7 @@ impl Outages {
         );
     }
 
-    fn keep(&mut self, record: OutageRecord, usage: &UsageBook) {
+    fn record_ended(&mut self, record: OutageRecord, usage: &UsageBook) {
         let outage = &record.outage;
         let until = record.until.unwrap_or_default();
         let id = outage.subject.id;
@@ -271,18 +271,18 @@ impl Compute {
         clippy::wildcard_enum_match_arm,
         reason = "few events begin or end an outage"
     )]
-    pub(super) fn follow_outages(&mut self, event: &ComputeEvent, at: Timestamp) {
+    pub(super) fn update_outages_before(&mut self, event: &ComputeEvent, at: Timestamp) {
         match event {
             ComputeEvent::TaskStarted(started) => {
-                self.follow_takeover_at_site(started, at);
+                self.begin_outage_at_site_takeover(started, at);
             }
             ComputeEvent::TaskStepDone(done) => {
-                self.follow_step(done, at);
+                self.update_outage_at_step(done, at);
             }
             ComputeEvent::TaskEnded(ended) if ended.ending == TaskOutcome::Completed => {
-                self.note_loss(ended.task);
+                self.record_lost_writes(ended.task);
             }
-            ComputeEvent::ServerPowerSet(set) if !set.is_on => self.follow_stop(set.subject.id, at),
+            ComputeEvent::ServerPowerSet(set) if !set.is_on => self.begin_outage_at_stop(set.subject.id, at),
             ComputeEvent::ServerObserved(observed)
                 if matches!(observed.condition, Condition::Running(_))
                     && !self.has(Feature::Observations)
@@ -308,7 +308,7 @@ impl Compute {
                     calls_cut: *calls_cut,
                     phones,
                 };
-                self.outages.keep(record, &self.usage);
+                self.outages.record_ended(record, &self.usage);
             }
             ComputeEvent::PhonesCounted(counted) => {
                 let mut records = self
@@ -336,7 +336,7 @@ impl Compute {
             ComputeEvent::ServerChanged(changed)
                 if changed.before.customer != changed.after.customer =>
             {
-                self.hand_outage_over(changed.server, &changed.after.customer, at);
+                self.split_outage_at_transfer(changed.server, &changed.after.customer, at);
             }
             ComputeEvent::ServerRemoved(removed) => {
                 let id = removed.subject.id;
@@ -355,7 +355,7 @@ impl Compute {
 
     /// Begins a separate outage at a requested stop, because that time does not count against
     /// availability.
-    fn follow_stop(&mut self, id: ServerId, at: Timestamp) {
+    fn begin_outage_at_stop(&mut self, id: ServerId, at: Timestamp) {
         if self
             .server(id)
             .is_some_and(|server| server.is_on && self.taken_over_by(id).is_none())
@@ -367,7 +367,7 @@ impl Compute {
 
     /// Splits an open outage when its server changes owner, so that each customer has the part in
     /// which it owned the server.
-    fn hand_outage_over(&mut self, id: ServerId, customer: &str, at: Timestamp) {
+    fn split_outage_at_transfer(&mut self, id: ServerId, customer: &str, at: Timestamp) {
         let Some(mut record) = self.outages.open.get(&id).cloned() else {
             return;
         };
@@ -379,7 +379,7 @@ impl Compute {
 
     /// Updates the outages when this site takes over a source's server, which it restores under the
     /// same id.
-    fn follow_takeover_at_site(&mut self, started: &TaskStarted, at: Timestamp) -> Option<()> {
+    fn begin_outage_at_site_takeover(&mut self, started: &TaskStarted, at: Timestamp) -> Option<()> {
         let TaskKind::Restore { of, .. } = started.work else {
             return None;
         };
@@ -392,7 +392,7 @@ impl Compute {
         Some(())
     }
 
-    fn follow_step(
+    fn update_outage_at_step(
         &mut self,
         TaskStepDone {
             task: task_id,
@@ -447,7 +447,7 @@ impl Compute {
     }
 
     /// Records the writes that a takeover has lost. A failback brings all writes along.
-    fn note_loss(&mut self, task: TaskId) -> Option<()> {
+    fn record_lost_writes(&mut self, task: TaskId) -> Option<()> {
         let task = self
             .task(task)
             .filter(|task| task.result_of(Step::LastFetch).is_none())?;
@@ -455,7 +455,7 @@ impl Compute {
         let point = task.source_point()?;
         let task_id = task.id;
         let taken_at = self
-            .points_of(task.reads()?)
+            .points_of(task.server_read_from()?)
             .iter()
             .find(|recovery_point| recovery_point.id == point)?
             .taken_at;
@@ -469,32 +469,32 @@ impl Compute {
     }
 
     /// Updates the outages after an event has changed a host's state.
-    pub(super) fn follow_faults(&mut self, event: &ComputeEvent, at: Timestamp) {
+    pub(super) fn update_outages_after(&mut self, event: &ComputeEvent, at: Timestamp) {
         if let ComputeEvent::FaultObserved(observed) = event {
-            self.follow_host(observed.host, at);
+            self.update_outages_of_host(observed.host, at);
         } else if let ComputeEvent::HostCapabilitiesReported(reported) = event {
-            self.follow_host(reported.host, at);
+            self.update_outages_of_host(reported.host, at);
         } else if let ComputeEvent::ServersAsked(asked) = event {
             for id in &asked.servers {
-                self.follow_fault(*id, Some(at), at);
+                self.update_outage_of_server(*id, Some(at), at);
             }
         }
     }
 
     /// Updates the outages of a host's servers after the host's state has changed.
-    pub(super) fn follow_host(&mut self, host: HostId, at: Timestamp) {
+    pub(super) fn update_outages_of_host(&mut self, host: HostId, at: Timestamp) {
         for id in Vec::from_iter(
             self.servers()
                 .filter(|server| server.place.host == host)
                 .map(|server| server.id),
         ) {
-            self.follow_fault(id, None, at);
+            self.update_outage_of_server(id, None, at);
         }
     }
 
     /// Begins or ends a server's outage as its host's state demands. `served_until` is when the
     /// server last answered, although its host had a fault.
-    fn follow_fault(
+    fn update_outage_of_server(
         &mut self,
         id: ServerId,
         served_until: Option<Timestamp>,
@@ -540,7 +540,7 @@ impl Compute {
     }
 
     /// Treats an alert from a server's host as an outage for as long as the alert is open.
-    pub(super) fn follow_alert(&mut self, alert: &Alert) -> Option<()> {
+    pub(super) fn begin_outage_for_alert(&mut self, alert: &Alert) -> Option<()> {
         if !self.has(Feature::Observations) {
             return None;
         }

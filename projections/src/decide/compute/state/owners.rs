@@ -150,19 +150,19 @@ impl Compute {
                 Some(
                     customer
                         .call_retention()
-                        .map_or(of_cluster, |chosen| chosen.within(of_cluster)),
+                        .map_or(of_cluster, |chosen| chosen.capped_at(of_cluster)),
                 )
             }
         }
     }
 
     /// Updates the owners for an event that was applied to this state, but not yet to `accounts`.
-    pub(crate) fn follow_owners(&mut self, event: &Event, accounts: &mut Accounts, at: Timestamp) {
+    pub(crate) fn update_owners(&mut self, event: &Event, accounts: &mut Accounts, at: Timestamp) {
         if !self.has(Feature::WholeUndo) {
             return;
         }
         if let Event::Compute(event) = event {
-            self.follow_owners_of_servers(event, accounts, at);
+            self.update_owners_of_servers(event, accounts, at);
         } else if let Event::Account(event) = event {
             if let AccountEvent::CustomerCreated(created) = &**event {
                 let named = self
@@ -174,13 +174,13 @@ impl Compute {
                     identity.namesakes = identity.namesakes.saturating_add(1);
                 }
             } else if let AccountEvent::CustomerRemoved(removed) = &**event {
-                self.set_records_aside(&removed.customer, accounts, at);
+                self.detach_records(&removed.customer, accounts, at);
             }
         }
     }
 
     #[expect(clippy::wildcard_enum_match_arm, reason = "few events change an owner")]
-    fn follow_owners_of_servers(
+    fn update_owners_of_servers(
         &mut self,
         event: &ComputeEvent,
         accounts: &mut Accounts,
@@ -188,10 +188,10 @@ impl Compute {
     ) {
         match event {
             ComputeEvent::ServerKept(kept) => {
-                self.note_first_owner(kept.subject.id, &kept.subject.customer)
+                self.record_first_owner(kept.subject.id, &kept.subject.customer)
             }
             ComputeEvent::ServerAdded(added) if self.has_changed_hands(added.server) => {
-                self.pass_calls_on(
+                self.begin_ownership_period(
                     added.server,
                     &added.profile.name,
                     &added.profile.customer,
@@ -201,8 +201,8 @@ impl Compute {
             ComputeEvent::ServerChanged(changed)
                 if changed.before.customer != changed.after.customer =>
             {
-                self.note_first_owner(changed.server, &changed.before.customer);
-                self.pass_calls_on(
+                self.record_first_owner(changed.server, &changed.before.customer);
+                self.begin_ownership_period(
                     changed.server,
                     &changed.before.name,
                     &changed.after.customer,
@@ -223,13 +223,13 @@ impl Compute {
                 }
             }
             ComputeEvent::CustomerUndeleted(undeleted) if !undeleted.is_complete => {
-                self.give_records_back(undeleted, accounts, at);
+                self.reattach_records(undeleted, accounts, at);
             }
             _ => {}
         }
     }
 
-    fn note_first_owner(&mut self, server: ServerId, customer: &str) {
+    fn record_first_owner(&mut self, server: ServerId, customer: &str) {
         let tenant = Tenant::Customer(customer.to_owned());
         let first = OwnershipPeriod {
             tenant,
@@ -246,7 +246,7 @@ impl Compute {
     /// Starts a new owner's period for a server's calls. A previous owner reuses its old folder. A
     /// new folder has the time in its name, since a host that was away may still have the folder of
     /// an earlier customer of this name.
-    fn pass_calls_on(&mut self, server: ServerId, name: &str, customer: &str, at: Timestamp) {
+    fn begin_ownership_period(&mut self, server: ServerId, name: &str, customer: &str, at: Timestamp) {
         let tenant = Tenant::Customer(customer.to_owned());
         let periods = self.kept.owners.periods.entry(server).or_default();
         let earlier = periods
@@ -297,7 +297,7 @@ impl Compute {
 
     /// Detaches a customer's records from its name, so that no later customer of that name gets
     /// them.
-    fn set_records_aside(&mut self, customer_name: &str, accounts: &Accounts, at: Timestamp) {
+    fn detach_records(&mut self, customer_name: &str, accounts: &Accounts, at: Timestamp) {
         let from = accounts.customer_since(customer_name);
         let mut names = self
             .kept
@@ -342,7 +342,7 @@ impl Compute {
         }
     }
 
-    fn give_records_back(
+    fn reattach_records(
         &mut self,
         undeleted: &CustomerUndeleted,
         accounts: &mut Accounts,

@@ -25,7 +25,7 @@ impl Server {
 
 impl Compute {
     /// The settings in which this cluster has last granted a server forwards and names.
-    pub(in crate::decide::compute) fn last_granted(&self, id: ServerId) -> Option<&ServerSpec> {
+    pub(in crate::decide::compute) fn last_granted_spec(&self, id: ServerId) -> Option<&ServerSpec> {
         let is_own = |point: &&RecoveryPoint| {
             !is_of_source(point) && self.facts(point).is_some_and(|facts| !facts.is_found)
         };
@@ -45,7 +45,7 @@ impl Compute {
     /// Removes forwards and names from the settings in an event, so that copying settings cannot
     /// grant them. Applying the event adds back those that the server has.
     #[expect(clippy::wildcard_enum_match_arm, reason = "few events hold settings")]
-    pub(in crate::decide::compute) fn leave_reachability_out(&self, event: &mut Event) {
+    pub(in crate::decide::compute) fn strip_reachability(&self, event: &mut Event) {
         let Event::Compute(event) = event else { return };
         match &mut **event {
             ComputeEvent::ServerAdded(added) => added.profile.drop_reachability(),
@@ -193,7 +193,7 @@ impl Compute {
         matching
     }
 
-    pub(super) fn apply_name(
+    pub(super) fn apply_certificate_name(
         &mut self,
         CertificateChanged {
             server,

@@ -248,7 +248,7 @@ impl Compute {
             (point, usize::from(keep)),
             (base, BASE_SNAPSHOTS_PER_TARGET),
         ] {
-            self.keep_point(&point, at);
+            self.apply_point_kept(&point, at);
             let is_displaced =
                 |peer: &&RecoveryPoint| peer.purpose == point.purpose && peer.place == point.place;
             let is_read = |peer: &RecoveryPoint| {

@@ -110,7 +110,7 @@ impl Task {
     }
 
     /// Whether the task is a move whose target host already owns the server.
-    pub fn has_switched(&self) -> bool {
+    pub fn target_owns_server(&self) -> bool {
         matches!(self.work, TaskKind::Move { .. })
             && self.planned.is_some()
             && (self
@@ -120,7 +120,7 @@ impl Task {
                     Step::MakeVolume
                 })
                 .is_some()
-                || self.arrival().is_some())
+                || self.pause_millis_on_arrival().is_some())
     }
 
     /// The host that performs the current step.
@@ -159,7 +159,7 @@ impl Task {
     }
 
     /// The server whose volume or snapshots the task reads.
-    pub fn reads(&self) -> Option<ServerId> {
+    pub fn server_read_from(&self) -> Option<ServerId> {
         if let TaskKind::Clone { original } | TaskKind::Restore { of: original, .. } = self.work {
             Some(original)
         } else {
@@ -189,19 +189,19 @@ impl Task {
     /// another id than the snapshot that it is read from, which is removed afterwards.
     pub fn snapshot_point(&self) -> RecoveryPointId {
         if self.repository.is_some() {
-            self.last_point()
+            self.last_snapshot_id()
         } else {
             self.point()
         }
     }
 
     /// The id of a move's second snapshot, which proves that incremental transfers work.
-    pub fn second_point(&self) -> RecoveryPointId {
+    pub fn second_snapshot_id(&self) -> RecoveryPointId {
         RecoveryPointId::new(self.id.get().map(|byte| byte ^ 0x55))
     }
 
     /// The id of the snapshot that a move takes after it has stopped the server.
-    pub fn last_point(&self) -> RecoveryPointId {
+    pub fn last_snapshot_id(&self) -> RecoveryPointId {
         RecoveryPointId::new(self.id.get().map(|byte| !byte))
     }
 

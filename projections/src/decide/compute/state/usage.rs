@@ -116,7 +116,7 @@ impl UsageBook {
     }
 
     /// The first month that can still change.
-    pub fn first_open(&self, now: Timestamp) -> Month {
+    pub fn first_open_month(&self, now: Timestamp) -> Month {
         self.first_unrecorded
             .max(self.month_at(now.before(CLOSES_AFTER)))
     }
@@ -191,7 +191,7 @@ impl UsageBook {
         }
     }
 
-    pub(in crate::decide::compute) fn note_server(
+    pub(in crate::decide::compute) fn record_ownership(
         &mut self,
         customer: &str,
         server: ServerId,
@@ -208,7 +208,7 @@ impl UsageBook {
 
     /// Notes the owner of a lost cluster's server. A recovered cluster learns that only from the
     /// usage.
-    fn note_lost_server(&mut self, server: &Subject, month: Month) {
+    fn record_lost_server_owner(&mut self, server: &Subject, month: Month) {
         let Some(namesakes) = self.customers.get_mut(&server.customer) else {
             return;
         };
@@ -239,7 +239,7 @@ impl UsageBook {
 
     /// The month for which a day would count if it were recorded now.
     pub fn month_for(&self, day: Day, now: Timestamp) -> Month {
-        Month(day.month()).max(self.first_open(now))
+        Month(day.month()).max(self.first_open_month(now))
     }
 
     /// A host's first day that is not completely recorded.
@@ -278,7 +278,7 @@ impl UsageBook {
             {
                 row.subject.customer.clone_from(name);
             }
-            add(&mut rows, row);
+            merge_row(&mut rows, row);
         }
         let mut rows = Vec::from_iter(rows.into_values());
         rows.sort_by_cached_key(|ServerUsage { subject, .. }| {
@@ -324,11 +324,11 @@ impl UsageBook {
         let servers_before = self.servers_recorded(*host, Day(*day));
         let rows = self.months.entry(Month(*month)).or_default();
         for row in servers.iter() {
-            add(rows, row.clone());
+            merge_row(rows, row.clone());
         }
         for ServerUsage { subject, .. } in servers {
             if *host == LOST_HOST {
-                self.note_lost_server(subject, Month(*month));
+                self.record_lost_server_owner(subject, Month(*month));
             }
             let namesakes = self
                 .customers
@@ -361,15 +361,15 @@ impl UsageBook {
     }
 }
 
-fn add(rows: &mut BTreeMap<(String, ServerId), ServerUsage>, row: ServerUsage) {
+fn merge_row(rows: &mut BTreeMap<(String, ServerId), ServerUsage>, row: ServerUsage) {
     let key = (row.subject.customer.clone(), row.subject.id);
     let sum = match rows.remove(&key) {
         Some(existing) if row.until < existing.until => ServerUsage {
-            usage: existing.usage.and(row.usage),
+            usage: existing.usage.combined_with(row.usage),
             ..existing
         },
         Some(existing) => ServerUsage {
-            usage: existing.usage.and(row.usage),
+            usage: existing.usage.combined_with(row.usage),
             ..row
         },
         None => row,

@@ -60,7 +60,7 @@ fn refused_item(server: ServerId, refusal: &Refused) -> BatchItem {
 }
 
 /// The item's state after its task; `None` while the task is running.
-pub(super) fn end_of(task: &Task) -> Option<BatchItemState> {
+pub(super) fn final_item_state(task: &Task) -> Option<BatchItemState> {
     Some(match &task.end.as_ref()?.1 {
         TaskOutcome::Completed => BatchItemState::Done,
         TaskOutcome::Failed(problem) => BatchItemState::Failed(problem.clone()),
@@ -72,18 +72,18 @@ impl Batch {
     /// Whether a caller may see the batch. Its refusals are worded for its author, so a customer
     /// sees only its own batches.
     pub fn is_shown_to(&self, rights: &Rights) -> bool {
-        (rights.reaches(SYSTEM) || rights.user == self.order.user)
+        (rights.has_access_to(SYSTEM) || rights.user == self.order.user)
             && self
                 .subjects
                 .iter()
-                .all(|subject| rights.reaches(&subject.customer))
+                .all(|subject| rights.has_access_to(&subject.customer))
     }
 }
 
 impl Compute {
     /// The outcome of a server's copies in these runs: that of the first one that did not complete,
     /// or else of the last.
-    fn end_of_copies(&self, server: ServerId, runs: &[RunId]) -> Option<BatchItem> {
+    fn outcome_of_copies(&self, server: ServerId, runs: &[RunId]) -> Option<BatchItem> {
         let end_in = |id: &RunId| {
             let run = self.run(*id).map(|(_, run)| run);
             let mut tasks = run
@@ -94,7 +94,7 @@ impl Compute {
                 Some(task) => Some(BatchItem {
                     server,
                     task: Some(task.id),
-                    state: end_of(task)?,
+                    state: final_item_state(task)?,
                 }),
                 None if run.is_some_and(|run| run.waiting.contains(&server)) => None,
                 None => Some(BatchItem {
@@ -150,7 +150,7 @@ impl Rules<'_> {
             batch
                 .subjects
                 .iter()
-                .all(|subject| self.rights.reaches(&subject.customer))
+                .all(|subject| self.rights.has_access_to(&subject.customer))
         };
         let open = || self.compute.open_batches();
         let is_below_limit = match self.is_provider() {
@@ -253,7 +253,7 @@ impl Rules<'_> {
             let mut items = if batch.update.is_none() {
                 let ended = batch
                     .running()
-                    .filter_map(|item| self.end_of_item(work.action, item));
+                    .filter_map(|item| self.finished_item(work.action, item));
                 Vec::from_iter(ended.take(MAX_ITEMS_PER_ENTRY))
             } else {
                 Vec::new()
@@ -274,7 +274,7 @@ impl Rules<'_> {
                     command: &command,
                     ..*self
                 }
-                .next_items(batch)?;
+                .begin_next_items(batch)?;
             }
             items.first()?;
             events.push(
@@ -308,7 +308,7 @@ impl Rules<'_> {
 
     /// Begins the next items. One log entry begins the work of only one server, so that its audit
     /// record concerns one customer.
-    fn next_items(&self, batch: &Batch) -> Option<(Vec<Event>, Vec<BatchItem>)> {
+    fn begin_next_items(&self, batch: &Batch) -> Option<(Vec<Event>, Vec<BatchItem>)> {
         let work = batch.order.work;
         let server = batch.waiting().next()?;
         if batch.overruled.contains(&server) {
@@ -337,16 +337,16 @@ impl Rules<'_> {
             .then_some(())?;
         let decision = match (work.action, work.idle_seconds) {
             (BatchAction::Replicate | BatchAction::Backup, _) => {
-                return Some(self.next_copies(batch));
+                return Some(self.begin_next_copies(batch));
             }
             (BatchAction::Start, _) => self.set_power(server, true, None),
             (BatchAction::Stop, None) => self.set_power(server, false, None),
             (BatchAction::Stop, Some(seconds)) => {
-                self.when_idle(server, IdleWork::Stop(None), seconds)
+                self.start_when_idle(server, IdleWork::Stop(None), seconds)
             }
             (BatchAction::Restart, None) => self.restart(server),
             (BatchAction::Restart, Some(seconds)) => {
-                self.when_idle(server, IdleWork::Restart, seconds)
+                self.start_when_idle(server, IdleWork::Restart, seconds)
             }
             (BatchAction::Move, _) => self.move_in_batch(server, work),
             (BatchAction::Update, _) => self.begin_update(server, batch),
@@ -401,14 +401,14 @@ impl Rules<'_> {
                 Refused::conflict("no_capacity", detail)
             })?;
         match work.idle_seconds {
-            Some(seconds) => self.when_idle(id, IdleWork::Move(Some(to)), seconds),
+            Some(seconds) => self.start_when_idle(id, IdleWork::Move(Some(to)), seconds),
             None => self.move_server(id, Some(to)),
         }
     }
 
     /// Begins the next copies. Several servers share a run of each schedule, which keeps to the
     /// hosts' bounds on copies.
-    fn next_copies(&self, batch: &Batch) -> (Vec<Event>, Vec<BatchItem>) {
+    fn begin_next_copies(&self, batch: &Batch) -> (Vec<Event>, Vec<BatchItem>) {
         let mut by_schedule = BTreeMap::<&String, (&ScheduleState, Vec<ServerId>)>::new();
         let mut items = Vec::new();
         for server in batch.waiting().take(MAX_ITEMS_PER_ENTRY) {
@@ -452,24 +452,24 @@ impl Rules<'_> {
     }
 
     /// The final state of an item; `None` while it is running.
-    fn end_of_item(&self, action: BatchAction, item: &BatchItem) -> Option<BatchItem> {
+    fn finished_item(&self, action: BatchAction, item: &BatchItem) -> Option<BatchItem> {
         if let BatchItemState::Running(runs) = &item.state
             && !runs.is_empty()
         {
-            return self.compute.end_of_copies(item.server, runs);
+            return self.compute.outcome_of_copies(item.server, runs);
         }
         let mut state = item
             .task
             .and_then(|id| self.compute.task(id))
-            .map_or(Some(BatchItemState::Done), end_of)?;
+            .map_or(Some(BatchItemState::Done), final_item_state)?;
         if state == BatchItemState::Done && action != BatchAction::Move {
-            state = self.end_of_power(item.server, action != BatchAction::Stop)?;
+            state = self.outcome_of_power_change(item.server, action != BatchAction::Stop)?;
         }
         Some(BatchItem { state, ..*item })
     }
 
     /// The final state of a start or stop, once the server's host has confirmed it or cannot.
-    pub(super) fn end_of_power(&self, id: ServerId, is_on: bool) -> Option<BatchItemState> {
+    pub(super) fn outcome_of_power_change(&self, id: ServerId, is_on: bool) -> Option<BatchItemState> {
         let Some(server) = self
             .compute
             .server(id)

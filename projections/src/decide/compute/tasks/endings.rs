@@ -14,7 +14,7 @@ use log_format::ids::{Epoch, RecoveryPointId, TaskId};
 use super::moves::server_moved_event;
 use crate::decide::compute::copies::snapshots::temporary_snapshots_of;
 use crate::decide::compute::failover::last_changes::last_snapshots_of;
-use crate::decide::compute::leftovers::{leftover_in, snapshot};
+use crate::decide::compute::leftovers::{leftover_in, snapshot_leftover};
 use crate::decide::compute::networks::addresses::name_all_endpoints;
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::servers::trunks::trunks_off_after_export;
@@ -24,9 +24,9 @@ use crate::decide::compute::state::task::Task;
 use crate::decide::{Refused, Rejection, SYSTEM};
 
 impl Rules<'_> {
-    pub(in crate::decide::compute) fn cancel(&self, id: TaskId) -> Decided {
+    pub(in crate::decide::compute) fn cancel_task(&self, id: TaskId) -> Decided {
         let is_visible = |task: &&Task| {
-            self.rights.reaches(
+            self.rights.has_access_to(
                 task.subject
                     .as_ref()
                     .map_or(SYSTEM, |subject| &subject.customer),
@@ -70,7 +70,7 @@ impl Rules<'_> {
             }
         })?;
         match &task.end {
-            None if task.has_switched() => {
+            None if task.target_owns_server() => {
                 refuse("has given the server to its new host; move it back afterwards")
             }
             None if task.work == TaskKind::Restart && !task.awaits_idle() => {
@@ -81,14 +81,14 @@ impl Rules<'_> {
             }
             None if task.step() == Some(Step::RunCommand) => Ok(self.cancel_command(task)),
             None if task.may_have_arrived() => Ok(self.cancel_live_move(task)),
-            None => Ok(self.end(task, TaskOutcome::Cancelled(self.actor()))),
+            None => Ok(self.end_task(task, TaskOutcome::Cancelled(self.actor()))),
             Some((_, TaskOutcome::Cancelled(_))) => Ok(Vec::new()),
             Some((_, ending)) => refuse(&format!("has {} already", ending.name())),
         }
     }
 
     /// The events that end a task with this outcome, including clean-up and mails.
-    pub(in crate::decide::compute) fn end(&self, task: &Task, ending: TaskOutcome) -> Vec<Event> {
+    pub(in crate::decide::compute) fn end_task(&self, task: &Task, ending: TaskOutcome) -> Vec<Event> {
         let mut events = vec![
             TaskEnded {
                 task: task.id,
@@ -171,7 +171,7 @@ impl Rules<'_> {
                 } else {
                     events.extend(self.takeover_events(server, to, *point));
                     let diverged = LeftoverKind::Diverged(task.epoch, task.point());
-                    let remains = task.remains_without_data().unwrap_or(diverged);
+                    let remains = task.leftover_without_data().unwrap_or(diverged);
                     leftovers.push(leftover_in(&task.at, server.id, remains));
                 }
                 // Administrators stop a server to prepare its takeover, so one that was stopped
@@ -205,7 +205,7 @@ impl Rules<'_> {
         events: &mut Vec<Event>,
         leftovers: &mut Vec<Leftover>,
     ) {
-        leftovers.extend(self.left_by_former_targets(server, to, purpose));
+        leftovers.extend(self.obsolete_snapshots_of_former_targets(server, to, purpose));
         let dataset = task
             .repository
             .as_ref()
@@ -352,7 +352,7 @@ impl Rules<'_> {
             // The move has made no volume, and a wipe in its epoch could hit the failover's volume.
             TaskKind::Move { .. } if self.compute.waits_for_failover(task) => {}
             TaskKind::Move { to } | TaskKind::Takeover { to, .. } => {
-                if task.has_switched() {
+                if task.target_owns_server() {
                     events.push(server_moved_event(server, &task.at));
                 }
                 // While the target still has an older volume to remove, this task has created no
@@ -360,7 +360,7 @@ impl Rules<'_> {
                 if self.compute.host_with_blocking_leftover(task).is_none() {
                     // The server may have run on the target, if the target tried to start it or its
                     // lease had to expire.
-                    let may_have_run = task.has_switched();
+                    let may_have_run = task.target_owns_server();
                     #[cfg(bug = "turned_back_move_wipes")]
                     let may_have_run =
                         may_have_run && !log_format::planted::is_on("turned_back_move_wipes");
@@ -376,7 +376,7 @@ impl Rules<'_> {
                     leftovers.push(leftover_in(
                         to,
                         server.id,
-                        task.remains_without_data().unwrap_or(remains),
+                        task.leftover_without_data().unwrap_or(remains),
                     ));
                 }
             }
@@ -399,7 +399,7 @@ impl Rules<'_> {
         let new = (!matches!(restore_test, Some(Ok(_)))).then_some(&point);
         let points: Vec<&RecoveryPoint> = new
             .into_iter()
-            .chain(self.compute.peers_of(&point))
+            .chain(self.compute.points_in_same_series(&point))
             .collect();
         let destination = task
             .run()
@@ -411,7 +411,7 @@ impl Rules<'_> {
             }
             (SnapshotPurpose::SentToSite(_), ..) => self.bases_displaced_by(&point),
             (_, _, Some(dataset)) => {
-                self.surplus_backups(dataset, &points, |point| self.compute.has_passed(point))
+                self.surplus_backups(dataset, &points, |point| self.compute.has_passed_restore_test(point))
             }
             (_, Some(Destination::Host(_, keep) | Destination::AnyHost(keep)), None) => {
                 self.points_not_kept(&points, &(0..usize::from(*keep)).collect())
@@ -461,13 +461,13 @@ impl Rules<'_> {
         let surplus = points.iter().enumerate().filter(|(index, point)| {
             !kept_indices.contains(index) && !self.is_used_by_open_task(point)
         });
-        surplus.map(|(_, point)| snapshot(point)).collect()
+        surplus.map(|(_, point)| snapshot_leftover(point)).collect()
     }
 }
 
 /// The temporary snapshots and volumes of a task, which are removed when it ends.
 fn temporary_data_of(task: &Task) -> Vec<Leftover> {
-    let Some(server) = task.reads() else {
+    let Some(server) = task.server_read_from() else {
         return Vec::new();
     };
     match &task.work {
@@ -485,8 +485,8 @@ fn temporary_data_of(task: &Task) -> Vec<Leftover> {
         }
         TaskKind::Move { .. } if task.is_live() || task.keeps_volume() => Vec::new(),
         TaskKind::Move { to } => {
-            let second = task.planned.as_ref().map(|_| task.second_point());
-            let points = [task.point(), task.last_point()].into_iter().chain(second);
+            let second = task.planned.as_ref().map(|_| task.second_snapshot_id());
+            let points = [task.point(), task.last_snapshot_id()].into_iter().chain(second);
             points
                 .flat_map(|point| {
                     [&task.at, to]

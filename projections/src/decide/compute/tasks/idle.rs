@@ -40,7 +40,7 @@ impl Task {
 }
 
 impl Rules<'_> {
-    pub(in crate::decide::compute) fn when_idle(
+    pub(in crate::decide::compute) fn start_when_idle(
         &self,
         id: ServerId,
         work: IdleWork,
@@ -106,7 +106,7 @@ impl Rules<'_> {
         let grace_seconds = grace.map_or(Ok(server.profile.grace_seconds), checked_grace)?;
         self.refuse_if_busy(server, |task| task.has_own_epoch() || task.awaits_idle())?;
         self.require_active_host(server.place.host)?;
-        self.start(
+        self.start_task(
             Some(server.subject()),
             server.place.clone(),
             TaskKind::Stop { grace_seconds },

@@ -25,7 +25,7 @@ use crate::decide::{RefusalText, Refused};
 
 /// The steps until the VM has arrived. With `checks_service`, the move checks whether phones reach
 /// it.
-fn first_steps(checks_service: bool) -> Vec<Step> {
+fn steps_until_arrival(checks_service: bool) -> Vec<Step> {
     let mut steps = vec![Step::CheckTarget, Step::CheckHardware];
     if checks_service {
         steps.push(Step::CheckService);
@@ -35,7 +35,7 @@ fn first_steps(checks_service: bool) -> Vec<Step> {
 }
 
 /// The steps after the VM has arrived.
-fn last_steps(keeps_volume: bool, checks_service: bool) -> Vec<Step> {
+fn steps_after_arrival(keeps_volume: bool, checks_service: bool) -> Vec<Step> {
     let mut steps = Vec::from_iter(keeps_volume.then_some(Step::Detach));
     steps.push(Step::Start);
     if checks_service {
@@ -56,7 +56,7 @@ impl Task {
     }
 
     /// The milliseconds for which the VM was paused, once its live move has arrived.
-    pub fn arrival(&self) -> Option<u32> {
+    pub fn pause_millis_on_arrival(&self) -> Option<u32> {
         self.done.iter().find_map(|done| {
             if let Output::Arrived(millis) = done.output {
                 Some(millis)
@@ -127,8 +127,8 @@ impl Rules<'_> {
             |event| !matches!(event, Event::Compute(event) if matches!(**event, ComputeEvent::TaskPlanned(_))),
         );
         let checks_service = self.compute.is_checked_around_move(server);
-        let mut steps = first_steps(checks_service);
-        steps.extend(last_steps(
+        let mut steps = steps_until_arrival(checks_service);
+        steps.extend(steps_after_arrival(
             self.compute.is_shared(&server.place),
             checks_service,
         ));
@@ -193,7 +193,7 @@ impl Rules<'_> {
         let name = task.subject.as_ref().map_or("", |subject| &subject.name);
         let host = self.host_name(task.host());
         let detail = FailureSentence::NotLive.with(&[&name, &host, &problem]);
-        self.end(
+        self.end_task(
             task,
             TaskOutcome::Failed(Problem::new(problem.code, detail)),
         )
@@ -231,7 +231,7 @@ impl Rules<'_> {
         }
         let is_removed = self.model.host_is_active(task.host()).is_none();
         (is_removed && !self.compute.may_outwait_target(task))
-            .then(|| self.end(task, TaskOutcome::Failed(problem)))
+            .then(|| self.end_task(task, TaskOutcome::Failed(problem)))
     }
 
     /// Cancels a live move while the VM may be running at the target. If it is, the move completes.
@@ -254,7 +254,7 @@ impl Rules<'_> {
     /// The outcome of a live move whose VM has not arrived; `None`: the task continues.
     pub(super) fn outcome_without_arrival(&self, task: &Task) -> Option<TaskOutcome> {
         task.output_of(Step::CheckArrival)?;
-        if task.arrival().is_some() {
+        if task.pause_millis_on_arrival().is_some() {
             return None;
         }
         if let Some(Output::Cancelled(by)) = task.output_of(Step::Migrate) {
@@ -279,7 +279,7 @@ fn plan_arrival_check(task: &Task, also_done: &[Step], cause: Problem) -> Event 
     let checks_service = task.steps().contains(&Step::AwaitService);
     let steps = done
         .chain([Step::CheckArrival])
-        .chain(last_steps(task.keeps_volume(), checks_service))
+        .chain(steps_after_arrival(task.keeps_volume(), checks_service))
         .collect();
     TaskPlanned {
         task: task.id,

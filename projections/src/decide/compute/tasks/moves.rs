@@ -15,7 +15,7 @@ use log_format::event::{
 use log_format::ids::RecoveryPointId;
 
 use super::reports::is_transient;
-use crate::decide::compute::leftovers::{leftover_in, snapshot};
+use crate::decide::compute::leftovers::{leftover_in, snapshot_leftover};
 use crate::decide::compute::rules::Rules;
 use crate::decide::compute::state::task::Task;
 use crate::decide::compute::state::{Compute, Server};
@@ -33,7 +33,7 @@ impl Task {
     /// The leftover at the place that the server does not keep after a move or takeover, if it
     /// holds no data of its own: the attachment of a shared image, or a second volume in another
     /// pool of the same host.
-    pub(super) fn remains_without_data(&self) -> Option<LeftoverKind> {
+    pub(super) fn leftover_without_data(&self) -> Option<LeftoverKind> {
         let second = self
             .stays_on_host()
             .then_some(LeftoverKind::SecondVolume(self.epoch));
@@ -126,7 +126,7 @@ impl Rules<'_> {
         // The target must own the server before starting it, or it would get no lease to run it.
         Vec::from_iter(
             (!matches!(done, Step::StopAtTarget | Step::Detach | Step::Start)
-                && task.has_switched())
+                && task.target_owns_server())
             .then(|| server_moved_event(server, to)),
         )
     }
@@ -179,7 +179,7 @@ impl Rules<'_> {
             || (task.step() == Some(Step::AwaitService)
                 && self.silent_since(task.at.host).is_none());
         if !may_turn_back || is_transient(problem.code) {
-            return self.end(task, TaskOutcome::Completed);
+            return self.end_task(task, TaskOutcome::Completed);
         }
         let steps = task
             .done
@@ -206,13 +206,13 @@ impl Rules<'_> {
         events: &mut Vec<Event>,
         leftovers: &mut Vec<Leftover>,
     ) {
-        if !task.has_switched() {
+        if !task.target_owns_server() {
             events.push(server_moved_event(server, to));
         }
         leftovers.push(leftover_in(
             &task.at,
             server.id,
-            self.remains_at_source(task),
+            self.leftover_at_source(task),
         ));
         if task.keeps_volume() {
             return;
@@ -224,9 +224,9 @@ impl Rules<'_> {
             .points_of(server.id)
             .iter()
             .filter(|point| point.place == task.at);
-        leftovers.extend(points_at_source.filter(is_spent).map(snapshot));
+        leftovers.extend(points_at_source.filter(is_spent).map(snapshot_leftover));
         for point in self.points_left_by_move(task, server, to) {
-            leftovers.retain(|leftover| *leftover != snapshot(&point));
+            leftovers.retain(|leftover| *leftover != snapshot_leftover(&point));
             events.push(RecoveryPointKept { point }.into());
         }
     }
@@ -256,7 +256,7 @@ impl Rules<'_> {
             .compute
             .taken_over_by(server.id)
             .map_or(last_snapshot.at, |away| away.since);
-        let id = task.last_point();
+        let id = task.last_snapshot_id();
         let taken_at = self.to_clock_time(stopped_at);
         let profile = server.profile.clone();
         let point = RecoveryPoint {
@@ -277,10 +277,10 @@ impl Rules<'_> {
 
     /// The data that a completed move leaves on its source host. Until the target has confirmed the
     /// start, the source's volume may be the only one that works, so it stays as a snapshot.
-    fn remains_at_source(&self, task: &Task) -> LeftoverKind {
-        if let Some(remains) = task.remains_without_data() {
+    fn leftover_at_source(&self, task: &Task) -> LeftoverKind {
+        if let Some(remains) = task.leftover_without_data() {
             remains
-        } else if task.has_switched() && !task.is_live() && task.output_of(Step::Start).is_none() {
+        } else if task.target_owns_server() && !task.is_live() && task.output_of(Step::Start).is_none() {
             LeftoverKind::Diverged(
                 task.epoch,
                 RecoveryPointId::new(self.unique_bytes(b"left behind")),

@@ -12,7 +12,7 @@ use log_format::event::{
 use log_format::ids::{Epoch, HostId, ServerId};
 
 use crate::decide::compute::command::Report;
-use crate::decide::compute::copies::snapshots::failed_rollback;
+use crate::decide::compute::copies::snapshots::failed_rollback_outcome;
 use crate::decide::compute::rules::Rules;
 use crate::decide::compute::servers::placement::Requirements;
 use crate::decide::compute::state::Compute;
@@ -27,7 +27,7 @@ const INACTIVE_HOST_TIMEOUT: Duration = Duration::from_secs(30);
 impl Rules<'_> {
     /// The events that follow from a host's report. `Report::Due` takes the first piece of the
     /// leader's periodic work that is due.
-    pub(in crate::decide::compute) fn report(&self, report: Report) -> Vec<Event> {
+    pub(in crate::decide::compute) fn decide_report(&self, report: Report) -> Vec<Event> {
         match report {
             Report::Capabilities {
                 capabilities,
@@ -77,7 +77,7 @@ impl Rules<'_> {
             Report::Lapsed(task) => self
                 .compute
                 .task(task)
-                .and_then(|task| self.record_lapse(task)),
+                .and_then(|task| self.record_lease_end(task)),
             Report::FailOver(server) => self.fail_over(server),
             Report::Fault(observed) => self.record_fault(observed),
             Report::Hook(result) => self.record_hook(result),
@@ -112,11 +112,11 @@ impl Rules<'_> {
             } => self.record_public_addresses(addresses, in_use),
             Report::Usage(report) => self.record_usage(report),
             Report::VolumeSize { server, bytes } => self.record_volume_size(server, bytes),
-            Report::FirstDefaults => self.set_first_defaults(),
+            Report::FirstDefaults => self.apply_next_safe_default(),
             Report::EarlierChoices(made) => self.record_earlier_choices(&made),
             Report::Routines(results) => self.record_routines(results),
             Report::SpentRemoved(removed) => Some(self.record_spent_removed(removed)),
-            Report::LastCopies => Some(self.copy_last_writes()),
+            Report::LastCopies => Some(self.start_shutdown_copies()),
             Report::Due => self
                 .compute
                 .open_tasks()
@@ -126,7 +126,7 @@ impl Rules<'_> {
                         .or_else(|| self.hand_over_or_end_stuck_task(task))
                         .or_else(|| self.end_overdue_wait(task))
                 })
-                .or_else(|| self.drop_routines())
+                .or_else(|| self.abandon_invalid_routines())
                 .or_else(|| self.begin_stages())
                 .or_else(|| self.advance_drains())
                 .or_else(|| self.advance_removals())
@@ -213,7 +213,7 @@ impl Rules<'_> {
         if result == Ok(Output::Lapsed) {
             let is_from_target = task.work.target().is_some_and(|to| to.host == reporter);
             return if is_from_target {
-                self.record_lapse(task)
+                self.record_lease_end(task)
             } else {
                 None
             };
@@ -221,7 +221,7 @@ impl Rules<'_> {
         // The kernel disconnects a server that its engine service fails to stop, so the takeover
         // waits for the end of the lease instead.
         let waits_for_lease_end =
-            self.compute.may_lapse(task) && self.compute.leases_of(task.at.host).policy.unplugs;
+            self.compute.may_proceed_at_lease_end(task) && self.compute.leases_of(task.at.host).policy.unplugs;
         if reporter != task.host()
             || self.removed_target(task).is_some()
             || (waits_for_lease_end && result.is_err())
@@ -236,7 +236,7 @@ impl Rules<'_> {
             return self.set_old_volume_aside(task, step, problem.clone());
         }
         Some(
-            match result.and_then(|output| self.within_quota(task, output)) {
+            match result.and_then(|output| self.require_output_within_quota(task, output)) {
                 Ok(output) => self.step_done_events(task, step, output),
                 Err(Problem { code, detail }) => {
                     let problem = Problem::new(code, detail);
@@ -253,20 +253,20 @@ impl Rules<'_> {
                         ],
                         // The server's data is partly deleted, so the deletion cannot be rolled
                         // back.
-                        false if step == Step::Wipe => self.end(task, TaskOutcome::Completed),
+                        false if step == Step::Wipe => self.end_task(task, TaskOutcome::Completed),
                         false if step == Step::Snapshot && task.keeps_deleted() => {
-                            self.after_failed_keeping(task, &problem)
+                            self.after_failed_deletion_snapshot(task, &problem)
                         }
                         false if step == Step::CheckHardware && !is_transient(problem.code) => {
                             self.after_incompatible_target(task, &problem)
                         }
                         false
                             if matches!(step, Step::RunCommand | Step::AwaitService)
-                                && !task.has_switched() =>
+                                && !task.target_owns_server() =>
                         {
                             self.abandon_update(task, problem)
                         }
-                        false if task.has_switched() => self.after_failed_start(task, problem),
+                        false if task.target_owns_server() => self.after_failed_start(task, problem),
                         false => self.after_failed_step(task, problem),
                     }
                 }
@@ -317,11 +317,11 @@ impl Rules<'_> {
             || self.compute.is_needless_copy(task) == Some(true)
             || self.compute.is_blocking_restore(task)
             || self.compute.awaits_stopped_server(task))
-        .then(|| self.end(task, TaskOutcome::Cancelled(self.actor())))
+        .then(|| self.end_task(task, TaskOutcome::Cancelled(self.actor())))
     }
 
-    fn record_lapse(&self, task: &Task) -> Option<Vec<Event>> {
-        let has_lapsed = self.compute.may_lapse(task) && self.removed_target(task).is_none();
+    fn record_lease_end(&self, task: &Task) -> Option<Vec<Event>> {
+        let has_lapsed = self.compute.may_proceed_at_lease_end(task) && self.removed_target(task).is_none();
         has_lapsed.then(|| {
             self.cancel_needless_task(task)
                 .unwrap_or_else(|| self.step_done_events(task, Step::Stop, Output::Lapsed))
@@ -351,7 +351,7 @@ impl Rules<'_> {
         );
         events.extend(self.end_waiting_tasks(task, step));
         match self.outcome_after_step(&done, step) {
-            Some(ending) => events.extend(self.end(&done, ending)),
+            Some(ending) => events.extend(self.end_task(&done, ending)),
             None => events.extend(
                 self.after_failed_command(&done, step)
                     .unwrap_or_else(|| self.events_after_move_step(&done, step)),
@@ -369,8 +369,8 @@ impl Rules<'_> {
         if let Some(events) = self.after_failed_sending(task, &problem) {
             return events;
         }
-        let ending = failed_rollback(task, Err(&problem));
-        self.end(
+        let ending = failed_rollback_outcome(task, Err(&problem));
+        self.end_task(
             task,
             ending
                 .unwrap_or_else(|| TaskOutcome::Failed(self.explain_target_problem(task, problem))),
@@ -385,7 +385,7 @@ impl Rules<'_> {
             .or_else(|| self.reason_to_end_update(task, step));
         problem
             .map(TaskOutcome::Failed)
-            .or_else(|| failed_rollback(task, Ok(())))
+            .or_else(|| failed_rollback_outcome(task, Ok(())))
             .or_else(|| self.outcome_without_arrival(task))
             .or(task.step().is_none().then_some(TaskOutcome::Completed))
     }
@@ -401,7 +401,7 @@ impl Rules<'_> {
             }
             .into(),
         ];
-        if let Some(id) = leftover.remains.kept_as() {
+        if let Some(id) = leftover.remains.rescue_snapshot() {
             let mut still_to_remove = Vec::new();
             if let LeftoverKind::Diverged(epoch, _) = leftover.remains {
                 still_to_remove.push(LeftoverKind::Volume(epoch));
@@ -446,7 +446,7 @@ impl Rules<'_> {
         if task.ends_lease()
             && task.step() == Some(Step::Stop)
             && task.failures == 0
-            && !self.compute.may_lapse(task)
+            && !self.compute.may_proceed_at_lease_end(task)
             && self.silent_since(task.at.host).is_some()
         {
             let detail = self.advice_to_force(task.at.host, &task.subject.as_ref()?.name);
@@ -541,8 +541,8 @@ impl Rules<'_> {
             );
         }
         // A move is not rolled back once the target owns the server, which may be running there.
-        let has_no_way_back = task.work == TaskKind::Delete || task.has_switched();
-        Some(self.end(
+        let has_no_way_back = task.work == TaskKind::Delete || task.target_owns_server();
+        Some(self.end_task(
             task,
             if has_no_way_back {
                 TaskOutcome::Completed

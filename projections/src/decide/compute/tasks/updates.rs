@@ -18,7 +18,7 @@ use log_format::event::{
 use log_format::ids::{SecretId, ServerId};
 use log_format::time::Timestamp;
 
-use super::batches::{MAX_ITEMS, end_of};
+use super::batches::{MAX_ITEMS, final_item_state};
 use crate::decide::compute::copies::snapshots::MAX_SNAPSHOTS;
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::servers::guests::check_access;
@@ -99,7 +99,7 @@ impl Compute {
     }
 
     /// The command that a task runs.
-    pub fn update_of(&self, task: &Task) -> Option<&UpdateCommand> {
+    pub fn update_command_of(&self, task: &Task) -> Option<&UpdateCommand> {
         let TaskKind::Update { batch, .. } = task.work else {
             return None;
         };
@@ -107,7 +107,7 @@ impl Compute {
     }
 
     /// The task that has updated a server in a batch, or has tried to.
-    pub fn update_in(&self, batch: &Batch, server: ServerId) -> Option<&Task> {
+    pub fn update_task_in(&self, batch: &Batch, server: ServerId) -> Option<&Task> {
         self.task(*batch.updated_by.get(&server)?)
     }
 
@@ -131,14 +131,14 @@ impl Compute {
                 .is_some_and(|item| matches!(item.state, BatchItemState::Running(_)))
         };
         self.open_batches().filter(has_item).any(|batch| {
-            self.update_in(batch, id)
+            self.update_task_in(batch, id)
                 .is_some_and(Task::may_have_updated)
         })
     }
 
     pub(super) fn awaits_stopped_server(&self, task: &Task) -> bool {
         task.step() == Some(Step::AwaitService)
-            && !task.has_switched()
+            && !task.target_owns_server()
             && task
                 .server()
                 .and_then(|id| self.server(id))
@@ -192,7 +192,7 @@ fn needs_rollback(task: &Task, server: &Server) -> bool {
 }
 
 /// The failed state of a batch's item: the update's error, followed by what happened to the server.
-fn failed(task: &Task, follow_up: &str) -> BatchItemState {
+fn failed_item_state(task: &Task, follow_up: &str) -> BatchItemState {
     let failure = task.end.as_ref().and_then(|(_, end)| {
         if let TaskOutcome::Failed(problem) = end {
             Some(problem)
@@ -263,7 +263,7 @@ impl Rules<'_> {
         let Some(command) = &batch.update else {
             return Ok(Vec::new());
         };
-        let mut events = self.enter(id, access_of(command))?;
+        let mut events = self.record_guest_access(id, access_of(command))?;
         self.refuse_if_busy(server, |task| task.run().is_none())?;
         let is_off = self.compute.state_of(server) != ServerPhase::Running;
         if is_off || self.compute.is_in_update(id) {
@@ -285,7 +285,7 @@ impl Rules<'_> {
             batch: batch.order.batch,
             label,
         };
-        events.extend(self.start(Some(server.subject()), server.place.clone(), work)?);
+        events.extend(self.start_task(Some(server.subject()), server.place.clone(), work)?);
         let seconds = batch.order.work.idle_seconds.unwrap_or(0);
         events.push(
             TaskDeadlineSet {
@@ -398,7 +398,7 @@ impl Rules<'_> {
         };
         let mut tasks = batch
             .running()
-            .filter_map(|item| self.compute.update_in(batch, item.server));
+            .filter_map(|item| self.compute.update_task_in(batch, item.server));
         if !batch.is_cancelled && tasks.any(has_failed) {
             return Some(vec![BatchCancelled { batch: id }.into()]);
         }
@@ -443,21 +443,21 @@ impl Rules<'_> {
     fn follow_up_of(&self, batch: &Batch, item: &BatchItem) -> Option<UpdateFollowUp> {
         let Some((task, server)) = self
             .compute
-            .update_in(batch, item.server)
+            .update_task_in(batch, item.server)
             .zip(self.compute.server(item.server))
         else {
             return Some(UpdateFollowUp::End(BatchItemState::Cancelled));
         };
         let name = &server.profile.name;
-        let state = end_of(task)?;
+        let state = final_item_state(task)?;
         if let Some(rollback) = item
             .task
             .filter(|id| *id != task.id)
             .and_then(|id| self.compute.task(id))
         {
             return self
-                .end_of_rollback(rollback, server)
-                .map(|follow_up| UpdateFollowUp::End(failed(task, &follow_up)));
+                .describe_rollback_outcome(rollback, server)
+                .map(|follow_up| UpdateFollowUp::End(failed_item_state(task, &follow_up)));
         }
         let is_needed = needs_rollback(task, server);
         #[cfg(bug = "failed_update_stays")]
@@ -483,19 +483,19 @@ impl Rules<'_> {
                 format!("{name} could not be rolled back, since its snapshot is gone")
             }
         };
-        Some(UpdateFollowUp::End(failed(task, &follow_up)))
+        Some(UpdateFollowUp::End(failed_item_state(task, &follow_up)))
     }
 
     /// Describes how a server's rollback has ended; `None` while it is still running.
-    fn end_of_rollback(&self, rollback: &Task, server: &Server) -> Option<String> {
+    fn describe_rollback_outcome(&self, rollback: &Task, server: &Server) -> Option<String> {
         let name = &server.profile.name;
         let label = rollback.label().unwrap_or_default();
-        let ended = end_of(rollback)?;
+        let ended = final_item_state(rollback)?;
         Some(if let BatchItemState::Failed(why) = ended {
             format!("{name} could not be rolled back: {why}")
         } else if ended != BatchItemState::Done {
             format!("the rollback of {name} was cancelled")
-        } else if let BatchItemState::Failed(why) = self.end_of_power(server.id, server.is_on)? {
+        } else if let BatchItemState::Failed(why) = self.outcome_of_power_change(server.id, server.is_on)? {
             format!("{name} was rolled back, but does not start: {why}")
         } else {
             format!("{name} was rolled back, and the snapshot {label} keeps its newer data")

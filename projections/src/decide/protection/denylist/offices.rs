@@ -20,7 +20,7 @@ const MAX_LIST_AGE: Duration = Duration::from_secs(60);
 /// Narrows the offence of an address, so that its block cuts off no phone that the log knows of.
 /// Also returns the list of spared phones that the log still lacks for the block. `None` if nothing
 /// may be blocked.
-pub(super) fn narrowed(
+pub(super) fn narrow_offence(
     model: &Model,
     offence: Offence,
     address: IpAddr,
@@ -29,7 +29,7 @@ pub(super) fn narrowed(
     let BlockReason::Attack { victim, .. } = offence.reason else {
         return Some((offence, None));
     };
-    if model.compute.sender_of(address).is_some() {
+    if model.compute.server_sending_from(address).is_some() {
         return Some((offence, None));
     }
     let known_sources_in = |scope| model.known_sources.within(network_of(address, scope), at);
@@ -45,7 +45,7 @@ pub(super) fn narrowed(
     };
     let has_list = model
         .known_sources
-        .spared_at(site, victim)
+        .spared_list_recorded_at(site, victim)
         .is_some_and(|sent| at.since(sent) <= MAX_LIST_AGE);
     if scope != Scope::AroundPhones || has_list {
         return Some((
@@ -58,7 +58,7 @@ pub(super) fn narrowed(
         ));
     }
     // An empty list must not replace that of a block in force.
-    let mut blocks_at_systems = model.addresses.blocks.at_systems(address, at);
+    let mut blocks_at_systems = model.addresses.blocks.blocks_at_systems(address, at);
     let may_have_phones = offence.scope == scope
         || known_sources_in(scope).any(|pair| pair.system == victim)
         || blocks_at_systems.any(|blocks_at_systems| (blocks_at_systems.scope, blocks_at_systems.system) == (scope, Some(victim)));
@@ -78,7 +78,7 @@ pub(super) fn narrowed(
 }
 
 /// The block at the attacked system; `None` if one that is as severe is in force there.
-pub(super) fn block(model: &Model, offence: Offence, at: Timestamp) -> Option<DenylistEvent> {
+pub(super) fn block_at_system(model: &Model, offence: Offence, at: Timestamp) -> Option<DenylistEvent> {
     let BlockReason::Attack { victim, .. } = offence.reason else {
         return None;
     };
@@ -87,7 +87,7 @@ pub(super) fn block(model: &Model, offence: Offence, at: Timestamp) -> Option<De
     let (sanction, until) = match offence.due_block {
         DueBlock::SoftBlock => (
             Sanction::SoftBlock,
-            escalation::soft_until(offence.block, source, at),
+            escalation::soft_block_until(offence.block, source, at),
         ),
         DueBlock::Block => {
             let repetition = model
@@ -100,7 +100,7 @@ pub(super) fn block(model: &Model, offence: Offence, at: Timestamp) -> Option<De
             )
         }
     };
-    let mut existing = model.addresses.blocks.at_systems(source, at);
+    let mut existing = model.addresses.blocks.blocks_at_systems(source, at);
     let is_already_blocked = existing.any(|existing| {
         (existing.scope, existing.system) == (scope, Some(victim)) && sanction <= existing.sanction
     });

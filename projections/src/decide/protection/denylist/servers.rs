@@ -15,13 +15,13 @@ pub(super) fn sanction(model: &Model, offence: Offence, at: Timestamp) -> Option
         return None;
     };
     let source = offence.source;
-    if model.compute.is_outgoing(source, victim) {
+    if model.compute.is_outgoing_attack(source, victim) {
         return None;
     }
     let current_block = model
         .addresses
         .blocks
-        .strongest(source, at)
+        .strongest_of_address(source, at)
         .filter(|current_block| current_block.is_firm());
     let is_listed = matches!(
         model.verdict(source, at),
@@ -73,7 +73,7 @@ pub(super) fn sanction(model: &Model, offence: Offence, at: Timestamp) -> Option
             at,
         ),
         (Closed::BlockPorts, Some(current_block)) => {
-            let extended = if model.settings.is_flat() {
+            let extended = if model.settings.has_single_block_time() {
                 None
             } else {
                 escalation::extended_until(current_block.detail.length, current_block.until, at)

@@ -88,7 +88,7 @@ fn a_report_is_cut_to_its_bounds() {
         source: "::ffff:10.0.0.1".parse().unwrap(),
         ..pair(1, 1, 200)
     };
-    let recorded = seen(KnownSourcesSeen {
+    let recorded = seen_event(KnownSourcesSeen {
         pairs: vec![mapped; KnownSourcesSeen::MAX_PAIRS + 1],
     });
     assert_eq!(

@@ -5,7 +5,7 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use ipnet::IpNet;
 use serde::{Deserialize, Serialize};
 
-use super::codes::short;
+use super::codes::to_u16;
 use super::column::Dictionary;
 use crate::read::TextFilter;
 
@@ -53,7 +53,7 @@ impl Dictionary for Addresses {
 
 impl Addresses {
     /// Indexes of the matching addresses.
-    pub(super) fn fitting(&self, filter: &TextFilter) -> Vec<u16> {
+    pub(super) fn codes_matching(&self, filter: &TextFilter) -> Vec<u16> {
         let v4_count = self.v4.len();
         let indexes = match filter.network() {
             Some(IpNet::V4(network)) => {
@@ -75,10 +75,10 @@ impl Addresses {
                     self.item(*index)
                         .is_some_and(|address| filter.matches_address(address))
                 };
-                return all.filter(fits).map(short).collect();
+                return all.filter(fits).map(to_u16).collect();
             }
         };
-        indexes.map(short).collect()
+        indexes.map(to_u16).collect()
     }
 }
 
@@ -117,7 +117,7 @@ mod tests {
                 .zip(&parsed)
                 .filter(|(_, address)| filter.matches_address(**address));
             let expected: Vec<u16> = expected.map(|(index, _)| index).collect();
-            assert_eq!(dictionary.fitting(&filter), expected, "{search_text}");
+            assert_eq!(dictionary.codes_matching(&filter), expected, "{search_text}");
         }
     }
 }

@@ -89,7 +89,7 @@ impl AttackLog {
         mut next_frame: impl FnMut() -> Result<Vec<u8>, E>,
     ) -> Result<Self, E> {
         let outline: Outline = codec::decode_named(&next_frame()?)?;
-        outline.fill(|name| {
+        outline.into_attack_log(|name| {
             let frame = next_frame()?;
             match known_parts.iter().find(|part| part.name() == name) {
                 Some(part) => Ok(part.clone()),
@@ -124,7 +124,7 @@ fn is_saved_separately(segment: &Arc<Segment>) -> bool {
 
 impl Outline {
     /// Restores the attack log, requesting its parts in order.
-    pub(in crate::read) fn fill<E>(
+    pub(in crate::read) fn into_attack_log<E>(
         self,
         mut find: impl FnMut(PartName) -> Result<Part, E>,
     ) -> Result<AttackLog, E> {

@@ -22,7 +22,7 @@ pub(super) enum Codes {
 
 /// Converts an index in a segment to `u16`, into which it always fits.
 #[inline]
-pub(super) fn short(index: usize) -> u16 {
+pub(super) fn to_u16(index: usize) -> u16 {
     u16::try_from(index).unwrap_or(u16::MAX)
 }
 
@@ -57,10 +57,10 @@ impl Codes {
     #[inline]
     pub(super) fn for_each(&self, range: Range<usize>, mut visit: impl FnMut(usize)) {
         match self {
-            Self::Few(codes) => part(codes, range)
+            Self::Few(codes) => slice_or_empty(codes, range)
                 .iter()
                 .for_each(|code| visit(usize::from(*code))),
-            Self::Many(codes) => part(codes, range)
+            Self::Many(codes) => slice_or_empty(codes, range)
                 .iter()
                 .for_each(|code| visit(usize::from(*code))),
         }
@@ -71,15 +71,15 @@ impl Codes {
         let new = |code: usize| new.get(code).copied().unwrap_or_default();
         match self {
             Self::Few(Cow::Borrowed(zeros)) => {
-                out.resize(out.len() + part(zeros, range).len(), new(0))
+                out.resize(out.len() + slice_or_empty(zeros, range).len(), new(0))
             }
             Self::Few(codes) => out.extend(
-                part(codes, range)
+                slice_or_empty(codes, range)
                     .iter()
                     .map(|code| new(usize::from(*code))),
             ),
             Self::Many(codes) => out.extend(
-                part(codes, range)
+                slice_or_empty(codes, range)
                     .iter()
                     .map(|code| new(usize::from(*code))),
             ),
@@ -90,10 +90,10 @@ impl Codes {
     pub(super) fn counts(&self, range: Range<usize>, value_count: usize) -> Vec<u32> {
         match self {
             Self::Few(Cow::Borrowed(zeros)) => {
-                vec![u32::try_from(part(zeros, range).len()).unwrap_or(u32::MAX); value_count]
+                vec![u32::try_from(slice_or_empty(zeros, range).len()).unwrap_or(u32::MAX); value_count]
             }
-            Self::Few(codes) => counts(part(codes, range), value_count),
-            Self::Many(codes) => counts(part(codes, range), value_count),
+            Self::Few(codes) => counts(slice_or_empty(codes, range), value_count),
+            Self::Many(codes) => counts(slice_or_empty(codes, range), value_count),
         }
     }
 
@@ -106,11 +106,11 @@ impl Codes {
             Self::Few(codes) => {
                 let [min_code, _] = min_code.to_le_bytes();
                 let [width, _] = width.to_le_bytes();
-                mark(part(codes, range), marks, |code| {
+                mark_matching(slice_or_empty(codes, range), marks, |code| {
                     code.wrapping_sub(min_code) <= width
                 });
             }
-            Self::Many(codes) => mark(part(codes, range), marks, |code| {
+            Self::Many(codes) => mark_matching(slice_or_empty(codes, range), marks, |code| {
                 code.wrapping_sub(min_code) <= width
             }),
         }
@@ -134,7 +134,7 @@ fn few<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Cow<'static, [u8]>,
         .map_or(Cow::Owned(codes), Cow::Borrowed))
 }
 
-fn part<T>(codes: &[T], range: Range<usize>) -> &[T] {
+fn slice_or_empty<T>(codes: &[T], range: Range<usize>) -> &[T] {
     codes.get(range).unwrap_or_default()
 }
 
@@ -174,7 +174,7 @@ fn counts<T: Copy + Into<usize>>(codes: &[T], value_count: usize) -> Vec<u32> {
 }
 
 #[inline]
-fn mark<T: Copy>(codes: &[T], marks: &mut [u8], fits: impl Fn(T) -> bool) {
+fn mark_matching<T: Copy>(codes: &[T], marks: &mut [u8], fits: impl Fn(T) -> bool) {
     for (mark, code) in marks.iter_mut().zip(codes) {
         *mark |= u8::from(fits(*code));
     }

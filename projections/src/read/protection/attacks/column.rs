@@ -7,7 +7,7 @@ use std::ops::Range;
 
 use serde::{Deserialize, Serialize};
 
-use super::codes::{Codes, short};
+use super::codes::{Codes, to_u16};
 use super::distinct::Distinct;
 use super::rows::{CodedRows, Lookup};
 
@@ -63,19 +63,19 @@ impl<D: Dictionary> Column<D> {
         D: 'a,
     {
         let mut distinct = Distinct::with_capacity(items.len());
-        let mut codes: Vec<u16> = items.map(|item| short(distinct.place(item))).collect();
+        let mut codes: Vec<u16> = items.map(|item| to_u16(distinct.index_or_insert(item))).collect();
         let (values, sorted_indexes) = distinct.into_sorted();
-        replace(&mut codes, &sorted_indexes);
+        remap_codes(&mut codes, &sorted_indexes);
         Self::new(&values, codes, lookup)
     }
 
     /// Joins the columns of several segments.
     pub(super) fn join(parts: &[(&Self, Range<usize>)], lookup: Lookup) -> Self {
         let mut distinct =
-            Distinct::with_capacity(parts.iter().map(|(part, _)| part.rows.values()).sum());
+            Distinct::with_capacity(parts.iter().map(|(part, _)| part.rows.value_count()).sum());
         let mut code_maps = Vec::with_capacity(parts.len());
         for (Self { values, rows }, range) in parts {
-            code_maps.push(list_used(
+            code_maps.push(collect_used_values(
                 values,
                 &rows.counts(range.clone()),
                 &mut distinct,
@@ -84,8 +84,8 @@ impl<D: Dictionary> Column<D> {
         let (values, sorted_indexes) = distinct.into_sorted();
         code_maps
             .iter_mut()
-            .for_each(|code_maps| replace(code_maps, &sorted_indexes));
-        let codes = recoded(
+            .for_each(|code_maps| remap_codes(code_maps, &sorted_indexes));
+        let codes = concat_recoded(
             parts
                 .iter()
                 .map(|(part, range)| (&part.rows.codes, range.clone())),
@@ -113,8 +113,8 @@ impl<D: Dictionary> Column<D> {
     /// Indexes of the matching values.
     pub(super) fn codes_where(&self, mut fits: impl FnMut(D::Item<'_>) -> bool) -> Vec<u16> {
         let values =
-            (0..self.rows.values()).filter(|code| self.values.item(*code).is_some_and(&mut fits));
-        values.map(short).collect()
+            (0..self.rows.value_count()).filter(|code| self.values.item(*code).is_some_and(&mut fits));
+        values.map(to_u16).collect()
     }
 
     pub(super) fn bytes(&self) -> usize {
@@ -123,7 +123,7 @@ impl<D: Dictionary> Column<D> {
 }
 
 /// Lists the values of a dictionary that have rows, and returns the index of each in the list.
-pub(super) fn list_used<'a, D: Dictionary>(
+pub(super) fn collect_used_values<'a, D: Dictionary>(
     values: &'a D,
     rows: &[u32],
     distinct: &mut Distinct<D::Item<'a>>,
@@ -134,13 +134,13 @@ pub(super) fn list_used<'a, D: Dictionary>(
         }
         values
             .item(code)
-            .map_or(0, |item| short(distinct.place(item)))
+            .map_or(0, |item| to_u16(distinct.index_or_insert(item)))
     };
     rows.iter().enumerate().map(index_of).collect()
 }
 
 /// Concatenates the codes of several parts, translating each part's codes by its own table.
-pub(super) fn recoded<'a>(
+pub(super) fn concat_recoded<'a>(
     parts: impl Iterator<Item = (&'a Codes, Range<usize>)> + Clone,
     code_maps: &[Vec<u16>],
 ) -> Vec<u16> {
@@ -152,11 +152,11 @@ pub(super) fn recoded<'a>(
 }
 
 /// Replaces each code with its entry in `new_codes`.
-fn replace(codes: &mut [u16], new_codes: &[usize]) {
+fn remap_codes(codes: &mut [u16], new_codes: &[usize]) {
     for code in codes {
         *code = new_codes
             .get(usize::from(*code))
-            .map_or(0, |new_codes| short(*new_codes));
+            .map_or(0, |new_codes| to_u16(*new_codes));
     }
 }
 
@@ -176,10 +176,10 @@ mod tests {
         let expected: Vec<u32> = first[650..].iter().chain(&second[..100]).copied().collect();
         let read: Vec<u32> = (0..150).map(|row| joined.get(row).unwrap()).collect();
         assert_eq!(read, expected);
-        assert_eq!(joined.rows.values(), 150);
+        assert_eq!(joined.rows.value_count(), 150);
         for code in 0..150 {
             let mut marks = vec![0; 150];
-            joined.rows.having(&[short(code)]).mark(0, &mut marks);
+            joined.rows.rows_with_codes(&[to_u16(code)]).mark(0, &mut marks);
             let rows: Vec<usize> = (0..150).filter(|row| marks[*row] == 1).collect();
             assert_eq!(
                 (rows.len(), joined.get(rows[0])),

@@ -30,7 +30,7 @@ impl<T: Hash + Ord + Copy> Distinct<T> {
 
     /// The index of a value in the list. A new value is added at the end.
     #[inline(always)]
-    pub(super) fn place(&mut self, value: T) -> usize {
+    pub(super) fn index_or_insert(&mut self, value: T) -> usize {
         if self.slots.len() <= SLOTS_PER_VALUE * self.values.len() {
             self.grow();
         }
@@ -114,7 +114,7 @@ mod tests {
     fn values_keep_their_places_while_the_list_grows() {
         let values = (0..20_000_u32).map(|number| number * 7 % 3_000);
         let mut distinct = Distinct::with_capacity(0);
-        let indexes: Vec<usize> = values.clone().map(|value| distinct.place(value)).collect();
+        let indexes: Vec<usize> = values.clone().map(|value| distinct.index_or_insert(value)).collect();
         assert!(
             distinct.values.len() < 3_100,
             "{} listed",
@@ -140,7 +140,7 @@ mod tests {
     fn colliding_values_cost_few_comparisons_and_are_sorted_once_each() {
         let values = (0..4_000).map(|number| Colliding(number % 1_000));
         let mut distinct = Distinct::with_capacity(1_000);
-        let indexes: Vec<usize> = values.clone().map(|value| distinct.place(value)).collect();
+        let indexes: Vec<usize> = values.clone().map(|value| distinct.index_or_insert(value)).collect();
         assert!(
             COMPARED.get() <= 2 * MAX_PROBES * 4_000,
             "{} comparisons",

@@ -142,13 +142,13 @@ impl AttackFilter {
 
     /// Only attacks from this address.
     #[must_use]
-    pub fn from(self, address: IpAddr) -> Self {
+    pub fn with_source(self, address: IpAddr) -> Self {
         self.and(Condition::Source(TextFilter::address(address)))
     }
 
     /// Only attacks on these systems, from the time at which their customer got them.
     #[must_use]
-    pub fn on(self, systems: crate::decide::Systems) -> Self {
+    pub fn on_systems(self, systems: crate::decide::Systems) -> Self {
         self.and(Condition::Owned(systems))
     }
 
@@ -159,10 +159,10 @@ impl AttackFilter {
             text,
             colon,
             is_excluded,
-        } in words(text)
+        } in split_words(text)
         {
             let condition = condition(&text, colon, names).map_err(|advice| FilterError {
-                term: text.chars().take(MAX_SHOWN).collect(),
+                term: text.chars().take(MAX_QUOTED_CHARS).collect(),
                 advice,
             })?;
             self.terms.extend(condition.map(|condition| Term {
@@ -172,7 +172,7 @@ impl AttackFilter {
             if self.terms.len() > MAX_TERMS {
                 let advice = format!("search for {MAX_TERMS} things at most");
                 return Err(FilterError {
-                    term: text.chars().take(MAX_SHOWN).collect(),
+                    term: text.chars().take(MAX_QUOTED_CHARS).collect(),
                     advice,
                 });
             }
@@ -190,7 +190,7 @@ impl AttackFilter {
 
     /// Whether an attack matches.
     pub(super) fn fits(&self, row: &AttackRow) -> bool {
-        self.range.has(row.id.index, row.at)
+        self.range.contains(row.id.index, row.at)
             && self
                 .terms
                 .iter()
@@ -199,7 +199,7 @@ impl AttackFilter {
 }
 
 impl Range {
-    pub(super) fn has(&self, index: LogIndex, at: Timestamp) -> bool {
+    pub(super) fn contains(&self, index: LogIndex, at: Timestamp) -> bool {
         index <= self.last && self.since <= at && self.until.is_none_or(|until| at < until)
     }
 }
@@ -235,14 +235,14 @@ impl Condition {
             Self::Rule(rule) => *rule == row.rule,
             Self::Country(country) => *country == row.country,
             Self::Host(hosts) => hosts.contains(&row.host),
-            Self::Owned(systems) => systems.had(row.victim, row.at),
+            Self::Owned(systems) => systems.owned_at(row.victim, row.at),
             Self::System { ranges, is_within } => ranges.contains(row.victim) == *is_within,
         }
     }
 }
 
 /// Characters of a term that an error quotes.
-const MAX_SHOWN: usize = 64;
+const MAX_QUOTED_CHARS: usize = 64;
 
 /// A word of the search text, without its quotes.
 #[derive(Debug, Default, PartialEq, Eq)]
@@ -254,7 +254,7 @@ struct Word {
 }
 
 /// Splits a text at blanks outside of quotes. The last quotes may be open while the user types.
-fn words(text: &str) -> Vec<Word> {
+fn split_words(text: &str) -> Vec<Word> {
     let mut words = Vec::new();
     let mut word = Word::default();
     let mut is_quoted = false;
@@ -307,16 +307,16 @@ fn condition(
     };
     let value = value.trim();
     let condition = match field.to_ascii_lowercase().as_str() {
-        "from" => Condition::Source(address(text, value)?),
-        "to" => Condition::Victim(address(text, value)?),
+        "from" => Condition::Source(parse_address(text, value)?),
+        "to" => Condition::Victim(parse_address(text, value)?),
         "agent" | "ua" => Condition::Agent(text),
         "account" => Condition::Account(text),
-        "type" => Condition::Kind(kind(value)?),
-        "rule" => Condition::Rule(rule(value)?),
-        "country" => Condition::Country(country(value)?),
-        "host" => Condition::Host(host(value, hosts)?),
-        "endpoint" => system(&text, value, endpoints, |endpoint| &endpoint.name),
-        "customer" => system(&text, value, endpoints, |endpoint| &endpoint.customer_label),
+        "type" => Condition::Kind(parse_kind(value)?),
+        "rule" => Condition::Rule(parse_rule(value)?),
+        "country" => Condition::Country(parse_country(value)?),
+        "host" => Condition::Host(parse_host(value, hosts)?),
+        "endpoint" => system_condition(&text, value, endpoints, |endpoint| &endpoint.name),
+        "customer" => system_condition(&text, value, endpoints, |endpoint| &endpoint.customer_label),
         _ => {
             return Err("no field is called that; choose from, to, agent, account, type, rule, country, host, endpoint \
                         or customer, or put the text in quotes"
@@ -332,12 +332,12 @@ fn is_address_like(word: &str) -> bool {
         .all(|byte| byte.is_ascii_hexdigit() || matches!(byte, b'.' | b':' | b'/'))
 }
 
-fn address(text: TextFilter, value: &str) -> Result<TextFilter, String> {
+fn parse_address(text: TextFilter, value: &str) -> Result<TextFilter, String> {
     let advice = || "give an address, its beginning, or a network such as 192.0.2.0/24".to_owned();
     is_address_like(value).then_some(text).ok_or_else(advice)
 }
 
-fn kind(value: &str) -> Result<AttackKind, String> {
+fn parse_kind(value: &str) -> Result<AttackKind, String> {
     AttackKind::from_name(&value.to_ascii_uppercase()).ok_or_else(|| {
         format!(
             "choose one of {}",
@@ -346,12 +346,12 @@ fn kind(value: &str) -> Result<AttackKind, String> {
     })
 }
 
-fn rule(value: &str) -> Result<Rule, String> {
+fn parse_rule(value: &str) -> Result<Rule, String> {
     Rule::from_name(&value.to_ascii_lowercase())
         .ok_or_else(|| format!("choose one of {}", Rule::ALL.map(Rule::name).join(", ")))
 }
 
-fn country(value: &str) -> Result<Option<Country>, String> {
+fn parse_country(value: &str) -> Result<Option<Country>, String> {
     if value.eq_ignore_ascii_case(MISSING_VALUE) {
         return Ok(None);
     }
@@ -362,7 +362,7 @@ fn country(value: &str) -> Result<Option<Country>, String> {
 }
 
 /// A host by its name or its number.
-fn host(value: &str, hosts: &[(HostId, String)]) -> Result<Vec<HostId>, String> {
+fn parse_host(value: &str, hosts: &[(HostId, String)]) -> Result<Vec<HostId>, String> {
     let mut matching_hosts = hosts_with(hosts, |name| name.eq_ignore_ascii_case(value));
     if matching_hosts.is_empty() {
         matching_hosts = value.parse().map(HostId::new).into_iter().collect();
@@ -379,7 +379,7 @@ fn host(value: &str, hosts: &[(HostId, String)]) -> Result<Vec<HostId>, String> 
 
 /// The telephone systems with exactly this name or customer. If there are none, those whose name or
 /// customer contains the text.
-fn system(
+fn system_condition(
     text: &TextFilter,
     value: &str,
     endpoints: &Endpoints,
@@ -395,7 +395,7 @@ fn system(
     // A search text has lost its quotes.
     let wanted = value.to_lowercase();
     let matches_exactly = |endpoint: &Endpoint| {
-        let shown = TextFilter::shown(field(endpoint).as_bytes());
+        let shown = TextFilter::searchable_form(field(endpoint).as_bytes());
         shown
             .chars()
             .filter(|character| *character != '"')

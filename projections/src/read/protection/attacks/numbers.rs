@@ -68,7 +68,7 @@ impl Numbers {
     }
 
     /// The first index in a range of ascending numbers whose number is at least `number`.
-    pub(super) fn first_from(&self, number: u64, within: Range<usize>) -> usize {
+    pub(super) fn first_at_least(&self, number: u64, within: Range<usize>) -> usize {
         let Range { mut start, mut end } = within;
         // Most segments are wholly before a time or wholly after it.
         if end <= start || number <= self.get(start) {

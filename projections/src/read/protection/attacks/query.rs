@@ -46,7 +46,7 @@ pub enum Dimension {
 
 /// The common value of attacks that are counted together.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Shared {
+pub enum GroupValue {
     /// The attacker's country, if it is known.
     Country(Option<Country>),
     /// The address that was attacked.
@@ -61,7 +61,7 @@ pub enum Shared {
     UserAgent(Text),
 }
 
-impl Shared {
+impl GroupValue {
     /// The attacked address, if the value is one.
     pub const fn endpoint(&self) -> Option<IpAddr> {
         match self {
@@ -124,7 +124,7 @@ impl AttackLog {
                         }
                     }
                     let indexes = selected
-                        .places(order)
+                        .row_indexes(order)
                         .skip(std::mem::take(&mut skip))
                         .take(remaining);
                     found.extend(indexes.filter_map(|index| segment.row(index)));
@@ -137,7 +137,7 @@ impl AttackLog {
     /// The number of matching attacks.
     pub fn count(&self, filter: &AttackFilter) -> usize {
         let in_tail = self.tail_rows(filter, AttackOrder::Oldest).count();
-        self.selected(&Selector::new(filter))
+        self.select_in_segments(&Selector::new(filter))
             .map(|selected| selected.count())
             .sum::<usize>()
             + in_tail
@@ -162,7 +162,7 @@ impl AttackLog {
             let selected = Selector::new(&filter).select(&segment, self.dropped_rows_of(piece));
             let indexes: Vec<usize> = selected
                 .iter()
-                .flat_map(|selected| selected.places(order))
+                .flat_map(|selected| selected.row_indexes(order))
                 .collect();
             Either::Right(
                 indexes
@@ -179,31 +179,31 @@ impl AttackLog {
         filter: &AttackFilter,
         dimension: Dimension,
         limit: usize,
-    ) -> Vec<(Shared, usize)> {
+    ) -> Vec<(GroupValue, usize)> {
         match dimension {
             Dimension::Country => {
                 let counts = self.tally(filter, |segment| &segment.countries, |row| row.country);
-                first(counts, limit, Shared::Country)
+                most_frequent(counts, limit, GroupValue::Country)
             }
-            Dimension::Endpoint => first(
+            Dimension::Endpoint => most_frequent(
                 self.tally(filter, |segment| &segment.victims, |row| row.victim),
                 limit,
-                Shared::Endpoint,
+                GroupValue::Endpoint,
             ),
-            Dimension::Kind => first(
+            Dimension::Kind => most_frequent(
                 self.tally(filter, |segment| &segment.kinds, |row| row.attack),
                 limit,
-                Shared::Kind,
+                GroupValue::Kind,
             ),
-            Dimension::Host => first(
+            Dimension::Host => most_frequent(
                 self.tally(filter, |segment| &segment.hosts, |row| row.host),
                 limit,
-                Shared::Host,
+                GroupValue::Host,
             ),
-            Dimension::Rule => first(
+            Dimension::Rule => most_frequent(
                 self.tally(filter, |segment| &segment.rules, |row| row.rule),
                 limit,
-                Shared::Rule,
+                GroupValue::Rule,
             ),
             Dimension::UserAgent => {
                 let counts = self.tally(
@@ -211,7 +211,7 @@ impl AttackLog {
                     |segment| &segment.agents,
                     |row| row.user_agent.as_bytes(),
                 );
-                first(counts, limit, |agent| Shared::UserAgent(Text::new(agent)))
+                most_frequent(counts, limit, |agent| GroupValue::UserAgent(Text::new(agent)))
             }
         }
     }
@@ -225,11 +225,11 @@ impl AttackLog {
     ) -> Vec<(D::Item<'a>, usize)> {
         let mut distinct = Distinct::with_capacity(USUAL_VALUES);
         let mut counts = Vec::new();
-        let mut add = |item, count: usize| match counts.get_mut(distinct.place(item)) {
+        let mut add = |item, count: usize| match counts.get_mut(distinct.index_or_insert(item)) {
             Some(known) => *known += count,
             None => counts.push(count),
         };
-        for selected in self.selected(&Selector::new(filter)) {
+        for selected in self.select_in_segments(&Selector::new(filter)) {
             let column = column(selected.segment);
             for (code, count) in selected.counts(column).into_iter().enumerate() {
                 if count > 0
@@ -253,7 +253,7 @@ impl AttackLog {
 
     /// Counts the matching attacks in time intervals, from the first to the last attack. If there
     /// were more than [`MAX_BUCKETS`], the intervals are longer by a whole factor.
-    pub fn rate(&self, filter: &AttackFilter, bucket: Duration) -> Vec<Bucket> {
+    pub fn count_per_bucket(&self, filter: &AttackFilter, bucket: Duration) -> Vec<Bucket> {
         let single_row = Page { skip: 0, take: 1 };
         let time = |order| {
             self.find(filter, order, single_row)
@@ -264,7 +264,7 @@ impl AttackLog {
         else {
             return Vec::new();
         };
-        let width = width(bucket, last.saturating_sub(first));
+        let width = bucket_width(bucket, last.saturating_sub(first));
         let mut buckets: Vec<Bucket> = (first / width..=last / width)
             .map(|number| Bucket {
                 since: Timestamp::from_nanos(number * width),
@@ -278,12 +278,12 @@ impl AttackLog {
                 bucket.attacks += attacks;
             }
         };
-        for selected in self.selected(&Selector::new(filter)) {
+        for selected in self.select_in_segments(&Selector::new(filter)) {
             let times = &selected.segment.times;
             let mut index = selected.range.start;
             while index < selected.range.end {
                 let at = times.get(index);
-                let next = times.first_from(
+                let next = times.first_at_least(
                     (at / width + 1).saturating_mul(width),
                     index + 1..selected.range.end,
                 );
@@ -296,7 +296,7 @@ impl AttackLog {
         buckets
     }
 
-    pub(super) fn selected<'a>(
+    pub(super) fn select_in_segments<'a>(
         &'a self,
         selector: &Selector<'_>,
     ) -> impl Iterator<Item = Selected<'a>> {
@@ -366,19 +366,19 @@ impl<T, L: Iterator<Item = T>, R: Iterator<Item = T>> Iterator for Either<L, R> 
 
 /// Skips items and reduces the number that remains to skip.
 fn skipping<T>(skip: &mut usize, items: impl Iterator<Item = T>) -> impl Iterator<Item = T> {
-    items.filter(move |_| {
+    items.skip_while(move |_| {
         let is_left_out = *skip > 0;
         *skip = skip.saturating_sub(1);
-        !is_left_out
+        is_left_out
     })
 }
 
 /// The most frequent values, in descending order of count.
-fn first<T: Copy>(
+fn most_frequent<T: Copy>(
     mut counts: Vec<(T, usize)>,
     limit: usize,
-    to_group_value: impl Fn(T) -> Shared,
-) -> Vec<(Shared, usize)> {
+    to_group_value: impl Fn(T) -> GroupValue,
+) -> Vec<(GroupValue, usize)> {
     counts.sort_by_key(|(_, count)| Reverse(*count));
     counts
         .into_iter()
@@ -389,7 +389,7 @@ fn first<T: Copy>(
 
 /// The width of a bucket in nanoseconds, widened so that this span does not need too many buckets.
 /// A span that begins within a bucket touches one more.
-fn width(bucket: Duration, span: u64) -> u64 {
+fn bucket_width(bucket: Duration, span: u64) -> u64 {
     let requested = u64::try_from(bucket.as_nanos()).unwrap_or(u64::MAX).max(1);
     requested.saturating_mul((span / requested).div_ceil(MAX_BUCKETS - 2).max(1))
 }

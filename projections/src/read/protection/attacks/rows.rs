@@ -4,7 +4,7 @@ use std::ops::{Range, RangeInclusive};
 
 use serde::{Deserialize, Serialize};
 
-use super::codes::{Codes, short};
+use super::codes::{Codes, to_u16};
 
 /// The value of each row, as an index into the dictionary.
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -53,7 +53,7 @@ impl CodedRows {
                 if let Some(next_slot) = next.get_mut(code)
                     && let Some(slot) = order.get_mut(*next_slot as usize)
                 {
-                    *slot = short(row);
+                    *slot = to_u16(row);
                     *next_slot += 1;
                 }
                 row += 1;
@@ -67,7 +67,7 @@ impl CodedRows {
     }
 
     /// The number of values.
-    pub(super) fn values(&self) -> usize {
+    pub(super) fn value_count(&self) -> usize {
         self.starts.len().saturating_sub(1)
     }
 
@@ -95,7 +95,7 @@ impl CodedRows {
     pub(super) fn counts(&self, range: Range<usize>) -> Vec<u32> {
         let rows = self.codes.len();
         if range.len() <= rows / 2 {
-            return self.codes.counts(range, self.values());
+            return self.codes.counts(range, self.value_count());
         }
         let ends = self.starts.iter().skip(1);
         let mut counts: Vec<u32> = ends
@@ -108,7 +108,7 @@ impl CodedRows {
         {
             for (count, outside_count) in counts
                 .iter_mut()
-                .zip(self.codes.counts(outside, self.values()))
+                .zip(self.codes.counts(outside, self.value_count()))
             {
                 *count = count.saturating_sub(outside_count);
             }
@@ -136,14 +136,14 @@ impl CodedRows {
     }
 
     /// Prepares a search for rows with one of these values, which are sorted.
-    pub(super) fn having(&self, codes: &[u16]) -> MatchingRows<'_> {
+    pub(super) fn rows_with_codes(&self, codes: &[u16]) -> MatchingRows<'_> {
         // Reading a row by index costs this many times more than scanning it.
-        const RARE: usize = 16;
+        const INDEX_COST_FACTOR: usize = 16;
         // Up to this many runs, comparing is faster than a table lookup.
-        const RUNS: usize = 6;
+        const MAX_RUNS: usize = 6;
         let count = self.count_of(codes);
         let runs = codes.chunk_by(|code, next| code + 1 == *next);
-        let access_path = if !self.order.is_empty() && count <= self.codes.len() / RARE {
+        let access_path = if !self.order.is_empty() && count <= self.codes.len() / INDEX_COST_FACTOR {
             let mut rows: Vec<u16> = codes
                 .iter()
                 .flat_map(|code| self.rows_of(usize::from(*code)))
@@ -151,14 +151,14 @@ impl CodedRows {
                 .collect();
             rows.sort_unstable();
             AccessPath::Rows(rows)
-        } else if runs.clone().take(RUNS + 1).count() <= RUNS {
+        } else if runs.clone().take(MAX_RUNS + 1).count() <= MAX_RUNS {
             AccessPath::Runs(
                 &self.codes,
                 runs.filter_map(|run| Some(*run.first()?..=*run.last()?))
                     .collect(),
             )
         } else {
-            let mut is_wanted = vec![0_u8; self.values()];
+            let mut is_wanted = vec![0_u8; self.value_count()];
             for code in codes {
                 if let Some(slot) = is_wanted.get_mut(usize::from(*code)) {
                     *slot = 1;
@@ -240,7 +240,7 @@ mod tests {
                 (0..300).collect::<Vec<u16>>(),
             ] {
                 let mut marks = vec![0; 1_500];
-                let matching = column.rows.having(&wanted);
+                let matching = column.rows.rows_with_codes(&wanted);
                 matching.mark(250, &mut marks);
                 let expected =
                     |row: usize| u8::from(wanted.contains(&u16::try_from(row % 300).unwrap()));

@@ -121,7 +121,7 @@ impl Segment {
     pub(super) fn join(parts: &[(&Self, Range<usize>)]) -> Self {
         let sums = parts
             .iter()
-            .map(|(segment, range)| segment.sum_of(range.clone()));
+            .map(|(segment, range)| segment.fingerprint_and_text_bytes(range.clone()));
         let (sum, text_bytes) = sums.fold(
             (RowSum::default(), 0),
             |(sum, bytes), (more, more_bytes)| (sum.plus(more), bytes + more_bytes),
@@ -145,7 +145,7 @@ impl Segment {
             details: join(parts, |segment| &segment.details, Lookup::Scan),
             agents: join(parts, |segment| &segment.agents, Lookup::Scan),
             accounts: join(parts, |segment| &segment.accounts, Lookup::Scan),
-            lines: ShownTexts::join(&of_each(parts, |segment| &segment.lines)),
+            lines: ShownTexts::join(&column_of_each_part(parts, |segment| &segment.lines)),
             countries: join(parts, |segment| &segment.countries, Lookup::Scan),
         }
     }
@@ -193,21 +193,21 @@ impl Segment {
     }
 
     /// The rows of an entry.
-    pub(super) fn rows_of(&self, index: LogIndex) -> Range<usize> {
-        self.indexes.first_from(index.get(), 0..self.rows)..self.first_row_after(index)
+    pub(super) fn rows_of_entry(&self, index: LogIndex) -> Range<usize> {
+        self.indexes.first_at_least(index.get(), 0..self.rows)..self.first_row_after(index)
     }
 
     /// The first row after an entry.
     pub(super) fn first_row_after(&self, last: LogIndex) -> usize {
         match last.get().checked_add(1) {
-            Some(next) => self.indexes.first_from(next, 0..self.rows),
+            Some(next) => self.indexes.first_at_least(next, 0..self.rows),
             None => self.rows,
         }
     }
 
     /// The first row that was accepted at this time or later.
-    pub(super) fn since(&self, at: Timestamp) -> usize {
-        self.times.first_from(at.nanos(), 0..self.rows)
+    pub(super) fn first_row_since(&self, at: Timestamp) -> usize {
+        self.times.first_at_least(at.nanos(), 0..self.rows)
     }
 
     /// The fingerprint of all rows.
@@ -216,7 +216,7 @@ impl Segment {
     }
 
     /// Fingerprint and bytes of text of some rows.
-    pub(super) fn sum_of(&self, range: Range<usize>) -> (RowSum, u64) {
+    pub(super) fn fingerprint_and_text_bytes(&self, range: Range<usize>) -> (RowSum, u64) {
         if range == (0..self.rows) {
             return (self.sum, self.text_bytes);
         }
@@ -278,11 +278,11 @@ fn join<'a, D: Dictionary + 'a>(
     column: fn(&Segment) -> &Column<D>,
     lookup: Lookup,
 ) -> Column<D> {
-    Column::join(&of_each(parts, column), lookup)
+    Column::join(&column_of_each_part(parts, column), lookup)
 }
 
 /// One column of each part.
-fn of_each<'a, C>(
+fn column_of_each_part<'a, C>(
     parts: &[(&'a Segment, Range<usize>)],
     column: fn(&Segment) -> &C,
 ) -> Vec<(&'a C, Range<usize>)> {
@@ -343,6 +343,6 @@ mod tests {
             ),
             (5, 245)
         );
-        assert_eq!(joined.since(rows[9].at), 4);
+        assert_eq!(joined.first_row_since(rows[9].at), 4);
     }
 }

@@ -40,7 +40,7 @@ struct Marking<'a> {
 
 impl<'a> Selector<'a> {
     pub(super) fn new(filter: &'a AttackFilter) -> Self {
-        let finder = |term: &'a Term| term.condition.text().map(|text| Finder::new(text.part()));
+        let finder = |term: &'a Term| term.condition.text().map(|text| Finder::new(text.needle()));
         Self {
             range: filter.range,
             terms: filter
@@ -71,18 +71,18 @@ impl<'a> Selector<'a> {
         ) in &self.terms
         {
             if let Condition::Owned(systems) = condition {
-                terms.push(owned(systems, segment)?);
+                terms.push(rows_of_owned_systems(systems, segment)?);
                 continue;
             }
-            let mut values = values(condition, finder.as_ref(), segment);
+            let mut values = matching_codes(condition, finder.as_ref(), segment);
             values.retain(|(_, codes)| !codes.is_empty());
             let matches_every_row = values
                 .iter()
-                .any(|(rows, codes)| codes.len() == rows.values());
+                .any(|(rows, codes)| codes.len() == rows.value_count());
             if !matches_every_row && !values.is_empty() {
                 let columns = values
                     .iter()
-                    .map(|(rows, codes)| (0, rows.having(codes)))
+                    .map(|(rows, codes)| (0, rows.rows_with_codes(codes)))
                     .collect();
                 terms.push(Marking {
                     columns,
@@ -101,23 +101,23 @@ impl<'a> Selector<'a> {
 }
 
 /// The rows whose victim was one of these systems at their time; `None` if there are none.
-fn owned<'s>(systems: &crate::decide::Systems, segment: &'s Segment) -> Option<Marking<'s>> {
+fn rows_of_owned_systems<'s>(systems: &crate::decide::Systems, segment: &'s Segment) -> Option<Marking<'s>> {
     let victims = &segment.victims;
     let mut by_first_row = std::collections::BTreeMap::<usize, Vec<u16>>::new();
-    for code in victims.codes_where(|victim| systems.since(victim).is_some()) {
+    for code in victims.codes_where(|victim| systems.owned_since(victim).is_some()) {
         let since = victims
             .values
             .item(code.into())
-            .and_then(|victim| systems.since(victim))?;
+            .and_then(|victim| systems.owned_since(victim))?;
         by_first_row
-            .entry(segment.since(since))
+            .entry(segment.first_row_since(since))
             .or_default()
             .push(code);
     }
     let columns = Vec::from_iter(
         by_first_row
             .iter()
-            .map(|(first, codes)| (*first, victims.rows.having(codes))),
+            .map(|(first, codes)| (*first, victims.rows.rows_with_codes(codes))),
     );
     (!columns.is_empty()).then_some(Marking {
         columns,
@@ -126,12 +126,12 @@ fn owned<'s>(systems: &crate::decide::Systems, segment: &'s Segment) -> Option<M
 }
 
 /// The columns that a condition searches, with their matching values.
-fn values<'s>(
+fn matching_codes<'s>(
     condition: &Condition,
     finder: Option<&Finder<'_>>,
     segment: &'s Segment,
 ) -> Vec<(&'s CodedRows, Vec<u16>)> {
-    fn some<T: Hash + Ord + Copy + 'static>(
+    fn column_matches<T: Hash + Ord + Copy + 'static>(
         column: &Column<Vec<T>>,
         fits: impl Fn(T) -> bool,
     ) -> (&CodedRows, Vec<u16>) {
@@ -148,23 +148,23 @@ fn values<'s>(
         countries,
         ..
     } = segment;
-    let containing = |column: &'s Column<_>| (&column.rows, texts(column, finder));
+    let containing = |column: &'s Column<_>| (&column.rows, codes_containing(column, finder));
     match condition {
         Condition::Anywhere(text, wanted_hosts) => vec![
-            some(hosts, |host| wanted_hosts.contains(&host)),
-            (&sources.rows, sources.values.fitting(text)),
-            (&victims.rows, victims.values.fitting(text)),
+            column_matches(hosts, |host| wanted_hosts.contains(&host)),
+            (&sources.rows, sources.values.codes_matching(text)),
+            (&victims.rows, victims.values.codes_matching(text)),
             containing(agents),
             containing(accounts),
         ],
-        Condition::Source(text) => vec![(&sources.rows, sources.values.fitting(text))],
-        Condition::Victim(text) => vec![(&victims.rows, victims.values.fitting(text))],
+        Condition::Source(text) => vec![(&sources.rows, sources.values.codes_matching(text))],
+        Condition::Victim(text) => vec![(&victims.rows, victims.values.codes_matching(text))],
         Condition::Agent(_) => vec![containing(agents)],
         Condition::Account(_) => vec![containing(accounts)],
-        Condition::Kind(kind) => vec![some(kinds, |value| value == *kind)],
-        Condition::Rule(rule) => vec![some(rules, |value| value == *rule)],
-        Condition::Country(country) => vec![some(countries, |value| value == *country)],
-        Condition::Host(wanted_hosts) => vec![some(hosts, |host| wanted_hosts.contains(&host))],
+        Condition::Kind(kind) => vec![column_matches(kinds, |value| value == *kind)],
+        Condition::Rule(rule) => vec![column_matches(rules, |value| value == *rule)],
+        Condition::Country(country) => vec![column_matches(countries, |value| value == *country)],
+        Condition::Host(wanted_hosts) => vec![column_matches(hosts, |host| wanted_hosts.contains(&host))],
         Condition::Owned(_) => Vec::new(), // See `owned`.
         Condition::System { ranges, is_within } => {
             vec![(
@@ -175,7 +175,7 @@ fn values<'s>(
     }
 }
 
-fn texts(column: &Column<super::texts::Texts>, finder: Option<&Finder<'_>>) -> Vec<u16> {
+fn codes_containing(column: &Column<super::texts::Texts>, finder: Option<&Finder<'_>>) -> Vec<u16> {
     finder
         .map(|finder| column.values.containing(finder))
         .unwrap_or_default()
@@ -186,8 +186,8 @@ impl Stretch {
     fn rows(&self, segment: &Segment, dropped_rows: usize) -> Range<usize> {
         let end = self
             .until
-            .map_or(segment.len(), |until| segment.since(until));
-        dropped_rows.max(segment.since(self.since))..end.min(segment.first_row_after(self.last))
+            .map_or(segment.len(), |until| segment.first_row_since(until));
+        dropped_rows.max(segment.first_row_since(self.since))..end.min(segment.first_row_after(self.last))
     }
 }
 
@@ -225,7 +225,7 @@ impl<'a> Selected<'a> {
         if self.terms.is_empty() {
             return column.rows.counts(self.range.clone());
         }
-        let mut counts = vec![0; column.rows.values()];
+        let mut counts = vec![0; column.rows.value_count()];
         for block in blocks(self.range.clone()) {
             let start = block.start;
             let marks = self.marks(block);
@@ -243,22 +243,22 @@ impl<'a> Selected<'a> {
     }
 
     /// The indexes of the selected rows.
-    pub(super) fn places(&self, order: AttackOrder) -> Box<dyn Iterator<Item = usize> + '_> {
+    pub(super) fn row_indexes(&self, order: AttackOrder) -> Box<dyn Iterator<Item = usize> + '_> {
         match (order, self.terms.is_empty()) {
             (AttackOrder::Oldest, true) => Box::new(self.range.clone()),
             (AttackOrder::Newest, true) => Box::new(self.range.clone().rev()),
             (AttackOrder::Oldest, false) => {
-                Box::new(blocks(self.range.clone()).flat_map(|block| self.marked(block)))
+                Box::new(blocks(self.range.clone()).flat_map(|block| self.selected_rows_in(block)))
             }
             (AttackOrder::Newest, false) => Box::new(
                 blocks(self.range.clone())
                     .rev()
-                    .flat_map(|block| self.marked(block).into_iter().rev()),
+                    .flat_map(|block| self.selected_rows_in(block).into_iter().rev()),
             ),
         }
     }
 
-    fn marked(&self, block: Range<usize>) -> Vec<usize> {
+    fn selected_rows_in(&self, block: Range<usize>) -> Vec<usize> {
         let start = block.start;
         let marks = self.marks(block);
         if count(&marks) <= marks.len() / SEARCH_COST_FACTOR {

@@ -5,8 +5,8 @@ use std::ops::Range;
 
 use serde::{Deserialize, Serialize};
 
-use super::codes::{Codes, short};
-use super::column::{Column, Dictionary, list_used, recoded};
+use super::codes::{Codes, to_u16};
+use super::column::{Column, Dictionary, collect_used_values, concat_recoded};
 use super::distinct::Distinct;
 use super::rows::{CodedRows, Lookup};
 use super::texts::Lines;
@@ -23,7 +23,7 @@ impl ShownTexts {
     /// The column of some rows.
     pub(super) fn of<'a>(texts: impl ExactSizeIterator<Item = &'a [u8]>) -> Self {
         let mut distinct = Distinct::with_capacity(texts.len());
-        let codes = texts.map(|text| short(distinct.place(text))).collect();
+        let codes = texts.map(|text| to_u16(distinct.index_or_insert(text))).collect();
         Self::new(&distinct.into_values(), codes)
     }
 
@@ -38,9 +38,9 @@ impl ShownTexts {
                 true => vec![1; values.len()],
                 false => codes.counts(range.clone(), values.len()),
             };
-            code_maps.push(list_used(values, &used, &mut distinct));
+            code_maps.push(collect_used_values(values, &used, &mut distinct));
         }
-        let codes = recoded(
+        let codes = concat_recoded(
             parts
                 .iter()
                 .map(|(part, range)| (&part.codes, range.clone())),

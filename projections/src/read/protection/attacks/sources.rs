@@ -39,15 +39,15 @@ impl AttackLog {
         let values: usize = self
             .segments
             .iter()
-            .map(|segment| segment.sources.rows.values())
+            .map(|segment| segment.sources.rows.value_count())
             .sum();
         let rounds = values.div_ceil(MAX_SOURCES_PER_ROUND).max(1);
         let rank = |group: &SourceGroup| (Reverse(group.attacks), group.source);
         let mut top = Vec::new();
         let mut total = 0;
         for round in 0..rounds {
-            let sources = self.sources(filter, |source| {
-                rounds == 1 || slot(source, rounds) == round
+            let sources = self.group_by_source(filter, |source| {
+                rounds == 1 || round_of(source, rounds) == round
             });
             total += sources.len();
             top.extend(sources);
@@ -60,12 +60,12 @@ impl AttackLog {
         let items = top
             .into_iter()
             .skip(page.skip)
-            .map(SourceGroup::row)
+            .map(SourceGroup::into_row)
             .collect();
         Found { items, total }
     }
 
-    fn sources(
+    fn group_by_source(
         &self,
         filter: &AttackFilter,
         is_in_round: impl Fn(IpAddr) -> bool,
@@ -74,7 +74,7 @@ impl AttackLog {
         // sorted.
         let mut groups = Vec::new();
         let mut new_groups = Vec::new();
-        for selected in self.selected(&Selector::new(filter)) {
+        for selected in self.select_in_segments(&Selector::new(filter)) {
             let mut index = 0;
             for group in groups_of(&selected)
                 .into_iter()
@@ -134,7 +134,7 @@ impl SourceGroup {
         self.kinds |= later.kinds;
     }
 
-    fn row(self) -> SourceRow {
+    fn into_row(self) -> SourceRow {
         let Self {
             source,
             country,
@@ -180,8 +180,8 @@ fn groups_of(selected: &Selected<'_>) -> Vec<SourceGroup> {
         ..
     } = selected.segment;
     let bits: Vec<u8> = kinds.values.iter().map(|kind| kind_bit(*kind)).collect();
-    let mut rows_by_source = vec![Rows::default(); sources.rows.values()];
-    for row_index in selected.places(AttackOrder::Oldest) {
+    let mut rows_by_source = vec![Rows::default(); sources.rows.value_count()];
+    for row_index in selected.row_indexes(AttackOrder::Oldest) {
         let rows = sources
             .rows
             .code(row_index)
@@ -247,7 +247,7 @@ fn merge(groups: &mut Vec<SourceGroup>) {
 }
 
 /// The round in which a source is counted.
-fn slot(source: IpAddr, rounds: usize) -> usize {
+fn round_of(source: IpAddr, rounds: usize) -> usize {
     let bits = match source {
         IpAddr::V4(address) => u128::from(address.to_bits()),
         IpAddr::V6(address) => address.to_bits(),

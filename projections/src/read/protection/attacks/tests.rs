@@ -54,7 +54,7 @@ fn texts_count_as_long_as_they_are_shown() {
         rows: usize::MAX,
         text_bytes: 7_000,
     });
-    (0..2 * TAIL_ROWS).for_each(|_| log.add(hostile.clone()));
+    (0..2 * TAIL_ROWS).for_each(|_| log.push(hostile.clone()));
     assert_eq!((log.len(), log.text_bytes), (10, 7_000));
 }
 
@@ -64,7 +64,7 @@ fn the_oldest_attacks_make_room_and_are_counted() {
         rows: 3,
         text_bytes: u64::MAX,
     });
-    (1..=5).for_each(|number| log.add(row(number)));
+    (1..=5).for_each(|number| log.push(row(number)));
     let filter = AttackFilter::kept_at(row(5).at);
     let kept = log.find(&filter, AttackOrder::Newest, crate::read::Page::ALL);
     let kept: Vec<u64> = kept.iter().map(|row| row.id.index.get()).collect();
@@ -76,20 +76,20 @@ fn the_attacks_up_to_an_entry_equal_the_log_of_that_time() {
     let mut log = AttackLog::default();
     let mut earlier = Vec::new();
     for number in 1..=5_000 {
-        log.add(row(number));
+        log.push(row(number));
         if [1, 256, 300, 4_096, 4_500, 4_999].contains(&number) {
             earlier.push((row(number).id.index, log.clone()));
         }
     }
     for (last, earlier_log) in earlier {
-        let truncated = log.until(last);
+        let truncated = log.copy_until(last);
         assert_eq!(
-            (truncated.len(), truncated.text_bytes, truncated.sum()),
-            (earlier_log.len(), earlier_log.text_bytes, earlier_log.sum()),
+            (truncated.len(), truncated.text_bytes, truncated.fingerprint()),
+            (earlier_log.len(), earlier_log.text_bytes, earlier_log.fingerprint()),
             "{last}"
         );
     }
-    let mut closed = AttackLog::closed();
-    closed.add(row(1));
-    assert!(closed.is_empty() && log.until(LogIndex::default()).is_empty());
+    let mut closed = AttackLog::disabled();
+    closed.push(row(1));
+    assert!(closed.is_empty() && log.copy_until(LogIndex::default()).is_empty());
 }

@@ -3,7 +3,7 @@
 use memchr::memmem;
 use serde::{Deserialize, Serialize};
 
-use super::codes::short;
+use super::codes::to_u16;
 use super::column::Dictionary;
 use crate::read::TextFilter;
 use crate::read::filter::is_printable;
@@ -51,7 +51,7 @@ impl Dictionary for Lines {
     where
         Self: 'a,
     {
-        Self::gather(items)
+        Self::concat(items)
     }
 
     #[inline]
@@ -91,10 +91,10 @@ impl Dictionary for Texts {
                 ends: kept.ends.clone(),
             }
         } else {
-            Lines::gather(
+            Lines::concat(
                 &items
                     .iter()
-                    .map(|text| TextFilter::shown(text))
+                    .map(|text| TextFilter::searchable_form(text))
                     .collect::<Vec<_>>(),
             )
         };
@@ -119,7 +119,7 @@ impl Dictionary for Texts {
 impl Texts {
     /// The indexes of the texts that contain `part`, which is in lower case.
     pub(super) fn containing(&self, part: &memmem::Finder<'_>) -> Vec<u16> {
-        if !self.trigrams.may_have(part.needle()) {
+        if !self.trigrams.may_contain(part.needle()) {
             return Vec::new();
         }
         let lines = if self.searched.ends.is_empty() {
@@ -140,7 +140,7 @@ impl Texts {
             let Some(end) = lines.ends.get(code) else {
                 break;
             };
-            codes.push(short(code));
+            codes.push(to_u16(code));
             from = *end as usize;
         }
         codes
@@ -148,7 +148,7 @@ impl Texts {
 }
 
 impl Lines {
-    fn gather(texts: &[impl AsRef<[u8]>]) -> Self {
+    fn concat(texts: &[impl AsRef<[u8]>]) -> Self {
         let mut bytes = Vec::with_capacity(texts.iter().map(|text| text.as_ref().len() + 1).sum());
         let mut ends = Vec::with_capacity(texts.len());
         for text in texts {
@@ -172,8 +172,8 @@ impl TrigramFilter {
         }
         let bits = (bytes.len() * 8).next_power_of_two().min(MAX_FILTER_BITS);
         let mut words = vec![0; bits / 64];
-        for triple in triples(bytes) {
-            let (word, bit) = place(triple, bits);
+        for triple in trigrams_of(bytes) {
+            let (word, bit) = word_and_bit(triple, bits);
             if let Some(word) = words.get_mut(word) {
                 *word |= bit;
             }
@@ -181,17 +181,17 @@ impl TrigramFilter {
         Self(words)
     }
 
-    fn may_have(&self, part: &[u8]) -> bool {
+    fn may_contain(&self, part: &[u8]) -> bool {
         let bits = self.0.len() * 64;
         let has_trigram = |triple| {
-            let (word, bit) = place(triple, bits);
+            let (word, bit) = word_and_bit(triple, bits);
             self.0.get(word).is_some_and(|word| word & bit != 0)
         };
-        self.0.is_empty() || triples(part).all(has_trigram)
+        self.0.is_empty() || trigrams_of(part).all(has_trigram)
     }
 }
 
-fn triples(bytes: &[u8]) -> impl Iterator<Item = u32> {
+fn trigrams_of(bytes: &[u8]) -> impl Iterator<Item = u32> {
     let triple = |bytes: &[u8]| {
         bytes
             .iter()
@@ -202,7 +202,7 @@ fn triples(bytes: &[u8]) -> impl Iterator<Item = u32> {
 
 /// The word and bit of a trigram in a filter of `bits` bits, a power of two. The multiplier spreads
 /// similar trigrams.
-fn place(triple: u32, bits: usize) -> (usize, u64) {
+fn word_and_bit(triple: u32, bits: usize) -> (usize, u64) {
     let spread = triple.wrapping_mul(0x9e37_79b1) >> 8;
     let bit = spread as usize & bits.wrapping_sub(1);
     (bit / 64, 1 << (bit % 64))
@@ -243,7 +243,7 @@ mod tests {
             assert_eq!(found, [number - 10_000]);
         }
         let rejected =
-            (0..1_000).filter(|number| !texts.trigrams.may_have(format!("x{number}y").as_bytes()));
+            (0..1_000).filter(|number| !texts.trigrams.may_contain(format!("x{number}y").as_bytes()));
         assert!(rejected.count() > 900);
     }
 }

@@ -1,18 +1,18 @@
 //! What alerts and `readiness` say of servers that their gateway fences, and of those that it does
 //! not.
 
-use projections::alerts::{FailoverOutcome, off_network};
+use projections::alerts::{FailoverOutcome, off_network_cause};
 use projections::decide::ProbeVerdict;
-use projections::readiness::{GapKind, Readiness, left_to_majority};
+use projections::readiness::{GapKind, Readiness, servers_fenced_by_majority};
 
 use super::*;
 
 pub(super) const ROWS: &[Row] = &[
     (AlertKind::FenceUnheard, isolate_ports, |fixture| {
-        probe(&mut fixture.cluster, TWO, good_path(TWO))
+        report_path(&mut fixture.cluster, TWO, good_path(TWO))
     }),
     (AlertKind::FenceUnheard, isolate_ports, |fixture| {
-        choose(&mut fixture.cluster, NetworkFence::Majority)
+        choose_fence(&mut fixture.cluster, NetworkFence::Majority)
     }),
 ];
 
@@ -29,7 +29,7 @@ fn good_path(host: HostId) -> GuestPath {
     }
 }
 
-fn probe(cluster: &mut Cluster, host: HostId, path: GuestPath) {
+fn report_path(cluster: &mut Cluster, host: HostId, path: GuestPath) {
     cluster.report(
         host,
         Report::Fencing(FencingReport::Paths(vec![("lan".to_owned(), path)])),
@@ -37,13 +37,13 @@ fn probe(cluster: &mut Cluster, host: HostId, path: GuestPath) {
 }
 
 fn share_a_switch(cluster: &mut Cluster) {
-    cluster.see(&[BridgeState::Other; 3]);
+    cluster.report_bridges(&[BridgeState::Other; 3]);
     for host in [ONE, TWO, THREE] {
-        probe(cluster, host, good_path(host));
+        report_path(cluster, host, good_path(host));
     }
 }
 
-fn choose(cluster: &mut Cluster, fence: NetworkFence) {
+fn choose_fence(cluster: &mut Cluster, fence: NetworkFence) {
     cluster.grant(ComputeCommand::Routing(RoutingCommand::SetFence {
         network: "lan".to_owned(),
         fence,
@@ -55,7 +55,7 @@ fn armed_fixture() -> Fixture {
     let mut fixture = Fixture::of(Cluster::protected(FailoverMode::Automatic));
     let cluster = &mut fixture.cluster;
     share_a_switch(cluster);
-    cluster.due();
+    cluster.run_due_work();
     let since = cluster
         .state()
         .fence_of(cluster.pbx)
@@ -65,13 +65,13 @@ fn armed_fixture() -> Fixture {
         ONE,
         Report::Fencing(FencingReport::Staged(vec![(cluster.pbx, since)])),
     );
-    assert!(cluster.state().is_armed(cluster.pbx));
+    assert!(cluster.state().is_gateway_fence_armed(cluster.pbx));
     fixture
 }
 
 fn isolate_ports(fixture: &mut Fixture) {
     *fixture = armed_fixture();
-    probe(
+    report_path(
         &mut fixture.cluster,
         TWO,
         GuestPath {
@@ -81,7 +81,7 @@ fn isolate_ports(fixture: &mut Fixture) {
     );
 }
 
-fn ask(fixture: &mut Fixture, answers: bool) {
+fn report_server_answers(fixture: &mut Fixture, answers: bool) {
     let report = FencingReport::Asked(vec![(fixture.cluster.pbx, ONE, Some(answers))]);
     assert_ne!(fixture.cluster.report(TWO, Report::Fencing(report)), []);
 }
@@ -89,12 +89,12 @@ fn ask(fixture: &mut Fixture, answers: bool) {
 fn stop_palisade(fixture: &mut Fixture) {
     fixture
         .cluster
-        .promise(ONE, Some(LeaseAbsence::Stopped(3_600)));
-    fixture.cluster.lose(ONE);
+        .log_lease_policy(ONE, Some(LeaseAbsence::Stopped(3_600)));
+    fixture.cluster.silence_host(ONE);
 }
 
 fn outcomes(fixture: &Fixture, alert: &Alert) -> Vec<FailoverOutcome> {
-    affected(fixture.shown(), alert, true)
+    affected_servers(fixture.hosting(), alert, true)
         .iter()
         .filter_map(|row| row.outcome)
         .collect()
@@ -104,12 +104,12 @@ fn outcomes(fixture: &Fixture, alert: &Alert) -> Vec<FailoverOutcome> {
 fn a_fenced_server_of_a_failed_host_is_shown_as_unknown_as_answering_or_as_failing_over() {
     type Failure = (AlertKind, fn(&mut Fixture));
     let failures: [Failure; 4] = [
-        (AlertKind::HostInactive, |fixture| fixture.cluster.lose(ONE)),
+        (AlertKind::HostInactive, |fixture| fixture.cluster.silence_host(ONE)),
         (AlertKind::HostInactive, |fixture| {
             fixture
                 .cluster
-                .promise(ONE, Some(LeaseAbsence::Stopped(10)));
-            fixture.cluster.lose(ONE);
+                .log_lease_policy(ONE, Some(LeaseAbsence::Stopped(10)));
+            fixture.cluster.silence_host(ONE);
         }),
         (AlertKind::EnginesDown, |fixture| {
             fixture.cluster.report(
@@ -121,7 +121,7 @@ fn a_fenced_server_of_a_failed_host_is_shown_as_unknown_as_answering_or_as_faili
             );
         }),
         (AlertKind::HostStalled, |fixture| {
-            fixture.cluster.note_fault(ONE, HostFault::Stalled, true)
+            fixture.cluster.report_fault(ONE, HostFault::Stalled, true)
         }),
     ];
     for (kind, fail) in failures {
@@ -133,7 +133,7 @@ fn a_fenced_server_of_a_failed_host_is_shown_as_unknown_as_answering_or_as_faili
             "{kind:?}"
         );
 
-        ask(&mut fixture, true);
+        report_server_answers(&mut fixture, true);
         let alert = fixture.listed(kind).unwrap();
         assert_eq!(
             outcomes(&fixture, &alert),
@@ -146,11 +146,11 @@ fn a_fenced_server_of_a_failed_host_is_shown_as_unknown_as_answering_or_as_faili
             "{alert:?}"
         );
         assert_eq!(
-            off_network(fixture.cluster.state(), fixture.cluster.server("pbx"), None),
+            off_network_cause(fixture.cluster.state(), fixture.cluster.server("pbx"), None),
             None
         );
 
-        ask(&mut fixture, false);
+        report_server_answers(&mut fixture, false);
         let alert = fixture.listed(kind).unwrap();
         assert_eq!(
             (alert.severity, outcomes(&fixture, &alert)),
@@ -163,18 +163,18 @@ fn a_fenced_server_of_a_failed_host_is_shown_as_unknown_as_answering_or_as_faili
 fn a_long_lease_neither_ends_a_fenced_server_nor_hides_its_silence() {
     let mut fixture = armed_fixture();
     stop_palisade(&mut fixture);
-    ask(&mut fixture, true);
+    report_server_answers(&mut fixture, true);
     let alert = fixture.listed(AlertKind::HostInactive).unwrap();
     assert!(
         alert.text.ends_with("; its servers answer and run on") && alert.servers.is_empty(),
         "{alert:?}"
     );
-    ask(&mut fixture, false);
+    report_server_answers(&mut fixture, false);
     assert_eq!(
         outcomes(&fixture, &fixture.listed(AlertKind::HostInactive).unwrap()),
         [FailoverOutcome::FailsOver(TWO)]
     );
-    fixture.cluster.note_fault(TWO, HostFault::Stalled, true);
+    fixture.cluster.report_fault(TWO, HostFault::Stalled, true);
     assert!(fixture.listed(AlertKind::FailoverHeld).is_some());
 }
 
@@ -204,10 +204,10 @@ fn the_alert_and_the_gap_about_a_standby_that_phones_do_not_reach_name_the_cause
         (elsewhere, "another subnet"),
     ] {
         let mut fixture = armed_fixture();
-        probe(&mut fixture.cluster, TWO, path);
+        report_path(&mut fixture.cluster, TWO, path);
         fixture
             .cluster
-            .note_fault(TWO, HostFault::Uplink("lan".to_owned()), true);
+            .report_fault(TWO, HostFault::Uplink("lan".to_owned()), true);
         let alert = fixture.listed(AlertKind::UplinkDown).unwrap();
         assert!(alert.remedy.contains(cause), "{alert:?}");
         assert_eq!(fixture.listed(AlertKind::FenceUnheard), None);
@@ -215,7 +215,7 @@ fn the_alert_and_the_gap_about_a_standby_that_phones_do_not_reach_name_the_cause
             .cluster
             .expect_gap(GapKind::StandbyUnreached, "network list");
         let reason =
-            Readiness::of(fixture.shown(), &fixture.view, |_| true).gaps[0].reason(fixture.shown());
+            Readiness::of(fixture.hosting(), &fixture.view, |_| true).gaps[0].reason(fixture.hosting());
         assert!(
             reason.contains("at host2, ") && reason.contains(cause),
             "{reason}"
@@ -227,7 +227,7 @@ fn the_alert_and_the_gap_about_a_standby_that_phones_do_not_reach_name_the_cause
 fn a_failed_probe_alone_is_no_fault_and_leaves_the_server_to_the_majority() {
     for host in [ONE, TWO] {
         let mut fixture = armed_fixture();
-        probe(&mut fixture.cluster, host, GuestPath::default());
+        report_path(&mut fixture.cluster, host, GuestPath::default());
         let state = fixture.cluster.state();
         let lan = state.network("lan").unwrap();
         let is_lost = |lacks_carrier, verdict| {
@@ -241,8 +241,8 @@ fn a_failed_probe_alone_is_no_fault_and_leaves_the_server_to_the_majority() {
         );
         assert_eq!(state.path_trouble(host, lan), None);
 
-        fixture.cluster.due();
-        let reasons = Vec::from_iter(left_to_majority(fixture.shown(), |_| true).into_keys());
+        fixture.cluster.run_due_work();
+        let reasons = Vec::from_iter(servers_fenced_by_majority(fixture.hosting(), |_| true).into_keys());
         assert_eq!(reasons[0].name, "gateway_silent");
         assert!(
             reasons[0].detail.ends_with(&format!("host{host}")),
@@ -256,7 +256,7 @@ fn a_failed_probe_alone_is_no_fault_and_leaves_the_server_to_the_majority() {
 fn a_server_that_is_left_to_the_majority_is_named_without_a_gap_or_an_alert() {
     let reasons = |fixture: &Fixture| {
         Vec::from_iter(
-            left_to_majority(fixture.shown(), |_| true)
+            servers_fenced_by_majority(fixture.hosting(), |_| true)
                 .into_keys()
                 .map(|reason| reason.name),
         )
@@ -268,15 +268,15 @@ fn a_server_that_is_left_to_the_majority_is_named_without_a_gap_or_an_alert() {
     );
     assert_eq!(reasons(&armed_fixture()), [""; 0]);
     let mut fixture = Fixture::of(Cluster::protected(FailoverMode::Automatic));
-    fixture.cluster.see(&[BridgeState::Missing; 3]);
+    fixture.cluster.report_bridges(&[BridgeState::Missing; 3]);
     assert_eq!(
         (reasons(&fixture), fixture.cluster.gaps()),
         (vec!["no_single_gateway"], vec![])
     );
 
     let mut fixture = armed_fixture();
-    choose(&mut fixture.cluster, NetworkFence::Majority);
-    fixture.cluster.due();
+    choose_fence(&mut fixture.cluster, NetworkFence::Majority);
+    fixture.cluster.run_due_work();
     assert_eq!(
         (reasons(&fixture), fixture.cluster.gaps()),
         (vec!["chosen"], vec![])

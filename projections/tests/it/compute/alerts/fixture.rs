@@ -5,8 +5,8 @@ use std::time::Duration;
 use engine_protocol::{Connection, Gauges, LimitUsage, PoolLiveness};
 use log_format::outcomes::{Outcome, Outcomes};
 use projections::alerts::{
-    Changes, OwnFacts, PhoneFacts, ServerCondition, ServerFacts, Tracker, findings, open,
-    own_findings, recorded,
+    AlertChanges, OwnFacts, PhoneFacts, ServerCondition, ServerFacts, Tracker, shared_findings, open_alerts,
+    own_findings, recorded_alerts,
 };
 use projections::cluster_view::ClusterView;
 use projections::host_status::{FirewallMode, HostStatus};
@@ -53,7 +53,7 @@ impl Fixture {
         );
         let mut view = ClusterView::from_log(&cluster.world.views);
         view.is_from_log = false;
-        view.this = ONE;
+        view.this_host = ONE;
         view.leader = Some(ONE);
         for host in &mut view.hosts {
             host.status = Some(healthy(cluster.world.now));
@@ -81,7 +81,7 @@ impl Fixture {
         };
         fixture.settle();
         assert_eq!(
-            (recorded(&fixture.cluster.world.views), fixture.list()),
+            (recorded_alerts(&fixture.cluster.world.views), fixture.listed_alerts()),
             (vec![], vec![])
         );
         fixture
@@ -89,17 +89,17 @@ impl Fixture {
 
     /// Makes another host the polling one. It has observed nothing yet.
     pub(super) fn poll_from(&mut self, host: HostId) {
-        self.view.this = host;
+        self.view.this_host = host;
         self.facts = OwnFacts::default();
         self.this_host = Tracker::new(Some(host), SET_UP_PATIENCE);
     }
 
-    pub(super) fn shown(&self) -> Hosting<'_> {
+    pub(super) fn hosting(&self) -> Hosting<'_> {
         Hosting::new(&self.cluster.world.views, self.cluster.world.now)
     }
 
     /// The status that the second host reports in its pings.
-    pub(super) fn status(&mut self) -> &mut HostStatus {
+    pub(super) fn second_host_status(&mut self) -> &mut HostStatus {
         self.view.hosts[1].status.as_mut().unwrap()
     }
 
@@ -119,9 +119,9 @@ impl Fixture {
         };
         let views = &self.cluster.world.views;
         let now = self.cluster.world.now;
-        let mut cluster_findings = findings(views, &self.view, now);
-        let host_alerts = own_findings(self.shown(), &self.view, &self.facts);
-        cluster_findings.found.retain(|alert| self.sees(alert));
+        let mut cluster_findings = shared_findings(views, &self.view, now);
+        let host_alerts = own_findings(self.hosting(), &self.view, &self.facts);
+        cluster_findings.found.retain(|alert| self.is_alert_of_interest(alert));
         let changes = [
             (
                 leader,
@@ -129,12 +129,12 @@ impl Fixture {
                     .changes(&cluster_findings, &views.mail.alerts, now),
             ),
             (
-                self.view.this,
+                self.view.this_host,
                 self.this_host
                     .changes(&host_alerts, &views.mail.alerts, now),
             ),
         ];
-        for (host, Changes { raised, ended }) in changes {
+        for (host, AlertChanges { raised, ended }) in changes {
             self.submit(
                 host,
                 AlertsRaised {
@@ -153,7 +153,7 @@ impl Fixture {
     }
 
     pub(super) fn poll_after(&mut self, seconds: u64) {
-        self.cluster.world.pass(seconds);
+        self.cluster.world.advance_seconds(seconds);
         self.poll();
     }
 
@@ -181,20 +181,20 @@ impl Fixture {
 
     /// The alert of a kind that is open in the log.
     pub(super) fn recorded(&self, kind: AlertKind) -> Option<Alert> {
-        recorded(&self.cluster.world.views)
+        recorded_alerts(&self.cluster.world.views)
             .into_iter()
             .find(|alert| alert.kind == kind.name())
     }
 
     /// The alert of this kind that users see as open.
     pub(super) fn listed(&self, kind: AlertKind) -> Option<Alert> {
-        self.list()
+        self.listed_alerts()
             .into_iter()
             .find(|alert| alert.kind == kind.name())
     }
 
-    fn list(&self) -> Vec<Alert> {
-        let open_alerts = open(
+    fn listed_alerts(&self) -> Vec<Alert> {
+        let open_alerts = open_alerts(
             &self.cluster.world.views,
             &self.view,
             &self.facts.background_tasks,
@@ -202,11 +202,11 @@ impl Fixture {
         );
         open_alerts
             .into_iter()
-            .filter(|alert| self.sees(alert))
+            .filter(|alert| self.is_alert_of_interest(alert))
             .collect()
     }
 
-    fn sees(&self, alert: &Alert) -> bool {
+    fn is_alert_of_interest(&self, alert: &Alert) -> bool {
         self.sees_gaps || USUAL_GAPS.iter().all(|kind| kind.name() != alert.kind)
     }
 }
@@ -240,7 +240,7 @@ pub(super) fn serving(id: ServerId) -> ServerFacts {
     ServerFacts {
         id,
         condition: Some(ServerCondition::Running),
-        is_proven: true,
+        has_passed_check: true,
         gauges: Gauges {
             snapshot: None,
             is_in_emergency: Some(false),
@@ -251,8 +251,8 @@ pub(super) fn serving(id: ServerId) -> ServerFacts {
         },
         phones: PhoneFacts {
             outcomes,
-            passage: Outcome::Works,
-            back: Outcome::Works,
+            packets_pass: Outcome::Works,
+            phones_back: Outcome::Works,
         },
         ..ServerFacts::default()
     }

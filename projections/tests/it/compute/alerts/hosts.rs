@@ -14,7 +14,7 @@ pub(super) const ROWS: &[Row] = &[
     ),
     (
         AlertKind::HostInactive,
-        |fixture| fixture.cluster.lose(THREE),
+        |fixture| fixture.cluster.silence_host(THREE),
         |fixture| fixture.cluster.revive(THREE),
     ),
     (
@@ -56,16 +56,16 @@ pub(super) const ROWS: &[Row] = &[
     (
         AlertKind::TunnelExposed,
         |fixture| {
-            fixture.cluster.see(&[BridgeState::Missing; 3]);
-            fixture.cluster.report(ONE, encryption::sending(TWO, None));
+            fixture.cluster.report_bridges(&[BridgeState::Missing; 3]);
+            fixture.cluster.report(ONE, encryption::encryption_report(TWO, None));
         },
         |fixture| {
             fixture
                 .cluster
-                .report(ONE, encryption::sending(TWO, Some(KeySlot::Odd)));
+                .report(ONE, encryption::encryption_report(TWO, Some(KeySlot::Odd)));
             fixture
                 .cluster
-                .report(TWO, encryption::sending(ONE, Some(KeySlot::Odd)));
+                .report(TWO, encryption::encryption_report(ONE, Some(KeySlot::Odd)));
         },
     ),
     (AlertKind::RouteMissing, lack_a_hook, |fixture| {
@@ -100,7 +100,7 @@ pub(super) const ROWS: &[Row] = &[
     (
         AlertKind::AuthorityEnding,
         |fixture| {
-            fixture.facts.authority_ends = Some(
+            fixture.facts.authority_expires_at = Some(
                 fixture
                     .cluster
                     .world
@@ -109,7 +109,7 @@ pub(super) const ROWS: &[Row] = &[
             )
         },
         |fixture| {
-            fixture.facts.authority_ends = Some(
+            fixture.facts.authority_expires_at = Some(
                 fixture
                     .cluster
                     .world
@@ -123,7 +123,7 @@ pub(super) const ROWS: &[Row] = &[
     }),
     (
         AlertKind::CertificateFailing,
-        |fixture| fixture.cluster.certify().fail_order(None),
+        |fixture| fixture.cluster.add_certificate_name().fail_order(None),
         |fixture| fixture.cluster.issue(90).install(None),
     ),
     (
@@ -131,7 +131,7 @@ pub(super) const ROWS: &[Row] = &[
         |fixture| {
             fixture
                 .cluster
-                .certify()
+                .add_certificate_name()
                 .issue(90)
                 .install(Some("no space"))
         },
@@ -139,7 +139,7 @@ pub(super) const ROWS: &[Row] = &[
     ),
     (
         AlertKind::CertificateExpired,
-        |fixture| fixture.cluster.certify().issue(0).install(None),
+        |fixture| fixture.cluster.add_certificate_name().issue(0).install(None),
         |fixture| fixture.cluster.issue(90).install(None),
     ),
     (
@@ -161,42 +161,42 @@ pub(super) const ROWS: &[Row] = &[
     (
         AlertKind::PoolNearlyFull,
         |fixture| {
-            fixture.cluster.measure(ONE, 8, 1);
+            fixture.cluster.report_capacity(ONE, 8, 1);
         },
         |fixture| {
-            fixture.cluster.measure(ONE, 8, 50);
+            fixture.cluster.report_capacity(ONE, 8, 50);
         },
     ),
     (
         AlertKind::HostDiskFull,
-        |fixture| fixture.status().disk = DiskState::Low,
-        |fixture| fixture.status().disk = DiskState::Ample,
+        |fixture| fixture.second_host_status().disk = DiskState::Low,
+        |fixture| fixture.second_host_status().disk = DiskState::Ample,
     ),
     (
         AlertKind::HostDiskNearlyFull,
-        |fixture| fixture.status().is_disk_filling = true,
-        |fixture| fixture.status().is_disk_filling = false,
+        |fixture| fixture.second_host_status().is_disk_filling = true,
+        |fixture| fixture.second_host_status().is_disk_filling = false,
     ),
     (
         AlertKind::FirewallFailing,
-        |fixture| fixture.status().firewall.mode = FirewallMode::Failing,
+        |fixture| fixture.second_host_status().firewall.mode = FirewallMode::Failing,
         enforce,
     ),
     (
         AlertKind::NotDropping,
-        |fixture| fixture.status().firewall.mode = FirewallMode::WatchOnly,
+        |fixture| fixture.second_host_status().firewall.mode = FirewallMode::WatchOnly,
         enforce,
     ),
     (
         AlertKind::NoSensor,
-        |fixture| fixture.status().sensor.source = "off".to_owned(),
-        |fixture| fixture.status().sensor.source = "eth0".to_owned(),
+        |fixture| fixture.second_host_status().sensor.source = "off".to_owned(),
+        |fixture| fixture.second_host_status().sensor.source = "eth0".to_owned(),
     ),
     (
         AlertKind::Countries,
-        |fixture| fixture.status().geo.database = None,
+        |fixture| fixture.second_host_status().geo.database = None,
         |fixture| {
-            fixture.status().geo.database =
+            fixture.second_host_status().geo.database =
                 Some((FileDigest::new([2; 32]), fixture.cluster.world.now))
         },
     ),
@@ -277,7 +277,7 @@ fn fail_a_hook(fixture: &mut Fixture) {
 }
 
 fn split_a_network(fixture: &mut Fixture) {
-    fixture.cluster.see(&[BridgeState::Missing; 3]);
+    fixture.cluster.report_bridges(&[BridgeState::Missing; 3]);
     fixture.cluster.grant(routing::span("lan", false));
     fixture.cluster.create(NewServer {
         host: Some(TWO),
@@ -291,7 +291,7 @@ fn lose_an_uncopied_server(fixture: &mut Fixture) {
         host: Some(ONE),
         ..new("uncopied")
     });
-    fixture.cluster.lose(ONE);
+    fixture.cluster.silence_host(ONE);
 }
 
 /// Writes the event by which a forced new cluster removes a host. No command removes a host that
@@ -336,12 +336,12 @@ fn fail_a_drain(fixture: &mut Fixture) {
         host: ONE,
         idle_seconds: 600,
     });
-    fixture.cluster.due();
-    fixture.cluster.answer(trouble(ProblemCode::NoSpace));
+    fixture.cluster.run_due_work();
+    fixture.cluster.report_step_result(step_failure(ProblemCode::NoSpace));
 }
 
 fn enforce(fixture: &mut Fixture) {
-    fixture.status().firewall.mode = FirewallMode::Enforcing;
+    fixture.second_host_status().firewall.mode = FirewallMode::Enforcing;
 }
 
 fn end_test(fixture: &mut Fixture, outcome: TestOutcome) {
@@ -365,7 +365,7 @@ fn pass_test(fixture: &mut Fixture) {
 /// Makes a host report a danger of this kind, with a long text and no remedy.
 fn report_danger(fixture: &mut Fixture, kind: AlertKind) {
     let trouble = ["something is wrong"; 6].join(" and ");
-    fixture.status().dangers.push(Danger {
+    fixture.second_host_status().dangers.push(Danger {
         host: TWO,
         kind,
         trouble,
@@ -374,5 +374,5 @@ fn report_danger(fixture: &mut Fixture, kind: AlertKind) {
 }
 
 fn clear_dangers(fixture: &mut Fixture) {
-    fixture.status().dangers.clear();
+    fixture.second_host_status().dangers.clear();
 }

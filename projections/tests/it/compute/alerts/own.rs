@@ -12,23 +12,23 @@ use super::*;
 pub(super) const ROWS: &[Row] = &[
     (
         AlertKind::PoolGone,
-        |fixture| see_pool(fixture, Some(PoolFault::Gone)),
-        |fixture| see_pool(fixture, None),
+        |fixture| set_pool_fault(fixture, Some(PoolFault::Gone)),
+        |fixture| set_pool_fault(fixture, None),
     ),
     (
         AlertKind::PoolReadOnly,
-        |fixture| see_pool(fixture, Some(PoolFault::ReadOnly)),
-        |fixture| see_pool(fixture, None),
+        |fixture| set_pool_fault(fixture, Some(PoolFault::ReadOnly)),
+        |fixture| set_pool_fault(fixture, None),
     ),
     (
         AlertKind::CephDown,
-        |fixture| see_pool(fixture, Some(PoolFault::CephStalled)),
-        |fixture| see_pool(fixture, None),
+        |fixture| set_pool_fault(fixture, Some(PoolFault::CephStalled)),
+        |fixture| set_pool_fault(fixture, None),
     ),
     (
         AlertKind::CephDown,
-        |fixture| see_pool(fixture, Some(PoolFault::CephFull)),
-        |fixture| see_pool(fixture, None),
+        |fixture| set_pool_fault(fixture, Some(PoolFault::CephFull)),
+        |fixture| set_pool_fault(fixture, None),
     ),
     (
         AlertKind::PoolDiskFailing,
@@ -37,25 +37,25 @@ pub(super) const ROWS: &[Row] = &[
     ),
     (
         AlertKind::PoolDiskFailing,
-        |fixture| see_flaw(fixture, PoolFlaw::FailingDisk(None)),
+        |fixture| set_pool_flaw(fixture, PoolFlaw::FailingDisk(None)),
         repair,
     ),
     (
         AlertKind::PoolUnmirrored,
-        |fixture| see_flaw(fixture, PoolFlaw::Unmirrored),
+        |fixture| set_pool_flaw(fixture, PoolFlaw::Unmirrored),
         repair,
     ),
     (
         AlertKind::PoolMetadataFull,
-        |fixture| see_flaw(fixture, PoolFlaw::LacksMetadata),
+        |fixture| set_pool_flaw(fixture, PoolFlaw::LacksMetadata),
         repair,
     ),
     (
         AlertKind::PoolUnscrubbed,
-        |fixture| see_flaw(fixture, PoolFlaw::Unscrubbed("no room".to_owned())),
+        |fixture| set_pool_flaw(fixture, PoolFlaw::Unscrubbed("no room".to_owned())),
         repair,
     ),
-    (AlertKind::PoolDamaged, see_damage, repair),
+    (AlertKind::PoolDamaged, set_pool_damage, repair),
     (
         AlertKind::BackgroundTaskFailing,
         |fixture| {
@@ -69,12 +69,12 @@ pub(super) const ROWS: &[Row] = &[
     (
         AlertKind::ServerSilent,
         |fixture| fixture.server().condition = Some(ServerCondition::Silent),
-        serve,
+        make_healthy,
     ),
     (
         AlertKind::ServerPaused,
         |fixture| fixture.server().condition = Some(ServerCondition::Paused),
-        serve,
+        make_healthy,
     ),
     (
         AlertKind::SnapshotUnclean,
@@ -86,12 +86,12 @@ pub(super) const ROWS: &[Row] = &[
     (
         AlertKind::PortsUnguarded,
         |fixture| fixture.server().gauges.lacks_port_rules = Some(true),
-        serve,
+        make_healthy,
     ),
     (
         AlertKind::ServerInEmergency,
         |fixture| fixture.server().gauges.is_in_emergency = Some(true),
-        serve,
+        make_healthy,
     ),
     (
         AlertKind::OutOfMemory,
@@ -103,64 +103,64 @@ pub(super) const ROWS: &[Row] = &[
         },
         |fixture| fixture.server().memory_kills.as_mut().unwrap().ago_millis = 86_400_000,
     ),
-    (AlertKind::ServerKeepsEnding, keep_ending, serve),
+    (AlertKind::ServerKeepsEnding, keep_ending, make_healthy),
     (
         AlertKind::ServerOffNetwork,
         |fixture| fixture.server().gauges.connection = Some(Connection::PortUnplugged),
-        serve,
+        make_healthy,
     ),
-    (AlertKind::AddressConflict, hear_a_stranger, |fixture| {
+    (AlertKind::AddressConflict, add_foreign_machine, |fixture| {
         fixture.facts.foreign_machines.clear()
     }),
     (
         AlertKind::ServerDiskFull,
         |fixture| fixture.server().gauges.disk = filled(100),
-        serve,
+        make_healthy,
     ),
     (
         AlertKind::ServerDiskNearlyFull,
         nearly_fill_a_sized_disk,
-        serve,
+        make_healthy,
     ),
     (
         AlertKind::ProcessesAtLimit,
         |fixture| fixture.server().gauges.processes = filled(98),
-        serve,
+        make_healthy,
     ),
     (
         AlertKind::ProcessesNearLimit,
         |fixture| fixture.server().gauges.processes = filled(90),
-        serve,
+        make_healthy,
     ),
     (
         AlertKind::SystemSilent,
         |fixture| fixture.outcomes().responses = Outcome::Fails(()),
-        serve,
+        make_healthy,
     ),
     (
         AlertKind::RegistrationsFailing,
         |fixture| fixture.outcomes().registrations = Outcome::Fails(403),
-        serve,
+        make_healthy,
     ),
     (
         AlertKind::CallsFailing,
         |fixture| fixture.outcomes().calls = Outcome::Fails(503),
-        serve,
+        make_healthy,
     ),
     (
         AlertKind::CarrierFailing,
         |fixture| fixture.outcomes().carriers = refusal(),
-        serve,
+        make_healthy,
     ),
     (
         AlertKind::TrunkUnregistered,
         |fixture| fixture.outcomes().trunks = refusal(),
-        serve,
+        make_healthy,
     ),
     (
         AlertKind::PhonesGone,
         |fixture| fixture.outcomes().offices = OFFICE_GONE,
-        serve,
+        make_healthy,
     ),
     (
         AlertKind::AudioUplink,
@@ -185,26 +185,26 @@ pub(super) const ROWS: &[Row] = &[
     (
         AlertKind::PhonesNotBack,
         |fixture| {
-            fixture.server().phones.back = Outcome::Fails(PhonesBack {
+            fixture.server().phones.phones_back = Outcome::Fails(PhonesBack {
                 phones: 2,
                 ..PhonesBack::default()
             })
         },
-        serve,
+        make_healthy,
     ),
     (
         AlertKind::PhonesBlocked,
-        |fixture| fixture.server().phones.passage = Outcome::Fails(()),
-        serve,
+        |fixture| fixture.server().phones.packets_pass = Outcome::Fails(()),
+        make_healthy,
     ),
     (
         AlertKind::AlertsRateLimited,
         use_up_a_rate_limit,
-        |fixture| fixture.cluster.world.pass(3_600),
+        |fixture| fixture.cluster.world.advance_seconds(3_600),
     ),
 ];
 
-fn see_flaw(fixture: &mut Fixture, flaw: PoolFlaw) {
+fn set_pool_flaw(fixture: &mut Fixture, flaw: PoolFlaw) {
     fixture.facts.pools = Some(vec![PoolLiveness::new(
         "main".to_owned(),
         None,
@@ -212,13 +212,13 @@ fn see_flaw(fixture: &mut Fixture, flaw: PoolFlaw) {
     )]);
 }
 
-fn see_damage(fixture: &mut Fixture) {
+fn set_pool_damage(fixture: &mut Fixture) {
     let file = DamagedFile {
         server: fixture.cluster.pbx,
         path: "/var/spool/a\nb.wav".to_owned(),
         is_copy: false,
     };
-    see_flaw(fixture, PoolFlaw::Damaged(vec![file]));
+    set_pool_flaw(fixture, PoolFlaw::Damaged(vec![file]));
 }
 
 fn repair(fixture: &mut Fixture) {
@@ -242,17 +242,17 @@ pub(super) fn refusal() -> Outcome<Vec<CarrierFailure>> {
     }])
 }
 
-fn serve(fixture: &mut Fixture) {
+fn make_healthy(fixture: &mut Fixture) {
     *fixture.server() = serving(fixture.server().id);
 }
 
-fn see_pool(fixture: &mut Fixture, fault: Option<PoolFault>) {
+fn set_pool_fault(fixture: &mut Fixture, fault: Option<PoolFault>) {
     fixture.facts.pools.as_mut().unwrap()[0].fault = fault;
 }
 
 fn keep_ending(fixture: &mut Fixture) {
     fixture.server().condition = Some(ServerCondition::KeepsEnding);
-    fixture.server().last_ending = "exit code 1".to_owned();
+    fixture.server().last_exit_cause = "exit code 1".to_owned();
 }
 
 fn nearly_fill_a_sized_disk(fixture: &mut Fixture) {
@@ -267,7 +267,7 @@ fn use_up_a_rate_limit(fixture: &mut Fixture) {
     fixture.cluster.add_customer("acme");
     *fixture.server() = serving(fixture.cluster.create(NewServer {
         host: Some(ONE),
-        ..new_in("acme", "a")
+        ..new_server_of("acme", "a")
     }));
     let conditions = [ServerCondition::Silent, ServerCondition::Running]
         .into_iter()
@@ -278,7 +278,7 @@ fn use_up_a_rate_limit(fixture: &mut Fixture) {
     }
 }
 
-fn hear_a_stranger(fixture: &mut Fixture) {
+fn add_foreign_machine(fixture: &mut Fixture) {
     let address = fixture.cluster.nic("pbx").addresses[0].address;
     fixture.facts.foreign_machines.insert(address, mac(9));
 }

@@ -2,10 +2,10 @@
 
 use log_format::outcomes::{OfficesGone, Outcome};
 use projections::alerts::{
-    Affected, AlertTarget, FailoverOutcome, PhoneFacts, ServerCondition, ServerFacts, Side,
+    Affected, AlertTarget, FailoverOutcome, PhoneFacts, ServerCondition, ServerFacts, FaultySide,
 };
 use projections::host_status::Danger;
-use projections::readiness::AlertReach;
+use projections::readiness::AlertDelivery;
 
 use super::fixture::{filled, serving};
 use super::own::refusal;
@@ -25,7 +25,7 @@ fn dismiss(fixture: &mut Fixture, kind: AlertKind) -> Result<Vec<Event>, Rejecti
 #[test]
 fn an_unknown_outcome_ends_no_alert() {
     let is_about_phones =
-        |(kind, ..): &Row| kind.part().is_some() || *kind == AlertKind::PhonesBlocked;
+        |(kind, ..): &Row| kind.service_part().is_some() || *kind == AlertKind::PhonesBlocked;
     for (kind, cause, _) in rows().filter(is_about_phones) {
         let mut fixture = Fixture::new();
         cause(&mut fixture);
@@ -41,28 +41,28 @@ fn an_unknown_outcome_ends_no_alert() {
 fn an_office_is_not_blamed_until_its_unblocked_phones_have_had_time_to_return() {
     let mut fixture = Fixture::new();
     for passage in [Outcome::Fails(()), Outcome::Works] {
-        fixture.server().phones.passage = passage;
+        fixture.server().phones.packets_pass = passage;
         fixture.poll();
         fixture.poll_after(10);
     }
     let mut sides_after = |seconds| {
         fixture.poll_after(seconds);
         let mut facts = PhoneFacts::default();
-        let hosting = fixture.shown();
+        let hosting = fixture.hosting();
         facts.outcomes.offices = Outcome::Fails(OfficesGone {
             offices: 1,
             phones: 3,
         });
-        facts.excuse_blocked_offices(
+        facts.ignore_offices_gone_after_block(
             &AlertTarget::server(fixture.cluster.server("pbx")),
             &hosting.views.mail.alerts,
             hosting.now,
         );
-        facts.sides()
+        facts.sides_at_fault()
     };
     assert_eq!(
         [sides_after(200), sides_after(200)],
-        [vec![], vec![Side::Office]]
+        [vec![], vec![FaultySide::Office]]
     );
 }
 
@@ -99,7 +99,7 @@ fn the_alert_about_a_server_outlasts_its_move_until_the_new_host_sees_it_work() 
         None,
         Some(starting),
         Some(ServerFacts {
-            is_proven: false,
+            has_passed_check: false,
             ..serving(pbx)
         }),
     ] {
@@ -116,7 +116,7 @@ fn the_alert_about_a_server_outlasts_its_move_until_the_new_host_sees_it_work() 
 fn a_person_dismisses_a_remembered_failure_and_no_dead_host() {
     let mut fixture = Fixture::new();
     fixture.outcomes().trunks = refusal();
-    fixture.cluster.lose(THREE);
+    fixture.cluster.silence_host(THREE);
     fixture.settle();
     let id = fixture.recorded(AlertKind::TrunkUnregistered).unwrap().id;
     dismiss(&mut fixture, AlertKind::TrunkUnregistered).unwrap();
@@ -147,46 +147,46 @@ fn troubles_that_coincide_name_the_side_from_which_the_others_follow() {
         CallsFailing, CarrierFailing, PhonesBlocked, PhonesGone, RegistrationsFailing,
         SystemSilent, TrunkUnregistered,
     };
-    let cases: [([AlertKind; 2], &[Side], &[AlertKind]); 9] = [
+    let cases: [([AlertKind; 2], &[FaultySide], &[AlertKind]); 9] = [
         (
             [SystemSilent, PhonesBlocked],
-            &[Side::Block],
+            &[FaultySide::Block],
             &[PhonesBlocked],
         ),
         (
             [PhonesGone, PhonesBlocked],
-            &[Side::Block],
+            &[FaultySide::Block],
             &[PhonesBlocked],
         ),
         (
             [CallsFailing, CarrierFailing],
-            &[Side::Carrier],
+            &[FaultySide::Carrier],
             &[CarrierFailing],
         ),
         (
             [CallsFailing, TrunkUnregistered],
-            &[Side::Carrier],
+            &[FaultySide::Carrier],
             &[TrunkUnregistered],
         ),
-        ([CallsFailing, PhonesGone], &[Side::Office], &[PhonesGone]),
+        ([CallsFailing, PhonesGone], &[FaultySide::Office], &[PhonesGone]),
         (
             [SystemSilent, TrunkUnregistered],
-            &[Side::System],
+            &[FaultySide::System],
             &[SystemSilent],
         ),
         (
             [RegistrationsFailing, PhonesGone],
-            &[Side::System],
+            &[FaultySide::System],
             &[RegistrationsFailing],
         ),
         (
             [CarrierFailing, PhonesGone],
-            &[Side::Carrier, Side::Office],
+            &[FaultySide::Carrier, FaultySide::Office],
             &[CarrierFailing, PhonesGone],
         ),
         (
             [RegistrationsFailing, CarrierFailing],
-            &[Side::System, Side::Carrier],
+            &[FaultySide::System, FaultySide::Carrier],
             &[RegistrationsFailing, CarrierFailing],
         ),
     ];
@@ -195,7 +195,7 @@ fn troubles_that_coincide_name_the_side_from_which_the_others_follow() {
         for (_, cause, _) in rows().filter(|(kind, ..)| troubles.contains(kind)) {
             cause(&mut fixture);
         }
-        assert_eq!(fixture.server().phones.sides(), sides, "{troubles:?}");
+        assert_eq!(fixture.server().phones.sides_at_fault(), sides, "{troubles:?}");
         fixture.settle();
         let raised = troubles
             .into_iter()
@@ -226,7 +226,7 @@ fn refused_calls_of_a_carrier_name_their_likely_cause() {
 
 #[test]
 fn a_block_without_effect_is_posted_to_the_webhook_although_no_test_has_failed() {
-    let mut fixture = Fixture::of(Cluster::mailing());
+    let mut fixture = Fixture::of(Cluster::with_mail_and_webhook());
     fixture.settle();
     let posts = |fixture: &Fixture| {
         fixture
@@ -247,7 +247,7 @@ fn a_block_without_effect_is_posted_to_the_webhook_although_no_test_has_failed()
         trouble,
         remedy: String::new(),
     };
-    fixture.status().dangers.push(danger);
+    fixture.second_host_status().dangers.push(danger);
     fixture.poll();
     assert!(fixture.recorded(AlertKind::Unprotected).is_some());
     assert_eq!(posts(&fixture), before + 1);
@@ -255,10 +255,10 @@ fn a_block_without_effect_is_posted_to_the_webhook_although_no_test_has_failed()
 
 #[test]
 fn mail_is_not_proven_after_a_refused_test_or_while_it_waits_for_its_server() {
-    let mut fixture = Fixture::of(Cluster::mailing());
+    let mut fixture = Fixture::of(Cluster::with_mail_and_webhook());
     let server = || "mail.example.net".to_owned();
     let reach = |fixture: &Fixture| {
-        let reach = AlertReach::of(fixture.shown());
+        let reach = AlertDelivery::of(fixture.hosting());
         (
             reach.accepted_at.is_some(),
             reach.waiting != 0,
@@ -270,7 +270,7 @@ fn mail_is_not_proven_after_a_refused_test_or_while_it_waits_for_its_server() {
     fixture.submit(ONE, MailTestRefused { server: server() });
     assert_eq!(reach(&fixture), (false, false, false));
     fixture.submit(ONE, MailTested { server: server() });
-    fixture.cluster.lose(THREE);
+    fixture.cluster.silence_host(THREE);
     fixture.poll();
     assert_eq!(
         reach(&fixture),
@@ -305,7 +305,7 @@ fn mail_is_not_proven_after_a_refused_test_or_while_it_waits_for_its_server() {
         },
     );
     assert_eq!(reach(&fixture), (false, true, true));
-    fixture.cluster.world.pass(60);
+    fixture.cluster.world.advance_seconds(60);
     let attempt = Attempt {
         number: 2,
         ..attempt
@@ -324,7 +324,7 @@ fn the_headline_of_a_dead_host_counts_the_outcomes_of_its_servers() {
     });
     let job_for = |server| Schedule {
         selection: Selection::Listed(vec![server]),
-        ..geo(2)
+        ..geo_schedule(2)
     };
     cluster.grant(ComputeCommand::change_schedule(job_for(cluster.pbx)));
     let by_hand = Schedule {
@@ -338,11 +338,11 @@ fn the_headline_of_a_dead_host_counts_the_outcomes_of_its_servers() {
         host: Some(ONE),
         ..new("bare")
     });
-    fixture.cluster.lose(ONE);
+    fixture.cluster.silence_host(ONE);
     fixture.poll();
 
     let alert = fixture.recorded(AlertKind::HostInactive).unwrap();
-    let servers = affected(fixture.shown(), &alert, true);
+    let servers = affected_servers(fixture.hosting(), &alert, true);
     // Entries of one moment are nanoseconds apart, so ages are rounded.
     let seconds = |row: &Affected<'_>| row.point_age.map(|age| age.as_secs_f64().round());
     let outcomes = servers
@@ -362,12 +362,12 @@ fn the_headline_of_a_dead_host_counts_the_outcomes_of_its_servers() {
         "host1 does not answer. 1 server fails over, 1 waits for you, 1 has no replica"
     );
     assert_eq!(
-        headline(&alert, &affected(fixture.shown(), &alert, false)),
+        headline(&alert, &affected_servers(fixture.hosting(), &alert, false)),
         "host1 does not answer"
     );
 
     fixture.cluster.fail_over();
-    let servers = affected(fixture.shown(), &alert, true);
+    let servers = affected_servers(fixture.hosting(), &alert, true);
     assert_eq!(servers[0].outcome, Some(FailoverOutcome::HasLeft(TWO)));
 }
 
@@ -405,7 +405,7 @@ fn a_person_gives_up_the_images_in_a_ceph_that_is_gone() {
     assert_eq!(fixture.listed(AlertKind::CephOrphans), None);
     assert_eq!(
         (
-            state.labelled(fixture.cluster.pbx, "before"),
+            state.snapshot_by_label(fixture.cluster.pbx, "before"),
             state.leftovers().count()
         ),
         (None, 0)

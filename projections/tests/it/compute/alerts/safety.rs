@@ -16,7 +16,7 @@ pub(super) const ROWS: &[Row] = &[
         drop(fixture.cluster.run_due_tasks(&Integrity::Whole))
     }),
     (AlertKind::WouldNotSurvive, fail_over_twice, |fixture| {
-        fixture.cluster.world.pass(3_600);
+        fixture.cluster.world.advance_seconds(3_600);
         fixture.cluster.run(DEFAULT_COPIES);
         fixture.cluster.finish_routines(RoutineResult::Unchanged);
     }),
@@ -80,5 +80,5 @@ fn add_a_server_to_stay_apart(fixture: &mut Fixture) {
 
 fn miss_a_restore_test(fixture: &mut Fixture) {
     *fixture = Fixture::of(Cluster::with_restore_tests());
-    fixture.cluster.world.pass(3 * 86_400);
+    fixture.cluster.world.advance_seconds(3 * 86_400);
 }

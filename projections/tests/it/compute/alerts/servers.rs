@@ -1,7 +1,7 @@
 //! Test cases for alerts about servers and their copies, in this cluster, at a site and in a
 //! repository.
 
-use super::super::test_calls::{REFUSED, WORKS};
+use super::super::test_calls::{REFUSED_CALL, WORKING_CALL};
 use super::*;
 
 const HOUR: u64 = 3_600;
@@ -15,7 +15,7 @@ const SLOW: Rate = Rate {
 
 pub(super) const ROWS: &[Row] = &[
     (AlertKind::TollFraud, call_new_countries, |fixture| {
-        fixture.cluster.world.pass(24 * HOUR)
+        fixture.cluster.world.advance_seconds(24 * HOUR)
     }),
     (
         AlertKind::ServerFailed,
@@ -31,8 +31,8 @@ pub(super) const ROWS: &[Row] = &[
     ),
     (
         AlertKind::TrunksOff,
-        |fixture| set(fixture, ServerOption::Trunks(Trunks::Off)),
-        |fixture| set(fixture, ServerOption::Trunks(Trunks::On)),
+        |fixture| set_pbx_option(fixture, ServerOption::Trunks(Trunks::Off)),
+        |fixture| set_pbx_option(fixture, ServerOption::Trunks(Trunks::On)),
     ),
     (
         AlertKind::CallsStopped,
@@ -52,8 +52,8 @@ pub(super) const ROWS: &[Row] = &[
     ),
     (
         AlertKind::FilterObserved,
-        |fixture| set(fixture, ServerOption::AddressFilter(AddressFilter::Observe)),
-        |fixture| set(fixture, ServerOption::AddressFilter(AddressFilter::On)),
+        |fixture| set_pbx_option(fixture, ServerOption::AddressFilter(AddressFilter::Observe)),
+        |fixture| set_pbx_option(fixture, ServerOption::AddressFilter(AddressFilter::On)),
     ),
     (
         AlertKind::PacketsFiltered,
@@ -62,19 +62,19 @@ pub(super) const ROWS: &[Row] = &[
     ),
     (
         AlertKind::NoCopy,
-        |fixture| fixture.cluster.world.pass(25 * HOUR),
+        |fixture| fixture.cluster.world.advance_seconds(25 * HOUR),
         |fixture| fixture.cluster.replicate(),
     ),
-    (AlertKind::LateCopy, miss_two_cycles, run),
+    (AlertKind::LateCopy, miss_two_cycles, run_job),
     (
         AlertKind::RunFailed,
-        |fixture| copy_with(fixture, trouble(ProblemCode::NoSpace)),
-        run,
+        |fixture| copy_with(fixture, step_failure(ProblemCode::NoSpace)),
+        run_job,
     ),
     (
         AlertKind::SlowLink,
         |fixture| copy_with(fixture, Ok(sent(SLOW))),
-        run,
+        run_job,
     ),
     (
         AlertKind::CycleTooShort,
@@ -99,7 +99,7 @@ pub(super) const ROWS: &[Row] = &[
     (
         AlertKind::CephOrphans,
         |fixture| fixture.cluster = Cluster::with_an_orphan(),
-        |fixture| fixture.cluster.share(TWO, "fsid/pbx"),
+        |fixture| fixture.cluster.report_shared_pool(TWO, "fsid/pbx"),
     ),
     (AlertKind::PoolAwaited, reinstall, |fixture| {
         _ = fixture.cluster.report(
@@ -111,18 +111,18 @@ pub(super) const ROWS: &[Row] = &[
         )
     }),
     (AlertKind::UpdateFailed, fail_an_update, |fixture| {
-        fixture.cluster.world.pass(86_400)
+        fixture.cluster.world.advance_seconds(86_400)
     }),
     (
         AlertKind::TestCallFailed,
-        |fixture| fixture.cluster.call_by_hand(REFUSED),
-        |fixture| fixture.cluster.call_by_hand(WORKS),
+        |fixture| fixture.cluster.record_manual_call(REFUSED_CALL),
+        |fixture| fixture.cluster.record_manual_call(WORKING_CALL),
     ),
     (AlertKind::RepositoryFailing, fail_to_tidy, |fixture| {
         fixture.cluster.complete(vault(false))
     }),
     (AlertKind::SiteUnreachable, miss_the_site, |fixture| {
-        fixture.cluster.hear(&[]);
+        fixture.cluster.report_site_answer(&[]);
     }),
     (AlertKind::SiteTookOver, hear_of_a_takeover, fail_back),
     (AlertKind::SiteLate, miss_the_source, |fixture| {
@@ -141,12 +141,12 @@ pub(super) const ROWS: &[Row] = &[
 ];
 
 fn reinstall(fixture: &mut Fixture) {
-    fixture.cluster.lose(ONE);
+    fixture.cluster.silence_host(ONE);
     fixture.cluster.join_as_the_first().unwrap();
 }
 
 fn fail_an_update(fixture: &mut Fixture) {
-    fixture.cluster.update(0);
+    fixture.cluster.begin_update(0);
     fixture.cluster.fail_update();
 }
 
@@ -154,7 +154,7 @@ fn problem() -> Problem {
     Problem::new(ProblemCode::EngineFailed, "it broke")
 }
 
-fn set(fixture: &mut Fixture, option: ServerOption) {
+fn set_pbx_option(fixture: &mut Fixture, option: ServerOption) {
     fixture
         .cluster
         .grant(set_option(fixture.cluster.pbx, option));
@@ -168,7 +168,7 @@ fn filter_a_foreign_mac(fixture: &mut Fixture) {
 }
 
 fn allow_the_foreign_mac(fixture: &mut Fixture) {
-    set(
+    set_pbx_option(
         fixture,
         ServerOption::AllowedAddresses(AllowedAddresses(vec![AllowedAddress::Mac(mac(9))])),
     );
@@ -179,44 +179,44 @@ fn add_job(fixture: &mut Fixture) {
         .cluster
         .grant(ComputeCommand::add_schedule(Schedule {
             is_enabled: true,
-            ..geo(2)
+            ..geo_schedule(2)
         }));
 }
 
 fn begin_a_copy(fixture: &mut Fixture) {
     add_job(fixture);
     fixture.cluster.grant(ComputeCommand::Run("geo".to_owned()));
-    fixture.cluster.due();
+    fixture.cluster.run_due_work();
     fixture.cluster.work_until(Some(Step::Send));
 }
 
-fn run(fixture: &mut Fixture) {
+fn run_job(fixture: &mut Fixture) {
     fixture.cluster.run("geo");
 }
 
 fn copy_with(fixture: &mut Fixture, result: Result<Output, Problem>) {
     begin_a_copy(fixture);
-    fixture.cluster.answer(result);
+    fixture.cluster.report_step_result(result);
     fixture.cluster.work_until(None);
 }
 
 fn miss_two_cycles(fixture: &mut Fixture) {
     add_job(fixture);
-    run(fixture);
-    fixture.cluster.world.pass(10 * HOUR);
+    run_job(fixture);
+    fixture.cluster.world.advance_seconds(10 * HOUR);
 }
 
 fn copy_for_two_cycles(fixture: &mut Fixture) {
     begin_a_copy(fixture);
     for _ in 0..2 {
-        fixture.cluster.world.pass(4 * HOUR);
-        fixture.cluster.due();
+        fixture.cluster.world.advance_seconds(4 * HOUR);
+        fixture.cluster.run_due_work();
     }
 }
 
 fn finish_and_run(fixture: &mut Fixture) {
     fixture.cluster.work_until(None);
-    run(fixture);
+    run_job(fixture);
 }
 
 fn delete_the_only_server_of_a_job(fixture: &mut Fixture) {
@@ -227,7 +227,7 @@ fn delete_the_only_server_of_a_job(fixture: &mut Fixture) {
 }
 
 fn fail_a_restore_test(fixture: &mut Fixture) {
-    for command in backups(last(5), true) {
+    for command in backups(keep_last(5), true) {
         fixture.cluster.grant(command);
     }
     fixture.cluster.back_up(true, Err(problem()));
@@ -243,7 +243,7 @@ fn remove_what_was_left(fixture: &mut Fixture) {
     let state = fixture.cluster.state();
     let point = state
         .points()
-        .find(|point| state.is_unseen(point))
+        .find(|point| state.is_unexamined(point))
         .unwrap()
         .id;
     fixture.cluster.grant(ComputeCommand::RemovePoint(point));
@@ -254,7 +254,7 @@ fn vault(is_new: bool) -> ComputeCommand {
     let dataset = Dataset {
         name: "vault".to_owned(),
         place: main_pool(THREE),
-        retention: last(1),
+        retention: keep_last(1),
         tests_each_backup: false,
     };
     let repository = Repository {
@@ -279,7 +279,7 @@ fn vault(is_new: bool) -> ComputeCommand {
 fn fail_to_tidy(fixture: &mut Fixture) {
     fixture.cluster.complete(vault(true));
     fixture.cluster.grant(vault(false));
-    fixture.cluster.answer(trouble(ProblemCode::Invalid));
+    fixture.cluster.report_step_result(step_failure(ProblemCode::Invalid));
 }
 
 fn miss_the_site(fixture: &mut Fixture) {
@@ -299,7 +299,7 @@ fn miss_the_site(fixture: &mut Fixture) {
 
 fn hear_of_a_takeover(fixture: &mut Fixture) {
     *fixture = Fixture::of(Cluster::as_source());
-    fixture.cluster.hear(&[fixture.cluster.pbx]);
+    fixture.cluster.report_site_answer(&[fixture.cluster.pbx]);
 }
 
 fn fail_back(fixture: &mut Fixture) {
@@ -316,7 +316,7 @@ fn receive(fixture: &mut Fixture, point: u8) {
         taken_at: fixture.cluster.world.now,
         ..fixture.cluster.copy_of_source(point)
     };
-    fixture.cluster.offer(&copy).unwrap();
+    fixture.cluster.offer_point(&copy).unwrap();
     let site = SITE.to_owned();
     let copy = Box::new(copy);
     fixture
@@ -333,7 +333,7 @@ fn receive(fixture: &mut Fixture, point: u8) {
 fn miss_the_source(fixture: &mut Fixture) {
     *fixture = Fixture::of(Cluster::as_site(None));
     receive(fixture, 1);
-    fixture.cluster.world.pass(51 * HOUR);
+    fixture.cluster.world.advance_seconds(51 * HOUR);
 }
 
 fn fill_a_quota(fixture: &mut Fixture, percent: u64) {
@@ -351,7 +351,7 @@ fn set_quota(fixture: &mut Fixture, percent: u64) {
     };
     fixture
         .cluster
-        .ask_remote(RemoteCommand::ChangeSource {
+        .try_remote_command(RemoteCommand::ChangeSource {
             name: SITE.to_owned(),
             change,
         })

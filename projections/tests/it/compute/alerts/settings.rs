@@ -86,8 +86,8 @@ fn refresh_the_feed(fixture: &mut Fixture) {
 
 /// Makes the mail server permanently refuse the mail about a dead host.
 fn fail_to_send_a_mail(fixture: &mut Fixture) {
-    *fixture = Fixture::of(Cluster::mailing());
-    fixture.cluster.lose(THREE);
+    *fixture = Fixture::of(Cluster::with_mail_and_webhook());
+    fixture.cluster.silence_host(THREE);
     fixture.poll();
     let message = fixture
         .cluster
@@ -152,5 +152,5 @@ fn apply_license(fixture: &mut Fixture) {
 
 fn near_the_end_of_a_license(fixture: &mut Fixture) {
     apply_license(fixture);
-    fixture.cluster.world.pass(11 * DAY.as_secs());
+    fixture.cluster.world.advance_seconds(11 * DAY.as_secs());
 }

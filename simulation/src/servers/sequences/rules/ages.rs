@@ -9,14 +9,14 @@ use log_format::ids::{HostId, ServerId};
 use projections::decide::{Compute, Task};
 
 use crate::servers::plain::START;
-use crate::servers::sequences::messages::Question;
+use crate::servers::sequences::messages::RemovalPrompt;
 use crate::servers::sequences::servers::describe;
 use crate::servers::sequences::world::{Side, World};
 use crate::servers::sequences::writes::Write;
 use crate::servers::sequences::{Check, Exemption};
 
 impl World {
-    fn hosts_with_points(&self, id: ServerId) -> usize {
+    fn count_hosts_with_points(&self, id: ServerId) -> usize {
         let state = self.source.state();
         let points = state
             .server(id)
@@ -42,25 +42,25 @@ impl World {
     /// Whether a copy is an earlier state of a server's present data.
     fn is_current(&self, id: ServerId, copy: Write) -> bool {
         let writes = &self.judge.writes;
-        let newest = self.judge.newest.get(&(Side::Source, id));
+        let newest = self.judge.newest_writes.get(&(Side::Source, id));
         // No order has replaced the data that an old disk lacks, so a failover may well use it.
         let is_ahead_of_disk = self
             .judge
             .ahead_of_disk
             .get(&id)
-            .is_some_and(|last| writes.has(*last, copy));
-        (is_ahead_of_disk || newest.is_none_or(|newest| writes.has(*newest, copy)))
+            .is_some_and(|last| writes.includes(*last, copy));
+        (is_ahead_of_disk || newest.is_none_or(|newest| writes.includes(*newest, copy)))
             && self
                 .judge
-                .replaced
+                .replaced_data
                 .get(&id)
-                .is_none_or(|(first, _)| writes.has(copy, *first))
+                .is_none_or(|(first, _)| writes.includes(copy, *first))
     }
 
     pub(super) fn check_age_at_start(&mut self, task: &Task, id: ServerId) {
         let state = self.source.state();
         if let Some((plan, _)) = task.run().and_then(|run| state.run(run)) {
-            self.judge.replaced.entry(id).and_modify(|(_, tried)| {
+            self.judge.replaced_data.entry(id).and_modify(|(_, tried)| {
                 tried.insert(plan.schedule.name.clone());
             });
         } else if let TaskKind::Move { .. } = task.work {
@@ -77,15 +77,15 @@ impl World {
                 .or((!is_copied).then_some(Exemption::CopiesOff));
             self.judge
                 .moves
-                .insert(task.id, (self.hosts_with_points(id), exemption));
+                .insert(task.id, (self.count_hosts_with_points(id), exemption));
         } else if let (TaskKind::Takeover { to, point, .. }, true) =
             (&task.work, task.is_failover())
         {
             let data = state
                 .point(id, *point, to)
-                .and_then(|point| self.contents(Side::Source, point));
+                .and_then(|point| self.point_contents(Side::Source, point));
             if data.is_some_and(|data| !self.is_current(id, data)) {
-                self.find(
+                self.record_violation(
                     Check::OutdatedFailover,
                     format!(
                         "{} fails over to data that was replaced",
@@ -100,21 +100,21 @@ impl World {
         let server = (Side::Source, id);
         let name = self.name((Side::Source, id));
         if task.run().is_some()
-            && let Some(since) = self.judge.taken.get(&id).copied()
+            && let Some(since) = self.judge.taken_by_site.get(&id).copied()
         {
             let taken_at = task
                 .result_of(Step::Snapshot)
                 .map_or(task.started_at, |done| done.at)
                 .since(START);
             match self.could_know_of_takeover(task.at.host, since, taken_at) {
-                true => self.find(
+                true => self.record_violation(
                     Check::OutdatedCopy,
                     format!("{name} is copied as new while the site runs it"),
                 ),
                 false => self.note_exemption(Check::OutdatedCopy, Exemption::SiteUnheard),
             }
         }
-        let hosts_after = self.hosts_with_points(id);
+        let hosts_after = self.count_hosts_with_points(id);
         match self
             .judge
             .moves
@@ -122,7 +122,7 @@ impl World {
             .filter(|(hosts_before, _)| hosts_after < *hosts_before)
         {
             Some((_, Some(exemption))) => self.note_exemption(Check::FewerCopies, exemption),
-            Some((hosts_before, None)) => self.find(
+            Some((hosts_before, None)) => self.record_violation(
                 Check::FewerCopies,
                 format!("{hosts_before} hosts had a recovery point of {name}, and {hosts_after} have one now"),
             ),
@@ -130,19 +130,19 @@ impl World {
         }
         let data = self
             .server(server)
-            .and_then(|record| self.volume(server, record.place.host));
+            .and_then(|record| self.volume_contents(server, record.place.host));
         if let (Some(data), true) = (data, task.has_own_epoch()) {
-            self.judge.newest.insert(server, data);
+            self.judge.newest_writes.insert(server, data);
             if matches!(task.work, TaskKind::Rollback { .. }) {
-                self.judge.replaced.insert(id, (data, BTreeSet::new()));
+                self.judge.replaced_data.insert(id, (data, BTreeSet::new()));
             } else if matches!(task.work, TaskKind::Takeover { .. }) && !task.keeps_volume() {
-                self.judge.replaced.remove(&id);
+                self.judge.replaced_data.remove(&id);
             }
         }
     }
 
     /// Notes what the source's servers hold. A rollback counts once it has completed.
-    pub(super) fn follow_volumes(&mut self) {
+    pub(super) fn record_volume_contents(&mut self) {
         let state = self.source.state();
         let is_settled = |id| {
             !state
@@ -152,13 +152,13 @@ impl World {
         for server in state.servers().filter(|server| is_settled(server.id)) {
             let key = (Side::Source, server.id);
             self.judge
-                .newest
-                .extend(self.volume(key, server.place.host).map(|data| (key, data)));
+                .newest_writes
+                .extend(self.volume_contents(key, server.place.host).map(|data| (key, data)));
         }
     }
 
     /// Whether the pool of any other host accepts writes.
-    fn has_pool_beside(&self, place: &PoolRef) -> bool {
+    fn has_working_pool_elsewhere(&self, place: &PoolRef) -> bool {
         let broken = HostFault::Pool(place.pool.clone());
         let mut others = self
             .source
@@ -167,7 +167,7 @@ impl World {
             .filter(|host| *host != place.host);
         others.any(|host| {
             self.source
-                .is(host, |machine| !machine.faults.contains(&broken))
+                .machine_matches(host, |machine| !machine.faults.contains(&broken))
         })
     }
 
@@ -177,21 +177,21 @@ impl World {
             .source
             .members()
             .into_iter()
-            .all(|host| self.source.follows(host));
+            .all(|host| self.source.is_following_leader(host));
         let plans = state.plans().filter(|plan| plan.schedule.is_enabled);
         let overdue = plans
-            .flat_map(|plan| self.judge.replaced.iter().map(move |entry| (plan, entry)))
+            .flat_map(|plan| self.judge.replaced_data.iter().map(move |entry| (plan, entry)))
             .filter_map(|(plan, (id, (_, tried)))| {
                 let server = state
                     .server(*id)
-                    .filter(|server| state.copies(plan, server))?;
+                    .filter(|server| state.schedule_copies(plan, server))?;
                 let name = &plan.schedule.name;
                 let newest = state
                     .replicas(server)
                     .rfind(|point| point.purpose == SnapshotPurpose::Replica(name.clone()))?;
                 let exemptions = [
                     (!all_answer, Exemption::HostAway),
-                    (!self.has_pool_beside(&server.place), Exemption::PoolsBroken),
+                    (!self.has_working_pool_elsewhere(&server.place), Exemption::PoolsBroken),
                     (tried.contains(name), Exemption::CopyFailed),
                     (state.open_tasks().next().is_some(), Exemption::TaskOpen),
                 ];
@@ -199,15 +199,15 @@ impl World {
                     "{name} has not copied {} since its data was replaced",
                     server.profile.name
                 );
-                (!self.is_current(*id, self.contents(Side::Source, newest)?))
+                (!self.is_current(*id, self.point_contents(Side::Source, newest)?))
                     .then_some((exemptions, detail))
             });
         for (exemptions, detail) in Vec::from_iter(overdue) {
-            self.find_unless(Check::NotCopiedAgain, &exemptions, detail);
+            self.record_violation_unless_exempt(Check::NotCopiedAgain, &exemptions, detail);
         }
     }
 
-    pub(in crate::servers::sequences) fn check_repository(&mut self, before: &Compute) {
+    pub(in crate::servers::sequences) fn check_backups_still_listed(&mut self, before: &Compute) {
         let is_listed = |point: &&RecoveryPoint| {
             self.source
                 .state()
@@ -219,7 +219,7 @@ impl World {
             .points()
             .filter(|point| before.repository_of(point).is_some());
         if let Some(point) = backups.find(|point| !is_listed(point)) {
-            self.find(
+            self.record_violation(
                 Check::RepositoryForgotten,
                 format!("{} is not listed any more", describe(point)),
             );
@@ -230,9 +230,9 @@ impl World {
         &mut self,
         host: HostId,
         before: &Compute,
-        question: &Question,
+        question: &RemovalPrompt,
     ) {
-        self.check_repository(before);
+        self.check_backups_still_listed(before);
         let points = before
             .points_in_pools()
             .filter(|point| point.place.host == host);
@@ -247,7 +247,7 @@ impl World {
                 point.purpose,
                 SnapshotPurpose::Base(_) | SnapshotPurpose::SentToSite(_)
             );
-            self.find_unless(
+            self.record_violation_unless_exempt(
                 Check::RemovalUntold,
                 &[
                     (is_base, Exemption::BaseSnapshot),
@@ -274,7 +274,7 @@ impl World {
         let unannounced = names.find(|name| !question.names.contains(*name)).cloned();
         drop(names);
         if let Some(what) = unannounced {
-            self.find(
+            self.record_violation(
                 Check::RemovalUntold,
                 format!("the question has not named {what}"),
             );

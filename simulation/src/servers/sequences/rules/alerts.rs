@@ -2,7 +2,7 @@
 
 use engine_protocol::{PoolFault, PoolLiveness};
 use log_format::event::{Alert, HostFault, Severity};
-use projections::alerts::{OwnFacts, open, own_findings};
+use projections::alerts::{OwnFacts, open_alerts, own_findings};
 use projections::cluster_view::ClusterView;
 use projections::decide::Server;
 use projections::read::Hosting;
@@ -17,7 +17,7 @@ impl World {
         let state = self.source.state();
         let offline_servers = state
             .servers()
-            .filter(|server| server.is_on && !self.serves(server));
+            .filter(|server| server.is_on && !self.is_serving_phones(server));
         for server in Vec::from_iter(offline_servers.cloned()) {
             let name = &server.profile.name;
             let host = server.place.host;
@@ -27,7 +27,7 @@ impl World {
                     self.source.state().taken_over_by(server.id).is_some(),
                     Exemption::AtSite,
                 ),
-                (self.is_busy((Side::Source, server.id)), Exemption::TaskOpen),
+                (self.has_open_task((Side::Source, server.id)), Exemption::TaskOpen),
             ];
             let alerts = self.alerts_about(&server);
             let critical = || {
@@ -43,8 +43,8 @@ impl World {
             }) {
                 // A host that cannot report has one alert for all that may be wrong there.
                 let has_alert =
-                    !self.source.follows(host) && critical().any(|alert| alert.host == Some(host));
-                self.find_unless(
+                    !self.source.is_following_leader(host) && critical().any(|alert| alert.host == Some(host));
+                self.record_violation_unless_exempt(
                     Check::OffUntold,
                     &[[(has_alert, Exemption::HostAway)].as_slice(), &exemptions].concat(),
                     format!("{name} is off the network on h{host}, without an alert"),
@@ -53,9 +53,9 @@ impl World {
             if let Some(Ok(at)) = self
                 .source
                 .state()
-                .failover_of(&server, self.source.clock())
+                .failover_decision(&server, self.source.clock())
             {
-                self.find_unless(
+                self.record_violation_unless_exempt(
                     Check::NoFailover,
                     &exemptions,
                     format!("{name} does not fail over to h{}", at.host),
@@ -65,7 +65,7 @@ impl World {
     }
 
     /// Whether phones reach a server, and it can write.
-    fn serves(&self, server: &Server) -> bool {
+    fn is_serving_phones(&self, server: &Server) -> bool {
         let prevents_service = |fault: &HostFault| match fault {
             HostFault::Uplink(_) => !server.profile.nics.is_empty(),
             HostFault::Pool(pool) => *pool == server.place.pool,
@@ -99,7 +99,7 @@ impl World {
                         matches!(path_fault, PathFault::Split | PathFault::ProbesDropped)
                     }))
             && !self.source.site.phones.has_hung_servers(server.place.host)
-            && self.source.is(server.place.host, |machine| {
+            && self.source.machine_matches(server.place.host, |machine| {
                 machine.power == Power::On && !machine.faults.iter().any(prevents_service)
             })
     }
@@ -110,11 +110,11 @@ impl World {
         let host = server.place.host;
         let now = self.source.clock();
         let cluster = ClusterView {
-            this: host,
+            this_host: host,
             leader: Some(host),
             ..ClusterView::from_log(views)
         };
-        let is_broken = self.source.is(host, |machine| {
+        let is_broken = self.source.machine_matches(host, |machine| {
             machine
                 .faults
                 .contains(&HostFault::Pool(server.place.pool.clone()))
@@ -130,11 +130,11 @@ impl World {
             Some(Vec::new()),
         );
         let facts = OwnFacts {
-            pools: self.source.follows(host).then(|| vec![pool]),
+            pools: self.source.is_following_leader(host).then(|| vec![pool]),
             ..OwnFacts::default()
         };
         [
-            open(views, &cluster, &[], now),
+            open_alerts(views, &cluster, &[], now),
             own_findings(Hosting::new(views, now), &cluster, &facts).found,
         ]
         .concat()

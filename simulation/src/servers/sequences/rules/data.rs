@@ -6,19 +6,19 @@ use log_format::ids::HostId;
 use projections::decide::Task;
 
 use crate::servers::engine::{SHARED, Store};
-use crate::servers::sequences::messages::{Question, is_announced};
+use crate::servers::sequences::messages::{RemovalPrompt, is_announced};
 use crate::servers::sequences::world::{ServerKey, Side, World};
 use crate::servers::sequences::writes::Write;
 use crate::servers::sequences::{Check, Exemption};
 
-fn holdings(store: &Store) -> impl Iterator<Item = Write> {
+fn stored_writes_of(store: &Store) -> impl Iterator<Item = Write> {
     store.holdings().map(|(_, write)| write)
 }
 
 impl World {
     /// Makes every server on the network acknowledge one write. The volumes of a removed host no
     /// longer count, since the prompt before its removal listed them.
-    pub(super) fn write(&mut self) {
+    pub(super) fn let_servers_write(&mut self) {
         for (side, host, id) in Vec::from_iter(self.judge.guests.keys().copied()) {
             let cluster = if side == Side::Source {
                 &mut self.source
@@ -47,7 +47,7 @@ impl World {
                 && is_acknowledged
                 && side == Side::Source
             {
-                self.follow_write(host, id, write);
+                self.check_acknowledged_write(host, id, write);
             }
         }
     }
@@ -73,7 +73,7 @@ impl World {
     }
 
     /// What the volumes of some of the living servers hold.
-    fn in_use(&self, is_included: impl Fn(ServerKey) -> bool) -> Vec<Write> {
+    fn writes_in_use(&self, is_included: impl Fn(ServerKey) -> bool) -> Vec<Write> {
         let servers_of = |side| {
             self.state(side)
                 .servers()
@@ -84,7 +84,7 @@ impl World {
             .flat_map(servers_of)
             .filter(|(server, _)| is_included(*server));
         counted
-            .filter_map(|(server, host)| self.volume(server, host))
+            .filter_map(|(server, host)| self.volume_contents(server, host))
             .collect()
     }
 
@@ -109,7 +109,7 @@ impl World {
         owner: Option<ServerKey>,
     ) -> bool {
         let still_in_use =
-            self.in_use(|server| Some(server) != owner && !self.is_being_removed(server));
+            self.writes_in_use(|server| Some(server) != owner && !self.is_being_removed(server));
         self.judge.writes.release(named, &still_in_use)
     }
 
@@ -119,14 +119,14 @@ impl World {
         side: Side,
         point: &RecoveryPoint,
     ) {
-        let data = self.contents(side, point);
+        let data = self.point_contents(side, point);
         self.give_up(data.as_slice(), None);
     }
 
     pub(in crate::servers::sequences) fn note_lost_disk(&mut self, side: Side, host: HostId) {
         let engine = self.cluster_mut(side).engine(host);
         let lost = Vec::from_iter(engine.into_iter().flat_map(|engine| {
-            let all = Vec::from_iter(holdings(&engine.disk));
+            let all = Vec::from_iter(stored_writes_of(&engine.disk));
             engine.disk.volumes.clear();
             all
         }));
@@ -136,9 +136,9 @@ impl World {
     }
 
     /// The data that the prompt before the removal of a host names.
-    pub(in crate::servers::sequences) fn named_by(
+    pub(in crate::servers::sequences) fn writes_named_by_prompt(
         &self,
-        question: &Question,
+        question: &RemovalPrompt,
         host: HostId,
     ) -> Vec<Write> {
         let points = self
@@ -149,9 +149,9 @@ impl World {
         let volumes = question
             .volumes
             .iter()
-            .filter_map(|id| self.volume((Side::Source, *id), host));
+            .filter_map(|id| self.volume_contents((Side::Source, *id), host));
         points
-            .filter_map(|point| self.contents(Side::Source, point))
+            .filter_map(|point| self.point_contents(Side::Source, point))
             .chain(volumes)
             .collect()
     }
@@ -169,7 +169,7 @@ impl World {
                 && !is_announced(self.state(side), point)
         };
         let points = self.state(side).points_of(id).iter().filter(is_named);
-        let named = Vec::from_iter(points.filter_map(|point| self.contents(side, point)));
+        let named = Vec::from_iter(points.filter_map(|point| self.point_contents(side, point)));
         self.give_up(&named, None);
         if includes_all_data {
             let branches = self
@@ -180,7 +180,7 @@ impl World {
                 .filter(|branch| branch.writer == server);
             let present = self
                 .server(server)
-                .and_then(|known| self.volume(server, known.place.host));
+                .and_then(|known| self.volume_contents(server, known.place.host));
             let all = Vec::from_iter(branches.map(|branch| branch.newest).chain(present));
             self.give_up(&all, Some(server));
         }
@@ -188,7 +188,7 @@ impl World {
 
     /// Follows a task's effect on a server's data. A user who rolls a server back has given up what
     /// it held.
-    pub(super) fn follow_data(&mut self, server: ServerKey, task: &Task) {
+    pub(super) fn record_effect_on_data(&mut self, server: ServerKey, task: &Task) {
         if matches!(task.work, TaskKind::Rollback { .. }) && !task.is_failback() {
             let before = self
                 .state(server.0)
@@ -198,7 +198,7 @@ impl World {
         }
     }
 
-    pub(super) fn watch_data(&mut self) {
+    pub(super) fn check_no_write_lost(&mut self) {
         for side in Side::BOTH {
             // A deletion gives a volume up only if its host answers.
             let wiping = self
@@ -209,7 +209,7 @@ impl World {
                 wiping.filter_map(|task| Some(((side, task.server()?), task.at.host))),
             ) {
                 let data = if self.is_deleted(server) {
-                    self.volume(server, host)
+                    self.volume_contents(server, host)
                 } else {
                     None
                 };
@@ -230,12 +230,12 @@ impl World {
                     .fold(sum + 1, |sum, value| sum.rotate_left(5) ^ value)
                     >> 1
             });
-        if std::mem::replace(&mut self.judge.storage_revision, fingerprint) == fingerprint {
+        if std::mem::replace(&mut self.judge.storage_fingerprint, fingerprint) == fingerprint {
             return;
         }
         let stored_writes = Vec::from_iter(
             self.stores()
-                .flat_map(holdings)
+                .flat_map(stored_writes_of)
                 .chain(self.repository.values().copied()),
         );
         self.check_writes(Check::WriteLost, &stored_writes, &[], "is on no disk");
@@ -251,18 +251,18 @@ impl World {
         problem: &str,
     ) {
         let writes = &self.judge.writes;
-        let missing = writes.owed().filter(|branch| {
+        let missing = writes.unreleased_branches().filter(|branch| {
             !stored_writes
                 .iter()
-                .any(|last| writes.has(*last, branch.newest))
+                .any(|last| writes.includes(*last, branch.newest))
         });
         let missing = Vec::from_iter(missing.map(|branch| {
             let mut exemptions = Vec::from_iter(
                 exempted
                     .iter()
-                    .map(|(last, exemption)| (writes.has(*last, branch.newest), *exemption)),
+                    .map(|(last, exemption)| (writes.includes(*last, branch.newest), *exemption)),
             );
-            exemptions.push((self.was_given_up(branch.writer), Exemption::CustomerRemoved));
+            exemptions.push((self.is_of_removed_customer(branch.writer), Exemption::CustomerRemoved));
             (
                 exemptions,
                 format!(
@@ -273,12 +273,12 @@ impl World {
             )
         }));
         for (exemptions, detail) in missing {
-            self.find_unless(check, &exemptions, detail);
+            self.record_violation_unless_exempt(check, &exemptions, detail);
         }
     }
 
-    pub(super) fn check_announcements(&mut self) {
-        let mut announced_writes = self.in_use(|_| true);
+    pub(super) fn check_left_behind_data_is_announced(&mut self) {
+        let mut announced_writes = self.writes_in_use(|_| true);
         let mut exempted = Vec::new();
         // An image may wait for its host or for Ceph. `check_images` finds one that waits forever.
         let state = self.source.state();
@@ -287,7 +287,7 @@ impl World {
             if ceph
                 .images
                 .get(&id)
-                .is_some_and(|host| !self.source.follows(*host))
+                .is_some_and(|host| !self.source.is_following_leader(*host))
             {
                 exempted.push((write, Exemption::HostAway));
             } else if state
@@ -295,7 +295,7 @@ impl World {
                 .any(|(leftover, _)| leftover.server == id && leftover.place.pool == SHARED)
             {
                 exempted.push((write, Exemption::RemovalDue));
-            } else if self.is_busy((Side::Source, id)) {
+            } else if self.has_open_task((Side::Source, id)) {
                 exempted.push((write, Exemption::TaskOpen));
             }
         }
@@ -303,20 +303,20 @@ impl World {
             let state = self.state(side);
             // The alert about an absent host, or an open task, also covers that host's data.
             for (id, write) in disk.holdings() {
-                if !self.cluster(side).follows(host) {
+                if !self.cluster(side).is_following_leader(host) {
                     exempted.push((write, Exemption::HostAway));
-                } else if self.is_busy((side, id)) {
+                } else if self.has_open_task((side, id)) {
                     exempted.push((write, Exemption::TaskOpen));
                 }
             }
             for point in state.points().filter(|point| point.place.host == host) {
                 if is_announced(state, point) {
-                    announced_writes.extend(self.contents(side, point));
+                    announced_writes.extend(self.point_contents(side, point));
                 } else if let SnapshotPurpose::Labelled(label) = &point.purpose
                     && label.starts_with("before-rollback-")
                 {
                     exempted.extend(
-                        self.contents(side, point)
+                        self.point_contents(side, point)
                             .map(|write| (write, Exemption::BeforeRollback)),
                     );
                 }

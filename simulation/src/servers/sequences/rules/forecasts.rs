@@ -27,7 +27,7 @@ impl World {
             .state()
             .open_tasks()
             .any(|task| task.run().is_none() || task.at.host == host);
-        (self.source.follows(host) && self.fault_at + AFTERMATH <= self.now && !is_moving)
+        (self.source.is_following_leader(host) && self.last_fault_at + AFTERMATH <= self.now && !is_moving)
             .then_some(())?;
         let views = &self.source.views;
         let answer = readiness::forecast(
@@ -39,8 +39,8 @@ impl World {
             Survival::FailsOver(at) => {
                 let data = at
                     .point
-                    .map_or(self.volume((Side::Source, id), host), |point| {
-                        self.contents(Side::Source, point)
+                    .map_or(self.volume_contents((Side::Source, id), host), |point| {
+                        self.point_contents(Side::Source, point)
                     });
                 Some((at.host, data.unwrap_or(Write::MAX)))
             }
@@ -74,8 +74,8 @@ impl World {
             let has_write = |write| {
                 write == 0
                     || self
-                        .volume(server, current_host)
-                        .is_some_and(|last| self.judge.writes.has(last, write))
+                        .volume_contents(server, current_host)
+                        .is_some_and(|last| self.judge.writes.includes(last, write))
             };
             // A drained host takes a server in a failover, and its drain then moves it on.
             let state = self.source.state();
@@ -112,7 +112,7 @@ impl World {
                     continue;
                 }
             };
-            self.find(
+            self.record_violation(
                 Check::ForecastWrong,
                 format!("{} {mismatch}", self.name(server)),
             );

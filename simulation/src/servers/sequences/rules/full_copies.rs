@@ -20,15 +20,15 @@ pub(super) struct Targets {
     /// Since when each host has been without a majority.
     away_since: BTreeMap<HostId, Duration>,
     /// Where each job has last tried to copy each server.
-    last: BTreeMap<(String, ServerId), PoolRef>,
+    last_targets: BTreeMap<(String, ServerId), PoolRef>,
     /// The full copies that have begun since their former target was away.
-    replaced: BTreeMap<TaskId, PoolRef>,
+    replaced_targets: BTreeMap<TaskId, PoolRef>,
 }
 
 impl World {
     pub(super) fn watch_targets(&mut self) {
         for host in self.source.members() {
-            if self.source.follows(host) {
+            if self.source.is_following_leader(host) {
                 self.judge.targets.away_since.remove(&host);
             } else {
                 self.judge
@@ -38,8 +38,8 @@ impl World {
                     .or_insert(self.now);
             }
         }
-        for task in Vec::from_iter(self.judge.targets.replaced.keys().copied()) {
-            self.check_extent(task);
+        for task in Vec::from_iter(self.judge.targets.replaced_targets.keys().copied()) {
+            self.check_full_copy_abandoned(task);
         }
     }
 
@@ -56,7 +56,7 @@ impl World {
             && listed.any(|point| state.point(id, point.id, &task.at).is_some())
     }
 
-    pub(super) fn check_extent_at_start(&mut self, task: &Task, id: ServerId) -> Option<()> {
+    pub(super) fn check_full_copy_at_start(&mut self, task: &Task, id: ServerId) -> Option<()> {
         let TaskKind::Copy {
             to,
             purpose: SnapshotPurpose::Replica(name),
@@ -70,7 +70,7 @@ impl World {
         let former = self
             .judge
             .targets
-            .last
+            .last_targets
             .insert(key, to.clone())
             .filter(|former| former != to)?;
         state
@@ -95,9 +95,9 @@ impl World {
                 "{name} is sent whole, since h{} has been away for {seconds} s",
                 former.host
             );
-            self.find(Check::NeedlessFullCopy, detail);
+            self.record_violation(Check::NeedlessFullCopy, detail);
         }
-        self.judge.targets.replaced.insert(task.id, former);
+        self.judge.targets.replaced_targets.insert(task.id, former);
         Some(())
     }
 
@@ -120,17 +120,17 @@ impl World {
     }
 
     /// Checks that a full copy is abandoned once the former target is back.
-    fn check_extent(&mut self, task: TaskId) -> Option<()> {
+    fn check_full_copy_abandoned(&mut self, task: TaskId) -> Option<()> {
         let Some(task) = self
             .source
             .state()
             .task(task)
             .filter(|task| task.end.is_none())
         else {
-            return self.judge.targets.replaced.remove(&task).map(drop);
+            return self.judge.targets.replaced_targets.remove(&task).map(drop);
         };
         let id = task.server()?;
-        let former = self.judge.targets.replaced.get(&task.id)?;
+        let former = self.judge.targets.replaced_targets.get(&task.id)?;
         let machine = self
             .source
             .machines
@@ -146,7 +146,7 @@ impl World {
         {
             let name = self.name((Side::Source, id));
             let detail = format!("{name} is sent whole, although h{} is back", former.host);
-            self.find(Check::NeedlessFullCopy, detail);
+            self.record_violation(Check::NeedlessFullCopy, detail);
         }
         Some(())
     }

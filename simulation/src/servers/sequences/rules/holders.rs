@@ -7,8 +7,8 @@ use log_format::event::{AllowedAddress, Mac, ServerOption, ServerSpec};
 use log_format::ids::ServerId;
 
 use super::Guest;
-use crate::servers::sequences::link::{SITE, other_id};
-use crate::servers::sequences::messages::{has_trunks, registers};
+use crate::servers::sequences::link::{SITE, counterpart_id};
+use crate::servers::sequences::messages::{has_trunks, registers_trunks};
 use crate::servers::sequences::world::{ServerKey, Side, World};
 use crate::servers::sequences::{Check, Exemption};
 
@@ -45,7 +45,7 @@ fn own_addresses(spec: &ServerSpec) -> Vec<IpAddr> {
 impl World {
     /// Gives a server a trunk account that no other server has.
     pub(in crate::servers::sequences) fn give_own_trunk(&mut self, server: ServerKey) {
-        self.judge.accounts.insert(server, (server, self.now));
+        self.judge.trunk_accounts.insert(server, (server, self.now));
     }
 
     pub(in crate::servers::sequences) fn note_restriction(
@@ -76,10 +76,10 @@ impl World {
                 continue;
             };
             *has_had_filter |= has_filter;
-            let has_missed_order = !*has_had_filter && !self.source.follows(host);
+            let has_missed_order = !*has_had_filter && !self.source.is_following_leader(host);
             if !has_filter {
                 let detail = format!("{name} may call abroad again");
-                self.find_unless(
+                self.record_violation_unless_exempt(
                     Check::RestrictionLost,
                     &[(has_missed_order, Exemption::HostAway)],
                     detail,
@@ -106,8 +106,8 @@ impl World {
             .server(new)
             .is_some_and(|server| !server.profile.nics.is_empty());
         let keeps_account = !with_trunks && (has_nic || self.server(original).is_some());
-        if keeps_account && let Some(account) = self.judge.accounts.get(&original).copied() {
-            self.judge.accounts.insert(new, account);
+        if keeps_account && let Some(account) = self.judge.trunk_accounts.get(&original).copied() {
+            self.judge.trunk_accounts.insert(new, account);
         } else {
             self.give_own_trunk(new);
         }
@@ -115,7 +115,7 @@ impl World {
 
     /// Records a restore or an import, and checks that it keeps the trunks that no other server
     /// has.
-    pub(in crate::servers::sequences) fn note_copy(
+    pub(in crate::servers::sequences) fn record_and_check_copy(
         &mut self,
         new: ServerKey,
         original: ServerKey,
@@ -123,14 +123,14 @@ impl World {
         with_trunks: bool,
     ) {
         let has_run_at_source =
-            original.0 == Side::Source && self.judge.accounts.contains_key(&original);
+            original.0 == Side::Source && self.judge.trunk_accounts.contains_key(&original);
         let at_source = if original.0 == Side::Source {
             original.1
         } else {
-            other_id(original.1)
+            counterpart_id(original.1)
         };
-        let is_of_source = self.judge.accounts.contains_key(&(Side::Source, at_source));
-        let original = if self.judge.accounts.contains_key(&original) {
+        let is_of_source = self.judge.trunk_accounts.contains_key(&(Side::Source, at_source));
+        let original = if self.judge.trunk_accounts.contains_key(&original) {
             original
         } else {
             (Side::Source, at_source)
@@ -140,7 +140,7 @@ impl World {
             && self
                 .site
                 .state()
-                .source_server(other_id(at_source))
+                .source_server(counterpart_id(at_source))
                 .is_some();
         let is_known = original.0 == new.0
             || (is_of_source && is_sent && !self.is_deleted((Side::Source, at_source)));
@@ -167,7 +167,7 @@ impl World {
             && has_run_at_source
             && !self.judge.deleted_at_site.contains(&ancestor);
         if is_last && lacks_trunks && has_trunks(&original_spec.options) {
-            self.find_unless(
+            self.record_violation_unless_exempt(
                 Check::TrunkLost,
                 &[(!is_certain, Exemption::OriginalUnknown)],
                 format!(
@@ -183,14 +183,14 @@ impl World {
     /// starts a deleted one.
     pub(super) fn note_twin_at_site(&mut self, id: ServerId) {
         let new = (Side::Site, id);
-        let original = (Side::Source, other_id(id));
+        let original = (Side::Source, counterpart_id(id));
         self.note_clone(new, original, self.is_deleted(original) || !self.is_paired());
         self.judge.ancestors.insert(new, self.ancestor(original));
     }
 
     /// Records that the provider has allowed a server an address, which another server may have
     /// too.
-    pub(in crate::servers::sequences) fn note_sharing(
+    pub(in crate::servers::sequences) fn record_shared_address(
         &mut self,
         key: ServerKey,
         address: AllowedAddress,
@@ -216,7 +216,7 @@ impl World {
                 && addresses(&online_server).any(|allowed_address| allowed_address == address)
         });
         if is_given || is_used {
-            self.judge.shared.insert((side, address));
+            self.judge.shared_addresses.insert((side, address));
         }
     }
 
@@ -235,12 +235,12 @@ impl World {
             })
     }
 
-    pub(super) fn watch_wire(&mut self) {
+    pub(super) fn check_address_and_trunk_clashes(&mut self) {
         let online_servers = Vec::from_iter(self.online_servers(false));
         let mut clashes = Vec::new();
         let account = |((side, _, id), definition, _): &OnlineServer<'_>| {
-            if registers(definition) {
-                self.judge.accounts.get(&(*side, *id))
+            if registers_trunks(definition) {
+                self.judge.trunk_accounts.get(&(*side, *id))
             } else {
                 None
             }
@@ -248,7 +248,7 @@ impl World {
         for (place, one) in online_servers.iter().enumerate() {
             for other in online_servers.iter().skip(place + 1) {
                 let is_shared =
-                    |address: &AllowedAddress| self.judge.shared.contains(&(one.0.0, *address));
+                    |address: &AllowedAddress| self.judge.shared_addresses.contains(&(one.0.0, *address));
                 let common = addresses(one).filter(|address| {
                     one.0.0 == other.0.0
                         && addresses(other).any(|other_address| other_address == *address)
@@ -278,7 +278,7 @@ impl World {
         for (check, detail, exemption) in clashes.into_iter().chain(self.announced_twice()) {
             match exemption {
                 Some(exemption) => self.note_exemption(check, exemption),
-                None => self.find(check, detail),
+                None => self.record_violation(check, detail),
             }
         }
     }
@@ -286,7 +286,7 @@ impl World {
     /// The addresses that are announced twice. Every server that keeps an address announced counts,
     /// so that one server's exemption covers no other.
     fn announced_twice(&self) -> Vec<(Check, String, Option<Exemption>)> {
-        let announced = self.source.announced();
+        let announced = self.source.announced_claims();
         let all = || {
             announced.iter().flat_map(|(host, claim)| {
                 claim
@@ -318,8 +318,8 @@ impl World {
         let is_unheard = one.0 != other.0
             && !self.has_heard_site_since(
                 self.judge
-                    .taken
-                    .get(&other_id(other.2))
+                    .taken_by_site
+                    .get(&counterpart_id(other.2))
                     .copied()
                     .unwrap_or(self.now),
             );
@@ -334,7 +334,7 @@ impl World {
     pub(super) fn check_addresses_at_site(&mut self, id: ServerId, present: &[ServerId]) {
         let (Some(at_site), Some(at_source)) = (
             self.server((Side::Site, id)),
-            self.server((Side::Source, other_id(id))),
+            self.server((Side::Source, counterpart_id(id))),
         ) else {
             return;
         };
@@ -367,7 +367,7 @@ impl World {
                 .judge
                 .changed_at
                 .values()
-                .all(|at| *at < self.link.visits.0);
+                .all(|at| *at < self.link.poll_times.0);
         let rightful_holder = self.source.state().servers().find(|server| {
             server.id != at_source.id
                 && is_known(server.id)
@@ -380,7 +380,7 @@ impl World {
             let rightful_holder = rightful_holder
                 .map(|server| format!(", which {} has at the source", server.profile.name))
                 .unwrap_or_default();
-            self.find_unless(
+            self.record_violation_unless_exempt(
                 Check::AddressChanged,
                 &[(is_unheard, Exemption::SiteUnheard)],
                 format!(

@@ -11,18 +11,18 @@ use crate::servers::sequences::world::{Side, World};
 
 impl World {
     /// A server that runs from a local pool on a host without a fault, and has a recovery point.
-    fn healthy_server(&mut self, choice: &mut Choice) -> Option<Server> {
+    fn pick_healthy_server(&mut self, choice: &mut Choice) -> Option<Server> {
         self.come_to_rest();
         let is_healthy = |server: &Server| {
             let host = server.place.host;
             server.place.pool != SHARED
-                && self.source.follows(host)
-                && self.source.is(host, |machine| machine.faults.is_empty())
+                && self.source.is_following_leader(host)
+                && self.source.machine_matches(host, |machine| machine.faults.is_empty())
                 && self
                     .judge
                     .guests
                     .contains_key(&(Side::Source, host, server.id))
-                && !self.is_busy((Side::Source, server.id))
+                && !self.has_open_task((Side::Source, server.id))
                 && self.source.state().replicas(server).next().is_some()
         };
         choice.server(self, Side::Source, is_healthy).filter(is_healthy)
@@ -33,7 +33,7 @@ impl World {
         &mut self,
         choice: &mut Choice,
     ) -> Option<()> {
-        let server = self.healthy_server(choice)?;
+        let server = self.pick_healthy_server(choice)?;
         let key = (Side::Source, server.id);
         let to = self
             .source
@@ -42,41 +42,41 @@ impl World {
             .next_back()?
             .place
             .host;
-        let newest = self.volume(key, server.place.host)?;
+        let newest = self.volume_contents(key, server.place.host)?;
         self.take_over_from(server.id, to, None, false).ok()?;
         self.come_to_rest();
-        let last_write = self.volume(key, self.server(key)?.place.host)?;
-        if !self.judge.writes.has(last_write, newest) {
+        let last_write = self.volume_contents(key, self.server(key)?.place.host)?;
+        if !self.judge.writes.includes(last_write, newest) {
             let detail = format!(
                 "{} lacks what it wrote on a host that answers",
                 server.profile.name
             );
-            self.find(Check::WriteMissed, detail);
+            self.record_violation(Check::WriteMissed, detail);
         }
         Some(())
     }
 
     /// A server is copied, and its host then boots with that server's data from before the copy.
-    pub(in crate::servers::sequences) fn old_disk(&mut self, choice: &mut Choice) -> Option<()> {
-        let server = self.healthy_server(choice)?;
+    pub(in crate::servers::sequences) fn boot_with_old_disk(&mut self, choice: &mut Choice) -> Option<()> {
+        let server = self.pick_healthy_server(choice)?;
         let key = (Side::Source, server.id);
         let host = server.place.host;
         let earlier = self.source.engine(host)?.disk.clone();
         let old = earlier.volume(server.id, &server.place.pool)?;
         let line = format!("server copy {}", server.profile.name);
-        self.ask(Side::Source, &line, ComputeCommand::Replicate(server.id))
+        self.submit_compute(Side::Source, &line, ComputeCommand::Replicate(server.id))
             .ok()?;
         self.come_to_rest();
         let copy = self.source.state().replicas(&server).next_back()?;
-        let copied = self.contents(Side::Source, copy)?;
-        let present = self.volume(key, host)?;
-        if self.server(key)?.epoch != server.epoch || self.is_busy(key) || copied <= old.writes {
+        let copied = self.point_contents(Side::Source, copy)?;
+        let present = self.volume_contents(key, host)?;
+        if self.server(key)?.epoch != server.epoch || self.has_open_task(key) || copied <= old.writes {
             return None;
         }
-        self.judge.writes.cut_back(present, copied)?;
+        self.judge.writes.truncate_branch(present, copied)?;
         self.judge.ahead_of_disk.insert(server.id, copied);
         self.set_power(Side::Source, host, Power::Off);
-        self.note_fault(&format!(
+        self.record_fault(&format!(
             "h{host} gets an earlier disk of {} back",
             server.profile.name
         ));

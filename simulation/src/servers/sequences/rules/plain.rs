@@ -28,16 +28,16 @@ const UPLINK_KNOWN_WITHIN: Duration = Duration::from_secs(15);
 pub(in crate::servers::sequences) struct Paths {
     pub(in crate::servers::sequences) is_judged: bool,
     /// Whether this is the control run, in which no host runs a fence agent.
-    pub(in crate::servers::sequences) is_released_version: bool,
+    pub(in crate::servers::sequences) is_without_agents: bool,
     /// Since when the network has a router that is to fence its servers.
     pub(in crate::servers::sequences) gateway_since: Option<Duration>,
     /// Since when each host has power, its pools, and a path to the phones.
-    well_since: BTreeMap<HostId, Duration>,
+    healthy_since: BTreeMap<HostId, Duration>,
     /// Since when the whole cluster is without a fault.
     calm_since: Option<Duration>,
     /// Since when each running server has been on its host, and whether its gateway must fence it
     /// by now.
-    stays: BTreeMap<(HostId, ServerId), (Duration, bool)>,
+    placements: BTreeMap<(HostId, ServerId), (Duration, bool)>,
     /// When the switch was last split, and when each host's bridge was last intact.
     split_at: Option<Duration>,
     unfiltered_at: BTreeMap<HostId, Duration>,
@@ -65,34 +65,34 @@ impl World {
             .is_some_and(|at| self.now <= at + Duration::from_secs(1))
     }
 
-    fn follow_paths(&mut self) {
+    fn update_paths(&mut self) {
         let cluster = &self.source;
         let now = self.now;
         let paths = &mut self.judge.plain;
         let phones = &cluster.site.phones;
         for (host, machine) in &cluster.machines {
-            let is_filtered = phones.has(*host, PathFault::Filtered);
+            let is_filtered = phones.has_fault(*host, PathFault::Filtered);
             match machine.power == Power::On
                 && machine.faults.is_empty()
                 && phones.reaches_router(*host, now)
                 && !is_filtered
                 && !phones.frozen.contains_key(host)
             {
-                true => drop(paths.well_since.entry(*host).or_insert(now)),
-                false => drop(paths.well_since.remove(host)),
+                true => drop(paths.healthy_since.entry(*host).or_insert(now)),
+                false => drop(paths.healthy_since.remove(host)),
             }
             let has_server = cluster
                 .site
                 .engines
                 .get(host)
                 .is_some_and(|engine| engine.has_server_on_network(now));
-            if has_server && cluster.follows(*host) && paths.well_since.contains_key(host) {
+            if has_server && cluster.is_following_leader(*host) && paths.healthy_since.contains_key(host) {
                 paths.serving_since.entry(*host).or_insert(now);
             } else {
                 paths.serving_since.remove(host);
             }
             // Only a host that follows the leader can report its filter.
-            if !is_filtered || !cluster.follows(*host) {
+            if !is_filtered || !cluster.is_following_leader(*host) {
                 paths.unfiltered_at.insert(*host, now);
             }
         }
@@ -107,7 +107,7 @@ impl World {
             && members.len() >= 3
             && members
                 .iter()
-                .all(|host| cluster.follows(*host) && paths.well_since.contains_key(host));
+                .all(|host| cluster.is_following_leader(*host) && paths.healthy_since.contains_key(host));
         paths.calm_since = is_calm.then(|| paths.calm_since.unwrap_or(now));
         // The hosts go back to the majority's lease while their test fails, and a majority knows
         // that.
@@ -117,7 +117,7 @@ impl World {
             });
         let placement = |(_, host, id): &Guest| {
             let (since, was_due) = paths
-                .stays
+                .placements
                 .get(&(*host, *id))
                 .copied()
                 .unwrap_or((now, false));
@@ -134,22 +134,22 @@ impl World {
             let is_fencing_possible = is_tested
                 && paths.gateway_since.is_some()
                 && members.len() >= 3
-                && paths.well_since.contains_key(host);
+                && paths.healthy_since.contains_key(host);
             let is_due = ready_since.is_some_and(|ready_since| ready_since + ARMS_WITHIN <= now);
             // Without the gateway's answers no agent opens a lease that has ended.
-            let may_stay_due = is_leased && !phones.has(*host, PathFault::ProbesDropped);
+            let may_stay_due = is_leased && !phones.has_fault(*host, PathFault::ProbesDropped);
             (
                 (*host, *id),
                 (
                     since,
                     is_due
                         || (was_due
-                            && (is_fencing_possible || !cluster.follows(*host))
+                            && (is_fencing_possible || !cluster.is_following_leader(*host))
                             && may_stay_due),
                 ),
             )
         };
-        paths.stays = self
+        paths.placements = self
             .judge
             .guests
             .keys()
@@ -158,10 +158,10 @@ impl World {
             .collect();
     }
 
-    fn is_well(&self, host: HostId) -> bool {
+    fn is_host_healthy(&self, host: HostId) -> bool {
         self.judge
             .plain
-            .well_since
+            .healthy_since
             .get(&host)
             .is_some_and(|since| *since + REOPENS_WITHIN <= self.now)
     }
@@ -169,16 +169,16 @@ impl World {
     fn must_be_fenced(&self, host: HostId, id: ServerId) -> bool {
         self.judge
             .plain
-            .stays
+            .placements
             .get(&(host, id))
             .is_some_and(|(_, is_due)| *is_due)
     }
 
-    pub(super) fn watch_plain(&mut self) {
+    pub(super) fn check_no_worse_than_plain(&mut self) {
         if !self.judge.plain.is_judged {
             return;
         }
-        self.follow_paths();
+        self.update_paths();
         self.check_uplinks();
         let is_unplugged = |(host, id): &&(HostId, ServerId)| {
             let belongs_here = self
@@ -188,7 +188,7 @@ impl World {
                 .is_some_and(|server| server.place.host == *host && server.is_on);
             let engine = self.source.site.engines.get(host);
             belongs_here
-                && self.is_well(*host)
+                && self.is_host_healthy(*host)
                 && engine.is_some_and(|engine| !engine.is_plugged_in(*id, self.now))
         };
         // The first claim that passes ends the lease, and the host then listens as after any fault.
@@ -197,7 +197,7 @@ impl World {
             .plain
             .split_at
             .is_some_and(|at| self.now < at + REOPENS_WITHIN);
-        for (host, id) in Vec::from_iter(self.judge.plain.stays.keys().filter(is_unplugged).copied()) {
+        for (host, id) in Vec::from_iter(self.judge.plain.placements.keys().filter(is_unplugged).copied()) {
             let state = self.source.state();
             let is_asked_for = |task: &Task| {
                 task.server() == Some(id)
@@ -213,7 +213,7 @@ impl World {
                 "{} is unplugged on h{host}, where phones could reach it",
                 self.name((Side::Source, id))
             );
-            self.find_unless(Check::WorseThanPlain, &exemptions, detail);
+            self.record_violation_unless_exempt(Check::WorseThanPlain, &exemptions, detail);
         }
     }
 
@@ -230,7 +230,7 @@ impl World {
             .iter()
             .find(is_falsely_reported)
         {
-            self.find(
+            self.record_violation(
                 Check::FalseOutage,
                 format!("h{host} is said to have lost its uplink, and serves phones"),
             );
@@ -244,7 +244,7 @@ impl World {
     ) -> impl Iterator<Item = ServerId> {
         let state = self.source.state();
         let is_settled =
-            self.fault_at + AFTERMATH <= self.now && self.entry_at + ARMS_WITHIN <= self.now;
+            self.last_fault_at + AFTERMATH <= self.now && self.last_entry_at + ARMS_WITHIN <= self.now;
         let is_known = move |server: &&Server| {
             is_settled
                 && self.judge.plain.calm_since.is_some()
@@ -263,7 +263,7 @@ impl World {
         for id in std::mem::take(&mut self.judge.plain.hung) {
             if self.source.state().is_answering(id) {
                 let name = self.name((Side::Source, id));
-                self.find(
+                self.record_violation(
                     Check::HungServerKept,
                     format!("{name} hangs, and counts as answering"),
                 );
@@ -281,7 +281,7 @@ impl World {
             && site.engines.get(&from).is_some_and(|engine| {
                 engine.gates.contains_key(&id) && engine.is_plugged_in(id, self.now)
             });
-        if serves && task.is_failover() && self.source.state().is_armed(id) {
+        if serves && task.is_failover() && self.source.state().is_gateway_fence_armed(id) {
             let was_split = self
                 .judge
                 .plain
@@ -291,7 +291,7 @@ impl World {
                 "{} fails over from h{from}, where it serves",
                 self.name((Side::Source, id))
             );
-            self.find_unless(
+            self.record_violation_unless_exempt(
                 Check::NeedlessFailover,
                 &[(was_split, Exemption::SplitSwitch)],
                 detail,
@@ -316,21 +316,21 @@ impl World {
             .get(&to.host)
             .is_some_and(|at| *at + AFTERMATH < self.now)
         {
-            let is_usable = |host: &HostId| self.source.follows(*host) && self.is_well(*host);
+            let is_usable = |host: &HostId| self.source.is_following_leader(*host) && self.is_host_healthy(*host);
             let exemptions = [(
                 !self.source.members().iter().any(is_usable),
                 Exemption::HostAway,
             )];
             let detail = format!("{name} fails over to h{}, which no phone reaches", to.host);
-            self.find_unless(Check::FailoverToNowhere, &exemptions, detail);
+            self.record_violation_unless_exempt(Check::FailoverToNowhere, &exemptions, detail);
         }
-        let has_run = self.judge.plain.stays.contains_key(&(from, id));
-        let is_back = self.source.is(from, |machine| {
+        let has_run = self.judge.plain.placements.contains_key(&(from, id));
+        let is_back = self.source.machine_matches(from, |machine| {
             machine
                 .in_majority_since
                 .is_some_and(|since| since + REOPENS_WITHIN <= self.now)
         });
-        if self.is_well(from) && (has_run || is_back) {
+        if self.is_host_healthy(from) && (has_run || is_back) {
             let exemptions = [
                 (
                     !is_back && !self.must_be_fenced(from, id),
@@ -338,7 +338,7 @@ impl World {
                 ),
                 (!is_back && self.is_split(), Exemption::SplitSwitch),
             ];
-            self.find_unless(
+            self.record_violation_unless_exempt(
                 Check::NeedlessFailover,
                 &exemptions,
                 format!("{name} fails over from h{from}, which serves it"),
@@ -352,12 +352,12 @@ impl World {
         let is_due = |server: &&Server| {
             let host = server.place.host;
             let state = self.source.state_at(server.place.host);
-            let has_waited = self.source.is(host, |machine| {
+            let has_waited = self.source.machine_matches(host, |machine| {
                 machine.is_crashed && machine.booted_at + HOST_WAIT < self.now
             });
             let is_sent = state
                 .sites()
-                .any(|site| state.sent_to(&site.site.name).contains(&server.id));
+                .any(|site| state.servers_sent_to(&site.site.name).contains(&server.id));
             let is_sole = state.server(server.id).is_some_and(|known| {
                 known.is_on
                     && known.is_reconciled
@@ -371,7 +371,7 @@ impl World {
             has_waited
                 && is_sole
                 && !is_busy
-                && self.is_well(host)
+                && self.is_host_healthy(host)
                 && self.desired_power_of((Side::Source, server.id)) == DesiredPower::On
         };
         let is_off = |server: &&Server| {
@@ -384,7 +384,7 @@ impl World {
         if let Some(detail) =
             off.map(|server| format!("{} does not boot without Palisade", server.profile.name))
         {
-            self.find(Check::WorseThanPlain, detail);
+            self.record_violation(Check::WorseThanPlain, detail);
         }
     }
 }

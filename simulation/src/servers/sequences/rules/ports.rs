@@ -8,21 +8,21 @@ use crate::servers::sequences::world::{ServerKey, Side, World};
 use crate::servers::sequences::{Check, Exemption};
 
 /// The TCP ports that users close.
-pub(in crate::servers::sequences) const CLOSABLE: PortRange = PortRange {
+pub(in crate::servers::sequences) const CLOSABLE_PORTS: PortRange = PortRange {
     first: 20,
     last: 35,
 };
 
 /// The closed ports of one server.
 #[derive(Default)]
-pub(super) struct Closed {
+pub(super) struct ClosedPorts {
     wanted: BTreeSet<u16>,
     /// The ports that a host was once seen to keep closed.
     seen: BTreeSet<u16>,
 }
 
 fn closed_by(rules: &InboundPorts) -> BTreeSet<u16> {
-    (CLOSABLE.first..=CLOSABLE.last)
+    (CLOSABLE_PORTS.first..=CLOSABLE_PORTS.last)
         .filter(|port| rules.open_to(Protocol::Tcp, *port).is_empty())
         .collect()
 }
@@ -30,7 +30,7 @@ fn closed_by(rules: &InboundPorts) -> BTreeSet<u16> {
 impl World {
     pub(in crate::servers::sequences) fn note_closed_port(&mut self, server: ServerKey, port: u16) {
         self.judge
-            .closed
+            .closed_ports
             .entry(server)
             .or_default()
             .wanted
@@ -50,14 +50,14 @@ impl World {
             && self
                 .server(original)
                 .is_some_and(|server| server.profile.customer == original_spec.customer)
-            && let Some(closed) = self.judge.closed.get(&original)
+            && let Some(closed) = self.judge.closed_ports.get(&original)
         {
             wanted.extend(&closed.wanted);
         }
         if new.0 == Side::Source {
-            self.judge.closed.insert(
+            self.judge.closed_ports.insert(
                 new,
-                Closed {
+                ClosedPorts {
                     wanted,
                     seen: BTreeSet::new(),
                 },
@@ -73,16 +73,16 @@ impl World {
             (guest, definition.name.clone(), closed_by(rules))
         }));
         for ((side, host, id), name, enforced) in running {
-            let Some(closed) = self.judge.closed.get_mut(&(side, id)) else {
+            let Some(closed) = self.judge.closed_ports.get_mut(&(side, id)) else {
                 continue;
             };
             closed.seen.extend(&enforced);
             let open = Vec::from_iter(closed.wanted.difference(&enforced).copied());
             let was_never_seen = open.iter().all(|port| !closed.seen.contains(port));
             if !open.is_empty() {
-                let has_missed_order = was_never_seen && !self.source.follows(host);
+                let has_missed_order = was_never_seen && !self.source.is_following_leader(host);
                 let detail = format!("strangers reach the closed ports {open:?} of {name}");
-                self.find_unless(
+                self.record_violation_unless_exempt(
                     Check::PortReopened,
                     &[(has_missed_order, Exemption::HostAway)],
                     detail,

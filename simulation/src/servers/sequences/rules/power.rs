@@ -9,12 +9,12 @@ use projections::decide::{Server, Task};
 
 use super::Guest;
 use crate::servers::sequences::cluster::Power;
-use crate::servers::sequences::link::other_id;
+use crate::servers::sequences::link::counterpart_id;
 use crate::servers::sequences::world::{ServerKey, Side, World};
 use crate::servers::sequences::{Check, Exemption};
 
 /// How long a start that was ordered before a stop may be on its way.
-const IN_FLIGHT: Duration = Duration::from_secs(3);
+const MAX_START_IN_FLIGHT: Duration = Duration::from_secs(3);
 /// How long a host waits for the others before it starts servers alone, as the manual says.
 const ALONE_AFTER: Duration = Duration::from_secs(30);
 /// How long source and site take to agree once they reach each other: two polls and a stop.
@@ -46,7 +46,7 @@ impl World {
         desired_power: DesiredPower,
     ) {
         let (side, id) = server;
-        let at_source = (Side::Source, other_id(id));
+        let at_source = (Side::Source, counterpart_id(id));
         // A user at the site may overrule the source, but cannot stop a failback.
         let is_returning = self
             .source
@@ -57,7 +57,7 @@ impl World {
             && (self.is_suspended(at_source) || self.is_deleted(at_source));
         let is_undetermined = side == Side::Site && (is_returning || is_overruled);
         if side == Side::Site && is_overruled {
-            self.judge.barred.remove(&id);
+            self.judge.barred_at_site.remove(&id);
             self.give_own_trunk(server);
         }
         self.judge.desired_powers.insert(
@@ -93,8 +93,8 @@ impl World {
     }
 
     /// Whether a server belongs to a customer that a user has removed.
-    pub(super) fn was_given_up(&self, server: ServerKey) -> bool {
-        self.judge.given_up.contains(&server)
+    pub(super) fn is_of_removed_customer(&self, server: ServerKey) -> bool {
+        self.judge.of_removed_customers.contains(&server)
     }
 
     pub(in crate::servers::sequences) fn note_deletion(&mut self, server: ServerKey) {
@@ -102,32 +102,32 @@ impl World {
         self.set_desired_power(server, DesiredPower::Off);
         self.give_up_with_server(server, false);
         if server.0 == Side::Source {
-            self.bar_at_site(other_id(server.1));
-            if self.site.state().server(other_id(server.1)).is_some()
+            self.bar_at_site(counterpart_id(server.1));
+            if self.site.state().server(counterpart_id(server.1)).is_some()
                 || self.source.state().taken_over_by(server.1).is_some()
             {
                 self.note_deletion_at_site(server);
             }
-        } else if self.judge.taken.remove(&other_id(server.1)).is_some()
+        } else if self.judge.taken_by_site.remove(&counterpart_id(server.1)).is_some()
             || self
                 .source
                 .state()
-                .taken_over_by(other_id(server.1))
+                .taken_over_by(counterpart_id(server.1))
                 .is_some()
         {
-            self.set_desired_power((Side::Source, other_id(server.1)), DesiredPower::Unknown);
+            self.set_desired_power((Side::Source, counterpart_id(server.1)), DesiredPower::Unknown);
         }
     }
 
     fn bar_at_site(&mut self, id: ServerId) {
         if !self.judge.kept_by_site.contains(&id) {
-            self.judge.barred.insert(id);
+            self.judge.barred_at_site.insert(id);
         }
     }
 
     /// The cluster deletes the servers of a customer who is being removed.
-    pub(super) fn deletion_has_started(&mut self, server: ServerKey) {
-        if self.was_given_up(server) {
+    pub(super) fn on_deletion_started(&mut self, server: ServerKey) {
+        if self.is_of_removed_customer(server) {
             self.note_deletion(server);
         }
     }
@@ -162,10 +162,10 @@ impl World {
                 .and_modify(|(_, since)| *since = self.now);
             self.note_change((Side::Source, id));
             if is_suspended {
-                self.bar_at_site(other_id(id));
+                self.bar_at_site(counterpart_id(id));
             } else if !self.is_deleted((Side::Source, id)) {
-                self.judge.barred.remove(&other_id(id));
-                self.judge.given_up.remove(&(Side::Source, id));
+                self.judge.barred_at_site.remove(&counterpart_id(id));
+                self.judge.of_removed_customers.remove(&(Side::Source, id));
             }
         }
     }
@@ -185,18 +185,18 @@ impl World {
             .chain(of_tasks.map(|subject| subject.id))
             .filter(|id| state.server(*id).is_none());
         for id in [self.servers_of(customer), former.collect()].concat() {
-            self.judge.given_up.insert((Side::Source, id));
+            self.judge.of_removed_customers.insert((Side::Source, id));
             self.give_up_with_server((Side::Source, id), true);
         }
     }
 
-    pub(in crate::servers::sequences) fn note_other_customer(&mut self, id: ServerId) {
+    pub(in crate::servers::sequences) fn record_change_of_customer(&mut self, id: ServerId) {
         self.set_desired_power((Side::Source, id), DesiredPower::Unknown);
         self.judge
             .desired_powers
-            .remove(&(Side::Site, other_id(id)));
-        self.judge.barred.remove(&other_id(id));
-        self.judge.given_up.remove(&(Side::Source, id));
+            .remove(&(Side::Site, counterpart_id(id)));
+        self.judge.barred_at_site.remove(&counterpart_id(id));
+        self.judge.of_removed_customers.remove(&(Side::Source, id));
         let customer = self
             .server((Side::Source, id))
             .map(|server| server.profile.customer.as_str());
@@ -204,7 +204,7 @@ impl World {
             .and_then(|customer| self.source.model.accounts().suspension(customer))
             .is_some_and(|suspension| suspension.is_removed)
         {
-            self.judge.given_up.insert((Side::Source, id));
+            self.judge.of_removed_customers.insert((Side::Source, id));
         }
     }
 
@@ -216,12 +216,12 @@ impl World {
     }
 
     /// Once a pairing has ended, the site's servers are its own.
-    pub(in crate::servers::sequences) fn note_pairing(&mut self) {
+    pub(in crate::servers::sequences) fn record_pairing_change(&mut self) {
         if self.is_paired() {
             return;
         }
-        self.judge.barred.clear();
-        self.judge.taken.clear();
+        self.judge.barred_at_site.clear();
+        self.judge.taken_by_site.clear();
         for id in Vec::from_iter(self.site.state().servers().map(|server| server.id)) {
             if self.site.state().source_server(id).is_none() {
                 self.judge.kept_by_site.insert(id);
@@ -230,40 +230,40 @@ impl World {
             self.judge.desired_powers.remove(&(Side::Site, id));
             self.judge
                 .desired_powers
-                .remove(&(Side::Source, other_id(id)));
+                .remove(&(Side::Source, counterpart_id(id)));
         }
     }
 
-    pub(super) fn follow_power(&mut self, side: Side, task: &Task, id: ServerId) {
+    pub(super) fn update_desired_power_after(&mut self, side: Side, task: &Task, id: ServerId) {
         if side == Side::Site
             && matches!(task.work, TaskKind::Restore { of, .. } if of == id)
             && self.is_paired()
         {
-            self.judge.taken.insert(other_id(id), self.now);
+            self.judge.taken_by_site.insert(counterpart_id(id), self.now);
             let twins = self
                 .judge
                 .guests
                 .iter_mut()
-                .filter(|((side, _, server), _)| (*side, *server) == (Side::Source, other_id(id)));
+                .filter(|((side, _, server), _)| (*side, *server) == (Side::Source, counterpart_id(id)));
             for (_, exemption) in twins {
                 *exemption = Some(Exemption::SiteUnheard);
             }
         } else if task.is_failback() {
-            self.judge.taken.remove(&id);
-            let desired_power = self.desired_power_of((Side::Site, other_id(id)));
+            self.judge.taken_by_site.remove(&id);
+            let desired_power = self.desired_power_of((Side::Site, counterpart_id(id)));
             self.set_desired_power((side, id), desired_power);
             self.judge
                 .desired_powers
-                .remove(&(Side::Site, other_id(id)));
+                .remove(&(Side::Site, counterpart_id(id)));
         } else if task.work == TaskKind::Delete && task.result_of(Step::Stop).is_none() {
             // The command and the alert both ask for this, since the server may still run on that
             // host.
-            self.set_power_if_cut(side, task.at.host);
+            self.power_off_if_cut_off(side, task.at.host);
         }
     }
 
-    fn set_power_if_cut(&mut self, side: Side, host: HostId) {
-        if !self.cluster(side).follows(host) {
+    fn power_off_if_cut_off(&mut self, side: Side, host: HostId) {
+        if !self.cluster(side).is_following_leader(host) {
             self.set_power(side, host, Power::Off);
         }
     }
@@ -273,7 +273,7 @@ impl World {
         self.judge
             .changed_at
             .get(&id)
-            .is_none_or(|at| *at < self.link.visits.0)
+            .is_none_or(|at| *at < self.link.poll_times.0)
     }
 
     /// Whether source and site have had the time to agree after `since`.
@@ -316,13 +316,13 @@ impl World {
         id: ServerId,
         present: &[ServerId],
     ) {
-        let server = (Side::Source, other_id(id));
+        let server = (Side::Source, counterpart_id(id));
         let was_at_site = self.source.state().taken_over_by(server.1).is_some();
         let is_off =
             self.desired_power_of(server) == DesiredPower::Off || self.is_suspended(server);
         let is_up_to_site = was_at_site && !self.is_suspended(server);
         if is_off {
-            self.find_unless(
+            self.record_violation_unless_exempt(
                 Check::SiteStartsOff,
                 &[
                     (!self.site_could_know(server.1), Exemption::SiteUnheard),
@@ -338,7 +338,7 @@ impl World {
 
     /// Follows which servers run, and judges each start.
     pub(super) fn watch_starts(&mut self) {
-        self.follow_volumes();
+        self.record_volume_contents();
         let engines_of = |side| {
             self.cluster(side)
                 .site
@@ -368,13 +368,13 @@ impl World {
         let is_by_service = machine.is_crashed;
         let has_waited = machine.is_confirmed || machine.booted_at + ALONE_AFTER <= self.now;
         let has_waited = has_waited || is_by_service;
-        let knows_of_removal = self.cluster(side).site.outside.removed.contains(&host)
-            && machine.connected_since + IN_FLIGHT <= self.now;
+        let knows_of_removal = self.cluster(side).site.external_requests.removed.contains(&host)
+            && machine.connected_since + MAX_START_IN_FLIGHT <= self.now;
         let is_alone = has_waited
             && !knows_of_removal
             && machine
                 .in_majority_since
-                .is_none_or(|since| self.now < since + IN_FLIGHT);
+                .is_none_or(|since| self.now < since + MAX_START_IN_FLIGHT);
         let since = self
             .judge
             .desired_powers
@@ -383,7 +383,7 @@ impl World {
         let is_off =
             self.desired_power_of(server) == DesiredPower::Off || self.is_suspended(server);
         let taken_at = if side == Side::Source {
-            self.judge.taken.get(&id).copied()
+            self.judge.taken_by_site.get(&id).copied()
         } else {
             None
         };
@@ -405,15 +405,15 @@ impl World {
                 (is_unheard, Exemption::SiteUnheard),
                 (is_moved, Exemption::LiveMove),
             ];
-            self.find_unless(Check::StartedBesideSite, &exemptions, detail.clone());
+            self.record_violation_unless_exempt(Check::StartedBesideSite, &exemptions, detail.clone());
         }
         if is_off {
             let exemptions = [
-                (self.now <= since + IN_FLIGHT, Exemption::StartInFlight),
+                (self.now <= since + MAX_START_IN_FLIGHT, Exemption::StartInFlight),
                 (is_alone, Exemption::Alone),
                 (is_moved, Exemption::LiveMove),
             ];
-            self.find_unless(Check::StartedByItself, &exemptions, detail);
+            self.record_violation_unless_exempt(Check::StartedByItself, &exemptions, detail);
         }
         (is_alone && !is_by_service)
             .then_some(Exemption::Alone)
@@ -425,10 +425,10 @@ impl World {
         for (side, host, id) in Vec::from_iter(self.judge.guests.keys().copied()) {
             let cluster = self.cluster(side);
             let server = (side, id);
-            let is_reached = cluster.follows(host) || cluster.site.outside.removed.contains(&host);
+            let is_reached = cluster.is_following_leader(host) || cluster.site.external_requests.removed.contains(&host);
             let is_elsewhere = match side {
-                Side::Source => self.judge.taken.contains_key(&id),
-                Side::Site => self.judge.barred.contains(&id),
+                Side::Source => self.judge.taken_by_site.contains_key(&id),
+                Side::Site => self.judge.barred_at_site.contains(&id),
             };
             let is_off =
                 self.desired_power_of(server) == DesiredPower::Off || self.is_suspended(server);
@@ -439,10 +439,10 @@ impl World {
                 let exemptions = [
                     (!is_reached, Exemption::HostAway),
                     (!is_off && is_on_own_host && !has_agreed, Exemption::SiteUnheard),
-                    (self.is_busy(server), Exemption::TaskOpen),
+                    (self.has_open_task(server), Exemption::TaskOpen),
                 ];
                 let detail = format!("{}{} runs on h{host}", side.prefix(), self.name(server));
-                self.find_unless(Check::RunsOn, &exemptions, detail);
+                self.record_violation_unless_exempt(Check::RunsOn, &exemptions, detail);
             }
         }
         for side in Side::BOTH {
@@ -453,22 +453,22 @@ impl World {
     }
 
     fn has_agreed_with_site(&self) -> bool {
-        self.has_heard_site_since(self.entry_at.min(self.now.saturating_sub(AGREE_WITHIN)))
+        self.has_heard_site_since(self.last_entry_at.min(self.now.saturating_sub(AGREE_WITHIN)))
     }
 
     fn check_running(&mut self, side: Side, server: &Server) {
         let key = (side, server.id);
         let cluster = self.cluster(side);
-        if self.is_suspended(key) || (side == Side::Site && self.judge.barred.contains(&server.id))
+        if self.is_suspended(key) || (side == Side::Site && self.judge.barred_at_site.contains(&server.id))
         {
             return;
         }
-        let is_at_site = self.site.state().server(other_id(server.id)).is_some()
+        let is_at_site = self.site.state().server(counterpart_id(server.id)).is_some()
             || self.source.state().taken_over_by(server.id).is_some();
         let unsettled = [
             (side == Side::Source && is_at_site, Exemption::AtSite),
-            (!cluster.follows(server.place.host), Exemption::HostAway),
-            (self.is_busy(key), Exemption::TaskOpen),
+            (!cluster.is_following_leader(server.place.host), Exemption::HostAway),
+            (self.has_open_task(key), Exemption::TaskOpen),
             (
                 side == Side::Site && self.is_paired() && !self.has_agreed_with_site(),
                 Exemption::SiteUnheard,
@@ -496,12 +496,12 @@ impl World {
                         Exemption::CephStalled,
                     ),
                     (
-                        self.volume(key, server.place.host).is_none(),
+                        self.volume_contents(key, server.place.host).is_none(),
                         Exemption::NoVolume,
                     ),
                 ];
                 let detail = format!("{}{} does not run", side.prefix(), server.profile.name);
-                self.find_unless(
+                self.record_violation_unless_exempt(
                     Check::StaysOff,
                     &[unsettled.as_slice(), &faults].concat(),
                     detail,
@@ -512,7 +512,7 @@ impl World {
     }
 
     fn desire_current_power(&mut self, server: ServerKey, is_on: bool) {
-        let at_source = (Side::Source, other_id(server.1));
+        let at_source = (Side::Source, counterpart_id(server.1));
         // Only the source can end a stop that it has caused, once the clusters are paired again.
         let is_stopped_by_source = self
             .site
@@ -537,7 +537,7 @@ impl World {
         }
     }
 
-    pub(super) fn is_busy(&self, key: ServerKey) -> bool {
+    pub(super) fn has_open_task(&self, key: ServerKey) -> bool {
         let (side, id) = key;
         let is_returning = side == Side::Site
             && self

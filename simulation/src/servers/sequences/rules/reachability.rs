@@ -16,14 +16,14 @@ use crate::servers::sequences::world::{ServerKey, Side, World};
 
 /// What users have given a server of the source, or the server that it was restored from.
 #[derive(Clone, Default)]
-struct Given {
+struct ServerGrants {
     forwards: BTreeSet<(IpAddr, Forward)>,
     names: BTreeSet<String>,
 }
 
 /// What the world knows of a name in DNS.
 #[derive(Default)]
-struct Name {
+struct DnsName {
     /// The server that has the name, and that server's owner.
     holder: Option<(ServerId, String)>,
     /// The addresses to which the name may resolve; `None` for a time in which its server had no
@@ -33,8 +33,8 @@ struct Name {
 
 #[derive(Default)]
 pub(super) struct Grants {
-    servers: BTreeMap<ServerId, Given>,
-    names: BTreeMap<String, Name>,
+    servers: BTreeMap<ServerId, ServerGrants>,
+    names: BTreeMap<String, DnsName>,
 }
 
 fn forwards_in(spec: &ServerSpec) -> impl Iterator<Item = (IpAddr, Forward)> {
@@ -139,7 +139,7 @@ impl World {
     pub(super) fn lacks_forward(&self, server: &Server) -> bool {
         let is_held = |entry: &(IpAddr, Forward)| {
             let is_same_forward = |(at, forward): (IpAddr, Forward)| {
-                forward == entry.1 && (at == entry.0 || self.is_renumbered(entry.0))
+                forward == entry.1 && (at == entry.0 || self.follows_renumbering(entry.0))
             };
             self.source
                 .state()
@@ -157,7 +157,7 @@ impl World {
 
     /// Whether forwards at this address follow their host to a new address. They do if it is the
     /// host's own address, outside all networks of the cluster.
-    fn is_renumbered(&self, address: IpAddr) -> bool {
+    fn follows_renumbering(&self, address: IpAddr) -> bool {
         self.source.state().network_with(address).is_none()
     }
 
@@ -228,7 +228,7 @@ impl World {
             known.addresses.extend(addresses);
         }
         for (check, detail) in findings {
-            self.find(check, detail);
+            self.record_violation(check, detail);
         }
     }
 
@@ -258,14 +258,14 @@ impl World {
                 })
             });
         if let Some(detail) = unreported {
-            self.find(Check::NameUntold, detail);
+            self.record_violation(Check::NameUntold, detail);
         }
     }
 
     /// Checks that a drain names each server that phones reach only through its host.
     pub(super) fn check_drains(&mut self) {
         let state = self.source.state();
-        let announced = self.source.announced();
+        let announced = self.source.announced_claims();
         let unreported = self
             .source
             .members()
@@ -279,7 +279,7 @@ impl World {
                         .get(host)
                         .is_some_and(|row| row.addresses.contains(&at))
                         || announced.iter().any(|(by, claim)| {
-                            (*by, claim.address) == (host, at) && self.source.follows(host)
+                            (*by, claim.address) == (host, at) && self.source.is_following_leader(host)
                         })
                 };
                 let dependents = state.dependents_of(host);
@@ -297,7 +297,7 @@ impl World {
                 ))
             });
         if let Some(detail) = unreported {
-            self.find(Check::DrainUntold, detail);
+            self.record_violation(Check::DrainUntold, detail);
         }
     }
 }

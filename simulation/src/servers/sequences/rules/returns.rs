@@ -6,7 +6,7 @@ use log_format::ids::ServerId;
 use projections::decide::Task;
 
 use super::DesiredPower;
-use crate::servers::sequences::link::other_id;
+use crate::servers::sequences::link::counterpart_id;
 use crate::servers::sequences::world::{AFTERMATH, Side, World};
 use crate::servers::sequences::{Check, Exemption};
 
@@ -14,13 +14,13 @@ impl World {
     pub(super) fn note_undeletion(&mut self, id: ServerId) {
         let server = (Side::Source, id);
         self.judge.deleted.remove(&server);
-        self.judge.given_up.remove(&server);
+        self.judge.of_removed_customers.remove(&server);
         if !self.is_suspended(server) {
-            self.judge.barred.remove(&other_id(id));
+            self.judge.barred_at_site.remove(&counterpart_id(id));
         }
         self.judge
             .desired_powers
-            .remove(&(Side::Site, other_id(id)));
+            .remove(&(Side::Site, counterpart_id(id)));
         // The end of a suspension starts it if it ran before that.
         let desired_power = match self.server(server).is_some_and(|server| server.is_on) {
             true => DesiredPower::On,
@@ -31,13 +31,13 @@ impl World {
     }
 
     /// Checks the end of a task at the source.
-    pub(super) fn check_return(&mut self, task: &Task, id: ServerId, outcome: &TaskOutcome) {
+    pub(super) fn check_task_end_at_source(&mut self, task: &Task, id: ServerId, outcome: &TaskOutcome) {
         let server = (Side::Source, id);
         if task.work == TaskKind::Delete && task.result_of(Step::Snapshot).is_none() {
             self.judge.at_deletion.remove(&id);
         }
         if task.is_failover() && matches!(outcome, TaskOutcome::Failed(_)) {
-            self.check_promise(task, id);
+            self.check_promised_failover(task, id);
         }
         let TaskKind::Restore { of, point } = task.work else {
             return;
@@ -45,15 +45,15 @@ impl World {
         if of == id && *outcome != TaskOutcome::Completed {
             self.note_deletion(server);
         } else if of == id {
-            let restored_write = self.volume(server, task.at.host);
+            let restored_write = self.volume_contents(server, task.at.host);
             let write_at_deletion = self.judge.at_deletion.remove(&id);
             if restored_write.zip(write_at_deletion).is_some_and(
                 |(restored_write, write_at_deletion)| {
                     write_at_deletion != 0
-                        && !self.judge.writes.has(restored_write, write_at_deletion)
+                        && !self.judge.writes.includes(restored_write, write_at_deletion)
                 },
             ) {
-                self.find(
+                self.record_violation(
                     Check::WriteLost,
                     format!(
                         "{} is undeleted from {point} without its last write",
@@ -66,18 +66,18 @@ impl World {
 
     /// Checks that a failover fails only because of a fault that the cluster could not know of when
     /// it began.
-    fn check_promise(&mut self, task: &Task, id: ServerId) {
+    fn check_promised_failover(&mut self, task: &Task, id: ServerId) {
         // With two votes, readiness promises nothing for a host's death.
-        let is_promised = self.source.members().len() >= 3 || self.source.follows(task.at.host);
+        let is_promised = self.source.members().len() >= 3 || self.source.is_following_leader(task.at.host);
         if !is_promised {
             return;
         }
         let Some(to) = task.work.target() else { return };
         let task_duration = self.source.clock().since(task.started_at);
         let is_troubled = |at: &_| self.now < *at + task_duration + AFTERMATH;
-        let has_fault = !self.source.is(to.host, |machine| machine.faults.is_empty())
+        let has_fault = !self.source.machine_matches(to.host, |machine| machine.faults.is_empty())
             || !self.source.site.phones.path_faults.is_empty()
-            || self.now < self.fault_at + task_duration;
+            || self.now < self.last_fault_at + task_duration;
         let exemptions = [
             (
                 self.judge
@@ -93,7 +93,7 @@ impl World {
             self.name((Side::Source, id)),
             to.host
         );
-        self.find_unless(Check::PromiseBroken, &exemptions, detail);
+        self.record_violation_unless_exempt(Check::PromiseBroken, &exemptions, detail);
     }
 
     pub(super) fn check_forwards(&mut self) {
@@ -119,7 +119,7 @@ impl World {
                 })
             });
         if let Some(detail) = misplaced {
-            self.find(Check::AddressChanged, detail);
+            self.record_violation(Check::AddressChanged, detail);
         }
     }
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use log_format::event::{Alert, HostFault, LeftoverKind, PoolRef, TaskKind, TaskOutcome};
 use log_format::ids::{HostId, ServerId};
-use projections::alerts::{AlertKind, findings};
+use projections::alerts::{AlertKind, shared_findings};
 use projections::cluster_view::ClusterView;
 use projections::decide::Task;
 
@@ -21,7 +21,7 @@ impl World {
     }
 
     /// Judges a write that a guest of the source has acknowledged.
-    pub(super) fn follow_write(&mut self, host: HostId, id: ServerId, write: Write) {
+    pub(super) fn check_acknowledged_write(&mut self, host: HostId, id: ServerId, write: Write) {
         let Some(server) = self
             .server((Side::Source, id))
             .filter(|server| server.place.host == host)
@@ -29,11 +29,11 @@ impl World {
             return;
         };
         let previous_write = match server.place.pool == SHARED {
-            true => self.judge.in_ceph.insert(id, write),
-            false => self.judge.in_ceph.remove(&id),
+            true => self.judge.newest_writes_in_ceph.insert(id, write),
+            false => self.judge.newest_writes_in_ceph.remove(&id),
         };
-        if previous_write.is_some_and(|previous_write| !self.judge.writes.has(write, previous_write)) {
-            self.find(
+        if previous_write.is_some_and(|previous_write| !self.judge.writes.includes(write, previous_write)) {
+            self.record_violation(
                 Check::WriteMissed,
                 format!(
                     "{} runs on h{host} without its newest write",
@@ -51,7 +51,7 @@ impl World {
         if matches!(task.work, TaskKind::Rollback { .. })
             || (is_taken_over && *outcome == TaskOutcome::Completed)
         {
-            let was_in_ceph = self.judge.in_ceph.remove(&id).is_some();
+            let was_in_ceph = self.judge.newest_writes_in_ceph.remove(&id).is_some();
             if was_in_ceph && *outcome != TaskOutcome::Completed {
                 self.note_exemption(Check::WriteMissed, Exemption::RollbackFailed);
             }
@@ -60,7 +60,7 @@ impl World {
 
     pub(super) fn watch_ceph(&mut self) {
         if let Some((id, host)) = self.source.site.ceph.foreign_write.take() {
-            self.find(
+            self.record_violation(
                 Check::ForeignWrite,
                 format!(
                     "h{host} writes into {}, which another host has changed",
@@ -87,7 +87,7 @@ impl World {
             .get(&task.at.host)
             .is_none_or(|at| *at + AFTERMATH < self.now);
         if task.is_failover() && task.at.pool == SHARED && is_healthy {
-            self.find(
+            self.record_violation(
                 Check::MovedByCeph,
                 format!(
                     "{} fails over from h{}, which works",
@@ -107,7 +107,7 @@ impl World {
             (state.open_tasks().next().is_some(), Exemption::TaskOpen),
         ];
         let lost = state.points_in_pools().find(|point| {
-            point.place.pool == SHARED && self.contents(Side::Source, point).is_none()
+            point.place.pool == SHARED && self.point_contents(Side::Source, point).is_none()
         });
         let lost = lost.map(|point| format!("Ceph lacks {}", describe(point)));
         let unnamed = Vec::from_iter(
@@ -117,10 +117,10 @@ impl World {
         );
         // No fault and no task exempts a snapshot that the log names and Ceph lacks.
         if let Some(detail) = lost {
-            self.find(Check::StrayData, detail);
+            self.record_violation(Check::StrayData, detail);
         }
-        if let Some(detail) = self.stray_on_hosts().or_else(|| self.untended_orphan()) {
-            self.find_unless(Check::StrayData, &exemptions, detail);
+        if let Some(detail) = self.stray_on_hosts().or_else(|| self.unhandled_orphan()) {
+            self.record_violation_unless_exempt(Check::StrayData, &exemptions, detail);
         }
         for (id, what) in unnamed {
             let is_due = self.source.state().leftovers().any(|(leftover, _)| {
@@ -128,7 +128,7 @@ impl World {
                     && leftover.place.pool == SHARED
                     && !matches!(leftover.remains, LeftoverKind::Attachment(_))
             });
-            self.find_unless(
+            self.record_violation_unless_exempt(
                 Check::StrayData,
                 &[[(is_due, Exemption::RemovalDue)].as_slice(), &exemptions].concat(),
                 format!("Ceph keeps {what} of {}", self.name((Side::Source, id))),
@@ -161,14 +161,14 @@ impl World {
 
     pub(in crate::servers::sequences) fn alert_about_orphans(&self) -> Option<Alert> {
         let views = &self.source.views;
-        let found = findings(views, &ClusterView::from_log(views), self.source.clock()).found;
+        let found = shared_findings(views, &ClusterView::from_log(views), self.source.clock()).found;
         found
             .into_iter()
             .find(|alert| AlertKind::of(alert) == Some(AlertKind::CephOrphans))
     }
 
     /// An orphaned image may wait only while no member has the pool, and only with an alert.
-    fn untended_orphan(&self) -> Option<String> {
+    fn unhandled_orphan(&self) -> Option<String> {
         let name = self.name((Side::Source, self.images_of_removed_hosts().pop_first()?));
         let has_pool = |host: &HostId| {
             self.source.state().is_shared(&PoolRef {
@@ -224,7 +224,7 @@ impl World {
             pool: SHARED.to_owned(),
         };
         let mut sharing = engines
-            .filter(|(host, _)| self.source.follows(**host) && state.is_shared(&shared(host)));
+            .filter(|(host, _)| self.source.is_following_leader(**host) && state.is_shared(&shared(host)));
         sharing.find_map(|(host, engine)| {
             let name = |id| self.name((Side::Source, id));
             if let Some((first_leftover, _)) = state

@@ -6,30 +6,30 @@ use log_format::ids::{HostId, TaskId};
 
 use crate::servers::sequences::Check;
 use crate::servers::sequences::world::{Side, World};
-use crate::servers::test_calls::works_before;
+use crate::servers::test_calls::call_works_before_update;
 
 impl World {
     pub(super) fn watch_updates(&mut self) {
-        for (task, host) in self.source.site.commands.clone() {
+        for (task, host) in self.source.site.started_updates.clone() {
             if self.judge.updates.contains_key(&task) {
                 self.judge_update(task);
                 self.judge_test_call(task);
                 self.judge_harmless_failure(task);
             } else {
-                self.note_command(task, host);
+                self.record_update_command(task, host);
             }
         }
     }
 
     /// Records the server's newest write when its update command begins. There is none if the
     /// server is off the network.
-    fn note_command(&mut self, id: TaskId, host: HostId) -> Option<()> {
+    fn record_update_command(&mut self, id: TaskId, host: HostId) -> Option<()> {
         self.judge.updates.insert(id, None);
         let state = self.source.state();
         let task = state.task(id)?;
         let engine = self.source.site.engines.get(&host)?;
         let server = task.server()?;
-        let program = state.update_of(task)?.program.clone();
+        let program = state.update_command_of(task)?.program.clone();
         let TaskKind::Update { batch, .. } = task.work else {
             return None;
         };
@@ -45,13 +45,13 @@ impl World {
                 .guests
                 .contains_key(&(Side::Source, host, server));
         let write = if has_written {
-            self.volume((Side::Source, server), host)
+            self.volume_contents((Side::Source, server), host)
         } else {
             None
         };
         self.judge.updates.insert(id, write);
         (program != "true" && begun > 1).then(|| {
-            self.find(
+            self.record_violation(
                 Check::BadUpdateSpreads,
                 format!("`{program}` runs in {begun} servers"),
             )
@@ -59,7 +59,7 @@ impl World {
     }
 
     fn judge_test_call(&mut self, id: TaskId) -> Option<()> {
-        if works_before(id) {
+        if call_works_before_update(id) {
             return None;
         }
         let task = self.source.state().task(id)?;
@@ -69,7 +69,7 @@ impl World {
         let name = &task.subject.as_ref()?.name;
         let detail =
             format!("{name} is rolled back for a test call that failed before its update too");
-        self.find(Check::NeedlessRollback, detail);
+        self.record_violation(Check::NeedlessRollback, detail);
         Some(())
     }
 
@@ -89,7 +89,7 @@ impl World {
         let detail = format!(
             "{name} is rolled back, although its command has changed nothing and it serves"
         );
-        self.find(Check::NeedlessRollback, detail);
+        self.record_violation(Check::NeedlessRollback, detail);
         Some(())
     }
 
@@ -110,13 +110,13 @@ impl World {
             BatchItemState::Done | BatchItemState::Cancelled | BatchItemState::Refused(..) => false,
         };
         let keeps_write = self
-            .volume((Side::Source, server.id), server.place.host)
-            .is_some_and(|last| self.judge.writes.has(last, write));
+            .volume_contents((Side::Source, server.id), server.place.host)
+            .is_some_and(|last| self.judge.writes.includes(last, write));
         let detail = format!(
             "{} keeps what its failed update has written",
             server.profile.name
         );
         self.judge.updates.insert(id, None);
-        (is_unreported && keeps_write).then(|| self.find(Check::HalfUpdated, detail))
+        (is_unreported && keeps_write).then(|| self.record_violation(Check::HalfUpdated, detail))
     }
 }

@@ -9,7 +9,7 @@ use std::net::IpAddr;
 
 use ipnet::IpNet;
 
-use super::{list, raw_mac};
+use super::{anonymous_set, raw_mac};
 use crate::network::filter::access::Access;
 use crate::network::filter::settings::FilteredNic;
 
@@ -34,7 +34,7 @@ pub(super) enum Family {
 impl Family {
     pub(super) const BOTH: [Self; 2] = [Self::V4, Self::V6];
 
-    pub(super) fn has(self, network: IpNet) -> bool {
+    pub(super) fn includes(self, network: IpNet) -> bool {
         network.addr().is_ipv4() == (self == Self::V4)
     }
 
@@ -56,12 +56,12 @@ impl Family {
 
     /// Tests whether `field`, which is `saddr` or `daddr`, is in a closed network; `None` if no
     /// network of this family is closed.
-    pub(super) fn closed(self, field: &str, access: &Access<'_>) -> Option<String> {
+    pub(super) fn closed_network_match(self, field: &str, access: &Access<'_>) -> Option<String> {
         access
             .closed_networks()
-            .find(|network| self.has(**network))?;
+            .find(|network| self.includes(**network))?;
         let (header, private) = self.nft_names();
-        let open = list(access.open.iter().filter(|network| self.has(**network)));
+        let open = anonymous_set(access.open.iter().filter(|network| self.includes(**network)));
         let not_open = open
             .map(|open| format!("{header} {field} != {open} "))
             .unwrap_or_default();
@@ -86,7 +86,7 @@ impl Family {
         let covers: BTreeSet<_> = access
             .private
             .iter()
-            .filter(|network| self.has(**network))
+            .filter(|network| self.includes(**network))
             .map(cover)
             .collect();
         (covers.len() <= MAX_COMPARISONS).then_some(covers)
@@ -95,7 +95,7 @@ impl Family {
 
 /// The rules that pass a NIC's ordinary packets. Each one tests the frame's MAC address and type
 /// last, since that is the most expensive comparison.
-pub(super) fn sent(nic: &FilteredNic, access: &Access<'_>) -> Vec<String> {
+pub(super) fn rules_for_sent(nic: &FilteredNic, access: &Access<'_>) -> Vec<String> {
     let high_ports: Vec<_> = access
         .closed_ports()
         .into_iter()
@@ -122,10 +122,10 @@ pub(super) fn sent(nic: &FilteredNic, access: &Access<'_>) -> Vec<String> {
         for network in nic
             .addresses
             .iter()
-            .filter(|network| family.has(**network))
+            .filter(|network| family.includes(**network))
             .take(MAX_ADDRESSES)
         {
-            let source = compare(family.offsets().0, "==", network.addr().into());
+            let source = prefix_match(family.offsets().0, "==", network.addr().into());
             for target in open_targets(family, *network, access) {
                 rules.push(format!(
                     "{protocol} {source} {target} {ports} {frame} $PASS"
@@ -138,29 +138,29 @@ pub(super) fn sent(nic: &FilteredNic, access: &Access<'_>) -> Vec<String> {
 
 /// Matches on a packet's destination. Each one proves that the destination is in no closed network.
 fn open_targets(family: Family, own_network: IpNet, access: &Access<'_>) -> Vec<String> {
-    if family.closed("daddr", access).is_none() {
+    if family.closed_network_match("daddr", access).is_none() {
         return vec![String::new()];
     }
     let (_, offset) = family.offsets();
     let (header, private) = family.nft_names();
     let outside = |covers: BTreeSet<IpNet>| {
-        Vec::from_iter(covers.into_iter().map(|cover| compare(offset, "!=", cover))).join(" ")
+        Vec::from_iter(covers.into_iter().map(|cover| prefix_match(offset, "!=", cover))).join(" ")
     };
     let mut tests = Vec::from_iter(family.covering_prefixes(access).map(outside));
     tests.extend([
-        compare(offset, "==", own_network),
+        prefix_match(offset, "==", own_network),
         format!("{header} daddr != {private}"),
     ]);
     tests
 }
 
 /// The rules that find the packets from closed networks among those that a guest receives.
-pub(super) fn received(family: Family, access: &Access<'_>) -> Vec<String> {
-    let Some(closed) = family.closed("saddr", access) else {
+pub(super) fn rules_for_received(family: Family, access: &Access<'_>) -> Vec<String> {
+    let Some(closed) = family.closed_network_match("saddr", access) else {
         return Vec::new();
     };
     let rule = format!("{closed} jump $ID_called");
-    let within = |cover| format!("{} {rule}", compare(family.offsets().0, "==", cover));
+    let within = |cover| format!("{} {rule}", prefix_match(family.offsets().0, "==", cover));
     match family.covering_prefixes(access) {
         Some(covers) => covers.into_iter().map(within).collect(),
         None => vec![rule],
@@ -169,11 +169,11 @@ pub(super) fn received(family: Family, access: &Access<'_>) -> Vec<String> {
 
 /// Compares the address at an offset of the IP header with a prefix, four bytes at a time. Even a
 /// full mask is written, or `nft` would join the pieces. `!=` suits only a prefix of one piece.
-fn compare(offset: u32, operator: &str, prefix: IpNet) -> String {
+fn prefix_match(offset: u32, operator: &str, prefix: IpNet) -> String {
     let piece = |start: u32| {
         let bits_after = u32::from(prefix.max_prefix_len()) - start - 32;
         let [mask, value] =
-            [prefix.netmask(), prefix.network()].map(|bits| (number(bits) >> bits_after) as u32);
+            [prefix.netmask(), prefix.network()].map(|bits| (address_bits(bits) >> bits_after) as u32);
         format!(
             "@nh,{},32 & {mask:#x} {operator} {value:#x}",
             offset + start
@@ -182,7 +182,7 @@ fn compare(offset: u32, operator: &str, prefix: IpNet) -> String {
     Vec::from_iter((0..u32::from(prefix.prefix_len())).step_by(32).map(piece)).join(" ")
 }
 
-pub(super) fn number(address: IpAddr) -> u128 {
+pub(super) fn address_bits(address: IpAddr) -> u128 {
     match address {
         IpAddr::V4(address) => address.to_bits().into(),
         IpAddr::V6(address) => address.to_bits(),

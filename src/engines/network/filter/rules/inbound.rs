@@ -7,7 +7,7 @@ use engine_protocol::PortVisits;
 use ipnet::IpNet;
 use log_format::event::{InboundPorts, OpenTo, PortRule};
 
-use super::{list, timed_set_properties};
+use super::{anonymous_set, timed_set_properties};
 use crate::network::call_packets::{SIP_RESPONSE, media_rules, raw_text, sip_rule};
 use crate::network::filter::access::Access;
 
@@ -22,11 +22,11 @@ pub(in crate::network::filter) const MAX_BARRED: usize = 768;
 pub(in crate::network::filter) const BARRED_SECONDS: u32 = 3_600;
 /// The element of the set `notes` whose age shows when recording began, and the days after which it
 /// expires.
-pub(in crate::network::filter) const BEGUN: u32 = 0;
+pub(in crate::network::filter) const RECORDING_BEGAN_MARK: u32 = 0;
 pub(in crate::network::filter) const BEGUN_DAYS: u32 = 3_650;
 /// The element of the set `notes` which says that a visitor was not recorded because a set was
 /// full.
-pub(in crate::network::filter) const PARTIAL: u32 = 1;
+pub(in crate::network::filter) const SET_WAS_FULL_MARK: u32 = 1;
 /// The rate at which one port may add visitors. At this rate, a port fills less than a third of the
 /// visitors' set in a week.
 const VISITOR_RATE: &str = "2/hour burst 128 packets";
@@ -43,11 +43,11 @@ const NO_CALL_PORTS: &str = "{ 0-1023, 2049, 4569, 5353, 5355 }";
 /// The first rules for outgoing packets. They match a datagram that does not look like RTP, a
 /// datagram from a port below 8,192, and a SYN-ACK. Other RTP fails the first comparison of each
 /// rule, which costs no function call in the kernel.
-const NOTES: &str = "@th,64,8 != 0x80 @th,64,8 & 0xc0 != 0x80 meta l4proto udp jump $ID_outgoing
+const FIRST_OUTGOING_RULES: &str = "@th,64,8 != 0x80 @th,64,8 & 0xc0 != 0x80 meta l4proto udp jump $ID_outgoing
 @th,0,32 & 0xe0000000 == 0 @th,64,8 & 0xc0 == 0x80 meta l4proto udp jump $ID_outgoing
 @th,96,32 & 0x0e170000 == 0x120000 meta l4proto tcp jump $ID_accepted";
-/// Completes [`NOTES`]: matches an outgoing datagram that only begins like RTP, as a DNS query may.
-const LATE_NOTES: &str = "udp dport < 1024 @th,64,8 & 0xc0 == 0x80 jump $ID_outgoing";
+/// Completes [`FIRST_OUTGOING_RULES`]: matches an outgoing datagram that only begins like RTP, as a DNS query may.
+const LATE_OUTGOING_RULES: &str = "udp dport < 1024 @th,64,8 & 0xc0 == 0x80 jump $ID_outgoing";
 /// With inbound rules, a datagram from the guest counts as an answer if a request has just arrived
 /// on its flow.
 const IF_ASKED: &str = "ip daddr . udp dport . udp sport @$ID_asked4 goto $ID_visit
@@ -72,10 +72,10 @@ pub(super) struct Additions {
     /// The additional sets and chains.
     pub(super) declarations: String,
     /// The rules before the fast path of the chain `sent`, and those after it.
-    pub(super) notes: &'static str,
-    pub(super) late_notes: &'static str,
+    pub(super) first_outgoing_rules: &'static str,
+    pub(super) late_outgoing_rules: &'static str,
     /// The fast path of the chain `received`, and its last rule.
-    pub(super) calls: &'static [&'static str],
+    pub(super) rtp_rules: &'static [&'static str],
     pub(super) last_rule: Option<&'static str>,
 }
 
@@ -83,21 +83,21 @@ impl Additions {
     /// Without inbound rules nothing is added for received packets, so calls pass one hook less.
     pub(super) fn new(ports: &InboundPorts, access: &Access<'_>) -> Self {
         let mut additions = Self {
-            notes: NOTES,
-            late_notes: LATE_NOTES,
+            first_outgoing_rules: FIRST_OUTGOING_RULES,
+            late_outgoing_rules: LATE_OUTGOING_RULES,
             ..Self::default()
         };
         let template = if ports == InboundPorts::OPEN {
             VISITS.replace("$IF_ANSWER", IF_FROM_SERVICE)
         } else {
-            additions.calls = &RTP;
+            additions.rtp_rules = &RTP;
             additions.last_rule = Some("goto $ID_inbound");
             VISITS.replace("$IF_ANSWER", IF_ASKED) + &inbound_chains(ports, access.phones)
         };
         additions.declarations = template
-            .replace("$ACCEPT_CALLS", &for_calls("accept"))
-            .replace("$RETURN_CALLS", &for_calls("return"))
-            .replace("$SIP_PORTS", &list(&access.sip_ports).unwrap_or_default())
+            .replace("$ACCEPT_CALLS", &call_rules("accept"))
+            .replace("$RETURN_CALLS", &call_rules("return"))
+            .replace("$SIP_PORTS", &anonymous_set(&access.sip_ports).unwrap_or_default())
             .replace("$SIP_RESPONSE", &raw_text(SIP_RESPONSE))
             .replace("$NO_CALL_PORTS", NO_CALL_PORTS);
         additions
@@ -106,7 +106,7 @@ impl Additions {
 
 /// The sets and chains that filter the packets that a guest receives.
 fn inbound_chains(ports: &InboundPorts, phones: &[IpAddr]) -> String {
-    let mut rules = Vec::from_iter(ports.rules.iter().flat_map(lines_of));
+    let mut rules = Vec::from_iter(ports.rules.iter().flat_map(port_rule_lines));
     if ports.closes_others {
         rules.push("goto $ID_bar".to_owned());
     }
@@ -117,7 +117,7 @@ fn inbound_chains(ports: &InboundPorts, phones: &[IpAddr]) -> String {
 }
 
 /// The rules that apply `verdict` to the datagrams of a call.
-fn for_calls(verdict: &str) -> String {
+fn call_rules(verdict: &str) -> String {
     format!("{}\n{}", media_rules(verdict), sip_rule(verdict))
 }
 
@@ -138,14 +138,14 @@ pub(super) fn fixed_placeholders() -> [(&'static str, String); 10] {
         ("$PACE_SET", timed_set_properties(RATE_LIMITED_PORTS)),
         ("$NOTES_SET", timed_set_properties((4, &retention))),
         ("$AGE_LIMIT", format!("{BEGUN_DAYS}d")),
-        ("$BEGUN", BEGUN.to_string()),
-        ("$PARTIAL", PARTIAL.to_string()),
+        ("$BEGUN", RECORDING_BEGAN_MARK.to_string()),
+        ("$PARTIAL", SET_WAS_FULL_MARK.to_string()),
         ("$PACE", VISITOR_RATE.to_owned()),
     ]
 }
 
 /// The lines of one rule. They end with a verdict for every packet to its ports.
-fn lines_of(rule: &PortRule) -> Vec<String> {
+fn port_rule_lines(rule: &PortRule) -> Vec<String> {
     let ports = format!("{} dport {}", rule.protocol.name(), rule.ports);
     let mut networks = Vec::new();
     let mut other_sources_verdict = "goto $ID_bar";
@@ -166,7 +166,7 @@ fn admit_rules(packet_match: &str, networks: &[IpNet]) -> Vec<String> {
     // nftables refuses a set whose networks overlap.
     let networks = IpNet::aggregate(&networks.to_vec());
     let line = |header: &str, is_of_family: fn(&IpAddr) -> bool| {
-        let sources = list(
+        let sources = anonymous_set(
             networks
                 .iter()
                 .filter(|network| is_of_family(&network.addr())),

@@ -8,7 +8,7 @@ use futures_util::future::join_all;
 use log_format::ids::{HostId, ServerId};
 use projections::decide::{AddressFailover, Compute, Server};
 
-use super::one_line;
+use super::to_short_line;
 use crate::runtime::compute::host::EngineHost;
 
 /// The machines that the names of a certificate may resolve to.
@@ -31,7 +31,7 @@ impl ChallengeTargets {
             addresses.any(|address| {
                 compute.network_with(address).is_some_and(|network| {
                     compute.routing_of(network).is_routed
-                        && compute.follows(network) == AddressFailover::No
+                        && compute.address_failover_of(network) == AddressFailover::No
                 })
             })
         };
@@ -91,7 +91,7 @@ impl<'a> Challenges<'a> {
         for Challenge { name, http, dns } in challenges {
             if let Some((hook, value)) = hook.map(str::to_owned).zip(dns.clone()) {
                 match self
-                    .set_record(CertificateSession::Dns {
+                    .set_dns_record(CertificateSession::Dns {
                         hook,
                         name: name.clone(),
                         value,
@@ -99,7 +99,7 @@ impl<'a> Challenges<'a> {
                     .await
                 {
                     Ok(()) => names_in_dns.push(name.clone()),
-                    Err(error) => self.hook_problem = Some(one_line(&format!("{error:#}"))),
+                    Err(error) => self.hook_problem = Some(to_short_line(&format!("{error:#}"))),
                 }
             }
             if !names_in_dns.contains(name) {
@@ -107,12 +107,12 @@ impl<'a> Challenges<'a> {
             }
         }
         if !http_answers.is_empty() {
-            self.serve(http_answers).await?;
+            self.serve_http_challenges(http_answers).await?;
         }
         Ok(names_in_dns)
     }
 
-    async fn set_record(&mut self, request: CertificateSession) -> anyhow::Result<()> {
+    async fn set_dns_record(&mut self, request: CertificateSession) -> anyhow::Result<()> {
         let host = self.targets.first_host()?;
         let mut session = self
             .engines
@@ -127,7 +127,7 @@ impl<'a> Challenges<'a> {
 
     /// Serves the HTTP challenges. Success at one target is enough, since the name may resolve to
     /// that one.
-    async fn serve(&mut self, answers: Vec<String>) -> anyhow::Result<()> {
+    async fn serve_http_challenges(&mut self, answers: Vec<String>) -> anyhow::Result<()> {
         let server_listener = self
             .targets
             .server

@@ -30,9 +30,9 @@ impl BackgroundTask for ConsoleCertificateTask {
             let name = issued.names.concat();
             match self
                 .engines
-                .open_certificate(&issued)
+                .decrypt_certificate(&issued)
                 .await
-                .and_then(|pem| Ok(self.console.set_for(&name, &pem)?))
+                .and_then(|pem| Ok(self.console.set_for_name(&name, &pem)?))
             {
                 Ok(()) => _ = self.installed.insert(name, issued.pem.key),
                 Err(error) => {

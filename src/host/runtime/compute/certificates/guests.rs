@@ -11,20 +11,20 @@ use log_format::ids::SecretId;
 use log_format::time::Timestamp;
 use projections::decide::{CertificateCommand, ComputeCommand};
 
-use super::{one_line, shell_request};
+use super::{to_short_line, shell_request};
 use crate::runtime::compute::host::EngineHost;
 use crate::runtime::runner::{BackgroundTask, BackgroundTaskOutcome, Next};
 
 /// The exit code of `install.sh` for a server that has the files, but whose use of them cannot be
 /// checked.
-const UNCHECKED: u8 = 90;
+const UNCHECKED_EXIT_CODE: u8 = 90;
 /// The first and the longest pause between checks. The pause doubles until the certificate is seen
 /// in use.
 const PAUSES: (Duration, Duration) = (Duration::from_secs(2), Duration::from_secs(600));
 const CHECK_INTERVAL: Duration = Duration::from_secs(3_600);
 /// This many failures in a row are not recorded, since the server may still be booting.
-const QUIET_FAILURES: u32 = 4;
-const MAX_AT_ONCE: usize = 8;
+const MAX_UNRECORDED_FAILURES: u32 = 4;
+const MAX_CONCURRENT_INSTALLATIONS: usize = 8;
 
 pub(crate) struct GuestCertificateTask {
     engines: Arc<EngineHost>,
@@ -44,7 +44,7 @@ impl BackgroundTask for GuestCertificateTask {
     const NAME: &'static str = "vps_certificates";
 
     async fn run_once(&mut self) -> BackgroundTaskOutcome {
-        let due = self.due();
+        let due = self.due_installations();
         let next = if self.next_polls.is_empty() {
             Next::OnLog
         } else {
@@ -63,7 +63,7 @@ impl BackgroundTask for GuestCertificateTask {
         {
             let (next_poll, failed_polls) = self.next_polls.entry((issued.pem.key, started_at)).or_default();
             let is_in_use = matches!(result, Ok(true));
-            let problem = result.err().map(|error| one_line(&format!("{error:#}")));
+            let problem = result.err().map(|error| to_short_line(&format!("{error:#}")));
             let mut pause = if is_in_use {
                 CHECK_INTERVAL
             } else {
@@ -77,7 +77,7 @@ impl BackgroundTask for GuestCertificateTask {
             } else {
                 failed_polls.saturating_add(1)
             };
-            if problem.is_none() || *failed_polls > QUIET_FAILURES {
+            if problem.is_none() || *failed_polls > MAX_UNRECORDED_FAILURES {
                 let report = CertificateInstalled {
                     subject,
                     serial: issued.serial,
@@ -111,7 +111,7 @@ impl GuestCertificateTask {
     }
 
     /// The due installations that have waited longest.
-    fn due(&mut self) -> Vec<DueInstallation> {
+    fn due_installations(&mut self) -> Vec<DueInstallation> {
         let host = &self.engines.host;
         let previous_polls = std::mem::take(&mut self.next_polls);
         let mut due = Vec::new();
@@ -136,7 +136,7 @@ impl GuestCertificateTask {
             }
         }
         due.sort_by_key(|(next_poll, ..)| *next_poll);
-        let longest_waiting = due.into_iter().take(MAX_AT_ONCE);
+        let longest_waiting = due.into_iter().take(MAX_CONCURRENT_INSTALLATIONS);
         longest_waiting
             .map(|(_, server, issued)| DueInstallation {
                 subject: server.subject(),
@@ -153,7 +153,7 @@ impl GuestCertificateTask {
             subject, issued, ..
         }: &DueInstallation,
     ) -> anyhow::Result<bool> {
-        let pem = self.engines.open_certificate(issued).await?;
+        let pem = self.engines.decrypt_certificate(issued).await?;
         let request = shell_request(subject.id, include_str!("install.sh"));
         match self
             .engines
@@ -161,7 +161,7 @@ impl GuestCertificateTask {
             .await?
         {
             (0, _) => Ok(true),
-            (UNCHECKED, _) => Ok(false),
+            (UNCHECKED_EXIT_CODE, _) => Ok(false),
             (code, output) if output.trim().is_empty() => {
                 anyhow::bail!("its shell has ended with {code}")
             }

@@ -15,12 +15,12 @@ use projections::decide::{CertificateCommand, ComputeCommand, Server, foreign_na
 use tokio::time::timeout;
 
 use super::challenges::{ChallengeTargets, Challenges};
-use super::{CERTIFICATE, one_line};
+use super::{CERTIFICATE_PURPOSE, to_short_line};
 use crate::runtime::compute::host::EngineHost;
 use crate::runtime::runner::{BackgroundTask, BackgroundTaskOutcome, Next};
 
 /// The purpose under which the account's key is encrypted.
-pub(super) const ACCOUNT_KEY: &str = "key of the account for certificates";
+pub(super) const ACCOUNT_KEY_PURPOSE: &str = "key of the account for certificates";
 const POLL_INTERVAL: Duration = Duration::from_secs(10);
 /// The pause after an order that the log has not recorded. The CA counts each order against its
 /// rate limit.
@@ -35,7 +35,7 @@ struct DueOrder {
     names: Vec<String>,
     /// A name in the certificate that belongs to another customer, if there is one.
     foreign_name: Option<String>,
-    former: Option<CertificateIssued>,
+    previous_certificate: Option<CertificateIssued>,
     targets: ChallengeTargets,
 }
 
@@ -45,12 +45,12 @@ impl BackgroundTask for CertificateOrderTask {
 
     async fn run_once(&mut self) -> BackgroundTaskOutcome {
         // A new leader may not have applied its predecessor's last order yet.
-        if self.due().is_some()
-            && self.0.host.confirm().await.is_some()
-            && let Some(due) = self.due()
+        if self.due_order().is_some()
+            && self.0.host.catch_up_with_leader().await.is_some()
+            && let Some(due) = self.due_order()
             && let Err(problem) = self
                 .0
-                .submit_and_await(ComputeCommand::Certificate(self.attempt(due).await))
+                .submit_and_await(ComputeCommand::Certificate(self.attempt_order(due).await))
                 .await
         {
             return BackgroundTaskOutcome::failed(Next::After(PAUSE_WITHOUT_LOG), problem.detail);
@@ -60,7 +60,7 @@ impl BackgroundTask for CertificateOrderTask {
 }
 
 impl CertificateOrderTask {
-    fn due(&self) -> Option<DueOrder> {
+    fn due_order(&self) -> Option<DueOrder> {
         let now = self.0.host.clocks.now().wall;
         let compute = &self.0.host.views().compute;
         let certificate = compute.certificate_to_order(now)?;
@@ -74,17 +74,17 @@ impl CertificateOrderTask {
             server: certificate.server.map(Server::subject),
             names: certificate.names.to_vec(),
             foreign_name: certificate.names.iter().find(is_foreign).cloned(),
-            former: certificate.record.issued.clone(),
+            previous_certificate: certificate.record.issued.clone(),
             targets: ChallengeTargets::of(compute, certificate.server),
         })
     }
 
-    async fn attempt(&self, due: DueOrder) -> CertificateCommand {
-        let authority = self.0.authority(&due.account.settings);
+    async fn attempt_order(&self, due: DueOrder) -> CertificateCommand {
+        let authority = self.0.acme_client(&due.account.settings);
         let mut challenges = Challenges::new(&self.0, &due.targets);
         let result = timeout(
             MAX_ORDER_TIME,
-            self.order(&due, &authority, &mut challenges),
+            self.order_certificate(&due, &authority, &mut challenges),
         )
         .await;
         let now = self.0.host.clocks.now().wall;
@@ -101,7 +101,7 @@ impl CertificateOrderTask {
                 } else {
                     ""
                 };
-                let problem = one_line(&format!("{prefix}{error:#}"));
+                let problem = to_short_line(&format!("{prefix}{error:#}"));
                 let not_before = authority.not_before(now);
                 CertificateCommand::Failed(CertificateFailed {
                     server: due.server,
@@ -115,7 +115,7 @@ impl CertificateOrderTask {
         }
     }
 
-    async fn order(
+    async fn order_certificate(
         &self,
         due: &DueOrder,
         authority: &AcmeClient,
@@ -133,16 +133,16 @@ impl CertificateOrderTask {
             bail!("{}", foreign_name_text(name));
         }
         let previous_pem = match due
-            .former
+            .previous_certificate
             .as_ref()
             .filter(|certificate_issued| certificate_issued.directory == settings.directory)
         {
-            Some(previous_pem) => engines.open_certificate(previous_pem).await.ok(),
+            Some(previous_pem) => engines.decrypt_certificate(previous_pem).await.ok(),
             None => None,
         };
         let account_key = engines
             .secrets
-            .open(key.clone(), ACCOUNT_KEY.to_owned())
+            .open(key.clone(), ACCOUNT_KEY_PURPOSE.to_owned())
             .await?;
         let (_, key) = engines
             .run_session(
@@ -172,14 +172,14 @@ impl CertificateOrderTask {
             expires_at: issued.expires_at,
             pem: engines
                 .secrets
-                .seal(issued.pem.into_bytes(), CERTIFICATE.to_owned())
+                .seal(issued.pem.into_bytes(), CERTIFICATE_PURPOSE.to_owned())
                 .await?,
         })
     }
 }
 
 impl EngineHost {
-    pub(super) fn authority(&self, settings: &AcmeSettings) -> AcmeClient {
+    pub(super) fn acme_client(&self, settings: &AcmeSettings) -> AcmeClient {
         AcmeClient::new(
             &Fetcher::new(self.outside.clone(), self.host.hosts_addresses()),
             settings,
@@ -202,15 +202,15 @@ impl EngineHost {
         let former = match former {
             Some(former) => self
                 .secrets
-                .open(former.key, ACCOUNT_KEY.to_owned())
+                .open(former.key, ACCOUNT_KEY_PURPOSE.to_owned())
                 .await
                 .ok(),
             None => None,
         };
         let key = self
-            .authority(&settings)
+            .acme_client(&settings)
             .register(&settings.email, former, binding.as_ref())
             .await?;
-        Ok(self.secrets.seal(key, ACCOUNT_KEY.to_owned()).await?)
+        Ok(self.secrets.seal(key, ACCOUNT_KEY_PURPOSE.to_owned()).await?)
     }
 }

@@ -13,8 +13,8 @@ use log_format::time::Timestamp;
 use projections::decide::{CertificateCommand, ComputeCommand};
 use tokio::time::timeout;
 
-use super::one_line;
-use super::orders::ACCOUNT_KEY;
+use super::to_short_line;
+use super::orders::ACCOUNT_KEY_PURPOSE;
 use crate::runtime::compute::host::EngineHost;
 use crate::runtime::runner::{BackgroundTask, BackgroundTaskOutcome, Next};
 
@@ -40,10 +40,10 @@ impl BackgroundTask for RevocationTask {
     async fn run_once(&mut self) -> BackgroundTaskOutcome {
         let now = self.engines.host.clocks.now().wall;
         let record_result = self.record_public_certificate(now).await;
-        if let Some((account, certificate)) = self.due(now) {
+        if let Some((account, certificate)) = self.due_revocation(now) {
             let names = certificate.names.join(", ");
             let describe =
-                |why: String| one_line(&format!("cannot revoke a certificate for {names}: {why}"));
+                |why: String| to_short_line(&format!("cannot revoke a certificate for {names}: {why}"));
             match self.revoke(account, certificate.clone()).await {
                 Ok(None) => {}
                 Ok(Some(refusal)) => {
@@ -83,13 +83,13 @@ impl RevocationTask {
             let views = self.engines.host.views();
             views
                 .compute
-                .certificate_to_note(now)
+                .certificate_to_record(now)
                 .map(|(subject, issued)| (subject, issued.clone()))
         };
         let Some((subject, issued)) = due else {
             return Ok(());
         };
-        let certificate = first_certificate(&self.engines.open_certificate(&issued).await?)?;
+        let certificate = first_certificate(&self.engines.decrypt_certificate(&issued).await?)?;
         let noted = CertificateNoted {
             subject,
             names: issued.names,
@@ -98,10 +98,10 @@ impl RevocationTask {
             expires_at: issued.expires_at,
             certificate,
         };
-        self.report(CertificateCommand::Noted(noted)).await
+        self.submit_command(CertificateCommand::Noted(noted)).await
     }
 
-    fn due(&mut self, now: Timestamp) -> Option<(AcmeSet, CertificateNoted)> {
+    fn due_revocation(&mut self, now: Timestamp) -> Option<(AcmeSet, CertificateNoted)> {
         let views = self.engines.host.views();
         let due = Vec::from_iter(views.compute.certificates_to_revoke(now));
         self.failed
@@ -127,9 +127,9 @@ impl RevocationTask {
             let key = self
                 .engines
                 .secrets
-                .open(account.key, ACCOUNT_KEY.to_owned())
+                .open(account.key, ACCOUNT_KEY_PURPOSE.to_owned())
                 .await?;
-            let authority = self.engines.authority(&account.settings);
+            let authority = self.engines.acme_client(&account.settings);
             let answer = timeout(
                 MAX_REVOCATION_TIME,
                 authority.revoke(&key, &noted.certificate),
@@ -148,18 +148,18 @@ impl RevocationTask {
             serial,
             ..
         } = noted;
-        let problem = problem.as_deref().map(one_line);
+        let problem = problem.as_deref().map(to_short_line);
         let revoked = CertificateRevoked {
             subject,
             names,
             serial,
             problem: problem.clone(),
         };
-        self.report(CertificateCommand::Revoked(revoked)).await?;
+        self.submit_command(CertificateCommand::Revoked(revoked)).await?;
         Ok(problem)
     }
 
-    async fn report(&self, command: CertificateCommand) -> anyhow::Result<()> {
+    async fn submit_command(&self, command: CertificateCommand) -> anyhow::Result<()> {
         let written = self
             .engines
             .submit_and_await(ComputeCommand::Certificate(command))

@@ -17,7 +17,7 @@ use crate::runtime::runner::{BackgroundTask, BackgroundTaskOutcome, Next};
 /// The bounds to which a CA's `Retry-After` is clamped.
 const WAIT_BOUNDS: (Duration, Duration) = (Duration::from_secs(60), Duration::from_secs(86_400));
 /// The interval between polls if the CA sends no `Retry-After`, or does not answer.
-const USUAL_WAIT: Duration = Duration::from_secs(6 * 3_600);
+const DEFAULT_WAIT: Duration = Duration::from_secs(6 * 3_600);
 const POLL_INTERVAL: Duration = Duration::from_secs(10);
 
 pub(crate) struct RenewalWindowTask {
@@ -32,18 +32,18 @@ impl BackgroundTask for RenewalWindowTask {
 
     async fn run_once(&mut self) -> BackgroundTaskOutcome {
         let now = self.engines.host.clocks.now().wall;
-        let Some((settings, issued)) = self.due(now) else {
+        let Some((settings, issued)) = self.due_certificate(now) else {
             return BackgroundTaskOutcome::ok(Next::After(POLL_INTERVAL));
         };
-        let authority = self.engines.authority(&settings);
+        let authority = self.engines.acme_client(&settings);
         let next = Next::After(Self::PAUSE);
         let window = async {
             authority
-                .renewal_window(&self.engines.open_certificate(&issued).await?)
+                .renewal_window(&self.engines.decrypt_certificate(&issued).await?)
                 .await
         }
         .await;
-        let wait = authority.not_before(now).map_or(USUAL_WAIT, |at| {
+        let wait = authority.not_before(now).map_or(DEFAULT_WAIT, |at| {
             at.since(now).clamp(WAIT_BOUNDS.0, WAIT_BOUNDS.1)
         });
         self.next_polls.insert(issued.pem.key, now.after(wait));
@@ -52,7 +52,7 @@ impl BackgroundTask for RenewalWindowTask {
             .inspect_err(|error| tracing::warn!("no renewal information: {error:#}"))
             .ok()
             .flatten();
-        let Some(renew_at) = window.and_then(|window| issued.renewal_in(&window)) else {
+        let Some(renew_at) = window.and_then(|window| issued.renewal_time_within(&window)) else {
             return BackgroundTaskOutcome::ok(next);
         };
         let CertificateIssued {
@@ -86,7 +86,7 @@ impl RenewalWindowTask {
         }
     }
 
-    fn due(&mut self, now: Timestamp) -> Option<(AcmeSettings, CertificateIssued)> {
+    fn due_certificate(&mut self, now: Timestamp) -> Option<(AcmeSettings, CertificateIssued)> {
         let views = self.engines.host.views();
         let previous_polls = std::mem::take(&mut self.next_polls);
         let settings = &views.compute.acme()?.settings;

@@ -26,7 +26,7 @@ pub(super) struct Arrival {
     boot_limit: Duration,
     timeout: Duration,
     /// The current result, and how long the wait had lasted when that result first appeared.
-    finding: Option<(Reach, Duration)>,
+    last_result: Option<(Reach, Duration)>,
 }
 
 impl Arrival {
@@ -46,7 +46,7 @@ impl Arrival {
             answered_unknown_sources,
             boot_limit,
             timeout,
-            finding: None,
+            last_result: None,
         }
     }
 
@@ -59,10 +59,10 @@ impl Arrival {
         waited: Duration,
     ) -> Option<Result<(), String>> {
         let since = self
-            .finding
+            .last_result
             .filter(|(last, _)| *last == reach)
             .map_or(waited, |(_, since)| since);
-        self.finding = Some((reach, since));
+        self.last_result = Some((reach, since));
         let has_timed_out =
             since + self.timeout <= waited || self.boot_limit + self.timeout <= waited;
         let (reason, is_over) = match reach {

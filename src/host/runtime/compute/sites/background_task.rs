@@ -39,22 +39,22 @@ struct ListsAttempt {
 
 pub(crate) struct SiteTask {
     engines: Arc<EngineHost>,
-    sent: BTreeMap<PairingId, ListsAttempt>,
+    lists_attempts: BTreeMap<PairingId, ListsAttempt>,
     /// What each site has last accepted about the servers, and when.
-    reported: Mutex<BTreeMap<String, (Duration, Vec<ReportedServer>)>>,
+    accepted_states: Mutex<BTreeMap<String, (Duration, Vec<ReportedServer>)>>,
 }
 
 impl SiteTask {
     pub(crate) const fn new(engines: Arc<EngineHost>) -> Self {
         Self {
             engines,
-            sent: BTreeMap::new(),
-            reported: Mutex::new(BTreeMap::new()),
+            lists_attempts: BTreeMap::new(),
+            accepted_states: Mutex::new(BTreeMap::new()),
         }
     }
 
     /// Builds the request with the allowlist and the blocks of whole addresses and networks.
-    fn lists(&self) -> SiteRequest {
+    fn lists_request(&self) -> SiteRequest {
         let host = &self.engines.host;
         let views = host.views();
         let now = views.log_time(host.clocks.now().wall);
@@ -83,12 +83,12 @@ impl SiteTask {
             Vec::from_iter(
                 views
                     .compute
-                    .sent_to(name)
+                    .servers_sent_to(name)
                     .iter()
                     .map(|id| views.compute.report_for_sites(&views.accounts, *id)),
             )
         };
-        let reported = || self.reported.lock().unwrap_or_else(PoisonError::into_inner);
+        let reported = || self.accepted_states.lock().unwrap_or_else(PoisonError::into_inner);
         let is_up_to_date = reported().get(name).is_some_and(|(at, last_states)| {
             *last_states == servers && now < *at + STATES_REPEAT_INTERVAL
         });
@@ -96,7 +96,7 @@ impl SiteTask {
             && !servers.is_empty()
             && self
                 .engines
-                .notify_site(name, servers.clone())
+                .exchange_server_states(name, servers.clone())
                 .await
                 .is_ok()
         {
@@ -115,11 +115,11 @@ impl SiteTask {
         // Send the states first, or the site would restart a deleted server whose failback is no
         // longer open.
         self.send_states(name, now).await;
-        let is_reachable = self.engines.follow_site(name).await.is_ok();
+        let is_reachable = self.engines.poll_site(name).await.is_ok();
         if !is_reachable || last_attempt.is_some_and(|sent| now < sent.at + LISTS_INTERVAL) {
             return (last_attempt, None);
         }
-        let lists = self.lists();
+        let lists = self.lists_request();
         let hash = Sha256::digest(serde_json::to_vec(&lists).unwrap_or_default()).into();
         let is_up_to_date = |(accepted_hash, at): &([u8; 32], Duration)| {
             *accepted_hash == hash && now < *at + LISTS_REPEAT_INTERVAL
@@ -136,7 +136,7 @@ impl SiteTask {
                 None,
             );
         }
-        let sent = async { self.engines.target(name).await?.ask::<bool>(&lists).await }.await;
+        let sent = async { self.engines.site_target(name).await?.request::<bool>(&lists).await }.await;
         (
             Some(ListsAttempt {
                 at: now,
@@ -162,15 +162,15 @@ impl BackgroundTask for SiteTask {
         };
         let syncs = targets
             .iter()
-            .map(|(id, name)| self.sync_site(name, self.sent.get(id).copied()));
+            .map(|(id, name)| self.sync_site(name, self.lists_attempts.get(id).copied()));
         let (sent, problems): (Vec<_>, Vec<_>) = join_all(syncs).await.into_iter().unzip();
-        self.sent = targets
+        self.lists_attempts = targets
             .iter()
             .zip(sent)
             .filter_map(|((id, _), sent)| Some((*id, sent?)))
             .collect();
         let reported = self
-            .reported
+            .accepted_states
             .get_mut()
             .unwrap_or_else(PoisonError::into_inner);
         reported.retain(|site, _| targets.iter().any(|(_, name)| name == site));

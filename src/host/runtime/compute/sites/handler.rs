@@ -74,18 +74,18 @@ impl PairingHandler for SiteHandler {
                     .policy()
                     .is_some_and(|policy| policy.invitation.is_some())
         };
-        let sealed = self.source(pairing).filter(is_open).map(|site| site.key);
-        async move { self.engines.open_pairing_key(sealed?).await.ok() }.boxed()
+        let sealed = self.source_cluster(pairing).filter(is_open).map(|site| site.key);
+        async move { self.engines.decrypt_pairing_key(sealed?).await.ok() }.boxed()
     }
 
     fn is_paired(&self, client: PairingClient) -> bool {
-        self.source(client.pairing)
+        self.source_cluster(client.pairing)
             .is_some_and(|site| site.pin == Some(client.pin))
     }
 
     fn serve(self: Arc<Self>, client: PairingClient, mut stream: RawStream) -> Serving {
         Box::pin(async move {
-            let Some(site) = self.source(client.pairing) else {
+            let Some(site) = self.source_cluster(client.pairing) else {
                 return;
             };
             let served = if site.pin == Some(client.pin) {
@@ -105,7 +105,7 @@ impl PairingHandler for SiteHandler {
             match served {
                 Ok(FollowUp::Nothing) => {}
                 Ok(follow_up) => tokio::select! {
-                    () = self.transfer(&site, follow_up, stream) => {}
+                    () = self.run_follow_up(&site, follow_up, stream) => {}
                     () = self.until_unpaired(client) => {}
                 },
                 Err(problem) => {
@@ -144,12 +144,12 @@ impl SiteHandler {
         }
     }
 
-    fn source(&self, pairing: PairingId) -> Option<Site> {
+    fn source_cluster(&self, pairing: PairingId) -> Option<Site> {
         self.engines
             .host
             .views()
             .compute
-            .source_with(pairing)
+            .source_with_pairing(pairing)
             .cloned()
     }
 
@@ -159,7 +159,7 @@ impl SiteHandler {
         }
     }
 
-    fn take_permit(&self, site: &Site) -> Result<Permit, Problem> {
+    fn acquire_connection_permit(&self, site: &Site) -> Result<Permit, Problem> {
         let mut permits = self.permits.lock().unwrap_or_else(PoisonError::into_inner);
         permits.retain(|_, semaphore| Arc::strong_count(semaphore) > 1);
         let semaphore = permits
@@ -195,7 +195,7 @@ impl SiteHandler {
     }
 
     async fn serve_source(&self, site: &Site, stream: &mut RawStream) -> Result<FollowUp, Problem> {
-        let permit = self.take_permit(site)?;
+        let permit = self.acquire_connection_permit(site)?;
         let reading = timeout(REQUEST_TIMEOUT, wire::read(stream, MAX_MESSAGE_BYTES));
         let request = reading
             .await
@@ -203,21 +203,21 @@ impl SiteHandler {
         let follow_up = match request {
             SiteRequest::Pair(_) => FollowUp::Nothing,
             SiteRequest::Status { open, done } => {
-                return answer(stream, &self.status(site, &open, &done).await?).await;
+                return send_final_answer(stream, &self.handle_status_request(site, &open, &done).await?).await;
             }
             SiteRequest::Servers(reported) => {
-                return answer(stream, &self.receive_server_states(site, reported).await?).await;
+                return send_final_answer(stream, &self.receive_server_states(site, reported).await?).await;
             }
-            SiteRequest::Points => return answer(stream, &self.inventory(site)).await,
+            SiteRequest::Points => return send_final_answer(stream, &self.inventory(site)).await,
             SiteRequest::Lists { blocked, allowed } => {
-                return answer(stream, &self.store_lists(site, blocked, allowed).await?).await;
+                return send_final_answer(stream, &self.store_lists(site, blocked, allowed).await?).await;
             }
             SiteRequest::Copy {
                 manifest,
                 store,
                 keep,
             } => FollowUp::Receive(
-                Box::new(self.admit(site, &manifest, store, keep).await?),
+                Box::new(self.admit_copy(site, &manifest, store, keep).await?),
                 permit,
             ),
             SiteRequest::Return {
@@ -225,10 +225,10 @@ impl SiteHandler {
                 point,
                 is_last,
             } => FollowUp::Send(
-                self.take_snapshot(
+                self.request_snapshot(
                     site,
                     WantedSnapshot {
-                        server: site.other_id(server),
+                        server: site.translate_server_id(server),
                         point,
                         is_last,
                     },
@@ -242,7 +242,7 @@ impl SiteHandler {
         wire::send(stream, &()).await.map(|()| follow_up)
     }
 
-    async fn transfer(&self, site: &Site, follow_up: FollowUp, stream: RawStream) {
+    async fn run_follow_up(&self, site: &Site, follow_up: FollowUp, stream: RawStream) {
         let client = &self.engines.client;
         let result = match follow_up {
             FollowUp::Nothing => Ok(()),
@@ -271,26 +271,26 @@ impl SiteHandler {
     }
 
     /// Acts on the source's failbacks, and lists the servers that still run here.
-    async fn status(
+    async fn handle_status_request(
         &self,
         site: &Site,
         open_failbacks: &[ServerId],
         finished_failbacks: &[(ServerId, RecoveryPointId)],
     ) -> Result<Vec<ServerId>, Problem> {
         let host = &self.engines.host;
-        host.confirm()
+        host.catch_up_with_leader()
             .await
             .ok_or_else(|| unreachable_problem("it hears no majority of its hosts"))?;
-        let open_failbacks = Vec::from_iter(open_failbacks.iter().take(MAX_FAILBACKS).map(|id| site.other_id(*id)));
+        let open_failbacks = Vec::from_iter(open_failbacks.iter().take(MAX_FAILBACKS).map(|id| site.translate_server_id(*id)));
         let finished_failbacks = Vec::from_iter(
             finished_failbacks.iter()
                 .take(MAX_FAILBACKS)
-                .map(|(id, last)| (site.other_id(*id), *last)),
+                .map(|(id, last)| (site.translate_server_id(*id), *last)),
         );
         let has_work = || {
             let compute = &host.views().compute;
             let mut stopped = compute
-                .taken_from(&site.name)
+                .servers_taken_over_from(&site.name)
                 .filter(|server| !open_failbacks.contains(&server.id));
             stopped.any(|server| {
                 compute
@@ -315,8 +315,8 @@ impl SiteHandler {
         Ok(host
             .views()
             .compute
-            .taken_from(&site.name)
-            .map(|server| site.other_id(server.id))
+            .servers_taken_over_from(&site.name)
+            .map(|server| site.translate_server_id(server.id))
             .collect())
     }
 
@@ -327,7 +327,7 @@ impl SiteHandler {
         reported: Vec<ReportedServer>,
     ) -> Result<Vec<(ServerId, bool)>, Problem> {
         let host = &self.engines.host;
-        host.confirm()
+        host.catch_up_with_leader()
             .await
             .ok_or_else(|| unreachable_problem("it hears no majority of its hosts"))?;
         let changes = host
@@ -337,7 +337,7 @@ impl SiteHandler {
         for part in changes {
             self.engines
                 .report_remote(RemoteReport::ServersReported {
-                    source: site.name.clone(),
+                    source_cluster: site.name.clone(),
                     servers: part,
                 })
                 .await?;
@@ -352,7 +352,7 @@ impl SiteHandler {
             .servers_of_source(&site.name)
             .flat_map(|(id, _)| compute.held_points(id, policy));
         let points = held_points.map(|(point, held_until)| PointAtSite {
-            server: site.other_id(point.server),
+            server: site.translate_server_id(point.server),
             name: point.profile.name.clone(),
             id: point.id,
             taken_at: point.taken_at,
@@ -400,7 +400,7 @@ impl SiteHandler {
             };
             let count = |number: usize| u32::try_from(number).unwrap_or(u32::MAX);
             let file = files
-                .put(entries.write().as_bytes())
+                .put(entries.to_text().as_bytes())
                 .map_err(unreachable_problem)?;
             Ok::<_, Problem>((file, (count(entries.len()), count(left_out))))
         });
@@ -430,7 +430,7 @@ impl SiteHandler {
         })
     }
 
-    async fn admit(
+    async fn admit_copy(
         &self,
         site: &Site,
         manifest: &Manifest,
@@ -449,7 +449,7 @@ impl SiteHandler {
         let copy = copy
             .ok_or_else(|| invalid("it cannot read the manifest; upgrade Palisade at the site"))?;
         let copy = FoundRecoveryPoint {
-            server: site.other_id(copy.server),
+            server: site.translate_server_id(copy.server),
             ..copy
         };
         drop(self.engines.report_lost_snapshots(copy.server).await);
@@ -478,7 +478,7 @@ impl SiteHandler {
         })?;
         let quota = site.policy().and_then(|policy| policy.quota_bytes);
         let limit = compute
-            .room_of_source(&site.name)
+            .quota_left_of_source(&site.name)
             .zip(quota)
             .map(|(free_bytes, quota)| {
                 (
@@ -549,7 +549,7 @@ impl SiteHandler {
         if has_bypassed && !is_recorded {
             self.engines
                 .report_remote(RemoteReport::BuiltOn {
-                    source: site.name.clone(),
+                    source_cluster: site.name.clone(),
                     server,
                     base: arrival.base,
                 })
@@ -573,7 +573,7 @@ impl SiteHandler {
     }
 
     /// Requests a snapshot of a server that this cluster runs, and returns the transfer for it.
-    async fn take_snapshot(
+    async fn request_snapshot(
         &self,
         site: &Site,
         WantedSnapshot {
@@ -627,7 +627,7 @@ impl SiteHandler {
     }
 }
 
-async fn answer(
+async fn send_final_answer(
     stream: &mut RawStream,
     message: &impl serde::Serialize,
 ) -> Result<FollowUp, Problem> {

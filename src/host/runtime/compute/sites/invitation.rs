@@ -18,7 +18,7 @@ use crate::runtime::compute::host::EngineHost;
 
 const VERSION: &str = "S1";
 /// The purpose under which a cluster's key for a pairing is encrypted.
-const PAIRING_KEY: &str = "key of a pairing with a site";
+const PAIRING_KEY_PURPOSE: &str = "key of a pairing with a site";
 
 /// The invitation to pair, which a site's administrator gives to the source's administrator.
 #[derive(Clone, PartialEq, Eq)]
@@ -130,14 +130,14 @@ impl EngineHost {
         Ok((
             key,
             self.secrets
-                .seal(bytes, PAIRING_KEY.to_owned())
+                .seal(bytes, PAIRING_KEY_PURPOSE.to_owned())
                 .await
                 .map_err(key_problem)?,
         ))
     }
 
-    pub(super) async fn open_pairing_key(&self, sealed: Sealed) -> Result<PairingKey, Problem> {
-        let opened = self.secrets.open(sealed, PAIRING_KEY.to_owned()).await;
+    pub(super) async fn decrypt_pairing_key(&self, sealed: Sealed) -> Result<PairingKey, Problem> {
+        let opened = self.secrets.open(sealed, PAIRING_KEY_PURPOSE.to_owned()).await;
         let bytes = opened.map_err(|error| Problem::new(ProblemCode::TargetUnreachable, error))?;
         let parts = bytes
             .split_first_chunk()
@@ -187,7 +187,7 @@ impl EngineHost {
         })
     }
 
-    pub(in crate::runtime::compute) async fn use_invitation(
+    pub(in crate::runtime::compute) async fn accept_invitation(
         &self,
         text: &str,
         expected_id: Option<PairingId>,
@@ -199,7 +199,7 @@ impl EngineHost {
             address,
         } = text.parse()?;
         let refuse = |detail: &str| Err(Problem::new(ProblemCode::Invalid, detail));
-        if self.host.views().compute.source_with(id).is_some() {
+        if self.host.views().compute.source_with_pairing(id).is_some() {
             return refuse(
                 "this invitation is this cluster's own; use it at the cluster that is to replicate here",
             );
@@ -240,7 +240,7 @@ impl EngineHost {
             own_key,
             pin,
         };
-        target.ask::<()>(&SiteRequest::Pair(secret)).await?;
+        target.request::<()>(&SiteRequest::Pair(secret)).await?;
         Ok(Pairing {
             id,
             key,

@@ -83,7 +83,7 @@ impl Target {
     }
 
     /// Sends a request on a new connection, and returns that connection with the answer.
-    async fn open<T: DeserializeOwned>(
+    async fn connect_and_request<T: DeserializeOwned>(
         &self,
         request: &SiteRequest,
     ) -> Result<(RawStream, T), Problem> {
@@ -108,13 +108,13 @@ impl Target {
         ))
     }
 
-    pub(super) async fn ask<T: DeserializeOwned>(
+    pub(super) async fn request<T: DeserializeOwned>(
         &self,
         request: &SiteRequest,
     ) -> Result<T, Problem> {
         let timeout_problem =
             |_| unreachable_problem(format!("the site {} does not answer in time", self.name));
-        timeout(REQUEST_TIMEOUT, self.open(request))
+        timeout(REQUEST_TIMEOUT, self.connect_and_request(request))
             .await
             .map_err(timeout_problem)?
             .map(|(_, answer)| answer)
@@ -139,7 +139,7 @@ fn is_refused_handshake(error: &std::io::Error) -> bool {
 }
 
 impl EngineHost {
-    pub(super) async fn target(&self, name: &str) -> Result<Target, Problem> {
+    pub(super) async fn site_target(&self, name: &str) -> Result<Target, Problem> {
         let site = self
             .host
             .views()
@@ -161,7 +161,7 @@ impl EngineHost {
             name: name.to_owned(),
             address,
             id,
-            own_key: self.open_pairing_key(key).await?,
+            own_key: self.decrypt_pairing_key(key).await?,
             pin,
         })
     }
@@ -172,11 +172,11 @@ impl EngineHost {
         transfer: &TransferRequest,
         offer: SiteRequest,
     ) -> Result<Transfer, Problem> {
-        let target = self.target(site).await?;
+        let target = self.site_target(site).await?;
         if !self.host.views().compute.returned_from(site).is_empty() {
             // The site accepts no replica of a server until it has learned of the server's
             // failback.
-            self.follow_site(site).await?;
+            self.poll_site(site).await?;
         }
         // The state is sent first, so that no recovery point arrives before it.
         let reported = {
@@ -185,12 +185,12 @@ impl EngineHost {
                 .compute
                 .report_for_sites(&views.accounts, transfer.epoch_token.server)
         };
-        self.notify_site(site, vec![reported]).await?;
-        let connect = || async { target.open::<()>(&offer).await.map(|(stream, ())| stream) };
+        self.exchange_server_states(site, vec![reported]).await?;
+        let connect = || async { target.connect_and_request::<()>(&offer).await.map(|(stream, ())| stream) };
         let report_progress = |progress| {
             self.progress().insert(transfer.task, progress);
         };
-        let sent = streams::ship(&self.client_for(transfer.task), connect, transfer, report_progress).await;
+        let sent = streams::ship(&self.client_with_priority_of(transfer.task), connect, transfer, report_progress).await;
         sent.map_err(|problem| target.with_site_name("the target", problem))
     }
 
@@ -200,13 +200,13 @@ impl EngineHost {
         request: TransferRequest,
         is_last: bool,
     ) -> Result<Transfer, Problem> {
-        let target = self.target(site).await?;
+        let target = self.site_target(site).await?;
         let return_request = SiteRequest::Return {
             server: request.epoch_token.server,
             point: request.point,
             is_last,
         };
-        let (stream, ()) = target.open(&return_request).await?;
+        let (stream, ()) = target.connect_and_request(&return_request).await?;
         let began = Instant::now();
         let admission = Admission {
             request,
@@ -217,7 +217,7 @@ impl EngineHost {
             streams::receive_admitted(&self.client, stream, admission, |_| async { Ok(()) }).await;
         let arrival = arrival.map_err(|problem| target.with_site_name("the source", problem))?;
         let millis = u64::try_from(began.elapsed().as_millis()).unwrap_or(u64::MAX);
-        self.follow_power_at_site(site).await;
+        self.record_power_states_at_site(site).await;
         // Only a sender can measure what has limited a transfer's speed.
         let rate = Rate {
             bytes: arrival.bytes,
@@ -235,7 +235,7 @@ impl EngineHost {
 
     /// Notifies a site of the failbacks, and records which servers it runs, or that it does not
     /// answer.
-    pub(in crate::runtime::compute) async fn follow_site(&self, site: &str) -> Result<(), Problem> {
+    pub(in crate::runtime::compute) async fn poll_site(&self, site: &str) -> Result<(), Problem> {
         let (open, done) = {
             let compute = &self.host.views().compute;
             (compute.failbacks_from(site), compute.returned_from(site))
@@ -245,9 +245,9 @@ impl EngineHost {
             done: done.clone(),
         };
         let taken_over = async {
-            self.target(site)
+            self.site_target(site)
                 .await?
-                .ask::<Vec<ServerId>>(&request)
+                .request::<Vec<ServerId>>(&request)
                 .await
         }
         .await;
@@ -255,7 +255,7 @@ impl EngineHost {
         let (taken_over, has_changed) = {
             let compute = &self.host.views().compute;
             let is_own =
-                |id: &ServerId| compute.server(*id).is_some() || compute.returns_as_itself(*id);
+                |id: &ServerId| compute.server(*id).is_some() || compute.keeps_id_on_undelete(*id);
             let known_servers =
                 taken_over.map(|servers| Vec::from_iter(servers.into_iter().filter(is_own)));
             let has_nothing_to_record = known_servers == Ok(Vec::new())
@@ -277,27 +277,27 @@ impl EngineHost {
             .await?;
         }
         if problem.is_none() {
-            self.follow_power_at_site(site).await;
+            self.record_power_states_at_site(site).await;
         }
         problem.map_or(Ok(()), Err)
     }
 
     /// Sends a site the states of these servers. Returns the servers that it has taken over, each
     /// with whether it is switched on.
-    pub(in crate::runtime::compute) async fn notify_site(
+    pub(in crate::runtime::compute) async fn exchange_server_states(
         &self,
         site: &str,
         servers: Vec<ReportedServer>,
     ) -> Result<Vec<(ServerId, bool)>, Problem> {
-        self.target(site)
+        self.site_target(site)
             .await?
-            .ask(&SiteRequest::Servers(servers))
+            .request(&SiteRequest::Servers(servers))
             .await
     }
 
     /// Records which servers a user has switched off at a site, so that their failback does not
     /// start them.
-    async fn follow_power_at_site(&self, site: &str) {
+    async fn record_power_states_at_site(&self, site: &str) {
         let has_taken_over_any = {
             let compute = &self.host.views().compute;
             compute.servers().any(|server| {
@@ -307,7 +307,7 @@ impl EngineHost {
             })
         };
         let servers = if has_taken_over_any {
-            self.notify_site(site, Vec::new()).await.unwrap_or_default()
+            self.exchange_server_states(site, Vec::new()).await.unwrap_or_default()
         } else {
             Vec::new()
         };
@@ -331,15 +331,15 @@ impl EngineHost {
         &self,
         site: &str,
     ) -> Result<SiteInventory, Problem> {
-        self.target(site).await?.ask(&SiteRequest::Points).await
+        self.site_target(site).await?.request(&SiteRequest::Points).await
     }
 
     pub(in crate::runtime::compute) async fn measure_link_to_site(
         &self,
         site: &str,
     ) -> Result<Rate, Problem> {
-        let target = self.target(site).await?;
-        let (stream, ()) = target.open(&SiteRequest::Measure).await?;
+        let target = self.site_target(site).await?;
+        let (stream, ()) = target.connect_and_request(&SiteRequest::Measure).await?;
         streams::measure(stream)
             .await
             .map_err(|problem| target.with_site_name("the target", problem))

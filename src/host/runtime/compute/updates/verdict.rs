@@ -15,7 +15,7 @@ const STEADY_FOR: Duration = Duration::from_secs(10);
 /// boot.
 const BOOT_LIMIT_DIVISOR: u32 = 2;
 /// The extra time for trunks and phones. Asterisk repeats a failed REGISTER after a minute.
-const PEERS_LIMIT: Duration = Duration::from_secs(60);
+const EXTRA_TIME_FOR_PEERS: Duration = Duration::from_secs(60);
 
 pub(super) fn service_state(answers: bool, summary: &Summary) -> ServiceBeforeUpdate {
     let outcomes = &summary.outcomes;
@@ -70,7 +70,7 @@ impl Wait {
             .silent_at
             .or((reply == HealthCheckResult::Silent).then_some(asked_at));
         let trunks = count_registered_trunks(summary, self.silent_at);
-        let peers_limit = self.check_limit + PEERS_LIMIT;
+        let peers_limit = self.check_limit + EXTRA_TIME_FOR_PEERS;
         let (reason, limit) = if before.answers && !current.answers {
             ("it fails its check".to_owned(), self.check_limit)
         } else if trunks < before.trunks {

@@ -28,12 +28,12 @@ const POLL_INTERVAL_DURING_MOVE: Duration = Duration::from_millis(500);
 const PRUNE_INTERVAL: Duration = Duration::from_secs(600);
 
 pub(crate) struct HandoverTask {
-    shared: Arc<HealthReports>,
+    health_reports: Arc<HealthReports>,
     stores: Arc<Stores>,
     /// The revision of the servers' state at the last poll, and when the next one is due.
     last_poll: (u64, Duration),
     /// The servers that the log had at the last poll.
-    known: BTreeSet<ServerId>,
+    known_servers: BTreeSet<ServerId>,
     next_prune: Duration,
     problem: Option<String>,
 }
@@ -76,13 +76,13 @@ impl HandoverTask {
             metrics,
             copies: Default::default(),
         });
-        shared.use_stores(Arc::clone(&stores));
+        shared.set_stores(Arc::clone(&stores));
         let (last_poll, known, problem) = Default::default();
         Self {
-            shared: Arc::clone(shared),
+            health_reports: Arc::clone(shared),
             stores,
             last_poll,
-            known,
+            known_servers: known,
             next_prune,
             problem,
         }
@@ -105,7 +105,7 @@ impl HandoverTask {
         let local_host = self.stores.host.identity.host;
         let (arrived, mut phones, mut files, is_moving) = {
             let views = host.views();
-            let mut phone_states = self.shared.phone_states();
+            let mut phone_states = self.health_reports.phone_states();
             let compute = &views.compute;
             let mut copies = lock(&self.stores.copies);
             let active = views
@@ -116,10 +116,10 @@ impl HandoverTask {
             let others = active.filter(|host| {
                 *host != local_host && compute.host(*host).is_some() && !compute.is_away(*host)
             });
-            phone_states.poll(compute, local_host, now);
-            let arrived = copies.poll(compute, local_host);
+            phone_states.track_arrivals(compute, local_host, now);
+            let arrived = copies.detect_arrivals(compute, local_host);
             let others = Vec::from_iter(others);
-            let files = copies.due(compute, local_host, &others, now);
+            let files = copies.due_requests(compute, local_host, &others, now);
             let is_moving =
                 !arrived.is_empty() || compute.open_tasks().any(|task| task.changes_host());
             (
@@ -133,8 +133,8 @@ impl HandoverTask {
         if !arrived.is_empty() {
             let record_arrival = |stores: &Stores, (server, former)| {
                 stores
-                    .note_arrival(server, former)
-                    .and(stores.cut_calls(server))
+                    .record_arrival(server, former)
+                    .and(stores.mark_calls_cut_off(server))
             };
             outcomes = self
                 .with_stores(move |stores| {
@@ -179,17 +179,17 @@ impl HandoverTask {
         now: Duration,
     ) -> (bool, Vec<io::Result<()>>) {
         let (files, file_selections) = self
-            .with_stores(move |stores| (stores.ask(&file_selections), file_selections))
+            .with_stores(move |stores| (stores.build_requests(&file_selections), file_selections))
             .await;
-        let (phone_states, response) = self.shared.handover(peer, phones, files).await;
-        self.shared.phone_states().keep(peer, phone_states, now);
+        let (phone_states, response) = self.health_reports.fetch_handover(peer, phones, files).await;
+        self.health_reports.phone_states().store_answer(peer, phone_states, now);
         self.with_stores(move |stores| {
             let local_host = stores.host.identity.host;
             let mut outcomes = Vec::new();
             let mut has_more = false;
             let Some(response) = response else {
                 for file_selection in file_selections {
-                    lock(&stores.copies).note(local_host, file_selection, None, now);
+                    lock(&stores.copies).record_response(local_host, file_selection, None, now);
                 }
                 return (false, outcomes);
             };
@@ -205,14 +205,14 @@ impl HandoverTask {
                     .compute
                     .server(file_selection.server)
                     .is_some_and(|server| server.place.host == local_host);
-                let stored = stores.take(peer, response).and_then(|()| {
+                let stored = stores.store_response(peer, response).and_then(|()| {
                     if is_local_server {
-                        stores.cut_calls(file_selection.server)
+                        stores.mark_calls_cut_off(file_selection.server)
                     } else {
                         Ok(())
                     }
                 });
-                has_more |= lock(&stores.copies).note(
+                has_more |= lock(&stores.copies).record_response(
                     local_host,
                     file_selection,
                     stored.is_ok().then_some(response),
@@ -233,7 +233,7 @@ impl HandoverTask {
             let restorable = compute.kept_servers().map(|kept| &kept.server);
             BTreeSet::from_iter(compute.servers().chain(restorable).map(|server| server.id))
         };
-        let previous_servers = std::mem::replace(&mut self.known, servers.clone());
+        let previous_servers = std::mem::replace(&mut self.known_servers, servers.clone());
         let is_full_prune =
             self.next_prune <= now && cluster.leader.is_some() && cluster.applied == cluster.commit;
         if is_full_prune || !previous_servers.is_subset(&servers) {

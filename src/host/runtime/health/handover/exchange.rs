@@ -42,11 +42,11 @@ const fn micros(at: Timestamp) -> u64 {
 }
 
 impl Stores {
-    fn settings(&self, server: ServerId) -> Option<RecordingSettings> {
+    fn recording_settings(&self, server: ServerId) -> Option<RecordingSettings> {
         RecordingSettings::of(&self.host.views(), RecordedSystem::Server(server))
     }
 
-    fn is_lost(&self, host: HostId) -> bool {
+    fn is_away_or_removed(&self, host: HostId) -> bool {
         let compute = &self.host.views().compute;
         compute.is_away(host) || compute.is_removed(host)
     }
@@ -61,18 +61,18 @@ impl Stores {
     }
 
     /// Builds the requests for as many of these selections as fit, in order.
-    pub(super) fn ask(&self, file_selections: &[FileSelection]) -> Vec<FilesRequest> {
+    pub(super) fn build_requests(&self, file_selections: &[FileSelection]) -> Vec<FilesRequest> {
         let now = self.host.clocks.now().wall;
         let mut bytes = 0;
         let build_request = |file_selection: &FileSelection| FilesRequest {
             server: file_selection.server,
-            calls: match self.settings(file_selection.server) {
+            calls: match self.recording_settings(file_selection.server) {
                 Some(settings) if file_selection.calls => self
                     .sensors
                     .calls
                     .store()
                     .as_ref()
-                    .map(|store| store.held(&settings.folder, settings.retention, now)),
+                    .map(|store| store.held_summaries(&settings.folder, settings.retention, now)),
                 _ => None,
             },
             metrics: file_selection
@@ -113,7 +113,7 @@ impl Stores {
                 let now = self.host.clocks.now().wall;
                 let mut store = self.metrics.store();
                 let has_changed;
-                (response.metrics, has_changed) = store.read(request.server).history(gaps, now);
+                (response.metrics, has_changed) = store.read(request.server).points_for_gaps(gaps, now);
                 response.has_changes = response.has_changes || has_changed;
                 histories += usize::from(has_changed);
                 if !has_changed && self.can_drop_history(request.server, requester) {
@@ -134,7 +134,7 @@ impl Stores {
         bytes_left: &mut usize,
     ) -> Option<FilesResponse> {
         let local_host = self.host.identity.host;
-        let RecordingSettings { folder, .. } = self.settings(*server)?;
+        let RecordingSettings { folder, .. } = self.recording_settings(*server)?;
         let is_local_server = self.host.views().compute.server(*server)?.place.host == local_host;
         let remembered = lock(&self.copies).copied(*server);
         let store = self.sensors.calls.store();
@@ -149,7 +149,7 @@ impl Stores {
         let parts = calls
             .as_ref()
             .map_or(Ok(Vec::new()), |requester_parts| {
-                store.parts(&folder, requester_parts, bytes_left)
+                store.missing_parts(&folder, requester_parts, bytes_left)
             })
             .ok()?;
         let up_to_now = Copied {
@@ -178,10 +178,10 @@ impl Stores {
     }
 
     /// Stores another host's response.
-    pub(super) fn take(&self, from: HostId, response: &FilesResponse) -> io::Result<()> {
+    pub(super) fn store_response(&self, from: HostId, response: &FilesResponse) -> io::Result<()> {
         let local_host = self.host.identity.host;
         let now = self.host.clocks.now().wall;
-        let Some(settings) = self.settings(response.server) else {
+        let Some(settings) = self.recording_settings(response.server) else {
             return Ok(());
         };
         if !response.metrics.is_empty() {
@@ -196,7 +196,7 @@ impl Stores {
             .server(response.server)
             .map(|server| server.place.host);
         let lost = Vec::from_iter(response.lacks.iter().filter(|missing_calls| {
-            missing_calls.host != local_host && self.is_lost(missing_calls.host)
+            missing_calls.host != local_host && self.is_away_or_removed(missing_calls.host)
         }));
         let mut store = self.sensors.calls.store();
         if !settings.keeps_calls() || settings.folder.customer != response.customer {
@@ -211,7 +211,7 @@ impl Stores {
                 bytes: BASE64.decode(part.bytes.as_bytes()).ok()?,
             })
         };
-        store.take_parts(
+        store.append_parts(
             &settings.folder,
             &Vec::from_iter(response.parts.iter().map_while(decoded)),
         )?;
@@ -247,7 +247,7 @@ impl Stores {
     }
 
     /// Records that a server has arrived, and that only its former host has its last calls.
-    pub(super) fn note_arrival(&self, server: ServerId, former: HostId) -> io::Result<()> {
+    pub(super) fn record_arrival(&self, server: ServerId, former: HostId) -> io::Result<()> {
         let copied = lock(&self.copies)
             .copied(server)
             .filter(|copied| copied.host == former);
@@ -261,7 +261,7 @@ impl Stores {
             open_since,
         };
         match (
-            self.settings(server).filter(RecordingSettings::keeps_calls),
+            self.recording_settings(server).filter(RecordingSettings::keeps_calls),
             self.sensors.calls.store().as_mut(),
         ) {
             (Some(settings), Some(store)) => {
@@ -272,8 +272,8 @@ impl Stores {
     }
 
     /// Marks the calls that one of this host's servers had open on a lost host as cut off.
-    pub(super) fn cut_calls(&self, server: ServerId) -> io::Result<()> {
-        let settings = self.settings(server);
+    pub(super) fn mark_calls_cut_off(&self, server: ServerId) -> io::Result<()> {
+        let settings = self.recording_settings(server);
         let mut store = self.sensors.calls.store();
         let Some((settings, store)) = settings.zip(store.as_mut()) else {
             return Ok(());
@@ -283,7 +283,7 @@ impl Stores {
                 .gaps(&settings.folder)
                 .iter()
                 .map(|missing_calls| missing_calls.host)
-                .filter(|host| self.is_lost(*host)),
+                .filter(|host| self.is_away_or_removed(*host)),
         );
         lost.into_iter().try_for_each(|host| {
             store.cut(

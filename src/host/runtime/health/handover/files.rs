@@ -6,7 +6,7 @@ use std::time::Duration;
 use log_format::ids::{HostId, ServerId};
 use projections::decide::{Compute, Server};
 
-use super::copy_holders::{interval, is_copy_holder};
+use super::copy_holders::{poll_interval, is_copy_holder};
 use super::messages::{Copied, FilesResponse};
 
 /// The time between two copies of a server's history of metrics. Each copy writes to the disk.
@@ -59,7 +59,7 @@ impl Copies {
     }
 
     /// Returns the servers that have arrived at this host, each with its former host.
-    pub(super) fn poll(
+    pub(super) fn detect_arrivals(
         &mut self,
         compute: &Compute,
         local_host: HostId,
@@ -83,7 +83,7 @@ impl Copies {
     }
 
     /// Returns the requests that are due for each of these hosts, the longest waiting first.
-    pub(super) fn due(
+    pub(super) fn due_requests(
         &self,
         compute: &Compute,
         local_host: HostId,
@@ -118,7 +118,7 @@ impl Copies {
                 let is_due = sync_state.has_more
                     || has_elapsed(
                         sync_state.asked_at,
-                        pause(compute, local_host, server, sync_state.tries),
+                        pause_between_requests(compute, local_host, server, sync_state.tries),
                     );
                 if is_due && !sync_state.is_settled {
                     due.push((sync_state.asked_at, file_selection));
@@ -142,7 +142,7 @@ impl Copies {
 
     /// Records the response to a request that was sent at this time. `None` means that there was no
     /// response, or that it could not be stored. Returns whether that host has more data right now.
-    pub(super) fn note(
+    pub(super) fn record_response(
         &mut self,
         local_host: HostId,
         file_selection: FileSelection,
@@ -190,8 +190,8 @@ impl Copies {
 }
 
 /// The time from one request about a server to the next.
-fn pause(compute: &Compute, local_host: HostId, server: &Server, tries: u32) -> Duration {
-    match interval(compute, local_host, server) {
+fn pause_between_requests(compute: &Compute, local_host: HostId, server: &Server, tries: u32) -> Duration {
+    match poll_interval(compute, local_host, server) {
         Some(interval) if server.is_on => interval,
         Some(_) => STOPPED_INTERVAL,
         None => {

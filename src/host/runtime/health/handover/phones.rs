@@ -15,7 +15,7 @@ use data_encoding::BASE64;
 use log_format::ids::{HostId, ServerId};
 use projections::decide::{Compute, Server};
 
-use super::copy_holders::{interval, source};
+use super::copy_holders::{poll_interval, host_to_copy_from};
 use crate::runtime::handle::HostHandle;
 use crate::runtime::health::phones::addresses_of;
 use crate::runtime::locks::lock;
@@ -83,21 +83,21 @@ struct CachedState {
     removed_at: Option<Duration>,
     addresses: Vec<IpAddr>,
     /// For a restored server that has arrived: the hosts that have answered without any state.
-    tried: Option<BTreeSet<HostId>>,
+    hosts_without_state: Option<BTreeSet<HostId>>,
     bytes: Vec<u8>,
 }
 
 /// The states that other hosts have sent for the servers that could move here.
 #[derive(Default)]
 pub(crate) struct PhoneStateCache {
-    kept: BTreeMap<ServerId, CachedState>,
+    states: BTreeMap<ServerId, CachedState>,
     /// This host's servers at the last poll; `None` before the first.
     local_servers: Option<BTreeSet<ServerId>>,
 }
 
 impl PhoneStateCache {
     /// Records the servers that have arrived, and forgets those that cannot arrive any more.
-    pub(super) fn poll(&mut self, compute: &Compute, local_host: HostId, now: Duration) {
+    pub(super) fn track_arrivals(&mut self, compute: &Compute, local_host: HostId, now: Duration) {
         let local_servers = || {
             compute
                 .servers()
@@ -111,8 +111,8 @@ impl PhoneStateCache {
         for server in Vec::from_iter(local_servers().filter(is_new)) {
             let arrived_at = Some(now);
             if server.former_place.is_some() {
-                self.kept.entry(server.id).or_default().arrived_at = arrived_at;
-            } else if server.is_restored() || self.kept.contains_key(&server.id) {
+                self.states.entry(server.id).or_default().arrived_at = arrived_at;
+            } else if server.is_restored() || self.states.contains_key(&server.id) {
                 let state = match self.inherited_state(compute, server) {
                     Some(bytes) => CachedState {
                         asked_at: arrived_at,
@@ -120,11 +120,11 @@ impl PhoneStateCache {
                         ..CachedState::default()
                     },
                     None => CachedState {
-                        tried: Some(BTreeSet::new()),
+                        hosts_without_state: Some(BTreeSet::new()),
                         ..CachedState::default()
                     },
                 };
-                self.kept.insert(
+                self.states.insert(
                     server.id,
                     CachedState {
                         arrived_at,
@@ -134,7 +134,7 @@ impl PhoneStateCache {
             }
         }
         self.local_servers = Some(local_servers().map(|server| server.id).collect());
-        self.kept.retain(|id, state| {
+        self.states.retain(|id, state| {
             let Some(server) = compute.server(*id) else {
                 state.arrived_at = None;
                 return !state.bytes.is_empty()
@@ -144,9 +144,9 @@ impl PhoneStateCache {
             state.addresses = addresses_of(server);
             if server.place.host != local_host {
                 state.arrived_at = None;
-                state.tried = None;
+                state.hosts_without_state = None;
             }
-            state.arrived_at.is_some() || interval(compute, local_host, server).is_some()
+            state.arrived_at.is_some() || poll_interval(compute, local_host, server).is_some()
         });
     }
 
@@ -161,7 +161,7 @@ impl PhoneStateCache {
                     .any(|address| addresses.contains(address))
                 && (state.removed_at.is_some() || compute.server(**id).is_none())
         };
-        self.kept
+        self.states
             .iter()
             .filter(is_inheritable)
             .max_by_key(|(_, state)| state.asked_at)
@@ -175,21 +175,21 @@ impl PhoneStateCache {
         local_host: HostId,
         now: Duration,
     ) -> Vec<(ServerId, Vec<u8>)> {
-        self.poll(compute, local_host, now);
+        self.track_arrivals(compute, local_host, now);
         let is_complete = |id: &ServerId, state: &mut CachedState| {
             state.arrived_at.is_some_and(|at| {
-                Some(at) <= state.asked_at || at + timeout(compute, local_host, *id) <= now
+                Some(at) <= state.asked_at || at + last_answer_timeout(compute, local_host, *id) <= now
             })
         };
-        self.kept
+        self.states
             .extract_if(.., is_complete)
             .map(|(id, state)| (id, state.bytes))
             .collect()
     }
 
     /// Whether a server has arrived and its state has not.
-    pub(crate) fn awaits(&self, id: ServerId) -> bool {
-        self.kept
+    pub(crate) fn awaits_state_of(&self, id: ServerId) -> bool {
+        self.states
             .get(&id)
             .is_some_and(|state| state.arrived_at.is_some())
     }
@@ -204,8 +204,8 @@ impl PhoneStateCache {
         now: Duration,
     ) -> BTreeMap<HostId, Vec<ServerId>> {
         let mut by_host = BTreeMap::<_, Vec<_>>::new();
-        for (id, state) in &mut self.kept {
-            let Some(tried) = &state.tried else { continue };
+        for (id, state) in &mut self.states {
+            let Some(tried) = &state.hosts_without_state else { continue };
             let mut untried = others
                 .iter()
                 .filter(|host| !tried.contains(host))
@@ -215,17 +215,17 @@ impl PhoneStateCache {
                 by_host.entry(*host).or_default().push(*id);
             }
         }
-        let asked_at = |server: &Server| self.kept.get(&server.id).and_then(|state| state.asked_at);
+        let asked_at = |server: &Server| self.states.get(&server.id).and_then(|state| state.asked_at);
         let is_due = |server: &&Server| {
             let is_old = |pause| asked_at(server).is_none_or(|at| at + pause <= now);
-            self.awaits(server.id)
-                || (server.is_on && interval(compute, local_host, server).is_some_and(is_old))
+            self.awaits_state_of(server.id)
+                || (server.is_on && poll_interval(compute, local_host, server).is_some_and(is_old))
         };
         let mut due = Vec::from_iter(compute.servers().filter(is_due));
-        due.sort_by_key(|server| (!self.awaits(server.id), asked_at(server)));
+        due.sort_by_key(|server| (!self.awaits_state_of(server.id), asked_at(server)));
         for (host, server) in due
             .into_iter()
-            .filter_map(|server| Some((source(compute, local_host, server)?, server)))
+            .filter_map(|server| Some((host_to_copy_from(compute, local_host, server)?, server)))
         {
             by_host.entry(host).or_default().push(server.id);
         }
@@ -234,20 +234,20 @@ impl PhoneStateCache {
 
     /// Stores the answer to a request that was sent at `asked_at`. An empty answer replaces
     /// nothing, since its host may just have restarted.
-    pub(super) fn keep(&mut self, from: HostId, answer: Vec<Exported>, asked_at: Duration) {
-        let mut total_bytes: usize = self.kept.values().map(|state| state.bytes.len()).sum();
+    pub(super) fn store_answer(&mut self, from: HostId, answer: Vec<Exported>, asked_at: Duration) {
+        let mut total_bytes: usize = self.states.values().map(|state| state.bytes.len()).sum();
         for (id, text) in answer {
-            let state = self.kept.entry(id).or_default();
+            let state = self.states.entry(id).or_default();
             let bytes = BASE64.decode(text.as_bytes()).unwrap_or_default();
             if bytes.is_empty()
-                && let Some(tried) = state.tried.as_mut()
+                && let Some(tried) = state.hosts_without_state.as_mut()
             {
                 tried.insert(from);
                 continue;
             }
             // For a restored server, any answer counts as the final one, even if it was requested
             // just before the arrival.
-            let complete_at = state.tried.take().and(state.arrived_at);
+            let complete_at = state.hosts_without_state.take().and(state.arrived_at);
             state.asked_at = state.asked_at.max(complete_at).max(Some(asked_at));
             let new_total = total_bytes - state.bytes.len() + bytes.len();
             if !bytes.is_empty() && new_total <= MAX_KEPT_BYTES {
@@ -259,15 +259,15 @@ impl PhoneStateCache {
 }
 
 /// How long a server that has arrived waits for the last answer.
-fn timeout(compute: &Compute, local_host: HostId, id: ServerId) -> Duration {
+fn last_answer_timeout(compute: &Compute, local_host: HostId, id: ServerId) -> Duration {
     let arrival = compute.last_move_of(id);
     let Some(server) = compute.server(id) else {
         return Duration::ZERO;
     };
-    match source(compute, local_host, server) {
+    match host_to_copy_from(compute, local_host, server) {
         None if server.former_place.is_none() => BUSY_HOST_TIMEOUT,
         None => Duration::ZERO,
-        Some(_) if arrival.is_some_and(|task| task.has_switched()) => BUSY_HOST_TIMEOUT,
+        Some(_) if arrival.is_some_and(|task| task.target_owns_server()) => BUSY_HOST_TIMEOUT,
         Some(_) => LAST_ANSWER_TIMEOUT,
     }
 }

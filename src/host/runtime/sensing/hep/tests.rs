@@ -38,10 +38,10 @@ fn admit<'a>(
         sender,
         key: key.map(SharedKey::as_bytes),
     }
-    .admit()
+    .parse_and_authenticate()
 }
 
-fn keyed() -> HepConfig {
+fn config_with_key() -> HepConfig {
     let text = std::str::from_utf8(include_bytes!("tests.toml")).unwrap();
     config::parse(std::path::Path::new("palisade.toml"), text)
         .unwrap()
@@ -51,7 +51,7 @@ fn keyed() -> HepConfig {
 
 #[test]
 fn a_report_needs_the_key_if_there_is_one() {
-    let key = keyed().key;
+    let key = config_with_key().key;
     let admitted_length = |key_sent, key: Option<&SharedKey>| {
         admit(&encode(&report(key_sent)).unwrap(), sender(), key).map(|report| report.payload.len())
     };
@@ -84,7 +84,7 @@ fn a_report_needs_the_key_if_there_is_one() {
 
 #[test]
 fn datagrams_come_over_the_socket() {
-    let key = keyed().key.map(|key| key.as_bytes().to_vec());
+    let key = config_with_key().key.map(|key| key.as_bytes().to_vec());
     let mut listener = Listener::new(bind("127.0.0.1:0".parse().unwrap()).unwrap(), key);
     let address = listener.socket.local_addr().unwrap();
     let socket = UdpSocket::bind("127.0.0.1:0").unwrap();
@@ -97,7 +97,7 @@ fn datagrams_come_over_the_socket() {
     let mut received = Vec::new();
     while received.len() < 2 {
         if let Some(next) = listener.next().unwrap() {
-            received.push(next.admit().map(|report| report.payload.to_vec()));
+            received.push(next.parse_and_authenticate().map(|report| report.payload.to_vec()));
         }
     }
     let sender = socket.local_addr().unwrap();
@@ -128,7 +128,7 @@ fn what_a_report_says_is_found_and_is_charged_to_its_source() {
             ..report(b"")
         };
         let mut findings = Vec::new();
-        engine.hep(&report, Timestamp::from_seconds(1_000), &mut findings);
+        engine.process_hep_report(&report, Timestamp::from_seconds(1_000), &mut findings);
         let [Finding::Attack(verdict)] = &findings[..] else {
             panic!("{findings:?}")
         };
@@ -145,9 +145,9 @@ fn what_a_report_says_is_found_and_is_charged_to_its_source() {
 fn of_many_refusals_one_line_a_minute_is_said() {
     let mut log_throttle = LogThrottle::default();
     let at = Duration::from_secs;
-    assert_eq!(log_throttle.note(at(5)), Some(1));
+    assert_eq!(log_throttle.count_occurrence(at(5)), Some(1));
     for _ in 0..9 {
-        assert_eq!(log_throttle.note(at(64)), None);
+        assert_eq!(log_throttle.count_occurrence(at(64)), None);
     }
-    assert_eq!(log_throttle.note(at(65)), Some(10));
+    assert_eq!(log_throttle.count_occurrence(at(65)), Some(10));
 }

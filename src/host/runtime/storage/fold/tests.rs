@@ -22,10 +22,10 @@ fn both_ways_of_folding_reach_the_state_of_one_entry_after_the_other() {
     let history = data.history();
     let mut fast = Folded::default();
     let mut slow = Folded::default();
-    let seen = at_start(&history, &mut fast, LogIndex::new(ENTRIES), &|| false, drop)
+    let seen = fold_in_parallel(&history, &mut fast, LogIndex::new(ENTRIES), &|| false, drop)
         .expect("it is folded");
     assert_eq!(
-        beside(&history, &mut slow, LogIndex::new(ENTRIES), |_| {}).expect("it is folded"),
+        fold_on_this_thread(&history, &mut slow, LogIndex::new(ENTRIES), |_| {}).expect("it is folded"),
         seen
     );
     assert!(have_same_state(&fast, &expected) && have_same_state(&slow, &expected));
@@ -37,7 +37,7 @@ fn projections_that_stand_at_different_entries_fold_what_each_lacks() {
     let history = data.history();
     let upto = |upto| {
         let mut folded = Folded::default();
-        beside(&history, &mut folded, LogIndex::new(upto), |_| {}).expect("it is folded");
+        fold_on_this_thread(&history, &mut folded, LogIndex::new(upto), |_| {}).expect("it is folded");
         folded
     };
     for (model, views) in [
@@ -51,7 +51,7 @@ fn projections_that_stand_at_different_entries_fold_what_each_lacks() {
             model: upto(model).model,
             views: upto(views).views,
         };
-        at_start(
+        fold_in_parallel(
             &history,
             &mut folded,
             LogIndex::new(ENTRIES),
@@ -71,7 +71,7 @@ fn an_entry_that_does_not_decode_is_named() {
     let (data, _) = log("undecodable", |index| {
         (index == 2_000).then(|| b"no envelope".to_vec())
     });
-    let error = at_start(
+    let error = fold_in_parallel(
         &data.history(),
         &mut Folded::default(),
         LogIndex::new(ENTRIES),
@@ -116,7 +116,7 @@ fn a_fold_counts_bytes_from_the_last_cut_on_and_may_stop_there() {
             .map(|entry| entry.expect("an entry").data.len() as u64)
             .sum()
     };
-    let seen = at_start(
+    let seen = fold_in_parallel(
         &data.history(),
         &mut Folded::default(),
         LogIndex::new(ENTRIES),
@@ -126,8 +126,8 @@ fn a_fold_counts_bytes_from_the_last_cut_on_and_may_stop_there() {
     .expect("folded");
     assert_eq!(seen.open_bytes, bytes(2_990));
     let mut folded = Folded::default();
-    beside(&data.history(), &mut folded, LogIndex::new(2_995), |_| {}).expect("it is folded");
-    let seen = at_start(
+    fold_on_this_thread(&data.history(), &mut folded, LogIndex::new(2_995), |_| {}).expect("it is folded");
+    let seen = fold_in_parallel(
         &data.history(),
         &mut folded,
         LogIndex::new(ENTRIES),
@@ -141,7 +141,7 @@ fn a_fold_counts_bytes_from_the_last_cut_on_and_may_stop_there() {
     let upto = LogIndex::new(ENTRIES);
     let stops = [(); 3].map(|()| {
         let seen =
-            at_start(&data.history(), &mut folded, upto, &|| true, drop).expect("it is folded");
+            fold_in_parallel(&data.history(), &mut folded, upto, &|| true, drop).expect("it is folded");
         (
             seen.stopped_at.map(|(_, last)| last.get()),
             folded.applied().get(),
@@ -158,9 +158,9 @@ fn have_same_state(one: &Folded, other: &Folded) -> bool {
         == projections::state_hash(&other.model, &other.views)
 }
 
-struct Scratch(PathBuf, Option<Wal<StdDisk>>);
+struct TemporaryLog(PathBuf, Option<Wal<StdDisk>>);
 
-impl Scratch {
+impl TemporaryLog {
     fn history(&self) -> History<StdDisk> {
         History::new(
             Arc::new(StdDisk),
@@ -170,7 +170,7 @@ impl Scratch {
     }
 }
 
-impl Drop for Scratch {
+impl Drop for TemporaryLog {
     fn drop(&mut self) {
         self.1 = None;
         let _ = std::fs::remove_dir_all(&self.0); // What is left behind is in a folder for that.
@@ -179,14 +179,14 @@ impl Drop for Scratch {
 
 /// A log of blocked addresses in which `replacement` may replace entries, and the result of folding
 /// the unchanged log on one thread.
-fn log(name: &str, replacement: impl Fn(u64) -> Option<Vec<u8>>) -> (Scratch, Folded) {
+fn log(name: &str, replacement: impl Fn(u64) -> Option<Vec<u8>>) -> (TemporaryLog, Folded) {
     let data = std::env::temp_dir().join(format!("palisade-fold-{}-{name}", std::process::id()));
     let _ = std::fs::remove_dir_all(&data); // It is mostly not there.
     let mut wal = create_wal(&data);
     let mut folded = Folded::default();
     let mut entries = Vec::new();
     for index in 1..=ENTRIES {
-        let envelope = block(index, &folded);
+        let envelope = block_envelope(index, &folded);
         folded.fold(LogIndex::new(index), &envelope);
         let bytes = replacement(index).unwrap_or_else(|| envelope.encode().expect("an envelope"));
         let index = LogIndex::new(index);
@@ -212,7 +212,7 @@ fn log(name: &str, replacement: impl Fn(u64) -> Option<Vec<u8>>) -> (Scratch, Fo
         };
         wal.append(&batch).expect("it is written");
     }
-    (Scratch(data, Some(wal)), folded)
+    (TemporaryLog(data, Some(wal)), folded)
 }
 
 fn create_wal(data: &Path) -> Wal<StdDisk> {
@@ -240,7 +240,7 @@ fn create_wal(data: &Path) -> Wal<StdDisk> {
     .expect("a log")
 }
 
-fn block(index: u64, folded: &Folded) -> Envelope {
+fn block_envelope(index: u64, folded: &Folded) -> Envelope {
     let number = u32::try_from(index).expect("a small index");
     let source = std::net::IpAddr::from((0x5000_0000 + number).to_be_bytes());
     let body = CommandBody::BlockAddress {

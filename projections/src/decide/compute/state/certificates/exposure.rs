@@ -110,7 +110,7 @@ impl Certificates {
 
 impl Compute {
     /// Whether the log has the public part of a server's certificate, and that is still current.
-    pub(in crate::decide::compute) fn has_noted(&self, server: ServerId, serial: &str) -> bool {
+    pub(in crate::decide::compute) fn has_recorded_certificate(&self, server: ServerId, serial: &str) -> bool {
         self.certificates
             .placed_in(server)
             .iter()
@@ -118,7 +118,7 @@ impl Compute {
     }
 
     /// A server's present certificate whose public part the log still lacks.
-    pub fn certificate_to_note(&self, now: Timestamp) -> Option<(Subject, &CertificateIssued)> {
+    pub fn certificate_to_record(&self, now: Timestamp) -> Option<(Subject, &CertificateIssued)> {
         if !self.has(Feature::Revocation) {
             return None;
         }
@@ -169,7 +169,7 @@ impl Compute {
 
     /// The event that records the exposure of a server's keys; `None` if it has no valid
     /// certificate.
-    pub(in crate::decide::compute) fn keys_exposed(
+    pub(in crate::decide::compute) fn keys_exposed_event(
         &self,
         subject: Subject,
         has_new_owner: bool,
@@ -197,7 +197,7 @@ impl Compute {
 
     /// The event that records the exposure of keys by a copy of a VM. A container's copy gets other
     /// keys.
-    pub(in crate::decide::compute) fn keys_copied(
+    pub(in crate::decide::compute) fn keys_copied_event(
         &self,
         subject: Subject,
         engine: EngineKind,
@@ -205,7 +205,7 @@ impl Compute {
     ) -> Option<Event> {
         match engine {
             EngineKind::Lxc => None,
-            EngineKind::Qemu => self.keys_exposed(subject, false, now),
+            EngineKind::Qemu => self.keys_exposed_event(subject, false, now),
         }
     }
 
