@@ -140,7 +140,12 @@ impl App {
 
     /// Charges an action to the rate limits of a user and the user's customers. Returns `false` if
     /// a limit is reached.
-    pub(crate) fn try_charge_rate_limit(&self, action: LimitedAction, user: UserId, customers: &[String]) -> bool {
+    pub(crate) fn try_charge_rate_limit(
+        &self,
+        action: LimitedAction,
+        user: UserId,
+        customers: &[String],
+    ) -> bool {
         lock(&self.rate_limiter).try_acquire_for_user(action, Some(user), customers, self.clock())
     }
 

@@ -123,7 +123,8 @@ pub(crate) async fn authenticate(
     if needs_no_credentials(app, permission, request) {
         return Ok(None);
     }
-    let unauthenticated = || ApiError::new(Code::Unauthenticated, authentication_advice(permission));
+    let unauthenticated =
+        || ApiError::new(Code::Unauthenticated, authentication_advice(permission));
     let (kind, id, session) = match app
         .auth
         .identify(&request.headers)
@@ -169,7 +170,8 @@ pub(crate) async fn authenticate(
         }
         // The firewall exempts this address, so the user must be one who could unblock it anyway.
         let may_unblock = caller.rights.has(Privilege::SipBlock);
-        app.auth.record_source_address(key, may_unblock.then_some(address));
+        app.auth
+            .record_source_address(key, may_unblock.then_some(address));
     }
     Ok(Some(caller))
 }

@@ -62,7 +62,12 @@ impl<K: Ord + Clone> OwnerSlots<K> {
     /// Takes one of `total` slots for the owner in `owners` that has the fewest. An owner gets up
     /// to `limit`, and only while it has fewer than are free, so that busy owners leave some to
     /// others.
-    pub fn try_acquire_fair_share(&self, owners: &[K], limit: usize, total: usize) -> Option<OwnerSlot<K>> {
+    pub fn try_acquire_fair_share(
+        &self,
+        owners: &[K],
+        limit: usize,
+        total: usize,
+    ) -> Option<OwnerSlot<K>> {
         let mut taken = self.taken.lock().unwrap_or_else(PoisonError::into_inner);
         let free = total.saturating_sub(taken.values().sum());
         let counts = owners

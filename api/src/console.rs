@@ -118,7 +118,11 @@ pub(crate) fn answer(
     }
 }
 
-fn find_in_best_encoding(files: ConsoleFiles, name: &str, headers: &HeaderMap) -> Option<(ConsoleFile, Encoding)> {
+fn find_in_best_encoding(
+    files: ConsoleFiles,
+    name: &str,
+    headers: &HeaderMap,
+) -> Option<(ConsoleFile, Encoding)> {
     // A compressed file is an encoding of its original, and has no path of its own.
     let is_compressed_name = [Encoding::Brotli, Encoding::Gzip]
         .iter()
@@ -311,7 +315,8 @@ mod tests {
                 None
             }
         };
-        let (found, encoding) = find_in_best_encoding(only_packed, name, &HeaderMap::new()).unwrap();
+        let (found, encoding) =
+            find_in_best_encoding(only_packed, name, &HeaderMap::new()).unwrap();
         assert_eq!(
             (found.bytes, encoding),
             (fixture(name).unwrap().bytes, Encoding::Identity)

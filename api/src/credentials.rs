@@ -163,7 +163,10 @@ pub(crate) async fn check_factor(
 
 /// Submits a command about a credential that this host has checked. The client's `Idempotency-Key`
 /// is ignored, since it would let a used code pass again.
-pub(crate) async fn submit_as_system(app: &App, command: CommandBody) -> Result<LogIndex, ApiError> {
+pub(crate) async fn submit_as_system(
+    app: &App,
+    command: CommandBody,
+) -> Result<LogIndex, ApiError> {
     let write = IdempotentWrite::new(
         &http::HeaderMap::new(),
         &app.keys,

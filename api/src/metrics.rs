@@ -139,7 +139,10 @@ impl Exposition {
             Kind::Histogram => "histogram",
         };
         self.line(format_args!("# HELP {name} {help}\n# TYPE {name} {kind}"));
-        Series { exposition: self, name }
+        Series {
+            exposition: self,
+            name,
+        }
     }
 
     fn line(&mut self, line: impl Display) {
@@ -169,7 +172,11 @@ impl Series<'_> {
         self
     }
 
-    fn labelled_series<'b, V: Display>(&mut self, label: &str, series: impl Iterator<Item = (&'b str, V)>) {
+    fn labelled_series<'b, V: Display>(
+        &mut self,
+        label: &str,
+        series: impl Iterator<Item = (&'b str, V)>,
+    ) {
         for (label_value, value) in series {
             self.labelled(label, label_value, value);
         }
@@ -204,7 +211,11 @@ fn exposition(
         "When the process started, in seconds since 1970.",
     )
     .value(monitoring.started.nanos() / 1_000_000_000);
-    if let Some(view) = cluster.hosts.iter().find(|host| host.id == cluster.this_host) {
+    if let Some(view) = cluster
+        .hosts
+        .iter()
+        .find(|host| host.id == cluster.this_host)
+    {
         write_host_metrics(&mut out, view);
     }
     out.family(
@@ -293,7 +304,9 @@ fn write_sensor_metrics(out: &mut Exposition, monitoring: &MonitoringCounters) {
     )
     .labelled_series(
         "table",
-        tables.iter().map(|table| (table.name.as_str(), table.entries)),
+        tables
+            .iter()
+            .map(|table| (table.name.as_str(), table.entries)),
     );
     out.family(
         Gauge,
@@ -342,7 +355,10 @@ fn write_firewall_metrics(out: &mut Exposition, monitoring: &MonitoringCounters)
         "palisade_firewall_set_entries",
         "Entries in the firewall's sets of single addresses.",
     )
-    .labelled_series("set", sets.iter().map(|set| (set.name.as_str(), set.entries)));
+    .labelled_series(
+        "set",
+        sets.iter().map(|set| (set.name.as_str(), set.entries)),
+    );
     out.family(
         Gauge,
         "palisade_firewall_set_capacity",
@@ -397,7 +413,10 @@ fn write_drop_delays(out: &mut Exposition, delays: &DropDelays) {
 
 fn write_consensus_metrics(out: &mut Exposition, cluster: &ClusterView, now: Timestamp) {
     use Kind::Gauge;
-    let this_host = cluster.hosts.iter().find(|host| host.id == cluster.this_host);
+    let this_host = cluster
+        .hosts
+        .iter()
+        .find(|host| host.id == cluster.this_host);
     let enforced = this_host
         .and_then(|view| view.status.as_ref())
         .map(|status| status.enforced)

@@ -77,7 +77,9 @@ pub fn view(name: &str, views: &ReadModels, now: Timestamp) -> Option<serde_json
                 .attacks
                 .clone()
                 .into_rows(AttackFilter::kept_at(now), AttackOrder::Newest);
-            list_json(newest.map(|row| attack(&row, &cluster, &views.endpoints, &views.attack_context)))
+            list_json(
+                newest.map(|row| attack(&row, &cluster, &views.endpoints, &views.attack_context)),
+            )
         }
         "notes" => list_json(views.notes.newest_first(now).map(|row| note(row, &cluster))),
         "history" => list_json(views.history.counts().map(|count| {
@@ -114,7 +116,11 @@ pub fn explain(
         threshold: views.settings.current().block_threshold,
         view: &cluster,
     };
-    let feeds = if views.feeds.iter().any(|(_, feed)| feed.valid_file(now).is_some()) {
+    let feeds = if views
+        .feeds
+        .iter()
+        .any(|(_, feed)| feed.valid_file(now).is_some())
+    {
         FeedListings::Forgotten
     } else {
         FeedListings::By(Vec::new())

@@ -126,7 +126,8 @@ impl Pages {
         let Some((as_of, order)) = &self.selected_order else {
             let total = all_rows.len();
             if page.take != usize::MAX {
-                self.row_orders.cache_order(self.list, views.applied(), hashes);
+                self.row_orders
+                    .cache_order(self.list, views.applied(), hashes);
             }
             let items = all_rows
                 .into_iter()

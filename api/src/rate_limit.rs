@@ -137,7 +137,9 @@ mod tests {
         let customers: Vec<String> = customers.iter().map(|name| (*name).to_owned()).collect();
         let user = Some(UserId::new([user; 16]));
         let mut count = 0;
-        while count < 2_000 && rate_limiter.try_acquire_for_user(LimitedAction::Record, user, &customers, now) {
+        while count < 2_000
+            && rate_limiter.try_acquire_for_user(LimitedAction::Record, user, &customers, now)
+        {
             count += 1;
         }
         count

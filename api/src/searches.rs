@@ -71,7 +71,10 @@ mod tests {
         let cache = SearchCache::default();
         let ask = async |question: usize, found: usize| {
             let search = std::future::ready(Ok(vec![found]));
-            cache.get_or_search(question.to_string(), search).await.unwrap()[0]
+            cache
+                .get_or_search(question.to_string(), search)
+                .await
+                .unwrap()[0]
         };
         assert_eq!((ask(0, 1).await, ask(0, 2).await), (1, 1));
         for question in 1..=MAX_KEPT {

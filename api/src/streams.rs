@@ -85,9 +85,11 @@ impl Streams {
                 _of_owner,
             });
         }
-        let share =
-            self.by_customer
-                .try_acquire_fair_share(&customers, streams_per_customer, customer_streams)?;
+        let share = self.by_customer.try_acquire_fair_share(
+            &customers,
+            streams_per_customer,
+            customer_streams,
+        )?;
         Some(StreamSlot {
             _of_host: None,
             _of_customer: Some(share),

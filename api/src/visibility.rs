@@ -72,7 +72,9 @@ impl Viewer<'_> {
             | Topic::TokenCreated { .. }
             | Topic::TokenEnds { .. } => {
                 let user = message.user.and_then(|id| self.views.accounts.user(id));
-                user.map_or(!message.is_for_customer, |user| self.rights.may_see_user(user))
+                user.map_or(!message.is_for_customer, |user| {
+                    self.rights.may_see_user(user)
+                })
             }
             // These name a server, which may be in any customer.
             Topic::ReplicationFailed { .. }
@@ -187,7 +189,8 @@ impl Viewer<'_> {
                 .events
                 .retain_mut(|recorded| self.redact_for_customer(&mut recorded.event, at));
         }
-        let is_foreign = |event: &Event| !self.rights.has_access_to_all() && self.is_foreign(event, at);
+        let is_foreign =
+            |event: &Event| !self.rights.has_access_to_all() && self.is_foreign(event, at);
         // The settings of such an entry name the server's addresses.
         if entry
             .events
@@ -277,7 +280,11 @@ impl Viewer<'_> {
         let compute = &self.views.compute;
         let sees_customer = |name: &String| self.sees_customer(name, at);
         let subject = |subject: &Subject| sees_customer(&subject.customer);
-        let sees_task = |id: TaskId| compute.task(id).is_some_and(|sees_task| self.sees_task(sees_task));
+        let sees_task = |id: TaskId| {
+            compute
+                .task(id)
+                .is_some_and(|sees_task| self.sees_task(sees_task))
+        };
         let sees_batch = |id| {
             compute
                 .batch(id)
@@ -399,7 +406,9 @@ impl Viewer<'_> {
             E::CustomerUnblocked(event) => sees_customer(&event.customer),
             E::CustomerCountriesSet(event) => sees_customer(&event.customer),
             E::UnblockEnded(event) => event.customer.iter().all(sees_customer),
-            E::NetworkOffered(event) => sees_network(&event.name) && event.customer.iter().all(sees_customer),
+            E::NetworkOffered(event) => {
+                sees_network(&event.name) && event.customer.iter().all(sees_customer)
+            }
             E::UsageRecorded(event) => event.servers.iter().all(|row| subject(&row.subject)),
             E::QuotasSet(set) => sees_customer(&set.customer),
             E::LimitsImposed(imposed) => sees_customer(&imposed.customer),

@@ -15,8 +15,10 @@ pub const LENGTH: usize = PREFIX.len() + ID as usize + 1 + SECRET + CHECKSUM as 
 pub fn id_of(token: &str) -> Option<ApiTokenId> {
     let (text, sum) = token.split_at_checked(LENGTH - CHECKSUM as usize)?;
     let (id, _) = text.strip_prefix(PREFIX)?.split_once('_')?;
-    if sum != checksum(text) { return None; }
- ApiTokenId::parse(id)
+    if sum != checksum(text) {
+        return None;
+    }
+    ApiTokenId::parse(id)
 }
 
 /// The ids of the tokens in any bytes.

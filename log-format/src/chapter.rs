@@ -38,7 +38,7 @@ pub use damage::{
 };
 pub use erase::erase;
 pub use error::ChapterError;
-pub use install::{store_seal_only, begin_staging, install, has_only_seal, unstage};
+pub use install::{begin_staging, has_only_seal, install, store_seal_only, unstage};
 pub use part::Part;
 pub use prune::prune;
 pub use reader::ChapterReader;
@@ -146,7 +146,11 @@ pub fn next_seal<D: Disk>(
 }
 
 /// Reads a whole file of at most `limit` bytes; `None` if it is larger.
-fn read_small_file<D: Disk>(disk: &D, path: &Path, limit: usize) -> Result<Option<Vec<u8>>, DiskError> {
+fn read_small_file<D: Disk>(
+    disk: &D,
+    path: &Path,
+    limit: usize,
+) -> Result<Option<Vec<u8>>, DiskError> {
     let file = disk.open(path, Access::Read)?;
     let length = usize::try_from(file.length()?).unwrap_or(usize::MAX);
     if limit < length {
@@ -158,7 +162,12 @@ fn read_small_file<D: Disk>(disk: &D, path: &Path, limit: usize) -> Result<Optio
 }
 
 /// Replaces a small file atomically.
-fn replace_atomically<D: Disk>(disk: &D, directory: &Path, name: &str, bytes: &[u8]) -> Result<(), DiskError> {
+fn replace_atomically<D: Disk>(
+    disk: &D,
+    directory: &Path,
+    name: &str,
+    bytes: &[u8],
+) -> Result<(), DiskError> {
     let new = temporary_path(directory, name);
     disk::remove_if_there(disk, &new)?;
     let file = disk.create(&new)?;

@@ -58,7 +58,9 @@ impl Audience {
 
     /// Removes the texts that this audience may not read from the events of one entry.
     pub fn hide_in<'a>(self, events: impl Iterator<Item = &'a mut Event>) {
-        rewrite_entry(events, &|location, text| self.replacement_for(location, text));
+        rewrite_entry(events, &|location, text| {
+            self.replacement_for(location, text)
+        });
     }
 
     /// What this audience gets in place of a text; `None`: the text itself.
@@ -274,7 +276,9 @@ mod tests {
             field: "new",
         };
         assert_eq!(
-            Audience::Administrator.replacement_for(new, b"text").as_deref(),
+            Audience::Administrator
+                .replacement_for(new, b"text")
+                .as_deref(),
             Some(HIDDEN)
         );
         let marked = TextLocation {
@@ -283,7 +287,9 @@ mod tests {
         };
         assert_eq!(Audience::Viewer.replacement_for(marked, b"text"), None);
         assert_eq!(
-            Audience::Customer.replacement_for(marked, b"text").as_deref(),
+            Audience::Customer
+                .replacement_for(marked, b"text")
+                .as_deref(),
             Some(HIDDEN)
         );
     }

@@ -155,7 +155,8 @@ pub fn apply<D: Disk>(
         Fix::Records(header) => {
             check_entries(request, entries)?;
             let member_lists = plan.members.iter().chain(members);
-            reencode_batch(&header, entries, member_lists).ok_or(RepairError::NotReproduced { batch })?
+            reencode_batch(&header, entries, member_lists)
+                .ok_or(RepairError::NotReproduced { batch })?
         }
     };
     let file = disk.open(&request.damage.file, Access::ReadWrite)?;

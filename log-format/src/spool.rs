@@ -337,11 +337,7 @@ impl<D: Disk> Spool<D> {
     /// Does a few milliseconds of work on the spare files, for idle moments; creates none on a disk
     /// that is low. An error is not fatal.
     pub fn prepare_spare(&mut self) -> Result<SpareProgress, DiskError> {
-        if self
-            .setup
-            .limits
-            .is_low(self.disk.space(&self.directory)?)
-        {
+        if self.setup.limits.is_low(self.disk.space(&self.directory)?) {
             return self.spares.delete_unfinished();
         }
         self.spares.step()
@@ -454,7 +450,9 @@ impl<D: Disk> Spool<D> {
             .file
             .write_at(0, &header.encode_as(SPOOL_MAGIC))
             .and_then(|()| blank.file.sync_data())
-            .and_then(|()| wal::rename_into_place(&*self.disk, &self.directory, blank, header.sequence));
+            .and_then(|()| {
+                wal::rename_into_place(&*self.disk, &self.directory, blank, header.sequence)
+            });
         let file = rename_result.map_err(|source| self.poison(source))?;
         self.push_file(file, header);
         Ok(())

@@ -383,7 +383,10 @@ impl<D: Disk + Clone> LogView<D> {
         {
             let from = report.sealed.next();
             next_index = report.first;
-            report.add_problem(Problem::Gap { from, first: next_index });
+            report.add_problem(Problem::Gap {
+                from,
+                first: next_index,
+            });
         }
         let forced_cluster_starts = self.forced_cluster_starts(&seals);
         let seals = seals
@@ -529,8 +532,8 @@ impl<D: Disk + Clone> LogView<D> {
 /// The leading chapters that are marked as erased.
 fn erased_chapters<D: Disk>(disk: &D, data: &Path) -> BTreeSet<ChapterNumber> {
     let chapters = (1..).map(ChapterNumber::new);
-    let sealed =
-        chapters.take_while(|chapter| matches!(chapter::read_seal(disk, data, *chapter), Ok(Some(_))));
+    let sealed = chapters
+        .take_while(|chapter| matches!(chapter::read_seal(disk, data, *chapter), Ok(Some(_))));
     sealed
         .filter(|chapter| chapter::is_noted_erased(disk, data, *chapter))
         .collect()

@@ -549,7 +549,11 @@ pub(crate) fn rename_into_place<D: Disk>(
 /// Writes the last batch of a file again, the same bytes at the same place. After a failed sync the
 /// kernel shows the data and considers it clean, so a sync alone would make nothing durable.
 /// Earlier batches were synced.
-pub(crate) fn rewrite_last_batch<F: DiskFile>(file: &F, from: u64, until: u64) -> Result<(), DiskError> {
+pub(crate) fn rewrite_last_batch<F: DiskFile>(
+    file: &F,
+    from: u64,
+    until: u64,
+) -> Result<(), DiskError> {
     #[cfg(bug = "tail_not_written_again")]
     if crate::planted::is_on("tail_not_written_again") {
         return Ok(());

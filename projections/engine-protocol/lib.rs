@@ -53,7 +53,7 @@ pub use self::inbound::{
 };
 pub use self::isolation::{FORGED_MARK, FilterReport, Isolation, Reach};
 pub use self::lease::LeaseGrant;
-pub use self::listing::{ListedFile, Listing, MACHINE_ID_FILE, ImportPass};
+pub use self::listing::{ImportPass, ListedFile, Listing, MACHINE_ID_FILE};
 pub use self::liveness::{
     Connection, DamagedFile, ExitCause, Gauges, HealthCheck, HealthCheckResult, HealthProbe,
     LimitUsage, Liveness, MISSING_DISK, MemoryKills, POOL_LABEL, PauseReason, PoolFault, PoolFlaw,

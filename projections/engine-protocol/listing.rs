@@ -227,7 +227,13 @@ mod tests {
         let whole = listing("7|f 4755 1 2 3 4.5 6 ./a b|");
         let (path, listed) = whole.files.first_key_value().unwrap();
         assert_eq!(
-            Listing::parse(&[Listing::first_record(whole.began_at), listed.to_record(path)].concat()),
+            Listing::parse(
+                &[
+                    Listing::first_record(whole.began_at),
+                    listed.to_record(path)
+                ]
+                .concat()
+            ),
             Ok(whole)
         );
         for invalid in [

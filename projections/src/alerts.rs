@@ -42,13 +42,13 @@ use log_format::time::Timestamp;
 
 pub use self::affected::{Affected, FailoverOutcome, affected_servers, headline};
 pub use self::direct::{DirectAlerts, DirectFindings, DirectMessage, DirectOutbox};
-pub use self::fraud::{is_fraud_source, fraud_origin_text};
-pub use self::list::{shared_findings, is_orphan, open_alerts, open_alerts_about, recorded_alerts};
+pub use self::fraud::{fraud_origin_text, is_fraud_source};
+pub use self::list::{is_orphan, open_alerts, open_alerts_about, recorded_alerts, shared_findings};
 pub use self::own::{
     FailingBackgroundTask, OffNetwork, OwnFacts, ServerCondition, ServerFacts, SystemFacts,
     off_network_cause, own_findings,
 };
-pub use self::phones::{PhoneFacts, FaultySide};
+pub use self::phones::{FaultySide, PhoneFacts};
 pub use self::reachability::{forwards_lost_text, names_lost_text};
 pub use self::routes::{exposure_text, move_warning_text, unreachable_text};
 pub use self::tracker::{AlertChanges, Findings, Tracker};
@@ -216,8 +216,12 @@ fn truncate_text(text: &str) -> String {
 /// reader may see.
 pub fn alert_sentence(alert: &Alert, may_see_customer: impl Fn(&str) -> bool) -> String {
     let mut sentence = alert.text.clone();
-    let visible_servers =
-        Vec::from_iter(alert.servers.iter().filter(|server| may_see_customer(&server.customer)));
+    let visible_servers = Vec::from_iter(
+        alert
+            .servers
+            .iter()
+            .filter(|server| may_see_customer(&server.customer)),
+    );
     if !alert.error.is_empty() && visible_servers.len() == alert.servers.len() {
         sentence = format!("{sentence}: {}", alert.error);
     }
@@ -308,7 +312,10 @@ mod tests {
             "h1 is down: no route; this affects 3 servers of 2 customers: a, b (acme), c (bank)";
         assert_eq!(alert_sentence(&alert, |_| true), whole);
         let for_bank = "h1 is down; this affects 1 server of 1 customer: c (bank)";
-        assert_eq!(alert_sentence(&alert, |customer| customer == "bank"), for_bank);
+        assert_eq!(
+            alert_sentence(&alert, |customer| customer == "bank"),
+            for_bank
+        );
         assert_eq!(alert_sentence(&alert, |_| false), "h1 is down");
     }
 

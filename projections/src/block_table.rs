@@ -235,7 +235,11 @@ impl<T> BlockTable<T> {
     }
 
     /// The strongest live block of exactly this address; of equal ones, the one that ends last.
-    pub(crate) fn strongest_of_address(&self, address: IpAddr, now: Timestamp) -> Option<&Block<T>> {
+    pub(crate) fn strongest_of_address(
+        &self,
+        address: IpAddr,
+        now: Timestamp,
+    ) -> Option<&Block<T>> {
         self.blocks(address)
             .iter()
             .filter(|block| block.scope == Scope::Address && block.is_live(now))
@@ -274,7 +278,8 @@ impl<T> BlockTable<T> {
             .filter(|(port, _)| Some(*port) == wanted_port)
             .map(|(_, block)| block.held(address));
         BlockedPorts {
-            of_wanted_port: blocks_of_port.max_by_key(|live_block| (live_block.sanction, live_block.until)),
+            of_wanted_port: blocks_of_port
+                .max_by_key(|live_block| (live_block.sanction, live_block.until)),
             other_ports: blocks()
                 .map(|(port, _)| port)
                 .filter(|port| Some(*port) != wanted_port)
@@ -318,7 +323,10 @@ impl<T> BlockTable<T> {
 
     /// The blocks of networks that contain the address, each with the network's first address.
     /// Ended blocks are included.
-    pub(crate) fn enclosing_network_blocks(&self, address: IpAddr) -> impl Iterator<Item = (IpAddr, &Block<T>)> {
+    pub(crate) fn enclosing_network_blocks(
+        &self,
+        address: IpAddr,
+    ) -> impl Iterator<Item = (IpAddr, &Block<T>)> {
         let bases = PREFIXES
             .into_iter()
             .filter_map(move |length| Some((length, base_of(address, length)?)));
@@ -600,7 +608,9 @@ mod tests {
         table.insert(address(1), block(3, Sanction::Block, 99), at(2));
         assert_eq!(table.blocks(address(1)).len(), 1);
         assert_eq!(
-            table.strongest_of_address(address(1), at(3)).map(|block| block.id),
+            table
+                .strongest_of_address(address(1), at(3))
+                .map(|block| block.id),
             Some(BlockId::new([1; 16]))
         );
     }
@@ -623,11 +633,18 @@ mod tests {
                 .map(|block| block.sanction),
             Some(Sanction::SoftBlock)
         );
-        assert_eq!(table.expired_addresses(at(60)).count(), 0, "the soft block still lives");
+        assert_eq!(
+            table.expired_addresses(at(60)).count(),
+            0,
+            "the soft block still lives"
+        );
         assert_eq!(table.next_end(), Some(at(100)));
         table.insert(address(1), block(3, Sanction::Block, 200), at(3));
         assert_eq!(table.blocks(address(1)).len(), 1);
-        assert_eq!(table.expired_addresses(at(200)).collect::<Vec<_>>(), [address(1)]);
+        assert_eq!(
+            table.expired_addresses(at(200)).collect::<Vec<_>>(),
+            [address(1)]
+        );
     }
 
     #[test]

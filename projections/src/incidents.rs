@@ -260,7 +260,10 @@ fn incident_of_note(noted: &NoteObserved) -> Option<Incident> {
 }
 
 /// The incident for a telephone system that answered a request that its host should have dropped.
-fn unprotected_incident(tested: &ProtectionTested, name_of: &dyn Fn(HostId) -> String) -> Option<Incident> {
+fn unprotected_incident(
+    tested: &ProtectionTested,
+    name_of: &dyn Fn(HostId) -> String,
+) -> Option<Incident> {
     let ProtectionTested {
         host,
         tester: _,

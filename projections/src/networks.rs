@@ -50,7 +50,9 @@ impl<T: Listed> NetworkList<T> {
     }
 
     pub(crate) fn get(&self, network: &IpNet, now: Timestamp) -> Option<&T> {
-        self.entries.get(network).filter(|value| value.is_in_force(now))
+        self.entries
+            .get(network)
+            .filter(|value| value.is_in_force(now))
     }
 
     /// Whether the network has an entry, even an ended one.

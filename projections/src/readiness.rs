@@ -556,8 +556,10 @@ pub fn backup_state(hosting: Hosting<'_>, server: &Server) -> BackupState {
         .compute
         .plans_of(server)
         .filter(|plan| !plan.is_replication() && plan.schedule.is_enabled);
-    let is_fresh = schedules
-        .any(|plan| !hosting.compute.schedule_copies(plan, server) || age <= plan.max_fresh_age(server, hosting.now));
+    let is_fresh = schedules.any(|plan| {
+        !hosting.compute.schedule_copies(plan, server)
+            || age <= plan.max_fresh_age(server, hosting.now)
+    });
     if is_fresh {
         BackupState::Fresh
     } else {

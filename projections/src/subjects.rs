@@ -227,7 +227,9 @@ impl<'a> SubjectCollector<'a> {
         match event {
             E::CustomerCreated(event) => self.customer(&event.customer),
             E::CustomerRemoved(event) => self.customer(&event.customer),
-            E::CustomerSuspended(event) => self.customer(&event.customer).server_ids(&event.running),
+            E::CustomerSuspended(event) => {
+                self.customer(&event.customer).server_ids(&event.running)
+            }
             E::CustomerResumed(event) => self.customer(&event.customer),
             E::RoleDefined(event) => self.customer(&event.role.customer),
             E::RoleRemoved(event) => self.customer(&event.role.customer),
@@ -283,7 +285,9 @@ impl<'a> SubjectCollector<'a> {
                 .server_spec(event.server, &event.after)
                 .server_spec(event.server, &event.before),
             E::ServerRemembered(event) => self.server_spec(event.server, &event.profile),
-            E::RecoveryPointKept(event) => self.server_spec(event.point.server, &event.point.profile),
+            E::RecoveryPointKept(event) => {
+                self.server_spec(event.point.server, &event.point.profile)
+            }
             E::ServerMoved(event) => self.server(&event.subject).host(event.to.host),
             E::ServerRanAlone(event) => self.server(&event.subject).host(event.host),
             E::RecoveryPointLost(event) => self.server(&event.subject).host(event.place.host),

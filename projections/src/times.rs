@@ -71,7 +71,9 @@ pub fn parse(text: &str) -> Result<Span, NotATime> {
     let (clock, zone) = rest.split_at(clock_length);
     let (time, length) = parse_time_of_day(clock).ok_or(NotATime::Form)?;
     let local = date.and_time(time);
-    let utc = local.checked_sub_signed(TimeDelta::seconds(zone_offset_seconds(zone.trim(), local)?.into()));
+    let utc = local.checked_sub_signed(TimeDelta::seconds(
+        zone_offset_seconds(zone.trim(), local)?.into(),
+    ));
     let nanos = utc.and_then(|utc| u64::try_from(utc.and_utc().timestamp_nanos_opt()?).ok());
     // Programs write whole seconds in RFC 3339, and mean the instant.
     let is_exact = length == Duration::from_secs(1) && Timestamp::parse(text).is_some();
@@ -141,7 +143,9 @@ fn parse_offset(digits: &[u8]) -> Result<i32, NotATime> {
     };
     match *digits {
         [a, b] => Ok(two_digits(a, b, 23)? * 3_600),
-        [a, b, c, d] | [a, b, b':', c, d] => Ok(two_digits(a, b, 23)? * 3_600 + two_digits(c, d, 59)? * 60),
+        [a, b, c, d] | [a, b, b':', c, d] => {
+            Ok(two_digits(a, b, 23)? * 3_600 + two_digits(c, d, 59)? * 60)
+        }
         _ => Err(NotATime::Form),
     }
 }

@@ -122,9 +122,10 @@ impl LiveCapture {
             source: last_refusal,
         };
         let is_ethernet = self.link == LinkType::Ethernet;
-        let mut programs = Vec::from(
-            MAX_RANGES.map(|max_ranges| filter_expression(self.link, &merge_port_ranges(ports, max_ranges))),
-        );
+        let mut programs =
+            Vec::from(MAX_RANGES.map(|max_ranges| {
+                filter_expression(self.link, &merge_port_ranges(ports, max_ranges))
+            }));
         programs.dedup();
         self.is_filtered = false;
         let mut last_refusal = std::io::ErrorKind::OutOfMemory.into();
@@ -181,7 +182,10 @@ impl LiveCapture {
                         let packet = self.long_capture.next_packet().ok()?;
                         Some(frame_of_packet(&packet, self.link, 0).into())
                     };
-                    start.bytes = self.long_frames.find_complete_bytes(&start, read).unwrap_or(start.bytes);
+                    start.bytes = self
+                        .long_frames
+                        .find_complete_bytes(&start, read)
+                        .unwrap_or(start.bytes);
                 }
                 Ok(Some(start))
             }
@@ -211,7 +215,10 @@ impl LiveCapture {
                     tv_nsec: pause.subsec_nanos().into(),
                 }),
             ),
-            None => poll(&mut [PollFd::new(&self.short_capture, PollFlags::IN)], Some(&WAIT)),
+            None => poll(
+                &mut [PollFd::new(&self.short_capture, PollFlags::IN)],
+                Some(&WAIT),
+            ),
         };
         match waited {
             Ok(_) | Err(Errno::INTR) => Ok(()),
@@ -396,7 +403,10 @@ mod tests {
 
     #[test]
     fn the_filter_accepts_the_ports_in_any_tag_and_fragments() {
-        let program = compile(Linktype::ETHERNET, &filter_expression(LinkType::Ethernet, &PORTS));
+        let program = compile(
+            Linktype::ETHERNET,
+            &filter_expression(LinkType::Ethernet, &PORTS),
+        );
         for tags in [&[][..], &[0x81, 0, 0, 1], &[0x81, 0, 0, 1, 0x81, 0, 0, 2]] {
             for (port, is_wanted) in [
                 (5060, true),
@@ -449,7 +459,10 @@ mod tests {
                 }],
             ),
         );
-        let without_tftp = compile(Linktype::ETHERNET, &filter_expression(LinkType::Ethernet, &PORTS));
+        let without_tftp = compile(
+            Linktype::ETHERNET,
+            &filter_expression(LinkType::Ethernet, &PORTS),
+        );
         for (operation, payload, is_wanted) in
             [(4, 4, true), (5, 8, true), (3, 8, false), (4, 8, false)]
         {

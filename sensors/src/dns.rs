@@ -108,7 +108,9 @@ pub enum ParseError {
 /// Reads a UDP payload: at most the header, one question of 259 bytes and four short records.
 pub fn parse(payload: &[u8]) -> Result<Packet<'_>, ParseError> {
     let too_short = ParseError::Short(payload.len());
-    let (header, rest) = payload.split_first_chunk::<HEADER_BYTES>().ok_or(too_short)?;
+    let (header, rest) = payload
+        .split_first_chunk::<HEADER_BYTES>()
+        .ok_or(too_short)?;
     let [i0, i1, flags, more_flags, q0, q1, a0, a1, n0, n1, d0, d1] = *header;
     let be_u16 = |high, low| u16::from_be_bytes([high, low]);
     let (question, rest) = if be_u16(q0, q1) == 0 {

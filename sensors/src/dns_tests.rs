@@ -44,7 +44,11 @@ fn a_query_says_what_it_wants_and_how_much_it_takes() {
     );
     let question = packet.question.unwrap();
     assert_eq!(
-        (dotted_name(question.name).as_str(), question.kind, question.class),
+        (
+            dotted_name(question.name).as_str(),
+            question.kind,
+            question.class
+        ),
         ("Example.COM", 255, 1)
     );
     assert!(question.is_any());

@@ -147,7 +147,8 @@ mod tests {
                 .iter()
                 .map(|(message, kind)| rejection(1, *message, *kind))
                 .collect();
-            let sums = duplicates.sum_new_rejections(sensor, &seen, Timestamp::from_seconds(second));
+            let sums =
+                duplicates.sum_new_rejections(sensor, &seen, Timestamp::from_seconds(second));
             sums.first().map(|delta| (delta.proven, delta.unproven))
         };
         assert_eq!(
@@ -188,7 +189,8 @@ mod tests {
         let seen: Vec<Rejection> = (0..2_000)
             .map(|number| rejection(number, 1, strength(number)))
             .collect();
-        let sums = Duplicates::new([1; 16]).sum_new_rejections(0, &seen, Timestamp::from_seconds(10));
+        let sums =
+            Duplicates::new([1; 16]).sum_new_rejections(0, &seen, Timestamp::from_seconds(10));
         assert_eq!(sums.len(), AuthFailuresCounted::MAX_DELTAS);
         assert_eq!(sums.iter().filter(|delta| delta.proven == 1).count(), 400);
         assert!(sums.is_sorted());

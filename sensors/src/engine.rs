@@ -77,7 +77,7 @@ use crate::statistics::Statistics;
 use crate::streams::{Segment, StreamItem, Streams};
 use crate::timeline::Timeline;
 use crate::transaction::{Path, Transactions};
-use blocked::{BlockedSources, BlockCheck};
+use blocked::{BlockCheck, BlockedSources};
 use delayed_checks::DelayedCheck;
 use effects::Effects;
 use guest_reports::TlsClients;
@@ -307,8 +307,8 @@ impl Engine {
         self.statistics.packets += 1;
         self.run_due_checks(now, findings);
         let is_cut = frame.bytes.len() < frame.original_length as usize;
-        let leaves_guest =
-            !self.prepared.guests.is_empty() && guests::is_outbound_from_guest(frame, &self.prepared.guests);
+        let leaves_guest = !self.prepared.guests.is_empty()
+            && guests::is_outbound_from_guest(frame, &self.prepared.guests);
         let nic = self.servers.nic_of(frame);
         if self.service.is_on() {
             self.sender_mac = crate::servers::source_mac_of(frame).unwrap_or(0);
@@ -420,7 +420,8 @@ impl Engine {
     ) -> bool {
         let (source, to) = ends;
         let arrives_despite_block = || {
-            self.prepared.policy.customers.lets_through(source, to) || self.effects.answers_blocked_sources(to)
+            self.prepared.policy.customers.lets_through(source, to)
+                || self.effects.answers_blocked_sources(to)
         };
         match self.blocked.check(source, seen.now, arrives_despite_block) {
             BlockCheck::NotBlocked => false,
@@ -448,7 +449,10 @@ impl Engine {
 
     /// Handles a packet of a frame, or one reassembled from fragments.
     fn packet(&mut self, packet: Packet<'_>, seen: PacketContext, findings: &mut Vec<Finding>) {
-        if packet.addresses().is_some_and(|ends| self.is_forged(ends, seen)) {
+        if packet
+            .addresses()
+            .is_some_and(|ends| self.is_forged(ends, seen))
+        {
             return self.handle_forged_packet(&packet, seen);
         }
         if !seen.is_tunnelled
@@ -503,7 +507,8 @@ impl Engine {
             return;
         }
         let ports = &self.prepared.sip_udp_ports;
-        let is_sip = ports.contains(datagram.destination_port) || ports.contains(datagram.source_port);
+        let is_sip =
+            ports.contains(datagram.destination_port) || ports.contains(datagram.source_port);
         // Abused name servers answer to any port that the forged query names, 5060 included.
         if is_sip && (datagram.source_port != DNS || reads_as_sip(datagram.payload)) {
             self.statistics.datagrams += 1;
@@ -523,7 +528,12 @@ impl Engine {
         }
     }
 
-    fn handle_segment(&mut self, segment: &Segment<'_>, seen: PacketContext, findings: &mut Vec<Finding>) {
+    fn handle_segment(
+        &mut self,
+        segment: &Segment<'_>,
+        seen: PacketContext,
+        findings: &mut Vec<Finding>,
+    ) {
         let Segment {
             source,
             source_port,
@@ -585,7 +595,13 @@ impl Engine {
                     is_proven,
                 } => {
                     let client = (segment.path_back(), destination_port);
-                    self.handle_not_sip(client, b"(refused as WebSocket)", is_proven, seen, findings);
+                    self.handle_not_sip(
+                        client,
+                        b"(refused as WebSocket)",
+                        is_proven,
+                        seen,
+                        findings,
+                    );
                 }
                 StreamItem::TlsEnded(ended) => self.handle_tls_ended(&ended, seen, findings),
             }
@@ -602,7 +618,12 @@ impl Engine {
     /// Handles a message that a telephone system reports over HEP, received at `at` by this host's
     /// clock. This is the only view into TLS. A reporter can accuse any address, so listeners
     /// accept their own systems only.
-    pub fn process_hep_report(&mut self, report: &Report<'_>, at: Timestamp, findings: &mut Vec<Finding>) {
+    pub fn process_hep_report(
+        &mut self,
+        report: &Report<'_>,
+        at: Timestamp,
+        findings: &mut Vec<Finding>,
+    ) {
         let now = self.timeline.advance(at);
         self.statistics.packets += 1;
         self.run_due_checks(now, findings);
@@ -657,7 +678,8 @@ impl Engine {
                     } else if self.service.is_on() {
                         self.pass_message_to_service(message, datagram, origin, seen);
                     }
-                    return self.dispatch_sip_message(message, method, datagram, origin, seen, findings);
+                    return self
+                        .dispatch_sip_message(message, method, datagram, origin, seen, findings);
                 }
                 Err(error) => match error.kind {
                     ErrorKind::Empty => return self.statistics.keepalives += 1,
@@ -732,7 +754,8 @@ impl Engine {
             ..
         } = *captured;
         if let Some(branch) = message.branch() {
-            self.leaks.record_bye(path.source, path.victim, branch, seen.now);
+            self.leaks
+                .record_bye(path.source, path.victim, branch, seen.now);
         }
     }
 
@@ -749,7 +772,9 @@ impl Engine {
         is_local
             || is_group
             || self.prepared.is_never_blamed(source)
-            || self.outbound.has_recent_request(source, path.victim, self.timeline.now())
+            || self
+                .outbound
+                .has_recent_request(source, path.victim, self.timeline.now())
     }
 
     /// Counts the source for the statistics. Returns whether it is new.

@@ -180,7 +180,10 @@ pub fn websocket(bytes: &[u8]) {
         read([bytes, &[]]) == read([one, two]),
         "a cut changes nothing",
     );
-    std::hint::black_box((websocket::parse_request(bytes), websocket::parse_response(bytes)));
+    std::hint::black_box((
+        websocket::parse_request(bytes),
+        websocket::parse_response(bytes),
+    ));
 }
 
 /// The client's side of a connection, on a SIP port and on a web port. The first two bytes select
@@ -213,7 +216,10 @@ pub fn stream(bytes: &[u8]) {
 
 /// Returns what is read from a connection whose client sends these chunks, each with its offset.
 /// The content of a line that is not SIP is left out.
-fn read_stream_items<'a>(port: u16, pieces: impl IntoIterator<Item = (usize, &'a [u8])>) -> Vec<StreamItem> {
+fn read_stream_items<'a>(
+    port: u16,
+    pieces: impl IntoIterator<Item = (usize, &'a [u8])>,
+) -> Vec<StreamItem> {
     let mut streams = Streams::new(KEY);
     streams.set_websocket_ports(vec![PortRange {
         first: 8_088,

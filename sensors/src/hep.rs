@@ -166,7 +166,9 @@ pub fn parse(datagram: &[u8]) -> Result<Report<'_>, ParseError> {
     let length = usize::from(u16::from_be_bytes(length));
     let mut rest = datagram.get(HEADER_BYTES..length).ok_or(too_short)?;
     let mut chunks = Chunks::default();
-    while let Some(([v0, v1, k0, k1, l0, l1], after)) = rest.split_first_chunk::<CHUNK_HEADER_BYTES>() {
+    while let Some(([v0, v1, k0, k1, l0, l1], after)) =
+        rest.split_first_chunk::<CHUNK_HEADER_BYTES>()
+    {
         let kind = u16::from_be_bytes([*k0, *k1]);
         let bad_chunk = ParseError::Chunk {
             kind,

@@ -356,7 +356,10 @@ pub(crate) fn read_ipv6(bytes: &[u8]) -> Option<Carried<'_>> {
     let (header, rest) = bytes.split_first_chunk::<40>()?;
     let [_, _, _, _, length_high, length_low, next, _, addresses @ ..] = header;
     let (source, destination) = addresses.split_first_chunk::<16>()?;
-    let addresses = (canonical_ipv6(source), canonical_ipv6(destination.first_chunk()?));
+    let addresses = (
+        canonical_ipv6(source),
+        canonical_ipv6(destination.first_chunk()?),
+    );
     let payload = match usize::from(u16::from_be_bytes([*length_high, *length_low])) {
         0 => rest,
         length => rest.get(..length).unwrap_or(rest),

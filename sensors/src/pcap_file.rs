@@ -124,7 +124,11 @@ fn records(path: &Path, link: LinkType) -> Option<Records<File>> {
 
 /// Converts a libpcap packet to a frame. With nanosecond precision, libpcap stores nanoseconds in
 /// the microseconds field. A time before 1970 becomes 1970.
-pub(crate) fn frame_of_packet<'a>(packet: &pcap::Packet<'a>, link: LinkType, number: u64) -> Frame<'a> {
+pub(crate) fn frame_of_packet<'a>(
+    packet: &pcap::Packet<'a>,
+    link: LinkType,
+    number: u64,
+) -> Frame<'a> {
     let seconds = u64::try_from(packet.header.ts.tv_sec).unwrap_or(0);
     let nanos = u64::try_from(packet.header.ts.tv_usec).unwrap_or(0);
     Frame {

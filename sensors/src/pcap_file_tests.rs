@@ -17,7 +17,10 @@ fn ordinary_records_are_read_without_libpcap() {
         let records: Vec<[u32; 3]> = (0..700)
             .map(|number| [number, number * 1_000, number * 3])
             .collect();
-        assert_eq!(compare_with_libpcap("ordinary", &capture_bytes(magic, 65_535, &records)), (700, 0));
+        assert_eq!(
+            compare_with_libpcap("ordinary", &capture_bytes(magic, 65_535, &records)),
+            (700, 0)
+        );
     }
 }
 
@@ -64,7 +67,10 @@ fn compare_with_libpcap(name: &str, bytes: &[u8]) -> (u64, u64) {
             (Some(Ok(frame)), Some(Ok(expected))) => assert_eq!(frame, expected),
             (end, expected) => {
                 assert_eq!(format!("{end:?}"), format!("{expected:?}"));
-                return (with_fast_reader.frame_count, with_fast_reader.read_by_libpcap);
+                return (
+                    with_fast_reader.frame_count,
+                    with_fast_reader.read_by_libpcap,
+                );
             }
         }
     }

@@ -413,7 +413,9 @@ mod tests {
             },
             PortRange { first: 9, last: 3 },
         ]);
-        let contained: Vec<u16> = (0..=u16::MAX).filter(|port| ports.contains(*port)).collect();
+        let contained: Vec<u16> = (0..=u16::MAX)
+            .filter(|port| ports.contains(*port))
+            .collect();
         assert_eq!(contained, [5060, 5061, 5062, 65_535]);
     }
 

@@ -17,7 +17,12 @@ pub(crate) fn value<T>(_value: &T) {
 #[inline]
 pub(crate) fn packet(bytes: &[u8]) {
     const MAX_CACHE_LINES: usize = 24;
-    for line in bytes.as_chunks::<CACHE_LINE_BYTES>().0.iter().take(MAX_CACHE_LINES) {
+    for line in bytes
+        .as_chunks::<CACHE_LINE_BYTES>()
+        .0
+        .iter()
+        .take(MAX_CACHE_LINES)
+    {
         value(line);
     }
     if let Some(last) = bytes.last() {

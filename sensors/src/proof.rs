@@ -275,7 +275,11 @@ impl NonceEcho {
     }
 
     /// What credentials with this nonce prove about their source.
-    pub(crate) fn check_echo(&mut self, EchoHashes { nonce, pair }: EchoHashes, now: Timestamp) -> Echo {
+    pub(crate) fn check_echo(
+        &mut self,
+        EchoHashes { nonce, pair }: EchoHashes,
+        now: Timestamp,
+    ) -> Echo {
         self.rotate(now);
         if !self.has(pair) {
             return Echo::Nothing;
@@ -395,7 +399,10 @@ impl NonceEcho {
     }
 
     fn shared_hash(&self, nonce: u64) -> u64 {
-        self.key.sip_hash(Purpose::SharedNonce).add_u64(nonce).finish()
+        self.key
+            .sip_hash(Purpose::SharedNonce)
+            .add_u64(nonce)
+            .finish()
     }
 
     fn has(&self, hash: u64) -> bool {

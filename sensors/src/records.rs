@@ -98,7 +98,10 @@ impl<R: Read> Records<R> {
         let captured = captured as usize;
         let nanos = u64::from(fraction) * self.nanos_per_fraction;
         // Releases of libpcap differ in whether these numbers have a sign.
-        if self.max_packet_length < captured || i32::try_from(seconds).is_err() || nanos >= NANOS_PER_SECOND {
+        if self.max_packet_length < captured
+            || i32::try_from(seconds).is_err()
+            || nanos >= NANOS_PER_SECOND
+        {
             return None;
         }
         let length = RECORD_HEADER + captured;

@@ -124,7 +124,9 @@ impl Signal {
             status: message.status(),
             label: match message.start {
                 StartLine::Request { method, .. } => printable_name(method),
-                StartLine::Response { status, reason, .. } => format!("{status} {}", printable_name(reason)),
+                StartLine::Response { status, reason, .. } => {
+                    format!("{status} {}", printable_name(reason))
+                }
             },
             from: bare_user(from.user()),
             from_tag: printable_name(from.tag().unwrap_or_default()),
@@ -144,7 +146,9 @@ impl Signal {
                 None
             },
             has_to_tag: to.tag().is_some(),
-            peer_host: printable_name(Uri::read(if is_peers_request { from.uri } else { to.uri }).host),
+            peer_host: printable_name(
+                Uri::read(if is_peers_request { from.uri } else { to.uri }).host,
+            ),
             user_name: message
                 .credentials()
                 .and_then(|credentials| credentials.username)

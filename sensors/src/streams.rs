@@ -264,7 +264,9 @@ impl Streams {
         let item = connection.next_item(side);
         self.update_byte_totals(&ends, bytes_before);
         if item.is_none() {
-            return self.close_if_finished(&ends, side).map(StreamItem::TlsEnded);
+            return self
+                .close_if_finished(&ends, side)
+                .map(StreamItem::TlsEnded);
         }
         item
     }
@@ -387,7 +389,8 @@ impl Streams {
         let acknowledges_syn = other
             .opened
             .is_some_and(|opened| other.order.acknowledges_syn_or_later(opened, acknowledged));
-        let is_newly_proven = acknowledges_data && !other.is_proven || acknowledges_syn && !sender.is_proven;
+        let is_newly_proven =
+            acknowledges_data && !other.is_proven || acknowledges_syn && !sender.is_proven;
         other.is_proven |= acknowledges_data;
         sender.is_proven |= acknowledges_syn;
         // The sender received more than the sensor saw: the capture lost segments.
@@ -459,7 +462,9 @@ impl Streams {
                 }
             }
             (Some(_), _) => {}
-            (None, Some(half_open)) => self.insert_unsettled(ends, self.connection_from_handshake(ends, half_open)),
+            (None, Some(half_open)) => {
+                self.insert_unsettled(ends, self.connection_from_handshake(ends, half_open))
+            }
             (None, None) if segment.payload.is_empty() => {}
             (None, None) => {
                 // The start was not captured. Servers usually have the lower port.
@@ -608,7 +613,9 @@ impl Streams {
     /// Removes a connection. Returns whether it existed.
     fn remove(&mut self, ends: &Ends) -> bool {
         if let Some(connection) = self.unsettled.remove(ends) {
-            self.unsettled_bytes = self.unsettled_bytes.saturating_sub(connection.buffered_bytes());
+            self.unsettled_bytes = self
+                .unsettled_bytes
+                .saturating_sub(connection.buffered_bytes());
             return true;
         }
         let Some(connection) = self.settled.remove(ends) else {

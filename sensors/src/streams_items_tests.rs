@@ -168,7 +168,10 @@ fn messages_whose_lines_end_without_a_carriage_return_are_read() {
     let items = TestConnection::new(5_060).send(Client, &[&bare[..], REGISTER].concat());
     assert_eq!(
         items,
-        [message_over(Transport::Tcp, bare), message_over(Transport::Tcp, REGISTER)]
+        [
+            message_over(Transport::Tcp, bare),
+            message_over(Transport::Tcp, REGISTER)
+        ]
     );
 }
 
@@ -240,7 +243,10 @@ fn other_protocols_are_reported_once_and_only_for_clients_on_sip_ports() {
     // A FIN in the middle of a line.
     let mut talk = TestConnection::new(5_060);
     assert_eq!(talk.send(Client, b"HELP"), []);
-    assert_eq!(talk.send_with_flags(Client, FIN | ACK, b""), [not_sip(b"HELP")]);
+    assert_eq!(
+        talk.send_with_flags(Client, FIN | ACK, b""),
+        [not_sip(b"HELP")]
+    );
     // Keepalives and malformed messages are not reported.
     for bytes in [
         &b"\r\n\r\n"[..],
@@ -250,7 +256,10 @@ fn other_protocols_are_reported_once_and_only_for_clients_on_sip_ports() {
     ] {
         assert_eq!(TestConnection::new(5_060).send(Client, bytes), []);
     }
-    assert_eq!(TestConnection::new(5_060).send_with_flags(Client, FIN | ACK, b"\r\n"), []);
+    assert_eq!(
+        TestConnection::new(5_060).send_with_flags(Client, FIN | ACK, b"\r\n"),
+        []
+    );
 }
 
 #[test]
@@ -328,11 +337,17 @@ fn a_tls_session_is_reported_when_it_begins_and_ends() {
         []
     );
     assert_eq!(talk.streams.settled_bytes, 0);
-    assert_eq!(talk.send_with_flags(Client, FIN | ACK, b""), [ended(true, false)]);
+    assert_eq!(
+        talk.send_with_flags(Client, FIN | ACK, b""),
+        [ended(true, false)]
+    );
     assert_eq!(talk.send_with_flags(Server, FIN | ACK, b""), []);
     assert_eq!(talk.streams.settled.len(), 0);
     // Opened only, and reset by the client.
-    assert_eq!(opened().send_with_flags(Client, RST, b""), [ended(false, false)]);
+    assert_eq!(
+        opened().send_with_flags(Client, RST, b""),
+        [ended(false, false)]
+    );
     // Aborted by the server.
     let mut talk = opened();
     assert_eq!(

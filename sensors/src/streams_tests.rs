@@ -42,7 +42,11 @@ fn opening() -> [Segment<'static>; 3] {
         acknowledged: 5_001,
         ..segment(101, ACK, b"")
     };
-    [segment(100, SYN, b""), server_segment(5_000, 101, SYN | ACK), last]
+    [
+        segment(100, SYN, b""),
+        server_segment(5_000, 101, SYN | ACK),
+        last,
+    ]
 }
 
 fn total_buffered_bytes(streams: &Streams) -> usize {
@@ -122,11 +126,17 @@ fn several_messages_share_a_segment_and_one_takes_many() {
     let three = message(3, "");
     let all = [&one[..], b"\r\n\r\n", &two, b"\r\n", &three].concat();
     let expected = vec![one, two, three];
-    assert_eq!(read_messages(&mut streams(), &split_into_segments(1, &all, &[])), expected);
+    assert_eq!(
+        read_messages(&mut streams(), &split_into_segments(1, &all, &[])),
+        expected
+    );
     let every_byte: Vec<usize> = (0..all.len()).collect();
     // The sequence numbers wrap around.
     assert_eq!(
-        read_messages(&mut streams(), &split_into_segments(u32::MAX - 20, &all, &every_byte)),
+        read_messages(
+            &mut streams(),
+            &split_into_segments(u32::MAX - 20, &all, &every_byte)
+        ),
         expected
     );
 }
@@ -187,7 +197,10 @@ fn after_a_gap_the_next_message_is_read() {
     // missing one.
     let offsets: Vec<usize> = (0..bytes.len()).collect();
     let after_gap: Vec<Segment<'_>> = split_into_segments(100, &bytes, &offsets).split_off(30);
-    assert_eq!(read_messages(&mut streams, &[begins]), Vec::<Vec<u8>>::new());
+    assert_eq!(
+        read_messages(&mut streams, &[begins]),
+        Vec::<Vec<u8>>::new()
+    );
     assert_eq!(read_messages(&mut streams, &after_gap), [next]);
     assert_eq!(streams.lost(), 1);
 }
@@ -206,10 +219,17 @@ fn the_header_of_a_message_that_is_too_long_is_read_and_what_follows_it() {
     let offsets: Vec<usize> = (0..endless.len()).step_by(1_400).collect();
     let begin = sequence_after(1, &bytes);
     assert_eq!(
-        read_messages(&mut streams, &split_into_segments(begin, &endless, &offsets)),
+        read_messages(
+            &mut streams,
+            &split_into_segments(begin, &endless, &offsets)
+        ),
         Vec::<Vec<u8>>::new()
     );
-    assert!(total_buffered_bytes(&streams) <= 70_000, "{}", total_buffered_bytes(&streams));
+    assert!(
+        total_buffered_bytes(&streams) <= 70_000,
+        "{}",
+        total_buffered_bytes(&streams)
+    );
 }
 
 #[test]
@@ -231,7 +251,10 @@ fn acknowledging_a_syn_or_being_acknowledged_proves_the_sender() {
         acknowledged: 5_001,
         ..segment(101, ACK, &register)
     };
-    let opening = [segment(100, SYN, b""), server_segment(5_000, 101, SYN | ACK)];
+    let opening = [
+        segment(100, SYN, b""),
+        server_segment(5_000, 101, SYN | ACK),
+    ];
     assert!(is_proven(&[opening[0], opening[1], data]));
     // In a tunnel, both sides can be forged.
     assert!(!is_proven(&[opening[0], opening[1], data].map(|segment| {
@@ -271,7 +294,10 @@ fn a_connection_ends_and_another_begins_on_its_ports() {
     let mut streams = streams();
     let first = [segment(1, SYN, b""), segment(2, ACK | FIN, &register)];
     assert_eq!(read_messages(&mut streams, &first), [&register[..]]);
-    assert_eq!((connections(&streams), total_buffered_bytes(&streams)), (0, 0));
+    assert_eq!(
+        (connections(&streams), total_buffered_bytes(&streams)),
+        (0, 0)
+    );
     let second = [
         segment(70_000, SYN, b""),
         segment(70_001, ACK, &register[..10]),
@@ -280,7 +306,10 @@ fn a_connection_ends_and_another_begins_on_its_ports() {
     streams.add(&segment(70_000, RST, b""));
     assert_eq!(connections(&streams), 1, "not its number");
     streams.add(&segment(70_011, RST, b""));
-    assert_eq!((connections(&streams), total_buffered_bytes(&streams)), (0, 0));
+    assert_eq!(
+        (connections(&streams), total_buffered_bytes(&streams)),
+        (0, 0)
+    );
 }
 
 #[test]
@@ -439,7 +468,11 @@ fn the_bytes_of_a_source_are_bounded() {
                 ..data
             }],
         );
-        assert!(total_buffered_bytes(&early) <= 3 * 65_535, "{}", total_buffered_bytes(&early));
+        assert!(
+            total_buffered_bytes(&early) <= 3 * 65_535,
+            "{}",
+            total_buffered_bytes(&early)
+        );
     }
 }
 
@@ -498,7 +531,10 @@ fn a_new_connection_on_the_same_ports_takes_the_old_ones_place_once_it_is_answer
         acknowledged: 78,
         ..segment(0x9000_0001, ACK, &register)
     };
-    assert_eq!(read_messages(&mut streams, &[syn, answered, data]), [register]);
+    assert_eq!(
+        read_messages(&mut streams, &[syn, answered, data]),
+        [register]
+    );
     assert_eq!(connections(&streams), 1);
     assert_eq!(streams.shares[&PHONE.0].connections, 1);
 }
@@ -515,7 +551,10 @@ fn an_early_fin_waits_for_the_missing_bytes() {
         acknowledged: 5_001,
         ..segment(sequence, flags, payload)
     };
-    let segments = [data(sequence_after(101, one), ACK | FIN, two), data(101, ACK, one)];
+    let segments = [
+        data(sequence_after(101, one), ACK | FIN, two),
+        data(101, ACK, one),
+    ];
     assert_eq!(read_messages(&mut streams, &segments), [&register[..]]);
     assert_eq!(connections(&streams), 1, "the other end may still speak");
     assert_eq!(

@@ -127,7 +127,9 @@ impl<K: Copy + Eq + Hash, V, S: BuildHasher> Table<K, V, S> {
             return None;
         }
         self.indexes
-            .find(self.hasher.hash_one(key), |index| self.slot_has_key(*index, key))
+            .find(self.hasher.hash_one(key), |index| {
+                self.slot_has_key(*index, key)
+            })
             .copied()
     }
 

@@ -100,7 +100,11 @@ impl Records {
     fn read_header(&mut self) {
         let [kind, major, _, high, low, first] = self.header;
         let length = usize::from(u16::from_be_bytes([high, low]));
-        let wanted = if self.header_bytes < 5 || length > 0 { 6 } else { 5 };
+        let wanted = if self.header_bytes < 5 || length > 0 {
+            6
+        } else {
+            5
+        };
         if self.header_bytes < wanted {
             return;
         }

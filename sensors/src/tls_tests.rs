@@ -99,7 +99,10 @@ fn an_invalid_record_ends_the_reading() {
         vec![22, 2, 0, 0, 1, 0],
         vec![22, 3, 3, 0xff, 0xff, 0],
     ] {
-        assert_eq!(data_and_alert_flags(&[broken, data.concat()]), (false, false));
+        assert_eq!(
+            data_and_alert_flags(&[broken, data.concat()]),
+            (false, false)
+        );
     }
     assert_eq!(
         data_and_alert_flags(&[record(APPLICATION_DATA, 0, 0), data.concat()]),

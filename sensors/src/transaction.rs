@@ -106,7 +106,8 @@ impl Transaction {
             started: since,
             ..
         } = *self;
-        let is_open = attempt.is_presumed_rejected && attempt.masking != Masking::Counted && !self.is_counted;
+        let is_open =
+            attempt.is_presumed_rejected && attempt.masking != Masking::Counted && !self.is_counted;
         (is_open && !self.has_response).then_some(Unanswered {
             path,
             attempt,
@@ -263,7 +264,12 @@ impl Transactions {
     /// Notes what a response meant. An attempt waits until it is accepted or rejected: any other
     /// response may be that to another request with the same branch. An accepted one succeeds again
     /// if it is sent again.
-    pub(crate) fn record_outcome(&mut self, kind: AttackKind, key: u64, attempt_outcome: AttemptOutcome) {
+    pub(crate) fn record_outcome(
+        &mut self,
+        kind: AttackKind,
+        key: u64,
+        attempt_outcome: AttemptOutcome,
+    ) {
         let table = &mut self.waiting_for_kind(kind).table;
         let Some(Some(transaction)) = table.get_mut(&key) else {
             return;

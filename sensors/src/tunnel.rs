@@ -6,7 +6,8 @@
 use std::net::IpAddr;
 
 use crate::packet::{
-    AddressPair, Carried, Packet, read_from_ether_type, read_ether_type, read_ipv4, read_ipv6, take_u16,
+    AddressPair, Carried, Packet, read_ether_type, read_from_ether_type, read_ipv4, read_ipv6,
+    take_u16,
 };
 
 /// IPv4 in IP.

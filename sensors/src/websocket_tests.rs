@@ -86,7 +86,8 @@ fn the_opening_is_read_on_both_sides() {
         ("HTTP/1.1 abc\r\n\r\n", None),
         ("SIP/2.0  200 OK\r\n\r\n", None),
     ] {
-        let read = parse_response(head.as_bytes()).map(|Response { status, is_sip }| (status, is_sip));
+        let read =
+            parse_response(head.as_bytes()).map(|Response { status, is_sip }| (status, is_sip));
         assert_eq!(read, expected, "{head}");
     }
     let opens = |status, is_sip, was_asked| Response { status, is_sip }.starts_sip(was_asked);

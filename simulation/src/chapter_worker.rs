@@ -166,7 +166,10 @@ impl ChapterWorker {
     }
 
     /// Completes the current step. A step that fails is repeated later.
-    pub(crate) fn finish_step(&mut self, repair_sources: &mut OtherHosts) -> Result<Progress, ChapterError> {
+    pub(crate) fn finish_step(
+        &mut self,
+        repair_sources: &mut OtherHosts,
+    ) -> Result<Progress, ChapterError> {
         let (Some(context), Some(order)) = (&self.context, &self.in_flight) else {
             return Ok(Progress::Done(None));
         };

@@ -203,7 +203,13 @@ fn retire(
 }
 
 /// Changes a bit in a written sector.
-fn flip_random_bit(disk: &MemoryDisk, path: &Path, bytes: &[u8], block: usize, prng: &mut Prng) -> bool {
+fn flip_random_bit(
+    disk: &MemoryDisk,
+    path: &Path,
+    bytes: &[u8],
+    block: usize,
+    prng: &mut Prng,
+) -> bool {
     let sectors = bytes
         .get(block..)
         .unwrap_or_default()

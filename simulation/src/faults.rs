@@ -387,7 +387,13 @@ impl Faults {
     }
 }
 
-fn draw_fault(class: Class, host: HostId, other: HostId, hosts: &[HostId], prng: &mut Prng) -> Fault {
+fn draw_fault(
+    class: Class,
+    host: HostId,
+    other: HostId,
+    hosts: &[HostId],
+    prng: &mut Prng,
+) -> Fault {
     let down = Duration::from_millis(20) + prng.log_uniform_up_to(MAX_DOWNTIME);
     let end = if prng.chance_per_mille(500) {
         End::PowerCut
@@ -526,7 +532,12 @@ fn draw_skew(prng: &mut Prng) -> Skew {
 
 /// Isolates one host, one direction, or the incoming messages of one host, or cuts any set of
 /// directions.
-fn draw_partition(prng: &mut Prng, host: HostId, other: HostId, hosts: &[HostId]) -> Vec<(HostId, HostId)> {
+fn draw_partition(
+    prng: &mut Prng,
+    host: HostId,
+    other: HostId,
+    hosts: &[HostId],
+) -> Vec<(HostId, HostId)> {
     let kind = prng.below(4);
     let directions = hosts
         .iter()

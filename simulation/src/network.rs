@@ -152,7 +152,11 @@ impl Network {
         } else {
             1
         };
-        SendOutcome::Arrives((0..copies).map(|_| self.draw_delay(now, (from, to))).collect())
+        SendOutcome::Arrives(
+            (0..copies)
+                .map(|_| self.draw_delay(now, (from, to)))
+                .collect(),
+        )
     }
 
     fn draw_delay(&mut self, now: Duration, direction: Direction) -> Duration {

@@ -243,7 +243,11 @@ impl Site {
     }
 
     /// Checks a committed entry, before any host has acted on it.
-    pub(crate) fn check_entry(&mut self, index: LogIndex, envelope: &Envelope) -> Result<(), Violation> {
+    pub(crate) fn check_entry(
+        &mut self,
+        index: LogIndex,
+        envelope: &Envelope,
+    ) -> Result<(), Violation> {
         self.checks.apply_and_check(
             index,
             envelope,
@@ -316,7 +320,8 @@ impl Site {
                 // numbers.
                 let rescue = users::rescue(&mut self.prng, state, is_away);
                 let rescue = if self.is_unattended { None } else { rescue };
-                let command = rescue.or_else(|| users::random_command(&mut self.prng, state, &hosts));
+                let command =
+                    rescue.or_else(|| users::random_command(&mut self.prng, state, &hosts));
                 self.requests
                     .extend(command.map(|command| (*host, Request::Submit(Box::new(command)))));
             }

@@ -291,7 +291,8 @@ impl Workload {
         submission: Submission,
     ) -> Ticket {
         let ticket = self.fresh_ticket();
-        self.pending_requests.insert(ticket, (host, process_id, submission));
+        self.pending_requests
+            .insert(ticket, (host, process_id, submission));
         ticket
     }
 

@@ -320,10 +320,14 @@ impl World {
         self.now = self.now.max(at);
         self.counters.events += 1;
         match event {
-            Event::Iteration(host, process_id) if self.runs_or_hold_event(host, process_id, Event::Iteration) => {
+            Event::Iteration(host, process_id)
+                if self.runs_or_hold_event(host, process_id, Event::Iteration) =>
+            {
                 return self.iteration(host);
             }
-            Event::Tick(host, process_id) if self.runs_or_hold_event(host, process_id, Event::Tick) => {
+            Event::Tick(host, process_id)
+                if self.runs_or_hold_event(host, process_id, Event::Tick) =>
+            {
                 self.tick(host)
             }
             Event::WriterTakes(host, process_id)
@@ -532,7 +536,10 @@ impl World {
         self.trace
             .line(self.now, format_args!("host {id}: saw {number:?}"));
         self.checks.record_observation(id, process_id, number);
-        if let (Some(source), Some(host)) = (provisionally_blocked_source(&observation), self.hosts.get_mut(&id)) {
+        if let (Some(source), Some(host)) = (
+            provisionally_blocked_source(&observation),
+            self.hosts.get_mut(&id),
+        ) {
             host.block_provisionally(source);
             self.trace
                 .line(self.now, format_args!("host {id}: drops {source} for now"));

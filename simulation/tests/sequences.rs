@@ -10,8 +10,8 @@ use std::collections::BTreeSet;
 use std::fs;
 
 use simulation::sequences::{
-    COMMANDS, Check, Exemption, Stored, Verdict, draw, sequences_for_every_kind, sequence_of, judge,
-    judge_without_agents, judge_without_fence, shrink,
+    COMMANDS, Check, Exemption, Stored, Verdict, draw, judge, judge_without_agents,
+    judge_without_fence, sequence_of, sequences_for_every_kind, shrink,
 };
 
 #[test]

@@ -303,11 +303,16 @@ impl Fetcher {
         })
     }
 
-    async fn fetch_following_redirects(&self, request: FetchRequest<'_>) -> Result<Fetched, Reason> {
+    async fn fetch_following_redirects(
+        &self,
+        request: FetchRequest<'_>,
+    ) -> Result<Fetched, Reason> {
         let mut target = Target::parse(request.url).ok_or(Reason::NoUrl)?;
         let addresses = self.resolve(&target).await?;
         for _ in 0..=MAX_REDIRECTS {
-            let response = self.send_get(&target, &addresses, request.known_version).await?;
+            let response = self
+                .send_get(&target, &addresses, request.known_version)
+                .await?;
             let status = response.status();
             let location = if status.is_redirection() {
                 response.headers().get(header::LOCATION)

@@ -454,7 +454,8 @@ impl Firewall {
     }
 
     /// Sets the address ranges that are blocked by country. They must neither overlap nor touch,
-    /// and are loaded by [`Firewall::load_more_countries`]. Allowlisted and registered addresses pass.
+    /// and are loaded by [`Firewall::load_more_countries`]. Allowlisted and registered addresses
+    /// pass.
     pub fn set_countries(&mut self, ranges: impl Iterator<Item = (IpAddr, IpAddr)>) {
         match &mut self.state {
             State::Watching(_) => {}
@@ -535,7 +536,11 @@ pub fn preview(layout: &Layout) -> Result<Preview, FirewallError> {
             .iter()
             .any(|link| link.name == name.get() && link.has_ethernet)
     };
-    let (fast_path, without_ethernet) = coverage.fast_path_devices.iter().cloned().partition(has_ethernet);
+    let (fast_path, without_ethernet) = coverage
+        .fast_path_devices
+        .iter()
+        .cloned()
+        .partition(has_ethernet);
     Ok(Preview {
         mode: Enforcement::of(&coverage),
         fast_path,

@@ -17,7 +17,9 @@ const PEM_START: &str = "-----BEGIN";
 
 /// Reads a text file, and normalises its line ends to line feeds.
 pub fn read(path: &Path) -> io::Result<String> {
-    Ok(decode(&read_limited(File::open(path)?)?).into_valid_text()?.into_owned())
+    Ok(decode(&read_limited(File::open(path)?)?)
+        .into_valid_text()?
+        .into_owned())
 }
 
 /// Reads a text file that may be compressed with gzip.

@@ -69,7 +69,8 @@ impl Accounts {
                 .range((SocketAddr::new(peer.ip(), port), String::new())..)
         };
         let at_port = || phones_from_port(peer.port()).take_while(|(address, _)| *address == peer);
-        let mut at_address = phones_from_port(0).take_while(|(address, _)| address.ip() == peer.ip());
+        let mut at_address =
+            phones_from_port(0).take_while(|(address, _)| address.ip() == peer.ip());
         // Some phones append a suffix to their account name in their Contact.
         let matching_user = at_port()
             .filter(|(_, account)| user.starts_with(account))
@@ -178,14 +179,17 @@ impl Accounts {
         if open.is_empty() {
             return Vec::new();
         }
-        let registered_accounts = BTreeSet::from_iter(self.phones.iter().map(|(_, account)| account));
+        let registered_accounts =
+            BTreeSet::from_iter(self.phones.iter().map(|(_, account)| account));
         let phone_addresses = BTreeSet::from_iter(self.phones.iter().map(|(peer, _)| peer.ip()));
         let mut failing = Vec::from_iter(open.into_iter().filter_map(
             |((address, account), attempts)| {
-                let (status, count, cause) = attempts.failure(registered_accounts.contains(account))?;
-                let unknown_source = attempts.is_unknown_source && !phone_addresses.contains(address);
-                (!unknown_source || self.attempt_count_at(*address) <= MAX_PER_UNKNOWN_SOURCE).then(|| {
-                    FailingAccount {
+                let (status, count, cause) =
+                    attempts.failure(registered_accounts.contains(account))?;
+                let unknown_source =
+                    attempts.is_unknown_source && !phone_addresses.contains(address);
+                (!unknown_source || self.attempt_count_at(*address) <= MAX_PER_UNKNOWN_SOURCE).then(
+                    || FailingAccount {
                         account: account.clone(),
                         address: address.to_string(),
                         port: attempts.hop.peer.port(),
@@ -200,8 +204,8 @@ impl Accounts {
                         blocked: false,
                         server: None,
                         system: attempts.hop.system.ip().to_string(),
-                    }
-                })
+                    },
+                )
             },
         ));
         failing.sort_by(|one, other| {

@@ -117,7 +117,10 @@ fn blame_silence(call: &Call) -> Option<Verdict> {
         return Some((blame, finding(call, code, index, span)));
     }
     if let Some((index, leg, span)) = first_fault(State::Unheard, |leg| &leg.leg_audio.leaving) {
-        return Some((side_to_blame(call, leg), finding(call, Code::Unheard, index, span)));
+        return Some((
+            side_to_blame(call, leg),
+            finding(call, Code::Unheard, index, span),
+        ));
     }
     let (index, _, span) = first_fault(State::Missing, |leg| &leg.leg_audio.leaving)?;
     let has_source = other_legs(index, span).next().is_some();
@@ -174,10 +177,18 @@ fn blame_impairment(call: &Call) -> Option<Verdict> {
         )
     };
     (system_verdict.clone().filter(is_proven))
-        .or_else(|| worst(Origin::BeforeArrival).map(|trace| blame_before_arrival(call, trace, &traces)))
+        .or_else(|| {
+            worst(Origin::BeforeArrival).map(|trace| blame_before_arrival(call, trace, &traces))
+        })
         .or(system_verdict)
         .or_else(|| worst(Origin::OnTheWayOut).map(on_the_way))
-        .or_else(|| if bad.is_empty() { None } else { blame_delay(call) })
+        .or_else(|| {
+            if bad.is_empty() {
+                None
+            } else {
+                blame_delay(call)
+            }
+        })
 }
 
 fn trace_origin<'a>(call: &'a Call, index: usize, leg: &'a Leg, is_inbound: bool) -> Trace<'a> {
@@ -241,16 +252,18 @@ fn blame_before_arrival(call: &Call, worst: &Trace<'_>, traces: &[Trace<'_>]) ->
         .filter(|other| other.origin == Origin::BeforeArrival)
         .any(|other| {
             other.leg.hop.peer.ip() != worst.leg.hop.peer.ip()
-                && worst.worst.degradation.effective_loss_percent() < 3.0 * other.worst.degradation.effective_loss_percent()
+                && worst.worst.degradation.effective_loss_percent()
+                    < 3.0 * other.worst.degradation.effective_loss_percent()
         });
-    let (blame, code) =
-        if worst.leg.leg_audio.troubled_readings < 2 * worst.leg.leg_audio.jointly_troubled_readings {
-            (Blame::Uplink, Code::ManyArriveBad)
-        } else if is_other_peer_bad_too {
-            (Blame::Unknown, Code::BothArriveBad)
-        } else {
-            (side_to_blame(call, worst.leg), Code::ArrivesBad)
-        };
+    let (blame, code) = if worst.leg.leg_audio.troubled_readings
+        < 2 * worst.leg.leg_audio.jointly_troubled_readings
+    {
+        (Blame::Uplink, Code::ManyArriveBad)
+    } else if is_other_peer_bad_too {
+        (Blame::Unknown, Code::BothArriveBad)
+    } else {
+        (side_to_blame(call, worst.leg), Code::ArrivesBad)
+    };
     (blame, finding_with_stats(call, code, worst))
 }
 
@@ -262,7 +275,8 @@ fn blame_system(call: &Call, trace: &Trace<'_>) -> Verdict {
     let (cause, amount) = server_strain(call).unzip();
     // The audio's source may be a leg that was not joined, as in a conference, or lie outside a
     // capture.
-    let may_have_other_source = (has_no_source_leg || call.is_joined_by_guess()) && call.has_troubled_neighbours;
+    let may_have_other_source =
+        (has_no_source_leg || call.is_joined_by_guess()) && call.has_troubled_neighbours;
     let is_proven = matches!(
         cause,
         Some(ServerStrain::Throttling | ServerStrain::FullBuffers)

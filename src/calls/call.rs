@@ -74,7 +74,11 @@ impl Call {
 
     /// Scores how likely it is that the system's INVITE to `account` continues this call; `None` if
     /// it does not.
-    pub(crate) fn continuation_score(&self, invite: &Signal, account: &str) -> Option<impl Ord + use<>> {
+    pub(crate) fn continuation_score(
+        &self,
+        invite: &Signal,
+        account: &str,
+    ) -> Option<impl Ord + use<>> {
         let first = self
             .legs
             .first()
@@ -157,7 +161,9 @@ impl Call {
                 now.since(self.last_active_at) >= BYPASSED_TIMEOUT
             }
             None if leg.answered.is_some() => ANSWERED_TIMEOUT <= now.since(self.last_active_at),
-            None if leg.has_response && !has_caller_gone => RINGING_TIMEOUT <= now.since(self.last_active_at),
+            None if leg.has_response && !has_caller_gone => {
+                RINGING_TIMEOUT <= now.since(self.last_active_at)
+            }
             None => RESPONSE_TIMEOUT <= now.since(self.last_active_at),
         })
     }

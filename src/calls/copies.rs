@@ -75,7 +75,12 @@ impl Store {
     }
 
     /// The summaries that this store has, and from when it wants the rest.
-    pub fn held_summaries(&self, folder: &Folder, retention: CallRetention, now: Timestamp) -> Held {
+    pub fn held_summaries(
+        &self,
+        folder: &Folder,
+        retention: CallRetention,
+        now: Timestamp,
+    ) -> Held {
         let files = self.folders.get(folder);
         Held {
             after: Kind::Summaries
@@ -153,7 +158,8 @@ impl Store {
                 (blocks, blocks_length)
             };
             if length == offset && !segment.is_open {
-                open_or_create(&path, OpenOptions::new().write(true))?.write_all_at(bytes, *offset)?;
+                open_or_create(&path, OpenOptions::new().write(true))?
+                    .write_all_at(bytes, *offset)?;
                 *length += bytes.len() as u64;
             }
         }
@@ -211,8 +217,8 @@ impl Store {
         let open = Search::new(self, folder, retention, now)
             .calls_without_final_record(gap.open_since)
             .into_iter();
-        let began_there =
-            open.filter(|call| crate::index::start_time_of(&call.id).is_some_and(|at| at <= gap.since));
+        let began_there = open
+            .filter(|call| crate::index::start_time_of(&call.id).is_some_and(|at| at <= gap.since));
         let ended = began_there
             .map(|call| failure::mark_cut_off(call, Some(from_micros(gap.since))))
             .collect();

@@ -63,8 +63,9 @@ pub(crate) fn find_failure(
     // own reason.
     let refusal_is_cause = outbound_legs().all(|(_, leg)| is_unresponsive(leg) || is_refused(leg))
         && (!is_refused(first) || ender != Some(&CallEnder::Server));
-    let refused = outbound_legs()
-        .rfind(|(_, leg)| refusal_is_cause && is_refused(leg) && !matches!(leg.status, Some(300..400)));
+    let refused = outbound_legs().rfind(|(_, leg)| {
+        refusal_is_cause && is_refused(leg) && !matches!(leg.status, Some(300..400))
+    });
     let of_caller = (is_refused(first) || is_unresponsive(first)).then_some((0, first));
     refused
         .or_else(|| outbound_legs().rfind(|(_, leg)| is_unresponsive(leg)))

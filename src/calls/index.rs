@@ -126,15 +126,20 @@ pub(crate) fn keys_of_call(call: &CallRecord, is_final: bool) -> String {
                 .map(|failed| format!("x{failed}")),
         );
         keys.extend(call.blame.as_ref().map(|_| "b".to_owned()));
-        keys.extend(quality_shares(call).into_iter().map(|(side, address, point)| {
-            let side = side.map_or('s', |side| if side == PeerSide::Phone { 'p' } else { 't' });
-            format!(
-                "q{side}{}{}{:03.0}{address}",
-                point.failed,
-                point.bad,
-                point.mos.unwrap_or(0.0) * 100.0
-            )
-        }));
+        keys.extend(
+            quality_shares(call)
+                .into_iter()
+                .map(|(side, address, point)| {
+                    let side =
+                        side.map_or('s', |side| if side == PeerSide::Phone { 'p' } else { 't' });
+                    format!(
+                        "q{side}{}{}{:03.0}{address}",
+                        point.failed,
+                        point.bad,
+                        point.mos.unwrap_or(0.0) * 100.0
+                    )
+                }),
+        );
     }
     index_line(&call.id, keys)
 }

@@ -87,14 +87,18 @@ impl Ledger {
             self.is_assumed = false;
         }
         // A phone that is redirected calls through the system again.
-        if !signal.diverted_to.is_empty() && self.accounts.account_of(signal.hop.peer, "").is_none() {
+        if !signal.diverted_to.is_empty() && self.accounts.account_of(signal.hop.peer, "").is_none()
+        {
             self.diversions.record(&signal);
         }
         if self.open_legs >= MAX_OPEN_LEGS {
             self.make_room();
         }
         if let Some(account) = self.add_to_leg(&signal) {
-            return self.pending_records.of_calls.push(to_traced_message(signal, account));
+            return self
+                .pending_records
+                .of_calls
+                .push(to_traced_message(signal, account));
         }
         let user = if signal.is_peers_request() && !is_registration {
             &signal.from
@@ -145,8 +149,9 @@ impl Ledger {
         };
         let call = self.calls.get_mut(&number)?;
         let peer = signal.hop.peer;
-        let belongs_to =
-            |leg: &Leg| leg.could_own(signal) && (!opens_leg || leg.is_inbound || leg.hop.peer == peer);
+        let belongs_to = |leg: &Leg| {
+            leg.could_own(signal) && (!opens_leg || leg.is_inbound || leg.hop.peer == peer)
+        };
         if (opens_leg || call.legs.is_empty())
             && !call.legs.iter().any(belongs_to)
             && call.legs.len() < MAX_LEGS
@@ -180,14 +185,18 @@ impl Ledger {
             .unwrap_or(&first_message.to);
         let candidates = self.calls.iter().rev().take(MAX_CANDIDATES);
         let existing_call = if first_message.is_peers_request() {
-            let later = candidates.take_while(|(_, call)| first_message.hop.at < call.last_active_at);
+            let later =
+                candidates.take_while(|(_, call)| first_message.hop.at < call.last_active_at);
             later
                 .filter(|(_, call)| call.is_continuation_of_late_invite(first_message))
                 .map(|(number, _)| *number)
                 .min()
         } else {
             let likely = candidates.filter_map(|(number, call)| {
-                Some((call.continuation_score(first_message, account)?, Reverse(*number)))
+                Some((
+                    call.continuation_score(first_message, account)?,
+                    Reverse(*number),
+                ))
             });
             likely.max().map(|(_, number)| number.0)
         };
@@ -198,7 +207,8 @@ impl Ledger {
             self.calls.insert(self.last_number, call);
             self.last_number
         });
-        self.by_call_id.insert(first_message.call_id.clone(), number);
+        self.by_call_id
+            .insert(first_message.call_id.clone(), number);
         number
     }
 
@@ -239,9 +249,10 @@ impl Ledger {
         let ended_before = self.pending_records.ended.len();
         self.close_calls_begun_by(Timestamp::MAX);
         let open = self.pending_records.ended.split_off(ended_before);
-        self.pending_records
-            .ended
-            .extend(open.into_iter().map(|call| failure::mark_cut_off(call, None)));
+        self.pending_records.ended.extend(
+            open.into_iter()
+                .map(|call| failure::mark_cut_off(call, None)),
+        );
     }
 
     /// The start of the oldest call that has a preliminary record but no final one yet.
@@ -258,7 +269,10 @@ impl Ledger {
         self.accounts.forget_old(now);
         self.close_calls(|call| call.is_over(now));
         for call in self.calls.values_mut() {
-            if !call.has_preliminary_record && now.since(call.began) >= ANNOUNCED_AFTER && !call.has_ended() {
+            if !call.has_preliminary_record
+                && now.since(call.began) >= ANNOUNCED_AFTER
+                && !call.has_ended()
+            {
                 call.has_preliminary_record = true;
                 self.pending_records.announced.push(call.to_record(None));
             }
@@ -276,7 +290,9 @@ impl Ledger {
 
     /// The calls that the store does not have in their last form yet.
     pub fn open_calls(&self, now: Timestamp) -> impl ExactSizeIterator<Item = CallRecord> {
-        self.calls.values().map(move |call| call.to_record(Some(now)))
+        self.calls
+            .values()
+            .map(move |call| call.to_record(Some(now)))
     }
 }
 

@@ -221,9 +221,10 @@ impl Leg {
                 self.pending_request = self.pending_request.or(Some((cseq, is_from_peer, at)))
             }
             ("INVITE" | "UPDATE", Some(status)) => {
-                self.pending_request.take_if(|(pending, is_request_from_peer, _)| {
-                    *pending <= cseq && *is_request_from_peer != is_from_peer
-                });
+                self.pending_request
+                    .take_if(|(pending, is_request_from_peer, _)| {
+                        *pending <= cseq && *is_request_from_peer != is_from_peer
+                    });
                 if status == 481 {
                     self.fault = Some((CallFailureCode::EndedByFault, is_from_peer, Some(status)));
                 } else if status == 408 {
@@ -327,7 +328,10 @@ impl Leg {
         let is_two_way =
             |offers: &Offers| offers.last.as_ref().is_some_and(|media| media.is_two_way);
         let silence = self.answered.map(|_| {
-            match is_two_way(&self.system_sdp) && is_two_way(&self.peer_sdp) && self.is_anchored(addresses) {
+            match is_two_way(&self.system_sdp)
+                && is_two_way(&self.peer_sdp)
+                && self.is_anchored(addresses)
+            {
                 true if is_complete_reading => AudioState::Missing,
                 true => AudioState::Unknown,
                 false => AudioState::Paused,
@@ -428,9 +432,9 @@ impl Leg {
             outcome: Some(self.outcome(is_final)),
             responded: self.has_response,
             ended: self.ended.is_some(),
-            seconds: self
-                .answered
-                .map_or(0, |at| seconds_between(at, self.ended.map_or(until, |(end, _)| end))),
+            seconds: self.answered.map_or(0, |at| {
+                seconds_between(at, self.ended.map_or(until, |(end, _)| end))
+            }),
             address: self.hop.peer.ip().to_string(),
             port: self.hop.peer.port(),
             account: self.account.clone(),

@@ -7,7 +7,7 @@ use engine_protocol::audio::{ReportHead, StreamCounts, StreamId};
 use log_format::time::Timestamp;
 use sensors::signalling::Codec;
 
-use crate::rating::{Degradation, CodecGrade};
+use crate::rating::{CodecGrade, Degradation};
 use crate::rtcp::Reports;
 use crate::seconds_between;
 use crate::stream::Stream;

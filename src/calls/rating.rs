@@ -132,7 +132,8 @@ impl CodecGrade {
 
     pub(crate) fn mos(self, degradation: Degradation, round_trip_ms: f64) -> f64 {
         let rating =
-            (BEST_RATING - self.0 - self.impairment(degradation) - delay_impairment(round_trip_ms)).max(0.0);
+            (BEST_RATING - self.0 - self.impairment(degradation) - delay_impairment(round_trip_ms))
+                .max(0.0);
         rounded(
             (1.0 + 0.035 * rating + 0.000_007 * rating * (rating - 60.0) * (100.0 - rating))
                 .max(1.0),

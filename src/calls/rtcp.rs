@@ -63,7 +63,12 @@ pub(crate) struct Reports {
 impl Reports {
     pub(crate) fn record_sent(&mut self, head: &ReportHead) {
         let [_, _, seconds, fraction, ..] = head.words;
-        if packet_type(head) == SENDER_REPORT && self.awaited_echoes.back().is_none_or(|(_, at)| *at < head.at) {
+        if packet_type(head) == SENDER_REPORT
+            && self
+                .awaited_echoes
+                .back()
+                .is_none_or(|(_, at)| *at < head.at)
+        {
             self.awaited_echoes
                 .push_back((seconds << 16 | fraction >> 16, head.at));
             self.awaited_echoes

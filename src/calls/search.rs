@@ -100,7 +100,13 @@ impl Search {
     }
 
     /// Calls `on_line` for each complete line of an index that contains `needle`, oldest first.
-    fn scan_index(&self, kind: Kind, start: u64, needle: &str, mut on_line: impl FnMut(Block, &str)) {
+    fn scan_index(
+        &self,
+        kind: Kind,
+        start: u64,
+        needle: &str,
+        mut on_line: impl FnMut(Block, &str),
+    ) {
         let [path, _] = self.files.paths(kind, start);
         let index = self.or_record_damage(fs::read(path));
         let finder = memmem::Finder::new(needle);
@@ -134,7 +140,11 @@ impl Search {
 
     /// The newest calls that match a filter, among the stored ones and the `open` ones.
     pub fn calls(&self, filter: &CallFilter, open: Vec<CallRecord>) -> Vec<CallRecord> {
-        let began = filter.call.as_deref().and_then(index::start_time_of).unwrap_or(0);
+        let began = filter
+            .call
+            .as_deref()
+            .and_then(index::start_time_of)
+            .unwrap_or(0);
         let since_micros = filter
             .since_micros
             .max(self.retention_start(Kind::Summaries))
@@ -163,9 +173,11 @@ impl Search {
                 }
             });
         }
-        let open = open
-            .into_iter()
-            .filter(|call| wanted.id_if_matching(&index::keys_of_call(call, true)).is_some());
+        let open = open.into_iter().filter(|call| {
+            wanted
+                .id_if_matching(&index::keys_of_call(call, true))
+                .is_some()
+        });
         let calls_by_id = BTreeMap::from_iter(
             self.records(&found)
                 .chain(open)
@@ -257,8 +269,11 @@ impl Search {
                     }
                     blocks.into_iter().rev()
                 });
-            let messages = blocks
-                .flat_map(|block| self.read_block::<TracedMessage>(kind, block).into_iter().rev());
+            let messages = blocks.flat_map(|block| {
+                self.read_block::<TracedMessage>(kind, block)
+                    .into_iter()
+                    .rev()
+            });
             collected.extend(
                 messages
                     .filter(|message| after < message.micros && is_wanted(message))

@@ -328,7 +328,12 @@ impl Store {
     }
 
     /// Notes messages that were never stored. The count begins again after a day without any.
-    pub fn record_skipped(&mut self, folder: &Folder, count: u64, now: Timestamp) -> io::Result<()> {
+    pub fn record_skipped(
+        &mut self,
+        folder: &Folder,
+        count: u64,
+        now: Timestamp,
+    ) -> io::Result<()> {
         let files = self.files(folder);
         let skipped_so_far = if micros(now) < files.losses.skipped_at.saturating_add(DAY_MICROS) {
             files.losses.skipped

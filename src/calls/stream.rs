@@ -97,7 +97,8 @@ impl Stream {
             None
         };
         let skipped = if before.packets == 0 {
-            last.and_then(|last| packets_lost_in_gap(last, now)).unwrap_or(0)
+            last.and_then(|last| packets_lost_in_gap(last, now))
+                .unwrap_or(0)
         } else {
             0
         };

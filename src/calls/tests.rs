@@ -455,7 +455,10 @@ fn a_missing_report_block_is_no_measurement_while_one_that_stands_still_is() {
             "{blocks:?}"
         );
     }
-    assert_eq!(call_with_rtcp_reports([None; 4]).legs[0].reported_loss_percent, None);
+    assert_eq!(
+        call_with_rtcp_reports([None; 4]).legs[0].reported_loss_percent,
+        None
+    );
     let deaf = call_with_rtcp_reports([
         Some((0, 200)),
         Some((255, 200)),
@@ -564,7 +567,11 @@ fn ledger_after(method: &str, statuses: &[&str]) -> Ledger {
                 start,
                 &format!("{cseq} {method}"),
                 1,
-                if cseq % 2 == 1 { AUTHORIZATION_HEADER } else { "" },
+                if cseq % 2 == 1 {
+                    AUTHORIZATION_HEADER
+                } else {
+                    ""
+                },
             );
             ledger.take(Signal::read(&bytes, hop).unwrap());
         }

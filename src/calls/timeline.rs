@@ -8,7 +8,7 @@ use std::time::Duration;
 use api_types::compute::AudioState as State;
 use log_format::time::Timestamp;
 
-use crate::rating::{Degradation, CodecGrade, STRETCH, Tally};
+use crate::rating::{CodecGrade, Degradation, STRETCH, Tally};
 use crate::rtcp::Report;
 use crate::stream::StreamDelta;
 
@@ -138,7 +138,8 @@ impl Timeline {
             has_returned,
         }: StreamDelta,
     ) -> Tally {
-        let is_excused = has_returned && (self.unrated_readings_left != 0 || self.last_flow.0 != mark);
+        let is_excused =
+            has_returned && (self.unrated_readings_left != 0 || self.last_flow.0 != mark);
         if self.current.tally.packets < tally.packets {
             self.peer = Some(peer);
         }
@@ -201,7 +202,12 @@ impl Timeline {
         }
     }
 
-    fn record_flow(&mut self, current: &CurrentReading, context: &ReadingContext, is_inbound: bool) {
+    fn record_flow(
+        &mut self,
+        current: &CurrentReading,
+        context: &ReadingContext,
+        is_inbound: bool,
+    ) {
         let tally = current.tally;
         let (from, until) = context.span;
         let (streams, last_flow) = std::mem::replace(&mut self.last_flow, (current.streams, until));
@@ -236,7 +242,8 @@ impl Timeline {
         };
         push_recent(&mut self.recent, ((from, until), tally));
         let degradation = self.degradation();
-        let is_impaired = |tally: &Tally| tally.degradation().effective_loss_percent() >= IMPAIRED_PERCENT;
+        let is_impaired =
+            |tally: &Tally| tally.degradation().effective_loss_percent() >= IMPAIRED_PERCENT;
         let first = self.recent.iter().find(|(_, tally)| is_impaired(tally));
         let span = (first.map_or(from, |(span, _)| span.0), until);
         if self.grade.impairment(self.worst.degradation) < self.grade.impairment(degradation) {
@@ -316,14 +323,17 @@ impl Timeline {
             (mean(|entry| entry.0), mean(|entry| entry.1)),
             time.div_duration_f64(STRETCH).min(1.0),
         );
-        let is_impaired =
-            |loss_and_jitter| degradation_of(loss_and_jitter, 1.0).effective_loss_percent() >= IMPAIRED_PERCENT;
+        let is_impaired = |loss_and_jitter| {
+            degradation_of(loss_and_jitter, 1.0).effective_loss_percent() >= IMPAIRED_PERCENT
+        };
         let first = self
             .reports
             .iter()
             .find(|(_, loss_and_jitter)| is_impaired(*loss_and_jitter));
         let span = (first.map_or(from, |(span, _)| span.0), now);
-        if self.worst_reported.degradation.effective_loss_percent() < degradation.effective_loss_percent() {
+        if self.worst_reported.degradation.effective_loss_percent()
+            < degradation.effective_loss_percent()
+        {
             self.worst_reported = Worst {
                 degradation,
                 span,
@@ -380,7 +390,8 @@ impl Timeline {
     /// over its time. The last two are kept, since they may still change.
     fn drop_least_important(&mut self) {
         let is_fault = |stretch: &Stretch| {
-            stretch.state == State::Bad || (!stretch.is_usable() && stretch.length() >= MIN_FAULT_IF_NEVER_HEARD)
+            stretch.state == State::Bad
+                || (!stretch.is_usable() && stretch.length() >= MIN_FAULT_IF_NEVER_HEARD)
         };
         let settled = self.stretches.iter().take(MAX_STRETCHES - 1).enumerate();
         let Some((index, _)) =

@@ -23,7 +23,7 @@ use std::time::Duration;
 use engine_protocol::{HookedCall, TollOrders};
 use log_format::event::{CallBaseline, Country, Dialling, NoteObserved, TollStop};
 use log_format::time::Timestamp;
-use numbering::{ClosedDestinations, Costly, MIN_DIGITS, Classification};
+use numbering::{Classification, ClosedDestinations, Costly, MIN_DIGITS};
 use sensors::signalling::Hop;
 
 use self::baseline::{BaselineLearner, Charge, DAY, Excess, HOUR, MINUTE};
@@ -226,7 +226,10 @@ impl TollFraudDetector {
                 .take_if(|reported| reported.at <= seen_until || now.since(reported.at) >= DAY);
             self.calls
                 .retain(|_, TollCall { charge, .. }| match charge.ended {
-                    None => seen_until < charge.began || policy.closed_destinations().is_closed(charge.toll),
+                    None => {
+                        seen_until < charge.began
+                            || policy.closed_destinations().is_closed(charge.toll)
+                    }
                     Some(ended) => seen_until < charge.began && now.since(ended) < DAY,
                 });
             self.open.retain(|number| self.calls.contains_key(number));
@@ -250,8 +253,9 @@ impl TollFraudDetector {
                 continue;
             };
             let is_forwarded = first.is_inbound && !first.is_phone;
-            let is_of_interest =
-                |leg: &Leg| is_to_carrier(leg) && (leg.toll.call.is_some() || self.needs_classifying(leg));
+            let is_of_interest = |leg: &Leg| {
+                is_to_carrier(leg) && (leg.toll.call.is_some() || self.needs_classifying(leg))
+            };
             if !others.iter().chain([&*first]).any(is_of_interest) {
                 continue;
             }
@@ -425,7 +429,8 @@ impl TollFraudDetector {
             return;
         }
         self.calls.retain(|_, call| {
-            let Classification::Costly(costly) = self.reader.read(&call.dialled, "", call.hop.peer.ip())
+            let Classification::Costly(costly) =
+                self.reader.read(&call.dialled, "", call.hop.peer.ip())
             else {
                 return false;
             };
@@ -441,7 +446,9 @@ impl TollFraudDetector {
     fn should_end(&self, call: &TollCall, policy: &TollPolicy) -> bool {
         let is_no_emergency =
             !call.costly.may_be_emergency || self.reader.has_confirmed(call.hop.peer.ip());
-        call.charge.ended.is_none() && policy.closed_destinations().is_closed(call.charge.toll) && is_no_emergency
+        call.charge.ended.is_none()
+            && policy.closed_destinations().is_closed(call.charge.toll)
+            && is_no_emergency
     }
 
     fn end_closed_calls(&mut self, policy: &TollPolicy, orders: &mut TollOrders, now: Timestamp) {

@@ -64,7 +64,11 @@ pub fn run(command: &Command) -> Result<(), Failure> {
     println!("{verdict}: {action} in {target} for {user}");
     for step in &explained.steps {
         let passed = if step.passed { "yes" } else { "no" };
-        println!("  {:<9}  {passed:<3}  {}", step.step, escape_for_terminal(&step.sentence));
+        println!(
+            "  {:<9}  {passed:<3}  {}",
+            step.step,
+            escape_for_terminal(&step.sentence)
+        );
     }
     Ok(())
 }

@@ -86,7 +86,8 @@ pub fn list(arguments: &List) -> Result<(), Failure> {
 /// A block's table row, with its reason: the rule and user agent, or the user who added the block
 /// and the note.
 fn row(block: &protection::Block) -> [String; 6] {
-    let non_empty = |non_empty: &Option<String>| non_empty.clone().filter(|non_empty| !non_empty.is_empty());
+    let non_empty =
+        |non_empty: &Option<String>| non_empty.clone().filter(|non_empty| !non_empty.is_empty());
     let reason = match non_empty(&block.by) {
         Some(by) => {
             format!(
@@ -107,10 +108,9 @@ fn row(block: &protection::Block) -> [String; 6] {
         block.country.clone().flatten().unwrap_or_default(),
         block.sanction.to_string(),
         block.attack.clone().unwrap_or_default(),
-        block
-            .until
-            .as_ref()
-            .map_or("removed".to_owned(), |until| format_time_or_never(Some(until))),
+        block.until.as_ref().map_or("removed".to_owned(), |until| {
+            format_time_or_never(Some(until))
+        }),
         reason,
     ]
 }

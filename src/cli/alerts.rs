@@ -6,8 +6,8 @@ use clap::{Args, Subcommand};
 use serde::de::IgnoredAny;
 
 use super::address::seconds;
-use super::client::{percent_encoded, parse_non_empty};
-use super::print::{format_time_or_never, escape_for_terminal};
+use super::client::{parse_non_empty, percent_encoded};
+use super::print::{escape_for_terminal, format_time_or_never};
 use super::table::all_pages;
 use super::{Failure, Format, Host, Received, output, requests};
 
@@ -112,9 +112,12 @@ fn format_alert(alert: &ClusterAlert) -> String {
         ("ended", &alert.ended_at),
         ("silenced until", &alert.silenced_until),
     ];
-    let times = times
-        .into_iter()
-        .filter_map(|(word, at)| Some(format!("  {word} {}", format_time_or_never(Some(at.as_ref()?)))));
+    let times = times.into_iter().filter_map(|(word, at)| {
+        Some(format!(
+            "  {word} {}",
+            format_time_or_never(Some(at.as_ref()?))
+        ))
+    });
     let head = escape_for_terminal(&format!("{}  {}  {}", alert.id, alert.severity, alert.kind));
     let remedy = alert
         .ended_at

@@ -7,7 +7,7 @@ use clap::Args;
 
 use super::client::percent_encoded;
 use super::compute::customer_protection::CustomerScope;
-use super::print::{counted, or_dash, format_time_or_never, escape_for_terminal};
+use super::print::{counted, escape_for_terminal, format_time_or_never, or_dash};
 use super::requests::Received;
 use super::table::{Table, for_each_item};
 use super::when::{Period, format_with_nanoseconds};
@@ -54,7 +54,11 @@ impl Search {
     /// The search as query parameters of the API, each followed by `&`.
     pub(crate) fn parameters(&self) -> Result<String, Failure> {
         self.period.check()?;
-        let mut parameters = format!("{}q={}&", self.within.query_prefix(), percent_encoded(&self.terms()));
+        let mut parameters = format!(
+            "{}q={}&",
+            self.within.query_prefix(),
+            percent_encoded(&self.terms())
+        );
         parameters.extend(
             self.period
                 .since
@@ -118,7 +122,8 @@ pub fn run(
 ) -> Result<(), Failure> {
     let path = format!("/attacks?{}", search.parameters()?);
     if *format == Format::Json {
-        return for_each_item::<Received<Attack>>(host, &path, *limit, output::print_item).map(drop);
+        return for_each_item::<Received<Attack>>(host, &path, *limit, output::print_item)
+            .map(drop);
     }
     let mut attacks = Vec::new();
     let total = for_each_item(
@@ -132,7 +137,11 @@ pub fn run(
         return Ok(());
     }
     TABLE.print(&attacks, Format::Text);
-    let summary = format!("{} {}", counted(total, "attack", "attacks"), search.describe());
+    let summary = format!(
+        "{} {}",
+        counted(total, "attack", "attacks"),
+        search.describe()
+    );
     match attacks.len() {
         shown_count if (shown_count as u64) < total => {
             eprintln!("the newest {shown_count} of {summary}; --limit shows more")

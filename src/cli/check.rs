@@ -111,7 +111,8 @@ fn check_files(config: &Config) -> Vec<Finding> {
         check_country_database(config),
     ];
     if let ConsoleSecurity::Files { certificate, key } = &config.console.security {
-        let checked = check_key_pair(certificate, key).context("console.certificate and console.key");
+        let checked =
+            check_key_pair(certificate, key).context("console.certificate and console.key");
         findings.push(finding_from(
             "https",
             checked.map(|()| "the console's certificate fits its key".to_owned()),
@@ -141,7 +142,8 @@ fn check_identity(config: &Config) -> anyhow::Result<String> {
     if config.file.is_file() {
         read(&config.file)?;
     }
-    check_key_pair(&cluster.certificate, &cluster.key).context("cluster.certificate and cluster.key")?;
+    check_key_pair(&cluster.certificate, &cluster.key)
+        .context("cluster.certificate and cluster.key")?;
     let signer = signing_authority_hash(
         &read(&cluster.certificate)?,
         &read(&cluster.ca)?,
@@ -206,7 +208,11 @@ fn check_addresses(config: &Config) -> anyhow::Result<String> {
     let peers = config.cluster.listen;
     let console = config.console.listen;
     for (key, address) in [("cluster.listen", peers), ("console.listen", console)] {
-        ensure!(has_address(address), "{}", missing_address_text(key, address));
+        ensure!(
+            has_address(address),
+            "{}",
+            missing_address_text(key, address)
+        );
     }
     ensure!(
         peers != console,
@@ -277,7 +283,9 @@ fn check_devices(config: &Config) -> Finding {
             health: Health::Limited,
             detail,
         },
-        (Ok(None), None) => off_finding("devices", "no packets are watched: sensor.devices is empty"),
+        (Ok(None), None) => {
+            off_finding("devices", "no packets are watched: sensor.devices is empty")
+        }
         (checked, detail) => finding_from("devices", checked.map(|_| detail.unwrap_or_default())),
     }
 }

@@ -97,7 +97,9 @@ pub enum ClientError {
     #[error("send the request (does a console answer at this address, and with this protocol?)")]
     Http(#[from] hyper::Error),
     /// The host has closed the connection before a long body was sent.
-    #[error("the request has {0} bytes, and the host takes {USUAL_MAX_BODY_BYTES} at most; shorten it")]
+    #[error(
+        "the request has {0} bytes, and the host takes {USUAL_MAX_BODY_BYTES} at most; shorten it"
+    )]
     TooLong(u64),
     #[error("build the request")]
     Request(#[from] hyper::http::Error),
@@ -270,7 +272,8 @@ impl Pages {
         // The host may have closed the idle connection while the user was reading the last page.
         if let Some(sender) = &mut self.open
             && sender.ready().await.is_ok()
-            && let Ok(answer) = exchange(sender, self.client.build_request("GET", path, None)?).await
+            && let Ok(answer) =
+                exchange(sender, self.client.build_request("GET", path, None)?).await
         {
             return Ok(answer);
         }

@@ -25,7 +25,7 @@ use serde::Serialize;
 
 pub use self::membership::enrol;
 pub(crate) use self::membership::{MAX_INVITED, invite};
-use super::print::{or_dash, format_time_or_never};
+use super::print::{format_time_or_never, or_dash};
 use super::table::Table;
 use super::{Failure, Format, Host, Received, output, requests, selftest};
 
@@ -300,7 +300,10 @@ fn cluster_line(cluster: &Cluster) -> String {
 pub fn unknown_since_text(host: &cluster::Host) -> Option<String> {
     let since = Timestamp::parse(&host.unknown_since.as_ref()?.0)?;
     let last_contact = match host.last_heard_ms {
-        Some(ago) => format!("last heard {} ago", format_duration(Duration::from_millis(ago))),
+        Some(ago) => format!(
+            "last heard {} ago",
+            format_duration(Duration::from_millis(ago))
+        ),
         None => "no contact since this host started".to_owned(),
     };
     Some(format!("unknown since {}, {last_contact}", moment(since)))

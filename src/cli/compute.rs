@@ -65,7 +65,7 @@ use projections::read::moment;
 use serde::de::{DeserializeOwned, IgnoredAny};
 use serde::{Deserialize, Serialize};
 
-use super::client::{percent_encoded, parse_non_empty};
+use super::client::{parse_non_empty, percent_encoded};
 use super::print::escape_for_terminal;
 use super::requests::{Received, get, send, send_empty};
 use super::{Failure, Format, Host};
@@ -270,7 +270,11 @@ fn short_id(id: &str) -> String {
 
 /// Formats a missing prerequisite with the command that installs it.
 fn format_missing_prerequisite(Lack { what, remedy, .. }: &Lack) -> String {
-    format!("{}; run `{}`", escape_for_terminal(what), escape_for_terminal(remedy))
+    format!(
+        "{}; run `{}`",
+        escape_for_terminal(what),
+        escape_for_terminal(remedy)
+    )
 }
 
 /// Prints names and values in two columns, and skips rows whose value is empty.

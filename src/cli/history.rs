@@ -13,9 +13,9 @@ use api_types::protection::Explanation;
 use clap::Args;
 use serde::Deserialize;
 
-use super::client::{percent_encoded, parse_non_empty};
+use super::client::{parse_non_empty, percent_encoded};
 use super::lists::parse_network;
-use super::print::{format_time_or_never, escape_for_terminal};
+use super::print::{escape_for_terminal, format_time_or_never};
 use super::when::{Period, format_with_nanoseconds};
 use super::{Failure, Format, Host, Received, output, requests};
 
@@ -69,7 +69,10 @@ pub fn run(
         && !subject.contains(|character: char| character.is_alphabetic());
     let address = match parse_network(subject.strip_prefix("address:").unwrap_or(subject)) {
         Err(reason) if is_address => {
-            return Err(Failure::Usage(format!("'{}' is {reason}", escape_for_terminal(subject))));
+            return Err(Failure::Usage(format!(
+                "'{}' is {reason}",
+                escape_for_terminal(subject)
+            )));
         }
         parsed => parsed.ok(),
     };

@@ -205,7 +205,11 @@ impl Host {
         let Remote {
             token_file, read, ..
         } = &self.remote;
-        let (source, token) = match (read.get(), token_file, self.environment_variable("PALISADE_TOKEN")) {
+        let (source, token) = match (
+            read.get(),
+            token_file,
+            self.environment_variable("PALISADE_TOKEN"),
+        ) {
             (Some(token), _, _) => return Ok(Some(token.clone())),
             (None, Some(file), _)
                 if file.to_string_lossy().starts_with("plsd_") && !file.exists() =>

@@ -17,7 +17,7 @@ use clap::{Args, Subcommand};
 use projections::license::{LicenseFile, MAX_FILE_BYTES, read_key};
 use serde::Deserialize;
 
-use super::print::{format_time_or_never, escape_for_terminal};
+use super::print::{escape_for_terminal, format_time_or_never};
 use super::{Failure, Format, Host, Received, block_on, output, requests};
 
 #[derive(Subcommand)]
@@ -186,7 +186,10 @@ fn show(Show { format, host }: &Show) -> Result<(), Failure> {
                 "issued",
                 format!("{issued} by authority {}", license.authority),
             ),
-            ("applied", format!("{applied} by {}", escape_for_terminal(&license.by))),
+            (
+                "applied",
+                format!("{applied} by {}", escape_for_terminal(&license.by)),
+            ),
         ] {
             println!("{name:<12} {value}");
         }

@@ -299,8 +299,11 @@ fn import(list: AddressList, arguments: &Import) -> Result<(), Failure> {
     );
     let bytes = read_import_file(file)?;
     let client = host.client()?;
-    let answer: Imported =
-        requests::parse_and_record_response(block_on(client.send_file(&path, "text/plain", bytes))?)?;
+    let answer: Imported = requests::parse_and_record_response(block_on(client.send_file(
+        &path,
+        "text/plain",
+        bytes,
+    ))?)?;
     let has_entries = answer.new + answer.changed + answer.unchanged > 0;
     if answer.form.is_none() && !has_entries {
         let reason = answer
@@ -467,7 +470,9 @@ fn row(listed: &Listed) -> [String; 4] {
     let expires = listed
         .expires
         .as_ref()
-        .map_or("when removed".to_owned(), |end| format_time_or_never(Some(end)));
+        .map_or("when removed".to_owned(), |end| {
+            format_time_or_never(Some(end))
+        });
     let note = format!("{}{}", listed.note, shadow.unwrap_or_default());
     [
         listed.network.clone(),
@@ -557,7 +562,10 @@ mod tests {
 
     #[test]
     fn networks_lose_their_host_bits() {
-        assert_eq!(parse_network("192.0.2.7/24").unwrap().to_string(), "192.0.2.0/24");
+        assert_eq!(
+            parse_network("192.0.2.7/24").unwrap().to_string(),
+            "192.0.2.0/24"
+        );
         assert_eq!(
             parse_network("2001:db8::7").unwrap().to_string(),
             "2001:db8::7/128"

@@ -13,8 +13,8 @@ use clap::{Args, Subcommand};
 use projections::mail_text::EXAMPLES;
 use serde::de::IgnoredAny;
 
-use super::client::{percent_encoded, parse_non_empty};
-use super::print::{or_dash, format_time_or_never, escape_for_terminal};
+use super::client::{parse_non_empty, percent_encoded};
+use super::print::{escape_for_terminal, format_time_or_never, or_dash};
 use super::table::{Table, all_pages};
 use super::{Failure, Format, Host, Received, output, requests, secret};
 
@@ -40,7 +40,13 @@ const QUEUE_TABLE: Table<OutboxMessage, 8> = Table {
             message.to.as_deref().unwrap_or("(webhook)").to_owned(),
             format_time_or_never(Some(&message.queued_at)),
             message.attempts.to_string(),
-            or_dash(message.next_attempt_at.as_ref().map(Some).map(format_time_or_never)),
+            or_dash(
+                message
+                    .next_attempt_at
+                    .as_ref()
+                    .map(Some)
+                    .map(format_time_or_never),
+            ),
             or_dash(message.error.as_ref()),
         ]
     },
@@ -298,7 +304,10 @@ fn show_mail_server(host: &Host) -> Result<(), Failure> {
     ]
     .map(escape_for_terminal);
     let user = match &server.oauth {
-        Some(oauth) => format!("{user}, with OAuth 2 at {}", escape_for_terminal(&oauth.token_url)),
+        Some(oauth) => format!(
+            "{user}, with OAuth 2 at {}",
+            escape_for_terminal(&oauth.token_url)
+        ),
         None if user.is_empty() => "none".to_owned(),
         None => format!("{user}, with a password"),
     };
@@ -317,8 +326,8 @@ pub(crate) fn print_delivery_test(trial: &Trial) -> Result<(), Failure> {
     for line in &trial.dialogue {
         println!("{}", escape_for_terminal(line));
     }
-    let [to, host, error] =
-        [&trial.to, &trial.host, &or_dash(trial.error.as_ref())].map(|text| escape_for_terminal(text));
+    let [to, host, error] = [&trial.to, &trial.host, &or_dash(trial.error.as_ref())]
+        .map(|text| escape_for_terminal(text));
     if !trial.accepted {
         return Err(anyhow!("the test from {host} to {to} failed: {error}").into());
     }

@@ -4,7 +4,7 @@ use api_types::cluster::{MailChoice, MailChoiceShown, Notifications, PutNotifica
 use clap::{Args, Subcommand, ValueEnum};
 use serde::de::IgnoredAny;
 
-use super::client::{percent_encoded, parse_non_empty};
+use super::client::{parse_non_empty, percent_encoded};
 use super::print::escape_for_terminal;
 use super::table::joined;
 use super::{Failure, Format, Host, Received, output, requests};

@@ -91,7 +91,9 @@ fn require_equal_rebuild(items: &[Received<Projection>]) -> Result<(), Failure> 
         .iter()
         .filter_map(|item| Some((item, item.last_rebuild.as_ref()?)));
     let labels_with_outcome = |outcome: RebuildOutcome| {
-        let labels_with_outcome = last_rebuilds.clone().filter(|(_, last)| last.outcome == outcome);
+        let labels_with_outcome = last_rebuilds
+            .clone()
+            .filter(|(_, last)| last.outcome == outcome);
         labels_with_outcome
             .map(|(item, _)| label(item))
             .collect::<Vec<_>>()

@@ -205,9 +205,9 @@ pub fn body_or_failure(answer: Answer) -> Result<serde_json::Value, Failure> {
         (_, ProblemCode::WouldHarm) => Err(Failure::Refused(format!("{detail} (--confirm)"))),
         (400 | 422, _) => Err(Failure::Usage(detail)),
         (403 | 404 | 409 | 412, _) => Err(Failure::Refused(detail)),
-        (_, ProblemCode::SiteUnreachable) => {
-            Err(Failure::Failed(anyhow::anyhow!(print::escape_for_terminal(&detail))))
-        }
+        (_, ProblemCode::SiteUnreachable) => Err(Failure::Failed(anyhow::anyhow!(
+            print::escape_for_terminal(&detail)
+        ))),
         (status, code) => Err(Failure::Failed(anyhow::anyhow!(
             "the host answered {status} {code}: {detail}"
         ))),

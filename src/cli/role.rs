@@ -5,7 +5,7 @@ use api_types::access::{PostRole, Privilege, Role, Written};
 use clap::{Args, Subcommand};
 
 use super::access::privileges;
-use super::client::{percent_encoded, parse_non_empty};
+use super::client::{parse_non_empty, percent_encoded};
 use super::requests::Received;
 use super::table::{Table, joined};
 use super::{Failure, Format, Host, output, requests};
@@ -89,7 +89,8 @@ pub fn run(command: &Command) -> Result<(), Failure> {
             role: Named { name, host },
             format,
         } => {
-            let role: Received<Role> = requests::get(host, &format!("/roles/{}", percent_encoded(name)))?;
+            let role: Received<Role> =
+                requests::get(host, &format!("/roles/{}", percent_encoded(name)))?;
             match format {
                 Format::Json => output::print_document(&role),
                 Format::Text => {
@@ -115,7 +116,11 @@ pub fn run(command: &Command) -> Result<(), Failure> {
             println!("added role {name}");
         }
         Command::Remove(Named { name, host }) => {
-            requests::send_empty::<Written>(host, "DELETE", &format!("/roles/{}", percent_encoded(name)))?;
+            requests::send_empty::<Written>(
+                host,
+                "DELETE",
+                &format!("/roles/{}", percent_encoded(name)),
+            )?;
             println!("removed role {name}");
         }
     }

@@ -69,7 +69,8 @@ async fn run_test(client: &Client, host: Option<&str>) -> Result<Received<SelfTe
     let mut ticker = tokio::time::interval(POLL_EVERY);
     for _ in 0..MAX_POLLS {
         ticker.tick().await;
-        let test: Received<SelfTest> = requests::parse_response(client.ask("GET", &path, None).await?)?;
+        let test: Received<SelfTest> =
+            requests::parse_response(client.ask("GET", &path, None).await?)?;
         if !test.running {
             return Ok(test);
         }

@@ -327,9 +327,12 @@ fn geo_patch(policy: &str, countries: &[String]) -> Result<GeoPatch, Failure> {
             "{policy} needs countries, as in `palisade settings geo {policy} PL DE`"
         ))),
         (policy, countries) => {
-            let code = |country: &String| match projections::parse_country(&country.to_uppercase()) {
+            let code = |country: &String| match projections::parse_country(&country.to_uppercase())
+            {
                 Some(code) => Ok(code.to_string()),
-                None => Err(Failure::Usage(projections::invalid_country_message(country))),
+                None => Err(Failure::Usage(projections::invalid_country_message(
+                    country,
+                ))),
             };
             let countries = countries
                 .iter()

@@ -104,13 +104,15 @@ pub fn run(arguments: &Arguments) -> Result<(), Failure> {
         return install(&installation, &staging);
     }
     let mut outcome = Outcome::default();
-    let result = output::without_recording_result(|| match reason_service_is_unavailable(arguments) {
-        None if options.witness => set_up_witness(arguments, &installation, &mut outcome),
-        None => set_up_whole_host(arguments, &installation, &mut outcome),
-        Some(reason) if arguments.given.needs_service() => Err(Failure::Refused(format!(
-            "{reason}, so setup only writes the host's files; leave out the options for servers and for the first host"
-        ))),
-        Some(_) => set_up_files_only(arguments, &installation, &mut outcome),
+    let result = output::without_recording_result(|| {
+        match reason_service_is_unavailable(arguments) {
+            None if options.witness => set_up_witness(arguments, &installation, &mut outcome),
+            None => set_up_whole_host(arguments, &installation, &mut outcome),
+            Some(reason) if arguments.given.needs_service() => Err(Failure::Refused(format!(
+                "{reason}, so setup only writes the host's files; leave out the options for servers and for the first host"
+            ))),
+            Some(_) => set_up_files_only(arguments, &installation, &mut outcome),
+        }
     });
     if result.is_ok() && outcome.changes.is_empty() {
         println!("Nothing was changed.");
@@ -144,7 +146,10 @@ fn set_up_files_only(
 ) -> Result<(), Failure> {
     if !resume_and_check_installed(arguments, installation, outcome)? {
         let staging = installation.prepare()?;
-        Identity::ask(arguments, Prompter::for_options(&arguments.given), || Ok(None))?.write(&staging)?;
+        Identity::ask(arguments, Prompter::for_options(&arguments.given), || {
+            Ok(None)
+        })?
+        .write(&staging)?;
         install_staged_files(installation, &staging, outcome)?;
     }
     let config = load_and_record_config(installation, outcome)?;
@@ -162,7 +167,10 @@ fn set_up_witness(
     let is_new = !resume_and_check_installed(arguments, installation, outcome)?;
     if is_new {
         let staging = installation.prepare()?;
-        Identity::ask(arguments, Prompter::for_options(&arguments.given), || Ok(None))?.write(&staging)?;
+        Identity::ask(arguments, Prompter::for_options(&arguments.given), || {
+            Ok(None)
+        })?
+        .write(&staging)?;
         install_staged_files(installation, &staging, outcome)?;
     }
     let config = load_and_record_config(installation, outcome)?;
@@ -310,14 +318,21 @@ fn install_staged_files(
     Ok(())
 }
 
-fn load_and_record_config(installation: &Installation, outcome: &mut Outcome) -> Result<Config, Failure> {
+fn load_and_record_config(
+    installation: &Installation,
+    outcome: &mut Outcome,
+) -> Result<Config, Failure> {
     let config = config::load(installation.configuration())?;
     outcome.set("host", config.host);
     outcome.set("configuration", installation.configuration().display());
     Ok(config)
 }
 
-fn start_service_and_wait(config: &Config, host: &Host, outcome: &mut Outcome) -> Result<(), Failure> {
+fn start_service_and_wait(
+    config: &Config,
+    host: &Host,
+    outcome: &mut Outcome,
+) -> Result<(), Failure> {
     if !["is-enabled", "is-active"]
         .iter()
         .all(|query| machine::succeeds("systemctl", &[query, UNIT]))
@@ -332,8 +347,10 @@ fn start_service_and_wait(config: &Config, host: &Host, outcome: &mut Outcome) -
     }
     let has_caught_up = || {
         let answer = requests::block_on(host.client()?.ask("GET", "/cluster", None))?;
-        let is_current =
-            answer.behind.is_none() && requests::parse_response::<Cluster>(answer)?.leader.is_some();
+        let is_current = answer.behind.is_none()
+            && requests::parse_response::<Cluster>(answer)?
+                .leader
+                .is_some();
         is_current.then_some(()).ok_or(Failure::NoLeader)
     };
     machine::retry(machine::READY_TIMEOUT, has_caught_up).inspect_err(|_| {

@@ -17,7 +17,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::print::{counted, or_dash, format_time_or_never, escape_for_terminal};
+use super::print::{counted, escape_for_terminal, format_time_or_never, or_dash};
 use super::settings::format_country_policy;
 use super::table::{Table, collect_pages};
 use super::{
@@ -118,7 +118,9 @@ fn items<T: DeserializeOwned>(client: &Client, path: &str) -> Result<Vec<T>, Fai
 
 /// Fetches data that only the text output shows. A role may be allowed to see attacks but not this
 /// data.
-fn fetch_if_text_output<T>(read: impl FnOnce() -> Result<T, Failure>) -> Result<Option<T>, Failure> {
+fn fetch_if_text_output<T>(
+    read: impl FnOnce() -> Result<T, Failure>,
+) -> Result<Option<T>, Failure> {
     match (!output::is_json()).then(read).transpose() {
         Err(Failure::Refused(_)) => Ok(None),
         answer => answer,
@@ -134,7 +136,9 @@ impl StatusResponses {
             summary: get(client, "/summary")?,
             settings: get(client, "/settings/firewall")?,
             feeds: fetch_if_text_output(|| items(client, "/feeds"))?.unwrap_or_default(),
-            servers: fetch_if_text_output(|| collect_pages(|page| get(client, &format!("/vps?{page}"))))?,
+            servers: fetch_if_text_output(|| {
+                collect_pages(|page| get(client, &format!("/vps?{page}")))
+            })?,
             jobs: fetch_if_text_output(|| items(client, "/schedules"))?,
             storage: fetch_if_text_output(|| items(client, "/storage"))?,
             alerts: collect_pages(|page| get(client, &format!("/alerts?{page}")))?,
@@ -253,7 +257,10 @@ impl StatusResponses {
             .into_iter()
             .filter(|(_, answer)| **answer != OverviewAnswer::Nothing);
         let lines = answered.map(|(question, answer)| {
-            format!("{question:29}{}", escape_for_terminal(&answer.as_str().replace('_', " ")))
+            format!(
+                "{question:29}{}",
+                escape_for_terminal(&answer.as_str().replace('_', " "))
+            )
         });
         lines.chain([String::new()]).collect()
     }
@@ -343,7 +350,10 @@ impl StatusResponses {
             runs.max_by_key(|run| &run.started_at.0)
                 .map_or("no run yet".to_owned(), |run| {
                     let state = escape_for_terminal(run.state.as_str()).replace('_', " ");
-                    format!("last run {}: {state}", format_time_or_never(Some(&run.started_at)))
+                    format!(
+                        "last run {}: {state}",
+                        format_time_or_never(Some(&run.started_at))
+                    )
                 });
         let server_count = counted(
             self.servers.as_ref().map_or(0, Vec::len) as u64,

@@ -128,7 +128,11 @@ impl<T: DeserializeOwned, const N: usize> Table<T, N> {
             .zip((self.row)(item))
             .filter(|(_, cell)| !cell.is_empty())
         {
-            println!("{:<width$}  {}", heading.to_lowercase(), escape_for_terminal(&cell));
+            println!(
+                "{:<width$}  {}",
+                heading.to_lowercase(),
+                escape_for_terminal(&cell)
+            );
         }
     }
 

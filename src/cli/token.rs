@@ -7,8 +7,8 @@ use clap::{Args, Subcommand};
 use log_format::event::{ApiTokenId, Privilege};
 
 use super::address::seconds;
-use super::client::{percent_encoded, parse_non_empty};
-use super::print::{self, format_time_or_never, escape_for_terminal};
+use super::client::{parse_non_empty, percent_encoded};
+use super::print::{self, escape_for_terminal, format_time_or_never};
 use super::table::{Table, all_pages, joined};
 use super::{Failure, Format, Host, requests};
 
@@ -134,7 +134,10 @@ pub fn run(command: &Command) -> Result<(), Failure> {
             user,
             host,
         } => {
-            let Owner { email, tokens_path: tokens } = Owner::find(host, user.as_deref())?;
+            let Owner {
+                email,
+                tokens_path: tokens,
+            } = Owner::find(host, user.as_deref())?;
             requests::send_empty::<Written>(host, "DELETE", &tokens)?;
             println!("revoked all tokens of {}", escape_for_terminal(&email));
         }
@@ -213,7 +216,10 @@ impl Owner {
         } else {
             format!("/users/{}/tokens", percent_encoded(&email))
         };
-        Ok(Self { email, tokens_path: tokens })
+        Ok(Self {
+            email,
+            tokens_path: tokens,
+        })
     }
 }
 

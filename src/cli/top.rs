@@ -6,7 +6,7 @@ use serde::Serialize;
 use serde::de::{DeserializeOwned, IgnoredAny};
 
 use super::attacks::Search;
-use super::print::{counted, or_dash, format_time_or_never};
+use super::print::{counted, format_time_or_never, or_dash};
 use super::requests::Received;
 use super::table::{Table, for_each_item, joined};
 use super::{Failure, Format, Host, output};
@@ -137,7 +137,11 @@ pub fn run(
             println!("no attack {}", search.describe());
             return Ok(());
         }
-        println!("{} {}", counted(total, "attack", "attacks"), search.describe());
+        println!(
+            "{} {}",
+            counted(total, "attack", "attacks"),
+            search.describe()
+        );
     }
     let limit = limit.unwrap_or(if by.is_some() {
         DEFAULT_LIMIT

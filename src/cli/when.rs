@@ -124,7 +124,10 @@ mod tests {
             let expected =
                 [first, last].map(|time| Timestamp::parse(&format!("2026-{time}Z")).unwrap());
             assert_eq!(
-                [parse_span(text, now).unwrap().first, end_at(text, now).unwrap()],
+                [
+                    parse_span(text, now).unwrap().first,
+                    end_at(text, now).unwrap()
+                ],
                 expected,
                 "{text}"
             );
@@ -135,7 +138,9 @@ mod tests {
         }
         for input in ["", "3", "ago", "01/02/2026", "tomorrow"] {
             assert!(
-                parse_span(input, now).unwrap_err().contains("such as yesterday"),
+                parse_span(input, now)
+                    .unwrap_err()
+                    .contains("such as yesterday"),
                 "{input}"
             );
         }

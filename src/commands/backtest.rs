@@ -179,8 +179,10 @@ fn run_backtest(
         let Some(envelope) = envelope else { continue };
         let at = envelope.accepted_at;
         if result.is_none() && since.is_none_or(|since| since.is_reached(index, at)) {
-            let backtest =
-                Backtest::new(std::mem::take(&mut model), overrides.apply_to(&settings, at)?);
+            let backtest = Backtest::new(
+                std::mem::take(&mut model),
+                overrides.apply_to(&settings, at)?,
+            );
             result = Some(BacktestResult {
                 was: Penalties::default(),
                 would: backtest,
@@ -196,7 +198,9 @@ fn run_backtest(
                 result.would.fold(index, &envelope);
                 result.until = at;
                 if is_changed {
-                    result.would.set_settings(overrides.apply_to(&settings, at)?);
+                    result
+                        .would
+                        .set_settings(overrides.apply_to(&settings, at)?);
                 }
             }
         }
@@ -314,7 +318,8 @@ mod tests {
     #[test]
     fn settings_survive_a_round_trip() {
         let settings = Settings::default();
-        let sent = serde_json::to_value(preview_request(&settings, &FirewallSettings::default())).unwrap();
+        let sent =
+            serde_json::to_value(preview_request(&settings, &FirewallSettings::default())).unwrap();
         assert_eq!(
             blocking_settings(&serde_json::from_value(sent).unwrap()),
             settings

@@ -131,7 +131,8 @@ fn candidates_for(program: &Command, before: &[OsString], partial_word: &str) ->
         match word.strip_prefix("--") {
             Some("") => return Candidates::Words(Vec::new()),
             Some(long) => {
-                let option = options::find_option(command, long).or_else(|| options::find_option(program, long));
+                let option = options::find_option(command, long)
+                    .or_else(|| options::find_option(program, long));
                 option_awaiting_value = option.filter(|option| option.get_action().takes_values());
             }
             None => {

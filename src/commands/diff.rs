@@ -10,7 +10,7 @@ use log_format::verify::LogView;
 use serde::Serialize;
 
 use super::log::{Until, parse_since, parse_until};
-use super::replay::{Position, require_committed, format_members, unquoted_text, replay};
+use super::replay::{Position, format_members, replay, require_committed, unquoted_text};
 
 #[derive(Args)]
 pub(super) struct Arguments {
@@ -112,7 +112,11 @@ fn format_changed_fields(changes: &[(String, Change)]) -> Vec<String> {
     changes
         .iter()
         .map(|(name, Change { before, after })| {
-            format!("{name} {} -> {}", unquoted_text(before), unquoted_text(after))
+            format!(
+                "{name} {} -> {}",
+                unquoted_text(before),
+                unquoted_text(after)
+            )
         })
         .collect()
 }

@@ -30,7 +30,7 @@ use cli::{Answer, Client, Failure, Format, block_on, check, requests, selftest};
 use config::secret_files::SecretFiles;
 use config::{Config, FirewallConfig};
 use log_format::time::Timestamp;
-use palisade::runtime::{firewall_layout, no_report_text, adapt_to_bridges};
+use palisade::runtime::{adapt_to_bridges, firewall_layout, no_report_text};
 use serde::de::DeserializeOwned;
 
 /// The start of 2026: no correct clock is before it.

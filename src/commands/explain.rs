@@ -16,7 +16,7 @@ use log_format::disk::StdDisk;
 use log_format::verify::LogView;
 
 use super::log::{Until, parse_until};
-use super::replay::{require_committed, replay};
+use super::replay::{replay, require_committed};
 
 #[derive(Args)]
 pub(super) struct Arguments {
@@ -354,6 +354,9 @@ mod tests {
             step: "accept".into(),
             ..Explanation::default()
         };
-        assert_eq!(explanation_lines(&explained), ["Nothing.", "", "Decided by: accept"]);
+        assert_eq!(
+            explanation_lines(&explained),
+            ["Nothing.", "", "Decided by: accept"]
+        );
     }
 }

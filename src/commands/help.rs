@@ -125,7 +125,10 @@ pub(super) fn add_groups(program: Command) -> Command {
         .help_template(format!(
             "{{about}}\n\n{{usage-heading}} {{usage}}\n\n{list}Options:\n{{options}}{{after-help}}"
         ))
-        .after_help(format!("{}\n\n{footer}", examples_section(&PROGRAM_EXAMPLES)))
+        .after_help(format!(
+            "{}\n\n{footer}",
+            examples_section(&PROGRAM_EXAMPLES)
+        ))
         .mut_subcommands(|command| {
             let position = names().position(|name| name == command.get_name());
             command.display_order(position)

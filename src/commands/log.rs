@@ -457,7 +457,11 @@ struct DumpedEvent {
     text: String,
 }
 
-fn to_dumped_entry(entry: &LogEntry, envelope: Option<&Envelope>, views: &ReadModels) -> DumpedEntry {
+fn to_dumped_entry(
+    entry: &LogEntry,
+    envelope: Option<&Envelope>,
+    views: &ReadModels,
+) -> DumpedEntry {
     let command = envelope.map(|envelope| {
         let Entry {
             at,

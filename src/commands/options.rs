@@ -63,7 +63,9 @@ pub(super) fn add_missing(command: Command, path: &str) -> Command {
         Some(config_option().hide(true)),
         Some(yes_option().hide(true)),
         has_result.then(format_option),
-        COMMANDS_NEEDING_CONFIRM.contains(&path).then(confirm_option),
+        COMMANDS_NEEDING_CONFIRM
+            .contains(&path)
+            .then(confirm_option),
     ];
     let is_missing = |new: &Arg| find_option(&command, new.get_id().as_str()).is_none();
     let missing = Vec::from_iter(wanted.into_iter().flatten().filter(is_missing));

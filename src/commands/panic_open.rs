@@ -58,7 +58,8 @@ pub(super) fn run(Arguments { end, note, config }: &Arguments) -> Result<(), Fai
         .filter(|text| !text.is_empty())
         .map(|text| Switch::parse(&text));
     let now = system::now();
-    let switched = Switch::new(mode, by, Text::new(note.as_bytes()), now).with_history(earlier_switch);
+    let switched =
+        Switch::new(mode, by, Text::new(note.as_bytes()), now).with_history(earlier_switch);
     data.replace(panic_open::FILE, &switched.to_text())
         .context("write the order for the host")?;
     // With the firewall disabled, a table in the kernel is another host's.

@@ -251,7 +251,10 @@ struct Rows {
 /// One line for each item of a list, or for each member of an object.
 fn lines(view: &Value) -> Vec<String> {
     if let Ok(Rows { items }) = Rows::deserialize(view) {
-        return items.iter().map(|item| format_members(item).join("  ")).collect();
+        return items
+            .iter()
+            .map(|item| format_members(item).join("  "))
+            .collect();
     }
     format_members(view)
 }

@@ -262,7 +262,8 @@ fn record_step(step: Reported) -> anyhow::Result<()> {
             opening.write_audit_note(Step::SignIn, "remote support".to_owned(), from)
         }
         Reported::Close => {
-            let by = fs::read_to_string(runtime_file("closed-by")).unwrap_or_else(|_| "systemd".to_owned());
+            let by = fs::read_to_string(runtime_file("closed-by"))
+                .unwrap_or_else(|_| "systemd".to_owned());
             opening.write_audit_note(Step::Close, by, None)
         }
     }
@@ -270,7 +271,8 @@ fn record_step(step: Reported) -> anyhow::Result<()> {
 
 impl Opening {
     fn read() -> anyhow::Result<Self> {
-        let text = fs::read(runtime_file("opening")).with_context(|| format!("read {FOLDER}/opening"))?;
+        let text =
+            fs::read(runtime_file("opening")).with_context(|| format!("read {FOLDER}/opening"))?;
         serde_json::from_slice(&text).with_context(|| format!("read {FOLDER}/opening"))
     }
 
@@ -289,7 +291,8 @@ impl Opening {
             ),
             ("pam", files::pam_rules(FOLDER)),
         ] {
-            fs::write(runtime_file(name), text).with_context(|| format!("write {FOLDER}/{name}"))?;
+            fs::write(runtime_file(name), text)
+                .with_context(|| format!("write {FOLDER}/{name}"))?;
             fs::set_permissions(runtime_file(name), fs::Permissions::from_mode(0o644))?;
         }
         // Link the program under a path that needs no quoting, wherever it is installed.

@@ -150,7 +150,9 @@ mod tests {
                 let Line { command, rest, .. } = Line::read(&program, &typed);
                 assert!(!command.is_subcommand_required_set(), "{named}");
                 for word in rest.iter().map(|word| word.to_str().unwrap()) {
-                    let option = word.strip_prefix("--").and_then(|long| find_option(command, long));
+                    let option = word
+                        .strip_prefix("--")
+                        .and_then(|long| find_option(command, long));
                     assert!(option.is_some() || word == word.to_uppercase(), "{named}");
                 }
             }

@@ -92,7 +92,11 @@ impl Installation {
     /// which a new host can be prepared.
     pub fn prepare(&self) -> Result<PathBuf, InstallError> {
         let staging = self.staging_folder();
-        require_unused([&self.configuration, &self.keys_folder(), &self.data_folder()])?;
+        require_unused([
+            &self.configuration,
+            &self.keys_folder(),
+            &self.data_folder(),
+        ])?;
         if staging.exists() {
             return Err(InstallError::Unfinished(staging));
         }
@@ -115,7 +119,11 @@ impl Installation {
         if !staging.join(CONFIGURATION).exists() {
             return clear(&staging).map(|()| None);
         }
-        for copy in fs::read_dir(self.keys_folder()).into_iter().flatten().flatten() {
+        for copy in fs::read_dir(self.keys_folder())
+            .into_iter()
+            .flatten()
+            .flatten()
+        {
             if fs::read(staging.join(copy.file_name())).ok() == Some(fs::read(copy.path())?) {
                 clear(&copy.path())?;
             }
@@ -180,7 +188,8 @@ impl Installation {
         };
         require_unused(referenced_files.iter().map(|file| &file.to))?;
         moves.extend(referenced_files);
-        let text = rewrite::with_paths(&text, &data, &self.keys_folder()).map_err(anyhow::Error::from)?;
+        let text =
+            rewrite::with_paths(&text, &data, &self.keys_folder()).map_err(anyhow::Error::from)?;
         let paths_to_chown = kept_in_place
             .into_iter()
             .map(|file| file.to)
@@ -314,10 +323,17 @@ impl Installation {
         let is_closed =
             |metadata: &Metadata| metadata.uid() != owner.uid() && metadata.mode() & 0o001 == 0;
         if self.configuration_folder().ends_with("palisade")
-            && self.configuration_folder().metadata().as_ref().is_ok_and(is_closed)
+            && self
+                .configuration_folder()
+                .metadata()
+                .as_ref()
+                .is_ok_and(is_closed)
         {
             drop(lchown(self.configuration_folder(), None, Some(owner.gid())));
-            let _ = rustix::fs::chmod(self.configuration_folder(), rustix::fs::Mode::from_raw_mode(0o750));
+            let _ = rustix::fs::chmod(
+                self.configuration_folder(),
+                rustix::fs::Mode::from_raw_mode(0o750),
+            );
         }
     }
 

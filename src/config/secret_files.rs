@@ -47,7 +47,14 @@ impl SecretFiles {
             || !config.feed_keys.is_empty()
             || config.hep.as_ref().is_some_and(|hep| hep.key.is_some());
         let trusted = [
-            (config.file.clone(), if has_keys { GROUP_OR_OTHER_ACCESS } else { GROUP_OR_OTHER_WRITE }),
+            (
+                config.file.clone(),
+                if has_keys {
+                    GROUP_OR_OTHER_ACCESS
+                } else {
+                    GROUP_OR_OTHER_WRITE
+                },
+            ),
             (config.cluster.ca.clone(), GROUP_OR_OTHER_WRITE),
         ];
         Self(

@@ -59,6 +59,9 @@ mod tests {
         assert!(
             explanation("a = \u{201c}b\u{201d}").starts_with("line 1: it has a typographic quote")
         );
-        assert_eq!(explain_look_alike_character("a = \"\u{201c}b\u{a0}\""), None);
+        assert_eq!(
+            explain_look_alike_character("a = \"\u{201c}b\u{a0}\""),
+            None
+        );
     }
 }

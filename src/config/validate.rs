@@ -198,10 +198,22 @@ impl Context<'_> {
         Ok(ChapterSettings {
             limits: ChapterLimits {
                 entries: self.chapter_entries(&section.chapter_entries, limits.entries)?,
-                bytes: self.positive_or_default("log.chapter_bytes", &section.chapter_bytes, limits.bytes)?,
+                bytes: self.positive_or_default(
+                    "log.chapter_bytes",
+                    &section.chapter_bytes,
+                    limits.bytes,
+                )?,
             },
-            keep_entries: self.positive_or_default("log.keep_entries", &section.keep_entries, keep_entries)?,
-            keep_bytes: self.positive_or_default("log.keep_bytes", &section.keep_bytes, keep_bytes)?,
+            keep_entries: self.positive_or_default(
+                "log.keep_entries",
+                &section.keep_entries,
+                keep_entries,
+            )?,
+            keep_bytes: self.positive_or_default(
+                "log.keep_bytes",
+                &section.keep_bytes,
+                keep_bytes,
+            )?,
             retention: seconds(
                 "log.retention_seconds",
                 &section.retention_seconds,
@@ -371,8 +383,9 @@ impl Context<'_> {
 
     fn console(&self, section: &ConsoleSection) -> Result<ConsoleConfig, ConfigError> {
         let listen = *section.listen.get_ref();
-        let refuse =
-            |reason: &str| self.value_error("console.listen", section.listen.span(), reason.to_owned());
+        let refuse = |reason: &str| {
+            self.value_error("console.listen", section.listen.span(), reason.to_owned())
+        };
         let security = match (&section.certificate, &section.key, section.plain) {
             (None, None, false) => ConsoleSecurity::HostCertificate,
             (Some(certificate), Some(key), false) => ConsoleSecurity::Files {
@@ -596,7 +609,11 @@ impl Context<'_> {
             "off" => UseFastPath::Off,
             other => {
                 let reason = format!("{other:?} is neither \"auto\" nor \"off\"");
-                return Err(self.value_error("firewall.fast_path", section.fast_path.span(), reason));
+                return Err(self.value_error(
+                    "firewall.fast_path",
+                    section.fast_path.span(),
+                    reason,
+                ));
             }
         };
         let devices = self.devices("firewall.devices", &section.devices)?;

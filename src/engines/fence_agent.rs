@@ -168,7 +168,11 @@ pub fn run_fence_agent(directory: &Path) -> Result<(), Problem> {
 }
 
 /// Answers one instruction. Returns whether the list of networks or the classifier has changed.
-fn answer_instruction(stream: &UnixStream, state: &Mutex<State>, program: ProgramFile) -> io::Result<bool> {
+fn answer_instruction(
+    stream: &UnixStream,
+    state: &Mutex<State>,
+    program: ProgramFile,
+) -> io::Result<bool> {
     let Instruction { orders, classifier } = read_line(stream)?;
     let is_new_classifier = held(state).classifier_ids() != classifier.as_ref();
     let new_classifier = if is_new_classifier {

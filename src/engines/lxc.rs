@@ -279,9 +279,10 @@ fn why_not_running(server_dir: &ServerDir, problem: Option<Problem>) -> Problem 
 
 impl Container {
     fn find(server_dir: &ServerDir) -> Option<Self> {
-        let monitor = Process::from_pid_file(&server_dir.folder.join("pid"), &server_dir.name, |user| {
-            user == 0
-        })?;
+        let monitor =
+            Process::from_pid_file(&server_dir.folder.join("pid"), &server_dir.name, |user| {
+                user == 0
+            })?;
         Some(Self {
             server_dir: server_dir.clone(),
             monitor,
@@ -367,7 +368,9 @@ impl Guest for Container {
             .ok_or_else(|| failed("the container has ended"))?;
         ports::of_namespace(
             links,
-            &init.open_network_namespace().failed_to("find the container's network")?,
+            &init
+                .open_network_namespace()
+                .failed_to("find the container's network")?,
         )
     }
 
@@ -406,7 +409,9 @@ impl Guest for Container {
 
     fn shut_down(&self, grace: Duration) -> bool {
         let start = Instant::now();
-        let Some(init) = self.init_process() else { return true };
+        let Some(init) = self.init_process() else {
+            return true;
+        };
         wait_for(grace, || {
             is_ready_for_signal(&init, self.stop_signal(&init))
         });

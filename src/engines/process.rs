@@ -116,7 +116,10 @@ impl Process {
     pub(crate) fn has_ended(&self) -> bool {
         // The main thread is already a zombie while other threads still close their files.
         self.stat().is_none_or(|stat| {
-            stat.is_dead && self.status_field("Threads").is_none_or(|count| count == "1")
+            stat.is_dead
+                && self
+                    .status_field("Threads")
+                    .is_none_or(|count| count == "1")
         })
     }
 

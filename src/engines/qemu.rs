@@ -98,8 +98,9 @@ impl ServerEngine for Qemu {
 
     fn admit(&self, definition: &RunConfig) -> Result<(), Problem> {
         let accelerator = Accelerator::of(definition)?;
-        ServerOption::cpu_model(&definition.options)
-            .map_or(Ok(()), |model| hardware::check_model_available(*model, accelerator))?;
+        ServerOption::cpu_model(&definition.options).map_or(Ok(()), |model| {
+            hardware::check_model_available(*model, accelerator)
+        })?;
         uefi::check_installed(definition)?;
         // An installer has no other way to learn its address.
         if iso::is_inserted(definition) {
@@ -254,7 +255,9 @@ pub(crate) fn launch(
     // Attach the taps again, since udev may have changed their MAC addresses meanwhile.
     // After a failure the server is shown as impaired.
     let _ = bridges_and_taps().try_for_each(|((_, bridge), tap)| {
-        with_port(&tap, |links, port| ports::join_bridge(links, port, bridge, "up"))
+        with_port(&tap, |links, port| {
+            ports::join_bridge(links, port, bridge, "up")
+        })
     });
     Qemu.find(server_dir)
         .ok_or_else(|| failed("QEMU ended at once"))
@@ -311,7 +314,8 @@ fn with_port(
     work: impl FnOnce(&[Link], &Link) -> Result<(), Problem>,
 ) -> Result<(), Problem> {
     let links = netlink::links().failed_to("look for the machine's port")?;
-    let port = ports::find_by_name(&links, tap).ok_or_else(|| failed("the machine's port has gone"))?;
+    let port =
+        ports::find_by_name(&links, tap).ok_or_else(|| failed("the machine's port has gone"))?;
     work(&links, port)
 }
 
@@ -550,7 +554,9 @@ impl Guest for Machine {
         let read = || {
             let mut qmp = self.connect().ok()?;
             let pause = pause_of(&run_state(&mut qmp).ok()?);
-            let filters = qmp.execute("query-rx-filter", json!({})).unwrap_or_default();
+            let filters = qmp
+                .execute("query-rx-filter", json!({}))
+                .unwrap_or_default();
             let mac = filters
                 .pointer("/0/main-mac")
                 .and_then(|mac| mac.as_str()?.parse().ok());

@@ -304,7 +304,9 @@ pub fn stop_servers(directory: &Path) -> Result<(), Problem> {
             .and_then(|leases| leases.grace(server_dir.server))
             .unwrap_or(DEFAULT_GRACE_PERIOD);
         runs::remove_record(server_dir);
-        let result = find_guest(server_dir).map(|guest| guest.stop(grace)).transpose();
+        let result = find_guest(server_dir)
+            .map(|guest| guest.stop(grace))
+            .transpose();
         clean_up(server_dir);
         result.map(drop)
     };

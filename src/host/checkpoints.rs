@@ -283,7 +283,11 @@ fn is_locked(error: &sled::Error) -> bool {
 }
 
 /// Writes a checkpoint into an empty database, after its parts.
-fn write_checkpoint<P: Projection>(database: &sled::Db, path: &Path, state: &P) -> Result<(), CheckpointsError> {
+fn write_checkpoint<P: Projection>(
+    database: &sled::Db,
+    path: &Path,
+    state: &P,
+) -> Result<(), CheckpointsError> {
     Parts::of::<P>(path).put(&state.parts())?;
     let tree = database.open_tree(tree_name(P::NAME, P::VERSION))?;
     let mut batch = sled::Batch::default();

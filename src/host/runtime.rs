@@ -67,7 +67,7 @@ use log_format::ids::HostId;
 use node::{HostOverview, Input};
 use tokio::runtime::Runtime;
 
-pub use self::firewall::layout::{layout as firewall_layout, adapt_to_bridges};
+pub use self::firewall::layout::{adapt_to_bridges, layout as firewall_layout};
 use self::hangups::{Hangup, Hangups};
 use self::priority_spawner::PrioritySpawner;
 use self::reload::Reloader;

@@ -169,7 +169,8 @@ impl SharedFiles {
                 .to_str()
                 .is_some_and(|name| names.contains(name));
             // A file with a modification time in the future is kept, since the clock was set back.
-            !is_referenced && age.is_ok_and(|age| age.is_ok_and(|age| age > UNREFERENCED_GRACE_PERIOD))
+            !is_referenced
+                && age.is_ok_and(|age| age.is_ok_and(|age| age > UNREFERENCED_GRACE_PERIOD))
         };
         let expired = self.entries().filter(is_expired);
         expired
@@ -306,7 +307,10 @@ mod tests {
         ]
         .map(|(text, age)| put(text, age));
         files.put(b"again").unwrap();
-        assert_eq!(files.remove_unreferenced(&BTreeSet::from([named.digest])), 1);
+        assert_eq!(
+            files.remove_unreferenced(&BTreeSet::from([named.digest])),
+            1
+        );
         assert!(files.has(&named) && !files.has(&old) && files.has(&fresh) && files.has(&again));
         fs::remove_dir_all(path).unwrap();
     }

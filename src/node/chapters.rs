@@ -432,7 +432,11 @@ impl Node {
                 return Ok(());
             };
             if hash_in_log != here {
-                return Err(HaltReason::Diverged { chapter, here, log: hash_in_log });
+                return Err(HaltReason::Diverged {
+                    chapter,
+                    here,
+                    log: hash_in_log,
+                });
             }
             self.tracker.compared += 1;
         }
@@ -583,7 +587,8 @@ impl Node {
     /// is under way.
     pub(super) fn due_count(&self, speculation: &Model, now: Now) -> Option<CountOrder> {
         let tracker = &self.tracker;
-        let Some(Retention::RollUp(chapter)) = self.next_retention_step(speculation, now.wall) else {
+        let Some(Retention::RollUp(chapter)) = self.next_retention_step(speculation, now.wall)
+        else {
             return None;
         };
         let is_counting = tracker
@@ -694,7 +699,9 @@ impl Node {
         let newest = self.peers.panic_open()?;
         // A switch without a time, or from a clock that went back, is new if the log has another
         // mode for this host.
-        let differs = || Some(newest).filter(|newest| newest.mode != self.model.enforcement_mode_of_host(host));
+        let differs = || {
+            Some(newest).filter(|newest| newest.mode != self.model.enforcement_mode_of_host(host))
+        };
         let Switch {
             mode,
             by,

@@ -34,7 +34,8 @@ impl Node {
         let mut uncommitted = self
             .in_flight
             .range(self.unfolded.unwrap_or(self.applied).next()..);
-        (now.monotonic < until && uncommitted.nth(BUSY_UNCOMMITTED_ENTRIES - 1).is_some()).then_some(until)
+        (now.monotonic < until && uncommitted.nth(BUSY_UNCOMMITTED_ENTRIES - 1).is_some())
+            .then_some(until)
     }
 }
 

@@ -403,8 +403,11 @@ impl Node {
             }
             Input::Status { status, panic_open } => self.peers.set_own_status(*status, panic_open),
             Input::Plan => {
-                let plan =
-                    projections::plan::firewall::desired_plan(&self.model, self.identity.host, now.wall);
+                let plan = projections::plan::firewall::desired_plan(
+                    &self.model,
+                    self.identity.host,
+                    now.wall,
+                );
                 outputs.push(Output::Plan {
                     plan,
                     upto: self.applied,
@@ -429,14 +432,17 @@ impl Node {
             Input::FetchFailed { index } => {
                 self.drive_consensus(CoreInput::FetchFailed { index }, now, outputs)
             }
-            Input::Transfer { to } => self.drive_consensus(CoreInput::Transfer { to }, now, outputs),
+            Input::Transfer { to } => {
+                self.drive_consensus(CoreInput::Transfer { to }, now, outputs)
+            }
         }
     }
 
     fn tick(&mut self, now: Now, outputs: &mut Vec<Output>) {
         self.drive_consensus(CoreInput::Tick, now, outputs);
         self.ping(now, outputs);
-        self.lapses.record_lease_policies(self.model.compute(), now.monotonic);
+        self.lapses
+            .record_lease_policies(self.model.compute(), now.monotonic);
         self.stalls.record_progress(
             self.peers
                 .progress(self.applied, self.core.status().commit, now),
@@ -504,8 +510,8 @@ impl Node {
         self.carry_out_effects(effects, now, outputs);
     }
 
-    /// Gives consensus one input as [`Self::drive_consensus`] does, but defers folding a commit if consensus
-    /// only replicates entries.
+    /// Gives consensus one input as [`Self::drive_consensus`] does, but defers folding a commit if
+    /// consensus only replicates entries.
     fn drive_deferring_commit(&mut self, input: CoreInput, now: Now, outputs: &mut Vec<Output>) {
         let mut effects = Vec::new();
         self.core.handle(input, &mut effects);
@@ -541,7 +547,9 @@ impl Node {
                 Effect::Persist(request) => outputs.push(Output::Persist(request)),
                 Effect::Committed { upto } => self.handle_commit(upto, outputs),
                 Effect::Proposed { ticket, at } => self.handle_proposed(ticket, at),
-                Effect::Refused { ticket, reason } => self.handle_refused_proposal(ticket, reason, outputs),
+                Effect::Refused { ticket, reason } => {
+                    self.handle_refused_proposal(ticket, reason, outputs)
+                }
                 Effect::LeaderReady { term } => {
                     self.fold_rest_of_snapshot(outputs);
                     self.begin_leading(term, now, outputs);

@@ -447,7 +447,11 @@ impl Observations {
     /// Removes the observations that this host has folded. Returns the sources whose provisional
     /// blocks the log has now decided on, except those that a pending observation has blocked as
     /// well.
-    pub(super) fn remove_folded(&mut self, applied: LogIndex, outputs: &mut Vec<Output>) -> Vec<IpAddr> {
+    pub(super) fn remove_folded(
+        &mut self,
+        applied: LogIndex,
+        outputs: &mut Vec<Output>,
+    ) -> Vec<IpAddr> {
         let mut decided_sources = Vec::new();
         let length_before = self.window.len();
         self.window.retain(|(_, waiting)| {

@@ -223,7 +223,9 @@ fn what_an_earlier_start_left_goes_first_and_only_what_the_log_has_not() {
     for (ticket, _) in old {
         world.observations.record_commit(ticket, LogIndex::new(1));
     }
-    world.observations.remove_folded(LogIndex::new(1), &mut Vec::new());
+    world
+        .observations
+        .remove_folded(LogIndex::new(1), &mut Vec::new());
     assert_eq!(sequences(&world.sent()), [first(2) + 1, first(2) + 2]);
     assert!(!world.read(&[]), "nothing is behind them");
 }
@@ -246,7 +248,9 @@ fn what_does_not_fit_into_memory_is_read_back_in_order() {
             delivered.push(sequence_within_start(command.origin.sequence));
             world.observations.record_commit(ticket, LogIndex::new(1));
         }
-        world.observations.remove_folded(LogIndex::new(1), &mut Vec::new());
+        world
+            .observations
+            .remove_folded(LogIndex::new(1), &mut Vec::new());
     }
     assert!(delivered.iter().copied().eq(1..=total));
 }
@@ -307,7 +311,9 @@ fn a_loss_at_the_end_of_a_start_is_said_before_the_next_start_begins() {
     };
     assert!(matches!(lost.body, CommandBody::DropSpool(_)) && start_of(lost.origin.sequence) == 1);
     world.observations.record_commit(*ticket, LogIndex::new(1));
-    world.observations.remove_folded(LogIndex::new(1), &mut Vec::new());
+    world
+        .observations
+        .remove_folded(LogIndex::new(1), &mut Vec::new());
     assert_eq!(world.sent_numbers(), [1]);
 }
 
@@ -327,8 +333,12 @@ fn the_spool_may_forget_what_is_folded_and_nothing_else() {
             _ => None,
         })
     };
-    world.observations.record_commit(tickets[0], LogIndex::new(7));
-    world.observations.record_commit(tickets[1], LogIndex::new(8));
+    world
+        .observations
+        .record_commit(tickets[0], LogIndex::new(7));
+    world
+        .observations
+        .record_commit(tickets[1], LogIndex::new(8));
     assert_eq!(taken_upto(&mut world, 6), None);
     assert_eq!(taken_upto(&mut world, 7), Some(1));
     assert_eq!(

@@ -206,10 +206,11 @@ impl Outbox {
     /// Handles an answer of the spool.
     pub(super) fn spooled(&mut self, answer: Spooled, now: Now, randomness: &mut Randomness) {
         let next = &mut self.next_ticket;
-        self.observations.handle_spool_answer(answer, now, randomness, &mut || {
-            *next += 1;
-            Ticket::new(*next)
-        });
+        self.observations
+            .handle_spool_answer(answer, now, randomness, &mut || {
+                *next += 1;
+                Ticket::new(*next)
+            });
     }
 
     /// Reads more observations from the spool if there is space in memory.
@@ -279,7 +280,12 @@ impl Outbox {
     }
 
     /// Handles a command that the leader has refused.
-    pub(super) fn handle_rejection(&mut self, ticket: Ticket, outcome: Outcome, outputs: &mut Vec<Output>) {
+    pub(super) fn handle_rejection(
+        &mut self,
+        ticket: Ticket,
+        outcome: Outcome,
+        outputs: &mut Vec<Output>,
+    ) {
         if let Some(pending) = self.people.remove(&ticket) {
             outputs.extend(
                 pending
@@ -293,7 +299,11 @@ impl Outbox {
 
     /// Answers commands that are folded into this host's views. Returns the sources of observed
     /// attacks whose provisional blocks the log has now decided on.
-    pub(super) fn answer_folded(&mut self, applied: LogIndex, outputs: &mut Vec<Output>) -> Vec<IpAddr> {
+    pub(super) fn answer_folded(
+        &mut self,
+        applied: LogIndex,
+        outputs: &mut Vec<Output>,
+    ) -> Vec<IpAddr> {
         self.people.retain(|_, pending| {
             let settled = pending.waiting.is_settled(applied);
             if let (true, Some(index)) = (settled, pending.waiting.committed) {

@@ -225,7 +225,10 @@ mod tests {
         }
         let switch = switch.unwrap();
         assert_eq!(switch.open_since(), Some(Timestamp::from_seconds(13)));
-        assert_eq!(order(block, "", 30).with_history(Some(switch)).open_since(), None);
+        assert_eq!(
+            order(block, "", 30).with_history(Some(switch)).open_since(),
+            None
+        );
     }
 
     #[test]

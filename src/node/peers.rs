@@ -274,7 +274,8 @@ impl Peers {
             let silence = now
                 .monotonic
                 .saturating_sub(peer.last_heard.unwrap_or(peer.known_since));
-            let has_vanished = silence >= VANISHED_AFTER && model.compute().are_servers_silent(host);
+            let has_vanished =
+                silence >= VANISHED_AFTER && model.compute().are_servers_silent(host);
             if is_active && (silence >= INACTIVE_AFTER || has_vanished) {
                 due.push(CommandBody::MarkHostInactive {
                     host,

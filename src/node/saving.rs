@@ -175,7 +175,11 @@ impl Node {
                 Box::new(views.erased_data()),
             )));
         }
-        let disputed = self.model.chapters().states.disputed_chapter(self.identity.host);
+        let disputed = self
+            .model
+            .chapters()
+            .states
+            .disputed_chapter(self.identity.host);
         if std::mem::replace(&mut self.saving.disputed, disputed) != disputed {
             outputs.push(Output::Disputed(disputed));
         }
@@ -279,7 +283,8 @@ impl Node {
             form,
             hash,
         };
-        let must_announce = Feature::Expiry.is_enabled_at(level) && !self.model.is_sensor_only(saved.host);
+        let must_announce =
+            Feature::Expiry.is_enabled_at(level) && !self.model.is_sensor_only(saved.host);
         (must_announce && self.model.chapters().states.is_unrecorded(&saved)).then_some(saved)
     }
 
@@ -290,7 +295,12 @@ impl Node {
     }
 
     /// Continues from the state that came with the snapshot up to this entry, if there is one.
-    pub(super) fn restore_fetched_state(&mut self, upto: LogIndex, now: Now, outputs: &mut Vec<Output>) {
+    pub(super) fn restore_fetched_state(
+        &mut self,
+        upto: LogIndex,
+        now: Now,
+        outputs: &mut Vec<Output>,
+    ) {
         let is_ahead = |state: &Folded| self.applied < state.applied() && state.applied() <= upto;
         let Some(state) = self.saving.fetched.take().filter(|state| is_ahead(state)) else {
             return;

@@ -185,7 +185,11 @@ pub fn load_newest<D: Disk>(
     fits: impl Fn(&Header) -> bool,
 ) -> Option<(Header, Folded)> {
     let (disk, data) = history.disk_and_data_dir();
-    let mut fitting = Vec::from_iter(headers(history.disk_and_data_dir()).into_iter().filter(fits));
+    let mut fitting = Vec::from_iter(
+        headers(history.disk_and_data_dir())
+            .into_iter()
+            .filter(fits),
+    );
     fitting.sort_by_key(|header| (header.last, !header.name.is_past));
     fitting.into_iter().rev().find_map(|header| {
         let loaded =
@@ -328,7 +332,8 @@ fn save<D: Disk>(
         // The state is fetched, since the entries before it may have expired, or be in chapters
         // that this host does not have yet.
         let has_fetched =
-            fetch::fetch_state_from_a_voter(context.history, context.repair_sources, durable).is_some();
+            fetch::fetch_state_from_a_voter(context.history, context.repair_sources, durable)
+                .is_some();
         if has_fetched {
             save_own(context, order)
         } else {
@@ -364,7 +369,8 @@ fn save_own<D: Disk>(
     {
         return Ok(header);
     }
-    let mut folded = load_newer_than(history, &Folded::default(), last, context.held).unwrap_or_default();
+    let mut folded =
+        load_newer_than(history, &Folded::default(), last, context.held).unwrap_or_default();
     let upto = last;
     #[cfg(bug = "state_lacks_entry")]
     let upto =

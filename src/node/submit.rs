@@ -598,7 +598,9 @@ impl Speculation {
         let (accepted_at, at) = self.began;
         let time_as_leader = now.monotonic.saturating_sub(at);
         Now {
-            wall: now.wall.max(Times::advance_slowed(accepted_at, time_as_leader)),
+            wall: now
+                .wall
+                .max(Times::advance_slowed(accepted_at, time_as_leader)),
             ..now
         }
     }

@@ -284,7 +284,10 @@ fn an_observation_waits_for_a_leader_and_is_delivered_after_the_election() {
     cluster.pass(Duration::from_secs(5));
     for host in [ONE, TWO, THREE] {
         let first_of_this_start = (1 << 40) + 1;
-        let acknowledged = cluster.node(TWO).model().acknowledged_sequence(host, INCARNATION);
+        let acknowledged = cluster
+            .node(TWO)
+            .model()
+            .acknowledged_sequence(host, INCARNATION);
         assert_eq!(acknowledged.get(), first_of_this_start);
         assert!(matches!(
             cluster.verdict(host, "192.0.2.9"),

@@ -298,7 +298,9 @@ fn decode_body(
 ) -> Result<(CommandBody, Actor), WireError> {
     use proto::Command_oneof_body as Body;
     Ok(match body {
-        Body::observation(observation) => (command_for_fact(observation.get_fact())?, Actor::System),
+        Body::observation(observation) => {
+            (command_for_fact(observation.get_fact())?, Actor::System)
+        }
         Body::own_fact(fact) | Body::fact(fact) => (command_for_fact(&fact)?, Actor::System),
         Body::settings(fact) => {
             let event = decode_fact(&fact)?;
@@ -364,9 +366,18 @@ fn decode_body(
         ),
         Body::together(parts) => (together::decode(&parts)?, Actor::System),
         Body::list(list) => (lists::decode_list(&list)?, decode_actor(list.get_by())),
-        Body::delist(delist) => (lists::decode_delist(&delist)?, decode_actor(delist.get_by())),
-        Body::issue_token(issue) => (membership::decode_issue_token(&issue)?, decode_actor(issue.get_by())),
-        Body::revoke_token(revoke) => (membership::decode_revoke_token(&revoke)?, decode_actor(revoke.get_by())),
+        Body::delist(delist) => (
+            lists::decode_delist(&delist)?,
+            decode_actor(delist.get_by()),
+        ),
+        Body::issue_token(issue) => (
+            membership::decode_issue_token(&issue)?,
+            decode_actor(issue.get_by()),
+        ),
+        Body::revoke_token(revoke) => (
+            membership::decode_revoke_token(&revoke)?,
+            decode_actor(revoke.get_by()),
+        ),
         Body::join(join) => (membership::decode_join(&join)?, Actor::System),
         Body::remove(remove) => (
             CommandBody::RemoveHost {

@@ -120,8 +120,9 @@ impl Plan {
 /// `dialled`. This needs a plus: either before `own_number`, or before a dialled number with the
 /// same calling code.
 pub fn home_of(own_number: &str, dialled: &str) -> Option<Country> {
-    let assigned =
-        |digits: &str| Number::parse_with_calling_code(digits, Spelling::E164).filter(Number::is_assigned);
+    let assigned = |digits: &str| {
+        Number::parse_with_calling_code(digits, Spelling::E164).filter(Number::is_assigned)
+    };
     let own_number = normalise_dialled(own_number);
     if let Some(digits) = own_number.strip_prefix('+') {
         return assigned(digits)?.region.country;
@@ -151,8 +152,12 @@ pub fn has_plan(country: Country) -> bool {
 
 /// Whether calls to this destination are too cheap for toll fraud.
 pub fn is_cheap(toll: Toll) -> bool {
-    static COUNTRIES: LazyLock<BTreeSet<Country>> =
-        LazyLock::new(|| CHEAP_COUNTRIES.split(' ').filter_map(Country::read).collect());
+    static COUNTRIES: LazyLock<BTreeSet<Country>> = LazyLock::new(|| {
+        CHEAP_COUNTRIES
+            .split(' ')
+            .filter_map(Country::read)
+            .collect()
+    });
     !toll.is_premium
         && toll
             .country

@@ -147,8 +147,11 @@ impl Plan {
         let mut verdicts = Verdicts::new();
         for first in '1'..='9' {
             let codes = Region::codes().filter(|code| code.to_string().starts_with(first));
-            let starts =
-                codes.flat_map(|code| area_prefixes(code).into_iter().map(move |area| (code, area)));
+            let starts = codes.flat_map(|code| {
+                area_prefixes(code)
+                    .into_iter()
+                    .map(move |area| (code, area))
+            });
             let by_area = Verdicts::from_iter(
                 starts.map(|(code, area)| (format!("{code}{area}"), is_closed(code, &area))),
             );

@@ -4,7 +4,7 @@ use log_format::event::TrunkPrefixes;
 
 use crate::region::{Region, SPLIT_CODES};
 use crate::spelling::{E164_DIGITS, Number, Spelling, is_digits, normalise_dialled};
-use crate::{Costly, MIN_DIGITS, Plan, Classification, UNASSIGNED_DIGITS, WrittenForm};
+use crate::{Classification, Costly, MIN_DIGITS, Plan, UNASSIGNED_DIGITS, WrittenForm};
 
 /// How many digits after the calling code determine whether a number is premium-rate, or which
 /// country of [`SPLIT_CODES`] it belongs to.
@@ -53,7 +53,10 @@ impl Plan {
             .find(|guess| foreign.is_none_or(|foreign| self.outweighs(guess, foreign)));
         let foreign = if guess.is_none() { foreign } else { None };
         match foreign {
-            Some(candidate) => (self.classify_foreign(&text, candidate, guesses.is_empty()), None),
+            Some(candidate) => (
+                self.classify_foreign(&text, candidate, guesses.is_empty()),
+                None,
+            ),
             None => {
                 let is_local = self.home.is_some() && is_local(rest, &first_numbers);
                 let reading = if is_local {
@@ -111,7 +114,9 @@ impl Plan {
                 .is_some_and(|lead| lead.ends_with(['*', '#']));
             let is_abroad = number.exit_length().is_some() && number.national.len() >= MIN_DIGITS;
             !self.is_domestic(number)
-                && (is_abroad || follows_sign || (follows_code && self.is_full_national_number(number)))
+                && (is_abroad
+                    || follows_sign
+                    || (follows_code && self.is_full_national_number(number)))
         };
         let is_assigned = |(_, number): &&NumberAt| number.is_assigned();
         let is_plausible = |(_, number): &&NumberAt| self.is_plausible(number);
@@ -146,7 +151,8 @@ impl Plan {
     /// in the usual way.
     fn is_full_national_number(&self, number: &Number) -> bool {
         self.home.is_some_and(|home| {
-            let is_usual = number.spelling != Spelling::Bare || home.usually_omits_national_prefix();
+            let is_usual =
+                number.spelling != Spelling::Bare || home.usually_omits_national_prefix();
             is_usual && home.usual_length() <= number.national.len() && number.has_possible_length()
         })
     }
@@ -154,8 +160,9 @@ impl Plan {
     /// Whether this may be a domestic number behind a prefix that is not known yet.
     fn may_be_prefixed(&self, text: &str, placed: &NumberAt, foreign: Option<&NumberAt>) -> bool {
         let (at, number) = placed;
-        let is_foreign_after_all = foreign
-            .is_some_and(|foreign| foreign.1.has_possible_length() && is_in_exit_code(*at, foreign));
+        let is_foreign_after_all = foreign.is_some_and(|foreign| {
+            foreign.1.has_possible_length() && is_in_exit_code(*at, foreign)
+        });
         // Carriers ignore digits after a complete number, so a fraudster may append a domestic
         // number to a foreign one.
         let follows_whole_number = || {
@@ -188,7 +195,12 @@ impl Plan {
         !(is_confirmed && is_weak)
     }
 
-    fn classify_foreign(&self, text: &str, placed: &NumberAt, has_no_other_reading: bool) -> Classification {
+    fn classify_foreign(
+        &self,
+        text: &str,
+        placed: &NumberAt,
+        has_no_other_reading: bool,
+    ) -> Classification {
         let (at, number) = placed;
         let is_premium = number.is_premium();
         if self.is_free(number.region) && !is_premium {
@@ -245,7 +257,9 @@ impl Plan {
     }
 
     pub(crate) fn is_free(&self, region: &Region) -> bool {
-        self.free_regions.iter().any(|free| has_rates_of(free, region))
+        self.free_regions
+            .iter()
+            .any(|free| has_rates_of(free, region))
     }
 }
 
@@ -269,7 +283,8 @@ fn is_in_exit_code(at: usize, placed: &NumberAt) -> bool {
 fn is_local(text: &str, numbers: &[NumberAt]) -> bool {
     let is_in_new_range = |(_, number): &NumberAt| {
         let is_national = matches!(number.spelling, Spelling::National | Spelling::Bare);
-        let is_usual = number.spelling != Spelling::Bare || number.region.usually_omits_national_prefix();
+        let is_usual =
+            number.spelling != Spelling::Bare || number.region.usually_omits_national_prefix();
         let has_usual_length = number.national.len() == number.region.usual_length();
         is_national && is_usual && has_usual_length
     };

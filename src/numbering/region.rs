@@ -121,8 +121,9 @@ impl Region {
     }
 
     pub(crate) fn premium(&self) -> &Pattern {
-        self.premium
-            .get_or_init(|| Pattern::any_of(self.data.descriptors().premium_rate().map(pattern_source)))
+        self.premium.get_or_init(|| {
+            Pattern::any_of(self.data.descriptors().premium_rate().map(pattern_source))
+        })
     }
 
     pub(crate) fn exits(&self) -> &Pattern {

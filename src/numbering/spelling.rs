@@ -84,7 +84,10 @@ impl Plan {
     /// The numbers that a text may be, the likeliest first.
     pub(crate) fn numbers_in(&self, text: &str) -> Vec<Number> {
         if let Some(digits) = text.strip_prefix('+') {
-            return Vec::from_iter(Number::parse_with_calling_code(digits, Spelling::International(1)));
+            return Vec::from_iter(Number::parse_with_calling_code(
+                digits,
+                Spelling::International(1),
+            ));
         }
         if text.len() < MIN_DIGITS || !is_digits(text) {
             return Vec::new();
@@ -128,7 +131,8 @@ impl Plan {
     }
 
     fn numbers_after_exit_codes(&self, digits: &str) -> impl Iterator<Item = Number> {
-        let is_home_exit_code = |exit: &str| self.home.is_some_and(|home| home.exits().matches(exit));
+        let is_home_exit_code =
+            |exit: &str| self.home.is_some_and(|home| home.exits().matches(exit));
         (1..=MAX_EXIT_CODE_LENGTH).rev().filter_map(move |length| {
             let (exit, rest) = digits.split_at_checked(length)?;
             let is_exit = exit == COMMON_EXIT || is_home_exit_code(exit);

@@ -62,8 +62,7 @@ fn expect_agreement(plan: &Plan, closed: ClosedDestinations<'_>, numbers: &[(&st
     let prefixes = plan.prefixes(closed);
     for (dialled, toll) in numbers {
         assert_eq!(toll_text(plan, dialled), *toll, "{dialled}");
-        let is_closed =
-            matches!(plan.classify(dialled), Classification::Costly(costly) if closed.is_closed(costly.toll));
+        let is_closed = matches!(plan.classify(dialled), Classification::Costly(costly) if closed.is_closed(costly.toll));
         assert_eq!(is_refused(plan, &prefixes, dialled), is_closed, "{dialled}");
     }
 }
@@ -191,7 +190,11 @@ fn a_foreign_number_is_found_behind_what_a_thief_puts_before_it() {
         ("GB", "14100252901234501", "+252 SO"),
         ("RU", "8821612345678", "+882"),
     ] {
-        assert_eq!(toll_text(&plan(home, &[]), dialled), toll, "{dialled} in {home}");
+        assert_eq!(
+            toll_text(&plan(home, &[]), dialled),
+            toll,
+            "{dialled} in {home}"
+        );
     }
 }
 

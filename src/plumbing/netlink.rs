@@ -63,7 +63,13 @@ pub fn query<T>(
     for _ in 0..MAX_DUMP_ATTEMPTS {
         let mut items = Vec::new();
         let mut collect_payload = |payload: &[u8]| items.extend(read(payload));
-        if query_once(protocol, request.bytes(), flags == NLM_F_DUMP, &mut collect_payload)? == Answer::Whole {
+        if query_once(
+            protocol,
+            request.bytes(),
+            flags == NLM_F_DUMP,
+            &mut collect_payload,
+        )? == Answer::Whole
+        {
             return Ok(items);
         }
     }

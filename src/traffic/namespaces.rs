@@ -113,7 +113,8 @@ impl DemoNamespace {
 
     /// The namespace's IPv4 address on the wire; the bridge has none.
     pub fn ipv4(self) -> Option<Ipv4Addr> {
-        self.host_number().map(|number| Ipv4Addr::new(10, 77, 0, number))
+        self.host_number()
+            .map(|number| Ipv4Addr::new(10, 77, 0, number))
     }
 
     /// The namespace's IPv6 address on the wire.
@@ -241,7 +242,11 @@ impl Namespaces {
     /// # Errors
     ///
     /// When `tc` refuses.
-    pub fn limit_bandwidth(&self, namespace: DemoNamespace, mbps: u32) -> Result<(), NamespaceError> {
+    pub fn limit_bandwidth(
+        &self,
+        namespace: DemoNamespace,
+        mbps: u32,
+    ) -> Result<(), NamespaceError> {
         let tc = ["/usr/sbin/tc", "/sbin/tc"]
             .into_iter()
             .find(|path| Path::new(path).exists());

@@ -43,11 +43,12 @@ fn the_console_shows_an_attacker_blocked_on_three_hosts() {
         return;
     }
     // With network namespaces, the kernels drop the attacker; on loopback, the hosts only watch.
-    let (arguments, attacker, enforcing): (&[&str], _, _) = if may_make_namespaces(NAMESPACE_TEST_NAME) {
-        (&["--no-servers"], "10.77.0.66", 3)
-    } else {
-        (&["--unprivileged"], "198.51.100.66", 0)
-    };
+    let (arguments, attacker, enforcing): (&[&str], _, _) =
+        if may_make_namespaces(NAMESPACE_TEST_NAME) {
+            (&["--no-servers"], "10.77.0.66", 3)
+        } else {
+            (&["--unprivileged"], "198.51.100.66", 0)
+        };
     let mut demo = Demo::start(arguments);
     let command = password_command(&demo.wait_for_line("prints another"));
     demo.wait_for_blocked(attacker, enforcing);

@@ -17,7 +17,9 @@ use traffic::stop::Stop;
 use traffic::tap::{AddressMap, Tap};
 
 use crate::support::{Scratch, wait_until};
-use crate::traffic::{Office, Registrar, attack_options, free_address, guess_options, office_at, with_accounts};
+use crate::traffic::{
+    Office, Registrar, attack_options, free_address, guess_options, office_at, with_accounts,
+};
 
 /// Loopback addresses and the addresses that the recording shows instead.
 const RECORDED: [(&str, &str); 4] = [

@@ -32,7 +32,7 @@ use log_format::event::PortRange;
 use log_format::time::Timestamp;
 
 use crate::support::{output_of, wait_until};
-use world::{WIRE, World, drops, set_elements, isolated, isolated_with, nft, on_devices, on_ports};
+use world::{WIRE, World, drops, isolated, isolated_with, nft, on_devices, on_ports, set_elements};
 
 const NOW: Timestamp = Timestamp::from_seconds(1_767_000_000);
 const HOUR: Duration = Duration::from_secs(3_600);
@@ -533,7 +533,12 @@ fn a_restart_keeps_elements_and_counters() {
         assert_eq!(drops(&mut firewall, "blocked4"), 1);
         assert_eq!(set_elements("blocked4"), ["10.77.0.2"]);
         world.assert_dropped(&mut firewall, "10.77.0.2", 5090, "blocked4");
-        assert!(firewall.converge(&full_desired_state(), now()).unwrap().is_none());
+        assert!(
+            firewall
+                .converge(&full_desired_state(), now())
+                .unwrap()
+                .is_none()
+        );
     });
 }
 
@@ -569,7 +574,12 @@ fn changed_ports_or_devices_keep_elements_and_counters() {
         drop(firewall);
         let mut firewall = Firewall::open(on_devices(&["lo"])).unwrap();
         world.assert_passes("10.77.0.3", 5060);
-        assert!(firewall.converge(&full_desired_state(), now()).unwrap().is_none());
+        assert!(
+            firewall
+                .converge(&full_desired_state(), now())
+                .unwrap()
+                .is_none()
+        );
         drop(firewall);
         let mut firewall = Firewall::open(on_devices(&["lo", WIRE])).unwrap();
         assert_eq!(
@@ -787,7 +797,12 @@ fn without_cap_net_admin_the_firewall_only_watches() {
         let reason = WatchReason::NoCapability;
         assert_eq!(firewall.mode(), Enforcement::WatchOnly { reason });
         assert_eq!(firewall.apply(&[block("10.77.0.2")], NOW).unwrap().added, 0);
-        assert!(firewall.converge(&full_desired_state(), NOW).unwrap().is_none());
+        assert!(
+            firewall
+                .converge(&full_desired_state(), NOW)
+                .unwrap()
+                .is_none()
+        );
         assert!(firewall.drop_counts().unwrap().is_empty());
         firewall.remove().unwrap();
     });

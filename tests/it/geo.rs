@@ -142,7 +142,11 @@ fn a_geoip_database_reaches_all_hosts_and_implausible_ones_are_refused() {
             "{code:?}: {printed}"
         );
     }
-    assert!(all_use(&cluster, 1, &chosen), "{:?}", databases_in_use(&cluster, 1));
+    assert!(
+        all_use(&cluster, 1, &chosen),
+        "{:?}",
+        databases_in_use(&cluster, 1)
+    );
 
     // A host that lost its files fetches them from the others.
     cluster.sigterm(1);

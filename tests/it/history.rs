@@ -71,7 +71,11 @@ fn past_states_are_shown_as_they_were_and_survive_a_rebuild() {
     fs::remove_dir_all(cluster.data(0).join("projections.sled")).unwrap();
     cluster.restart(0);
     cluster.wait_until_all_active();
-    assert_eq!(stable_answers(&cluster, None), now, "the rebuilt state is equal");
+    assert_eq!(
+        stable_answers(&cluster, None),
+        now,
+        "the rebuilt state is equal"
+    );
     assert_eq!(
         stable_answers(&cluster, Some(past_index)),
         before,
@@ -146,7 +150,9 @@ fn check_log_search(cluster: &Cluster) {
 fn stable_answers(cluster: &Cluster, at: Option<u64>) -> Vec<Value> {
     let shown = REQUESTS.iter().map(|path| {
         let separator = if path.contains('?') { '&' } else { '?' };
-        let at = at.map(|at| format!("{separator}at={at}")).unwrap_or_default();
+        let at = at
+            .map(|at| format!("{separator}at={at}"))
+            .unwrap_or_default();
         let mut answer = get_when_ready(cluster, &format!("{path}{at}"));
         for name in ["now", "as_of"] {
             answer.as_object_mut().unwrap().remove(name);

@@ -235,7 +235,9 @@ fn check_all_writes_are_kept(cluster: &mut Cluster, acknowledged: &[Write]) {
     for host in 0..cluster.len() {
         let listed = blocked_addresses(&cluster.api(host));
         assert!(
-            acknowledged_addresses.iter().all(|address| listed.contains(*address)),
+            acknowledged_addresses
+                .iter()
+                .all(|address| listed.contains(*address)),
             "host {host} forgot a block"
         );
         assert_eq!(

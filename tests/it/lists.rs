@@ -34,7 +34,9 @@ fn a_denied_network_is_in_every_kernel_until_it_expires_or_is_removed() {
         in_kernels(lasting) == [true; 3] && in_kernels(short) == [true; 3]
     });
     run(&["deny", short, "--for", "1s"]);
-    wait_until("the short entry expires", || in_kernels(short) == [false; 3]);
+    wait_until("the short entry expires", || {
+        in_kernels(short) == [false; 3]
+    });
     assert_eq!(in_kernels(lasting), [true; 3]);
     let listed = run(&["deny", "list"]);
     assert!(

@@ -265,7 +265,10 @@ fn an_attacker_gets_through_on_an_excluded_host_only() {
     let holds = |cluster: &WireCluster, source| {
         DemoNamespace::HOSTS.map(|place| cluster.kernel_blocks(place, source))
     };
-    output_of(&mut cluster.palisade(DemoNamespace::Host1, &["block", &attacker_address.to_string()]));
+    output_of(&mut cluster.palisade(
+        DemoNamespace::Host1,
+        &["block", &attacker_address.to_string()],
+    ));
     wait_until("every kernel drops the attacker", || {
         holds(&cluster, attacker_address) == [true; 3]
     });

@@ -221,7 +221,10 @@ fn a_scan_finds_the_registrar_over_ipv4_and_ipv6() {
         let registrar = Registrar::start_at(address.parse().unwrap(), with_accounts(1), None);
         let source = SocketAddr::new(registrar.address.ip(), 0);
         let options = ScanOptions {
-            attack: AttackOptions { source, ..attack_options() },
+            attack: AttackOptions {
+                source,
+                ..attack_options()
+            },
             targets: vec![registrar.address],
             rounds: 3,
         };
@@ -512,7 +515,11 @@ pub(crate) fn attack_options() -> AttackOptions {
     }
 }
 
-pub(crate) fn guess_options(target: SocketAddr, tool: Tool, passwords: Vec<String>) -> GuessOptions {
+pub(crate) fn guess_options(
+    target: SocketAddr,
+    tool: Tool,
+    passwords: Vec<String>,
+) -> GuessOptions {
     GuessOptions {
         attack: attack_options(),
         target,

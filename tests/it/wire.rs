@@ -85,7 +85,10 @@ fn namespaces_carry_an_attack_and_are_removed_completely() {
         let source = SocketAddr::new(attacker, 5060);
         let passwords = (0..10).map(|number| format!("secret{number}")).collect();
         let options = GuessOptions {
-            attack: AttackOptions { source, ..attack_options() },
+            attack: AttackOptions {
+                source,
+                ..attack_options()
+            },
             ..guess_options(registrar.address, Tool::Svcrack, passwords)
         };
         let guesses = thread_in(&network, DemoNamespace::Attacker, move || {

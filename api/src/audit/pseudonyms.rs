@@ -106,7 +106,13 @@ impl Pseudonyms {
     ) -> Change {
         let is_plain =
             field.starts_with("rules.") || PLAIN_FIELDS.split(' ').any(|plain| plain == field);
-        let hide = |text: String| if is_plain { text } else { self.pseudonym_of(&text) };
+        let hide = |text: String| {
+            if is_plain {
+                text
+            } else {
+                self.pseudonym_of(&text)
+            }
+        };
         Change {
             target_name: of.map(|of| self.pseudonym_of(&of)),
             field,

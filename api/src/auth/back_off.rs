@@ -88,10 +88,13 @@ impl BackOff {
     pub(super) fn admit_account(&mut self, account: &str, now: Instant) -> Result<(), Duration> {
         self.by_account
             .retain(|_, attempts| now.saturating_duration_since(attempts.last) < FORGET_AFTER);
-        let attempts = self.by_account.entry(account_key(account)).or_insert(Attempts {
-            count: 0,
-            last: now,
-        });
+        let attempts = self
+            .by_account
+            .entry(account_key(account))
+            .or_insert(Attempts {
+                count: 0,
+                last: now,
+            });
         let due = attempts.last + attempts.required_delay().min(LONGEST_WAIT_OF_ACCOUNT);
         if now < due {
             return Err(due - now);

@@ -37,7 +37,7 @@ use self::one_time::OneTimePasswords;
 pub(crate) use self::one_time::generate_password;
 pub use self::secret::{LocalToken, NotALocalToken};
 pub(crate) use self::secret::{digest, generate, random_text};
-pub(crate) use self::sessions::{MAX_SESSION_AGE, LoginSession, SessionKey, Sessions};
+pub(crate) use self::sessions::{LoginSession, MAX_SESSION_AGE, SessionKey, Sessions};
 use crate::error::{ApiError, Code};
 use crate::ports::{NoRandomness, Random};
 
@@ -181,7 +181,11 @@ impl Auth {
     }
 
     /// Counts an attempt of an address at an account, or says how long to wait.
-    pub(crate) fn admit_attempt(&self, from: IpAddr, account: Option<&str>) -> Result<(), ApiError> {
+    pub(crate) fn admit_attempt(
+        &self,
+        from: IpAddr,
+        account: Option<&str>,
+    ) -> Result<(), ApiError> {
         let mut back_off = lock(&self.back_off);
         let now = Instant::now();
         back_off.admit(from, now).map_err(too_many_attempts_error)?;

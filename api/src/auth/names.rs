@@ -39,7 +39,8 @@ impl AllowedHosts {
         headers: &HeaderMap,
         certificates: &CertificatesByName,
     ) -> Result<(), ApiError> {
-        let authority = single_header_text(headers, &HOST).and_then(|host| host.parse::<Authority>().ok());
+        let authority =
+            single_header_text(headers, &HOST).and_then(|host| host.parse::<Authority>().ok());
         let authority = authority.ok_or_else(|| {
             ApiError::new(
                 Code::UnknownHost,

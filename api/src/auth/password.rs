@@ -39,7 +39,11 @@ impl Default for Hasher {
 impl Hasher {
     /// Hashes a new password for storage. It is normalised to composed Unicode, so that every
     /// keyboard can type it.
-    pub(crate) async fn hash_for_storage(&self, password: String, salt: Salt) -> Result<Vec<u8>, ApiError> {
+    pub(crate) async fn hash_for_storage(
+        &self,
+        password: String,
+        salt: Salt,
+    ) -> Result<Vec<u8>, ApiError> {
         self.stored_form(to_nfc(&password), salt).await
     }
 

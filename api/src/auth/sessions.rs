@@ -260,7 +260,9 @@ impl Sessions {
             .get_mut(&id)
             .filter(|session| session.is_live(now))?;
         session.idle_deadline = now + MAX_IDLE_TIME;
-        if wall_clock.since(session.last_reported_use) >= REPORT_USE_AFTER && self.used.len() < MAX_SESSIONS {
+        if wall_clock.since(session.last_reported_use) >= REPORT_USE_AFTER
+            && self.used.len() < MAX_SESSIONS
+        {
             session.last_reported_use = wall_clock;
             self.used.insert(id);
         }

@@ -34,7 +34,7 @@ mod usage;
 pub(crate) use api_types::cluster::HostName;
 pub(crate) use api_types::compute::*;
 pub use projections::read::escape_for_display;
-pub(crate) use projections::read::{is_former_host, hosts_for_servers, site_of};
+pub(crate) use projections::read::{hosts_for_servers, is_former_host, site_of};
 
 pub(crate) use self::customer::{
     customer_address, customer_block, customer_countries, customer_list_entry, forgotten_line,

@@ -85,7 +85,10 @@ pub(crate) fn explanation(
                 by: shown(by),
                 note: note.as_note(),
             }),
-        country: explanation.local_facts.country.map(|country| country.to_string()),
+        country: explanation
+            .local_facts
+            .country
+            .map(|country| country.to_string()),
         blocks: explanation
             .blocks
             .iter()

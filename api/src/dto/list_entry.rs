@@ -40,7 +40,10 @@ pub(crate) fn listed(row: &ListRow<'_>, shadow: Option<Shadow>) -> Listed {
 }
 
 /// Parses a posted entry. Errors put `field_prefix` before the names of its fields.
-pub(crate) fn parse_posted_item(posted: &PostItem, field_prefix: &str) -> Result<ListItem, ApiError> {
+pub(crate) fn parse_posted_item(
+    posted: &PostItem,
+    field_prefix: &str,
+) -> Result<ListItem, ApiError> {
     let PostItem {
         network,
         seconds,

@@ -17,7 +17,7 @@ use projections::read::AttackRow;
 use serde::Serialize;
 
 use super::attack::attack;
-use super::block::{BlockContext, BlockData, Entry, actor_name, address_text, block, add_country};
+use super::block::{BlockContext, BlockData, Entry, actor_name, add_country, address_text, block};
 
 #[derive(Debug, Serialize)]
 #[serde(untagged)]

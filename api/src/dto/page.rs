@@ -3,7 +3,7 @@
 pub(crate) use api_types::List;
 pub(crate) use api_types::cluster::Behind;
 use log_format::event::AttackKind;
-use projections::decide::{to_nfc, quoted};
+use projections::decide::{quoted, to_nfc};
 use projections::read::{Page, SortOrder};
 
 use crate::error::ApiError;

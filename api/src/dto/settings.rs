@@ -281,7 +281,8 @@ fn parse_geo(
         )
     })?;
     let country = |code: &String| {
-        let unknown = || ApiError::invalid_field("geo.countries", projections::invalid_country_message(code));
+        let unknown =
+            || ApiError::invalid_field("geo.countries", projections::invalid_country_message(code));
         Country::read(code).ok_or_else(unknown)
     };
     let countries = countries

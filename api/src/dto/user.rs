@@ -3,7 +3,9 @@
 use api_types::access::{self, Me, PostUser, SecondFactor};
 use log_format::event::{Privilege, Profile, UserStatus};
 use log_format::time::Timestamp;
-use projections::decide::{Accounts, OWN_SYSTEM_PRIVILEGES, Rights, User, normalise_email, normalise_name};
+use projections::decide::{
+    Accounts, OWN_SYSTEM_PRIVILEGES, Rights, User, normalise_email, normalise_name,
+};
 
 use crate::error::ApiError;
 

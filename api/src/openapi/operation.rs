@@ -59,7 +59,8 @@ impl OperationDocs {
         }
         match &self.request_body {
             Some(Value::String(schema)) => {
-                operation["requestBody"] = json!({ "required": true, "content": json_content(schema) });
+                operation["requestBody"] =
+                    json!({ "required": true, "content": json_content(schema) });
             }
             Some(body) => operation["requestBody"] = body.clone(),
             None => {}

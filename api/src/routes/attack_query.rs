@@ -51,8 +51,12 @@ impl AttackQuery {
     }
 
     /// Removes the filter's parameters from the query, and waits for the log entry that they name.
-    pub(super) async fn take_from_call(context: &ReadContext, call: &mut Call) -> Result<Self, ApiError> {
-        let is_ours = |pair: &&str| FILTER_PARAMETERS.contains(&pair.split('=').next().unwrap_or_default());
+    pub(super) async fn take_from_call(
+        context: &ReadContext,
+        call: &mut Call,
+    ) -> Result<Self, ApiError> {
+        let is_ours =
+            |pair: &&str| FILTER_PARAMETERS.contains(&pair.split('=').next().unwrap_or_default());
         let (ours, rest): (Vec<&str>, Vec<&str>) = call.request.query.split('&').partition(is_ours);
         let ours = ours.join("&");
         let rest = rest.join("&");

@@ -43,15 +43,20 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
     let Query { sort, page, per } = call.query()?;
     let page = page::parse(page, per)?;
     let order = parse_order(sort.as_deref())?;
-    let search = attacks.search_blocking(move |log, filter| (log.find(filter, order, page), log.count(filter)));
+    let search = attacks
+        .search_blocking(move |log, filter| (log.find(filter, order, page), log.count(filter)));
     let (rows, total) = search.await?;
-    context.json(
-        &attacks.list(
-            rows.iter()
-                .map(|row| attack(row, &attacks.cluster, &attacks.endpoints, &attacks.attack_context)),
-            total,
-        ),
-    )
+    context.json(&attacks.list(
+        rows.iter().map(|row| {
+            attack(
+                row,
+                &attacks.cluster,
+                &attacks.endpoints,
+                &attacks.attack_context,
+            )
+        }),
+        total,
+    ))
 }
 
 #[derive(Deserialize)]

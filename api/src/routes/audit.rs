@@ -69,7 +69,8 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
 
 async fn retention(mut call: Call) -> Result<Response, ApiError> {
     let context =
-        ReadContext::begin_present_only(&mut call, "GET /audit lists the changes of this time").await?;
+        ReadContext::begin_present_only(&mut call, "GET /audit lists the changes of this time")
+            .await?;
     context.json(&AuditRetention {
         days: context.view(|views| views.accounts.audit_days()),
     })
@@ -77,7 +78,8 @@ async fn retention(mut call: Call) -> Result<Response, ApiError> {
 
 async fn old_events(mut call: Call) -> Result<Response, ApiError> {
     let context =
-        ReadContext::begin_present_only(&mut call, "GET /audit lists the changes of this time").await?;
+        ReadContext::begin_present_only(&mut call, "GET /audit lists the changes of this time")
+            .await?;
     context.json(&OldEvents {
         expire: context.view(|views| views.accounts.do_old_events_expire()),
     })

@@ -19,7 +19,7 @@ use warp::reply::Response;
 use super::call::Call;
 use super::read_context::ReadContext;
 use super::route::Route;
-use crate::dto::block::{BlockContext, BlockData, block, add_country};
+use crate::dto::block::{BlockContext, BlockData, add_country, block};
 use crate::dto::page::{self, List};
 use crate::error::ApiError;
 
@@ -130,7 +130,8 @@ fn parse_country(code: Option<&str>) -> Result<Option<Country>, ApiError> {
     let Some(code) = code.filter(|code| !code.is_empty()) else {
         return Ok(None);
     };
-    let unknown = || ApiError::invalid_parameter("country", projections::invalid_country_message(code));
+    let unknown =
+        || ApiError::invalid_parameter("country", projections::invalid_country_message(code));
     Country::read(code).map(Some).ok_or_else(unknown)
 }
 

@@ -258,7 +258,11 @@ impl Call {
             let name = projections::decide::short_name(&value);
             let exists = self.app.ports.reads.views().accounts.has_customer(&name);
             let rights = self.rights()?;
-            let rights = if exists { rights.restricted_to(&name) } else { None };
+            let rights = if exists {
+                rights.restricted_to(&name)
+            } else {
+                None
+            };
             let rights = rights.ok_or(projections::decide::Refused::NotFound("customer", name))?;
             self.caller = self
                 .caller

@@ -328,7 +328,10 @@ fn has_settled_power_state(views: &ReadModels, server: &projections::decide::Ser
 }
 
 /// The answer to a request that has started a task, with that task as its `Location`.
-fn accepted_response(started: &StartedTask, body: &impl serde::Serialize) -> Result<Response, ApiError> {
+fn accepted_response(
+    started: &StartedTask,
+    body: &impl serde::Serialize,
+) -> Result<Response, ApiError> {
     let mut response = respond::json(StatusCode::ACCEPTED, body)?;
     let location = started
         .task

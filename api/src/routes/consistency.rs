@@ -186,7 +186,8 @@ mod tests {
     #[test]
     fn shared_parameters_are_split_from_an_endpoints_own() {
         let (freshness, rest) =
-            split_freshness_parameters("q=a%26b&min_index=7&consistency=linearizable&at=3&page=2").unwrap();
+            split_freshness_parameters("q=a%26b&min_index=7&consistency=linearizable&at=3&page=2")
+                .unwrap();
         let at = Some(IndexOrTime::Index(LogIndex::new(3)));
         assert_eq!(
             freshness,
@@ -197,12 +198,18 @@ mod tests {
             }
         );
         assert_eq!(rest, "q=a%26b&page=2");
-        assert_eq!(split_freshness_parameters("").unwrap(), (Freshness::default(), String::new()));
+        assert_eq!(
+            split_freshness_parameters("").unwrap(),
+            (Freshness::default(), String::new())
+        );
         assert!(split_freshness_parameters("min_index=x").is_err());
         assert!(split_freshness_parameters("consistency=strong").is_err());
         let time = Timestamp::from_seconds(1_767_322_800);
         assert_eq!(
-            split_freshness_parameters("at=2026-01-02T03%3A00:00Z").unwrap().0.at,
+            split_freshness_parameters("at=2026-01-02T03%3A00:00Z")
+                .unwrap()
+                .0
+                .at,
             Some(IndexOrTime::Time(time))
         );
         assert!(split_freshness_parameters("at=yesterday").is_err());

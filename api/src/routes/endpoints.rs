@@ -26,7 +26,8 @@ use crate::error::ApiError;
 
 pub(super) const ROUTES: &[Route] = &[
     Route::get("/endpoints", |call| Box::pin(list(call))).may(Privilege::SipRead),
-    Route::put("/endpoints/{network}", |call| Box::pin(set_name(call))).may(Privilege::SettingsEdit),
+    Route::put("/endpoints/{network}", |call| Box::pin(set_name(call)))
+        .may(Privilege::SettingsEdit),
     Route::delete("/endpoints/{network}", |call| Box::pin(remove_name(call)))
         .may(Privilege::SettingsEdit),
 ];
@@ -100,7 +101,8 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
                     service.phones,
                 )
             });
-            let is_shown = is_present && views.compute.server_sending_from(network.addr()).is_none();
+            let is_shown =
+                is_present && views.compute.server_sending_from(network.addr()).is_none();
             row.service = is_shown.then(|| best.cloned().unwrap_or_default());
             row
         };

@@ -38,7 +38,11 @@ pub(super) fn take_from_call(call: &mut Call) -> Result<EntryFilter, ApiError> {
     let routine =
         routine.map_err(|_| ApiError::invalid_parameter("routine", "send true or false"))?;
     Ok(EntryFilter {
-        kinds: kind.as_deref().map(parse_kinds).transpose()?.unwrap_or_default(),
+        kinds: kind
+            .as_deref()
+            .map(parse_kinds)
+            .transpose()?
+            .unwrap_or_default(),
         source: source.as_deref().map(parse_source).transpose()?,
         host: host.as_deref().map(parse_host).transpose()?,
         command: command.as_deref().map(parse_command).transpose()?,
@@ -94,12 +98,17 @@ pub(crate) fn find_subject(
 }
 
 /// The subject of one kind that has this name now.
-fn find_current_subject(views: &ReadModels, rights: &Rights, kind: &str, name: &str) -> Option<WantedSubject> {
+fn find_current_subject(
+    views: &ReadModels,
+    rights: &Rights,
+    kind: &str,
+    name: &str,
+) -> Option<WantedSubject> {
     let compute = &views.compute;
     match kind {
         "server" => {
-            let server =
-                ServerId::parse(name).map_or_else(|| compute.server_named(name), |id| compute.server(id));
+            let server = ServerId::parse(name)
+                .map_or_else(|| compute.server_named(name), |id| compute.server(id));
             server
                 .filter(|server| rights.has_access_to(&server.profile.customer))
                 .map(|server| WantedSubject::Server(server.id))

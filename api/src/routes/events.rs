@@ -123,7 +123,8 @@ async fn open(mut call: Call) -> Result<Response, ApiError> {
         topics.first().ok_or(refusal)?;
     }
     if topics == BTreeSet::from([Topic::Entry]) {
-        call.rights()?.require_for_own_customers(Privilege::LogRead)?;
+        call.rights()?
+            .require_for_own_customers(Privilege::LogRead)?;
     }
     let verified_credential = call.verified_credential()?;
     let slot = call.acquire_stream_slot()?;
@@ -327,7 +328,12 @@ impl EventStream {
     }
 
     /// The message of the topic `entry`, if the client wants it and may see something of it.
-    fn entry_message(&self, rights: &Rights, index: LogIndex, envelope: &Envelope) -> Option<sse::Event> {
+    fn entry_message(
+        &self,
+        rights: &Rights,
+        index: LogIndex,
+        envelope: &Envelope,
+    ) -> Option<sse::Event> {
         let is_wanted = self.topics.contains(&Topic::Entry)
             && rights.require_for_own_customers(Privilege::LogRead).is_ok();
         let envelope = (is_wanted && self.filter.matches(envelope)).then(|| envelope.clone())?;
@@ -374,7 +380,10 @@ impl EventStream {
         Ok(upto)
     }
 
-    async fn send_hosts(&self, last_sent_view: &mut Option<ClusterView>) -> Result<(), StreamEnded> {
+    async fn send_hosts(
+        &self,
+        last_sent_view: &mut Option<ClusterView>,
+    ) -> Result<(), StreamEnded> {
         let view = self.app.ports.reads.cluster();
         if last_sent_view.as_ref() == Some(&view) {
             return Ok(());

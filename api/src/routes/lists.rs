@@ -20,7 +20,9 @@ use super::read_context::ReadContext;
 use super::route::Route;
 use super::{harm, lock_out, respond};
 use crate::app::App;
-use crate::dto::list_entry::{is_same_expiry, listed, parse_network, parse_posted_item, parse_put_item};
+use crate::dto::list_entry::{
+    is_same_expiry, listed, parse_network, parse_posted_item, parse_put_item,
+};
 use crate::dto::page::{self, List};
 use crate::error::{ApiError, Code};
 
@@ -105,10 +107,11 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
                     page,
                 };
                 let mut search = ListSearch::default();
-                while context
-                    .view(|views| views.denylist.search_next_list_chunk(list, &query, &mut search, now))
-                {
-                }
+                while context.view(|views| {
+                    views
+                        .denylist
+                        .search_next_list_chunk(list, &query, &mut search, now)
+                }) {}
                 search.hits.sorted(order)
             };
             let found = page_of(

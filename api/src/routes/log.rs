@@ -71,7 +71,9 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
         };
         entries
             .into_iter()
-            .filter_map(|(index, envelope)| viewer.visible_entry(index, envelope, &filter, only_matching))
+            .filter_map(|(index, envelope)| {
+                viewer.visible_entry(index, envelope, &filter, only_matching)
+            })
             .collect()
     };
     let entries = EntryList {

@@ -51,8 +51,9 @@ impl Call {
         let accounts = &self.app.ports.reads.views().accounts;
         let token = ApiTokenId::parse(id).and_then(|id| accounts.token(id));
         let user = token.and_then(|token| accounts.user(token.user));
-        let user =
-            user.filter(|user| rights.may_see_user(user) && owner.is_none_or(|owner| owner.id == user.id));
+        let user = user.filter(|user| {
+            rights.may_see_user(user) && owner.is_none_or(|owner| owner.id == user.id)
+        });
         Ok(token
             .cloned()
             .zip(user.cloned())

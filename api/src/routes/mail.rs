@@ -24,7 +24,8 @@ use crate::ports::{DeliveryTest, MAIL_PASSWORD, MAILED_LINK};
 /// The longest secret of an account in bytes. Google's file with a key of 4,096 bits has 4,000.
 const MAX_PASSWORD_BYTES: usize = 8_192;
 /// The prefix and the suffix of the URL of a tenant's token endpoint at Microsoft.
-const MICROSOFT_TOKEN_URL_PARTS: (&str, &str) = ("https://login.microsoftonline.com/", "/oauth2/v2.0/token");
+const MICROSOFT_TOKEN_URL_PARTS: (&str, &str) =
+    ("https://login.microsoftonline.com/", "/oauth2/v2.0/token");
 const GOOGLE_TOKEN_URL: &str = "https://oauth2.googleapis.com/token";
 
 pub(super) const ROUTES: &[Route] = &[
@@ -128,7 +129,10 @@ fn parse_oauth(
         _ if !token_url.is_empty() => token_url,
         OauthProvider::Google => GOOGLE_TOKEN_URL.to_owned(),
         OauthProvider::Microsoft if is_tenant => {
-            format!("{}{tenant}{}", MICROSOFT_TOKEN_URL_PARTS.0, MICROSOFT_TOKEN_URL_PARTS.1)
+            format!(
+                "{}{tenant}{}",
+                MICROSOFT_TOKEN_URL_PARTS.0, MICROSOFT_TOKEN_URL_PARTS.1
+            )
         }
         OauthProvider::Microsoft => {
             return Err(refuse(
@@ -290,9 +294,18 @@ async fn send_test_mail(mut call: Call) -> Result<Response, ApiError> {
         .await;
     if trial.error.is_none() {
         // The mail was sent, whether or not the log records that.
-        drop(credentials::submit_as_system(&app, CommandBody::mail(MailTested { server: name })).await);
+        drop(
+            credentials::submit_as_system(&app, CommandBody::mail(MailTested { server: name }))
+                .await,
+        );
     } else if Feature::RefusedTestMails.is_enabled_at(app.ports.reads.views().level()) {
-        drop(credentials::submit_as_system(&app, CommandBody::mail(MailTestRefused { server: name })).await);
+        drop(
+            credentials::submit_as_system(
+                &app,
+                CommandBody::mail(MailTestRefused { server: name }),
+            )
+            .await,
+        );
     }
     delivery_test_response(&to, &call.app.host_name, trial)
 }
@@ -368,7 +381,9 @@ async fn preview_summary(call: Call) -> Result<Response, ApiError> {
     let found =
         found.map_err(|_| ApiError::new(Code::Internal, "the attacks could not be counted"))?;
     let console = ports.delivery.own_console();
-    mail_preview_response(&Writer::new(&ports.reads.views(), &console).summary_mail(day, &found, now))
+    mail_preview_response(
+        &Writer::new(&ports.reads.views(), &console).summary_mail(day, &found, now),
+    )
 }
 
 /// Responds with a mail's subject, text and HTML as JSON.

@@ -19,13 +19,19 @@ use crate::ports::SubmitError;
 
 pub(super) const ROUTES: &[Route] = &[
     Route::get("/join-tokens", |call| Box::pin(list(call))).may(Privilege::HostMembers),
-    Route::post("/join-tokens", |call| Box::pin(issue_join_token(call))).may(Privilege::HostMembers),
-    Route::delete("/join-tokens/{token}", |call| Box::pin(revoke_join_token(call)))
+    Route::post("/join-tokens", |call| Box::pin(issue_join_token(call)))
         .may(Privilege::HostMembers),
+    Route::delete("/join-tokens/{token}", |call| {
+        Box::pin(revoke_join_token(call))
+    })
+    .may(Privilege::HostMembers),
     Route::delete("/hosts/{host}", |call| Box::pin(remove_host(call))).may(Privilege::HostMembers),
-    Route::post("/authorities", |call| Box::pin(rotate_authority(call))).may(Privilege::HostMembers),
-    Route::delete("/authorities/{authority}", |call| Box::pin(retire_authority(call)))
+    Route::post("/authorities", |call| Box::pin(rotate_authority(call)))
         .may(Privilege::HostMembers),
+    Route::delete("/authorities/{authority}", |call| {
+        Box::pin(retire_authority(call))
+    })
+    .may(Privilege::HostMembers),
     Route::post("/cluster/transfer", |call| Box::pin(transfer(call)))
         .may(Privilege::HostOperate)
         .audited(Audit::HostLog),

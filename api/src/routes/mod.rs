@@ -247,7 +247,9 @@ fn check_spare_slot(app: &App, request: &Request) -> Result<(), ApiError> {
         return Ok(());
     }
     let advice = "too many connections from this machine are open; close some, or try again";
-    Err(ApiError::new(Code::Busy, advice).retry_soon().with_connection_close())
+    Err(ApiError::new(Code::Busy, advice)
+        .retry_soon()
+        .with_connection_close())
 }
 
 fn problem_response(error: ApiError, id: &RequestId) -> Response {

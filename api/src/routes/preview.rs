@@ -66,7 +66,10 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
         tests,
         since,
         until,
-    } = reads.backtest(tests, since).await.map_err(past::past_error)?;
+    } = reads
+        .backtest(tests, since)
+        .await
+        .map_err(past::past_error)?;
     let [actual, simulated] = &tests;
     let is_registered = |address| reads.has_registered(address);
     let response = compare_penalties(

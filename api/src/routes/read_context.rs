@@ -61,8 +61,8 @@ impl ReadContext {
         }
     }
 
-    /// Like [`Self::begin`], for reads that cannot show the past. `instead` tells the caller where to
-    /// find it.
+    /// Like [`Self::begin`], for reads that cannot show the past. `instead` tells the caller where
+    /// to find it.
     pub(super) async fn begin_present_only(
         call: &mut Call,
         instead: impl Into<RefusalText>,
@@ -150,7 +150,11 @@ impl ReadContext {
     }
 
     /// The builder of answers about servers.
-    pub(super) fn compute_view<'a>(&self, views: &'a ReadModels, now: Timestamp) -> ComputeView<'a> {
+    pub(super) fn compute_view<'a>(
+        &self,
+        views: &'a ReadModels,
+        now: Timestamp,
+    ) -> ComputeView<'a> {
         ComputeView {
             is_past: self.past.is_some(),
             ..ComputeView::new(views, now)
@@ -205,7 +209,9 @@ impl ReadContext {
     /// does not wait.
     pub(super) async fn catch_up(&self, index: Option<LogIndex>) -> Result<(), ApiError> {
         match index {
-            Some(index) if self.past.is_none() => consistency::wait_for_index(&self.app, index).await,
+            Some(index) if self.past.is_none() => {
+                consistency::wait_for_index(&self.app, index).await
+            }
             Some(_) | None => Ok(()),
         }
     }

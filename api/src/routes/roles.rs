@@ -66,7 +66,9 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
     let rights = call.rights()?;
     let now = context.now();
     context.json(
-        &context.view(|views| List::whole(visible_roles(&views.accounts, rights), views.applied(), now)),
+        &context.view(|views| {
+            List::whole(visible_roles(&views.accounts, rights), views.applied(), now)
+        }),
     )
 }
 

@@ -48,7 +48,11 @@ async fn show(call: Call) -> Result<Response, ApiError> {
     )
 }
 
-async fn run_test_step(app: &App, host: Option<String>, step: TestStep) -> Result<SelfTest, ApiError> {
+async fn run_test_step(
+    app: &App,
+    host: Option<String>,
+    step: TestStep,
+) -> Result<SelfTest, ApiError> {
     let host: Option<HostId> = host.map(|host| parse_host("host", &host)).transpose()?;
     let host = host.unwrap_or_else(|| app.ports.reads.cluster().this_host);
     let test = app.ports.submit.test_protection(host, step).await;

@@ -59,7 +59,8 @@ async fn sign_in(mut call: Call) -> Result<Response, ApiError> {
         cookie,
         key,
         session,
-    } = opened.inspect_err(|error| record_failed_sign_in(&call, email.as_deref(), origin, error))?;
+    } = opened
+        .inspect_err(|error| record_failed_sign_in(&call, email.as_deref(), origin, error))?;
     match email {
         Some(_) => app.sign_ins().accepted += 1,
         None => app.sign_ins().record_success(session.record.clone()),
@@ -128,7 +129,10 @@ async fn sign_in_as_user(
         factor,
     };
     let reported = credentials::submit_as_system(app, CommandBody::account(signed)).await;
-    reported.inspect_err(|_| app.auth.close_sessions(|id| id == opened.session.record.session))?;
+    reported.inspect_err(|_| {
+        app.auth
+            .close_sessions(|id| id == opened.session.record.session)
+    })?;
     Ok(opened)
 }
 

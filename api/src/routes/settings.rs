@@ -20,7 +20,7 @@ use super::route::Route;
 use super::{harm, respond, sealed_urls};
 use crate::app::App;
 use crate::dto::settings::{
-    RequestedSettings, check_version, firewall_settings, parse_preset, apply_merge_patch,
+    RequestedSettings, apply_merge_patch, check_version, firewall_settings, parse_preset,
 };
 use crate::error::{ApiError, Code};
 use crate::write::IdempotentWrite;
@@ -217,7 +217,10 @@ fn check_geo_lock_out(
     }
     let reads = &app.ports.reads;
     let cluster = reads.cluster();
-    let this_host = cluster.hosts.iter().find(|host| host.id == cluster.this_host);
+    let this_host = cluster
+        .hosts
+        .iter()
+        .find(|host| host.id == cluster.this_host);
     let status = this_host.and_then(|host| host.status.as_ref());
     if status.is_none_or(|status| status.geo.database.is_none()) {
         let advice = RefusalText::advised(

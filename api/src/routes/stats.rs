@@ -134,7 +134,9 @@ async fn rate(mut call: Call) -> Result<Response, ApiError> {
         return Err(ApiError::invalid_parameter("seconds", "use 1 or more"));
     }
     let buckets = attacks
-        .search_blocking(move |log, filter| log.count_per_bucket(filter, Duration::from_secs(seconds)))
+        .search_blocking(move |log, filter| {
+            log.count_per_bucket(filter, Duration::from_secs(seconds))
+        })
         .await?;
     let total = buckets.len();
     let show = |Bucket { since, attacks }| RateBucket {

@@ -8,7 +8,7 @@ use log_format::event::{
     PasswordLinkIssued, Privilege, Profile, TotpRemoved, UserChanged, UserCreated, UserRemoved,
 };
 use log_format::ids::{LogIndex, UserId};
-use projections::decide::{CommandBody, Refused, User, to_nfc, normalise_name};
+use projections::decide::{CommandBody, Refused, User, normalise_name, to_nfc};
 use serde::Deserialize;
 use warp::reply::Response;
 
@@ -83,9 +83,9 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
     let [customer, role] = [customer, role].map(|name| name.as_deref().map(normalise_name));
     let matches_query = |user: &&User| {
         rights.may_see_user(user)
-            && customer
-                .as_ref()
-                .is_none_or(|name| rights.has_access_to(name) && user.profile.customers.contains(name))
+            && customer.as_ref().is_none_or(|name| {
+                rights.has_access_to(name) && user.profile.customers.contains(name)
+            })
             && role.as_ref().is_none_or(|name| user.profile.role == *name)
             && (to_nfc(&user.profile.email).contains(&search_text)
                 || to_nfc(&user.person().name.to_lowercase()).contains(&search_text))
@@ -144,7 +144,10 @@ async fn add(mut call: Call) -> Result<Response, ApiError> {
     let index = write
         .submit(&call.app.ports, CommandBody::account(created))
         .await?;
-    respond::json(StatusCode::CREATED, &user_written(&call, user, secret, index)?)
+    respond::json(
+        StatusCode::CREATED,
+        &user_written(&call, user, secret, index)?,
+    )
 }
 
 async fn change(mut call: Call) -> Result<Response, ApiError> {

@@ -12,7 +12,9 @@ fn path_of(route: &Route) -> String {
 }
 
 async fn call_route(client: &Client, route: &Route) -> Answer {
-    let client = client.clone().with_header("content-type", "application/json");
+    let client = client
+        .clone()
+        .with_header("content-type", "application/json");
     client
         .send(route.method.clone(), &path_of(route), "{}")
         .await
@@ -83,7 +85,10 @@ async fn unknown_cookies_ask_the_leader_only_a_few_at_a_time() {
 #[tokio::test]
 async fn a_wrong_bearer_token_fails_despite_a_valid_cookie() {
     let host = Host::start();
-    let client = host.signed_in().await.with_header("authorization", "Bearer wrong");
+    let client = host
+        .signed_in()
+        .await
+        .with_header("authorization", "Bearer wrong");
     assert_eq!(
         client.get("/api/v1/summary").await.status,
         StatusCode::UNAUTHORIZED
@@ -344,7 +349,11 @@ async fn only_configured_host_names_are_answered() {
     }
     for host in [host, Host::start()] {
         for name in ["evil.example", "pbx.example.evil.example", ""] {
-            let answer = host.local_client().with_header("host", name).get("/api/v1/summary").await;
+            let answer = host
+                .local_client()
+                .with_header("host", name)
+                .get("/api/v1/summary")
+                .await;
             assert_eq!(
                 (answer.status, answer.code().as_str()),
                 (StatusCode::MISDIRECTED_REQUEST, "unknown_host")
@@ -363,7 +372,8 @@ async fn the_local_token_opens_nothing_from_another_machine() {
     let host = Host::start();
     for thief in [
         host.local_client().on_machine(2),
-        host.local_client().with_header("x-forwarded-for", "192.0.2.1"),
+        host.local_client()
+            .with_header("x-forwarded-for", "192.0.2.1"),
     ] {
         for route in routes().filter(|route| route.permission != Permission::Public) {
             assert_eq!(
@@ -397,7 +407,8 @@ async fn strangers_who_take_every_place_do_not_hold_up_the_command_line() {
     for machine in 2..8 {
         silent.push(host.client().on_machine(machine).connect().await);
     }
-    let answered = tokio::time::timeout(header_time / 60, host.local_client().get("/metrics")).await;
+    let answered =
+        tokio::time::timeout(header_time / 60, host.local_client().get("/metrics")).await;
     assert!(answered.unwrap().body.contains(
         "
 palisade_api_connections_refused_total 2
@@ -443,7 +454,10 @@ async fn session_sources_are_known_until_sign_out() {
             .status
             .is_success()
     );
-    assert!(sources.addresses().is_empty(), "the command line is no session");
+    assert!(
+        sources.addresses().is_empty(),
+        "the command line is no session"
+    );
     let client = host.signed_in().await;
     client.get("/api/v1/summary").await;
     assert!(

@@ -13,7 +13,7 @@ use projections::alerts::{AlertKind, AlertTarget, Findings, Tracker, with_server
 use projections::decide::{CommandBody, ComputeCommand, MAX_RESTARTS_WHEN_SILENT, Report, Task};
 use serde_json::{Value, json};
 
-use super::compute::{set_up, run_due_steps};
+use super::compute::{run_due_steps, set_up};
 use super::host::{Client, Host};
 use super::world::World;
 use crate::dto::compute::{CallRecord, Phone, PhoneList, ServerEndings, ServerName, Service};
@@ -130,7 +130,14 @@ impl AlertFixture {
         let host = Host::with_customers().await;
         set_up(&host).await;
         super::mail::set_up(&host.local_client()).await;
-        let this = host.world.views().compute.server_named("pbx1").unwrap().place.host;
+        let this = host
+            .world
+            .views()
+            .compute
+            .server_named("pbx1")
+            .unwrap()
+            .place
+            .host;
         Self {
             host,
             tracker: Tracker::new(Some(this), Duration::ZERO),
@@ -139,7 +146,12 @@ impl AlertFixture {
 
     /// After some seconds, finds these servers silent and records what follows. Returns the number
     /// of mails so far.
-    fn advance_and_count_mails(&mut self, seconds: u64, silent: &[&str], is_explained: bool) -> usize {
+    fn advance_and_count_mails(
+        &mut self,
+        seconds: u64,
+        silent: &[&str],
+        is_explained: bool,
+    ) -> usize {
         let world = &self.host.world;
         let mut findings = Findings::default();
         world.advance(Duration::from_secs(seconds));
@@ -199,7 +211,10 @@ async fn troubles_that_begin_together_share_one_mail_and_one_when_they_are_over(
         [1, 1]
     );
     assert_eq!(
-        [fixture.advance_and_count_mails(2, &[], false), fixture.advance_and_count_mails(2, &[], false)],
+        [
+            fixture.advance_and_count_mails(2, &[], false),
+            fixture.advance_and_count_mails(2, &[], false)
+        ],
         [2, 2]
     );
     let ended = alerts_of(&fixture.host.local_client(), "server-silent").await;
@@ -249,7 +264,11 @@ async fn a_trouble_with_a_known_cause_is_mailed_only_if_it_outlasts_that_cause()
     let mut fixture = AlertFixture::start().await;
     let mails = [(0, true), (3_600, true), (60, false), (60, false)];
     assert_eq!(
-        mails.map(|(seconds, is_explained)| fixture.advance_and_count_mails(seconds, &["pbx1"], is_explained)),
+        mails.map(|(seconds, is_explained)| fixture.advance_and_count_mails(
+            seconds,
+            &["pbx1"],
+            is_explained
+        )),
         [0, 0, 0, 1]
     );
 }
@@ -262,7 +281,10 @@ async fn an_alert_that_flaps_stays_open_until_it_is_calm() {
         fixture.advance_and_count_mails(10, &[], false);
     }
     assert_eq!(
-        [fixture.advance_and_count_mails(880, &[], false), fixture.advance_and_count_mails(30, &[], false)],
+        [
+            fixture.advance_and_count_mails(880, &[], false),
+            fixture.advance_and_count_mails(30, &[], false)
+        ],
         [9, 10]
     );
 }
@@ -502,7 +524,14 @@ async fn a_silent_server_is_restarted_three_times_a_day_at_most() {
             .observe(CommandBody::compute(ComputeCommand::Report(report)))
     };
     let restarts_after = |reports: usize| {
-        let server = || host.world.views().compute.server_named("pbx1").unwrap().clone();
+        let server = || {
+            host.world
+                .views()
+                .compute
+                .server_named("pbx1")
+                .unwrap()
+                .clone()
+        };
         let mut restarts = 0;
         for _ in 0..reports {
             report(Report::Condition {

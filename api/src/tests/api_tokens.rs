@@ -56,7 +56,14 @@ async fn a_repeated_request_gets_no_second_secret() {
         .run_once(HostId::new(1))
         .await
         .unwrap();
-    assert!(!host.local_client().get("/api/v1/log").await.body.contains(token));
+    assert!(
+        !host
+            .local_client()
+            .get("/api/v1/log")
+            .await
+            .body
+            .contains(token)
+    );
 }
 
 #[tokio::test]

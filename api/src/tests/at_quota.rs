@@ -197,7 +197,8 @@ fn resources_used(host: &Host) -> [u64; 5] {
 
 #[tokio::test]
 async fn no_route_gives_a_customer_at_his_quota_more() {
-    let mut cases = Vec::from_iter(routes().filter_map(|route| Some((route, expected_outcome(route)?))));
+    let mut cases =
+        Vec::from_iter(routes().filter_map(|route| Some((route, expected_outcome(route)?))));
     // Requests that free resources come last, and the server's deletion after them.
     cases.sort_by_key(|(route, (outcome, _))| {
         (
@@ -269,7 +270,11 @@ async fn no_route_gives_a_customer_at_his_quota_more() {
         );
         run_due_steps(&host);
     }
-    assert_eq!(resources_used(&host), [0; 5], "the walk has reached the deletion");
+    assert_eq!(
+        resources_used(&host),
+        [0; 5],
+        "the walk has reached the deletion"
+    );
 }
 
 #[tokio::test]

@@ -42,7 +42,11 @@ async fn a_search_finds_who_unblocked_an_address() {
         "user=ADA%40example.net",
         "since=2026-01-01T00:00:30Z",
     ] {
-        assert_eq!(audited_actions(&local, query).await, ["address.unblock"], "{query}");
+        assert_eq!(
+            audited_actions(&local, query).await,
+            ["address.unblock"],
+            "{query}"
+        );
     }
     let record = &local.get("/api/v1/audit?q=unblock").await.json()["items"][0];
     for (pointer, expected) in [
@@ -255,7 +259,10 @@ async fn a_long_record_is_split_into_syslog_messages_without_loss() {
     );
     let found = host
         .world
-        .records(Query::oldest_first_from(host.world.applied(), Filter::default()))
+        .records(Query::oldest_first_from(
+            host.world.applied(),
+            Filter::default(),
+        ))
         .await
         .unwrap();
     let frames = syslog::frames(&found.records[0], LogIndex::new(0), Format::Jsonl, "pbx-a");

@@ -29,7 +29,14 @@ impl FailoverFixture {
     }
 
     fn report_condition(&self, name: &str, condition: Condition) {
-        let server = self.host.world.views().compute.server_named(name).unwrap().clone();
+        let server = self
+            .host
+            .world
+            .views()
+            .compute
+            .server_named(name)
+            .unwrap()
+            .clone();
         self.report(
             server.place.host,
             Report::Condition {
@@ -280,7 +287,9 @@ async fn a_customer_orders_and_sees_only_what_is_his() {
 
     let other = format!(
         "{PATH}/{}",
-        fixture.start_batch(stop.clone()).await["id"].as_str().unwrap()
+        fixture.start_batch(stop.clone()).await["id"]
+            .as_str()
+            .unwrap()
     );
     assert_eq!(customer.post(PATH, &stop).await.code(), "list_full");
     assert_eq!(
@@ -331,7 +340,10 @@ async fn an_update_keeps_its_arguments_out_of_the_log_and_its_output_from_viewer
         assert!(refusal.contains(expected), "{refusal}");
     }
     let batch = fixture.start_batch(form).await;
-    assert_eq!(fixture.progress_summary(&batch).await, "running: bank2 running");
+    assert_eq!(
+        fixture.progress_summary(&batch).await,
+        "running: bank2 running"
+    );
     let path = format!("{PATH}/{}", batch["id"].as_str().unwrap());
     let response = viewer.get(&path).await.ok();
     assert_eq!(
@@ -361,7 +373,10 @@ async fn an_update_of_the_packages_needs_no_command_and_is_named_in_the_audit_lo
         .start_batch(json!({ "action": "update", "vps": ["bank2"], "packages": true }))
         .await;
     assert_eq!(batch["program"], "apt-get upgrade");
-    assert_eq!(fixture.progress_summary(&batch).await, "running: bank2 running");
+    assert_eq!(
+        fixture.progress_summary(&batch).await,
+        "running: bank2 running"
+    );
     assert!(
         fixture
             .get("audit")

@@ -92,7 +92,11 @@ async fn a_page_looks_up_the_countries_that_it_shows() {
         host.world
             .attack(&format!("192.0.2.{number}"), b"sipsak", Evidence::Proven);
     }
-    let list = host.local_client().get("/api/v1/blocks?per=5&page=3").await.json();
+    let list = host
+        .local_client()
+        .get("/api/v1/blocks?per=5&page=3")
+        .await
+        .json();
     assert_eq!(
         (&list["total"], list["items"].as_array().unwrap().len()),
         (&json!(60), 5)
@@ -135,7 +139,9 @@ async fn blocked_addresses_are_counted_by_country() {
 #[tokio::test]
 async fn several_addresses_are_unblocked_in_one_entry() {
     let host = host_with_blocks();
-    let client = host.local_client().with_header("idempotency-key", "several");
+    let client = host
+        .local_client()
+        .with_header("idempotency-key", "several");
     let request_body = json!({ "addresses": ["192.0.2.1", "192.0.2.77", "::ffff:203.0.113.9", "198.51.100.0/24"] });
     let answer = client.post("/api/v1/blocks/remove", &request_body).await;
     let expected = json!({ "log_index": host.world.applied().get(), "missing": ["192.0.2.77"] });

@@ -24,7 +24,10 @@ async fn a_customer_gets_only_given_names_and_only_ten_orders_a_week() {
         .await
         .ok();
     provider
-        .put(ALLOWED_NAMES_PATH, &json!({ "names": ["*.Bank.example.com"] }))
+        .put(
+            ALLOWED_NAMES_PATH,
+            &json!({ "names": ["*.Bank.example.com"] }),
+        )
         .await
         .ok();
     for name in [
@@ -70,7 +73,10 @@ async fn a_customer_gets_only_given_names_and_only_ten_orders_a_week() {
         .await
         .ok();
     provider
-        .put(ALLOWED_NAMES_PATH, &json!({ "names": ["2.bank.example.com"] }))
+        .put(
+            ALLOWED_NAMES_PATH,
+            &json!({ "names": ["2.bank.example.com"] }),
+        )
         .await
         .ok();
     let list = customer.get(ALL).await.ok();

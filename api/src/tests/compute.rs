@@ -372,7 +372,12 @@ async fn a_tenant_sees_and_changes_only_the_servers_of_its_customer() {
             "{list}"
         );
     }
-    let backup = host.local_client().get("/api/v1/backups?vps=pbx1").await.ok()["items"][0]["id"].clone();
+    let backup = host
+        .local_client()
+        .get("/api/v1/backups?vps=pbx1")
+        .await
+        .ok()["items"][0]["id"]
+        .clone();
     for path in [
         "vps/pbx1/stop".to_owned(),
         format!("points/{}/restore", backup.as_str().unwrap()),
@@ -494,7 +499,11 @@ async fn a_server_shows_its_limit_and_all_nics_and_the_old_members_mean_the_firs
 async fn a_run_under_25_mbps_has_the_warning_and_its_cause() {
     let host = Host::with_customers().await;
     set_up(&host).await;
-    let job = host.local_client().get("/api/v1/schedules/nightly").await.ok();
+    let job = host
+        .local_client()
+        .get("/api/v1/schedules/nightly")
+        .await
+        .ok();
     let rate = &job["last_run"]["rate"];
     assert_eq!(
         [&rate["warning"], &rate["cause"]],
@@ -623,7 +632,10 @@ async fn the_start_time_is_that_of_the_first_run() {
     let host = Host::with_customers().await;
     set_up(&host).await;
     let late = json!({ "name": "late", "dataset": "vault", "every_minutes": 240, "at": "23:15" });
-    host.local_client().post("/api/v1/schedules", &late).await.ok();
+    host.local_client()
+        .post("/api/v1/schedules", &late)
+        .await
+        .ok();
     host.local_client()
         .patch("/api/v1/schedules/nightly", &json!({ "at": "22:00" }))
         .await
@@ -653,7 +665,11 @@ async fn a_name_finds_the_backups_of_the_living_server_of_that_name() {
             .await
             .ok();
     }
-    let found = host.local_client().get("/api/v1/backups?vps=pbx1").await.ok();
+    let found = host
+        .local_client()
+        .get("/api/v1/backups?vps=pbx1")
+        .await
+        .ok();
     assert!(
         found["total"] == 1 && found["items"][0]["vps"]["id"] == successor,
         "{found}"

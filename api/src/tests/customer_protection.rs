@@ -9,7 +9,7 @@ use log_format::event::{
 use projections::decide::CommandBody;
 use serde_json::{Value, json};
 
-use super::compute::{set_up, run_due_steps};
+use super::compute::{run_due_steps, set_up};
 use super::host::{Client, Host};
 use crate::ports::Reads;
 use crate::routes::{PREFIX, routes};
@@ -282,7 +282,11 @@ async fn an_unblock_holds_for_one_customer_and_yields_to_the_provider_and_to_new
         ],
         ["unblocked", "blocked"]
     );
-    let explained = host.local_client().get(&format!("/api/v1/ip/{OFFICE}")).await.ok();
+    let explained = host
+        .local_client()
+        .get(&format!("/api/v1/ip/{OFFICE}"))
+        .await
+        .ok();
     assert_eq!(explained["partitions"][0]["outcome"], "unblocked");
 
     guess_passwords(&host, OFFICE, "pbx1");
@@ -348,7 +352,10 @@ async fn own_lists_have_bounds_and_ends_and_an_allowed_address_is_not_blocked() 
     )
     .await;
     guess_passwords(&host, OFFICE, "bank1");
-    assert_eq!(host.local_client().get("/api/v1/blocks").await.ok()["total"], 0);
+    assert_eq!(
+        host.local_client().get("/api/v1/blocks").await.ok()["total"],
+        0
+    );
     assert_eq!(outcome(&host, "bank", "203.0.113.9").await, "denied");
     assert_eq!(outcome(&host, "shop", "203.0.113.9").await, "open");
     host.world.advance(Duration::from_secs(600));
@@ -388,7 +395,10 @@ async fn a_server_takes_its_copies_to_another_customer_and_leaves_its_attacks() 
             .status
             .is_client_error()
     );
-    host.local_client().patch("/api/v1/vps/bank1", &moved).await.ok();
+    host.local_client()
+        .patch("/api/v1/vps/bank1", &moved)
+        .await
+        .ok();
     for (list, totals) in [("vps", [0, 1]), ("backups", [0, 1]), ("attacks", [0, 0])] {
         let path = format!("/api/v1/{list}");
         assert_eq!(

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::compute::{set_up, run_due_steps};
+use super::compute::{run_due_steps, set_up};
 use super::host::Host;
 use super::people::PASSWORD;
 
@@ -13,7 +13,10 @@ async fn start() -> Host {
 }
 
 async fn read(host: &Host, path: &str) -> Value {
-    host.local_client().get(&format!("/api/v1/{path}")).await.ok()
+    host.local_client()
+        .get(&format!("/api/v1/{path}"))
+        .await
+        .ok()
 }
 
 #[tokio::test]
@@ -42,7 +45,9 @@ async fn a_new_customer_is_made_whole_or_not_at_all_and_once() {
         .contains("acme")
     );
 
-    let script = host.local_client().with_header("idempotency-key", "order-1042");
+    let script = host
+        .local_client()
+        .with_header("idempotency-key", "order-1042");
     let answer = script.post("/api/v1/partitions", &order("asterisk")).await;
     assert_eq!(answer.header("location"), "/api/v1/partitions/acme");
     let added = answer.ok();

@@ -16,7 +16,10 @@ use super::host::Host;
 use super::world::REGISTERED;
 
 async fn explained(host: &Host, address: &str) -> Value {
-    let answer = host.local_client().get(&format!("/api/v1/ip/{address}")).await;
+    let answer = host
+        .local_client()
+        .get(&format!("/api/v1/ip/{address}"))
+        .await;
     assert_eq!(answer.status, StatusCode::OK);
     answer.json()
 }
@@ -163,7 +166,10 @@ async fn invalid_addresses_and_ports_are_refused() {
         "invalid_parameter"
     );
     assert_eq!(
-        host.local_client().get("/api/v1/ip/192.0.2.1?when=1").await.code(),
+        host.local_client()
+            .get("/api/v1/ip/192.0.2.1?when=1")
+            .await
+            .code(),
         "invalid_parameter"
     );
 }
@@ -198,7 +204,10 @@ async fn a_restarted_host_catches_up_first_or_says_how_far_it_is_behind() {
         "the read waited for the rest"
     );
     assert_eq!(
-        host.local_client().get("/api/v1/blocks").await.header("x-behind"),
+        host.local_client()
+            .get("/api/v1/blocks")
+            .await
+            .header("x-behind"),
         ""
     );
 }
@@ -207,23 +216,35 @@ async fn a_restarted_host_catches_up_first_or_says_how_far_it_is_behind() {
 async fn a_host_that_lost_its_leader_is_behind_until_it_has_caught_up() {
     let host = Host::start();
     assert_eq!(
-        host.local_client().get("/api/v1/blocks").await.header("x-behind"),
+        host.local_client()
+            .get("/api/v1/blocks")
+            .await
+            .header("x-behind"),
         ""
     );
     host.world.set_staleness(Duration::from_secs(9));
     assert_eq!(
-        host.local_client().get("/api/v1/blocks").await.header("x-behind"),
+        host.local_client()
+            .get("/api/v1/blocks")
+            .await
+            .header("x-behind"),
         "unknown"
     );
     host.world.set_staleness(Duration::ZERO);
     host.world.fall_behind(12, false);
     assert_eq!(
-        host.local_client().get("/api/v1/blocks").await.header("x-behind"),
+        host.local_client()
+            .get("/api/v1/blocks")
+            .await
+            .header("x-behind"),
         "12"
     );
     host.world.fall_behind(12, true);
     assert_eq!(
-        host.local_client().get("/api/v1/blocks").await.header("x-behind"),
+        host.local_client()
+            .get("/api/v1/blocks")
+            .await
+            .header("x-behind"),
         ""
     );
 }

@@ -181,7 +181,14 @@ impl FailoverFixture {
     }
 
     fn fail_over(&self, name: &str) {
-        let id = self.host.world.views().compute.server_named(name).unwrap().id;
+        let id = self
+            .host
+            .world
+            .views()
+            .compute
+            .server_named(name)
+            .unwrap()
+            .id;
         self.report(A, Report::FailOver(id));
     }
 
@@ -230,7 +237,11 @@ impl FailoverFixture {
     }
 
     pub(super) async fn get(&self, path: &str) -> Value {
-        self.host.local_client().get(&format!("/api/v1/{path}")).await.ok()
+        self.host
+            .local_client()
+            .get(&format!("/api/v1/{path}"))
+            .await
+            .ok()
     }
 
     pub(super) async fn post(&self, path: &str, form: Value) -> Value {
@@ -674,7 +685,13 @@ async fn a_failover_that_is_held_says_why_in_the_same_mail() {
     fixture.advance_and_count_mails(60);
     super::mail::set_up(&fixture.host.local_client()).await;
     fixture.lose_host(600);
-    assert_eq!([fixture.advance_and_count_mails(0), fixture.advance_and_count_mails(2)], [1, 1]);
+    assert_eq!(
+        [
+            fixture.advance_and_count_mails(0),
+            fixture.advance_and_count_mails(2)
+        ],
+        [1, 1]
+    );
     let alert = fixture.alert("failover-held").await;
     assert!(
         text(&alert["text"]).contains("busy, bank2 (its recovery point was 10 min"),

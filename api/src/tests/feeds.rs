@@ -240,7 +240,11 @@ async fn an_older_url_is_hidden_at_once_and_its_sealing_changes_nothing_else() {
 #[tokio::test]
 async fn an_address_shows_the_feeds_that_list_it() {
     let host = Host::start();
-    let answer = host.local_client().get("/api/v1/ip/198.18.7.7").await.json();
+    let answer = host
+        .local_client()
+        .get("/api/v1/ip/198.18.7.7")
+        .await
+        .json();
     assert_eq!(
         (&answer["decision"], &answer["step"]),
         (&json!("denied"), &json!("feeds"))

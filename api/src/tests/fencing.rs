@@ -124,7 +124,14 @@ async fn a_server_of_a_silent_host_is_shown_as_its_standby_finds_it() {
     let fixture = on_one_switch().await;
     arm_gateway_fence(&fixture);
     fixture.lose_host(1);
-    let id = fixture.host.world.views().compute.server_named("busy").unwrap().id;
+    let id = fixture
+        .host
+        .world
+        .views()
+        .compute
+        .server_named("busy")
+        .unwrap()
+        .id;
     for (answer, state, expected_start) in [
         (None, "unknown", Some("nobody knows yet")),
         (Some(true), "running", None),

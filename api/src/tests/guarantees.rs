@@ -3,7 +3,7 @@
 use http::{Method, StatusCode};
 use serde_json::{Value, json};
 
-use super::compute::{set_up, run_due_steps};
+use super::compute::{run_due_steps, set_up};
 use super::contract::{document, operations};
 use super::host::Host;
 use crate::routes::{PREFIX, routes};
@@ -193,7 +193,9 @@ async fn of_two_edits_of_the_same_reading_the_second_is_refused() {
     let host = Host::with_customers().await;
     set_up(&host).await;
     host.user("bo@a.net", "viewer", &["bank"]).await;
-    let local = host.local_client().with_header("content-type", "application/json");
+    let local = host
+        .local_client()
+        .with_header("content-type", "application/json");
     local
         .post(
             "/api/v1/roles",

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use tokio_tungstenite::WebSocketStream;
 use tokio_tungstenite::tungstenite::protocol::{Message, Role};
 
-use super::compute::{set_up, run_due_steps};
+use super::compute::{run_due_steps, set_up};
 use super::host::{Client, Host};
 
 type Socket = WebSocketStream<TokioIo<Upgraded>>;
@@ -59,7 +59,9 @@ async fn a_customer_enters_only_its_own_servers_and_their_backups() {
     let customer = host.user("bo@a.net", "partition-admin", &["bank"]).await;
     let operator = host.user("op@a.net", "partition-operator", &["bank"]).await;
     let read_only = host.token(&customer, json!({ "read_only": true })).await;
-    let foreign_page = customer.clone().with_header("origin", "https://other.example");
+    let foreign_page = customer
+        .clone()
+        .with_header("origin", "https://other.example");
     let backup = async |server: &str| {
         let found = host
             .local_client()

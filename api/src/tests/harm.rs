@@ -30,7 +30,10 @@ async fn register_accounts_from(fixture: &FailoverFixture, source: u8, server: &
 
 /// The harm that the host describes when it refuses a request.
 async fn refused_harm(host: &Host, path: &str, form: Value) -> String {
-    let refused = host.local_client().post(&format!("/api/v1/{path}"), &form).await;
+    let refused = host
+        .local_client()
+        .post(&format!("/api/v1/{path}"), &form)
+        .await;
     assert_eq!(
         (refused.status, refused.code().as_str()),
         (StatusCode::CONFLICT, "would_harm"),

@@ -334,7 +334,10 @@ async fn a_proxy_on_this_machine_does_not_lock_out_the_command_line() {
 #[tokio::test]
 async fn the_server_stops_with_open_streams() {
     let host = Host::start();
-    let stream = host.local_client().open(Method::GET, "/api/v1/events", "").await;
+    let stream = host
+        .local_client()
+        .open(Method::GET, "/api/v1/events", "")
+        .await;
     host.stop.send(true).unwrap();
     let (ended, ()) = tokio::join!(
         http_body_util::BodyExt::collect(stream.into_body()),

@@ -142,8 +142,17 @@ async fn an_export_can_be_imported_by_another_cluster() {
     )
     .await;
     assert_eq!(counts(&taken)["new"], 3);
-    assert_eq!(export(&other.local_client(), "deny/export?format=csv").await, file);
-    let again = import(&one.local_client(), "deny/import?dry_run=true", "text/csv", &file).await;
+    assert_eq!(
+        export(&other.local_client(), "deny/export?format=csv").await,
+        file
+    );
+    let again = import(
+        &one.local_client(),
+        "deny/import?dry_run=true",
+        "text/csv",
+        &file,
+    )
+    .await;
     assert_eq!(counts(&again), json!({ "lines": 4, "unchanged": 3 }));
 }
 
@@ -316,7 +325,10 @@ async fn the_default_export_and_its_import_keep_ends_and_notes() {
                 { "network": "192.0.2.0/24", "note": note, "seconds": seconds[0] },
                 { "network": "198.51.100.7", "note": note, "seconds": seconds[1] },
             ] });
-            one.local_client().post("/api/v1/lists/deny", &items).await.ok();
+            one.local_client()
+                .post("/api/v1/lists/deny", &items)
+                .await
+                .ok();
             let file = export(&one.local_client(), "deny/export").await;
             import(
                 &other.local_client(),

@@ -67,7 +67,10 @@ async fn a_licence_is_applied_audited_and_removed() {
 async fn the_state_follows_the_clock() {
     let host = Host::start();
     host.local_client()
-        .put(PATH, &json!({ "file": signed_license_file("D14D7D0E", START) }))
+        .put(
+            PATH,
+            &json!({ "file": signed_license_file("D14D7D0E", START) }),
+        )
         .await
         .ok();
     for (days, state) in [
@@ -77,7 +80,10 @@ async fn the_state_follows_the_clock() {
         (14, "expired"),
     ] {
         host.world.advance(DAY * days);
-        assert_eq!(host.local_client().get(PATH).await.ok()["license"]["state"], state);
+        assert_eq!(
+            host.local_client().get(PATH).await.ok()["license"]["state"],
+            state
+        );
     }
 }
 

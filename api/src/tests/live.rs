@@ -152,7 +152,9 @@ async fn a_stream_resumes_after_the_last_id() {
     let host = Host::start();
     let first = host.world.attack("192.0.2.1", b"sipsak", Evidence::Proven);
     let second = host.world.attack("192.0.2.2", b"sipsak", Evidence::Proven);
-    let client = host.local_client().with_header("last-event-id", &first.to_string());
+    let client = host
+        .local_client()
+        .with_header("last-event-id", &first.to_string());
     let mut reader = Reader::open(&client, "?topics=block").await;
     reader.expect("hello").await;
     let block = reader.expect("block").await;
@@ -200,8 +202,11 @@ async fn a_client_that_resumes_gets_every_message_once() {
 }
 
 async fn read_from(host: &Host, id: &str, count: usize) -> Vec<Message> {
-    let mut reader =
-        Reader::open(&host.local_client().with_header("last-event-id", id), EVENT_TOPICS_QUERY).await;
+    let mut reader = Reader::open(
+        &host.local_client().with_header("last-event-id", id),
+        EVENT_TOPICS_QUERY,
+    )
+    .await;
     reader.expect("hello").await;
     let mut messages = Vec::new();
     while messages.len() < count {
@@ -218,7 +223,9 @@ async fn a_long_gap_is_filled_in_order() {
         host.world
             .attack(&format!("198.51.100.{number}"), b"sipsak", Evidence::Proven);
     }
-    let client = host.local_client().with_header("last-event-id", &start.to_string());
+    let client = host
+        .local_client()
+        .with_header("last-event-id", &start.to_string());
     let mut reader = Reader::open(&client, "?topics=attack").await;
     reader.expect("hello").await;
     for number in 0..200 {
@@ -236,8 +243,11 @@ async fn an_unknown_id_leads_to_a_resync() {
     host.world.attack("192.0.2.1", b"sipsak", Evidence::Proven);
     host.world.forget_log();
     for id in [seen.to_string(), "999999".to_owned(), "abc".to_owned()] {
-        let mut reader =
-            Reader::open(&host.local_client().with_header("last-event-id", &id), EVENT_TOPICS_QUERY).await;
+        let mut reader = Reader::open(
+            &host.local_client().with_header("last-event-id", &id),
+            EVENT_TOPICS_QUERY,
+        )
+        .await;
         reader.expect("hello").await;
         let resync = reader.expect("resync").await;
         let applied = host.world.applied().get();
@@ -284,7 +294,10 @@ async fn the_state_of_hosts_arrives_at_once_and_on_changes() {
     reader.expect("hello").await;
     let hosts = reader.expect("hosts").await;
     assert_eq!(hosts.id, None);
-    assert_eq!(hosts.data, host.local_client().get("/api/v1/hosts").await.json());
+    assert_eq!(
+        hosts.data,
+        host.local_client().get("/api/v1/hosts").await.json()
+    );
     host.world.enforce(1, host.world.applied());
     assert_eq!(
         reader.expect("hosts").await.data["items"][0]["enforced"],

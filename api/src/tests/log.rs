@@ -120,7 +120,10 @@ async fn the_secret_of_a_token_is_never_shown() {
     let host = Host::start();
     let client = host.local_client();
     let issued = client
-        .post("/api/v1/join-tokens", &super::membership::join_token_form('a', 900))
+        .post(
+            "/api/v1/join-tokens",
+            &super::membership::join_token_form('a', 900),
+        )
         .await;
     assert_eq!(issued.status, StatusCode::CREATED, "{}", issued.body);
     let found = entries(&client, "?kind=JoinTokenIssued").await;

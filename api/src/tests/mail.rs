@@ -42,7 +42,9 @@ fn offline_delivery_test() -> DeliveryTest {
 }
 
 async fn put(client: &Client, path: &str, body: &Value) -> Answer {
-    let client = client.clone().with_header("content-type", "application/json");
+    let client = client
+        .clone()
+        .with_header("content-type", "application/json");
     client
         .send(Method::PUT, &format!("/api/v1{path}"), &body.to_string())
         .await
@@ -107,7 +109,12 @@ async fn the_password_can_be_set_and_neither_read_nor_sent_elsewhere() {
         ("port", json!(2465)),
         ("encryption", json!("none")),
     ] {
-        let refused = put(&host.local_client(), "/mail/server", &with_member(mail_server_form(), key, value)).await;
+        let refused = put(
+            &host.local_client(),
+            "/mail/server",
+            &with_member(mail_server_form(), key, value),
+        )
+        .await;
         assert_eq!(
             (refused.status, &refused.json()["field"]),
             (StatusCode::UNPROCESSABLE_ENTITY, &json!("password"))
@@ -248,7 +255,11 @@ async fn an_attack_goes_to_recipients_and_to_users_who_want_it_and_may_know() {
         (json!(to), &outbox["mail"]["waiting"]),
         (json!(["noc@a.net", "ana@a.net"]), &json!(2))
     );
-    let summary = host.local_client().get("/api/v1/mail/summaries/today").await.ok();
+    let summary = host
+        .local_client()
+        .get("/api/v1/mail/summaries/today")
+        .await
+        .ok();
     assert!(
         summary["text"].as_str().unwrap().contains("192.0.2.1 "),
         "{summary}"

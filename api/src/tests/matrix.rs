@@ -26,12 +26,21 @@ fn allowed_roles_and_scope(route: &Route) -> (&'static str, bool) {
     let by_method = |read, write| if is_read { read } else { write };
     let has_object = route.path.contains('{');
     match route.path.split('/').nth(1).unwrap() {
-        "session" | "sessions" | "password" | "me" | "openapi.json" | "access" => (ALL_ROLES, false),
+        "session" | "sessions" | "password" | "me" | "openapi.json" | "access" => {
+            (ALL_ROLES, false)
+        }
         "one-time-passwords" => ("", false),
         "alerts" => (by_method(ALL_ROLES, OPERATING_ROLES), !is_read),
         "phones" | "vps-names" | "outages" | "log" | "events" => (VIEWING_ROLES, false),
         // The action in the body says which further privilege a batch needs: see `batches.rs`.
-        "vps-batches" => (if enters_a_server(route) { "AP" } else { VIEWING_ROLES }, false),
+        "vps-batches" => (
+            if enters_a_server(route) {
+                "AP"
+            } else {
+                VIEWING_ROLES
+            },
+            false,
+        ),
         "calls" if route.path.ends_with("/settings") || route.path.ends_with("/home") => {
             (by_method(VIEWING_ROLES, "A"), true)
         }
@@ -42,7 +51,9 @@ fn allowed_roles_and_scope(route: &Route) -> (&'static str, bool) {
         _ if route.path.contains("/tokens") => ("AP", has_object),
         "users" => (by_method("APU", "AP"), has_object),
         "roles" => (by_method(ALL_ROLES, "AP"), false),
-        "partitions" if is_customer_protection_route(route) => (by_method(VIEWING_ROLES, OPERATING_ROLES), false),
+        "partitions" if is_customer_protection_route(route) => {
+            (by_method(VIEWING_ROLES, OPERATING_ROLES), false)
+        }
         "attacks" | "stats" | "usage" => (by_method(VIEWING_ROLES, "A"), !is_read),
         "partitions" if is_read && has_object => (VIEWING_ROLES, false),
         "partitions" => (by_method(ALL_ROLES, "A"), !is_read),

@@ -17,7 +17,9 @@ pub(super) fn join_token_form(id: char, seconds: u64) -> serde_json::Value {
 async fn a_token_can_be_issued_listed_and_revoked() {
     let host = Host::start();
     let client = host.signed_in().await;
-    let issued = client.post("/api/v1/join-tokens", &join_token_form('a', 900)).await;
+    let issued = client
+        .post("/api/v1/join-tokens", &join_token_form('a', 900))
+        .await;
     assert_eq!(issued.status, StatusCode::CREATED);
     let listed = client.get("/api/v1/join-tokens").await.json();
     assert_eq!(listed["items"][0]["id"], "a".repeat(32));

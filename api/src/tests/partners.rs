@@ -266,7 +266,10 @@ async fn an_import_leaves_known_sources_out_even_if_it_is_confirmed() {
     assert_eq!([&imported["new"], &imported["never_block"]], [2, 2]);
     let now = host.world.now();
     let drops = |last: u8| {
-        let entries = host.world.views().rules_for([192, 0, 2, last].into(), None, now);
+        let entries = host
+            .world
+            .views()
+            .rules_for([192, 0, 2, last].into(), None, now);
         projections::decide::precedence::verdict(&entries).drops()
     };
     assert_eq!(

@@ -126,7 +126,10 @@ async fn reads_of_the_past_equal_the_answers_of_that_time() {
         .await;
     assert_eq!(changed.status, StatusCode::OK, "{}", changed.body);
     client
-        .post("/api/v1/join-tokens", &super::membership::join_token_form('a', 900))
+        .post(
+            "/api/v1/join-tokens",
+            &super::membership::join_token_form('a', 900),
+        )
         .await;
     super::feeds::subscribe_to_failing_feed(&host).await;
     super::endpoints::name_office_and_rack(&client).await;

@@ -159,5 +159,8 @@ async fn wrong_ports_and_sources_are_refused_also_with_a_confirmation() {
             refused.body
         );
     }
-    assert_eq!(host.local_client().get(PORTS).await.ok()["rules"], json!([]));
+    assert_eq!(
+        host.local_client().get(PORTS).await.ok()["rules"],
+        json!([])
+    );
 }

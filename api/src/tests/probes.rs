@@ -4,7 +4,7 @@ use log_format::event::BridgeState;
 use projections::decide::Report;
 use serde_json::json;
 
-use super::compute::{capabilities, submit_report, run_due_steps};
+use super::compute::{capabilities, run_due_steps, submit_report};
 use super::host::Host;
 use crate::ports::Reads;
 
@@ -18,7 +18,10 @@ async fn host_with_bridged_network(name: &str) -> Host {
         },
     );
     let form = json!({ "name": name, "range": "10.9.0.0/24", "bridge": "br0" });
-    host.local_client().post("/api/v1/networks", &form).await.ok();
+    host.local_client()
+        .post("/api/v1/networks", &form)
+        .await
+        .ok();
     let network = host.world.views().compute.network(name).unwrap().clone();
     submit_report(&host, Report::Bridges(vec![(network, BridgeState::Other)]));
     host

@@ -106,7 +106,11 @@ async fn every_way_out_has_only_the_texts_that_are_marked_for_its_reader() {
         .map(|record| syslog::frames(record, last, Format::Jsonl, "a"));
     planted.check(Audience::Viewer, "syslog", &String::from_iter(frames));
     for audience in [Audience::Customer, Audience::Viewer] {
-        planted.check(audience, "mails", &rendered_messages(&host, before, audience));
+        planted.check(
+            audience,
+            "mails",
+            &rendered_messages(&host, before, audience),
+        );
     }
 
     // As a control, an output that hides nothing must show the markers.
@@ -226,7 +230,9 @@ fn plant(mut event: Event, keeps_customer: bool) -> (Event, BTreeSet<TextLocatio
         if keeps_customer && CUSTOMERS.contains(&text) {
             return Some("bank".to_owned());
         }
-        Some(format!("fetch https://a.example/{MARKER_DELIMITER}{place}{MARKER_DELIMITER}"))
+        Some(format!(
+            "fetch https://a.example/{MARKER_DELIMITER}{place}{MARKER_DELIMITER}"
+        ))
     });
     assert!(
         !matches!(event, Event::Erased(_)),
@@ -263,7 +269,9 @@ async fn stream(client: &Client, audience: Audience, after: LogIndex, last: LogI
             "entry,attack,block,release,denied,allowed,settings"
         }
     };
-    let client = client.clone().with_header("last-event-id", &after.to_string());
+    let client = client
+        .clone()
+        .with_header("last-event-id", &after.to_string());
     let mut body = client
         .open(Method::GET, &format!("/api/v1/events?topics={topics}"), "")
         .await

@@ -84,7 +84,10 @@ async fn an_expired_block_disappears_before_its_release_event() {
     host.world
         .attack("45.143.9.131", b"sipsak", Evidence::Proven);
     host.world.advance(Duration::from_secs(7_200));
-    assert_eq!(host.local_client().get("/api/v1/blocks").await.json()["total"], 0);
+    assert_eq!(
+        host.local_client().get("/api/v1/blocks").await.json()["total"],
+        0
+    );
 }
 
 #[tokio::test]
@@ -427,7 +430,10 @@ async fn a_read_for_min_index_times_out() {
         ..crate::Limits::default()
     };
     let host = Host::start_with(crate::Transport::PlainOnLoopback, limits, vec![]);
-    let answer = host.local_client().get("/api/v1/attacks?min_index=99").await;
+    let answer = host
+        .local_client()
+        .get("/api/v1/attacks?min_index=99")
+        .await;
     assert_eq!(
         (answer.status, answer.code().as_str()),
         (StatusCode::SERVICE_UNAVAILABLE, "not_caught_up")

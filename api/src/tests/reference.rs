@@ -11,7 +11,7 @@ use log_format::event::Capacity;
 use projections::decide::Report;
 use serde_json::Value;
 
-use super::compute::{submit_report, set_up};
+use super::compute::{set_up, submit_report};
 use super::contract::operations;
 use super::host::Host;
 use crate::openapi::document;
@@ -54,7 +54,11 @@ fn check_page(name: &str, generated: &str) {
     let page = std::fs::read_to_string(&path).unwrap();
     let (introduction, written) = page.split_once(GENERATED_PART_MARKER).unwrap();
     if std::env::var_os("UPDATE_GOLDEN").is_some() {
-        return std::fs::write(path, format!("{introduction}{GENERATED_PART_MARKER}{generated}")).unwrap();
+        return std::fs::write(
+            path,
+            format!("{introduction}{GENERATED_PART_MARKER}{generated}"),
+        )
+        .unwrap();
     }
     assert!(
         written == generated,

@@ -14,7 +14,7 @@ use projections::decide::{CommandBody, Pairing, Report};
 use projections::plan::manifests::Manifests;
 use serde_json::{Value, json};
 
-use super::compute::{FixedMetrics, submit_report, set_up, run_due_steps};
+use super::compute::{FixedMetrics, run_due_steps, set_up, submit_report};
 use super::contract::check_answer;
 use super::host::{Answer, Client, Host};
 use crate::ports::{DraftInvitation, PointAtSite, Reads, Remotes, SiteInventory};
@@ -104,7 +104,11 @@ impl Remotes for FixedMetrics {
     }
 
     fn refresh_site(&self, site: String) -> BoxFuture<'_, Result<(), Problem>> {
-        answer((site == "offsite").then_some(()).ok_or_else(unreachable_problem))
+        answer(
+            (site == "offsite")
+                .then_some(())
+                .ok_or_else(unreachable_problem),
+        )
     }
 
     fn measure_site(&self, site: String) -> BoxFuture<'_, Result<Rate, Problem>> {
@@ -114,7 +118,11 @@ impl Remotes for FixedMetrics {
             busy_millis: 8_000,
             limiter: Limiter::Link,
         };
-        answer((site == "offsite").then_some(rate).ok_or_else(unreachable_problem))
+        answer(
+            (site == "offsite")
+                .then_some(rate)
+                .ok_or_else(unreachable_problem),
+        )
     }
 
     fn register_acme(

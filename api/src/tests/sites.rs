@@ -38,7 +38,10 @@ async fn host_as_target_site() -> Host {
             .await
             .ok(),
     );
-    assert_eq!(host.local_client().get(SOURCE).await.ok()["state"], "invited");
+    assert_eq!(
+        host.local_client().get(SOURCE).await.ok()["state"],
+        "invited"
+    );
     report(
         &host,
         RemoteReport::Paired {
@@ -188,7 +191,11 @@ async fn a_takeover_needs_a_confirmation_and_a_mapped_network_and_says_what_it_h
             "409 network_missing",
         ),
     ] {
-        assert_eq!(status_and_code(&local.post(&path, &form).await), expected, "{form}");
+        assert_eq!(
+            status_and_code(&local.post(&path, &form).await),
+            expected,
+            "{form}"
+        );
     }
     assert_eq!(
         local.post(&path, &full_takeover_form()).await.ok()["skipped"][0]["code"],
@@ -326,7 +333,10 @@ async fn a_job_to_a_site_has_a_measured_link_takes_clones_and_has_no_failover() 
         local.get("/api/v1/vps/pbx2").await.ok()["recovery"]["copied_to_sites"],
         json!(["offsite"])
     );
-    assert_eq!(status_and_code(&local.delete(TARGET).await), "409 still_in_use");
+    assert_eq!(
+        status_and_code(&local.delete(TARGET).await),
+        "409 still_in_use"
+    );
     let points = local.get(&format!("{TARGET}/points")).await.ok();
     assert_eq!(
         points["items"][0]["vps"]["name"], "\\u001b[2Jpbx",
@@ -396,7 +406,10 @@ async fn a_pairing_that_fails_adds_nothing_and_no_record_has_an_invitation() {
             expected
         );
     }
-    assert_eq!(host.local_client().get("/api/v1/sites").await.ok()["total"], 1);
+    assert_eq!(
+        host.local_client().get("/api/v1/sites").await.ok()["total"],
+        1
+    );
     for path in ["sites", "audit", "log"] {
         assert!(
             !host

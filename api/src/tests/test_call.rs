@@ -14,7 +14,13 @@ const CALL: &str = "/api/v1/vps/bank1/test-call";
 #[tokio::test]
 async fn a_customer_calls_his_own_server_and_no_answer_shows_the_password() {
     let host = host().await;
-    let server = host.world.views().compute.server_named("bank1").unwrap().clone();
+    let server = host
+        .world
+        .views()
+        .compute
+        .server_named("bank1")
+        .unwrap()
+        .clone();
     submit_report(
         &host,
         Report::Condition {

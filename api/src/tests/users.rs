@@ -14,7 +14,10 @@ async fn a_customers_administrator_grants_and_takes_over_nothing_beyond_its_own_
     let ana = host.user("ana@a.net", "Partition Admin", &["bank"]).await;
     let strong = json!({ "name": "strong", "privileges": ["host.members"], "partition": "bank" });
     assert_eq!(ana.post("/api/v1/roles", &strong).await.code(), "forbidden");
-    host.local_client().post("/api/v1/roles", &strong).await.ok();
+    host.local_client()
+        .post("/api/v1/roles", &strong)
+        .await
+        .ok();
     for (role, customers, code) in [
         ("administrator", json!(["bank"]), "forbidden"),
         ("strong", json!(["bank"]), "forbidden"),
@@ -199,7 +202,10 @@ async fn a_user_is_added_once_and_wrong_fields_are_named() {
     let first = repeating.post("/api/v1/users", &form).await.ok();
     assert_eq!(repeating.post("/api/v1/users", &form).await.ok(), first);
     assert_eq!(
-        host.local_client().post("/api/v1/users", &form).await.code(),
+        host.local_client()
+            .post("/api/v1/users", &form)
+            .await
+            .code(),
         "already_exists"
     );
 }

@@ -3,7 +3,7 @@
 use log_format::event::{Event, Kind, NetworkPolicy, NetworkPolicySet, PacketsFiltered, QuotasSet};
 use serde_json::json;
 
-use super::compute::{set_up, run_due_steps};
+use super::compute::{run_due_steps, set_up};
 use super::host::Host;
 use crate::ports::Reads;
 use crate::routes::{PREFIX, routes};

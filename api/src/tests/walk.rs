@@ -66,7 +66,9 @@ async fn no_route_changes_anything_when_one_member_is_refused() {
                 continue;
             };
             let (media_type, schema) = match row.get("file") {
-                Some(_) if content.contains_key(BYTES) => (BYTES, query_schema(&document, operation)),
+                Some(_) if content.contains_key(BYTES) => {
+                    (BYTES, query_schema(&document, operation))
+                }
                 Some(_) => ("text/plain", query_schema(&document, operation)),
                 None => (JSON, content[JSON]["schema"].clone()),
             };
@@ -151,7 +153,10 @@ impl Route<'_> {
 
     async fn send(&self, fixture: &RouteFixture, members: &Value) -> Answer {
         let path = self.row["path"].as_str().unwrap_or(self.path);
-        let mut client = fixture.caller.clone().with_header("content-type", self.media_type);
+        let mut client = fixture
+            .caller
+            .clone()
+            .with_header("content-type", self.media_type);
         if let Some(tag) = self.row["if_match"].as_str() {
             client = client.with_header("if-match", tag);
         }
@@ -252,7 +257,8 @@ impl RouteFixture {
                 );
             }
             "a licence is issued" => {
-                self.last_answer = json!({ "file": super::license::signed_license_file("D14D7D0E", START) })
+                self.last_answer =
+                    json!({ "file": super::license::signed_license_file("D14D7D0E", START) })
             }
             "an app shows a code" => {
                 let offer = self.caller.post("/api/v1/me/totp", &json!({})).await.ok();
@@ -292,7 +298,13 @@ impl RouteFixture {
             secret_hash: SECRET_HASH,
             pin: [8; 32],
         });
-        let spec = world.views().compute.server_named("bare").unwrap().profile.clone();
+        let spec = world
+            .views()
+            .compute
+            .server_named("bare")
+            .unwrap()
+            .profile
+            .clone();
         let copy = Box::new(FoundRecoveryPoint {
             server: ServerId::new([0xcd; 16]),
             point: RecoveryPointId::new([0xef; 16]),
@@ -349,7 +361,11 @@ impl RouteFixture {
             .and_then(Value::as_str)
             .unwrap_or(pointer);
         let quoted = json!(found.trim_start_matches("/set-password#")).to_string();
-        format!("{start}{}{}", quoted.trim_matches('"'), self.fill_placeholders(end))
+        format!(
+            "{start}{}{}",
+            quoted.trim_matches('"'),
+            self.fill_placeholders(end)
+        )
     }
 
     async fn send(&self, client: &Client, method: &str, path: &str, body: Vec<u8>) -> Answer {

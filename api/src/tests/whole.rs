@@ -125,7 +125,9 @@ async fn host_with_bank_user() -> Host {
 }
 
 async fn send(host: &Host, method: &str, path: &str, body: &Value) -> Answer {
-    let client = host.local_client().with_header("content-type", "application/json");
+    let client = host
+        .local_client()
+        .with_header("content-type", "application/json");
     client
         .send(method.parse::<Method>().unwrap(), path, body.to_string())
         .await

@@ -67,7 +67,9 @@ async fn the_same_idempotency_key_takes_effect_once() {
         (StatusCode::CREATED, first.json())
     );
     assert_eq!(host.world.applied(), applied, "nothing new was written");
-    let quoted = host.local_client().with_header("idempotency-key", "\"key-1\"");
+    let quoted = host
+        .local_client()
+        .with_header("idempotency-key", "\"key-1\"");
     assert_eq!(
         block(&quoted, json!({ "address": "192.0.2.1" }))
             .await
@@ -493,7 +495,11 @@ async fn countries_that_lock_out_known_addresses_require_two_confirmations() {
         wanted.as_object_mut().unwrap().remove("version");
         wanted
     };
-    let at_version = |version: u64| client.clone().with_header("if-match", &format!("\"{version}\""));
+    let at_version = |version: u64| {
+        client
+            .clone()
+            .with_header("if-match", &format!("\"{version}\""))
+    };
 
     let refused = at_version(0)
         .put(SETTINGS, &with(true, "deny", json!(["DE", "PL"])))
@@ -643,7 +649,9 @@ async fn a_patch_changes_only_what_it_names() {
 #[tokio::test]
 async fn a_patch_without_a_version_is_applied_after_changes_that_overtake_it() {
     let host = Host::start();
-    let client = host.local_client().with_header("content-type", "application/json");
+    let client = host
+        .local_client()
+        .with_header("content-type", "application/json");
     let other = |expected_version| CommandBody::ChangeSettings {
         expected_version,
         changes: vec![SettingChange::FeedQuorum(2)],

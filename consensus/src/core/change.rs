@@ -119,7 +119,12 @@ impl Core {
     }
 
     /// Holds a snapshot message back until its chapters are fetched.
-    pub(super) fn park_snapshot(&mut self, from: HostId, mut message: Message, effects: &mut Vec<Effect>) {
+    pub(super) fn park_snapshot(
+        &mut self,
+        from: HostId,
+        mut message: Message,
+        effects: &mut Vec<Effect>,
+    ) {
         self.add_self_as_learner(&mut message);
         match self.parked.park(message) {
             Parking::New(SnapshotPoint {

@@ -44,8 +44,8 @@ impl ElectionClock {
         }
     }
 
-    /// Calls [`Self::override_timeout`], after choosing a new timeout if the last one has expired. Call this
-    /// after a tick.
+    /// Calls [`Self::override_timeout`], after choosing a new timeout if the last one has expired.
+    /// Call this after a tick.
     pub(super) fn override_timeout_after_tick(&mut self, raft: &mut Raft<Log>) {
         // A lost election changes neither term nor role. Without a new timeout, two hosts could
         // collide forever.

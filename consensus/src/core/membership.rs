@@ -269,7 +269,9 @@ impl Planner<'_> {
             Some(candidate) if self.has_responding_majority(&voters_with(*candidate)) => {
                 Step::Change(Change::Promote(*candidate))
             }
-            Some(_) | None if self.has_majority_without(*silent) => Step::Change(Change::Demote(*silent)),
+            Some(_) | None if self.has_majority_without(*silent) => {
+                Step::Change(Change::Demote(*silent))
+            }
             Some(_) | None => Step::Wait,
         }
     }

@@ -286,7 +286,8 @@ impl Core {
         // behind, its election timeout does not advance.
         if self.leads() || self.progress.entries_durable() {
             self.node.tick();
-            self.election.override_timeout_after_tick(&mut self.node.raft);
+            self.election
+                .override_timeout_after_tick(&mut self.node.raft);
         }
         self.process_role_change(effects);
     }

@@ -125,7 +125,10 @@ fn a_follower_catches_up_from_disk_when_memory_is_short() {
     }
     cluster.cut.clear();
     cluster.ticks(4);
-    assert_eq!(cluster.committed_data(host(3)), cluster.committed_data(host(1)));
+    assert_eq!(
+        cluster.committed_data(host(3)),
+        cluster.committed_data(host(1))
+    );
     assert_eq!(cluster.committed_data(host(3)).len(), 300);
 }
 
@@ -309,7 +312,11 @@ fn a_leader_without_a_quorum_steps_down() {
     cluster.ticks(25);
     let is_leader_lost = |effect: &&Effect| matches!(effect, Effect::LeaderLost { .. });
     assert_eq!(
-        cluster.effects(host(1)).iter().filter(is_leader_lost).count(),
+        cluster
+            .effects(host(1))
+            .iter()
+            .filter(is_leader_lost)
+            .count(),
         1
     );
     assert_ne!(cluster.status(host(1)).role, Role::Leader);
@@ -331,7 +338,11 @@ fn a_returning_host_does_not_unseat_the_leader() {
     );
     let is_leader_lost = |effect: &&Effect| matches!(effect, Effect::LeaderLost { .. });
     assert_eq!(
-        cluster.effects(host(1)).iter().find(is_leader_lost).map(drop),
+        cluster
+            .effects(host(1))
+            .iter()
+            .find(is_leader_lost)
+            .map(drop),
         None
     );
 }
@@ -746,7 +757,10 @@ fn a_new_member_gets_all_entries_and_membership_survives_a_crash() {
     let leader = cluster.leader().unwrap();
     cluster.propose(leader, &[b"late"]);
     cluster.settle();
-    assert_eq!(cluster.committed_data(host(4)), [b"early".as_slice(), b"late"]);
+    assert_eq!(
+        cluster.committed_data(host(4)),
+        [b"early".as_slice(), b"late"]
+    );
 }
 
 #[test]
@@ -855,6 +869,10 @@ fn read_answers(cluster: &Cluster, id: HostId) -> Vec<(Ticket, Option<LogIndex>)
     })
 }
 
-fn filter_effects<T>(cluster: &Cluster, id: HostId, extract: impl Fn(&Effect) -> Option<T>) -> Vec<T> {
+fn filter_effects<T>(
+    cluster: &Cluster,
+    id: HostId,
+    extract: impl Fn(&Effect) -> Option<T>,
+) -> Vec<T> {
     cluster.effects(id).iter().filter_map(extract).collect()
 }

@@ -174,8 +174,8 @@ impl BulkClient {
         let mut expected = from;
         let mut entries = Vec::with_capacity(found.entry.len());
         for bytes in &found.entry {
-            let entry =
-                eraftpb::Entry::parse_from_carllerche_bytes(bytes).map_err(|_| self.broken_error())?;
+            let entry = eraftpb::Entry::parse_from_carllerche_bytes(bytes)
+                .map_err(|_| self.broken_error())?;
             if entry.index != expected.get() || until <= expected {
                 return Err(self.broken_error());
             }
@@ -294,7 +294,11 @@ impl BulkClient {
 }
 
 /// Answers one request. May block.
-pub(super) fn answer_request(source: &dyn BulkSource, from: HostId, request: peer::BulkRequest) -> Extra {
+pub(super) fn answer_request(
+    source: &dyn BulkSource,
+    from: HostId,
+    request: peer::BulkRequest,
+) -> Extra {
     let mut response = peer::BulkResponse::new();
     match response_body(source, from, request) {
         Ok(body) => response.body = Some(body),

@@ -115,7 +115,11 @@ pub(super) async fn accept(
         .server_name()
         .and_then(|name| PairingId::parse(name.strip_suffix(NAME_SUFFIX)?));
     let pairing = pairing.ok_or_else(unknown)?;
-    let (chain, key) = handler.key(pairing).await.ok_or_else(unknown)?.chain_and_key();
+    let (chain, key) = handler
+        .key(pairing)
+        .await
+        .ok_or_else(unknown)?
+        .chain_and_key();
     let config = ServerConfig::builder_with_provider(Arc::new(ring::default_provider()))
         .with_protocol_versions(&[&rustls::version::TLS13])
         .map_err(io::Error::other)?

@@ -114,7 +114,8 @@ impl Cluster {
         for (host, listener) in listeners {
             let members = ConfState::new(hosts, []);
             let disk = Arc::clone(&cluster.disks[&host]);
-            let wal = Wal::create(disk, Path::new("/data"), wal_setup(host), members.clone()).unwrap();
+            let wal =
+                Wal::create(disk, Path::new("/data"), wal_setup(host), members.clone()).unwrap();
             cluster.spawn_host(host, listener, wal, Restored::empty(members));
         }
         cluster
@@ -284,7 +285,9 @@ impl Running {
 
     /// Returns once the numbers have been read.
     async fn read(&mut self, numbers: &Range<u32>) {
-        let complete = self.read.wait_for(|read| missing_numbers(read, numbers).is_empty());
+        let complete = self
+            .read
+            .wait_for(|read| missing_numbers(read, numbers).is_empty());
         complete.await.unwrap();
     }
 }

@@ -169,9 +169,12 @@ impl TlsSetup {
         let chain = parse_certificates(&tls.cert_pem, "certificate")?;
         let certified_host = chain.first().ok_or(IdentityError::Unreadable);
         let certified_host = certified_host.and_then(|certificate| host_of(certificate, cluster));
-        let certified_host = certified_host.map_err(|source| TlsSetupError::OwnCertificate { source })?;
+        let certified_host =
+            certified_host.map_err(|source| TlsSetupError::OwnCertificate { source })?;
         if certified_host != host {
-            return Err(TlsSetupError::WrongHost { named: certified_host });
+            return Err(TlsSetupError::WrongHost {
+                named: certified_host,
+            });
         }
         let key = || {
             PrivateKeyDer::from_pem_slice(&tls.key_pem).map_err(|source| TlsSetupError::Pem {
@@ -355,7 +358,8 @@ impl ServerCertVerifier for PinnedVerifier {
     ) -> Result<ServerCertVerified, TlsError> {
         let is_pinned = |certificate: &&CertificateDer<'_>| key_hash(certificate) == Ok(self.pin);
         let authority = intermediates.iter().find(is_pinned);
-        let authority = authority.ok_or_else(|| certificate_error(IdentityError::OtherAuthority))?;
+        let authority =
+            authority.ok_or_else(|| certificate_error(IdentityError::OtherAuthority))?;
         let anchor = anchor_from_trusted_cert(authority).map_err(certificate_error)?;
         let parsed = EndEntityCert::try_from(end_entity).map_err(certificate_error)?;
         let usage = KeyUsage::server_auth();

@@ -350,7 +350,11 @@ impl Shared {
         let peers = self.peers.borrow();
         let paths = &self.services.paths;
         let is_fallback_address = |(host, announced): (&HostId, &Vec<SocketAddr>)| {
-            announced.iter().any(has_this_ip) && paths.usable_fallback_addresses(*host, &peers).iter().any(has_this_ip)
+            announced.iter().any(has_this_ip)
+                && paths
+                    .usable_fallback_addresses(*host, &peers)
+                    .iter()
+                    .any(has_this_ip)
         };
         let is_member = peers.values().any(|peer| has_this_ip(&peer.address))
             || paths.fallback_addresses().iter().any(is_fallback_address);
@@ -381,7 +385,9 @@ impl Shared {
         let mut known_hosts: BTreeSet<HostId> = self.peers.borrow().keys().copied().collect();
         // A host that has just joined may be connected before it is a known member.
         known_hosts.extend(self.lock_links().keys());
-        self.services.paths.retain_hosts(|host| known_hosts.contains(&host));
+        self.services
+            .paths
+            .retain_hosts(|host| known_hosts.contains(&host));
     }
 
     /// Whether this host knows that the other one was removed.

@@ -7,7 +7,7 @@ use super::part::{Part, class_index};
 use super::sidecar::Sidecar;
 use super::split::Split;
 use super::stream::{FrameWriter, disk_error};
-use super::{ChapterError, SEAL, make_directory, temporary_path, replace_atomically};
+use super::{ChapterError, SEAL, make_directory, replace_atomically, temporary_path};
 use crate::disk::{Disk, DiskError, DiskFile};
 use crate::entry::{ConfState, LogEntry, LogPosition};
 use crate::ids::{ChapterNumber, ClusterId, LogIndex};

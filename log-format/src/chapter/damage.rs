@@ -5,7 +5,7 @@ use std::path::Path;
 use super::part::Part;
 use super::reader::open_part;
 use super::sidecar::Sidecar;
-use super::{ChapterError, SEAL, directory_of, install, file_exists};
+use super::{ChapterError, SEAL, directory_of, file_exists, install};
 use crate::disk::{self, Disk};
 use crate::event::Class;
 use crate::ids::ChapterNumber;
@@ -99,5 +99,6 @@ pub fn is_noted_erased<D: Disk>(disk: &D, data: &Path, chapter: ChapterNumber) -
 /// Whether another host has erased a part of its chapter, according to its file
 /// [`FILES`](super::FILES).
 pub fn is_erased_in_sidecar(sidecar_bytes: &[u8], part: Part) -> bool {
-    Sidecar::from_peer_bytes(sidecar_bytes).is_some_and(|sidecar| part.is_erasable() && sidecar.is_erased(part))
+    Sidecar::from_peer_bytes(sidecar_bytes)
+        .is_some_and(|sidecar| part.is_erasable() && sidecar.is_erased(part))
 }

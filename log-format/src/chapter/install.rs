@@ -12,7 +12,8 @@ use super::reader::ChapterReader;
 use super::sidecar::Sidecar;
 use super::stream::{FrameReader, compute_file_sum};
 use super::{
-    ChapterError, FILES, SEAL, directory_of, file_exists, make_directory, temporary_path, replace_atomically, verify,
+    ChapterError, FILES, SEAL, directory_of, file_exists, make_directory, replace_atomically,
+    temporary_path, verify,
 };
 use crate::disk::{self, Access, Disk, DiskFile};
 use crate::ids::ChapterNumber;

@@ -7,8 +7,10 @@ use std::path::Path;
 use super::part::Part;
 use super::sidecar::Sidecar;
 use super::split::{EventPart, Split};
-use super::stream::{FrameWriter, disk_error, compute_file_sum};
-use super::{ChapterError, ChapterReader, directory_of, has_only_seal, file_exists, temporary_path};
+use super::stream::{FrameWriter, compute_file_sum, disk_error};
+use super::{
+    ChapterError, ChapterReader, directory_of, file_exists, has_only_seal, temporary_path,
+};
 use crate::codec;
 use crate::disk::{Access, Disk, DiskFile};
 use crate::event::Class;
@@ -71,7 +73,9 @@ fn prune_one<D: Disk>(disk: &D, data: &Path, seal: &Seal) -> Result<(), ChapterE
         sidecar.write(disk, &directory)?;
     }
     // A download may have the same name.
-    if file_exists(disk, &new)? && compute_file_sum(&disk.open(&new, Access::Read)?)? == sidecar.sum(CONTROL) {
+    if file_exists(disk, &new)?
+        && compute_file_sum(&disk.open(&new, Access::Read)?)? == sidecar.sum(CONTROL)
+    {
         disk.rename(&new, &directory.join(CONTROL.file_name()))?;
         disk.sync_dir(&directory)?;
     }

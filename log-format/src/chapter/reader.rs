@@ -205,8 +205,8 @@ fn open_file<D: Disk>(
     };
     let expected = sidecar.sum(part);
     let read_error = |error| ChapterError::of_read(chapter, name, error);
-    let is_damaged =
-        file.length()? != expected.length || compute_file_sum(&file).map_err(read_error)? != expected;
+    let is_damaged = file.length()? != expected.length
+        || compute_file_sum(&file).map_err(read_error)? != expected;
     #[cfg(bug = "damaged_chapter_passes")]
     let is_damaged = is_damaged && !crate::planted::is_on("damaged_chapter_passes");
     if is_damaged {

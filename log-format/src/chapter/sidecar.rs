@@ -5,7 +5,7 @@ use std::path::Path;
 
 use super::part::Part;
 use super::stream::FileSum;
-use super::{ChapterError, FILES, replace_atomically, read_small_file};
+use super::{ChapterError, FILES, read_small_file, replace_atomically};
 use crate::bytes::Fields;
 use crate::disk::{Disk, DiskError};
 use crate::ids::ChapterNumber;

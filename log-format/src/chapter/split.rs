@@ -195,7 +195,10 @@ impl Split {
     /// The acceptance time of a record's command; `None` if it has no command.
     pub(super) fn accepted_at(record: &[u8]) -> Option<Timestamp> {
         let envelope = envelope_of(record)?;
-        let bytes = envelope.get(ACCEPTED_AT_OFFSET..COUNT_OFFSET)?.try_into().ok()?;
+        let bytes = envelope
+            .get(ACCEPTED_AT_OFFSET..COUNT_OFFSET)?
+            .try_into()
+            .ok()?;
         Some(Timestamp::from_nanos(u64::from_le_bytes(bytes)))
     }
 

@@ -117,8 +117,14 @@ impl<F: DiskFile> FrameWriter<F> {
 
     /// Writes a subtree in place of its events.
     pub(super) fn push_subtree(&mut self, subtree: Subtree) -> io::Result<()> {
-        self.encoder
-            .write_all(&[&SUBTREE_MARKER.to_le_bytes()[..], &[subtree.height], &subtree.root].concat())?;
+        self.encoder.write_all(
+            &[
+                &SUBTREE_MARKER.to_le_bytes()[..],
+                &[subtree.height],
+                &subtree.root,
+            ]
+            .concat(),
+        )?;
         self.tree.push_subtree(subtree);
         Ok(())
     }

@@ -267,7 +267,11 @@ impl MemoryDisk {
     }
 
     /// Starts an operation: returns the state, unless a fault is due.
-    fn begin_operation(&self, operation: Operation, path: &Path) -> Result<MutexGuard<'_, State>, DiskError> {
+    fn begin_operation(
+        &self,
+        operation: Operation,
+        path: &Path,
+    ) -> Result<MutexGuard<'_, State>, DiskError> {
         let mut state = self.state();
         match state.take_due_fault(operation) {
             Some(kind) => Err(DiskError::new(operation, path, kind.into())),
@@ -695,7 +699,9 @@ impl DiskFile for MemoryFile {
                 return Err(io::ErrorKind::StorageFull);
             }
             inode.write(start, bytes);
-            state.defects.clear_rewritten(self.inode, start, bytes.len());
+            state
+                .defects
+                .clear_rewritten(self.inode, start, bytes.len());
             state.writes += 1;
             Ok(())
         })

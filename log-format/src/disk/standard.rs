@@ -44,7 +44,11 @@ pub struct StdLock {
 }
 
 /// Adds operation and path to the system's error.
-fn with_context<T>(operation: Operation, path: &Path, result: io::Result<T>) -> Result<T, DiskError> {
+fn with_context<T>(
+    operation: Operation,
+    path: &Path,
+    result: io::Result<T>,
+) -> Result<T, DiskError> {
     result.map_err(|source| DiskError::new(operation, path, source))
 }
 

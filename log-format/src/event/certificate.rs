@@ -117,9 +117,10 @@ impl CertificateIssued {
             .serial
             .get(self.serial.len().saturating_sub(2)..)
             .and_then(|serial| u8::from_str_radix(serial, 16).ok());
-        let chosen = window
-            .start
-            .after(window.end.since(window.start) / 256 * u32::from(position_in_256ths.unwrap_or_default()));
+        let chosen = window.start.after(
+            window.end.since(window.start) / 256
+                * u32::from(position_in_256ths.unwrap_or_default()),
+        );
         let is_too_late = self
             .renew_at
             .after(self.expires_at.since(self.renew_at) / 2)

@@ -69,7 +69,10 @@ impl<'a, T> Rewriting<'a, T> {
     }
 
     /// Begins a value of several parts.
-    fn begin_compound<U, E>(self, begin: impl FnOnce(T) -> Result<U, E>) -> Result<Rewriting<'a, U>, E> {
+    fn begin_compound<U, E>(
+        self,
+        begin: impl FnOnce(T) -> Result<U, E>,
+    ) -> Result<Rewriting<'a, U>, E> {
         Ok(Rewriting {
             inner: begin(self.inner)?,
             place: self.place,

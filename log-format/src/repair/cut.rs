@@ -111,7 +111,9 @@ impl Lost {
         let mut offset = from;
         while offset < end {
             file.read_at(offset, &mut sector)?;
-            if let Some(header) = BatchHeader::read(&sector).filter(|header| header.entry_count() > 0) {
+            if let Some(header) =
+                BatchHeader::read(&sector).filter(|header| header.entry_count() > 0)
+            {
                 self.upto = self.upto.max(header.last);
             }
             offset = offset.saturating_add(wal::BLOCK_BYTES);

@@ -5,7 +5,8 @@ use std::sync::Arc;
 use super::record::{self, Numbered};
 use super::segment::{self, Segment, SegmentScan, Step};
 use super::{
-    Priority, REWRITTEN_SUFFIX, SPOOL_MAGIC, Spool, SpoolDropped, SpoolError, SpoolOptions, split_first_batch,
+    Priority, REWRITTEN_SUFFIX, SPOOL_MAGIC, Spool, SpoolDropped, SpoolError, SpoolOptions,
+    split_first_batch,
 };
 use crate::disk::{Disk, DiskError, DiskFile};
 use crate::ids::BatchNumber;

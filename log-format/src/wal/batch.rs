@@ -165,8 +165,9 @@ pub(crate) fn count_zero_sectors(bytes: &[u8]) -> u64 {
     u64::try_from(count).unwrap_or(u64::MAX)
 }
 
-/// Encodes a batch, padding included, into the cleared buffer, which still needs its [`write_header`]. The
-/// same batch gives the same bytes. The batch must not be larger than [`MAX_BATCH`].
+/// Encodes a batch, padding included, into the cleared buffer, which still needs its
+/// [`write_header`]. The same batch gives the same bytes. The batch must not be larger than
+/// [`MAX_BATCH`].
 pub(crate) fn encode(bytes: &mut Vec<u8>, batch: &Batch<'_>) -> BatchHeader {
     let mut header = header_of(batch);
     bytes.clear();
@@ -211,7 +212,12 @@ pub(crate) fn needs_filler(bytes: &[u8]) -> bool {
 }
 
 /// Writes the header of an encoded batch, once its file and number are known.
-pub(crate) fn write_header(bytes: &mut [u8], header: &mut BatchHeader, nonce: u64, number: BatchNumber) {
+pub(crate) fn write_header(
+    bytes: &mut [u8],
+    header: &mut BatchHeader,
+    nonce: u64,
+    number: BatchNumber,
+) {
     header.nonce = nonce;
     header.number = number;
     let mut sealed = Vec::with_capacity(BATCH_HEADER);

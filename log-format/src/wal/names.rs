@@ -44,7 +44,11 @@ pub(crate) fn is_cut_file(name: &str) -> bool {
         .strip_suffix(CUT_SUFFIX)
         .and_then(|name| name.rsplit_once('.'));
     copy.is_some_and(|(file, copy)| {
-        copy.parse::<u32>().is_ok() && file.strip_suffix(LOG_SUFFIX).and_then(parse_number).is_some()
+        copy.parse::<u32>().is_ok()
+            && file
+                .strip_suffix(LOG_SUFFIX)
+                .and_then(parse_number)
+                .is_some()
     })
 }
 

@@ -16,7 +16,7 @@ use super::batch;
 use super::index::RetireLimits;
 use super::{
     AppendError, Batch, ConfState, Current, Durability, HardState, Health, LogPosition, Wal, cuts,
-    rename_into_place, names, spares,
+    names, rename_into_place, spares,
 };
 use crate::disk::{Disk, DiskError, DiskFile};
 use crate::ids::{BatchNumber, LogIndex};
@@ -70,16 +70,18 @@ impl<D: Disk> Wal<D> {
         if crate::planted::is_on("nothing_left_behind") {
             return Ok(());
         }
-        let result = self.roll_to_new_file(self.current.file_bytes).and_then(|()| {
-            let hard_state = self.hard_state;
-            let hard_state_only = Batch {
-                hard_state,
-                entries: &[],
-                conf_state: None,
-                durability: Durability::Sync,
-            };
-            self.write_batch(&hard_state_only).map(drop)
-        });
+        let result = self
+            .roll_to_new_file(self.current.file_bytes)
+            .and_then(|()| {
+                let hard_state = self.hard_state;
+                let hard_state_only = Batch {
+                    hard_state,
+                    entries: &[],
+                    conf_state: None,
+                    durability: Durability::Sync,
+                };
+                self.write_batch(&hard_state_only).map(drop)
+            });
         self.poison_on_error(result)
     }
 
@@ -111,7 +113,8 @@ impl<D: Disk> Wal<D> {
         let mut files = 0;
         loop {
             let index = self.index_mut();
-            let (Some(oldest), Some(file)) = (index.retirable_file(&limits), index.oldest_file()) else {
+            let (Some(oldest), Some(file)) = (index.retirable_file(&limits), index.oldest_file())
+            else {
                 return Ok(files);
             };
             drop(index);

@@ -301,7 +301,8 @@ impl<D: Disk> Spares<D> {
     pub(crate) fn take(&mut self) -> Result<Blank<D::File>, DiskError> {
         while self.ready.is_empty() {
             match self.step() {
-                Err(error) if error.is_full() && (self.spend_reserve()? || self.halve_spare_size()?) => {}
+                Err(error)
+                    if error.is_full() && (self.spend_reserve()? || self.halve_spare_size()?) => {}
                 step => drop(step?),
             }
         }

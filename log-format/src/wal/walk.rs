@@ -100,7 +100,11 @@ fn open<D: Disk>(
     })
 }
 
-fn check_header(header: FileHeader, sequence: WalSequence, length: u64) -> Result<FileHeader, Evidence> {
+fn check_header(
+    header: FileHeader,
+    sequence: WalSequence,
+    length: u64,
+) -> Result<FileHeader, Evidence> {
     if header.sequence != sequence {
         let found = header.sequence;
         return Err(Evidence::FileNumber { found });
@@ -154,7 +158,9 @@ impl<F: DiskFile> Walk<F> {
         let expected = WalSequence::new(self.tail.header.sequence.get().saturating_add(1));
         let header = match opened.header {
             Ok(header) if opened.sequence == expected => header,
-            Ok(_) => return self.mark_file_corrupt(opened.path, Evidence::MissingFile { expected }),
+            Ok(_) => {
+                return self.mark_file_corrupt(opened.path, Evidence::MissingFile { expected });
+            }
             Err(evidence) => return self.mark_file_corrupt(opened.path, evidence),
         };
         if header.identity != self.identity {

@@ -110,8 +110,9 @@ fn every_flipped_byte_of_every_file_is_seen_and_repaired_from_a_peer() {
         for at in 0..sound_disk.contents(&path).unwrap().len() {
             let disk = sound_disk.fork();
             assert!(disk.flip_bit(&path, at as u64 * 8 + at as u64 % 8));
-            let verified = chapter::read_seals(&disk, data_dir())
-                .and_then(|seals| chapter::verify(&disk, data_dir(), seals.first().unwrap()).map(drop));
+            let verified = chapter::read_seals(&disk, data_dir()).and_then(|seals| {
+                chapter::verify(&disk, data_dir(), seals.first().unwrap()).map(drop)
+            });
             assert!(
                 verified.is_err_and(|error| error.is_damage()),
                 "{name}, byte {at}"

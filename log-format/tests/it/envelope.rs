@@ -91,7 +91,11 @@ fn recorded() -> impl Strategy<Value = Recorded> {
 fn event() -> impl Strategy<Value = Event> {
     let samples = events::events().into_iter().chain(events::later_events());
     let samples: Vec<Event> = samples.map(|(_, event)| event).collect();
-    prop_oneof![prop::sample::select(samples), attack_observed(), auth_failures()]
+    prop_oneof![
+        prop::sample::select(samples),
+        attack_observed(),
+        auth_failures()
+    ]
 }
 
 fn attack_observed() -> impl Strategy<Value = Event> {

@@ -244,7 +244,8 @@ fn a_spool_is_as_the_page_says() {
         assert_eq!((number("kind"), number("reserved")), (kinds[kind], 0));
         assert_eq!((number("sequence"), number("ordinal")), (sequence, ordinal));
         assert_eq!(number("observed at"), sequence * 1_000_000_000);
-        let end = record.byte_range("payload").0 + usize::try_from(number("length")).expect("small");
+        let end =
+            record.byte_range("payload").0 + usize::try_from(number("length")).expect("small");
         assert_eq!(&rest[record.byte_range("payload").0..end], kind.as_bytes());
         rest = &rest[end..];
     }

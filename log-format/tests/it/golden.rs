@@ -32,8 +32,8 @@ fn every_sample_encodes_to_its_golden_bytes_and_text() {
     }
     for sample in samples::all() {
         let name = &sample.name;
-        let bytes =
-            fs::read(path(name, "bin")).unwrap_or_else(|_| panic!("golden/{name}.bin {ABSENT_MESSAGE}"));
+        let bytes = fs::read(path(name, "bin"))
+            .unwrap_or_else(|_| panic!("golden/{name}.bin {ABSENT_MESSAGE}"));
         assert!(bytes == sample.bytes, "golden/{name}.bin {CHANGED_MESSAGE}");
         let text = fs::read_to_string(path(name, "txt"))
             .unwrap_or_else(|_| panic!("golden/{name}.txt {ABSENT_MESSAGE}"));
@@ -75,7 +75,10 @@ fn every_kind_has_a_golden_file_of_every_schema() {
         };
         for schema in (1..=kind.schema()).filter(is_read) {
             let name = format!("{}-{schema}", kind.name());
-            assert!(path(&name, "bin").exists(), "golden/{name}.bin {ABSENT_MESSAGE}");
+            assert!(
+                path(&name, "bin").exists(),
+                "golden/{name}.bin {ABSENT_MESSAGE}"
+            );
         }
     }
 }
@@ -163,7 +166,10 @@ fn open_golden_log(bytes: &[u8]) {
 #[test]
 fn the_golden_chapter_is_read_byte_for_byte() {
     for (name, _) in samples::compressed_chapter_files() {
-        assert!(folder().join(&name).exists(), "golden/{name} {ABSENT_MESSAGE}");
+        assert!(
+            folder().join(&name).exists(),
+            "golden/{name} {ABSENT_MESSAGE}"
+        );
     }
     assert_eq!(
         golden_chapter("chapter-1-fourth"),

@@ -301,7 +301,9 @@ fn a_failure_anywhere_in_erasing_old_routine_leaves_a_sound_chapter() {
         chapter::verify(&*host.disk, data_dir(), &seal).unwrap();
         chapter::prune(&*host.disk, data_dir(), seal.chapter).unwrap();
         assert_eq!(
-            chapter::verify(&*host.disk, data_dir(), &seal).unwrap().erased,
+            chapter::verify(&*host.disk, data_dir(), &seal)
+                .unwrap()
+                .erased,
             37,
             "{operation:?} {after}"
         );
@@ -513,7 +515,8 @@ impl Host {
     }
 
     fn verify(&self) -> verify::Report {
-        let check = |key: &[u8; 32], seal: &[u8; 32], signed: &[u8]| fake_signature(key, seal) == signed;
+        let check =
+            |key: &[u8; 32], seal: &[u8; 32], signed: &[u8]| fake_signature(key, seal) == signed;
         verify::verify(&*self.disk, data_dir(), &check).unwrap()
     }
 }

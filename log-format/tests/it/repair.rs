@@ -230,9 +230,11 @@ fn a_damaged_tail_is_cut_off_on_order_and_kept_beside() {
     );
     // The copy stays until all entries that it names are erased.
     let is_there = |copy: &PathBuf| log.disk.contents(copy).is_some();
-    wal.start_new_file_after(LogIndex::new(2)).expect("leave behind");
+    wal.start_new_file_after(LogIndex::new(2))
+        .expect("leave behind");
     assert!(is_there(cut));
-    wal.start_new_file_after(loss.lost_upto).expect("leave behind");
+    wal.start_new_file_after(loss.lost_upto)
+        .expect("leave behind");
     assert!(!loss.copies.iter().any(is_there));
     drop(wal);
     let again = repair::accept_tail_loss(&*log.disk, data_dir(), &identity());
@@ -308,8 +310,8 @@ enum Outcome {
 impl Log {
     fn new() -> Self {
         let disk = Arc::new(MemoryDisk::new());
-        let mut wal =
-            Wal::create(Arc::clone(&disk), data_dir(), setup(), members(7)).expect("create the log");
+        let mut wal = Wal::create(Arc::clone(&disk), data_dir(), setup(), members(7))
+            .expect("create the log");
         write(&mut wal, 1, &[1, 2], Some(&members(7)), 0);
         write(&mut wal, 1, &[], None, 2); // Nothing but a commit index.
         write(&mut wal, 2, &[], Some(&members(9)), 2); // Nothing but members, which no file begins with.

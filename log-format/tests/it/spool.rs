@@ -262,7 +262,8 @@ fn a_full_disk_costs_neither_the_log_its_reserve_nor_the_spool_a_record() {
         .create(Path::new("/data/reserve"))
         .expect("make the reserve");
     reserve.write_at(0, &[1; 4_096]).expect("write the reserve");
-    disk.sync_dir(Path::new(DATA_DIR)).expect("sync the directory");
+    disk.sync_dir(Path::new(DATA_DIR))
+        .expect("sync the directory");
     // At its bound, with actions that must be rewritten, and no byte left on the disk.
     let mut next = 1;
     while spool.bytes() < SMALL_OPTIONS.bound_bytes {

@@ -94,12 +94,17 @@ pub struct Affected<'a> {
 }
 
 /// The servers that an alert affects, in the order of their failover outcomes.
-pub fn affected_servers<'a>(hosting: Hosting<'_>, alert: &'a Alert, is_open: bool) -> Vec<Affected<'a>> {
-    let host = if is_open && AlertKind::of(alert).is_some_and(|kind| HOST_OUTAGE_KINDS.contains(&kind)) {
-        alert.host
-    } else {
-        None
-    };
+pub fn affected_servers<'a>(
+    hosting: Hosting<'_>,
+    alert: &'a Alert,
+    is_open: bool,
+) -> Vec<Affected<'a>> {
+    let host =
+        if is_open && AlertKind::of(alert).is_some_and(|kind| HOST_OUTAGE_KINDS.contains(&kind)) {
+            alert.host
+        } else {
+            None
+        };
     let row = |server: &'a Subject| {
         let existing_server = host.and(hosting.compute.server(server.id));
         let (outcome, point) = existing_server
@@ -113,12 +118,18 @@ pub fn affected_servers<'a>(hosting: Hosting<'_>, alert: &'a Alert, is_open: boo
             .compute
             .unanswered_since(server.id)
             .map_or(outage_since, |silent| silent.max(outage_since));
-        let hold = existing_server
-            .and_then(|server| hosting.compute.failover_decision(server, hosting.now)?.err());
+        let hold = existing_server.and_then(|server| {
+            hosting
+                .compute
+                .failover_decision(server, hosting.now)?
+                .err()
+        });
         Affected {
             server,
             outcome,
-            point_age: point.flatten().map(|point| outage_since.since(point.taken_at)),
+            point_age: point
+                .flatten()
+                .map(|point| outage_since.since(point.taken_at)),
             hold,
         }
     };

@@ -5,7 +5,11 @@ use log_format::outcomes::{AudioOutcomes, Outcome};
 
 use super::{AlertKind, AlertTarget, Findings};
 
-pub(super) fn find_server_alerts(target: &AlertTarget, outcomes: &AudioOutcomes, findings: &mut Findings) {
+pub(super) fn find_server_alerts(
+    target: &AlertTarget,
+    outcomes: &AudioOutcomes,
+    findings: &mut Findings,
+) {
     let remedy = format!(
         "`palisade server calls {} --bad` has the calls and the evidence",
         target.subject.name
@@ -27,7 +31,11 @@ pub(super) fn find_server_alerts(target: &AlertTarget, outcomes: &AudioOutcomes,
     }
 }
 
-pub(super) fn find_uplink_alert(target: &AlertTarget, outcome: &Outcome<u32>, findings: &mut Findings) {
+pub(super) fn find_uplink_alert(
+    target: &AlertTarget,
+    outcome: &Outcome<u32>,
+    findings: &mut Findings,
+) {
     let remedy = "look at the host's interface, its switch and its provider; `palisade calls list --bad` has the calls";
     add_finding(
         target,

@@ -73,7 +73,8 @@ pub(super) fn find(
             ),
         ];
         // A default job may have no servers yet. Its transfer rate means nothing until it has some.
-        let is_empty_default_job = plan.follows_defaults && hosting.compute.is_without_servers(plan);
+        let is_empty_default_job =
+            plan.follows_defaults && hosting.compute.is_without_servers(plan);
         let troubles = troubles
             .into_iter()
             .filter(|(applies, ..)| *applies && !is_empty_default_job);
@@ -229,7 +230,9 @@ fn add_failed_run_alert(
         plan.failing
             .iter()
             .filter_map(|id| hosting.compute.server(*id))
-            .filter(|server| hosting.compute.schedule_copies(plan, server) && !is_at_site(hosting, server))
+            .filter(|server| {
+                hosting.compute.schedule_copies(plan, server) && !is_at_site(hosting, server)
+            })
     };
     if failing_servers().next().is_none() {
         return;
@@ -312,7 +315,8 @@ fn find_for_server(hosting: Hosting<'_>, server: &Server, findings: &mut Finding
     let is_job_blocked = |plan: &ScheduleState| {
         plan.failing.contains(&server.id)
             || has_silent_site(hosting, plan)
-            || copy_target_host(hosting, plan, server).is_some_and(|host| !is_host_working(hosting, host))
+            || copy_target_host(hosting, plan, server)
+                .is_some_and(|host| !is_host_working(hosting, host))
     };
     let is_explained = !is_host_working(hosting, server.place.host)
         || awaits_copy_after_takeover(hosting, server)

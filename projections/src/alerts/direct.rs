@@ -15,7 +15,8 @@ use crate::decide::{Channel, MAX_DEFERRAL};
 
 /// The minimum and maximum delay before the alert about a missing leader. An election takes less
 /// than the minimum, and a restart of all hosts less than the maximum.
-const NO_LEADER_DELAY_RANGE: (Duration, Duration) = (Duration::from_secs(10), Duration::from_secs(90));
+const NO_LEADER_DELAY_RANGE: (Duration, Duration) =
+    (Duration::from_secs(10), Duration::from_secs(90));
 /// How long the other hosts stay ready to send an alert that is due, in case its sender has died.
 const BACKUP_SENDER_DELAY: Duration = Duration::from_secs(30);
 /// How long a problem must be gone before its alert ends.

@@ -261,7 +261,10 @@ fn held_failover_alert(hosting: Hosting<'_>, host: HostId) -> Option<Alert> {
     let holds = servers.filter_map(|server| {
         Some((
             server,
-            hosting.compute.failover_decision(server, hosting.now)?.err()?,
+            hosting
+                .compute
+                .failover_decision(server, hosting.now)?
+                .err()?,
         ))
     });
     // A server without a lease runs on if only Palisade or its engine service has stopped.

@@ -47,7 +47,10 @@ pub fn is_fraud_source(
 pub fn fraud_origin_text(hosting: Hosting<'_>, alert: &Alert) -> Option<String> {
     (AlertKind::of(alert) == Some(AlertKind::TollFraud)).then_some(())?;
     let is_about_alert = |(at, note): &(_, &NoteObserved)| {
-        alert_target_and_server(hosting, *at, note).0.id(AlertKind::TollFraud) == alert.id
+        alert_target_and_server(hosting, *at, note)
+            .0
+            .id(AlertKind::TollFraud)
+            == alert.id
     };
     recent_fraud_notes(hosting.views, hosting.now)
         .find(is_about_alert)
@@ -105,7 +108,9 @@ pub(super) fn find(hosting: Hosting<'_>, findings: &mut Findings) {
         let remedy = match server {
             Some(server) => fraud_remedy(hosting, server, name),
             None => {
-                format!("if the calls are not legitimate, end them at the system, {FOLLOW_UP_ADVICE}")
+                format!(
+                    "if the calls are not legitimate, end them at the system, {FOLLOW_UP_ADVICE}"
+                )
             }
         };
         let alert = Alert {
@@ -124,7 +129,9 @@ pub(super) fn find(hosting: Hosting<'_>, findings: &mut Findings) {
         findings
             .found
             .extend(calls_stopped_alert(server).filter(|alert| !has_fraud_alert(alert)));
-        findings.found.extend(numbers_unreadable_alert(hosting, server));
+        findings
+            .found
+            .extend(numbers_unreadable_alert(hosting, server));
     }
     findings.found.extend(alerts.into_values());
 }

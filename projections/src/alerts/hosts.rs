@@ -147,10 +147,15 @@ fn host_down_alert(hosting: Hosting<'_>, host: &HostView, since: Timestamp) -> A
             match until.filter(|until| hosting.now < *until) {
                 // No server is affected yet, so no customer sees this alert.
                 Some(_) if running_servers().next().is_none() => return alert(text, start_remedy),
-                Some(until) if !running_servers().any(|server| hosting.has_fallen_silent(server)) => {
+                Some(until)
+                    if !running_servers().any(|server| hosting.has_fallen_silent(server)) =>
+                {
                     let servers = Vec::from_iter(running_servers());
                     return alert(
-                        &format!("{text}; {}", servers_run_until_text(hosting, &servers, until)),
+                        &format!(
+                            "{text}; {}",
+                            servers_run_until_text(hosting, &servers, until)
+                        ),
                         start_remedy,
                     );
                 }

@@ -151,7 +151,11 @@ pub fn off_network_cause(
             let uplink = compute
                 .lost_uplink(server.place.host, &server.profile.nics)
                 .map(|_| OffNetwork::UplinkDown);
-            uplink.or_else(|| compute.unreachable_address(server).map(|_| OffNetwork::NotRouted))?
+            uplink.or_else(|| {
+                compute
+                    .unreachable_address(server)
+                    .map(|_| OffNetwork::NotRouted)
+            })?
         }
     };
     (compute.state_of(server) == ServerPhase::Running).then_some(cause)
@@ -203,11 +207,7 @@ pub fn own_findings(hosting: Hosting<'_>, cluster: &ClusterView, facts: &OwnFact
             .found
             .extend(address_conflict_alert(server, &facts.foreign_machines));
     }
-    for SystemFacts {
-        target,
-        phones,
-    } in &facts.systems
-    {
+    for SystemFacts { target, phones } in &facts.systems {
         let listing = "the page Telephone systems lists the phones";
         let advice = "check that telephone system";
         phones::find(
@@ -232,7 +232,10 @@ pub fn own_findings(hosting: Hosting<'_>, cluster: &ClusterView, facts: &OwnFact
     findings
 }
 
-fn address_conflict_alert(server: &Server, foreign_machines: &BTreeMap<IpAddr, Mac>) -> Option<Alert> {
+fn address_conflict_alert(
+    server: &Server,
+    foreign_machines: &BTreeMap<IpAddr, Mac>,
+) -> Option<Alert> {
     let (address, mac) = server
         .profile
         .addresses()
@@ -248,7 +251,11 @@ fn address_conflict_alert(server: &Server, foreign_machines: &BTreeMap<IpAddr, M
 }
 
 /// All hosts trust the same CA, so only the first host that answers reports its expiry.
-fn authority_expiry_alert(hosting: Hosting<'_>, cluster: &ClusterView, expires_at: Timestamp) -> Option<Alert> {
+fn authority_expiry_alert(
+    hosting: Hosting<'_>,
+    cluster: &ClusterView,
+    expires_at: Timestamp,
+) -> Option<Alert> {
     let first_host = cluster
         .hosts
         .iter()
@@ -396,7 +403,9 @@ fn find_for_server(
     let name = &server.profile.name;
     let check = hosting.compute.required_check(server);
     let offline_cause = off_network_cause(hosting.compute, server, facts.gauges.connection);
-    if facts.condition != Some(ServerCondition::Running) || (check.is_some() && !facts.has_passed_check) {
+    if facts.condition != Some(ServerCondition::Running)
+        || (check.is_some() && !facts.has_passed_check)
+    {
         // An outage is over once the server serves, not when it merely starts again or fails in
         // another way.
         findings
@@ -413,9 +422,7 @@ fn find_for_server(
     if let Some(alert) = outage {
         findings.add(
             alert,
-            has_pool_fault
-                || offline_cause.is_some()
-                || facts.gauges.is_in_emergency == Some(true),
+            has_pool_fault || offline_cause.is_some() || facts.gauges.is_in_emergency == Some(true),
         );
     }
     // Other alerts cover an ended lease, a lost uplink and a missing route.
@@ -605,8 +612,8 @@ fn find_limit_problems(
     let name = target.name();
     let log = &hosting.views.mail.alerts;
     let mut add_limit_alerts = |measured: Option<(LimitUsage, bool)>,
-                     [near_limit, at_limit]: [(AlertKind, &str); 2],
-                     remedy: &str| {
+                                [near_limit, at_limit]: [(AlertKind, &str); 2],
+                                remedy: &str| {
         let [near_limit, at_limit] = [near_limit, at_limit]
             .map(|(kind, text)| target.alert(kind, &format!("{name}: {text}"), remedy));
         match measured {

@@ -54,7 +54,12 @@ pub struct PhoneFacts {
 impl PhoneFacts {
     /// Phones that Palisade has dropped need some minutes to register again. Until then their
     /// absence says nothing about their office.
-    pub fn ignore_offices_gone_after_block(&mut self, target: &AlertTarget, log: &Alerts, now: Timestamp) {
+    pub fn ignore_offices_gone_after_block(
+        &mut self,
+        target: &AlertTarget,
+        log: &Alerts,
+        now: Timestamp,
+    ) {
         if self.outcomes.offices.failure().is_some() {
             let id = target.id(AlertKind::PhonesBlocked);
             let mut recent = log
@@ -294,7 +299,11 @@ fn find_phones_not_back(
         Outcome::Works => {}
         // Any other problem with the system's phones gives a more specific alert.
         Outcome::Fails(count)
-            if !is_out && facts.sides_at_fault().iter().all(|side| *side == FaultySide::Carrier) =>
+            if !is_out
+                && facts
+                    .sides_at_fault()
+                    .iter()
+                    .all(|side| *side == FaultySide::Carrier) =>
         {
             let text = format!("{}: since its start only {count}", about.name());
             let remedy =

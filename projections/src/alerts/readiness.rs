@@ -81,13 +81,17 @@ pub(super) fn find(hosting: Hosting<'_>, cluster: &ClusterView, findings: &mut F
         AlertKind::BackupsLacking,
         AlertKind::Misplaced,
     ] {
-        let gaps_of_kind =
-            Vec::from_iter(gaps.iter().filter(|gap| alert_kind_of(gap.kind) == Some(kind)));
+        let gaps_of_kind = Vec::from_iter(
+            gaps.iter()
+                .filter(|gap| alert_kind_of(gap.kind) == Some(kind)),
+        );
         if is_host_out && kind != AlertKind::AlertsReachNobody {
             // The alert about the host covers these gaps, which cannot be judged without that host.
             findings.undecided.insert(target.id(kind));
         } else if has_defaults || kind == AlertKind::WouldNotSurvive {
-            findings.found.extend(gaps_alert(hosting, kind, &gaps_of_kind));
+            findings
+                .found
+                .extend(gaps_alert(hosting, kind, &gaps_of_kind));
         }
     }
 }

@@ -22,10 +22,15 @@ pub(super) fn find(hosting: Hosting<'_>, findings: &mut Findings) {
     for state in hosting.compute.sites() {
         let name = &state.site.name;
         let target = AlertTarget::named(SubjectKind::Cluster, &format!("site/{name}"), name);
-        findings.found.extend(site_unreachable_alert(state, &target));
-        findings.found.extend(site_took_over_alert(hosting, name, &target));
+        findings
+            .found
+            .extend(site_unreachable_alert(state, &target));
+        findings
+            .found
+            .extend(site_took_over_alert(hosting, name, &target));
         find_quota_alerts(hosting, state, &target, findings);
-        if let Some((alert, policy)) = late_source_alert(hosting, state, &target).zip(state.site.policy())
+        if let Some((alert, policy)) =
+            late_source_alert(hosting, state, &target).zip(state.site.policy())
         {
             findings.add(alert, !is_host_working(hosting, policy.host));
         }
@@ -83,7 +88,12 @@ fn repository_alert(hosting: Hosting<'_>, name: &str, state: &RepositoryState) -
     is_late.then(|| target.alert(AlertKind::RepositoryFailing, &text, remedy))
 }
 
-fn find_quota_alerts(hosting: Hosting<'_>, state: &SiteState, target: &AlertTarget, findings: &mut Findings) {
+fn find_quota_alerts(
+    hosting: Hosting<'_>,
+    state: &SiteState,
+    target: &AlertTarget,
+    findings: &mut Findings,
+) {
     let name = &state.site.name;
     let Some(limit) = state.site.policy().and_then(|policy| policy.quota_bytes) else {
         return;
@@ -161,13 +171,22 @@ fn site_took_over_alert(hosting: Hosting<'_>, site: &str, target: &AlertTarget) 
 
 /// The alert about a source cluster that sends no recovery points. A source whose servers run here
 /// is exempt, since it has nothing to send.
-fn late_source_alert(hosting: Hosting<'_>, state: &SiteState, target: &AlertTarget) -> Option<Alert> {
+fn late_source_alert(
+    hosting: Hosting<'_>,
+    state: &SiteState,
+    target: &AlertTarget,
+) -> Option<Alert> {
     let name = &state.site.name;
     let newest = hosting
         .newest_points_of(name)
         .map(|point| point.taken_at)
         .max()?;
-    let is_expected = state.site.pin.is_some() && hosting.compute.servers_taken_over_from(name).next().is_none();
+    let is_expected = state.site.pin.is_some()
+        && hosting
+            .compute
+            .servers_taken_over_from(name)
+            .next()
+            .is_none();
     (is_expected && hosting.now.since(newest) > MAX_SILENCE_OF_SOURCE).then(|| {
         let limit = format_seconds(MAX_SILENCE_OF_SOURCE.as_secs());
         let text = format!("the source {name} has sent no recovery point for more than {limit}");

@@ -77,7 +77,8 @@ pub(super) fn find(hosting: Hosting<'_>, findings: &mut Findings) {
                 .insert(AlertTarget::server(server).id(AlertKind::AddressUnreachable));
         } else {
             findings.found.extend(
-                unreachable_address.map(|(address, cause)| address_unreachable_alert(server, address, cause)),
+                unreachable_address
+                    .map(|(address, cause)| address_unreachable_alert(server, address, cause)),
             );
         }
     }

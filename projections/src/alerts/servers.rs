@@ -49,7 +49,10 @@ pub(super) fn find(hosting: Hosting<'_>, findings: &mut Findings) {
                 pool: pool_space.pool.clone(),
             };
             if hosting.compute.is_nearly_full(&place) {
-                findings.add(pool_nearly_full_alert(hosting, &place), has_pool_fault(hosting, &place));
+                findings.add(
+                    pool_nearly_full_alert(hosting, &place),
+                    has_pool_fault(hosting, &place),
+                );
             }
         }
     }
@@ -64,7 +67,12 @@ pub(super) fn has_pool_fault(hosting: Hosting<'_>, place: &PoolRef) -> bool {
     )
 }
 
-fn find_failure_alert(hosting: Hosting<'_>, server: &Server, target: &AlertTarget, findings: &mut Findings) {
+fn find_failure_alert(
+    hosting: Hosting<'_>,
+    server: &Server,
+    target: &AlertTarget,
+    findings: &mut Findings,
+) {
     let state = hosting.compute.state_of(server);
     let (Condition::Failed(problem), ServerPhase::Failed) = (&server.condition.0, state) else {
         // A new attempt to start the server does not end the alert yet.
@@ -125,7 +133,11 @@ fn trunks_off_alert(server: &Server, target: &AlertTarget) -> Option<Alert> {
     })
 }
 
-fn filtered_packets_alert(hosting: Hosting<'_>, server: &Server, target: &AlertTarget) -> Option<Alert> {
+fn filtered_packets_alert(
+    hosting: Hosting<'_>,
+    server: &Server,
+    target: &AlertTarget,
+) -> Option<Alert> {
     let mut packets = hosting.compute.filtered_packets(server);
     let first = packets.next()?;
     let is_dropped =

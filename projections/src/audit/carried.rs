@@ -109,5 +109,6 @@ impl CarriedEntry {
 
 /// The entry whose events make up the record: the carried entry if there is one, or else `entry`.
 pub(super) fn original_entry(entry: &Envelope) -> Cow<'_, Envelope> {
-    CarriedEntry::extract_from(entry).map_or(Cow::Borrowed(entry), |carried| Cow::Owned(carried.envelope))
+    CarriedEntry::extract_from(entry)
+        .map_or(Cow::Borrowed(entry), |carried| Cow::Owned(carried.envelope))
 }

@@ -3,7 +3,7 @@
 use log_format::event::{AccountEvent, Event, Field, Kind, MailEvent};
 use log_format::readers::HIDDEN;
 
-use crate::action::{as_account_event, audit_spec, as_mail_event, display_texts};
+use crate::action::{as_account_event, as_mail_event, audit_spec, display_texts};
 
 /// The fields with which an event names its user.
 const PERSON_FIELDS: [&str; 4] = ["user", "email", "name", "partitions"];
@@ -85,8 +85,7 @@ pub(super) fn changes(event: &Event) -> Vec<Change> {
         Some(AccountEvent::RequestNoted(_)) => Vec::new(),
         Some(_) => non_user_fields.collect(),
         None if matches!(kind, Kind::MailServerSet | Kind::NotificationsSet) => {
-            let has_password =
-                matches!(as_mail_event(event), Some(MailEvent::ServerSet(set)) if set.changes_password());
+            let has_password = matches!(as_mail_event(event), Some(MailEvent::ServerSet(set)) if set.changes_password());
             let mut changes = differences(states.next_back(), states.next());
             if has_password {
                 changes.push(hidden("password"));

@@ -13,9 +13,9 @@ use log_format::time::Timestamp;
 use super::carried::CarriedEntry;
 use super::record::{Outcome, Record, record_customers};
 use super::who::{Author, Who, WhoKind};
-use crate::action::{events, main_event, affected_network};
+use crate::action::{affected_network, events, main_event};
 use crate::address::canonical_network;
-use crate::decide::{Accounts, Rights, SYSTEM, to_nfc, normalise_email};
+use crate::decide::{Accounts, Rights, SYSTEM, normalise_email, to_nfc};
 use crate::subjects::{WantedSubject, named_customers};
 
 /// The conditions for a record; without any, every record matches.
@@ -54,7 +54,9 @@ impl Reader {
         if rights.has_access_to_all() {
             return None;
         }
-        let customers = accounts.customers().filter(|name| rights.has_access_to(name));
+        let customers = accounts
+            .customers()
+            .filter(|name| rights.has_access_to(name));
         Some(Self(
             customers
                 .map(|name| (name.to_owned(), accounts.customer_since(name)))
@@ -84,8 +86,7 @@ pub enum SearchTerm {
 impl SearchTerm {
     /// Parses an address, a network, or any other text.
     pub fn parse(text: &str) -> Self {
-        parse_network(text)
-            .map_or_else(|| Self::Text(to_nfc(&text.to_lowercase())), Self::Network)
+        parse_network(text).map_or_else(|| Self::Text(to_nfc(&text.to_lowercase())), Self::Network)
     }
 }
 

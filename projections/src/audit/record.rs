@@ -16,8 +16,8 @@ use super::change::Change;
 use super::values::SettingHistory;
 use super::who::{Author, Who};
 use crate::action::{
-    ONE_TIME_PASSWORD, Target, as_account_event, action_name, customer_of_server, events, is_audited, as_mail_event,
-    main_event, targets,
+    ONE_TIME_PASSWORD, Target, action_name, as_account_event, as_mail_event, customer_of_server,
+    events, is_audited, main_event, targets,
 };
 use crate::decide::SYSTEM;
 use crate::read::HostsView;
@@ -103,13 +103,20 @@ impl Outcome {
         {
             return Self::Error;
         }
-        match (main.kind(), as_noted_request(main).map(|noted| noted.status)) {
+        match (
+            main.kind(),
+            as_noted_request(main).map(|noted| noted.status),
+        ) {
             // A caller gets 404 for objects outside its customers, so 404 counts as denied.
             (Kind::SignInsFailed | Kind::TotpFailed, _)
             | (_, Some(401 | 403 | 404 | 409 | 429)) => Self::Denied,
             (Kind::FeedFailed, _) | (_, Some(400..)) => Self::Error,
             // A test answers with 200 although its message was not delivered.
-            (_, Some(200)) if as_noted_request(main).is_some_and(|noted| !noted.code.is_empty()) => Self::Error,
+            (_, Some(200))
+                if as_noted_request(main).is_some_and(|noted| !noted.code.is_empty()) =>
+            {
+                Self::Error
+            }
             _ => Self::Success,
         }
     }
@@ -213,7 +220,8 @@ impl Record {
         self.http_status = Some(noted.status);
         self.error_code = Some(noted.code.visible()).filter(|code| !code.is_empty());
         if self.at.since(noted.at) > LATE_NOTE_THRESHOLD {
-            self.changes.push(Change::set_to("at", noted.at.to_string()));
+            self.changes
+                .push(Change::set_to("at", noted.at.to_string()));
         }
         if noted.left_out != 0 {
             self.changes
@@ -310,7 +318,11 @@ fn changes(seq: LogIndex, events: &[&Event], values: &SettingHistory) -> Vec<Cha
 }
 
 /// The customers of an entry's record, which covers all changes of the entry.
-pub(super) fn record_customers(envelope: &Envelope, main: &Event, author: &Author<'_>) -> Vec<String> {
+pub(super) fn record_customers(
+    envelope: &Envelope,
+    main: &Event,
+    author: &Author<'_>,
+) -> Vec<String> {
     let is_request = events(envelope).any(|event| event.kind() == Kind::ChangeRequested);
     if is_request && has_provider_only_part(envelope) {
         Vec::new()

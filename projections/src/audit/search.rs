@@ -304,7 +304,10 @@ impl Index {
                 self.summaries.pop_first();
             }
         }
-        for (index, envelope) in entries.iter().filter(|(index, _)| self.values_upto < *index) {
+        for (index, envelope) in entries
+            .iter()
+            .filter(|(index, _)| self.values_upto < *index)
+        {
             self.values.record_entry_for_viewers(*index, envelope);
         }
         if (span.first..=span.last).contains(&self.values_upto.next()) {

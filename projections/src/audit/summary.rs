@@ -8,7 +8,7 @@ use log_format::envelope::Envelope;
 use log_format::time::Timestamp;
 
 use super::carried::original_entry;
-use super::filter::{Filter, SearchTerm, search_names, mentioned_networks};
+use super::filter::{Filter, SearchTerm, mentioned_networks, search_names};
 use super::record::{Outcome, record_customers};
 use super::who::{Author, WhoKind};
 use crate::action::main_event;
@@ -74,7 +74,10 @@ impl Summary {
         }
         let word_count = (hashes.len() * BITS_PER_KEY / 64).clamp(WORDS.0, WORDS.1);
         let mut words = vec![0; word_count];
-        for (word_index, bit) in hashes.into_iter().flat_map(|hash| bit_positions(hash, word_count)) {
+        for (word_index, bit) in hashes
+            .into_iter()
+            .flat_map(|hash| bit_positions(hash, word_count))
+        {
             if let Some(word) = words.get_mut(word_index) {
                 *word |= bit;
             }

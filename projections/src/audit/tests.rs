@@ -118,7 +118,11 @@ fn changes_have_the_value_before() {
     for (events, expected) in [
         (vec![threshold_changed(5)], "block_threshold 3>5"),
         (
-            vec![threshold_changed(5), settings_changed(flood.clone()), threshold_changed(7)],
+            vec![
+                threshold_changed(5),
+                settings_changed(flood.clone()),
+                threshold_changed(7),
+            ],
             "block_threshold 5>7",
         ),
         (vec![settings_changed(flood)], "rules.flood enforce>off"),
@@ -198,7 +202,12 @@ fn an_unblock_that_also_allows_is_an_unblock() {
         (record.action, record.targets.len(), record.changes.len()),
         ("address.unblock", 1, 4)
     );
-    assert!(record.changes.iter().all(|change| change.target_name.is_none()));
+    assert!(
+        record
+            .changes
+            .iter()
+            .all(|change| change.target_name.is_none())
+    );
 }
 
 #[test]
@@ -293,8 +302,11 @@ fn a_search_among_ten_million_entries_reads_few_chapters() {
     let mut check = |filter: Filter, records: usize, max_reads: usize| {
         log.reads.set(0);
         assert_eq!(
-            log.search(&mut index, Query::oldest_first_from(LogIndex::new(1), filter))
-                .len(),
+            log.search(
+                &mut index,
+                Query::oldest_first_from(LogIndex::new(1), filter)
+            )
+            .len(),
             records
         );
         assert!(
@@ -389,8 +401,11 @@ fn a_quiet_customer_reads_no_chapter_of_others() {
     for max_reads in [41, 4] {
         log.reads.set(0);
         assert_eq!(
-            log.search(&mut index, Query::oldest_first_from(LogIndex::new(1), filter.clone()))
-                .len(),
+            log.search(
+                &mut index,
+                Query::oldest_first_from(LogIndex::new(1), filter.clone())
+            )
+            .len(),
             1
         );
         assert!(

@@ -139,7 +139,8 @@ impl<'a> Author<'a> {
             CredentialKind::ApiToken => WhoKind::Token,
         };
         self.source = Some(credential.address);
-        self.token = (self.kind == WhoKind::Token).then(|| ApiTokenId::from_credential(credential.id));
+        self.token =
+            (self.kind == WhoKind::Token).then(|| ApiTokenId::from_credential(credential.id));
         if let Actor::Administrator(name) = by {
             self.name = Some(name.clone());
         }

@@ -87,7 +87,9 @@ impl Log {
 
     fn penalties(&self) -> Penalties {
         let mut penalties = Penalties::default();
-        self.entries.iter().for_each(|entry| penalties.record_blocks(entry));
+        self.entries
+            .iter()
+            .for_each(|entry| penalties.record_blocks(entry));
         penalties
     }
 
@@ -197,7 +199,10 @@ fn two_settings_can_be_compared_with_the_lists_of_today() {
     let run = |limit| {
         let changes = vec![SettingChange::BadRegistrationsPerMinute(limit)];
         let settings = Settings::default().with_changes(changes, START).unwrap();
-        let mut backtest = Backtest::new(model_from_events(hosts_and_lists(&log.views, now)), settings);
+        let mut backtest = Backtest::new(
+            model_from_events(hosts_and_lists(&log.views, now)),
+            settings,
+        );
         for (index, entry) in (1..).zip(&log.entries) {
             backtest.fold(LogIndex::new(index), entry);
         }

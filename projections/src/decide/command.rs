@@ -590,7 +590,9 @@ impl Command {
             CommandBody::BlockAddresses { items } => {
                 denylist::block_all(model, items, self.id, &by, at)
             }
-            CommandBody::ListNetworks { list, items } => lists::add_to_list(model, list, items, &by, at),
+            CommandBody::ListNetworks { list, items } => {
+                lists::add_to_list(model, list, items, &by, at)
+            }
             CommandBody::DelistNetworks { list, networks } => {
                 lists::delist(model, list, networks, &by, at)
             }
@@ -684,7 +686,9 @@ impl Command {
             CommandBody::ReportAddresses(reported) => {
                 addresses::decide_address_report(model, &self.origin, reported, at)
             }
-            CommandBody::DropSpool(dropped) => hosts::record_dropped_observations(model, &self.origin, dropped),
+            CommandBody::DropSpool(dropped) => {
+                hosts::record_dropped_observations(model, &self.origin, dropped)
+            }
             CommandBody::CutChapter { last } => chapters::cut(model, last),
             CommandBody::SealChapter(sealed) => chapters::seal(model, sealed),
             CommandBody::WitnessSeal(witnessed) => {
@@ -702,9 +706,15 @@ impl Command {
             CommandBody::Feed(requested) => feeds::decide_feed_event(&model.feeds, requested),
             CommandBody::License(requested) => model.license.decide(*requested, by, at),
             CommandBody::ExpireBlocks => Ok(denylist::expiry_events(model, at)),
-            CommandBody::RecordSignIn(began) => sessions::record_sign_in(model, &self.origin, began),
-            CommandBody::RecordFailedSignIns(failed) => sessions::record_failed_sign_ins(model, &self.origin, failed),
-            CommandBody::EndSessions(ended) => sessions::end_sessions(model, self.origin.host, ended),
+            CommandBody::RecordSignIn(began) => {
+                sessions::record_sign_in(model, &self.origin, began)
+            }
+            CommandBody::RecordFailedSignIns(failed) => {
+                sessions::record_failed_sign_ins(model, &self.origin, failed)
+            }
+            CommandBody::EndSessions(ended) => {
+                sessions::end_sessions(model, self.origin.host, ended)
+            }
             CommandBody::Account(requested) => self.change_accounts(model, *requested, now),
             CommandBody::Mail(requested) => super::mail::decide(model, self, *requested, now),
             CommandBody::Compute(command) => super::compute::decide(model, self, *command, now),

@@ -51,7 +51,7 @@ pub use access::roles::{ADMINISTRATOR, GLOBAL_ROLES, OWN_SYSTEM_PRIVILEGES, SYST
 pub use access::sessions::{MAX_SESSIONS, Sessions};
 pub use access::sign_in::totp_step;
 pub use access::suspension::Suspension;
-pub use access::values::{to_nfc, normalise_email, normalise_name, short_name, unicode_forms};
+pub use access::values::{normalise_email, normalise_name, short_name, to_nfc, unicode_forms};
 pub use cluster::authorities::{
     Authority, MAX_AUTHORITIES, MAX_AUTHORITIES_EVER, MAX_CERTIFICATE_BYTES,
 };

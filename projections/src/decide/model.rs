@@ -151,7 +151,8 @@ impl Model {
                 }
                 Event::Denylist(event) => self.evolve_denylist(event, envelope.origin.host, at),
                 Event::Settings(event) => {
-                    self.settings.evolve(&Settings::interpret_at_level(event, self.level));
+                    self.settings
+                        .evolve(&Settings::interpret_at_level(event, self.level));
                     self.feeds.apply_sealed_url(event);
                     self.endpoints.evolve(event, index, at);
                 }

@@ -185,7 +185,12 @@ impl Pages {
         })
     }
 
-    fn leave_out(&mut self, line: usize, skip: Option<&Skip>, reason: impl std::fmt::Display) { if skip.is_some_and(Skip::is_unread) { self.unparsed_count += 1; } else { self.refused += 1; }
+    fn leave_out(&mut self, line: usize, skip: Option<&Skip>, reason: impl std::fmt::Display) {
+        if skip.is_some_and(Skip::is_unread) {
+            self.unparsed_count += 1;
+        } else {
+            self.refused += 1;
+        }
         self.first_left_out
             .get_or_insert_with(|| format!("line {line}: {reason}"));
     }

@@ -129,7 +129,10 @@ mod tests {
             );
         }
         assert_eq!(
-            (requested_wait_in(&with_wait("429", now)), requested_wait_in("404")),
+            (
+                requested_wait_in(&with_wait("429", now)),
+                requested_wait_in("404")
+            ),
             (Some(now), None)
         );
     }

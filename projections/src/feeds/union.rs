@@ -129,7 +129,10 @@ impl Depths {
     fn of<'a>(networks: impl Iterator<Item = &'a IpNet>) -> Self {
         let mut changes: BTreeMap<u128, (usize, usize)> = BTreeMap::new();
         for network in networks {
-            changes.entry(address_as_number(network.network())).or_default().0 += 1;
+            changes
+                .entry(address_as_number(network.network()))
+                .or_default()
+                .0 += 1;
             changes
                 .entry(address_as_number(network.broadcast()).saturating_add(1))
                 .or_default()

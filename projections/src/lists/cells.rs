@@ -50,7 +50,9 @@ impl Cut {
                         .collect(),
                     remainder,
                 ),
-                Self::Aligned(columns) => (split_aligned_row(head(line, 1_024), columns), remainder),
+                Self::Aligned(columns) => {
+                    (split_aligned_row(head(line, 1_024), columns), remainder)
+                }
             };
             rest = remainder;
             Some((unread.get(..unread.len() - remainder.len())?, row))

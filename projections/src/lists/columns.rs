@@ -221,7 +221,9 @@ impl Columns {
             }
             _ => {}
         }
-        let end = columns.column_with(Role::Until).or(columns.column_with(Role::Lasts));
+        let end = columns
+            .column_with(Role::Until)
+            .or(columns.column_with(Role::Lasts));
         columns.order = end.and_then(|end| order_of(cells(rows, end)));
         let doubt = |(column, role): (usize, &Role)| match role {
             Role::Other if end.is_none() && cells(rows, column).take(8).any(is_time) => {
@@ -321,14 +323,21 @@ impl Columns {
     }
 
     /// Passes the addresses of a row to the sink.
-    pub(super) fn read_row(&self, at: &str, row: &Row<'_>, inherited: &Facts<'_>, sink: &mut Sink<'_>) {
+    pub(super) fn read_row(
+        &self,
+        at: &str,
+        row: &Row<'_>,
+        inherited: &Facts<'_>,
+        sink: &mut Sink<'_>,
+    ) {
         let cell = |role| {
             self.column_with(role)
                 .map(|column| row.get(column).map_or("", |cell| &**cell))
         };
         let cell_if_present = |role| self.column_with(role).and_then(|column| row.get(column));
         let until = cell_if_present(Role::Until).map(|text| End::parse(text, self.order));
-        let lasts = || cell_if_present(Role::Lasts).map(|text| End::parse_timeout(text, self.order));
+        let lasts =
+            || cell_if_present(Role::Lasts).map(|text| End::parse_timeout(text, self.order));
         let end = until
             .clone()
             .filter(|end| *end != End::Never)
@@ -362,7 +371,9 @@ impl Columns {
                 Some(first) if !last.is_empty() => {
                     address(last).and_then(|last| AddressRange::new(first, last))
                 }
-                Some(first) if !mask.is_empty() => network_with_length(first, mask.trim_start_matches('/')),
+                Some(first) if !mask.is_empty() => {
+                    network_with_length(first, mask.trim_start_matches('/'))
+                }
                 _ => AddressRange::parse(text),
             };
             match range {

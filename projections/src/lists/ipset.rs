@@ -39,7 +39,9 @@ pub(super) fn read(text: &str, sink: &mut Sink<'_>) {
                 ..,
             ] => {}
             [label, ..] if label.ends_with(':') && !label.ends_with("::") => {}
-            [word, options @ ..] if listed_set.is_some() => read_member(word, options, listed_set, sink),
+            [word, options @ ..] if listed_set.is_some() => {
+                read_member(word, options, listed_set, sink)
+            }
             _ => sink.report_unreadable(line, line),
         }
     }

@@ -12,7 +12,8 @@ const ANYWHERE: [&str; 3] = ["anywhere", "0.0.0.0/0", "::/0"];
 
 pub(super) fn is_line(line: &str) -> bool {
     let words: Vec<&str> = split_words(line, "").take(MAX_WORDS).collect();
-    let is_rule = word_after(&words, &CHAIN).is_some() && word_after(&words, &["-j", "--jump"]).is_some();
+    let is_rule =
+        word_after(&words, &CHAIN).is_some() && word_after(&words, &["-j", "--jump"]).is_some();
     is_rule || line == "*filter" || (line.starts_with("Chain ") && line.ends_with(')'))
 }
 
@@ -50,7 +51,10 @@ fn read_rule(line: &str, words: &[&str], sink: &mut Sink<'_>) {
     if is_negated {
         return sink.skip(line, Skip::Excepted);
     }
-    let verdict = match (word_after(words, &CHAIN), word_after(words, &["-j", "--jump"])) {
+    let verdict = match (
+        word_after(words, &CHAIN),
+        word_after(words, &["-j", "--jump"]),
+    ) {
         (None, _) => Verdict::Disabled,
         (Some(chain), target) => verdict(chain, target.unwrap_or_default()),
     };

@@ -13,12 +13,12 @@ use std::net::IpAddr;
 use ipnet::IpNet;
 
 use super::columns::Role;
-use super::range::{AddressRange, DASHES, address, network_with_mask, network_with_length};
+use super::range::{AddressRange, DASHES, address, network_with_length, network_with_mask};
 use super::sink::{Facts, Sink, Skip};
 use super::table::is_border_line;
 use super::time::is_time;
 use super::verdict::{Verdict, is_among};
-use super::words::{MAX_WORDS, before_slice, after_slice, content_lines};
+use super::words::{MAX_WORDS, after_slice, before_slice, content_lines};
 
 const SEPARATORS: &str = ",;|\"'`[]{}()<>=";
 /// A line with more words than this before its address counts as a sentence, such as a log line.
@@ -53,7 +53,10 @@ pub(super) fn read_plain(text: &str, sink: &mut Sink<'_>) -> &'static str {
 pub(super) fn read(text: &str, head: &str, sink: &mut Sink<'_>) -> &'static str {
     let second_column_kind = infer_second_column(head);
     let mut inherited = Facts::default();
-    for (index, line) in content_lines(text).filter(|line| !is_border_line(line)).enumerate() {
+    for (index, line) in content_lines(text)
+        .filter(|line| !is_border_line(line))
+        .enumerate()
+    {
         let (entry, facts) = match line.split_once('#') {
             Some((entry, text)) => {
                 let (end, note) = super::comment::read(text.trim());
@@ -72,8 +75,9 @@ pub(super) fn read(text: &str, head: &str, sink: &mut Sink<'_>) -> &'static str 
             sink.add_range(line, range, facts);
         } else if let Some((word, range)) = first_range(entry) {
             let is_alone = index == 0 && content_lines(text).nth(1).is_none();
-            sink.is_sentence =
-                is_alone && range.single().is_some() && words(before_slice(entry, word)).next().is_some();
+            sink.is_sentence = is_alone
+                && range.single().is_some()
+                && words(before_slice(entry, word)).next().is_some();
             Line {
                 text: entry,
                 word,
@@ -252,9 +256,14 @@ impl<'a> Line<'a> {
             ));
         }
         if next == "/" || is_among(next, "netmask mask") {
-            return Ok((network_with_length(first, third).ok_or(Skip::NoRange)?, third));
+            return Ok((
+                network_with_length(first, third).ok_or(Skip::NoRange)?,
+                third,
+            ));
         }
-        if next.starts_with('/') && !next.starts_with("//") || self.second_column == SecondColumn::Length {
+        if next.starts_with('/') && !next.starts_with("//")
+            || self.second_column == SecondColumn::Length
+        {
             return Ok((
                 network_with_length(first, next.trim_start_matches('/')).ok_or(Skip::NoRange)?,
                 next,

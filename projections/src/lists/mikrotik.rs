@@ -130,7 +130,8 @@ fn read_properties(at: &str, words: &[&str], facts: Facts<'_>, sink: &mut Sink<'
     let note = property("comment").or(facts.note);
     let list = property("list");
     if let (Some(address), Some(list)) = (property("address"), list.as_deref()) {
-        let end = property("timeout").map_or(End::Unsaid, |timeout| End::parse_timeout(&timeout, None));
+        let end =
+            property("timeout").map_or(End::Unsaid, |timeout| End::parse_timeout(&timeout, None));
         return sink.add_word(
             at,
             &address,

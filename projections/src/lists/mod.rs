@@ -158,7 +158,8 @@ fn read_any_form(text: &str, sink: &mut Sink<'_>) -> Result<&'static str, Unread
     // The note of a listed address may quote any tool.
     let rules = || words::content_lines(head).filter_map(|line| line.split(" #").next());
     let commands = || rules().filter(|line| !words::begins_with_range(line));
-    let has_own_form = |line: &str| fail2ban::parse_ban_with_time(line).is_some() || ufw::is_line(line);
+    let has_own_form =
+        |line: &str| fail2ban::parse_ban_with_time(line).is_some() || ufw::is_line(line);
     let lines = || commands().chain(rules().filter(|line| has_own_form(line)));
     let tool = TOOLS.into_iter().find(|(is_line, ..)| lines().any(is_line));
     // A note in a spreadsheet may look like a line of a tool, and tools print aligned tables.

@@ -98,7 +98,9 @@ impl AddressRange {
 
     /// Whether both ends are in one /24, or one /64 of IPv6.
     pub(super) fn has_close_ends(self) -> bool {
-        (address_as_number(self.first) ^ address_as_number(self.last)) >> if self.first.is_ipv4() { 8 } else { 64 } == 0
+        (address_as_number(self.first) ^ address_as_number(self.last))
+            >> if self.first.is_ipv4() { 8 } else { 64 }
+            == 0
     }
 }
 
@@ -154,7 +156,9 @@ fn address_as_written(text: &str) -> Option<IpAddr> {
         .strip_prefix('[')
         .and_then(|rest| rest.strip_suffix(']'))
         .unwrap_or(text);
-    bare.parse().ok().or_else(|| parse_zero_padded(text).map(IpAddr::V4))
+    bare.parse()
+        .ok()
+        .or_else(|| parse_zero_padded(text).map(IpAddr::V4))
 }
 
 /// Parses a zero-padded address such as `198.051.100.007`. Each number has three digits, so the

@@ -58,7 +58,10 @@ pub(super) fn content_lines(text: &str) -> impl Iterator<Item = &str> {
 }
 
 /// The lines of a text. A line is joined to the previous one if `continues` returns true.
-pub(super) fn joined_lines(text: &str, continues: fn(&str, &str) -> bool) -> impl Iterator<Item = &str> {
+pub(super) fn joined_lines(
+    text: &str,
+    continues: fn(&str, &str) -> bool,
+) -> impl Iterator<Item = &str> {
     let mut lines = text.lines().peekable();
     std::iter::from_fn(move || {
         let first = lines.next()?;

@@ -133,7 +133,12 @@ impl Writer<'_> {
         Some(self.login_mail(&ordered.user, link, at))
     }
 
-    pub(super) fn login_mail(&self, person: &Person, link: Option<&str>, at: Timestamp) -> RenderedMail {
+    pub(super) fn login_mail(
+        &self,
+        person: &Person,
+        link: Option<&str>,
+        at: Timestamp,
+    ) -> RenderedMail {
         let user = self.views.accounts.user(person.id);
         let greeting = if person.name.is_empty() {
             String::new()

@@ -4,7 +4,9 @@ use log_format::event::{Alert, ComputeEvent, Event, MailEvent, SubjectKind};
 use log_format::time::{Timestamp, format_seconds};
 
 use super::{RenderedMail, Writer, visible};
-use crate::alerts::{Affected, AlertKind, FailoverOutcome, affected_servers, headline, alert_sentence};
+use crate::alerts::{
+    Affected, AlertKind, FailoverOutcome, affected_servers, alert_sentence, headline,
+};
 use crate::read::Hosting;
 
 /// The maximum number of alerts that a mail describes in full.

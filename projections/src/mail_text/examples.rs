@@ -93,7 +93,8 @@ impl Writer<'_> {
             .map(|text| Text::new(text.as_bytes()));
         let yesterday = self.calendar.day_of(now).before(1);
         let of_account = |event: Event| self.account_mail(&self.example_entry(&[], now), &event);
-        let of_attack = |events: &[Event]| self.attack_mail(&self.example_entry(events, now), events.last()?);
+        let of_attack =
+            |events: &[Event]| self.attack_mail(&self.example_entry(events, now), events.last()?);
         let mut mail = match name {
             "test" => {
                 let mail = self.new_mail(
@@ -111,8 +112,14 @@ impl Writer<'_> {
                 ),
                 example_block(now),
             ])?,
-            "tftp-attack" => of_attack(&[example_attack(AttackKind::Tftp, Rule::Tftp, Sanction::Shape)])?,
-            "account-fraud" => self.abuse_mail(&self.example_entry(&[], now), &fraud().into(), VICTIM)?,
+            "tftp-attack" => of_attack(&[example_attack(
+                AttackKind::Tftp,
+                Rule::Tftp,
+                Sanction::Shape,
+            )])?,
+            "account-fraud" => {
+                self.abuse_mail(&self.example_entry(&[], now), &fraud().into(), VICTIM)?
+            }
             "unblocked-guessing" => {
                 self.abuse_mail(&self.example_entry(&[], now), &guessing().into(), VICTIM)?
             }

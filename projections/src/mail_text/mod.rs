@@ -83,7 +83,10 @@ impl<'a> Writer<'a> {
         } else {
             Audience::Viewer
         };
-        let redacted_entry = context.entry.as_ref().map(|entry| audience.redacted_copy(entry));
+        let redacted_entry = context
+            .entry
+            .as_ref()
+            .map(|entry| audience.redacted_copy(entry));
         let entry = redacted_entry.as_ref();
         let at = message.queued_at;
         let cause =
@@ -92,7 +95,8 @@ impl<'a> Writer<'a> {
             Topic::Attack {
                 ordinal, is_last, ..
             } => {
-                let mail = cause(ordinal).and_then(|(entry, event)| self.attack_mail(entry, event))?;
+                let mail =
+                    cause(ordinal).and_then(|(entry, event)| self.attack_mail(entry, event))?;
                 Some(if *is_last {
                     mail.note(attack::RATE_LIMIT_NOTE)
                 } else {
@@ -104,7 +108,9 @@ impl<'a> Writer<'a> {
                 self.summary_mail(Day(*day), context.attacks.as_ref()?, at)
                     .fact("Customer", visible(customer)),
             ),
-            Topic::Summary { day } => Some(self.summary_mail(Day(*day), context.attacks.as_ref()?, at)),
+            Topic::Summary { day } => {
+                Some(self.summary_mail(Day(*day), context.attacks.as_ref()?, at))
+            }
             Topic::TokenEnds {
                 token, name, until, ..
             } => Some(self.token_expiry_mail(*token, name, *until, at)),
@@ -134,7 +140,9 @@ impl<'a> Writer<'a> {
             Topic::CustomerAlerts { customer } => {
                 self.alerts_for_customer(cause(&0)?.1, customer, at)
             }
-            Topic::StaleDevices { customer, since } => self.stale_devices_mail(customer, *since, at),
+            Topic::StaleDevices { customer, since } => {
+                self.stale_devices_mail(customer, *since, at)
+            }
             Topic::FirewallFailing { .. } => None,
         }
     }

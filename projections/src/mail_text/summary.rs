@@ -64,7 +64,12 @@ impl DayOfAttacks {
 
 impl Writer<'_> {
     /// The mail with the summary of a day, dated `at`.
-    pub fn summary_mail(&self, day: Day, attacks_of_day: &DayOfAttacks, at: Timestamp) -> RenderedMail {
+    pub fn summary_mail(
+        &self,
+        day: Day,
+        attacks_of_day: &DayOfAttacks,
+        at: Timestamp,
+    ) -> RenderedMail {
         let title = "Daily Attack Summary";
         let day_text = format!("{} ({})", day.describe(), self.calendar.name());
         let mail =

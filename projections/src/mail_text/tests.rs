@@ -63,7 +63,11 @@ fn abuse_is_mailed_with_its_accounts_and_what_to_do() {
         ),
     ] {
         let mail = writer
-            .abuse_mail(&writer.example_entry(&[], NOW), &event, [192, 0, 2, 10].into())
+            .abuse_mail(
+                &writer.example_entry(&[], NOW),
+                &event,
+                [192, 0, 2, 10].into(),
+            )
             .unwrap();
         let text = mail.text();
         let common = [
@@ -149,7 +153,8 @@ fn a_summary_counts_its_own_day_and_stays_small() {
         views.evolve(views.applied().next(), &entry);
     }
     let attacks_of_day = DayOfAttacks::count(views.attacks.clone(), calendar, day);
-    let mail = Writer::new(&views, "https://pbx.example.net").summary_mail(day, &attacks_of_day, end);
+    let mail =
+        Writer::new(&views, "https://pbx.example.net").summary_mail(day, &attacks_of_day, end);
     assert_eq!(
         mail.subject,
         "Daily Attack Summary: 3001 attacks on 2026-10-25"

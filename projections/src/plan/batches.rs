@@ -31,7 +31,10 @@ impl<T> Batch<T> {
         self.items.first()?;
         let is_due = *self.due.get_or_insert(now + LONGEST_WAIT) <= now;
         (is_due || is_complete || self.items.len() >= MAX_RESULTS_PER_REPORT).then(|| {
-            let sent = Vec::from_iter(self.items.drain(..self.items.len().min(MAX_RESULTS_PER_REPORT)));
+            let sent = Vec::from_iter(
+                self.items
+                    .drain(..self.items.len().min(MAX_RESULTS_PER_REPORT)),
+            );
             self.due = None;
             sent
         })

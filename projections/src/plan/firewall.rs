@@ -477,7 +477,9 @@ impl FirewallChange {
                 Scope::PortAtSystem(_) | Scope::AroundPhones => {
                     self.replan_blocks_at_systems(*source, model, now)
                 }
-                Scope::Prefix(_) => self.replan_network_block(network_of(*source, *scope), model, now),
+                Scope::Prefix(_) => {
+                    self.replan_network_block(network_of(*source, *scope), model, now)
+                }
             },
             #[cfg(bug = "release_not_enforced")]
             DenylistEvent::AddressReleased(_)
@@ -585,8 +587,10 @@ impl FirewallChange {
     }
 
     fn replan_network_block(&mut self, network: IpNet, model: &Model, now: Timestamp) {
-        self.blocked_nets
-            .insert(network, Membership::of(is_network_blocked(model, &network, now)));
+        self.blocked_nets.insert(
+            network,
+            Membership::of(is_network_blocked(model, &network, now)),
+        );
     }
 }
 

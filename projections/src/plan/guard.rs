@@ -23,7 +23,8 @@ pub fn guard(compute: &Compute, hosts: Guard) -> Guard {
         range: network.range,
         has_only_guests: compute.is_cluster_internal(network) == Some(true)
             && !compute.routing_of(network).is_routed,
-        has_nat: compute.is_cluster_internal(network) == Some(true) && compute.services_of(network).has_nat,
+        has_nat: compute.is_cluster_internal(network) == Some(true)
+            && compute.services_of(network).has_nat,
         reaches: compute.reach_rules_of_network(network).to_vec(),
     };
     let name_servers = used_networks

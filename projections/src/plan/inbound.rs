@@ -40,7 +40,8 @@ fn own_sip_ports(profile: &ServerSpec) -> Vec<PortRange> {
     let outside =
         ServerOption::reachability(&profile.options).and_then(|granted| granted.outside());
     for forward in outside.iter().flat_map(|outside| &outside.forwards) {
-        if FORWARDED_SIP.contains(forward.ports.first) && FORWARDED_SIP.contains(forward.ports.last) {
+        if FORWARDED_SIP.contains(forward.ports.first) && FORWARDED_SIP.contains(forward.ports.last)
+        {
             ports.push(forward.to_ports());
         }
     }

@@ -103,7 +103,11 @@ impl Lapses {
                 }
                 None => false,
             };
-            has_waited && matches!(compute.failover_decision(server, leader.log_now), Some(Ok(_)))
+            has_waited
+                && matches!(
+                    compute.failover_decision(server, leader.log_now),
+                    Some(Ok(_))
+                )
         };
         let is_down = |host: &HostId| {
             compute.down_since(*host).is_some() || compute.faults_of(*host).next().is_some()

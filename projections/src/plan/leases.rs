@@ -494,7 +494,9 @@ impl Leases {
         } = self.grant_lists(context);
         renewed.retain(|(id, _)| promises::is_promised(context.compute, self.host, *id, promised));
         let has_changes = !renewed.is_empty() || !released.is_empty();
-        if self.inherited_policy_since.is_some() && has_changes && self.absence() != Some(LeaseAbsence::ShutDown)
+        if self.inherited_policy_since.is_some()
+            && has_changes
+            && self.absence() != Some(LeaseAbsence::ShutDown)
         {
             let until = asked_at + Duration::from_secs(seconds.into());
             let until_millis = u64::try_from(until.as_millis()).unwrap_or(u64::MAX);
@@ -652,7 +654,9 @@ impl Leases {
     }
 
     fn record_outcome(&mut self, asked_at: Duration, outcome: Result<(), Problem>) {
-        self.renewal_wanted_since = self.renewal_wanted_since.filter(|wanted| asked_at < *wanted);
+        self.renewal_wanted_since = self
+            .renewal_wanted_since
+            .filter(|wanted| asked_at < *wanted);
         self.outcome = Some((asked_at, outcome));
     }
 }

@@ -197,7 +197,8 @@ impl Reconciler {
         servers: Vec<ServerId>,
     ) -> Vec<ServerId> {
         if self.leases.is_confirmed() {
-            self.promises.make_promises(context, holder, seconds, servers)
+            self.promises
+                .make_promises(context, holder, seconds, servers)
         } else {
             Vec::new()
         }

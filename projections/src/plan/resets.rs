@@ -59,7 +59,11 @@ pub fn request_after_answer(server: &Server) -> EngineRequest {
     hide_resets_request(server, Vec::new(), 0)
 }
 
-fn hide_resets_request(server: &Server, mut closing_ports: Vec<u16>, seconds: u32) -> EngineRequest {
+fn hide_resets_request(
+    server: &Server,
+    mut closing_ports: Vec<u16>,
+    seconds: u32,
+) -> EngineRequest {
     closing_ports.truncate(HiddenResets::MAX);
     let macs = server
         .profile

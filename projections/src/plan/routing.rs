@@ -114,7 +114,11 @@ fn is_public(address: IpAddr) -> bool {
 
 /// The plan for encrypting tunnels. It is made before any network needs a tunnel, so that the log
 /// knows what a host lacks.
-fn encryption_plan(compute: &Compute, host: HostId, hosts: &[(HostId, IpAddr)]) -> Option<Encryption> {
+fn encryption_plan(
+    compute: &Compute,
+    host: HostId,
+    hosts: &[(HostId, IpAddr)],
+) -> Option<Encryption> {
     if !compute.has(Feature::EncryptedTunnels) {
         return None;
     }

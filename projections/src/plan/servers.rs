@@ -187,7 +187,8 @@ impl PlannedAction {
                 .then(|| Report::SpentRemoved(vec![leftover.clone()])),
             ActionKey::Clear(leftover) => {
                 let is_absent = |problem: &Problem| {
-                    problem.code == ProblemCode::Missing && leftover.remains.rescue_snapshot().is_some()
+                    problem.code == ProblemCode::Missing
+                        && leftover.remains.rescue_snapshot().is_some()
                 };
                 let is_cleared = answer.as_ref().err().is_none_or(is_absent);
                 is_cleared.then(|| Report::Cleared {
@@ -667,7 +668,10 @@ fn action_for_step(compute: &Compute, task: &Task, step: Step) -> Option<Action>
         }
         (Step::Snapshot, TaskKind::Copy { .. }) => return probed_snapshot(compute, task),
         (Step::Snapshot, _) | (Step::LastSnapshot, TaskKind::Rollback { .. }) => {
-            EngineRequest::Snapshot(epoch_token(compute, task.server_read_from()?)?, task.point())
+            EngineRequest::Snapshot(
+                epoch_token(compute, task.server_read_from()?)?,
+                task.point(),
+            )
         }
         (Step::SecondSnapshot, _) => EngineRequest::Snapshot(token()?, task.second_snapshot_id()),
         (Step::LastSnapshot, TaskKind::Takeover { .. }) => {
@@ -725,7 +729,9 @@ fn action_for_step(compute: &Compute, task: &Task, step: Step) -> Option<Action>
         (Step::Migrate, _) => return live_move(compute, task).map(Action::Migrate),
         (Step::CheckArrival, _) => EngineRequest::Migration(MigrationRequest::Conclude(token()?)),
         (Step::Wipe, _) => EngineRequest::Wipe(token()?),
-        (Step::MakeVolume, _) if task.repository.is_none() => return make_volume_action(compute, task),
+        (Step::MakeVolume, _) if task.repository.is_none() => {
+            return make_volume_action(compute, task);
+        }
         (
             Step::MakeVolume
             | Step::Upload

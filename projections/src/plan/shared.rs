@@ -93,7 +93,11 @@ pub(super) fn discard_image(epoch_token: EpochToken, place: &PoolRef) -> EngineR
 
 /// Takes over an orphaned image; `None` while the host has yet to close its own earlier connection
 /// to it.
-pub(super) fn inherit_image(compute: &Compute, image: &Leftover, epoch: Epoch) -> Option<EngineRequest> {
+pub(super) fn inherit_image(
+    compute: &Compute,
+    image: &Leftover,
+    epoch: Epoch,
+) -> Option<EngineRequest> {
     let Leftover {
         place,
         server,
@@ -157,8 +161,9 @@ pub(super) const fn is_unconfirmed(server: &Server) -> bool {
 /// Whether a VM has arrived by live migration, and its move has ended before the start that
 /// attaches its image.
 pub(super) fn may_run_unattached(compute: &Compute, server: &Server) -> bool {
-    let has_only_arrived =
-        |task: &Task| task.pause_millis_on_arrival().is_some() && task.output_of(Step::Start).is_none();
+    let has_only_arrived = |task: &Task| {
+        task.pause_millis_on_arrival().is_some() && task.output_of(Step::Start).is_none()
+    };
     compute
         .last_move_of(server.id)
         .is_some_and(has_only_arrived)

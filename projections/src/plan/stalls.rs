@@ -62,7 +62,11 @@ pub struct Stalls(BTreeMap<HostId, Seen>);
 impl Stalls {
     /// Records the progress of all hosts whose pings arrive now. A silence restarts the count,
     /// since a host that returns needs a moment to renew its leases.
-    pub fn record_progress(&mut self, pings: impl Iterator<Item = (HostId, Progress)>, now: Duration) {
+    pub fn record_progress(
+        &mut self,
+        pings: impl Iterator<Item = (HostId, Progress)>,
+        now: Duration,
+    ) {
         let seen = |(
             host,
             Progress {

@@ -227,7 +227,11 @@ pub enum NotRestorable {
 /// Adapts an event of a state backup to the only host of a new cluster. Only jobs that copy to a
 /// named host are switched off. The others have nothing to copy or to erase until a server is
 /// restored.
-pub fn adapt_to_new_host(event: &mut Event, host: HostId, pools: &[Pool]) -> Result<(), NotRestorable> {
+pub fn adapt_to_new_host(
+    event: &mut Event,
+    host: HostId,
+    pools: &[Pool],
+) -> Result<(), NotRestorable> {
     let Event::Compute(event) = event else {
         return Ok(());
     };
@@ -257,7 +261,10 @@ pub fn adapt_to_new_host(event: &mut Event, host: HostId, pools: &[Pool]) -> Res
 /// Divides the events of a state backup into entries of the new log, with times from `first` on. A
 /// removal is identified by the time of its entry, so the events that refer to one get its new
 /// time.
-pub fn split_into_entries(events: Vec<Recorded>, first: Timestamp) -> Vec<(Timestamp, Vec<Recorded>)> {
+pub fn split_into_entries(
+    events: Vec<Recorded>,
+    first: Timestamp,
+) -> Vec<(Timestamp, Vec<Recorded>)> {
     let mut entries: Vec<(Timestamp, Vec<Recorded>)> = Vec::new();
     let mut removals = BTreeMap::new();
     for mut next in events {
@@ -356,8 +363,8 @@ mod tests {
         history
             .iter()
             .for_each(|event| views.accounts.evolve(event, Timestamp::ZERO));
-        let saved =
-            Collector::new(&views, Timestamp::ZERO).event_for_history(enrolled(vec![[3; 32], [4; 32]]).into());
+        let saved = Collector::new(&views, Timestamp::ZERO)
+            .event_for_history(enrolled(vec![[3; 32], [4; 32]]).into());
         assert_eq!(saved, Some(enrolled(vec![[4; 32]]).into()));
     }
 }

@@ -160,7 +160,10 @@ impl Watch {
 
     /// The servers that this host has taken over and still claims. The claims continue until the
     /// former host has stopped its instance, so that an overlap ends as soon as any frame passes.
-    fn orders_for_replaced_servers<'a>(&'a self, compute: &'a Compute) -> impl Iterator<Item = WatchedServer> {
+    fn orders_for_replaced_servers<'a>(
+        &'a self,
+        compute: &'a Compute,
+    ) -> impl Iterator<Item = WatchedServer> {
         compute.leftovers().filter_map(move |(leftover, task)| {
             let (LeftoverKind::Diverged(epoch, _) | LeftoverKind::Attachment(epoch)) =
                 leftover.remains
@@ -299,7 +302,9 @@ impl Watch {
             .filter_map(changed_answer);
         let answers = Vec::from_iter(answers.take(FenceStageSet::MAX));
         let lapsed = self.waiting.iter().filter_map(|(id, since)| {
-            let task = compute.task(*id).filter(|task| compute.may_proceed_at_lease_end(task))?;
+            let task = compute
+                .task(*id)
+                .filter(|task| compute.may_proceed_at_lease_end(task))?;
             let server = compute
                 .server(task.server()?)
                 .filter(|server| compute.needs_claims(server))?;
@@ -329,7 +334,8 @@ impl Watch {
         network: &str,
         found_path: &GuestPath,
     ) -> Option<(String, GuestPath)> {
-        let is_lost = compute.means_uplink_lost(compute.network(network)?, *self.verdicts.get(network)?);
+        let is_lost =
+            compute.means_uplink_lost(compute.network(network)?, *self.verdicts.get(network)?);
         // The fault must be reported first. Otherwise the cluster would mistake the loss for a
         // dropped probe, and stop fencing the servers for which this host is a standby.
         if is_lost

@@ -26,7 +26,10 @@ pub(super) fn describe(event: &AccountEvent) -> String {
             format!("The customer {} {what}.", quoted_name(&suspended.customer))
         }
         AccountEvent::CustomerResumed(resumed) => {
-            format!("The customer {} was resumed.", quoted_name(&resumed.customer))
+            format!(
+                "The customer {} was resumed.",
+                quoted_name(&resumed.customer)
+            )
         }
         AccountEvent::RoleDefined(new) => {
             format!(
@@ -64,7 +67,9 @@ pub(super) fn describe(event: &AccountEvent) -> String {
         AccountEvent::PasswordSet(set) => user_sentence(&set.user, "changed the password"),
         AccountEvent::TotpEnrolled(new) => user_sentence(&new.user, "set up a second factor"),
         AccountEvent::TotpRemoved(old) => user_sentence(&old.user, "has no second factor any more"),
-        AccountEvent::TotpFailed(failed) => user_sentence(&failed.user, "gave a wrong second factor"),
+        AccountEvent::TotpFailed(failed) => {
+            user_sentence(&failed.user, "gave a wrong second factor")
+        }
         AccountEvent::UserSignedIn(event) => signed_in(event),
         AccountEvent::ApiTokenCreated(new) => user_sentence(
             &new.user,

@@ -59,8 +59,11 @@ impl Causes {
                 self.of_entries.pop_first();
             }
         }
-        self.sources
-            .extend(events().flat_map(triggers_in).map(|trigger| (trigger, index)));
+        self.sources.extend(
+            events()
+                .flat_map(triggers_in)
+                .map(|trigger| (trigger, index)),
+        );
         // Forgets the older half of the triggers, but never a host's fault or drain.
         if self.sources.len() > MAX_TRIGGERS {
             let mut entries = Vec::from_iter(self.sources.values().copied());
@@ -107,7 +110,9 @@ fn triggers_in(event: &Event) -> Vec<Source> {
             }
             ComputeEvent::DrainSet(event) => Source::Drain(event.host),
             ComputeEvent::BatchOrdered(event) => Source::Batch(event.batch),
-            ComputeEvent::TaskStarted(event) if interrupts_service(&event.work) => Source::Task(event.task),
+            ComputeEvent::TaskStarted(event) if interrupts_service(&event.work) => {
+                Source::Task(event.task)
+            }
             _ => return Vec::new(),
         },
         _ => return Vec::new(),

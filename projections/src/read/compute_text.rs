@@ -11,7 +11,7 @@ use log_format::ids::{HostId, TaskId};
 use log_format::time::format_seconds;
 
 use super::account_text::quoted_name;
-use super::event_text::{counted, actor_sentence};
+use super::event_text::{actor_sentence, counted};
 use crate::decide::{amount_text, link_mbps, obstacle_text};
 use crate::moment::moment;
 
@@ -482,7 +482,11 @@ pub(super) fn describe(event: &ComputeEvent, host_name: impl Fn(HostId) -> Strin
             )
         }
         ComputeEvent::PhonesCounted(counted) => {
-            format!("At {}, {}.", quoted_name(&counted.subject.name), counted.count)
+            format!(
+                "At {}, {}.",
+                quoted_name(&counted.subject.name),
+                counted.count
+            )
         }
         ComputeEvent::OutageEnded(ended) => describe_outage(ended),
         ComputeEvent::RepositoryLocated(found) => format!(
@@ -542,7 +546,10 @@ pub(super) fn describe(event: &ComputeEvent, host_name: impl Fn(HostId) -> Strin
             )
         }
         ComputeEvent::AcmeSet(set) => {
-            format!("Certificates come from {}.", quoted_name(&set.settings.directory))
+            format!(
+                "Certificates come from {}.",
+                quoted_name(&set.settings.directory)
+            )
         }
         ComputeEvent::CertificateNamesGiven(given) => {
             format!(
@@ -779,7 +786,10 @@ pub(super) fn describe(event: &ComputeEvent, host_name: impl Fn(HostId) -> Strin
                 }
                 None => "keeps all its backups",
             };
-            format!("The repository of {} {finding}.", quoted_name(&found.dataset))
+            format!(
+                "The repository of {} {finding}.",
+                quoted_name(&found.dataset)
+            )
         }
         ComputeEvent::StateBackedUp(done) => {
             format!(
@@ -835,7 +845,11 @@ pub(super) fn describe(event: &ComputeEvent, host_name: impl Fn(HostId) -> Strin
                 || format!("The server {:.8}", set.server.to_string()),
                 |source| quoted_name(&source.name),
             );
-            format!("{server} is {} at {}.", set.state.name(), quoted_name(&set.site))
+            format!(
+                "{server} is {} at {}.",
+                set.state.name(),
+                quoted_name(&set.site)
+            )
         }
         ComputeEvent::PowerAtSiteSet(set) => {
             let verb = if set.is_on { "started" } else { "stopped" };
@@ -1084,7 +1098,10 @@ pub(super) fn describe(event: &ComputeEvent, host_name: impl Fn(HostId) -> Strin
             format!("The dataset {} was removed.", quoted_name(&removed.name))
         }
         ComputeEvent::ScheduleDefined(defined) => {
-            match (quoted_name(&defined.schedule.name), defined.schedule.is_enabled) {
+            match (
+                quoted_name(&defined.schedule.name),
+                defined.schedule.is_enabled,
+            ) {
                 (name, true) => format!(
                     "The job {name} runs every {}.",
                     counted(defined.schedule.cycle_minutes.into(), "minute")
@@ -1167,7 +1184,9 @@ fn describe_access(ServerEntered { subject, access }: &ServerEntered) -> String 
                 quoted_name(user)
             )
         }
-        GuestAccess::Shell { user } => format!("A shell was opened in {name} as {}.", quoted_name(user)),
+        GuestAccess::Shell { user } => {
+            format!("A shell was opened in {name} as {}.", quoted_name(user))
+        }
         GuestAccess::Console => format!("The serial console of {name} was opened."),
         GuestAccess::Screen => format!("The screen of {name} was opened."),
         GuestAccess::Password => format!("A new password for root was sent to {name}."),
@@ -1186,7 +1205,10 @@ fn describe_access(ServerEntered { subject, access }: &ServerEntered) -> String 
             )
         }
         GuestAccess::Upload { path } => {
-            format!("A file or folder was copied to {} in {name}.", quoted_name(path))
+            format!(
+                "A file or folder was copied to {} in {name}.",
+                quoted_name(path)
+            )
         }
         GuestAccess::Export(None) => format!("{name} was exported."),
         GuestAccess::Export(Some(point)) => {
@@ -1278,7 +1300,9 @@ fn describe_task_start(
         }
         TaskKind::RestoreTest { .. } => format!("run a restore test of {name}"),
         TaskKind::AddImage { name, .. } => format!("add the image {}", quoted_name(name)),
-        TaskKind::Snapshot { label } => format!("take the snapshot {} of {name}", quoted_name(label)),
+        TaskKind::Snapshot { label } => {
+            format!("take the snapshot {} of {name}", quoted_name(label))
+        }
         TaskKind::Rollback { point, .. } => format!("roll {name} back to {:.8}", point.to_string()),
         TaskKind::Restart => format!("restart {name}"),
         TaskKind::Update { .. } => format!("update {name}"),
@@ -1317,7 +1341,10 @@ fn describe_fault(host: &str, FaultObserved { fault, seconds, .. }: &FaultObserv
         (HostFault::Stalled, Some(_)) => format!("{host} has stalled."),
         (HostFault::Stalled, None) => format!("{host} works again."),
         (HostFault::Uplink(name), Some(_)) => {
-            format!("{host} has lost its uplink to the network {}.", quoted_name(name))
+            format!(
+                "{host} has lost its uplink to the network {}.",
+                quoted_name(name)
+            )
         }
         (HostFault::Uplink(name), None) => {
             format!(
@@ -1337,7 +1364,9 @@ fn describe_fault(host: &str, FaultObserved { fault, seconds, .. }: &FaultObserv
                 quoted_name(name)
             )
         }
-        (HostFault::Route(name), None) => format!("{host} can route the network {}.", quoted_name(name)),
+        (HostFault::Route(name), None) => {
+            format!("{host} can route the network {}.", quoted_name(name))
+        }
         (HostFault::Tunnel(peer), Some(_)) => format!("{host} has no tunnel to host {peer}."),
         (HostFault::Tunnel(peer), None) => format!("{host} has its tunnel to host {peer} again."),
         (HostFault::Port(_, port), Some(_)) => {

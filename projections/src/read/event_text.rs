@@ -19,7 +19,8 @@ use log_format::time::Timestamp;
 
 use super::HostsView;
 use super::protection::sentence::{
-    describe_attack, note_in_parentheses, quoted, times_phrase, actor_phrase, why_guessing_is_not_blocked,
+    actor_phrase, describe_attack, note_in_parentheses, quoted, times_phrase,
+    why_guessing_is_not_blocked,
 };
 use crate::address::format_network;
 use crate::incidents::is_unblocked_guessing;
@@ -42,7 +43,9 @@ impl HostsView {
             }
             Event::Feed(event) => describe_feed(event),
             Event::License(event) => super::license_text::describe(event),
-            Event::Compute(event) => super::compute_text::describe(event, |host| self.host_phrase(host)),
+            Event::Compute(event) => {
+                super::compute_text::describe(event, |host| self.host_phrase(host))
+            }
             Event::Erased(_) => "This was attack data; it has expired and is erased.".to_owned(),
         }
     }
@@ -258,10 +261,12 @@ impl HostsView {
             MembershipEvent::AuthorityAdded(AuthorityAdded { certificate: _, by }) => {
                 actor_sentence(by, "added an authority whose certificates hosts trust")
             }
-            MembershipEvent::AuthorityRetired(AuthorityRetired { key_hash: _, by }) => actor_sentence(
-                by,
-                "retired an authority: its certificates are no longer trusted",
-            ),
+            MembershipEvent::AuthorityRetired(AuthorityRetired { key_hash: _, by }) => {
+                actor_sentence(
+                    by,
+                    "retired an authority: its certificates are no longer trusted",
+                )
+            }
             MembershipEvent::LevelRaised(raised) => {
                 format!(
                     "Every host reads the events of level {}; older versions cannot join.",
@@ -564,7 +569,11 @@ fn describe_denylist(event: &DenylistEvent) -> String {
                     )
                 }
                 DenyReason::Manual { by, note } => {
-                    format!("{} denied it{}", actor_phrase(by), note_in_parentheses(note))
+                    format!(
+                        "{} denied it{}",
+                        actor_phrase(by),
+                        note_in_parentheses(note)
+                    )
                 }
             };
             format!(
@@ -630,7 +639,11 @@ fn block_reason_phrase(reason: &BlockReason, verb: &str) -> String {
             )
         }
         BlockReason::Manual { by, note } => {
-            format!("{} {verb} it{}", actor_phrase(by), note_in_parentheses(note))
+            format!(
+                "{} {verb} it{}",
+                actor_phrase(by),
+                note_in_parentheses(note)
+            )
         }
     }
 }
@@ -744,7 +757,11 @@ fn describe_setting_change(change: &SettingChange) -> String {
         SettingChange::BlockScope(scope) => format!("blocks close {}", scope.name()),
         SettingChange::Geo(geo) => describe_country_policy(geo),
         SettingChange::GeoTrial { geo, until } => {
-            format!("{}, on trial until {}", describe_country_policy(geo), moment(*until))
+            format!(
+                "{}, on trial until {}",
+                describe_country_policy(geo),
+                moment(*until)
+            )
         }
         SettingChange::FeedQuorum(count) => {
             format!(

@@ -62,7 +62,10 @@ impl TextFilter {
         }
         if let IpAddr::V4(address) = address {
             return self.address == Some(address.into())
-                || self.partial_ipv4.as_ref().is_some_and(|part| part.is_in(address));
+                || self
+                    .partial_ipv4
+                    .as_ref()
+                    .is_some_and(|part| part.is_in(address));
         }
         if !self.can_be_in_an_address() {
             return false;
@@ -90,7 +93,8 @@ impl TextFilter {
         }
     }
 
-    /// Bytes that [`TextFilter::searchable_form`] adds to a text; none if it is displayed unchanged.
+    /// Bytes that [`TextFilter::searchable_form`] adds to a text; none if it is displayed
+    /// unchanged.
     pub(super) fn extra_display_bytes(text: &[u8]) -> usize {
         if is_printable(text) {
             0

@@ -117,8 +117,8 @@ impl<'a> Hosting<'a> {
         };
         let replica = self.compute.replicas(server).next_back();
         let is_only_at_sites = replica.is_none() && replication_jobs(false).next().is_none();
-        let points_at_sites =
-            replication_jobs(true).filter_map(|plan| self.compute.last_sent_to(site_of(plan)?, server.id));
+        let points_at_sites = replication_jobs(true)
+            .filter_map(|plan| self.compute.last_sent_to(site_of(plan)?, server.id));
         let newest = if is_only_at_sites {
             points_at_sites.max_by_key(|point| point.taken_at)
         } else {

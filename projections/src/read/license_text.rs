@@ -2,7 +2,7 @@
 
 use log_format::event::{LicenseApplied, LicenseEvent, LicenseRemoved, Text};
 
-use super::event_text::{counted, actor_sentence};
+use super::event_text::{actor_sentence, counted};
 use super::protection::sentence::quoted;
 use crate::moment::moment;
 

@@ -38,13 +38,13 @@ pub use cluster::join_tokens::JoinTokensView;
 pub use entries::EntryFilter;
 pub use filter::{Found, Page, TextFilter};
 pub use hosting::{
-    Hosting, MajorityReason, actor_name, escape_for_display, filtered_text, is_former_host,
-    hosts_for_servers, site_of,
+    Hosting, MajorityReason, actor_name, escape_for_display, filtered_text, hosts_for_servers,
+    is_former_host, site_of,
 };
 pub use protection::attack_context::AttackContext;
 pub use protection::attacks::{
     ATTACKS_KEPT_FOR, AttackFilter, AttackLog, AttackOrder, AttackRow, Bucket, Dimension,
-    FilterError, KnownNames, MAX_ATTACKS, MAX_BUCKETS, MAX_TERMS, Part, PartName, GroupValue,
+    FilterError, GroupValue, KnownNames, MAX_ATTACKS, MAX_BUCKETS, MAX_TERMS, Part, PartName,
     SourceRow,
 };
 pub use protection::customer::{
@@ -314,8 +314,11 @@ impl ReadModels {
     /// model](crate::decide::Model) of the same log gives the same answer.
     pub fn rules_for(&self, address: IpAddr, port: Option<u16>, now: Timestamp) -> AddressRules {
         let address = canonical(address);
-        let never_blocked =
-            special_meaning(address).or_else(|| self.hosts.host_with_address(address).map(NeverBlocked::Host));
+        let never_blocked = special_meaning(address).or_else(|| {
+            self.hosts
+                .host_with_address(address)
+                .map(NeverBlocked::Host)
+        });
         match never_blocked {
             Some(_) => AddressRules {
                 never: never_blocked,

@@ -125,7 +125,9 @@ impl Gap<'_> {
             GapKind::NotBackedUp if let Some(schedule) = paused_job(true) => {
                 format!("backup job resume {schedule}")
             }
-            GapKind::NoRoom if compute.balancing_moves().is_empty() => "cluster token add".to_owned(),
+            GapKind::NoRoom if compute.balancing_moves().is_empty() => {
+                "cluster token add".to_owned()
+            }
             GapKind::NoOtherHost if compute.engine_hosts().nth(1).is_some() => {
                 "storage init --host HOST".to_owned()
             }

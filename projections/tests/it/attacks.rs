@@ -15,8 +15,8 @@ use log_format::ids::{
 use log_format::time::Timestamp;
 use projections::projection::{Checkpoint, Projection};
 use projections::read::{
-    ATTACKS_KEPT_FOR, AttackFilter, AttackOrder, AttackRow, Dimension, KnownNames, Page,
-    ReadModels, GroupValue, SourceRow,
+    ATTACKS_KEPT_FOR, AttackFilter, AttackOrder, AttackRow, Dimension, GroupValue, KnownNames,
+    Page, ReadModels, SourceRow,
 };
 use proptest::prelude::*;
 
@@ -234,13 +234,17 @@ const TERMS: [(&str, Plain); 23] = [
     ("country:PL", |row| row.country == Country::read("PL")),
     ("country:none", |row| row.country.is_none()),
     ("-country:US", |row| row.country != Country::read("US")),
-    ("agent:scanner", |row| contains_lowercase(&row.user_agent, "scanner")),
+    ("agent:scanner", |row| {
+        contains_lowercase(&row.user_agent, "scanner")
+    }),
     ("-ua:E", |row| !contains_lowercase(&row.user_agent, "e")),
     ("ua:\\u202e", |row| {
         row.user_agent.as_bytes() == "\u{202e}x".as_bytes()
     }),
     ("account:12", |row| contains_lowercase(&row.account, "12")),
-    ("\"elite pbx\"", |row| contains_lowercase(&row.user_agent, "elite pbx")),
+    ("\"elite pbx\"", |row| {
+        contains_lowercase(&row.user_agent, "elite pbx")
+    }),
     ("nobody", |_| false),
     ("-nobody", |_| true),
     ("from:192.0.2.0/24", |row| {
@@ -318,11 +322,15 @@ fn check_queries(fixture: &Fixture, filter: &AttackFilter, expected: &[&AttackRo
     let shared = |counts: Vec<(GroupValue, usize)>| counts;
     assert_eq!(
         count_by(Dimension::Country),
-        shared(counts_by_key(expected, |row| GroupValue::Country(row.country)))
+        shared(counts_by_key(expected, |row| GroupValue::Country(
+            row.country
+        )))
     );
     assert_eq!(
         count_by(Dimension::Endpoint),
-        shared(counts_by_key(expected, |row| GroupValue::Endpoint(row.victim)))
+        shared(counts_by_key(expected, |row| GroupValue::Endpoint(
+            row.victim
+        )))
     );
     assert_eq!(
         count_by(Dimension::Kind),

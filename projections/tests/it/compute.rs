@@ -212,7 +212,11 @@ impl Cluster {
         self.report_step_result_of(self.task().id, result)
     }
 
-    fn report_step_result_of(&mut self, task: TaskId, result: Result<Output, Problem>) -> Vec<Event> {
+    fn report_step_result_of(
+        &mut self,
+        task: TaskId,
+        result: Result<Output, Problem>,
+    ) -> Vec<Event> {
         let task = self.state().task(task).unwrap().clone();
         self.report(
             task.host(),

@@ -84,7 +84,12 @@ impl Pair {
     }
 
     /// Carries out the source's actions. `link` is the percentage of frames that pass its port.
-    fn carry_out_source_actions(&mut self, mut actions: Vec<AgentAction>, link: u64, now: Duration) {
+    fn carry_out_source_actions(
+        &mut self,
+        mut actions: Vec<AgentAction>,
+        link: u64,
+        now: Duration,
+    ) {
         while let Some(action) = actions.pop() {
             let answer = match action {
                 AgentAction::Renew(_, at) => {
@@ -98,7 +103,8 @@ impl Pair {
                     Frame::Has(target, NIC)
                 }
                 AgentAction::Send(_, frame) => {
-                    self.target.handle_frame("lan", &frame, &[], now, &mut Vec::new());
+                    self.target
+                        .handle_frame("lan", &frame, &[], now, &mut Vec::new());
                     continue;
                 }
                 AgentAction::Confirm(..) | AgentAction::AskSip(_) => continue,
@@ -116,7 +122,8 @@ impl Pair {
         }
         let mut source_actions = Vec::new();
         let mut sent = Vec::new();
-        self.source.tick(&self.local_servers(), now, &mut source_actions);
+        self.source
+            .tick(&self.local_servers(), now, &mut source_actions);
         self.target.tick(&[], now, &mut sent);
         for action in sent {
             match action {
@@ -135,8 +142,13 @@ impl Pair {
                     if matches!(notice, NoticeKind::Claim | NoticeKind::Replaced) {
                         self.gate.claimed_at = now;
                     }
-                    self.source
-                        .handle_frame("lan", &frame, &self.local_servers(), now, &mut source_actions);
+                    self.source.handle_frame(
+                        "lan",
+                        &frame,
+                        &self.local_servers(),
+                        now,
+                        &mut source_actions,
+                    );
                 }
                 AgentAction::Send(..)
                 | AgentAction::Renew(..)
@@ -180,7 +192,8 @@ fn play_minute(seed: u64, link: impl Fn(u64) -> u64) -> (bool, bool) {
             .iter()
             .any(|message| message.is_fenced)
         {
-            pair.target.apply_orders(&orders(2, Some(WatchMode::Replace)), now);
+            pair.target
+                .apply_orders(&orders(2, Some(WatchMode::Replace)), now);
             pair.has_successor = true;
         }
         assert!(
@@ -188,7 +201,10 @@ fn play_minute(seed: u64, link: impl Fn(u64) -> u64) -> (bool, bool) {
             "twice at {now:?} with the seed {seed}"
         );
     }
-    (pair.has_successor, pair.gate.is_open(at(60 * STEPS_PER_SECOND)))
+    (
+        pair.has_successor,
+        pair.gate.is_open(at(60 * STEPS_PER_SECOND)),
+    )
 }
 
 #[test]
@@ -202,7 +218,8 @@ fn a_cut_of_less_than_ten_seconds_ends_with_the_source_and_a_long_one_with_its_s
     }
     for seconds in [11, 12, 15, 30] {
         assert_eq!(
-            play_minute(1, |step| 100 * u64::from(seconds * STEPS_PER_SECOND <= step)),
+            play_minute(1, |step| 100
+                * u64::from(seconds * STEPS_PER_SECOND <= step)),
             (true, false),
             "{seconds}"
         );
@@ -212,10 +229,14 @@ fn a_cut_of_less_than_ten_seconds_ends_with_the_source_and_a_long_one_with_its_s
 #[test]
 fn a_bad_link_leaves_the_server_on_the_network_once() {
     for seed in 1..=10 {
-        let loose_cable =
-            |step| 100 * u64::from(step % (200 + 20 * seed) <= seed % 4 || step > 20 * STEPS_PER_SECOND);
+        let loose_cable = |step| {
+            100 * u64::from(step % (200 + 20 * seed) <= seed % 4 || step > 20 * STEPS_PER_SECOND)
+        };
         let heavy_loss = |step| if step < 20 * STEPS_PER_SECOND { 3 } else { 100 };
-        for (has_failed_over, serves) in [play_minute(seed, loose_cable), play_minute(seed, heavy_loss)] {
+        for (has_failed_over, serves) in [
+            play_minute(seed, loose_cable),
+            play_minute(seed, heavy_loss),
+        ] {
             assert_ne!(has_failed_over, serves, "{seed}");
         }
     }

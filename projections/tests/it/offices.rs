@@ -47,7 +47,12 @@ impl World {
     }
 
     /// Reports a proven attack, and returns its block.
-    fn report_attack(&mut self, source: &str, system: &str, scope: Scope) -> Option<AddressBlocked> {
+    fn report_attack(
+        &mut self,
+        source: &str,
+        system: &str,
+        scope: Scope,
+    ) -> Option<AddressBlocked> {
         let CommandBody::Observe(AttackEvent::Observed(observed)) =
             attack(ip(source), Evidence::Proven, Sanction::Block)
         else {
@@ -123,7 +128,9 @@ fn an_office_is_dropped_at_each_attacked_system_around_its_phones() {
     world
         .report_attack_beside_phones(OFFICE, PBX1, &["203.0.113.7:5071"])
         .unwrap();
-    world.report_attack_beside_phones(OFFICE, PBX2, &[]).unwrap();
+    world
+        .report_attack_beside_phones(OFFICE, PBX2, &[])
+        .unwrap();
     world
         .report_attack(OFFICE, PBX2, Scope::PortAtSystem(5080))
         .unwrap();
@@ -142,7 +149,10 @@ fn an_office_is_dropped_at_each_attacked_system_around_its_phones() {
             && world.plan.port_blocks.is_empty()
             && world.plan.pairs.is_empty()
     );
-    assert_eq!(desired_plan(&replay(&world.log).0, THIS_HOST, world.now), world.plan);
+    assert_eq!(
+        desired_plan(&replay(&world.log).0, THIS_HOST, world.now),
+        world.plan
+    );
     assert_eq!(world.views.denylist.rows(world.now).count(), 3);
     assert_eq!(
         world.views.proven_attackers(world.now),
@@ -206,7 +216,9 @@ fn an_explanation_names_the_system_and_the_ports_that_are_let_through() {
 fn repeats_at_one_system_last_longer_and_never_for_good() {
     let mut world = world();
     let minutes = |world: &mut World, system| {
-        let blocked = world.report_attack_beside_phones(OFFICE, system, &[]).unwrap();
+        let blocked = world
+            .report_attack_beside_phones(OFFICE, system, &[])
+            .unwrap();
         assert_eq!(blocked.block_count, 0);
         let seconds = blocked.until.since(world.now).as_secs();
         world.advance_seconds(seconds + 1);
@@ -280,7 +292,9 @@ fn a_block_around_phones_needs_their_whole_and_fresh_list() {
         world.report(PhonesSpared::new(source, ip(PBX1), &phones(source, 4_096)).unwrap());
     }
     assert!(
-        desired_plan(&world.model, THIS_HOST, world.now).at_systems.is_empty(),
+        desired_plan(&world.model, THIS_HOST, world.now)
+            .at_systems
+            .is_empty(),
         "its list has made room"
     );
     assert!(!world.cuts_off("203.0.113.7:5072", PBX1));
@@ -299,7 +313,8 @@ fn an_ipv6_office_is_its_network_and_no_wider_block_contains_it() {
         world.report_attack("2001:db8:0:1::b", PBX6, Scope::Prefix(56)),
         None
     );
-    let around = world.report_attack_beside_phones("2001:db8:0:1::b", PBX6, &["[2001:db8:0:1::a]:5060"]);
+    let around =
+        world.report_attack_beside_phones("2001:db8:0:1::b", PBX6, &["[2001:db8:0:1::a]:5060"]);
     assert_eq!(network(around).unwrap(), format!("{SITE} around-phones"));
     assert_eq!(
         world.dropped_at_systems(),

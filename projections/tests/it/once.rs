@@ -72,7 +72,13 @@ fn a_batch_is_one_entry_of_blocks_with_identities_of_their_own() {
     let mut world = World::new();
     let full_batch: Vec<u8> = (1..=64).collect();
     assert_eq!(full_batch.len(), MAX_BATCH);
-    assert_eq!(world.submit(batch_block_command(&full_batch)).unwrap().len(), MAX_BATCH);
+    assert_eq!(
+        world
+            .submit(batch_block_command(&full_batch))
+            .unwrap()
+            .len(),
+        MAX_BATCH
+    );
     let rows: Vec<_> = world
         .views
         .denylist

@@ -331,7 +331,8 @@ fn a_released_address_is_a_new_one() {
     world.observe(3, auth_failures(source, 9, 0));
     assert_eq!(world.model.verdict(source, world.now), Verdict::Free);
     let events = world.observe(1, attack(source, Evidence::Proven, Sanction::Block));
-    let (strike, seconds) = block_count_and_seconds(&world, &events).expect("its second wave is blocked");
+    let (strike, seconds) =
+        block_count_and_seconds(&world, &events).expect("its second wave is blocked");
     assert_eq!((strike, seconds / 1_000), (1, 3), "like a first attack");
     let rows: Vec<_> = world.views.denylist.rows_of(source, world.now).collect();
     let [row] = rows.as_slice() else {

@@ -16,7 +16,9 @@ use projections::decide::{
     Chapter, ChapterLimits, CommandBody, Expiry, ListItem, LogStats, Member, Rejection, chapters,
     precedence,
 };
-use projections::plan::firewall::{AddressPlan, FirewallChange, FirewallPlan, desired_plan, difference};
+use projections::plan::firewall::{
+    AddressPlan, FirewallChange, FirewallPlan, desired_plan, difference,
+};
 use projections::read::Reason;
 
 use crate::world::{THIS_HOST, World, administrator, attack, auth_failures};
@@ -102,7 +104,10 @@ fn run_line(world: &mut World, line: &str) -> Vec<String> {
         }
         ["plan"] => plan_lines(&desired_plan(&world.model, THIS_HOST, world.now), world.now),
         ["behind"] => pending_change_lines(
-            &difference(&world.plan, &desired_plan(&world.model, THIS_HOST, world.now)),
+            &difference(
+                &world.plan,
+                &desired_plan(&world.model, THIS_HOST, world.now),
+            ),
             world.now,
         ),
         ["rows"] => denylist_lines(world),
@@ -184,8 +189,12 @@ fn parse_command(words: &[&str]) -> CommandBody {
             seconds: first_number(seconds),
             note,
         },
-        ["deny", networks, seconds @ ..] => list_command(AddressList::Deny, networks, first_number(seconds)),
-        ["allow", networks, seconds @ ..] => list_command(AddressList::Allow, networks, first_number(seconds)),
+        ["deny", networks, seconds @ ..] => {
+            list_command(AddressList::Deny, networks, first_number(seconds))
+        }
+        ["allow", networks, seconds @ ..] => {
+            list_command(AddressList::Allow, networks, first_number(seconds))
+        }
         ["delist", list, networks] => CommandBody::DelistNetworks {
             list: AddressList::from_name(list).unwrap(),
             networks: networks.split(',').map(net).collect(),
@@ -369,7 +378,10 @@ fn run_step(world: &mut World, step: &Step) -> Vec<String> {
 fn describe_outcome(outcome: Result<Vec<Event>, Rejection>, now: Timestamp) -> Vec<String> {
     match outcome {
         Ok(events) if events.is_empty() => vec!["nothing".to_owned()],
-        Ok(events) => events.iter().map(|fact| describe_event(fact, now)).collect(),
+        Ok(events) => events
+            .iter()
+            .map(|fact| describe_event(fact, now))
+            .collect(),
         Err(rejection) => vec![format!("refused {}: {rejection}", rejection.code())],
     }
 }
@@ -493,11 +505,19 @@ fn describe_denylist_event(fact: &DenylistEvent, now: Timestamp) -> String {
                 format!("denied {} (by hand)", fact.network)
             }
             DenyReason::Manual { .. } => {
-                format!("denied {} {} (by hand)", fact.network, duration_text(fact.until, now))
+                format!(
+                    "denied {} {} (by hand)",
+                    fact.network,
+                    duration_text(fact.until, now)
+                )
             }
         },
         DenylistEvent::AddressAllowed(fact) => {
-            format!("allowed {} {}", fact.network, duration_text(fact.until, now))
+            format!(
+                "allowed {} {}",
+                fact.network,
+                duration_text(fact.until, now)
+            )
         }
         DenylistEvent::AddressDelisted(fact) => {
             let why = match fact.cause {
@@ -553,7 +573,10 @@ fn plan_lines(plan: &FirewallPlan, now: Timestamp) -> Vec<String> {
         .chain(soft_blocked.iter().map(|entry| timed("soft-block", entry)))
         .chain(port_blocks.iter().flat_map(|(address, ports)| {
             let port = move |(port, until): (&u16, &Timestamp)| {
-                format!("block {address} port {port} {}", duration_text(Some(*until), now))
+                format!(
+                    "block {address} port {port} {}",
+                    duration_text(Some(*until), now)
+                )
             };
             ports.iter().map(port)
         }))
@@ -585,7 +608,9 @@ fn pending_change_lines(change: &FirewallChange, now: Timestamp) -> Vec<String> 
         AddressPlan::SoftBlocked { until } => {
             format!("{address} soft-block {}", duration_text(Some(*until), now))
         }
-        AddressPlan::Blocked { until } => format!("{address} block {}", duration_text(Some(*until), now)),
+        AddressPlan::Blocked { until } => {
+            format!("{address} block {}", duration_text(Some(*until), now))
+        }
     });
     let blocked = blocked_nets
         .iter()

@@ -108,7 +108,10 @@ fn attacks_are_kept_for_three_months() {
         None,
         "not shown any more"
     );
-    assert_eq!(find_attack_ids(&world, None, None, Page::ALL), (vec![5, 4, 3, 2], 4));
+    assert_eq!(
+        find_attack_ids(&world, None, None, Page::ALL),
+        (vec![5, 4, 3, 2], 4)
+    );
     assert_eq!(
         find_attack_ids(&world, None, Some(AttackKind::Register), Page::ALL),
         (vec![5, 3], 2)

@@ -128,7 +128,8 @@ impl World {
         let index = self.model.applied().next();
         self.model.evolve(index, &envelope);
         self.views.evolve(index, &envelope);
-        self.plan.apply(&changes_of(&envelope, &self.model, THIS_HOST));
+        self.plan
+            .apply(&changes_of(&envelope, &self.model, THIS_HOST));
         self.log.push((index, envelope));
     }
 

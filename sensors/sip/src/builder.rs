@@ -60,7 +60,9 @@ impl Response {
                 HeaderName::To => {
                     let mut value = header.value.to_vec();
                     if status > 100 && request.to().is_some_and(|to| to.tag().is_none()) {
-                        value.extend_from_slice(format!(";tag={:08x}", stable_to_tag(request)).as_bytes());
+                        value.extend_from_slice(
+                            format!(";tag={:08x}", stable_to_tag(request)).as_bytes(),
+                        );
                     }
                     write_header(&mut bytes, header.name, &value);
                 }

@@ -170,7 +170,8 @@ impl<'a> Message<'a> {
         let mut present = 0;
         while let Some((lines, offset)) = headers.next_lines() {
             let Some((name, value)) = header::read(lines) else {
-                self.defects.record(Defect::HeaderLine, block_offset + offset);
+                self.defects
+                    .record(Defect::HeaderLine, block_offset + offset);
                 continue;
             };
             let kind = name.kind();
@@ -353,12 +354,14 @@ impl<'a> Message<'a> {
 
     /// The Expires header in seconds, if it is a number.
     pub fn expires(&self) -> Option<u32> {
-        self.value(HeaderName::Expires).and_then(scan::parse_decimal)
+        self.value(HeaderName::Expires)
+            .and_then(scan::parse_decimal)
     }
 
     /// The Content-Length, if it is a number.
     pub fn content_length(&self) -> Option<u32> {
-        self.value(HeaderName::ContentLength).and_then(scan::parse_decimal)
+        self.value(HeaderName::ContentLength)
+            .and_then(scan::parse_decimal)
     }
 
     /// The first Server header.

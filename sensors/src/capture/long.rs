@@ -95,7 +95,8 @@ mod tests {
         let mut frames = LongFrames::default();
         let mut is_whole = |number: &u8| {
             let whole = &all[usize::from(*number)];
-            frames.find_complete_bytes(&frame(*number, &whole[..2]), || buffer.next()) == Some(whole)
+            frames.find_complete_bytes(&frame(*number, &whole[..2]), || buffer.next())
+                == Some(whole)
         };
         starts
             .iter()

@@ -63,7 +63,8 @@ pub(super) fn attach(capture: &Capture<Active>, program: &BpfProgram) -> io::Res
         .rev()
         .zip(0..)
         .map(|(instruction, to_tail)| {
-            redirect_accept_to_tail(&instruction.to_string(), to_tail).ok_or(io::ErrorKind::InvalidData)
+            redirect_accept_to_tail(&instruction.to_string(), to_tail)
+                .ok_or(io::ErrorKind::InvalidData)
         });
     let mut filter: Vec<SockFilter> = redirected.collect::<Result<_, _>>()?;
     filter.reverse();

@@ -144,6 +144,9 @@ mod tests {
         for _ in 0..BUSY_FRAMES {
             pace.count_frame(Timestamp::from_seconds(9));
         }
-        assert_eq!([pace.next_pause(), pace.next_pause()], [Some(SHORT_PAUSE), None]);
+        assert_eq!(
+            [pace.next_pause(), pace.next_pause()],
+            [Some(SHORT_PAUSE), None]
+        );
     }
 }

@@ -55,7 +55,11 @@ pub enum Unsuitable {
 impl Countries {
     /// Compares this database with the current one, if there is one. [`Unsuitable::Changed`] is
     /// checked last, because an administrator can override it.
-    pub fn check_as_replacement(&self, current: Option<&Self>, now: Timestamp) -> Result<(), Unsuitable> {
+    pub fn check_as_replacement(
+        &self,
+        current: Option<&Self>,
+        now: Timestamp,
+    ) -> Result<(), Unsuitable> {
         let built_at = self.built_at();
         if now.after(MAX_CLOCK_SKEW) < built_at {
             return Err(Unsuitable::FromFuture { built_at });
@@ -173,7 +177,8 @@ mod tests {
     #[test]
     fn suspicious_databases_are_rejected() {
         let current = world(code, days(10));
-        let examined = |new: Countries, now| new.check_as_replacement(Some(&current), now).unwrap_err();
+        let examined =
+            |new: Countries, now| new.check_as_replacement(Some(&current), now).unwrap_err();
         assert_eq!(
             examined(world(code, days(9)), days(30)),
             Unsuitable::Older {

@@ -441,7 +441,12 @@ impl FailingSource {
 
     /// Clears the failed authentications of requests for these users after one of them got through;
     /// after a registration also all others of its account. Returns whether there were any.
-    pub(super) fn clear_after_success(&mut self, account: u32, users: u32, is_registered: bool) -> bool {
+    pub(super) fn clear_after_success(
+        &mut self,
+        account: u32,
+        users: u32,
+        is_registered: bool,
+    ) -> bool {
         let before = self.auth_failures.len();
         let by_account = &mut self.by_account;
         self.auth_failures.retain(|auth_failure| {
@@ -484,7 +489,10 @@ impl FailingSource {
 
     /// Sums the failures of the last minute that `is_wanted` accepts.
     pub(super) fn sum_of(&self, is_wanted: impl Fn(&AuthFailure) -> bool) -> FailureSum {
-        let are_steps = self.auth_failures.iter().all(AuthFailure::may_precede_success);
+        let are_steps = self
+            .auth_failures
+            .iter()
+            .all(AuthFailure::may_precede_success);
         let wanted = self
             .auth_failures
             .iter()

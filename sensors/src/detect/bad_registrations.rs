@@ -167,7 +167,9 @@ impl BadRegistrations {
             may_be_forged: recent
                 .is_some_and(|recent| limits.minute <= recent.all() - recent.proven()),
             is_stale: pace == Pace::Steady,
-            failures_in_day: failing_source.sum(ALL_FAILURES, Span::Day, auth_failure.at).all(),
+            failures_in_day: failing_source
+                .sum(ALL_FAILURES, Span::Day, auth_failure.at)
+                .all(),
             has_only_first_failures: failing_source
                 .recent()
                 .all(|auth_failure| !auth_failure.is_repeated()),
@@ -356,7 +358,11 @@ impl BadRegistrations {
 
     /// Returns the entry of an unknown source, created if necessary. The first proven failed
     /// authentication moves it to the proven sources.
-    fn unknown_source_entry(&mut self, source: IpAddr, strength: Strength) -> Option<&mut FailingSource> {
+    fn unknown_source_entry(
+        &mut self,
+        source: IpAddr,
+        strength: Strength,
+    ) -> Option<&mut FailingSource> {
         let subject = Subject::of(source);
         if self.proven.get(&subject).is_some() {
             return self.proven.entry(subject);
@@ -371,7 +377,11 @@ impl BadRegistrations {
 
     /// Returns the entry of a known source. A new one starts with a copy of the source's entry in
     /// the table of proven unknown sources, if it has one.
-    fn known_source_entry(&mut self, ends: AddressPair, facts: SourceFacts) -> Option<&mut KnownSourceFailures> {
+    fn known_source_entry(
+        &mut self,
+        ends: AddressPair,
+        facts: SourceFacts,
+    ) -> Option<&mut KnownSourceFailures> {
         let (source, victim) = ends;
         let pair = (
             Subject::of(source),

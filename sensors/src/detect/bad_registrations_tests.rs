@@ -247,7 +247,11 @@ fn slow_guessing_is_seen_in_an_hour_and_very_slow_guessing_in_a_day() {
         first_trigger_with_gap(300, 1, false),
         Some((60, Rule::VerySlowGuessing, Scope::Address))
     );
-    assert_eq!(first_trigger_with_gap(300, 1, true), None, "one known account");
+    assert_eq!(
+        first_trigger_with_gap(300, 1, true),
+        None,
+        "one known account"
+    );
     assert_eq!(first_trigger_with_gap(2_400, 3, false), None);
 }
 
@@ -281,7 +285,10 @@ fn a_source_with_known_source_loses_a_port_first_unless_phones_share_it() {
         (40, port(4)),
         (50, Some(Scope::Address)),
     ];
-    assert_eq!(dropped_scopes(known_source_at(PortUsage::Idle), ten_each), expected);
+    assert_eq!(
+        dropped_scopes(known_source_at(PortUsage::Idle), ten_each),
+        expected
+    );
     let at_one = |port| {
         dropped_scopes(
             known_source_at(port),
@@ -329,7 +336,10 @@ fn unproven_auth_failures_drop_no_source_with_known_source_and_hide_no_proven_on
         ..auth_failure
     };
     assert_eq!(
-        dropped_scopes(known_source_at(PortUsage::Idle), from_new_ports(400).map(forged)),
+        dropped_scopes(
+            known_source_at(PortUsage::Idle),
+            from_new_ports(400).map(forged)
+        ),
         [(50, None)]
     );
     let mixed = from_new_ports(2_000).map(|auth_failure| {
@@ -349,7 +359,11 @@ fn unproven_auth_failures_drop_no_source_with_known_source_and_hide_no_proven_on
 fn the_auth_failures_of_a_known_source_never_reach_the_leader() {
     let mut rule = rule();
     for number in 0..40 {
-        let _ = outcome(&mut rule, wrong_password(number, number), known_source_at(PortUsage::Idle));
+        let _ = outcome(
+            &mut rule,
+            wrong_password(number, number),
+            known_source_at(PortUsage::Idle),
+        );
     }
     assert_eq!(rule.drain(at(10_000)), []);
 }

@@ -14,7 +14,9 @@ use std::num::NonZeroU16;
 
 use log_format::event::{Evidence, Rule, Sanction, Scope};
 
-use super::auth_failures::{AuthFailure, FailingSource, MAX_DISTINCT_ACCOUNTS, Pace, Span, FailureSum};
+use super::auth_failures::{
+    AuthFailure, FailingSource, FailureSum, MAX_DISTINCT_ACCOUNTS, Pace, Span,
+};
 use super::office::PortUsage;
 use super::protected::Neighbours;
 use super::{Ambiguity, Strength};
@@ -115,7 +117,8 @@ impl BudgetCheck<'_> {
     /// Returns the triggered rule with the most severe consequence; in a tie, the first one.
     pub(super) fn triggered_rule(&self, is_on: impl Fn(Rule) -> bool) -> Option<Triggered> {
         // One account in use that fails all day long is a phone with an old password.
-        let is_guessing = self.failing_source.has_several_accounts() || !self.auth_failure.is_in_use;
+        let is_guessing =
+            self.failing_source.has_several_accounts() || !self.auth_failure.is_in_use;
         let rules = self.limits.rules().into_iter();
         let rules =
             rules.filter(|(rule, span, _)| is_on(*rule) && (*span != Span::Day || is_guessing));
@@ -174,7 +177,8 @@ impl BudgetCheck<'_> {
         };
         let evidence = evidence_at_limit(sum, limit)?;
         let count = sum.all();
-        let is_lenient = evidence == Evidence::Proven && count < limit.saturating_mul(LENIENCE_FACTOR);
+        let is_lenient =
+            evidence == Evidence::Proven && count < limit.saturating_mul(LENIENCE_FACTOR);
         let (scope, max_sanction) = match self.are_stale_devices(span) {
             true if auth_failure.may_still_succeed() => return None,
             true if failing_source
@@ -285,7 +289,9 @@ impl BudgetCheck<'_> {
             scope,
             max_sanction,
         };
-        if auth_failure.strength != Strength::Proven || !(is_shared_budget_used_up || is_port_over_limit) {
+        if auth_failure.strength != Strength::Proven
+            || !(is_shared_budget_used_up || is_port_over_limit)
+        {
             // Proven and unproven guesses share the budget, or mixing them would double it.
             let report = Triggered {
                 evidence: Evidence::Unproven,
@@ -301,12 +307,16 @@ impl BudgetCheck<'_> {
         };
         Some(match port {
             PortUsage::Shared => proven_trigger(sum, Scope::Address, Sanction::Observe),
-            PortUsage::Trunk if !is_shared_budget_used_up => proven_trigger(sum, Scope::Address, Sanction::Observe),
-            PortUsage::Idle if is_shared_budget_used_up && is_minute && !is_unsure => proven_trigger(
-                source_sum,
-                failing_source.whole_source_scope(),
-                Sanction::Permanent,
-            ),
+            PortUsage::Trunk if !is_shared_budget_used_up => {
+                proven_trigger(sum, Scope::Address, Sanction::Observe)
+            }
+            PortUsage::Idle if is_shared_budget_used_up && is_minute && !is_unsure => {
+                proven_trigger(
+                    source_sum,
+                    failing_source.whole_source_scope(),
+                    Sanction::Permanent,
+                )
+            }
             PortUsage::Idle if is_unsure && !is_port_over_limit => {
                 proven_trigger(source_sum, Scope::Address, Sanction::Observe)
             }

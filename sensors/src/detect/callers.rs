@@ -45,7 +45,12 @@ impl Callers {
 
     /// Notes that the source acknowledged an answered call. Returns whether to report it as a
     /// trunk.
-    pub(crate) fn record_answered_call(&mut self, source: IpAddr, victim: IpAddr, now: Timestamp) -> bool {
+    pub(crate) fn record_answered_call(
+        &mut self,
+        source: IpAddr,
+        victim: IpAddr,
+        now: Timestamp,
+    ) -> bool {
         let Some(caller) = self
             .table
             .entry((Subject::of(source), Subject::of_system(victim, self.key)))

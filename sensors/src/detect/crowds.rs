@@ -45,7 +45,8 @@ impl BudgetCheck<'_> {
             && count >= MIN_CROWD_FAILURES
             && self.is_within_allowances()
             && (!is_unknown_source || self.has_few_failures())
-            && (self.is_within_first_round_trip() || (is_few && self.is_within_hour_and_day_budgets()))
+            && (self.is_within_first_round_trip()
+                || (is_few && self.is_within_hour_and_day_budgets()))
     }
 
     /// Whether no account has failed more often than a phone does at its start.
@@ -121,7 +122,8 @@ impl BudgetCheck<'_> {
         };
         let has_few_accounts = facts.is_known
             || failing_source.names()
-                < (limits.max_accounts_per_hour() * LENIENCE_FACTOR).min(MAX_DISTINCT_ACCOUNTS as u32);
+                < (limits.max_accounts_per_hour() * LENIENCE_FACTOR)
+                    .min(MAX_DISTINCT_ACCOUNTS as u32);
         has_few_accounts
             && [(Span::Hour, limits.hour), (Span::Day, limits.day)]
                 .into_iter()

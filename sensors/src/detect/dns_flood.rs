@@ -87,7 +87,8 @@ impl DnsFlood {
         };
         let is_within = meter.try_consume(limits.dns, now);
         // Either the query or its answer is metered, not both.
-        let is_any_within = is_answer || !is_any || network.any_queries.try_consume(limits.dns_any, now);
+        let is_any_within =
+            is_answer || !is_any || network.any_queries.try_consume(limits.dns_any, now);
         if is_within && is_any_within {
             return RateVerdict::Usual;
         }
@@ -163,7 +164,8 @@ mod tests {
         let at = Timestamp::from_seconds(1_000_000);
         let mut seen = |last: u8| {
             let client = IpAddr::from([192, 0, 2, last]);
-            rule.count_datagram(client, false, &message(1, false), &Limits::default(), at) != RateVerdict::Usual
+            rule.count_datagram(client, false, &message(1, false), &Limits::default(), at)
+                != RateVerdict::Usual
         };
         assert_eq!(
             (0..150_u8)

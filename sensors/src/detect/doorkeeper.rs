@@ -45,7 +45,9 @@ impl Doorkeeper {
 
     /// Records the source, and returns whether it was already seen within the last minutes.
     pub(crate) fn check_and_record(&mut self, subject: Subject, now: Timestamp) -> bool {
-        if now.since(self.started) >= GENERATION || self.sources_in_generation >= MAX_SOURCES_PER_GENERATION {
+        if now.since(self.started) >= GENERATION
+            || self.sources_in_generation >= MAX_SOURCES_PER_GENERATION
+        {
             self.rotate(now);
         }
         let hash = self

@@ -31,7 +31,8 @@ fn is_sipvicious(tag: &[u8]) -> bool {
     if !ends_with_digit || !tag.len().is_multiple_of(2) || tag.len() < 8 {
         return false;
     }
-    let mut text_bytes = 0_usize; let mut digits_after_separator = 0_usize;
+    let mut text_bytes = 0_usize;
+    let mut digits_after_separator = 0_usize;
     let mut is_after_separator = false;
     for pair in tag.chunks_exact(2) {
         let [high, low] = pair else { return false };
@@ -40,7 +41,8 @@ fn is_sipvicious(tag: &[u8]) -> bool {
         };
         match (high << 4 | low, is_after_separator) {
             (1, false) => is_after_separator = true,
-            (b' '..=b'~', false) => text_bytes += 1, (b'0'..=b'9', true) => digits_after_separator += 1,
+            (b' '..=b'~', false) => text_bytes += 1,
+            (b'0'..=b'9', true) => digits_after_separator += 1,
             _ => return false,
         }
     }

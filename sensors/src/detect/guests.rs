@@ -39,7 +39,12 @@ impl Outbound {
 
     /// Whether a guest has lately sent a request from this address to that one.
     #[inline]
-    pub(crate) fn has_recent_request(&self, guest: IpAddr, destination: IpAddr, now: Timestamp) -> bool {
+    pub(crate) fn has_recent_request(
+        &self,
+        guest: IpAddr,
+        destination: IpAddr,
+        now: Timestamp,
+    ) -> bool {
         self.pairs.len() != 0
             && self
                 .pairs

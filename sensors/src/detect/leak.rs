@@ -36,7 +36,13 @@ impl Leaks {
     }
 
     /// Notes the BYE of a victim.
-    pub(crate) fn record_bye(&mut self, victim: IpAddr, peer: IpAddr, branch: &[u8], now: Timestamp) {
+    pub(crate) fn record_bye(
+        &mut self,
+        victim: IpAddr,
+        peer: IpAddr,
+        branch: &[u8],
+        now: Timestamp,
+    ) {
         let hash = self.hash(victim, peer, branch);
         if let Some(last) = self.sent.entry(hash) {
             *last = now;

@@ -108,7 +108,9 @@ mod tests {
             burst: 10,
         };
         let mut meter = Meter::default();
-        let passed: u32 = (0..20).map(|_| u32::from(meter.try_consume(rate, at(0)))).sum();
+        let passed: u32 = (0..20)
+            .map(|_| u32::from(meter.try_consume(rate, at(0))))
+            .sum();
         assert_eq!(passed, 10);
         assert!(!meter.try_consume(rate, at(5)));
         assert!(meter.try_consume(rate, at(6)));

@@ -47,7 +47,7 @@ pub(crate) mod visibility;
 pub(crate) mod walks;
 
 pub(crate) use attempt::{
-    Ambiguity, Answer, Attempt, AttemptOutcome, CredentialState, Masking, AccountName, Realms, Strength,
-    judge,
+    AccountName, Ambiguity, Answer, Attempt, AttemptOutcome, CredentialState, Masking, Realms,
+    Strength, judge,
 };
 pub(crate) use subject::Subject;

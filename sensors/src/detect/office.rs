@@ -90,7 +90,8 @@ struct Tries {
 impl Failures {
     /// The account of the second line; `None` if there is none or it has expired.
     fn second_line_account(&self, now: u32) -> Option<u32> {
-        (now.saturating_sub(self.second_line_tries.at) < HOUR_SECONDS).then_some(self.second_account)
+        (now.saturating_sub(self.second_line_tries.at) < HOUR_SECONDS)
+            .then_some(self.second_account)
     }
 
     /// The state that passes to the phone that replaces this one. An account has one second line,
@@ -190,7 +191,13 @@ impl Office {
     }
 
     /// Notes a success. Returns whether the phone is new.
-    pub(super) fn add_phone(&mut self, socket: Socket, name: AccountName, kind: PhoneKind, now: u32) -> bool {
+    pub(super) fn add_phone(
+        &mut self,
+        socket: Socket,
+        name: AccountName,
+        kind: PhoneKind,
+        now: u32,
+    ) -> bool {
         if let Ok(index) = self.search(socket, name.user)
             && let Some(phone) = self.phones.get_mut(index)
         {
@@ -202,9 +209,11 @@ impl Office {
             if let Some(failures) = &mut phone.failures {
                 failures.first = Tries::default();
             }
-            return now.saturating_sub(std::mem::replace(&mut phone.at, now)) >= SUCCESS_VALID_SECONDS;
+            return now.saturating_sub(std::mem::replace(&mut phone.at, now))
+                >= SUCCESS_VALID_SECONDS;
         }
-        let has_same_socket_and_owner = |phone: &Phone| phone.socket() == socket && phone.name.owner == name.owner;
+        let has_same_socket_and_owner =
+            |phone: &Phone| phone.socket() == socket && phone.name.owner == name.owner;
         if kind == PhoneKind::Restored && self.phones.iter().any(has_same_socket_and_owner) {
             return false;
         }
@@ -213,7 +222,8 @@ impl Office {
             failures.returns.record_success(socket);
         }
         self.phones.retain(|phone| {
-            phone.is_kept(now) && !(phone.kind == PhoneKind::Restored && has_same_socket_and_owner(phone))
+            phone.is_kept(now)
+                && !(phone.kind == PhoneKind::Restored && has_same_socket_and_owner(phone))
         });
         let of_account = || {
             self.phones
@@ -298,7 +308,12 @@ impl Office {
     }
 
     /// The phone at this socket that owns these credentials.
-    pub(super) fn phone_at(&mut self, socket: Socket, name: AccountName, now: u32) -> Option<&mut Phone> {
+    pub(super) fn phone_at(
+        &mut self,
+        socket: Socket,
+        name: AccountName,
+        now: u32,
+    ) -> Option<&mut Phone> {
         let index = self.search(socket, name.user).ok()?;
         self.phones
             .get_mut(index)
@@ -318,7 +333,9 @@ impl Office {
             .iter_mut()
             .skip(first)
             .take_while(|known| known.socket() == socket);
-        for phone in at_socket.filter(|phone| phone.kind != PhoneKind::Datagram && phone.ended_at == 0) {
+        for phone in
+            at_socket.filter(|phone| phone.kind != PhoneKind::Datagram && phone.ended_at == 0)
+        {
             phone.ended_at = now;
         }
     }
@@ -366,7 +383,12 @@ impl Office {
         let (index, phone) = self
             .at(socket, whole_seconds(now))
             .find(|(_, known)| known.kind != PhoneKind::Trunk)?;
-        let line_of = |known: &Phone| known.failures.as_ref()?.second_line_account(whole_seconds(now));
+        let line_of = |known: &Phone| {
+            known
+                .failures
+                .as_ref()?
+                .second_line_account(whole_seconds(now))
+        };
         let name = phone.name;
         let is_new = line_of(phone) != Some(account);
         let mut tries = Tries::default();
@@ -482,7 +504,12 @@ mod tests {
         let mut office = Office::default();
         let mut is_spared = |iteration: u16, second: u64| {
             let now = Timestamp::ZERO.after(Duration::from_secs(second));
-            office.add_phone((0, iteration), name, PhoneKind::Connection, whole_seconds(now));
+            office.add_phone(
+                (0, iteration),
+                name,
+                PhoneKind::Connection,
+                whole_seconds(now),
+            );
             office.record_disconnect((0, iteration), whole_seconds(now));
             office.record_refused_return((0, 10_000 + iteration), name, now)
         };
@@ -490,6 +517,9 @@ mod tests {
             .filter(|iteration| is_spared(*iteration, 2 * u64::from(*iteration)))
             .count();
         assert_eq!(spared, ALLOWANCE as usize);
-        assert!(is_spared(1_000, u64::from(SUCCESS_VALID_SECONDS) + 2_000), "the next day");
+        assert!(
+            is_spared(1_000, u64::from(SUCCESS_VALID_SECONDS) + 2_000),
+            "the next day"
+        );
     }
 }

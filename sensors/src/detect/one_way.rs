@@ -85,7 +85,8 @@ impl OneWay {
         let Some(entry) = self.accounts.entry((Subject::of(source), account)) else {
             return Sent::Once;
         };
-        let is_consecutive = entry.at != Timestamp::ZERO && now.since(entry.at) < CONSECUTIVE_WINDOW;
+        let is_consecutive =
+            entry.at != Timestamp::ZERO && now.since(entry.at) < CONSECUTIVE_WINDOW;
         let is_new_nonce = entry.nonce != nonce;
         let consecutive = if is_consecutive {
             entry.consecutive.saturating_add(1)
@@ -125,7 +126,13 @@ impl OneWay {
         }
     }
 
-    fn record_challenge(&mut self, source: IpAddr, call: u64, cseq: u32, now: Timestamp) -> Inferred {
+    fn record_challenge(
+        &mut self,
+        source: IpAddr,
+        call: u64,
+        cseq: u32,
+        now: Timestamp,
+    ) -> Inferred {
         let Some(entry) = self.calls.entry((source, call)) else {
             return Inferred::Nothing;
         };
@@ -172,7 +179,8 @@ mod tests {
     fn credentials_with_ever_new_nonces_were_rejected_save_for_the_first_two() {
         use Sent::{Again, Once, Rejected};
         let mut one_way = OneWay::new(Key::new([1; 16]));
-        let mut sent = |account, nonce, second| one_way.record_credentials(SOURCE, account, nonce, at(second));
+        let mut sent =
+            |account, nonce, second| one_way.record_credentials(SOURCE, account, nonce, at(second));
         let in_a_row: Vec<Sent> = (0..5).map(|number| sent(7, number, number * 2)).collect();
         assert_eq!(in_a_row, [Once, Once, Rejected, Rejected, Rejected]);
         assert_eq!(
@@ -198,8 +206,9 @@ mod tests {
     #[test]
     fn responses_alone_show_rejections_and_challenges() {
         let mut one_way = OneWay::new(Key::new([1; 16]));
-        let mut answer =
-            |call, cseq, status, stale| one_way.record_response(SOURCE, call, cseq, status, stale, at(0));
+        let mut answer = |call, cseq, status, stale| {
+            one_way.record_response(SOURCE, call, cseq, status, stale, at(0))
+        };
         assert_eq!(answer(1, 1, 401, false), Inferred::Nothing);
         assert_eq!(answer(1, 2, 401, false), Inferred::Rejected);
         assert_eq!(answer(1, 3, 401, false), Inferred::Nothing);

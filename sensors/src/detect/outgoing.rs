@@ -140,7 +140,8 @@ impl Outgoing {
         request: Request,
         now: Timestamp,
     ) -> bool {
-        self.requests.insert(self.transaction_hash(path, branch), request);
+        self.requests
+            .insert(self.transaction_hash(path, branch), request);
         let pair = (path.source, path.victim);
         if self.destinations.get(&pair).is_some() {
             self.destinations.refresh(&pair);

@@ -77,7 +77,13 @@ impl Partners {
     }
 
     /// Notes a request of a system to this address, outside a dialog, by the hash of its branch.
-    pub(crate) fn record_request(&mut self, system: IpAddr, address: IpAddr, branch: u32, now: Timestamp) {
+    pub(crate) fn record_request(
+        &mut self,
+        system: IpAddr,
+        address: IpAddr,
+        branch: u32,
+        now: Timestamp,
+    ) {
         let Some(requests) = self
             .asked
             .entry((Subject::of_system(system, self.key), Subject::of(address)))
@@ -213,7 +219,9 @@ mod tests {
             ["fd77::2", "fd77::3", "2001:db8::1"].map(|text| text.parse().unwrap());
         partners.record_request(one, partner, 7, at(0));
         assert!(partners.record_response(one, partner, 7, false, at(0)));
-        assert!(partners.is_partner(one, partner, at(0)) && !partners.is_partner(other, partner, at(0)));
+        assert!(
+            partners.is_partner(one, partner, at(0)) && !partners.is_partner(other, partner, at(0))
+        );
     }
 
     #[test]

@@ -225,7 +225,8 @@ pub(crate) fn is_foreign(user: &[u8]) -> bool {
 
 /// Whether a user part is a whole telephone number, in a form that carriers use.
 pub(crate) fn is_whole_number(user: &[u8]) -> bool {
-    Number::read(user).is_some_and(|number| number.length >= MIN_NUMBER_DIGITS && number.has_usual_form())
+    Number::read(user)
+        .is_some_and(|number| number.length >= MIN_NUMBER_DIGITS && number.has_usual_form())
 }
 
 /// The country code of an international number (ITU-T E.164). Countries that share +1 or +7 get

@@ -16,8 +16,8 @@ use log_format::time::Timestamp;
 
 use super::callers::Callers;
 use super::meter::whole_seconds;
-use super::office::{PhoneKind, SUCCESS_VALID_SECONDS, Office, PortUsage, Socket};
-use super::{Ambiguity, Attempt, CredentialState, AccountName, Subject};
+use super::office::{Office, PhoneKind, PortUsage, SUCCESS_VALID_SECONDS, Socket};
+use super::{AccountName, Ambiguity, Attempt, CredentialState, Subject};
 use crate::keyed::Key;
 use crate::packet::AddressPair;
 use crate::table::{Fill, Table};
@@ -238,7 +238,8 @@ impl Protected {
         let before = office.len();
         let is_new = office.add_phone(socket, name, kind, now);
         let after = office.len();
-        self.slots_in_use = (self.slots_in_use + after.max(MIN_SLOTS)).saturating_sub(before.max(MIN_SLOTS));
+        self.slots_in_use =
+            (self.slots_in_use + after.max(MIN_SLOTS)).saturating_sub(before.max(MIN_SLOTS));
         if is_new && let Some(system) = self.systems.entry(Subject::of_system(ends.1, self.key)) {
             system.phones = (system.phones + after).saturating_sub(before);
         }
@@ -248,7 +249,8 @@ impl Protected {
     /// The entry of a source at a system, created if necessary.
     fn entry_or_insert(&mut self, ends: AddressPair, now: u32) -> Option<&mut Successes> {
         let (source, victim) = ends;
-        if self.slots_in_use + MIN_SLOTS > MAX_PHONES || now.saturating_sub(self.counted_at) >= RECORD_EVERY
+        if self.slots_in_use + MIN_SLOTS > MAX_PHONES
+            || now.saturating_sub(self.counted_at) >= RECORD_EVERY
         {
             self.evict(now);
         }
@@ -400,7 +402,12 @@ impl Protected {
 
     /// Records that a phone's credentials were refused at another port. Returns whether the refusal
     /// is exempt; see [`Office::record_refused_return`].
-    pub(crate) fn record_refused_return(&mut self, path: Path, attempt: &Attempt, now: Timestamp) -> bool {
+    pub(crate) fn record_refused_return(
+        &mut self,
+        path: Path,
+        attempt: &Attempt,
+        now: Timestamp,
+    ) -> bool {
         let successes = self.table.get_mut(&self.pair(path.source, path.victim));
         let refused_socket = socket(path.source, attempt.source_port);
         successes.is_some_and(|successes| {
@@ -529,7 +536,12 @@ impl Protected {
     }
 
     /// Whether these credentials have succeeded from this port.
-    pub(crate) fn has_succeeded_from_port(&mut self, path: Path, attempt: &Attempt, now: Timestamp) -> bool {
+    pub(crate) fn has_succeeded_from_port(
+        &mut self,
+        path: Path,
+        attempt: &Attempt,
+        now: Timestamp,
+    ) -> bool {
         let pair = self.pair(path.source, path.victim);
         let socket = socket(path.source, attempt.source_port);
         self.table.get_mut(&pair).is_some_and(|successes| {
@@ -581,7 +593,9 @@ impl Protected {
         }
         let successes = successes?;
         successes.looked_up_at = NEVER;
-        successes.unsure_until = successes.unsure_until.min(whole_seconds(now) + HOUR_SECONDS);
+        successes.unsure_until = successes
+            .unsure_until
+            .min(whole_seconds(now) + HOUR_SECONDS);
         let is_steady = match (
             successes
                 .office
@@ -637,9 +651,11 @@ impl Protected {
     pub(crate) fn close(&mut self, path: Path, port: u16, now: Timestamp) -> bool {
         let successes = self.entry_or_insert((path.source, path.victim), whole_seconds(now));
         successes.is_some_and(|successes| {
-            successes
-                .office
-                .record_closed_port(socket(path.source, port), SPARE_PORTS, whole_seconds(now))
+            successes.office.record_closed_port(
+                socket(path.source, port),
+                SPARE_PORTS,
+                whole_seconds(now),
+            )
         })
     }
 
@@ -659,7 +675,9 @@ impl Protected {
                 .table
                 .get(&self.pair(source, system))
                 .filter(|successes| successes.has(whole_seconds(now)));
-            let accounts = successes.map_or(0, |successes| successes.office.account_count(whole_seconds(now)));
+            let accounts = successes.map_or(0, |successes| {
+                successes.office.account_count(whole_seconds(now))
+            });
             let shared_port = successes
                 .map(|successes| successes.shared_port)
                 .filter(|port| *port != 0 && accounts > 1);

@@ -72,7 +72,10 @@ fn accounts_count_once_and_for_a_day_and_those_of_a_proxy_share_its_port() {
         "one account under other names"
     );
     succeed(&mut protected, 20_001, (4, 4), 10);
-    assert_eq!(accounts_and_port_use(&protected, 20_001, 10), (2, PortUsage::Phone));
+    assert_eq!(
+        accounts_and_port_use(&protected, 20_001, 10),
+        (2, PortUsage::Phone)
+    );
     succeed(&mut protected, 20_001, (5, 5), 10);
     assert_eq!(
         [20_000, 20_001].map(|port| accounts_and_port_use(&protected, port, 10)),

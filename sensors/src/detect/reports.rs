@@ -100,7 +100,8 @@ impl VerdictScope {
             Self::Exempted => 1 << 16,
             Self::Network(length) => 1 << 16 | u64::from(length),
             Self::At(system, port) => {
-                let system = Subject::of(system).number() ^ Subject::interface_id(system).unwrap_or(0);
+                let system =
+                    Subject::of(system).number() ^ Subject::interface_id(system).unwrap_or(0);
                 (system ^ system >> 32) << 32 | 1 << 17 | u64::from(port)
             }
         }
@@ -170,7 +171,9 @@ impl Reports {
             return None;
         }
         let is_unproven = evidence == Evidence::Unproven;
-        if (is_unproven && !self.unproven.try_consume(UNPROVEN_VERDICTS_RATE, now)) || !self.all.try_consume(ALL_VERDICTS_RATE, now) {
+        if (is_unproven && !self.unproven.try_consume(UNPROVEN_VERDICTS_RATE, now))
+            || !self.all.try_consume(ALL_VERDICTS_RATE, now)
+        {
             self.suppressed += 1;
             return None;
         }
@@ -209,7 +212,13 @@ impl Reports {
     }
 
     /// Records a note. Returns whether to report it.
-    pub(crate) fn record_note(&mut self, subject: Subject, about: u64, kind: u8, now: Timestamp) -> bool {
+    pub(crate) fn record_note(
+        &mut self,
+        subject: Subject,
+        about: u64,
+        kind: u8,
+        now: Timestamp,
+    ) -> bool {
         let topic = (subject, about, Topic::Note(kind));
         if self
             .table
@@ -255,7 +264,9 @@ impl Reported {
 
 /// Doubles a soft block for each further window with offences.
 fn escalated_seconds(seconds: u64, windows: u32) -> u64 {
-    let doublings = (windows + 1).saturating_sub(WINDOWS_BEFORE_ESCALATION).min(8);
+    let doublings = (windows + 1)
+        .saturating_sub(WINDOWS_BEFORE_ESCALATION)
+        .min(8);
     let grown = seconds << doublings;
     if windows < WINDOWS_BEFORE_ESCALATION {
         seconds

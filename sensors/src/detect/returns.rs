@@ -69,8 +69,8 @@ impl Returns {
         } else {
             RETURN_WINDOW_SECONDS
         };
-        let has_left =
-            ended_at.is_some_and(|ended_at| whole_seconds(now).saturating_sub(ended_at) < window_seconds);
+        let has_left = ended_at
+            .is_some_and(|ended_at| whole_seconds(now).saturating_sub(ended_at) < window_seconds);
         if has_left && gap >= MIN_RETURN_GAP {
             self.has_come_back = true;
         } else if gap < RETRY_GAP {

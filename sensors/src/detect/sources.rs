@@ -276,7 +276,11 @@ impl Sources {
     /// The entry of a source, created if necessary. When the table is full, only returning sources
     /// get a new one.
     #[inline]
-    pub(crate) fn entry_or_insert(&mut self, address: IpAddr, now: Timestamp) -> Option<&mut Source> {
+    pub(crate) fn entry_or_insert(
+        &mut self,
+        address: IpAddr,
+        now: Timestamp,
+    ) -> Option<&mut Source> {
         let subject = Subject::of(address);
         let is_crowded = self.table.len() >= CAPACITY;
         if is_crowded
@@ -354,7 +358,12 @@ impl Source {
     }
 
     /// Notes a request without credentials.
-    pub(crate) fn record_plain_request(&mut self, request: PlainRequest, limits: &Limits, now: Timestamp) {
+    pub(crate) fn record_plain_request(
+        &mut self,
+        request: PlainRequest,
+        limits: &Limits,
+        now: Timestamp,
+    ) {
         let PlainRequest {
             callee,
             is_heard,
@@ -377,7 +386,8 @@ impl Source {
     #[inline]
     pub(crate) fn record_probe(&mut self, kind: AttackKind, victim: u32, now: Timestamp) {
         self.has_register |= kind == AttackKind::Register;
-        self.has_non_monitoring_request |= !matches!(kind, AttackKind::Options | AttackKind::Register);
+        self.has_non_monitoring_request |=
+            !matches!(kind, AttackKind::Options | AttackKind::Register);
         if !self.has_non_monitoring_request || kind == AttackKind::Options {
             self.probes.record(victim, whole_seconds(now));
         }
@@ -420,13 +430,15 @@ impl Source {
                 Monitoring::Perhaps
             };
         }
-        if self.has_non_monitoring_request || (self.open_users > 1 && (self.has_register || !self.probes.are_slow()))
+        if self.has_non_monitoring_request
+            || (self.open_users > 1 && (self.has_register || !self.probes.are_slow()))
         {
             return Monitoring::No;
         }
         let asked = self.victims.iter().filter(|victim| victim.name != 0);
         let silent = asked.clone().filter(|victim| !victim.is_heard).count();
-        self.probes.classify(asked.count(), silent, !self.has_register)
+        self.probes
+            .classify(asked.count(), silent, !self.has_register)
     }
 
     /// Whether the source may be a phone that tries a few registrars in turn, of which at most one
@@ -528,7 +540,12 @@ impl Source {
     }
 
     /// Notes a response without a challenge.
-    pub(crate) fn record_unchallenged_response(&mut self, callee: Callee, limits: &Limits, now: Timestamp) {
+    pub(crate) fn record_unchallenged_response(
+        &mut self,
+        callee: Callee,
+        limits: &Limits,
+        now: Timestamp,
+    ) {
         self.record_user(User::new(callee, Step::Answered, now), limits.users);
     }
 

@@ -159,7 +159,11 @@ fn phones_that_ask_for_themselves_differ_from_a_scanner() {
     let mut office = Source::default();
     let mut scanner = Source::default();
     for user in 1..=10 {
-        office.record_unchallenged_response(callee_from_port(user, 20_000 + user as u16), &limits(), at(0));
+        office.record_unchallenged_response(
+            callee_from_port(user, 20_000 + user as u16),
+            &limits(),
+            at(0),
+        );
         scanner.record_unchallenged_response(callee_from_port(user, 5060), &limits(), at(0));
     }
     assert_eq!(unsuccessful_user_count(&office, 0), None);
@@ -198,7 +202,11 @@ fn a_sweep_is_several_victims_where_the_source_has_no_business() {
     assert_eq!(source.unsuccessful_victims(&limits(), at(61)), None);
     let mut slow = Source::default();
     for victim in 1..=5 {
-        slow.record_plain_request(plain_request(1, victim), &limits(), at(u64::from(victim) * 600));
+        slow.record_plain_request(
+            plain_request(1, victim),
+            &limits(),
+            at(u64::from(victim) * 600),
+        );
     }
     assert_eq!(slow.unsuccessful_victims(&limits(), at(3_010)), Some(5));
     source.clear_open_request(1, Some(2));

@@ -96,6 +96,9 @@ mod tests {
         assert_eq!(subject("2001:db8::1"), subject("2001:db8::ffff:2"));
         assert_ne!(subject("2001:db8::1"), subject("2001:db8:0:1::1"));
         assert_ne!(subject("192.0.2.1"), subject("192.0.2.2"));
-        assert_eq!(Subject::interface_id("2001:db8::7".parse().unwrap()), Some(7));
+        assert_eq!(
+            Subject::interface_id("2001:db8::7".parse().unwrap()),
+            Some(7)
+        );
     }
 }

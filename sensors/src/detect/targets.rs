@@ -130,7 +130,10 @@ impl Targets {
         target.rotate(hour);
         target.unknown_sources.add(hash);
         let unknown_sources = target.unknown_sources.count();
-        let is_raised = limit.count.max(target.baseline_eighths.saturating_mul(ATTACK_FACTOR) / 8) <= unknown_sources;
+        let is_raised = limit
+            .count
+            .max(target.baseline_eighths.saturating_mul(ATTACK_FACTOR) / 8)
+            <= unknown_sources;
         if is_raised {
             return target.raise_level(unknown_sources, hour);
         }
@@ -298,7 +301,8 @@ mod tests {
         let mut raised = |count: u8, hour: u64| {
             (0..count).any(|number| {
                 let now = at(hour * 3_600 + u64::from(number));
-                targets.record_failure(unknown_source(number), SYSTEM, GUESSERS, now) != Level::Usual
+                targets.record_failure(unknown_source(number), SYSTEM, GUESSERS, now)
+                    != Level::Usual
             })
         };
         assert!(!raised(2, 0));
@@ -334,7 +338,10 @@ mod tests {
         });
         assert_eq!(reported.count(), 1);
         assert!(targets.is_flooded(SYSTEM, at(10)));
-        assert_eq!(targets.flooded_systems(at(10)).collect::<Vec<_>>(), [SYSTEM]);
+        assert_eq!(
+            targets.flooded_systems(at(10)).collect::<Vec<_>>(),
+            [SYSTEM]
+        );
         assert!(!targets.is_flooded(SYSTEM, at(100)));
         let phones = (0..20_000).filter(|number| {
             targets.record_proven_source(SYSTEM, FLOOD, at(200 + number / 5_000));

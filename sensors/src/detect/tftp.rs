@@ -138,7 +138,8 @@ impl TftpRule {
         });
         // A starting phone requests many files of its own. Only files of many phones lead to a
         // block.
-        let is_within_name_limit = !is_new_name || counters.new_names_meter.try_consume(limits.tftp, now);
+        let is_within_name_limit =
+            !is_new_name || counters.new_names_meter.try_consume(limits.tftp, now);
         let proven = counters.proven.sum(limits.tftp_proven.within, now);
         if is_within_name_limit && counters.requests_meter.try_consume(limits.tftp_all, now) {
             None
@@ -491,7 +492,9 @@ mod tests {
             let client = (SOURCE, 3_000 + number);
             let server = (SERVER, 40_000 + number);
             let name = format!("0004f20000{:02x}-{number}.cfg", number % 6);
-            last = tftp.on_request(client, &request(&name), &limits, at(0)).or(last);
+            last = tftp
+                .on_request(client, &request(&name), &limits, at(0))
+                .or(last);
             tftp.on_transfer_packet(
                 (client, server),
                 false,

@@ -84,7 +84,10 @@ impl UserAgents {
 
     /// Checks the user agents of a message. If several are blocked, returns the first.
     #[inline]
-    pub(crate) fn find<'a>(&self, agents: impl Iterator<Item = &'a [u8]>) -> Option<AgentMatch<'a>> {
+    pub(crate) fn find<'a>(
+        &self,
+        agents: impl Iterator<Item = &'a [u8]>,
+    ) -> Option<AgentMatch<'a>> {
         let mut known = None;
         for agent in agents {
             let second_bytes = agent

@@ -162,7 +162,8 @@ impl Visibility {
     /// Whether the victim is down: it responded before and does not now, or it cannot be reached. A
     /// source that keeps retrying it is not a scanner.
     pub(crate) fn is_down(&self, victim: IpAddr, now: Timestamp) -> bool {
-        self.find_victim(victim).is_some_and(|known| known.is_down(now))
+        self.find_victim(victim)
+            .is_some_and(|known| known.is_down(now))
     }
 
     /// All that the rules need to know about the victim of a request, in one lookup.

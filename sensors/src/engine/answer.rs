@@ -12,8 +12,8 @@ use crate::detect::one_way::Inferred;
 use crate::detect::prefix_walk::{country_called, is_foreign, is_whole_number};
 use crate::detect::sources::ViolationCounter;
 use crate::detect::{
-    Ambiguity, Answer, Attempt, AttemptOutcome, CredentialState, Masking, AccountName, Realms, Strength,
-    Subject, judge,
+    AccountName, Ambiguity, Answer, Attempt, AttemptOutcome, CredentialState, Masking, Realms,
+    Strength, Subject, judge,
 };
 use crate::keyed::{Key, Purpose};
 use crate::observation::Finding;
@@ -100,10 +100,13 @@ impl Engine {
             status,
             is_stale: challenges.is_stale,
         };
-        match self
-            .transactions
-            .match_response(path, kind, (message, branch.value), status, seen.now)
-        {
+        match self.transactions.match_response(
+            path,
+            kind,
+            (message, branch.value),
+            status,
+            seen.now,
+        ) {
             Answered::Attempt(attempt, key) => {
                 let is_registrar = kind == AttackKind::Register && !attempt.is_tunnelled;
                 if is_registrar && (has_clients || !self.goes_outside(path)) {
@@ -113,8 +116,9 @@ impl Engine {
                     self.realm_hash(challenges.realm.unwrap_or_default())
                 });
                 // The response may be to another sender's request with the same branch.
-                let sender =
-                    || self.user_name_hash(message.from().map(|from| from.user()).unwrap_or_default());
+                let sender = || {
+                    self.user_name_hash(message.from().map(|from| from.user()).unwrap_or_default())
+                };
                 let has_passed = matches!(
                     attempt_outcome,
                     AttemptOutcome::Success | AttemptOutcome::Passed
@@ -136,7 +140,10 @@ impl Engine {
                 }
             }
             Answered::Unknown
-                if self.is_never_blamed(path) || self.forged.has_recent_request(path.source, path.victim, seen.now) =>
+                if self.is_never_blamed(path)
+                    || self
+                        .forged
+                        .has_recent_request(path.source, path.victim, seen.now) =>
             {
                 self.handle_response_to_server(captured, answer, findings);
             }
@@ -166,7 +173,8 @@ impl Engine {
             ..
         } = *captured;
         if matches!(kind, AttackKind::Invite | AttackKind::Other) {
-            self.challenged.insert(self.challenge_hash(message, path, kind));
+            self.challenged
+                .insert(self.challenge_hash(message, path, kind));
         }
         let fields = [
             branch.value.unwrap_or_default(),
@@ -175,7 +183,10 @@ impl Engine {
         // An outsider's challenges answer no request, or one of our systems.
         let is_ours = has_clients
             || self.prepared.is_protected(path.victim)
-            || (self.visibility.directions_seen(path.victim, seen.now).requests
+            || (self
+                .visibility
+                .directions_seen(path.victim, seen.now)
+                .requests
                 && !self.is_own_system(path.source));
         // A forger can divert the nonce for another address to its own.
         let is_diverted = is_ours && branch.is_odd;
@@ -196,7 +207,12 @@ impl Engine {
     }
 
     /// Notes the tag of a response to an INVITE.
-    fn record_response_tag(&mut self, captured: &CapturedMessage<'_, '_>, branch: Branch<'_>, status: u16) {
+    fn record_response_tag(
+        &mut self,
+        captured: &CapturedMessage<'_, '_>,
+        branch: Branch<'_>,
+        status: u16,
+    ) {
         let CapturedMessage {
             message,
             path,
@@ -255,9 +271,12 @@ impl Engine {
                     .clear(pair, account, attempt.users_hash, false);
             }
             AttemptOutcome::Success => {
-                let had_failed =
-                    self.bad_registrations
-                        .clear(pair, account, attempt.users_hash, is_registration);
+                let had_failed = self.bad_registrations.clear(
+                    pair,
+                    account,
+                    attempt.users_hash,
+                    is_registration,
+                );
                 let is_unknown = attempt.credentials == CredentialState::Unknown;
                 if self.protected.record_success(path, attempt, seen.now) || had_failed {
                     self.accounts
@@ -296,7 +315,12 @@ impl Engine {
         findings: &mut Vec<Finding>,
     ) {
         let CapturedMessage { path, seen, .. } = *captured;
-        if kind == AttackKind::Register && !self.visibility.directions_seen(path.victim, seen.now).requests {
+        if kind == AttackKind::Register
+            && !self
+                .visibility
+                .directions_seen(path.victim, seen.now)
+                .requests
+        {
             // Anybody can send one of our systems a response that it never asked for.
             let is_ours = self.prepared.is_protected(path.source)
                 || self.visibility.has_responded(path.source);
@@ -347,7 +371,10 @@ impl Engine {
         let is_about_own_user =
             || method != b"MESSAGE" && message.from().is_some_and(|from| from.user() == to_user);
         let is_addressed_to_user = matches!(method, b"SUBSCRIBE" | b"MESSAGE" | b"PUBLISH");
-        let is_known = || self.protected.is_known_source(path.source, path.victim, seen.now);
+        let is_known = || {
+            self.protected
+                .is_known_source(path.source, path.victim, seen.now)
+        };
         let is_trunk = || {
             self.protected
                 .callers
@@ -369,7 +396,11 @@ impl Engine {
         };
         match (answer.status, kind) {
             (401 | 407, AttackKind::Register | AttackKind::Invite | AttackKind::Other) => {
-                source.record_challenge(callee.user, kind == AttackKind::Other && is_about_own_user(), seen.now);
+                source.record_challenge(
+                    callee.user,
+                    kind == AttackKind::Other && is_about_own_user(),
+                    seen.now,
+                );
             }
             // A trunk always delivers some calls to numbers that are not in use.
             (403 | 404 | 484 | 604, AttackKind::Invite) if is_trunk() => {}
@@ -395,7 +426,9 @@ impl Engine {
             }
             // The user exists, so this is no enumeration.
             (200..=299, AttackKind::Options) => return source.count_existing_user(),
-            (_, AttackKind::Options) => source.record_unchallenged_response(callee, limits, seen.now),
+            (_, AttackKind::Options) => {
+                source.record_unchallenged_response(callee, limits, seen.now)
+            }
             (200..=299, AttackKind::Register | AttackKind::Invite) => {
                 return self.handle_accepted_request(captured, kind, answer.status, findings);
             }
@@ -437,7 +470,9 @@ impl Engine {
         let caller = message.from().map(|from| from.user()).unwrap_or_default();
         is_whole_number(to_user)
             && (is_whole_number(caller) || caller.eq_ignore_ascii_case(b"anonymous"))
-            && !self.protected.is_known_source(path.source, path.victim, seen.now)
+            && !self
+                .protected
+                .is_known_source(path.source, path.victim, seen.now)
             && self.walks.record_unknown_number(
                 (path.source, path.victim),
                 user,
@@ -484,7 +519,10 @@ impl Engine {
             ..
         } = *captured;
         let limits = &self.prepared.policy.limits;
-        let sees_responses = self.visibility.directions_seen(path.victim, seen.now).answers;
+        let sees_responses = self
+            .visibility
+            .directions_seen(path.victim, seen.now)
+            .answers;
         let Some(source) = self.sources.entry_or_insert(path.source, seen.now) else {
             return;
         };
@@ -523,8 +561,8 @@ impl Engine {
             return;
         }
         if !is_refused {
-            let detection =
-                Detection::new(Rule::TollFraud, AttackKind::Invite, false, 1).with_message_details(captured);
+            let detection = Detection::new(Rule::TollFraud, AttackKind::Invite, false, 1)
+                .with_message_details(captured);
             let topic = (NoteKind::CallFromUnknown, 0);
             return self.report_note(
                 (path, captured.source_port),
@@ -663,7 +701,9 @@ impl Engine {
         } = *captured;
         let is_bye = message.cseq().is_some_and(|cseq| cseq.method == b"BYE");
         let branch = message.branch().unwrap_or_default();
-        if !is_bye || self.is_never_blamed(path) || self.protected.has(path.victim, path.source, seen.now)
+        if !is_bye
+            || self.is_never_blamed(path)
+            || self.protected.has(path.victim, path.source, seen.now)
         {
             return;
         }

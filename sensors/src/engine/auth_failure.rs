@@ -111,7 +111,13 @@ impl Engine {
             }
             Some(Exemption::NotThePassword | Exemption::Slow { is_steady: false }) => return,
             Some(Exemption::Perhaps) => strength = Strength::Weak,
-            None if may_be_returning_phone && self.protected.record_refused_return(path, attempt, seen.now) => return,
+            None if may_be_returning_phone
+                && self
+                    .protected
+                    .record_refused_return(path, attempt, seen.now) =>
+            {
+                return;
+            }
             // The failure may be a refused call of a phone that is missing from the list of phones.
             None if facts.is_known
                 && facts.neighbours.is_unsure
@@ -151,9 +157,9 @@ impl Engine {
         let is_on = |rule| policy.is_on_for(rule, path.victim);
         self.bad_registrations
             .use_rules_of(policy.systems.get(&path.victim));
-        let Some(outcome) = self
-            .bad_registrations
-            .record_auth_failure(ends, auth_failure, facts, is_on)
+        let Some(outcome) =
+            self.bad_registrations
+                .record_auth_failure(ends, auth_failure, facts, is_on)
         else {
             return;
         };
@@ -251,7 +257,9 @@ impl Engine {
         let is_in_flood = self.targets.is_flooded(path.victim, seen.now)
             && outcome.failures_in_day < self.prepared.policy.limits.very_slow.count;
         if let Scope::Prefix(length @ ..Subject::PREFIX_LENGTH) = scope
-            && self.protected.has_phones_within(path.source, length, seen.now)
+            && self
+                .protected
+                .has_phones_within(path.source, length, seen.now)
         {
             // A network with phones stays open, but its unknown sources have only one try.
             scope = if outcome.failures_in_day > 1 {
@@ -286,9 +294,9 @@ impl Engine {
             ..self.detection_of(rejected, rule)
         };
         if max_sanction == Sanction::Observe {
-            let users = self
-                .bad_registrations
-                .record_failed_user((path.source, path.victim), facts, &[]);
+            let users =
+                self.bad_registrations
+                    .record_failed_user((path.source, path.victim), facts, &[]);
             detection.account =
                 Text::new(&Vec::from_iter(users.iter().map(Text::as_bytes)).join(&b", "[..]));
         }

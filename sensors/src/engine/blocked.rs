@@ -64,7 +64,11 @@ impl BlockedSources {
 
     /// Sets whether the kernel carries out blocks. While it does not, all packets are analysed.
     pub(super) fn set_enforcing(&mut self, is_enforced: bool) {
-        self.enforcement = if is_enforced { Enforcement::On } else { Enforcement::Off };
+        self.enforcement = if is_enforced {
+            Enforcement::On
+        } else {
+            Enforcement::Off
+        };
     }
 
     /// Records that the kernel drops this source until `until`. A source that is blocked already

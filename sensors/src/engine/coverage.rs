@@ -98,8 +98,8 @@ impl Engine {
             ..
         } = *segment;
         if is_response(payload) {
-            let is_unwatched =
-                source_port < FIRST_EPHEMERAL_PORT && !self.prepared.watched_tcp_ports.contains(source_port);
+            let is_unwatched = source_port < FIRST_EPHEMERAL_PORT
+                && !self.prepared.watched_tcp_ports.contains(source_port);
             if is_unwatched && self.talks_to_outside(source, destination, seen) {
                 self.coverage_hints
                     .insert(Coverage::UnwatchedTcp((source, source_port).into()));
@@ -122,7 +122,10 @@ impl Engine {
     pub(super) fn check_report_coverage(&mut self, report: &Report<'_>) {
         if report.transport.is_connection()
             && !is_response(report.payload)
-            && self.prepared.watched_tcp_ports.contains(report.destination_port)
+            && self
+                .prepared
+                .watched_tcp_ports
+                .contains(report.destination_port)
         {
             self.coverage_hints
                 .insert(Coverage::Reported(report.destination.to_canonical()));

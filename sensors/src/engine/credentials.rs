@@ -12,7 +12,7 @@ use super::{CapturedMessage, Engine};
 use crate::detect::one_way::Sent;
 use crate::detect::prefix_walk::is_foreign;
 use crate::detect::sources::{Callee, ViolationCounter};
-use crate::detect::{Ambiguity, Attempt, CredentialState, Masking, AccountName, Realms, Strength};
+use crate::detect::{AccountName, Ambiguity, Attempt, CredentialState, Masking, Realms, Strength};
 use crate::keyed::{Folded, Hash, Purpose};
 use crate::observation::Finding;
 use crate::proof::EchoHashes;
@@ -34,7 +34,10 @@ impl Engine {
             victim,
             port: _,
         } = self.callee(captured, parties.to_user);
-        let sees_responses = self.visibility.directions_seen(path.victim, seen.now).answers;
+        let sees_responses = self
+            .visibility
+            .directions_seen(path.victim, seen.now)
+            .answers;
         let mut previous_key = 0;
         if let Some(source) = self.sources.get(path.source) {
             previous_key = source.attempt;
@@ -46,8 +49,11 @@ impl Engine {
             source.clear_open_request(user, has_relationship.then_some(victim));
             let is_echo = attempt.credentials == CredentialState::Echoed;
             if is_echo && !std::mem::replace(&mut source.has_proved, true) {
-                self.targets
-                    .record_proven_source(path.victim, self.prepared.policy.limits.flood, seen.now);
+                self.targets.record_proven_source(
+                    path.victim,
+                    self.prepared.policy.limits.flood,
+                    seen.now,
+                );
             }
             if attempt.calls_abroad {
                 source.refund_points(FOREIGN_CALL_POINTS);
@@ -117,9 +123,9 @@ impl Engine {
             },
             ..*attempt
         };
-        let key = self
-            .transactions
-            .record_request(path, (message, branch.value), *attempt, seen.now)?;
+        let key =
+            self.transactions
+                .record_request(path, (message, branch.value), *attempt, seen.now)?;
         // If the victim's successes are not seen, nothing could clear the failed authentication. An
         // ACK has no response.
         if branch.is_odd
@@ -145,10 +151,12 @@ impl Engine {
         findings: &mut Vec<Finding>,
     ) {
         let CapturedMessage { path, seen, .. } = *captured;
-        match self
-            .one_way
-            .record_credentials(path.source, attempt.account, attempt.nonce.into(), seen.now)
-        {
+        match self.one_way.record_credentials(
+            path.source,
+            attempt.account,
+            attempt.nonce.into(),
+            seen.now,
+        ) {
             Sent::Once => return,
             Sent::Again => {}
             Sent::Rejected => self.handle_auth_failure(
@@ -160,8 +168,9 @@ impl Engine {
         }
         let limit = self.prepared.policy.limits.volume;
         let source = self.sources.entry_or_insert(path.source, seen.now);
-        let count =
-            source.and_then(|source| source.count_violation(ViolationCounter::Unanswered, 1, limit, seen.now));
+        let count = source.and_then(|source| {
+            source.count_violation(ViolationCounter::Unanswered, 1, limit, seen.now)
+        });
         if let Some(count) = count {
             let detection = Detection::new(Rule::Volume, attempt.kind, captured.is_proven, count);
             self.detect_in_message(captured, detection, findings);
@@ -203,7 +212,10 @@ impl Engine {
             is_proven,
             seen,
         } = *captured;
-        let sees_responses = self.visibility.directions_seen(path.victim, seen.now).answers;
+        let sees_responses = self
+            .visibility
+            .directions_seen(path.victim, seen.now)
+            .answers;
         let mut credentials = first.map(|(first, _)| *first).unwrap_or_default();
         let first_nonce = first.and_then(|(_, nonce)| nonce);
         let mut state = self.credential_state(first_nonce, seen.now);
@@ -290,7 +302,9 @@ impl Engine {
             is_nonce_reused: is_reused,
             may_have_valid_nonce,
             is_challenged: matches!(kind, AttackKind::Invite | AttackKind::Other)
-                && self.challenged.contains(self.challenge_hash(message, path, kind)),
+                && self
+                    .challenged
+                    .contains(self.challenge_hash(message, path, kind)),
             is_presumed_rejected: false,
             masking: Masking::None,
             calls_abroad: kind == AttackKind::Invite
@@ -322,8 +336,16 @@ impl Engine {
     /// Hash of the fact that the victim challenges such requests of this sender. Servers decide by
     /// From and To whether they want a password. They may write From differently in their response:
     /// Asterisk leaves the port out.
-    pub(super) fn challenge_hash(&self, message: &Message<'_>, path: Path, kind: AttackKind) -> u64 {
-        let from = message.from().map(|from| from.parsed_uri()).unwrap_or_default();
+    pub(super) fn challenge_hash(
+        &self,
+        message: &Message<'_>,
+        path: Path,
+        kind: AttackKind,
+    ) -> u64 {
+        let from = message
+            .from()
+            .map(|from| from.parsed_uri())
+            .unwrap_or_default();
         let hash = self
             .key
             .hash(Purpose::Challenged)

@@ -109,7 +109,8 @@ impl Engine {
         findings: &mut Vec<Finding>,
     ) {
         let [users, _] = self.unsuccessful_requests(check.path, now.after(GRACE_WAIVED_AT_END));
-        let [_, victims] = self.unsuccessful_requests(check.path, now.after(GRACE + RESPONSE_MARGIN));
+        let [_, victims] =
+            self.unsuccessful_requests(check.path, now.after(GRACE + RESPONSE_MARGIN));
         self.run_check(check, now, [users, victims], findings);
     }
 

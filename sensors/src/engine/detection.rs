@@ -119,7 +119,8 @@ impl Engine {
         self.corroborate(captured.path.source, &mut detection);
         // Do not build a quotation for each further packet of an attack that is already reported.
         let source = captured.path.source;
-        let is_exempted = detection.max_sanction == Sanction::Observe || self.is_unsanctioned(captured.path);
+        let is_exempted =
+            detection.max_sanction == Sanction::Observe || self.is_unsanctioned(captured.path);
         let scope = if is_exempted {
             VerdictScope::Exempted
         } else {
@@ -425,7 +426,10 @@ impl Engine {
         } else {
             path.source
         });
-        if !self.reports.record_note(subject, about, kind as u8, seen.now) {
+        if !self
+            .reports
+            .record_note(subject, about, kind as u8, seen.now)
+        {
             return;
         }
         self.statistics.notes += 1;
@@ -456,15 +460,21 @@ impl Engine {
     /// Whether source and victim have a legitimate relationship. Unproven evidence against such a
     /// source may be forged.
     pub(super) fn has_relationship(&self, path: Path, seen: PacketContext) -> bool {
-        self.protected.is_known_source(path.source, path.victim, seen.now) || self.is_partner(path, seen.now)
+        self.protected
+            .is_known_source(path.source, path.victim, seen.now)
+            || self.is_partner(path, seen.now)
     }
 
     /// Whether phones or a trunk work from the source, at this system or another.
     pub(super) fn has_phones(&self, path: Path, now: Timestamp) -> bool {
-        let is_listed = self.protected.has_phones_within(path.source, Subject::PREFIX_LENGTH, now)
+        let is_listed = self
+            .protected
+            .has_phones_within(path.source, Subject::PREFIX_LENGTH, now)
             || self.prepared.is_any_partner(path.source);
         is_listed
-            || self.protected.is_known_source(path.source, path.victim, now)
+            || self
+                .protected
+                .is_known_source(path.source, path.victim, now)
             || self.is_partner(path, now)
     }
 

@@ -417,7 +417,9 @@ impl Engine {
 
     /// Analyses the packets of blocked sources to this system for some time.
     fn analyse_blocked_sources(&mut self, system: IpAddr, duration: Duration, now: Timestamp) {
-        if self.effects.answering_systems.len() < MAX_SYSTEMS || self.effects.answers_blocked_sources(system) {
+        if self.effects.answering_systems.len() < MAX_SYSTEMS
+            || self.effects.answers_blocked_sources(system)
+        {
             let until = self.effects.answering_systems.entry(system).or_insert(now);
             *until = now.after(duration).max(*until);
         }
@@ -445,7 +447,9 @@ impl Engine {
         self.effects.forget_old(now);
         let is_due =
             |_: &SocketAddr, (_, at): &mut (Answer, Timestamp)| now.since(*at) >= CONFIRMED_AFTER;
-        for (system, (answer, _)) in Vec::from_iter(self.effects.unconfirmed_failures.extract_if(.., is_due)) {
+        for (system, (answer, _)) in
+            Vec::from_iter(self.effects.unconfirmed_failures.extract_if(.., is_due))
+        {
             if self.should_be_dropped(answer, now) {
                 self.coverage_hints.insert(Coverage::AnswersBlocked(system));
                 self.analyse_blocked_sources(system.ip(), BlockChange::PROOF_LASTS, now);

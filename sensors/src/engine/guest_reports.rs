@@ -66,7 +66,8 @@ impl TlsClients {
         let preferred = addresses.iter().filter(|address| **address == reported);
         preferred.chain(addresses).find_map(|&server| {
             let known = self.0.get(&(server, client, port))?;
-            (now.since(known.last_segment) < REPORT_VALID_FOR).then_some((server, known.server_port).into())
+            (now.since(known.last_segment) < REPORT_VALID_FOR)
+                .then_some((server, known.server_port).into())
         })
     }
 }
@@ -134,7 +135,12 @@ impl Engine {
     }
 
     /// Records a message on a TLS connection that the server has opened. It accuses no source.
-    fn record_outgoing_tls_message(&mut self, datagram: &Datagram<'_>, addresses: &[IpAddr], seen: PacketContext) {
+    fn record_outgoing_tls_message(
+        &mut self,
+        datagram: &Datagram<'_>,
+        addresses: &[IpAddr],
+        seen: PacketContext,
+    ) {
         let from = SocketAddr::new(datagram.source, datagram.source_port);
         let to = SocketAddr::new(datagram.destination, datagram.destination_port);
         let is_sent = from.ip().is_unspecified() || addresses.contains(&from.ip());
@@ -144,9 +150,12 @@ impl Engine {
             .filter(|address| address.is_ipv4() == peer.is_ipv4())
             .min_by_key(|address| **address != system.ip());
         // The wire shows what is not encrypted.
-        let is_plain = |port| self.prepared.watched_tcp_ports.contains(port) && !self.prepared.tls_ports.contains(port);
-        let is_opened_by_server =
-            !self.prepared.watched_tcp_ports.contains(system.port()) || self.prepared.tls_ports.contains(peer.port());
+        let is_plain = |port| {
+            self.prepared.watched_tcp_ports.contains(port)
+                && !self.prepared.tls_ports.contains(port)
+        };
+        let is_opened_by_server = !self.prepared.watched_tcp_ports.contains(system.port())
+            || self.prepared.tls_ports.contains(peer.port());
         if let Some(address) = own_address.filter(|address| {
             is_opened_by_server && !is_plain(peer.port()) && self.service.follows(**address)
         }) && let Ok(message) = sip::parse(datagram.payload)

@@ -233,8 +233,12 @@ impl Engine {
             && !seen.is_tunnelled
             && !self.prepared.is_protected(path.victim)
         {
-            self.partners
-                .record_request(path.source, path.victim, self.branch_hash(message), seen.now);
+            self.partners.record_request(
+                path.source,
+                path.victim,
+                self.branch_hash(message),
+                seen.now,
+            );
         }
     }
 
@@ -348,14 +352,17 @@ impl Engine {
         self.protected.queue_address_report(path.victim);
         // A system also sends OPTIONS to its phones. They are known by their registrations.
         let is_phone = self.protected.has(path.victim, path.source, seen.now);
-        let is_guest =
-            self.is_between_servers || self.outbound.has_recent_request(path.source, path.victim, seen.now);
+        let is_guest = self.is_between_servers
+            || self
+                .outbound
+                .has_recent_request(path.source, path.victim, seen.now);
         if is_phone || !(is_guest || self.is_own_system(path.source)) {
             return;
         }
         self.protected
             .record_working_trunk(path.victim, path.victim_port, path.source, seen.now);
-        self.partners.mark_reported(path.source, path.victim, seen.now);
+        self.partners
+            .mark_reported(path.source, path.victim, seen.now);
         if !self.reports.record_note(
             Subject::of(path.victim),
             Subject::of(path.source).number(),
@@ -418,8 +425,14 @@ impl Engine {
         }
         let limit = self.prepared.policy.limits.flood;
         if let Some(count) = self.targets.record_new_source(path.victim, limit, seen.now) {
-            let detection = Detection::new(Rule::Flood, attack, false, count).with_message_details(captured);
-            self.report_target_under_attack((path, captured.source_port), &detection, seen, findings);
+            let detection =
+                Detection::new(Rule::Flood, attack, false, count).with_message_details(captured);
+            self.report_target_under_attack(
+                (path, captured.source_port),
+                &detection,
+                seen,
+                findings,
+            );
         }
     }
 }

@@ -256,10 +256,11 @@ impl Engine {
         if let Some(neighbours) = &mut self.neighbours
             && self.servers.are_neighbours(source, victim)
         {
-            neighbours
-                .engine
-                .forged
-                .record_request(toggle_alias(self.key, source), toggle_alias(self.key, victim), now);
+            neighbours.engine.forged.record_request(
+                toggle_alias(self.key, source),
+                toggle_alias(self.key, victim),
+                now,
+            );
         }
     }
 
@@ -271,7 +272,9 @@ impl Engine {
         if !self.servers.has_address(source) {
             return;
         }
-        neighbours.engine.mark_unblocked(toggle_alias(self.key, source));
+        neighbours
+            .engine
+            .mark_unblocked(toggle_alias(self.key, source));
         let topics: Vec<_> = neighbours
             .reported
             .keys()
@@ -356,7 +359,16 @@ mod tests {
         let key = Key::new([1; 16]);
         let [one, other, v4]: [IpAddr; 3] =
             ["fd77::2", "fd77::3", "192.0.2.1"].map(|text| text.parse().unwrap());
-        assert_ne!(Subject::of(toggle_alias(key, one)), Subject::of(toggle_alias(key, other)));
-        assert_eq!((toggle_alias(key, toggle_alias(key, one)), toggle_alias(key, v4)), (one, v4));
+        assert_ne!(
+            Subject::of(toggle_alias(key, one)),
+            Subject::of(toggle_alias(key, other))
+        );
+        assert_eq!(
+            (
+                toggle_alias(key, toggle_alias(key, one)),
+                toggle_alias(key, v4)
+            ),
+            (one, v4)
+        );
     }
 }

@@ -93,7 +93,12 @@ impl Engine {
     /// A router or the receiver's kernel reported that the receiver of a request cannot be reached.
     #[cold]
     pub(super) fn handle_unreachable(&mut self, path: Path, seen: PacketContext) {
-        if !seen.is_tunnelled && !self.visibility.directions_seen(path.victim, seen.now).answers {
+        if !seen.is_tunnelled
+            && !self
+                .visibility
+                .directions_seen(path.victim, seen.now)
+                .answers
+        {
             self.visibility.record_unreachable(path.victim, seen.now);
             let victim = self.sources.victim_hash(path.victim);
             if let Some(source) = self.sources.get(path.source) {
@@ -141,7 +146,11 @@ impl Engine {
             .sources
             .get(source)
             .is_some_and(|source| source.uses_tls);
-        if is_real_use || uses_tls || self.is_never_blamed(path) || self.has_relationship(path, seen) {
+        if is_real_use
+            || uses_tls
+            || self.is_never_blamed(path)
+            || self.has_relationship(path, seen)
+        {
             return;
         }
         let limit = self.prepared.policy.limits.tls_sessions;

@@ -119,7 +119,8 @@ impl PreparedPolicy {
                     (ports.address, ports.protocol, ports.ports.last) < (address, protocol, port)
                 });
                 forwards.get(next).is_some_and(|ports| {
-                    (ports.address, ports.protocol) == (address, protocol) && ports.ports.contains(port)
+                    (ports.address, ports.protocol) == (address, protocol)
+                        && ports.ports.contains(port)
                 })
             })
     }

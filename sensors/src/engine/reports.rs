@@ -21,7 +21,10 @@ impl Engine {
         let now = self.timeline.engine_time_at(at);
         let is_enforced =
             |system: &IpAddr| self.prepared.policy.mode_for(Rule::Flood, *system) == Mode::Enforce;
-        self.targets.flooded_systems(now).filter(is_enforced).collect()
+        self.targets
+            .flooded_systems(now)
+            .filter(is_enforced)
+            .collect()
     }
 
     /// Telephone systems that answer many clients, with the port they answer from. Protected
@@ -63,7 +66,9 @@ impl Engine {
     /// The known sources that have gained accounts since the last call. Unchanged ones are returned
     /// twice a day.
     pub fn drain_known_sources(&mut self, at: Timestamp) -> Vec<KnownSource> {
-        let mut known_sources = self.protected.drain_known_sources(self.timeline.engine_time_at(at));
+        let mut known_sources = self
+            .protected
+            .drain_known_sources(self.timeline.engine_time_at(at));
         known_sources.extend(self.drain_known_neighbours(at));
         known_sources
     }
@@ -76,8 +81,11 @@ impl Engine {
         at: Timestamp,
         until: Timestamp,
     ) {
-        self.protected
-            .restore(known_source, until.since(at), self.timeline.engine_time_at(at));
+        self.protected.restore(
+            known_source,
+            until.since(at),
+            self.timeline.engine_time_at(at),
+        );
         self.restore_known_neighbours(known_source, at, until);
     }
 
@@ -90,8 +98,12 @@ impl Engine {
             account,
         } in phones
         {
-            self.protected
-                .restore_phone(*address, *system, self.user_name_hash(account.as_bytes()), now);
+            self.protected.restore_phone(
+                *address,
+                *system,
+                self.user_name_hash(account.as_bytes()),
+                now,
+            );
         }
     }
 

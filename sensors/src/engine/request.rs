@@ -9,7 +9,7 @@ use super::detection::Detection;
 use super::{CapturedMessage, Engine, PacketContext};
 use crate::detect::prefix_walk::is_foreign;
 use crate::detect::protected::Protected;
-use crate::detect::sources::{Callee, ViolationCounter, PlainRequest, Source};
+use crate::detect::sources::{Callee, PlainRequest, Source, ViolationCounter};
 use crate::detect::tftp::TftpFinding;
 use crate::detect::user_agents::AgentMatch;
 use crate::detect::visibility::VictimState;
@@ -43,7 +43,8 @@ impl Engine {
             ..
         } = *captured;
         if seen.leaves_guest && !self.is_own_system(path.victim) {
-            self.outbound.record_request(path.source, path.victim, seen.now);
+            self.outbound
+                .record_request(path.source, path.victim, seen.now);
         }
         if self.is_never_blamed(path) {
             self.statistics.exempt += 1;
@@ -84,8 +85,11 @@ impl Engine {
         }
         // Invented credentials may be a guess, and do not make the request any better.
         let attempt = attempt.filter(|attempt| {
-            let is_plain =
-                attempt.has_invented_nonce() && self.visibility.directions_seen(path.victim, seen.now).answers;
+            let is_plain = attempt.has_invented_nonce()
+                && self
+                    .visibility
+                    .directions_seen(path.victim, seen.now)
+                    .answers;
             if is_plain {
                 self.await_response(captured, attempt, findings);
                 if let Some(source) = self.sources.entry_or_insert(path.source, seen.now) {
@@ -171,7 +175,12 @@ impl Engine {
         let Some(([_, _, high, low, ..], payload)) = fragment.bytes.split_first_chunk::<8>() else {
             return;
         };
-        if fragment.protocol != UDP || !self.prepared.sip_udp_ports.contains(u16::from_be_bytes([*high, *low])) {
+        if fragment.protocol != UDP
+            || !self
+                .prepared
+                .sip_udp_ports
+                .contains(u16::from_be_bytes([*high, *low]))
+        {
             return;
         }
         let Ok(message) = &sip::parse(payload) else {
@@ -288,7 +297,9 @@ impl Engine {
             ..
         } = *captured;
         match message.method() {
-            Some(b"ACK") => return self.count_unknown_dialog(captured, AttackKind::Invite, findings),
+            Some(b"ACK") => {
+                return self.count_unknown_dialog(captured, AttackKind::Invite, findings);
+            }
             Some(b"CANCEL" | b"BYE" | b"PRACK" | b"UPDATE" | b"INFO") => return,
             Some(_) | None => {}
         }
@@ -332,7 +343,8 @@ impl Engine {
         let needs_check = source.claim_check(limits);
         let has_enough_to_judge = source.has_enough_to_judge(limits);
         if has_enough_to_judge && kind == AttackKind::Register {
-            source.has_changed_agent |= self.agents.intern(message.user_agents.first()) != source.agent;
+            source.has_changed_agent |=
+                self.agents.intern(message.user_agents.first()) != source.agent;
         }
         if is_steady
             && self
@@ -507,10 +519,14 @@ impl Engine {
             },
             within,
         };
-        if let Some(walked) =
-            self.prefix_walk
-                .record_refused_call(path.source, user, is_proven, is_forbidden, limit, seen.now)
-        {
+        if let Some(walked) = self.prefix_walk.record_refused_call(
+            path.source,
+            user,
+            is_proven,
+            is_forbidden,
+            limit,
+            seen.now,
+        ) {
             let detection = Detection::new(
                 Rule::PrefixWalk,
                 AttackKind::Invite,
@@ -541,8 +557,8 @@ impl Engine {
         {
             return;
         }
-        let detection =
-            Detection::new(Rule::BlockedUserAgent, kind, captured.is_proven, 1).with_message_details(captured);
+        let detection = Detection::new(Rule::BlockedUserAgent, kind, captured.is_proven, 1)
+            .with_message_details(captured);
         let topic = (NoteKind::SpoofSuspected, detection.rule as u64);
         self.report_note(
             (path, captured.source_port),

@@ -99,9 +99,13 @@ impl Engine {
             return;
         }
         if self.servers.has_address(path.victim) {
-            return self.pass_to_engine_for_servers(captured, findings, |engine, captured, findings| {
-                engine.handle_request(captured, kind, findings);
-            });
+            return self.pass_to_engine_for_servers(
+                captured,
+                findings,
+                |engine, captured, findings| {
+                    engine.handle_request(captured, kind, findings);
+                },
+            );
         }
         // A server checks and calls its phones, and a proxy passes on what others send.
         if seen.is_tunnelled
@@ -148,7 +152,10 @@ impl Engine {
             engine.handle_response(captured, answer.status, findings);
         });
         let branch = message.branch().unwrap_or_default();
-        if let Some((request, offence)) = self.outgoing.record_response(path, branch, answer, seen.now) {
+        if let Some((request, offence)) = self
+            .outgoing
+            .record_response(path, branch, answer, seen.now)
+        {
             self.queue_suspicion(captured, request, offence);
         }
     }

@@ -9,7 +9,7 @@ use super::prepared::Origin;
 use super::{Engine, PacketContext};
 use crate::packet::Datagram;
 use crate::service::Activity;
-use crate::service::reader::{MessageInTransit, Sent, MessageSource};
+use crate::service::reader::{MessageInTransit, MessageSource, Sent};
 use crate::signalling::recorder::Trust;
 use crate::signalling::{Hop, Signals, Transport};
 use crate::streams::Segment;
@@ -43,7 +43,9 @@ impl Engine {
             MessageSource::Connection => Transport::Tcp,
             MessageSource::ReportedConnection | MessageSource::Other => Transport::Reported,
         };
-        let is_known = self.protected.is_known_source(peer.ip(), system.ip(), seen.now)
+        let is_known = self
+            .protected
+            .is_known_source(peer.ip(), system.ip(), seen.now)
             || self.prepared.is_allowed(peer.ip())
             || self.prepared.is_allowlisted_for(peer.ip(), system.ip());
         let hop = Hop {
@@ -150,7 +152,10 @@ impl Engine {
         }
         let is_genuine = match seen.nic {
             Some(nic) => self.servers.addresses_of(nic).contains(&source),
-            None => self.service.has_mac_address(source, self.sender_mac) || !self.is_behind_watched_device(destination),
+            None => {
+                self.service.has_mac_address(source, self.sender_mac)
+                    || !self.is_behind_watched_device(destination)
+            }
         };
         if !is_genuine {
             return;
@@ -161,7 +166,8 @@ impl Engine {
             self.service.note_closed_connection(
                 system,
                 peer,
-                self.protected.is_known_source(destination, source, seen.now),
+                self.protected
+                    .is_known_source(destination, source, seen.now),
             );
             Sent::Close
         } else if payload.is_empty() {
@@ -191,7 +197,10 @@ impl Engine {
                 .servers
                 .addresses_of(nic)
                 .contains(&in_transit.from.ip()),
-            None => self.service.check_and_learn_sender(in_transit) || !self.is_behind_watched_device(in_transit.to.ip()),
+            None => {
+                self.service.check_and_learn_sender(in_transit)
+                    || !self.is_behind_watched_device(in_transit.to.ip())
+            }
         }
     }
 

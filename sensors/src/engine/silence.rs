@@ -62,7 +62,13 @@ impl Engine {
         } = *captured;
         match attempt.kind {
             _ if attempt.credentials == CredentialState::Unknown => false,
-            AttackKind::Invite if self.protected.has_succeeded_from_port(path, attempt, seen.now) => false,
+            AttackKind::Invite
+                if self
+                    .protected
+                    .has_succeeded_from_port(path, attempt, seen.now) =>
+            {
+                false
+            }
             AttackKind::Invite => {
                 self.silence.reads_provisional_until = seen.now.after(LONGEST_WAIT);
                 true
@@ -104,8 +110,10 @@ impl Engine {
         } = last;
         let seen = captured.seen;
         // No phone repeats a request with another password before it has an answer.
-        let is_same_account = (attempt.account, attempt.users_hash) == (next.account, next.users_hash);
-        let is_overdue = seen.now.since(since) >= MIN_ATTEMPT_GAP && self.has_victim_answered_others(&last, seen.now);
+        let is_same_account =
+            (attempt.account, attempt.users_hash) == (next.account, next.users_hash);
+        let is_overdue = seen.now.since(since) >= MIN_ATTEMPT_GAP
+            && self.has_victim_answered_others(&last, seen.now);
         let is_third = is_replaced && attempt.masking == Masking::SameBranch;
         if !self.protected.is_serving_phones(path.victim) {
             return;
@@ -141,21 +149,26 @@ impl Engine {
         let mut overdue = std::mem::take(&mut self.transactions.expired);
         while let Some((_, key)) = self.silence.waiting.pop_front_if(|(due, _)| *due <= now) {
             let last = self.transactions.unanswered_attempt(key);
-            let Some(last) = last.filter(|last| self.protected.is_serving_phones(last.path.victim)) else {
+            let Some(last) = last.filter(|last| self.protected.is_serving_phones(last.path.victim))
+            else {
                 continue;
             };
             if self.transactions.is_overloaded(now) {
                 continue;
             }
-            if self.has_victim_answered_others(&last, now) || now.since(last.since) >= LONGEST_WAIT {
+            if self.has_victim_answered_others(&last, now) || now.since(last.since) >= LONGEST_WAIT
+            {
                 self.transactions.mark_counted_as_rejected(key, false);
                 overdue.push(last);
             } else {
                 self.silence.schedule_recheck(key, now);
             }
         }
-        let seen =
-            PacketContext::without_frame(now, self.timeline.frame_time(now), self.statistics.packets);
+        let seen = PacketContext::without_frame(
+            now,
+            self.timeline.frame_time(now),
+            self.statistics.packets,
+        );
         for Unanswered { path, attempt, .. } in overdue {
             let rejected = Rejected {
                 path,

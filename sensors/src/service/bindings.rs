@@ -60,17 +60,20 @@ impl RequestedBinding {
     pub(super) fn granted_contact(self, response: &Message<'_>, source: SocketAddr) -> (Id, u32) {
         let host = source.ip().to_string();
         let port = source.port().to_string();
-        let ranked = self.listed_contacts(response).into_iter().map(|(contact, seconds)| {
-            let id = ids::of(&[contact.uri]);
-            let uri = contact.parsed_uri();
-            let bare = uri
-                .host
-                .strip_prefix(b"[")
-                .and_then(|host| host.strip_suffix(b"]"));
-            let is_source =
-                bare.unwrap_or(uri.host) == host.as_bytes() && uri.port == port.as_bytes();
-            (id == self.contact, is_source, seconds, id)
-        });
+        let ranked = self
+            .listed_contacts(response)
+            .into_iter()
+            .map(|(contact, seconds)| {
+                let id = ids::of(&[contact.uri]);
+                let uri = contact.parsed_uri();
+                let bare = uri
+                    .host
+                    .strip_prefix(b"[")
+                    .and_then(|host| host.strip_suffix(b"]"));
+                let is_source =
+                    bare.unwrap_or(uri.host) == host.as_bytes() && uri.port == port.as_bytes();
+                (id == self.contact, is_source, seconds, id)
+            });
         let unlisted = (
             self.contact,
             response

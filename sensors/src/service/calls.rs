@@ -200,8 +200,9 @@ impl Calls {
     fn current_minute(&mut self, now: Timestamp) -> Option<&mut Minute> {
         let number = minute_of(now);
         if self.minutes.back().is_none_or(|last| last.number != number) {
-            self.minutes
-                .retain(|minute| minute.number < number && number < minute.number + FAILURE_RATE_MINUTES);
+            self.minutes.retain(|minute| {
+                minute.number < number && number < minute.number + FAILURE_RATE_MINUTES
+            });
             self.minutes.push_back(Minute {
                 number,
                 ended: 0,
@@ -266,7 +267,12 @@ impl Calls {
             .minutes
             .front()
             .map_or(u64::MAX, |minute| minute.number);
-        for minute in former.minutes.into_iter().rev().take(FAILURE_RATE_MINUTES as usize) {
+        for minute in former
+            .minutes
+            .into_iter()
+            .rev()
+            .take(FAILURE_RATE_MINUTES as usize)
+        {
             if minute.number <= first && self.minutes.len() <= FAILURE_RATE_MINUTES as usize {
                 self.minutes.push_front(minute);
             }

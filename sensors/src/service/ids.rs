@@ -17,7 +17,9 @@ const KEY: Key = Key::new(*b"palisade service");
 pub(super) fn of(parts: &[&[u8]]) -> Id {
     parts
         .iter()
-        .fold(KEY.sip_hash(Purpose::Service), |hash, part| hash.bytes(part))
+        .fold(KEY.sip_hash(Purpose::Service), |hash, part| {
+            hash.bytes(part)
+        })
         .finish()
 }
 

@@ -82,7 +82,9 @@ impl System {
                 self.carriers.record_request(&target, is_new, now);
             }
             Indicator::Replied(target, status) => self.judge_reply(&target, status, now),
-            Indicator::Closed { peer, port } => self.phones.record_closed_connection(peer, port, now),
+            Indicator::Closed { peer, port } => {
+                self.phones.record_closed_connection(peer, port, now)
+            }
         }
     }
 
@@ -127,8 +129,12 @@ impl System {
             Response::Challenge | Response::NoCallee | Response::Fault | Response::Refusal => {
                 let is_proven = self.carriers.has_address(attempt.source.ip());
                 if self.counted.insert(attempt.id) {
-                    self.incoming
-                        .record_refused_call(attempt, is_proven, &mut self.carriers_calls, now);
+                    self.incoming.record_refused_call(
+                        attempt,
+                        is_proven,
+                        &mut self.carriers_calls,
+                        now,
+                    );
                 }
             }
         }
@@ -144,7 +150,9 @@ impl System {
         if self.phones.has_peer(address, target.user) {
             self.phones.responded(address);
             let is_missed = self.offices.is_missing(address.ip());
-            if target.purpose == Purpose::Check && self.phones.record_options_response(address, is_missed, now) {
+            if target.purpose == Purpose::Check
+                && self.phones.record_options_response(address, is_missed, now)
+            {
                 self.offices.mark_back(address.ip());
             }
             return;
@@ -175,7 +183,8 @@ impl System {
         }
         self.trunks.settle(now);
         self.responses.forget_stale_requests(now);
-        self.incoming.count_unanswered_challenges(&mut self.carriers_calls, now);
+        self.incoming
+            .count_unanswered_challenges(&mut self.carriers_calls, now);
         let unanswered_calls = self.carriers.expire_requests(now);
         self.calls.count_placed(unanswered_calls, true, now);
         if now.since(self.judged_at).max(self.judged_at.since(now)) < JUDGE_EVERY {

@@ -223,7 +223,9 @@ impl Phones {
     }
 
     pub(super) fn has_port(&self, address: SocketAddr) -> bool {
-        self.bindings_at(address.ip(), Some(address.port())).next().is_some()
+        self.bindings_at(address.ip(), Some(address.port()))
+            .next()
+            .is_some()
     }
 
     /// Whether a phone has this address and port, and this account.
@@ -541,7 +543,12 @@ impl Phones {
     }
 
     /// Notes that the system has closed the connection between this address and its own port.
-    pub(super) fn record_closed_connection(&mut self, address: SocketAddr, port: u16, now: Timestamp) {
+    pub(super) fn record_closed_connection(
+        &mut self,
+        address: SocketAddr,
+        port: u16,
+        now: Timestamp,
+    ) {
         self.update_bindings_at(address.ip(), Some(address.port()), |binding, _| {
             binding.presence.closed(port, now)
         });

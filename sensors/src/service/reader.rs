@@ -228,10 +228,13 @@ impl Reader {
             StartLine::Request { method, uri, .. } => self.on_own_request(transit, method, uri),
             StartLine::Response { status, .. } => {
                 // The host's health checks use UDP, so a UDP port is the most useful one to report.
-                if is_from_sip_port && (transit.origin == MessageSource::Datagram || activity.served_on.is_none()) {
+                if is_from_sip_port
+                    && (transit.origin == MessageSource::Datagram || activity.served_on.is_none())
+                {
                     activity.served_on = Some(transit.from.port());
                 }
-                if let Some(peer) = self.peer_entry(transit.from.ip(), transit.to.ip(), &is_known_source)
+                if let Some(peer) =
+                    self.peer_entry(transit.from.ip(), transit.to.ip(), &is_known_source)
                 {
                     peer.requesters.clear();
                     peer.has_response = true;
@@ -316,7 +319,9 @@ impl Reader {
         if let OwnRequest::Register(trunk, requested) = own_request {
             let asked = || TrunkStep::Asked {
                 registrar: bindings::truncated_name(Uri::read(uri).host),
-                account: bindings::truncated_name(message.to().map(|to| to.user()).unwrap_or_default()),
+                account: bindings::truncated_name(
+                    message.to().map(|to| to.user()).unwrap_or_default(),
+                ),
             };
             let step = if requested.is_removal() {
                 TrunkStep::Withdrawn
@@ -473,7 +478,8 @@ impl Reader {
     pub(crate) fn drain(&mut self) -> Vec<Activity> {
         if self.members >= MAX_MEMBERS {
             self.systems.retain(|_, system| {
-                !system.is_network_member || system.activity != Activity::new(system.activity.system)
+                !system.is_network_member
+                    || system.activity != Activity::new(system.activity.system)
             });
             self.members = self
                 .systems

@@ -55,7 +55,10 @@ impl Registrations {
         self.faults = self
             .faults
             .saturating_add(matches!(status, 500..=599).into());
-        if self.failure.is_some() || self.faults >= MIN_REFUSALS || self.are_many_phones_refused(phones) {
+        if self.failure.is_some()
+            || self.faults >= MIN_REFUSALS
+            || self.are_many_phones_refused(phones)
+        {
             self.failure = Some(status);
         }
     }
@@ -64,7 +67,8 @@ impl Registrations {
         let counts = || self.refused.values().copied().filter(|count| *count != 0);
         let refused = counts().count();
         let refusals = counts().fold(0, u32::saturating_add);
-        refusals >= MIN_REFUSALS && (refused >= MIN_REFUSED_PHONES || (refused == 2 && phones() <= 2 * refused))
+        refusals >= MIN_REFUSALS
+            && (refused >= MIN_REFUSED_PHONES || (refused == 2 && phones() <= 2 * refused))
     }
 
     pub(super) fn record_success(&mut self, requester: Registrant) {

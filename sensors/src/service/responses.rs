@@ -31,7 +31,8 @@ struct Ignored {
 
 impl Ignored {
     fn fails(&self) -> bool {
-        self.requests >= MIN_UNANSWERED_REQUESTS && self.last.since(self.first) >= MIN_UNANSWERED_SPAN
+        self.requests >= MIN_UNANSWERED_REQUESTS
+            && self.last.since(self.first) >= MIN_UNANSWERED_SPAN
     }
 }
 
@@ -59,9 +60,9 @@ impl Responses {
             entry.last = now;
             entry.requests = entry.requests.saturating_add(1);
             // A response in the same report may be the first after a total outage.
-            entry.is_singled_out |= self
-                .responded_at
-                .is_some_and(|at| entry.first.after(MIN_REQUEST_GAP) < at && at.after(MIN_REQUEST_GAP) <= now);
+            entry.is_singled_out |= self.responded_at.is_some_and(|at| {
+                entry.first.after(MIN_REQUEST_GAP) < at && at.after(MIN_REQUEST_GAP) <= now
+            });
         }
     }
 
@@ -121,6 +122,9 @@ impl Responses {
     }
 
     pub(super) fn outcome(&self) -> Outcome<()> {
-        super::outcome_from(self.failing_addresses().next().map(drop), self.responded_at.is_some())
+        super::outcome_from(
+            self.failing_addresses().next().map(drop),
+            self.responded_at.is_some(),
+        )
     }
 }

@@ -159,7 +159,12 @@ impl System {
     }
 
     /// Applies a registration. Returns false if the phone is lost because `has_room` is false.
-    fn apply_registration(&mut self, registration: Registration, has_room: bool, now: Timestamp) -> bool {
+    fn apply_registration(
+        &mut self,
+        registration: Registration,
+        has_room: bool,
+        now: Timestamp,
+    ) -> bool {
         let Registration {
             record,
             granted,
@@ -321,8 +326,11 @@ impl System {
 
     pub(super) fn sweep(&mut self, has_spare_capacity: bool, now: Timestamp) {
         self.sweep_runs(has_spare_capacity, now);
-        self.phones
-            .forget_lapsed(LAPSED_LASTS, |address| self.offices.is_missing(address), now);
+        self.phones.forget_lapsed(
+            LAPSED_LASTS,
+            |address| self.offices.is_missing(address),
+            now,
+        );
         self.calls.remove_expired(now);
     }
 

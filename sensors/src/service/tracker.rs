@@ -21,7 +21,7 @@ use super::activity::Activity;
 use super::calls::Tally;
 use super::reader::MAX_MEMBERS;
 use super::system::System;
-use super::{Connection, Phone, Registered, Summary, saturating_u32, ids};
+use super::{Connection, Phone, Registered, Summary, ids, saturating_u32};
 use crate::Coverage;
 pub use transfer::Arrival;
 
@@ -412,7 +412,11 @@ impl Tracker {
     /// The registered phones of all systems. The list is empty unless phones were imported from
     /// another host since the call that set `seen_imports`, because sensors see all other
     /// registrations themselves.
-    pub fn registered_after_import(&self, seen_imports: &mut Option<u64>, now: Timestamp) -> Vec<Registered> {
+    pub fn registered_after_import(
+        &self,
+        seen_imports: &mut Option<u64>,
+        now: Timestamp,
+    ) -> Vec<Registered> {
         if seen_imports.replace(self.imports) == Some(self.imports) {
             return Vec::new();
         }
@@ -476,7 +480,9 @@ impl Tracker {
         }
         // An address that has never served has nothing to wait for.
         let serving = || systems().filter(|system| system.served.is_some());
-        if summary.served.is_some() && serving().all(|system| system.completeness.has_seen_all_phones(now)) {
+        if summary.served.is_some()
+            && serving().all(|system| system.completeness.has_seen_all_phones(now))
+        {
             summary.phones = Some(summary.known_phones);
             registered_addresses.sort_unstable();
             registered_addresses.dedup();

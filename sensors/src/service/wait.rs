@@ -35,7 +35,10 @@ impl Wait {
     /// `now` have arrived.
     pub(super) fn settle(&mut self, now: Timestamp) {
         if let Some((first, Some(second))) = self.open
-            && first.after(SILENT_AFTER).max(second.after(RESPONSE_TIMEOUT)) <= now
+            && first
+                .after(SILENT_AFTER)
+                .max(second.after(RESPONSE_TIMEOUT))
+                <= now
         {
             self.silent_since.get_or_insert(first);
         }

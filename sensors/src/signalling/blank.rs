@@ -100,8 +100,8 @@ fn blank_uris(header: &mut [u8]) {
             blank_user(uri);
         }
         for parameter in uri.split_mut(|byte| b";?&@".contains(byte)).skip(1) {
-            if let Some((_, value)) =
-                split_name_and_value(parameter, b'=').filter(|(name, _)| is_among(name, &PRIVATE_PARAMETERS))
+            if let Some((_, value)) = split_name_and_value(parameter, b'=')
+                .filter(|(name, _)| is_among(name, &PRIVATE_PARAMETERS))
             {
                 blank(value);
             }
@@ -112,9 +112,10 @@ fn blank_uris(header: &mut [u8]) {
 /// Blanks the password before the `@`, and what is dialled after a pause.
 fn blank_user(uri: &mut [u8]) -> Option<()> {
     let scheme = |start| {
-        SCHEMES
-            .into_iter()
-            .find(|scheme| uri.get(start..).is_some_and(|rest| starts_with_ignore_case(rest, scheme)))
+        SCHEMES.into_iter().find(|scheme| {
+            uri.get(start..)
+                .is_some_and(|rest| starts_with_ignore_case(rest, scheme))
+        })
     };
     let (start, scheme) = (0..uri.len()).find_map(|start| Some((start, scheme(start)?)))?;
     let is_url = scheme == "://";
@@ -160,7 +161,8 @@ fn blank_around_sdp(body: &mut [u8]) {
         {
             start + 7
         } else {
-            SDP_KEY_PREFIXES.iter()
+            SDP_KEY_PREFIXES
+                .iter()
                 .chain(&["a=crypto:"])
                 .find(|key| starts_with_ignore_case(line, key))
                 .map_or(line.len(), |key| key.len())

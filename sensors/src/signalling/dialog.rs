@@ -37,7 +37,9 @@ impl Dialog {
             .filter(|cseq| cseq.method == b"INVITE")?
             .number;
         let contact = if hop.is_sent { None } else { message.contact() };
-        let contact = contact.map(|addr| single_line(addr.uri)).unwrap_or_default();
+        let contact = contact
+            .map(|addr| single_line(addr.uri))
+            .unwrap_or_default();
         let mut dialog = Self::default();
         match message.start {
             StartLine::Request { uri, .. } if hop.is_sent => {

@@ -208,7 +208,9 @@ impl Recorder {
                 self.release(id, now, false);
             }
         } else if (!is_challenge || 2 - u8::from(held.has_credentials) < held.challenges)
-            && self.failed_registrations.count_and_is_within_limit(id.0, now)
+            && self
+                .failed_registrations
+                .count_and_is_within_limit(id.0, now)
         {
             self.release(id, now, true);
         }
@@ -235,7 +237,9 @@ impl Recorder {
 
     /// Counts a message against the budget. Returns whether it fits.
     fn consume_budget(&mut self, hop: Hop, method: &[u8], bytes: &[u8], now: Timestamp) -> bool {
-        if now.since(self.second_started_at) >= Duration::from_secs(1) || self.spent.len() >= MAX_SYSTEMS {
+        if now.since(self.second_started_at) >= Duration::from_secs(1)
+            || self.spent.len() >= MAX_SYSTEMS
+        {
             self.second_started_at = now;
             self.spent = BTreeMap::new();
             self.spent_in_all = 0;

@@ -36,7 +36,12 @@ impl Tap {
         self.process_packet(packet::decode(frame).0, frame.at, on_message);
     }
 
-    fn process_packet(&mut self, packet: Packet<'_>, at: Timestamp, on_message: &mut dyn FnMut(Tapped<'_>)) {
+    fn process_packet(
+        &mut self,
+        packet: Packet<'_>,
+        at: Timestamp,
+        on_message: &mut dyn FnMut(Tapped<'_>),
+    ) {
         let Some((source, destination)) = packet.addresses() else {
             return;
         };

@@ -158,7 +158,9 @@ impl Framer {
             let progress = match &self.reading {
                 Reading::Start => self.read_start(is_over),
                 Reading::Sip => return self.take_message(),
-                Reading::Frames(_) | Reading::Tls(_) | Reading::Ignored => return self.read_frames_or_records(),
+                Reading::Frames(_) | Reading::Tls(_) | Reading::Ignored => {
+                    return self.read_frames_or_records();
+                }
             };
             match progress {
                 Progress::Wait => return None,
@@ -249,7 +251,8 @@ impl Framer {
             return Progress::Again;
         }
         // The start is missing, and a data frame begins the segment.
-        if is_web && !self.is_from_start && matches!(self.unread(), [0x81 | 0x82 | 0x01 | 0x02, ..]) {
+        if is_web && !self.is_from_start && matches!(self.unread(), [0x81 | 0x82 | 0x01 | 0x02, ..])
+        {
             self.reading = Reading::Frames(Box::default());
             return Progress::Again;
         }

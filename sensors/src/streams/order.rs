@@ -128,13 +128,14 @@ impl Order {
             self.join_early(next_sequence_after(sequence, payload.len(), next), framer);
             return Placed::InOrder;
         }
-        let has_room =
-            self.early_segments.len() < MAX_EARLY && self.early_bytes + payload.len() <= MAX_EARLY_BYTES;
+        let has_room = self.early_segments.len() < MAX_EARLY
+            && self.early_bytes + payload.len() <= MAX_EARLY_BYTES;
         if ahead <= MAX_DISTANCE && has_room {
             let index = self
                 .early_segments
                 .partition_point(|(known, _)| known.wrapping_sub(next) <= ahead);
-            self.early_segments.insert(index, (sequence, payload.to_vec()));
+            self.early_segments
+                .insert(index, (sequence, payload.to_vec()));
             self.early_bytes += payload.len();
             return Placed::InOrder;
         }

@@ -5,7 +5,9 @@ use std::time::Duration;
 
 use log_format::event::{KnownSource, Rule, Sanction, Scope};
 
-use crate::pjsip::{RequestSpec, Scenario, TESTED_SOURCE, request_spec, drops_of_source, wire_with_customers};
+use crate::pjsip::{
+    RequestSpec, Scenario, TESTED_SOURCE, drops_of_source, request_spec, wire_with_customers,
+};
 use crate::wire::{PBX, Wire};
 
 /// Makes the guess with this number.
@@ -87,7 +89,11 @@ fn a_unknown_source_has_ten_guesses_in_every_form() {
         }),
     ];
     for (name, form) in forms {
-        assert_eq!(guesses_until_dropped(&mut wire_with_customers(), form), 10, "{name}");
+        assert_eq!(
+            guesses_until_dropped(&mut wire_with_customers(), form),
+            10,
+            "{name}"
+        );
     }
 }
 
@@ -98,8 +104,10 @@ fn a_unknown_source_has_ten_guesses_whatever_the_system_says_to_them() {
         .flat_map(|method| [400, 500, 503, 603].map(|status| (method, status)))
     {
         assert_eq!(
-            guesses_until_dropped(&mut wire_with_customers(), |wire, _| request_spec(method, 7_000, 31)
-                .authenticate(wire, status)),
+            guesses_until_dropped(&mut wire_with_customers(), |wire, _| request_spec(
+                method, 7_000, 31
+            )
+            .authenticate(wire, status)),
             10,
             "{method} {status}"
         );
@@ -189,7 +197,8 @@ fn known_source_that_he_gets_himself_buys_fifty() {
             asked_by(wire, PBX, "OPTIONS").exchange(wire, 200);
         }),
         ("a rented server registers with him", |wire| {
-            asked_by(wire, "198.51.100.99:5060".parse().unwrap(), "REGISTER").authenticate(wire, 200);
+            asked_by(wire, "198.51.100.99:5060".parse().unwrap(), "REGISTER")
+                .authenticate(wire, 200);
         }),
     ];
     for (name, scenario) in scenarios {
@@ -338,7 +347,10 @@ fn proven_and_forgeable_guesses_together_are_reported_at_the_budget() {
             .with_credentials(&mut wire, "pbx", "x", 1)
             .exchange(&mut wire, 401);
     }
-    assert_eq!((wire.verdicts.len(), drops_of_source(&wire)), (1, Vec::new()));
+    assert_eq!(
+        (wire.verdicts.len(), drops_of_source(&wire)),
+        (1, Vec::new())
+    );
 }
 
 #[test]

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use log_format::event::{Rule, Sanction};
 use sensors::Verdict;
 
-use crate::playback::{Played, sorted_files, verdict_line, play, recordings_folder};
+use crate::playback::{Played, play, recordings_folder, sorted_files, verdict_line};
 use crate::truth::{Row, rows};
 
 /// Attacks that stay below the limits and must not be blocked.

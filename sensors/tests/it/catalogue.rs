@@ -497,11 +497,18 @@ fn where_only_requests_are_seen_repeated_challenges_are_inferred() {
         wire.send(attacker.at, PBX, &signed);
         wire.wait(Duration::from_millis(500));
     }
-    let rules: Vec<Rule> = verdict_summaries(&wire).iter().map(|(rule, ..)| *rule).collect();
+    let rules: Vec<Rule> = verdict_summaries(&wire)
+        .iter()
+        .map(|(rule, ..)| *rule)
+        .collect();
     assert!(rules.contains(&Rule::BadRegistrations), "{rules:?}");
-    assert!(verdict_summaries(&wire).iter().all(|(_, evidence, sanction)| {
-        (*evidence, *sanction) == (Evidence::Unproven, Sanction::SoftBlock)
-    }));
+    assert!(
+        verdict_summaries(&wire)
+            .iter()
+            .all(|(_, evidence, sanction)| {
+                (*evidence, *sanction) == (Evidence::Unproven, Sanction::SoftBlock)
+            })
+    );
 }
 
 #[test]
@@ -563,7 +570,12 @@ fn guesses_over_tls_are_seen_where_the_telephone_system_reports_them() {
 }
 
 /// A HEP report of a message over TLS.
-pub(crate) fn send_hep_report(wire: &mut Wire, client: SocketAddrV4, is_request: bool, payload: &[u8]) {
+pub(crate) fn send_hep_report(
+    wire: &mut Wire,
+    client: SocketAddrV4,
+    is_request: bool,
+    payload: &[u8],
+) {
     let server = SocketAddrV4::new(*PBX.ip(), 5061);
     let (from, to) = if is_request {
         (client, server)
@@ -772,7 +784,11 @@ fn the_method_in_cseq_must_be_the_requests() {
             .replace("CSeq: 1 OPTIONS", "CSeq: 1 INVITE");
         wire.send(ATTACKER, PBX, text.as_bytes());
     }
-    assert!(verdict_summaries(&wire).contains(&(Rule::Malformed, Evidence::Unproven, Sanction::SoftBlock)));
+    assert!(verdict_summaries(&wire).contains(&(
+        Rule::Malformed,
+        Evidence::Unproven,
+        Sanction::SoftBlock
+    )));
 }
 
 #[test]

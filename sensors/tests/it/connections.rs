@@ -17,7 +17,12 @@ pub(crate) const SYN: u8 = 0x02;
 pub(crate) const ACK: u8 = 0x10;
 
 /// An IPv4 packet with a TCP segment.
-pub(crate) fn tcp_packet(ends: Ends, numbers: SequenceNumbers, flags: u8, payload: &[u8]) -> Vec<u8> {
+pub(crate) fn tcp_packet(
+    ends: Ends,
+    numbers: SequenceNumbers,
+    flags: u8,
+    payload: &[u8],
+) -> Vec<u8> {
     let (from, to) = ends;
     let (sequence, acknowledged) = numbers;
     let length = u16::try_from(40 + payload.len()).unwrap().to_be_bytes();
@@ -183,7 +188,11 @@ fn tls_sessions_without_data_are_probes() {
     // A client that has used a session may see later ones fail. For example, a certificate expires
     // for a whole office at once.
     let data = [&hello[..], &[0x17, 3, 3, 0, 100], &[7; 100]].concat();
-    let packets = [short_connections(1, 5061, &data), short_connections(12, 5061, &hello)].concat();
+    let packets = [
+        short_connections(1, 5061, &data),
+        short_connections(12, 5061, &hello),
+    ]
+    .concat();
     assert_eq!(findings(Policy::default(), &packets), []);
 }
 

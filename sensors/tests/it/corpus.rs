@@ -6,7 +6,7 @@
 
 use std::path::Path;
 
-use crate::playback::{sorted_files, verdict_line, play};
+use crate::playback::{play, sorted_files, verdict_line};
 
 #[test]
 #[expect(

@@ -5,7 +5,10 @@ use std::time::Duration;
 
 use log_format::event::{Rule, Scope};
 
-use crate::pjsip::{RequestSpec, Scenario, TESTED_SOURCE, request_spec, drops_of_source, wire_with_customers, register_customers};
+use crate::pjsip::{
+    RequestSpec, Scenario, TESTED_SOURCE, drops_of_source, register_customers, request_spec,
+    wire_with_customers,
+};
 use crate::wire::{PBX, Wire};
 
 fn phones(count: u16) -> impl Iterator<Item = RequestSpec> {
@@ -75,11 +78,17 @@ const CROWDS: [(&str, Scenario); 11] = [
     ),
     ("phones bring old nonces", |wire| {
         let nonces: Vec<String> = phones(25)
-            .map(|phone| phone.with_credentials(wire, "pbx", "old", 7).exchange(wire, 401))
+            .map(|phone| {
+                phone
+                    .with_credentials(wire, "pbx", "old", 7)
+                    .exchange(wire, 401)
+            })
             .collect();
         wire.idle(Duration::from_secs(2));
         for (phone, nonce) in phones(25).zip(nonces) {
-            phone.with_credentials(wire, "pbx", &nonce, 1).exchange(wire, 200);
+            phone
+                .with_credentials(wire, "pbx", &nonce, 1)
+                .exchange(wire, 200);
         }
     }),
     ("the first ten lines of a gateway are dead", |wire| {

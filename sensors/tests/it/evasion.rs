@@ -49,7 +49,11 @@ fn is_blocked_for_guessing(wire: &mut Wire) -> bool {
 fn answers_to_requests_that_were_never_sent_make_no_telephone_system() {
     let mut wire = Wire::new(Policy::default());
     for host in 1..=20_u8 {
-        let [_, answer] = accepted_options_packets(sip_endpoint([198, 51, 100, host]), sip_endpoint(ATTACKER), u64::from(host));
+        let [_, answer] = accepted_options_packets(
+            sip_endpoint([198, 51, 100, host]),
+            sip_endpoint(ATTACKER),
+            u64::from(host),
+        );
         wire.frame(&answer);
     }
     assert!(is_blocked_for_guessing(&mut wire));
@@ -138,7 +142,12 @@ fn forged_errors_hide_no_sweep() {
     let mut wire = Wire::new(Policy::default());
     for host in 1..=10_u8 {
         let system = sip_endpoint([198, 51, 100, host]);
-        let request = initial_request("INVITE", sip_endpoint(ATTACKER), (system, "100"), u64::from(host));
+        let request = initial_request(
+            "INVITE",
+            sip_endpoint(ATTACKER),
+            (system, "100"),
+            u64::from(host),
+        );
         wire.send(sip_endpoint(ATTACKER), system, &request);
         // "Host unreachable" about this request, but sent to the system instead of the attacker.
         let quoted = [

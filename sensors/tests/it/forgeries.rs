@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use log_format::event::{Sanction, Scope};
 
-use crate::pjsip::{RequestSpec, request_spec, drops_of_source, wire_with_customers};
+use crate::pjsip::{RequestSpec, drops_of_source, request_spec, wire_with_customers};
 use crate::wire::Wire;
 
 /// Sends the forged traffic of the iteration with this number.
@@ -75,7 +75,9 @@ const FORGERIES: [(&str, Forgery); 5] = [
         }
         .message_bytes("SIP/2.0 401 No", 1, "", &challenge);
         wire.send(plain.to, "192.0.2.99:5060".parse().unwrap(), &diverted);
-        plain.with_credentials(wire, "pbx", &nonce, 1).exchange(wire, 401);
+        plain
+            .with_credentials(wire, "pbx", &nonce, 1)
+            .exchange(wire, 401);
     }),
 ];
 

@@ -45,7 +45,12 @@ fn wire_with(packets: &[Vec<u8>]) -> Wire {
 
 /// Whether the client is blocked after [`SERVER`] has reported 30 wrong passwords of the client.
 /// The reports name `server_end` as the server's end.
-fn is_blocked_after_reports(mut wire: Wire, client: End, server_end: End, transport: Transport) -> bool {
+fn is_blocked_after_reports(
+    mut wire: Wire,
+    client: End,
+    server_end: End,
+    transport: Transport,
+) -> bool {
     let guesser = phone(client.0, client.1, "100");
     let mut findings = Vec::new();
     let server_end = SocketAddrV4::new(server_end.0.into(), server_end.1);

@@ -7,7 +7,7 @@ use log_format::event::{AttackKind, NoteKind, Rule, Sanction, Scope};
 use sip::builder::{Request, Response};
 
 use crate::catalogue::{
-    acknowledge, initial_request, refused_call, send_hep_report, verdict_summaries, request, wire,
+    acknowledge, initial_request, refused_call, request, send_hep_report, verdict_summaries, wire,
 };
 use crate::wire::{PASSWORD, PBX, Phone, Registrar, Wire, challenged, phone};
 
@@ -194,7 +194,12 @@ fn a_truncated_capture_blames_no_source_for_missing_headers() {
                     &format!("{}", 200 + number),
                 );
                 wire.try_to_register(&phone, PASSWORD, Registrar::Checks);
-                failed_call_with_credentials(&mut wire, &phone, &format!("00442079460{number:03}"), 404);
+                failed_call_with_credentials(
+                    &mut wire,
+                    &phone,
+                    &format!("00442079460{number:03}"),
+                    404,
+                );
             }
             wire.idle(Duration::from_secs(20 + iteration));
         }
@@ -256,7 +261,12 @@ fn foreign_calls_with_credentials_may_fail() {
             wire.try_to_register(&caller, PASSWORD, Registrar::Checks);
         }
         for call in 0..20 {
-            failed_call_with_credentials(&mut wire, &caller, &format!("00442079460{call:03}"), status);
+            failed_call_with_credentials(
+                &mut wire,
+                &caller,
+                &format!("00442079460{call:03}"),
+                status,
+            );
         }
         assert_eq!(wire.verdicts, [], "{status}");
     }

@@ -6,11 +6,15 @@ use std::time::Duration;
 use log_format::event::{NoteKind, Sanction, Scope, Text};
 use sensors::service::Registered;
 
-use crate::pjsip::{RequestSpec, TESTED_SOURCE, request_spec, drops_of_source, wire_with_customers, register_customers};
+use crate::pjsip::{
+    RequestSpec, TESTED_SOURCE, drops_of_source, register_customers, request_spec,
+    wire_with_customers,
+};
 use crate::wire::{PBX, Wire};
 
 const OFFICE_SIZES: [u16; 5] = [1, 8, 9, 50, 500];
-const OTHER_SYSTEM: SocketAddrV4 = SocketAddrV4::new(std::net::Ipv4Addr::new(198, 51, 100, 11), 5060);
+const OTHER_SYSTEM: SocketAddrV4 =
+    SocketAddrV4::new(std::net::Ipv4Addr::new(198, 51, 100, 11), 5060);
 
 /// What happens in an office of this many phones.
 type Scenario = fn(&mut Wire, u16);
@@ -165,7 +169,8 @@ const SCENARIOS: [(&str, Scenario); 11] = [
         |wire, _| {
             repeat(wire, 5, 20, |wire, _| {
                 for iteration in 0..100 {
-                    request_spec("REGISTER", 10_000 + iteration, 31 + iteration % 10).authenticate(wire, 401);
+                    request_spec("REGISTER", 10_000 + iteration, 31 + iteration % 10)
+                        .authenticate(wire, 401);
                 }
                 for line in 0..8 {
                     request_spec("REGISTER", 3_000, 5_000 + line).authenticate(wire, 401);
@@ -196,7 +201,11 @@ fn no_working_phone_is_cut_off() {
         let mut wire = wire_with_office(size);
         scenario(&mut wire, size);
         wire.idle(Duration::from_secs(10));
-        assert_eq!(cut_off_phones(&wire, size), [0_u16; 0], "{size} phones: {name}");
+        assert_eq!(
+            cut_off_phones(&wire, size),
+            [0_u16; 0],
+            "{size} phones: {name}"
+        );
         let summed = wire
             .auth_failures(wire.now)
             .into_iter()
@@ -268,7 +277,8 @@ fn past_the_budget_a_phones_port_buys_no_guess_for_each_of_many_accounts() {
 fn past_the_budget_accounts_from_other_ports_are_no_forgotten_lines_of_a_phone() {
     let mut wire = wire_with_office(1);
     for iteration in 0..50 {
-        request_spec("REGISTER", 10_000 + iteration, 500 + iteration % 20).authenticate(&mut wire, 401);
+        request_spec("REGISTER", 10_000 + iteration, 500 + iteration % 20)
+            .authenticate(&mut wire, 401);
     }
     for account in [510, 511] {
         assert!(cut_off_phones(&wire, 1).is_empty(), "{account}");
@@ -347,7 +357,11 @@ fn at_a_new_address_dead_lines_lose_their_own_ports_and_a_guesser_gains_one_try(
         3
     );
     request_spec("REGISTER", 3_000, 100).authenticate(&mut wire, 503);
-    assert_eq!(drops_of_source(&wire).len(), 3, "the first phone may still succeed");
+    assert_eq!(
+        drops_of_source(&wire).len(),
+        3,
+        "the first phone may still succeed"
+    );
     request_spec("REGISTER", 7_003, 880).authenticate(&mut wire, 401);
     assert_eq!(
         drops_of_source(&wire).last(),
@@ -400,8 +414,14 @@ fn after_a_restart_the_host_s_phones_are_spared_and_without_them_only_single_por
             SCENARIOS[0].1(&mut wire, 9);
         }
         send_guesses(&mut wire, PBX, 100);
-        assert_eq!(drops_of_source(&wire).first().map(|(scope, _)| *scope), expected);
-        assert_eq!((cut_off_phones(&wire, 9).len(), wire.verdicts.len()), (0, 1));
+        assert_eq!(
+            drops_of_source(&wire).first().map(|(scope, _)| *scope),
+            expected
+        );
+        assert_eq!(
+            (cut_off_phones(&wire, 9).len(), wire.verdicts.len()),
+            (0, 1)
+        );
     }
 }
 
@@ -414,6 +434,9 @@ fn a_trunk_keeps_its_port_whatever_the_others_do() {
         ..Default::default()
     });
     send_guesses(&mut wire, PBX, 100);
-    assert_eq!(drops_of_source(&wire), [(Scope::AroundPhones, Sanction::Block)]);
+    assert_eq!(
+        drops_of_source(&wire),
+        [(Scope::AroundPhones, Sanction::Block)]
+    );
     assert!(wire.verdicts[0].spared.contains(&trunk.into()));
 }

@@ -72,7 +72,13 @@ pub(crate) fn request_spec(method: &'static str, port: u16, user: impl ToString)
 
 impl RequestSpec {
     /// This request with credentials.
-    pub(crate) fn with_credentials(mut self, wire: &mut Wire, realm: &str, nonce: &str, count: u32) -> Self {
+    pub(crate) fn with_credentials(
+        mut self,
+        wire: &mut Wire,
+        realm: &str,
+        nonce: &str,
+        count: u32,
+    ) -> Self {
         let user = &self.user;
         let response = wire.fresh_number();
         self.headers.push(format!(
@@ -132,7 +138,10 @@ impl RequestSpec {
 
     /// Sends the response, and the ACK of a call. Returns the nonce.
     pub(crate) fn respond(&self, wire: &mut Wire, number: u64, status: u16) -> String {
-        let nonce = format!("{:016x}", wire.fresh_number().wrapping_mul(0x9e37_79b9_7f4a_7c15));
+        let nonce = format!(
+            "{:016x}",
+            wire.fresh_number().wrapping_mul(0x9e37_79b9_7f4a_7c15)
+        );
         let challenge = [format!(
             "WWW-Authenticate: Digest realm=\"{}\",nonce=\"{nonce}\"",
             self.realm

@@ -8,7 +8,9 @@ use log_format::event::{Rule, Sanction, Scope};
 use sensors::Policy;
 
 use crate::connections::{ACK, SYN, tcp_packet};
-use crate::pjsip::{RequestSpec, TESTED_SOURCE, request_spec, drops_of_source, wire_with_customers};
+use crate::pjsip::{
+    RequestSpec, TESTED_SOURCE, drops_of_source, request_spec, wire_with_customers,
+};
 use crate::wire::{PBX, Wire, ipv4};
 
 const RESET: u8 = 0x04;
@@ -170,7 +172,12 @@ fn lines_that_are_refused_without_a_challenge_are_no_enumeration_if_the_next_one
 }
 
 fn with_old_nonce(wire: &mut Wire, index: u16) -> RequestSpec {
-    request_spec("REGISTER", 3_000 + index, 100 + index).with_credentials(wire, "pbx", &format!("old{index}"), 7)
+    request_spec("REGISTER", 3_000 + index, 100 + index).with_credentials(
+        wire,
+        "pbx",
+        &format!("old{index}"),
+        7,
+    )
 }
 
 /// All phones renew with an old nonce before the first one answers its challenge.
@@ -572,9 +579,11 @@ fn with_user_agent(agent: &str, request: RequestSpec) -> RequestSpec {
 fn forged_registrations_close_no_phone_s_port_and_the_phone_s_own_do() {
     let registrations = |port, agent| {
         let mut wire = wire_with_customers();
-        with_user_agent("Deskphone 4.2", request_spec("REGISTER", 7_000, 44)).authenticate(&mut wire, 200);
+        with_user_agent("Deskphone 4.2", request_spec("REGISTER", 7_000, 44))
+            .authenticate(&mut wire, 200);
         iterations_until_drop(&mut wire, |wire, iteration| {
-            with_user_agent(agent, request_spec("REGISTER", port, 500 + iteration)).exchange(wire, 404);
+            with_user_agent(agent, request_spec("REGISTER", port, 500 + iteration))
+                .exchange(wire, 404);
             wire.wait(Duration::from_millis(200));
         })
     };

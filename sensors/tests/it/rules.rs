@@ -57,7 +57,10 @@ fn the_third_wrong_password_of_a_source_raises_suspicion() {
         Registrar::Checks,
     );
     assert_eq!(
-        [wire.engine.take_near_limit_flag(), wire.engine.take_near_limit_flag()],
+        [
+            wire.engine.take_near_limit_flag(),
+            wire.engine.take_near_limit_flag()
+        ],
         [true, false]
     );
 }

@@ -73,7 +73,13 @@ fn send_guesses(wire: &mut Wire, from: Address, at: SocketAddrV4, count: u32) {
 }
 
 /// Sends OPTIONS for a user, which get a response if there is a status.
-fn send_options(wire: &mut Wire, from: SocketAddrV4, to: SocketAddrV4, user: &str, status: Option<u16>) {
+fn send_options(
+    wire: &mut Wire,
+    from: SocketAddrV4,
+    to: SocketAddrV4,
+    user: &str,
+    status: Option<u16>,
+) {
     let request = initial_request("OPTIONS", from, (to, user), wire.fresh_number());
     wire.send(from, to, &request);
     wire.wait(Duration::from_millis(5));
@@ -132,7 +138,10 @@ fn a_server_has_the_budget_of_a_unknown_source_and_each_victim_its_own_verdict()
     assert!(!is_blocked(&wire));
     send_guesses(&mut wire, ATTACKER, PBX, 1);
     send_guesses(&mut wire, ATTACKER, SAME_CUSTOMER_SERVER, 1);
-    assert_eq!(final_verdicts(&mut wire), [guessing_verdict(PBX, Sanction::Block)]);
+    assert_eq!(
+        final_verdicts(&mut wire),
+        [guessing_verdict(PBX, Sanction::Block)]
+    );
     send_guesses(&mut wire, ATTACKER, SAME_CUSTOMER_SERVER, 30);
     assert_eq!(
         final_verdicts(&mut wire),
@@ -163,7 +172,10 @@ fn within_a_customer_only_proven_guessing_is_blocked() {
         agent: "friendly-scanner",
         ..phone(ATTACKER, 5060, "100")
     };
-    for (victim, expected) in [(SAME_CUSTOMER_SERVER, Sanction::Observe), (PBX, Sanction::SoftBlock)] {
+    for (victim, expected) in [
+        (SAME_CUSTOMER_SERVER, Sanction::Observe),
+        (PBX, Sanction::SoftBlock),
+    ] {
         let mut wire = wire();
         let request = wire.register(&scanner, None);
         wire.send(scanner.at, victim, &request);
@@ -312,7 +324,12 @@ fn dead_trunks_diallers_and_checks_of_peers_are_no_attacks_on_the_outside() {
         .map(|to| {
             (
                 to,
-                initial_request("OPTIONS", sip_at(ATTACKER), (to, "ping"), wire.fresh_number()),
+                initial_request(
+                    "OPTIONS",
+                    sip_at(ATTACKER),
+                    (to, "ping"),
+                    wire.fresh_number(),
+                ),
             )
         })
         .collect();

@@ -40,8 +40,9 @@ fn a_phone_counts_for_the_time_that_the_system_grants_and_is_then_lapsed_for_a_d
         [phone.account.visible(), phone.user_agent.visible()],
         ["7", "Desk 1"]
     );
-    let mut counts =
-        |seconds| Some(host.summary_after(seconds)).map(|summary| (summary.phones, summary.sources.len()));
+    let mut counts = |seconds| {
+        Some(host.summary_after(seconds)).map(|summary| (summary.phones, summary.sources.len()))
+    };
     assert_eq!(
         [counts(1), counts(86_380), counts(20)],
         [(Some(0), 1), (Some(0), 1), (Some(0), 0)].map(Some)
@@ -115,8 +116,14 @@ fn an_account_has_the_contacts_that_the_system_lists() {
         host.summary().sources
     };
     assert_eq!(register(3, &[3]), [desk_address(3).into()]);
-    assert_eq!(register(6, &[3, 6]), [desk_address(3).into(), desk_address(6).into()]);
-    assert_eq!(register(9, &[9, 6]), [desk_address(6).into(), desk_address(9).into()]);
+    assert_eq!(
+        register(6, &[3, 6]),
+        [desk_address(3).into(), desk_address(6).into()]
+    );
+    assert_eq!(
+        register(9, &[9, 6]),
+        [desk_address(6).into(), desk_address(9).into()]
+    );
     let sent = host.send_request(
         (desk_address(3), PBX),
         "REGISTER",
@@ -304,7 +311,8 @@ fn tls_makes_the_counts_unknown_unless_the_system_reports() {
             let request = host.ask_to_register(2, 60).bytes;
             let response = Response::to(&sip::parse(&request).unwrap(), 200, "OK").build();
             host.wire.report_tls(None, (desk_address(2), TLS), &request);
-            host.wire.report_tls(None, (TLS, desk_address(2)), &response);
+            host.wire
+                .report_tls(None, (TLS, desk_address(2)), &response);
         }
         assert_eq!(host.summary().phones, reports.then_some(2));
     }

@@ -43,6 +43,10 @@ fn a_system_has_its_own_limit_and_modes_and_its_neighbour_the_usual_ones() {
         (observing, None),
     ] {
         assert_eq!(guesses_until_blocked(&rules, PBX), expected, "{rules:?}");
-        assert_eq!(guesses_until_blocked(&rules, OTHER_SYSTEM), Some(10), "{rules:?}");
+        assert_eq!(
+            guesses_until_blocked(&rules, OTHER_SYSTEM),
+            Some(10),
+            "{rules:?}"
+        );
     }
 }

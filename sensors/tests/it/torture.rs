@@ -2,7 +2,7 @@
 
 use sip::{Message, StartLine};
 
-use crate::playback::{recordings_folder, read_table};
+use crate::playback::{read_table, recordings_folder};
 use crate::wire::{PBX, Wire, phone};
 
 /// Valid by the index, although Call-ID has a semicolon instead of its colon, or Call-ID or CSeq is

@@ -183,7 +183,8 @@ impl Wire {
     /// Passes a HEP report to the engine.
     pub(crate) fn report(&mut self, report: &Report<'_>) {
         let mut findings = Vec::new();
-        self.engine.process_hep_report(report, self.now, &mut findings);
+        self.engine
+            .process_hep_report(report, self.now, &mut findings);
         self.take(findings);
     }
 
@@ -228,7 +229,9 @@ impl Wire {
             return;
         }
         self.exchange(phone.at, &signed, |request| match registrar {
-            Registrar::Checks if has_right_password(request) => Response::to(request, 200, "OK").build(),
+            Registrar::Checks if has_right_password(request) => {
+                Response::to(request, 200, "OK").build()
+            }
             Registrar::Checks | Registrar::IsSilent => challenged(request, "another", ""),
             Registrar::Forbids => Response::to(request, 403, "Forbidden").build(),
             Registrar::FindsNonceStale => challenged(request, "another", ", stale=true"),

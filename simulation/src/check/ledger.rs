@@ -17,7 +17,7 @@ use projections::projection::Folded;
 use projections::read::ReadModels;
 
 use super::observations::Observations;
-use super::{Checker, Violation, ensure, decode_envelope};
+use super::{Checker, Violation, decode_envelope, ensure};
 use crate::workload::{ObservationNumber, WishNumber};
 
 /// Hosts' states are compared when their applied index is a multiple of this, and at the end, where
@@ -106,7 +106,9 @@ impl Ledger {
         observations: &mut Observations,
     ) -> Result<Option<Envelope>, Violation> {
         let envelope = decode_envelope(&entry)?;
-        if let Some(known_entry) = offset_of(entry.index).and_then(|offset| self.entries.get(offset)) {
+        if let Some(known_entry) =
+            offset_of(entry.index).and_then(|offset| self.entries.get(offset))
+        {
             ensure(
                 *known_entry == entry || self.is_erased_form(known_entry, &entry)?,
                 Checker::Log,
@@ -135,7 +137,9 @@ impl Ledger {
         let is_due = self
             .erased_upto()
             .is_some_and(|(_, last)| known_entry.index <= last);
-        let (Some(original), Some(remaining)) = (decode_envelope(known_entry)?, decode_envelope(entry)?) else {
+        let (Some(original), Some(remaining)) =
+            (decode_envelope(known_entry)?, decode_envelope(entry)?)
+        else {
             return Ok(false);
         };
         let is_same_or_erased = |(original, remaining): (&Recorded, &Recorded)| {
@@ -219,7 +223,10 @@ impl Ledger {
         &self,
         index: LogIndex,
     ) -> impl Iterator<Item = (LogIndex, Envelope)> {
-        let entries = self.entries.iter().skip(offset_of(index.next()).unwrap_or(0));
+        let entries = self
+            .entries
+            .iter()
+            .skip(offset_of(index.next()).unwrap_or(0));
         entries.filter_map(|entry| Some((entry.index, decode_envelope(entry).ok()??)))
     }
 

@@ -110,7 +110,12 @@ pub(super) struct Changes {
 }
 
 impl Changes {
-    pub(super) fn record_change(&mut self, submission: &Submission, outcome: &Outcome, at: Duration) {
+    pub(super) fn record_change(
+        &mut self,
+        submission: &Submission,
+        outcome: &Outcome,
+        at: Duration,
+    ) {
         let (
             CommandBody::ChangeSettings {
                 expected_version, ..

@@ -175,7 +175,12 @@ impl Checks {
     }
 
     /// Records a read of the settings' version.
-    pub(crate) fn record_settings_read(&mut self, called: Duration, answered: Duration, version: u64) {
+    pub(crate) fn record_settings_read(
+        &mut self,
+        called: Duration,
+        answered: Duration,
+        version: u64,
+    ) {
         self.changes.record_read(called, answered, version);
     }
 
@@ -218,7 +223,11 @@ impl Checks {
     }
 
     /// Checks a host after an iteration of its event loop.
-    pub(crate) fn check_after_iteration(&mut self, id: HostId, host: &Host) -> Result<(), Violation> {
+    pub(crate) fn check_after_iteration(
+        &mut self,
+        id: HostId,
+        host: &Host,
+    ) -> Result<(), Violation> {
         let Some(node) = host.node() else {
             return Ok(());
         };
@@ -280,7 +289,10 @@ impl Checks {
         for index in (from.get()..=applied.get()).map(LogIndex::new) {
             let stored = if first <= index { read.next() } else { None };
             let mut envelope = stored
-                .map(|entry| self.ledger.check_or_append(id, entry, &mut self.observations))
+                .map(|entry| {
+                    self.ledger
+                        .check_or_append(id, entry, &mut self.observations)
+                })
                 .transpose()?
                 .flatten();
             let is_erased = |recorded: &Recorded| matches!(recorded.event, Event::Erased(_));
@@ -295,7 +307,9 @@ impl Checks {
             }
             if let Some(envelope) = envelope {
                 self.batches.check(index, &envelope)?;
-                self.watched_process(id, host.process_id()).protection.fold(&envelope);
+                self.watched_process(id, host.process_id())
+                    .protection
+                    .fold(&envelope);
             }
         }
         self.watched_process(id, host.process_id()).applied = applied;
@@ -334,7 +348,8 @@ impl Checks {
 
     /// The number of missing observations, and a description of the first ones.
     pub(crate) fn describe_missing(&self, hosts: &BTreeMap<HostId, Host>) -> String {
-        self.observations.describe(&self.missing_observations(hosts))
+        self.observations
+            .describe(&self.missing_observations(hosts))
     }
 
     /// The entry that last erased attacks.
@@ -356,7 +371,10 @@ impl Checks {
     }
 
     /// Checks everything again when all hosts are at rest. Returns the number of erased attacks.
-    pub(crate) fn check_at_end(&mut self, hosts: &BTreeMap<HostId, Host>) -> Result<u64, Violation> {
+    pub(crate) fn check_at_end(
+        &mut self,
+        hosts: &BTreeMap<HostId, Host>,
+    ) -> Result<u64, Violation> {
         self.answers.check(&self.ledger)?;
         self.changes.check()?;
         let missing = self.missing_observations(hosts);
@@ -387,7 +405,8 @@ impl Checks {
             })?;
             Protection::check_kernel(*id, host)?;
             for entry in entries_on_disk(*id, host, LogIndex::new(1), node.applied())? {
-                self.ledger.check_or_append(*id, entry, &mut self.observations)?;
+                self.ledger
+                    .check_or_append(*id, entry, &mut self.observations)?;
             }
         }
         let running_hosts: Vec<(HostId, &Host)> = hosts

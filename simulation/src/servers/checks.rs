@@ -15,7 +15,7 @@ use projections::decide::{
 };
 
 use super::Work;
-use super::engine::{Ceph, Engine, SnapshotKey, SHARED, Store};
+use super::engine::{Ceph, Engine, SHARED, SnapshotKey, Store};
 use crate::check::{Checker, Violation, ensure};
 
 /// Everything that holds servers' data.
@@ -27,7 +27,11 @@ pub(super) struct Machines<'a> {
 
 impl<'a> Machines<'a> {
     fn store(self, place: &PoolRef) -> Option<&'a Store> {
-        Some(self.engines.get(&place.host)?.peek_store(self.ceph, &place.pool))
+        Some(
+            self.engines
+                .get(&place.host)?
+                .peek_store(self.ceph, &place.pool),
+        )
     }
 }
 
@@ -105,15 +109,18 @@ impl Checks {
                     .resets
                     .insert(reset.schedule.clone(), reset.after)
                     .unwrap_or(Timestamp::ZERO);
-                let was_clock_far_ahead =
-                    newest.is_none_or(|slot| slot.max(previous_reset).since(reset.after) > CLOCK_TOLERANCE);
+                let was_clock_far_ahead = newest.is_none_or(|slot| {
+                    slot.max(previous_reset).since(reset.after) > CLOCK_TOLERANCE
+                });
                 require(was_clock_far_ahead, || {
                     format!("a claimed slot is free again: {reset:?}")
                 })?;
-                self.claimed_slots.retain(|(name, slot)| !is_free(name, slot));
+                self.claimed_slots
+                    .retain(|(name, slot)| !is_free(name, slot));
             } else if let ComputeEvent::ScheduleRemoved(removed) = event {
                 // A later schedule of the same name is another one, and has claimed nothing.
-                self.claimed_slots.retain(|(name, _)| *name != removed.schedule);
+                self.claimed_slots
+                    .retain(|(name, _)| *name != removed.schedule);
             } else if let ComputeEvent::ServerMoved(moved) = event {
                 self.check_owner_switch(moved.subject.id, machines)?;
             } else if let ComputeEvent::LeftoverRemoved(removed) = event {
@@ -217,7 +224,11 @@ impl Checks {
 
     /// Checks that when a move gives a server to its target, or back to its source, the new owner
     /// has every write and the former one does not run it.
-    fn check_owner_switch(&mut self, id: ServerId, machines: Machines<'_>) -> Result<(), Violation> {
+    fn check_owner_switch(
+        &mut self,
+        id: ServerId,
+        machines: Machines<'_>,
+    ) -> Result<(), Violation> {
         let state = self.model.compute();
         let task = state
             .tasks()
@@ -281,15 +292,23 @@ impl Checks {
             .model
             .compute()
             .point(leftover.server, id, &leftover.place);
-        let kept_writes =
-            point.and_then(|point| machines.store(&leftover.place)?.snapshots.get(&snapshot_key_of(point)));
+        let kept_writes = point.and_then(|point| {
+            machines
+                .store(&leftover.place)?
+                .snapshots
+                .get(&snapshot_key_of(point))
+        });
         require(Some(&expected_writes) <= kept_writes, || {
             format!("{leftover:?} keeps {kept_writes:?} of {expected_writes} writes")
         })
     }
 
     /// Checks that no server is on the network from two hosts, or written by two.
-    pub(super) fn check_single_instance(&mut self, machines: Machines<'_>, now: Duration) -> Result<(), Violation> {
+    pub(super) fn check_single_instance(
+        &mut self,
+        machines: Machines<'_>,
+        now: Duration,
+    ) -> Result<(), Violation> {
         let foreign = machines.ceph.foreign_write;
         require(foreign.is_none(), || {
             format!("two hosts write into one image: {foreign:?}")
@@ -344,7 +363,8 @@ impl Checks {
         };
         let wrong_server = || {
             let server = state.servers().find(|server| {
-                !is_in_desired_state(state, server, machines, now) && !awaits_rollback(state, server)
+                !is_in_desired_state(state, server, machines, now)
+                    && !awaits_rollback(state, server)
             })?;
             Some(format!("not as wanted: {server:?}"))
         };
@@ -387,7 +407,12 @@ fn awaits_rollback(state: &Compute, server: &Server) -> bool {
     server_tasks.any(|task| task.is_replacing_volume() || is_interrupted(task))
 }
 
-fn is_in_desired_state(state: &Compute, server: &Server, machines: Machines<'_>, now: Duration) -> bool {
+fn is_in_desired_state(
+    state: &Compute,
+    server: &Server,
+    machines: Machines<'_>,
+    now: Duration,
+) -> bool {
     let runs = machines
         .engines
         .get(&server.place.host)
@@ -460,10 +485,11 @@ fn describe_stray_in_ceph(state: &Compute, Ceph { store, images, .. }: &Ceph) ->
         .keys()
         .find(|id| !is_used(**id) && !is_for_snapshots(**id))
         .or(store.drafts.first());
-    let snapshot = store
-        .snapshots
-        .keys()
-        .find(|snapshot_key| state.points().all(|point| snapshot_key_of(point) != **snapshot_key));
+    let snapshot = store.snapshots.keys().find(|snapshot_key| {
+        state
+            .points()
+            .all(|point| snapshot_key_of(point) != **snapshot_key)
+    });
     let snapshot = snapshot
         .or(store.partial_snapshots.first())
         .map(|key| format!("Ceph keeps the snapshot {key:?}"));
@@ -517,9 +543,10 @@ fn check_pruned(
             .iter()
             .filter(is_peer)
             .any(|peer| !is_older(peer));
-        require(has_newer || are_copies_off || events.iter().any(removes_its_server), || {
-            format!("pruned without a newer one: {old:?}")
-        })?;
+        require(
+            has_newer || are_copies_off || events.iter().any(removes_its_server),
+            || format!("pruned without a newer one: {old:?}"),
+        )?;
     }
     Ok(())
 }

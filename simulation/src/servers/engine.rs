@@ -229,8 +229,9 @@ impl Engine {
             .map(|(server, _)| server)
             .chain(&grant.released)
             .chain(&grant.revoked);
-        let old_gates =
-            BTreeMap::from_iter(mentioned_servers.filter_map(|server| self.gates.remove_entry(server)));
+        let old_gates = BTreeMap::from_iter(
+            mentioned_servers.filter_map(|server| self.gates.remove_entry(server)),
+        );
         for fenced_server in grant
             .fenced
             .iter()
@@ -325,7 +326,11 @@ impl Engine {
     }
 
     /// Does the part of a request whose effect stays if the request is cut off.
-    pub(super) fn begin_request(&mut self, ceph: &mut Ceph, order: &EngineRequest) -> Result<(), Problem> {
+    pub(super) fn begin_request(
+        &mut self,
+        ceph: &mut Ceph,
+        order: &EngineRequest,
+    ) -> Result<(), Problem> {
         match order {
             EngineRequest::MakeVolume {
                 epoch_token,
@@ -367,7 +372,9 @@ impl Engine {
                     Ok(())
                 }
             }
-            EngineRequest::Shared(SharedRequest::Attach(wanted)) => self.admit_epoch(wanted.epoch_token),
+            EngineRequest::Shared(SharedRequest::Attach(wanted)) => {
+                self.admit_epoch(wanted.epoch_token)
+            }
             EngineRequest::Reconfigure(epoch_token, _)
             | EngineRequest::Shared(SharedRequest::Fence(epoch_token, _))
             | EngineRequest::TestBoot(epoch_token, _)
@@ -476,7 +483,8 @@ impl Engine {
             | EngineRequest::Measure { .. }
             | EngineRequest::MeasureVolume(_) => return Err(problem(ProblemCode::Invalid)),
             EngineRequest::Migration(MigrationRequest::Conclude(epoch_token)) => {
-                let is_of_this_move = |epoch: &&Epoch| [**epoch, epoch.next()].contains(&epoch_token.epoch);
+                let is_of_this_move =
+                    |epoch: &&Epoch| [**epoch, epoch.next()].contains(&epoch_token.epoch);
                 return Ok(EngineResponse::Arrived(
                     self.arrived
                         .get(&epoch_token.server)
@@ -491,8 +499,11 @@ impl Engine {
             EngineRequest::CheckRequirements(needs) => {
                 let pool = &needs.definition.pool;
                 if let Some(point) = needs.point {
-                    self.open_store(ceph, pool, needs.server)?
-                        .snapshot(pool, needs.server, point)?;
+                    self.open_store(ceph, pool, needs.server)?.snapshot(
+                        pool,
+                        needs.server,
+                        point,
+                    )?;
                 } else if pool == SHARED {
                     ceph.check_reachable(self.host)?;
                 }
@@ -569,7 +580,8 @@ impl Engine {
                 return started(server, *self.guests.get(server).ok_or_else(missing)?);
             }
             EngineRequest::TestBoot(epoch_token, _) => {
-                self.find_volume(ceph, epoch_token.server)?.ok_or_else(missing)?;
+                self.find_volume(ceph, epoch_token.server)?
+                    .ok_or_else(missing)?;
                 return Ok(EngineResponse::TestBooted { answers_sip: true });
             }
             EngineRequest::Stop(epoch_token, grace_seconds) => {
@@ -596,7 +608,9 @@ impl Engine {
             }
             EngineRequest::IsUnchanged(EpochToken { server, .. }, point, _) => {
                 let (pool, writes) = self.find_volume(ceph, *server)?.ok_or_else(missing)?;
-                let snapshot_writes = self.peek_store(ceph, &pool).snapshot(&pool, *server, *point);
+                let snapshot_writes = self
+                    .peek_store(ceph, &pool)
+                    .snapshot(&pool, *server, *point);
                 return Ok(EngineResponse::Unchanged(snapshot_writes == Ok(writes)));
             }
             EngineRequest::DropSnapshot {

@@ -109,7 +109,6 @@ impl Site {
         if let Some(engine) = self.engines.get_mut(&host)
             && let Some((_, request)) = engine.late_grant.take_if(|(due, _)| *due <= context.now)
         {
-            
             // No process awaits the answer.
             let _ = engine.finish_request(&mut self.ceph, &request, context.now);
         }
@@ -142,9 +141,12 @@ impl Site {
         let planned = &flight.planned.clone();
         let report = match &planned.action {
             Action::Report(report) => flight.has_begun.then(|| Some(report.clone())),
-            Action::AwaitIdle(server) => (flight.has_begun && !self.servers_with_calls.contains(server))
-                .then(|| planned.report_step(Ok(Output::Done))),
-            _ if !is_served => Some(planned.report_of_answer(Err(problem(ProblemCode::EnginesUnreachable)))),
+            Action::AwaitIdle(server) => (flight.has_begun
+                && !self.servers_with_calls.contains(server))
+            .then(|| planned.report_step(Ok(Output::Done))),
+            _ if !is_served => {
+                Some(planned.report_of_answer(Err(problem(ProblemCode::EnginesUnreachable))))
+            }
             _ if self.has_faults && self.prng.chance_per_mille(10) => {
                 Some(planned.report_of_answer(Err(problem(ProblemCode::EngineFailed))))
             }
@@ -186,7 +188,12 @@ impl Site {
                 .migrate(host, machine, flight, context)
                 .map(|answer| planned.report_of_answer(answer)),
             Action::Remote(task) => {
-                let Some(result) = self.external_requests.steps.entry((host, *task)).or_default().take()
+                let Some(result) = self
+                    .external_requests
+                    .steps
+                    .entry((host, *task))
+                    .or_default()
+                    .take()
                 else {
                     return FlightStatus::Pending;
                 };
@@ -225,7 +232,9 @@ impl Site {
                 .is_some_and(|server| engine.guests.contains_key(&server))
         });
         let is_command = matches!(flight.planned.action, Action::RunCommand(_));
-        if !runs || (is_command && !flight.has_begun && self.started_updates.insert(id, host).is_some()) {
+        if !runs
+            || (is_command && !flight.has_begun && self.started_updates.insert(id, host).is_some())
+        {
             return failed;
         }
         (flight.launched_at + UPDATE_STEP_TAKES <= context.now && flight.has_begun).then_some(())?;
@@ -322,7 +331,9 @@ impl Site {
             }
         };
         if flight.has_begun {
-            engine.finish_request(&mut self.ceph, request, now).map(Some)
+            engine
+                .finish_request(&mut self.ceph, request, now)
+                .map(Some)
         } else {
             engine.begin_request(&mut self.ceph, request).map(|()| None)
         }
@@ -443,7 +454,8 @@ impl Site {
         let target = self.engines.get_mut(&request.to_host).ok_or_else(missing)?;
         let key = key(&request.to_pool);
         target.admit_stream(request.epoch_token)?;
-        let target = target.open_store(&mut self.ceph, &request.to_pool, request.epoch_token.server)?;
+        let target =
+            target.open_store(&mut self.ceph, &request.to_pool, request.epoch_token.server)?;
         if request.is_return && !flight.has_begun {
             target.dropped.remove(&key);
         }

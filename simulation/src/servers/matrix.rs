@@ -109,9 +109,12 @@ pub fn matrix(one_in: u64) -> Result<BTreeMap<String, Work>, Violation> {
 /// Like [`matrix`], for the tasks with a shared pool.
 pub fn shared_matrix(one_in: u64) -> Result<BTreeMap<String, Work>, Violation> {
     let mut server_in_local_pool = prepare_cluster()?;
-    [HOME, STANDBY, VAULT]
-        .into_iter()
-        .try_for_each(|host| submit(&mut server_in_local_pool, users::make_shared_pool_command(host)))?;
+    [HOME, STANDBY, VAULT].into_iter().try_for_each(|host| {
+        submit(
+            &mut server_in_local_pool,
+            users::make_shared_pool_command(host),
+        )
+    })?;
     server_in_local_pool.settle()?;
     let mut server_in_shared_pool = server_in_local_pool.clone();
     start_task(&mut server_in_shared_pool, Kind::ChangePool)
@@ -222,7 +225,10 @@ pub(super) fn missing_violation(what: &str) -> Violation {
 }
 
 fn find_task(plain: &PlainCluster, id: TaskId) -> Result<&Task, Violation> {
-    plain.state().task(id).ok_or_else(|| missing_violation("the job"))
+    plain
+        .state()
+        .task(id)
+        .ok_or_else(|| missing_violation("the job"))
 }
 
 pub(super) fn run_until<T>(
@@ -509,7 +515,10 @@ fn run_with_interference(
         }
     }
     cluster.settle()?;
-    let is_done = matches!(find_task(cluster, id)?.end, Some((_, TaskOutcome::Completed)));
+    let is_done = matches!(
+        find_task(cluster, id)?.end,
+        Some((_, TaskOutcome::Completed))
+    );
     let kills = matches!(
         interference,
         Interference::Disruption(

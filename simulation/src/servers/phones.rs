@@ -78,8 +78,9 @@ impl Phones {
     }
 
     fn are_connected(&self, one: HostId, other: HostId) -> bool {
-        let is_isolated =
-            |host| self.has_fault(host, PathFault::Unplugged) || self.has_fault(host, PathFault::Split);
+        let is_isolated = |host| {
+            self.has_fault(host, PathFault::Unplugged) || self.has_fault(host, PathFault::Split)
+        };
         one == other || !(is_isolated(one) || is_isolated(other))
     }
 }
@@ -223,7 +224,8 @@ impl Site {
             .iter_mut()
             .filter(|(host, _)| phones.reaches_router(**host, now))
         {
-            if phones.frozen.contains_key(host) || phones.has_fault(*host, PathFault::ProbesDropped) {
+            if phones.frozen.contains_key(host) || phones.has_fault(*host, PathFault::ProbesDropped)
+            {
                 engine.receive_phone_requests(!phones.has_hung_servers(*host), now);
             } else {
                 for (_, gate) in engine.gates.values_mut() {
@@ -291,10 +293,9 @@ impl Site {
                     frame,
                     Frame::Notice(..) | Frame::Doubt(_) | Frame::Reply { .. }
                 );
-                let reached = self
-                    .engines
-                    .iter_mut()
-                    .filter(|(to, engine)| engine.has_power() && self.phones.are_connected(from, **to));
+                let reached = self.engines.iter_mut().filter(|(to, engine)| {
+                    engine.has_power() && self.phones.are_connected(from, **to)
+                });
                 for (to, engine) in reached {
                     answers.extend(engine.handle_frame_at_ports(frame, now));
                     if *to != from && is_for_agents && self.phones.has_working_agent(*to) {

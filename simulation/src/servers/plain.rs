@@ -191,7 +191,8 @@ impl PlainCluster {
             return disruption;
         }
         if self.prng.chance_per_mille(150) {
-            self.site.phones.router_back_at = self.now + self.prng.log_uniform_up_to(LONGEST_ABSENCE) / 4;
+            self.site.phones.router_back_at =
+                self.now + self.prng.log_uniform_up_to(LONGEST_ABSENCE) / 4;
         }
         if disruption == Disruption::Service && self.prng.chance_per_mille(500) {
             self.site
@@ -273,7 +274,10 @@ impl PlainCluster {
             Disruption::CutOff | Disruption::Unplugged | Disruption::CutFromLog => {
                 let extend_if =
                     |end: Duration, applies: bool| if applies { end.max(until) } else { end };
-                host.cut_from_hosts_until = extend_if(host.cut_from_hosts_until, disruption != Disruption::CutFromLog);
+                host.cut_from_hosts_until = extend_if(
+                    host.cut_from_hosts_until,
+                    disruption != Disruption::CutFromLog,
+                );
                 host.unplugged_until =
                     extend_if(host.unplugged_until, disruption == Disruption::Unplugged);
                 return host.cut_from_log_until = host.cut_from_log_until.max(until);
@@ -307,7 +311,11 @@ impl PlainCluster {
         let all_back_at = self
             .hosts
             .values()
-            .map(|host| host.lags_until.max(host.cut_from_log_until).max(host.down_until))
+            .map(|host| {
+                host.lags_until
+                    .max(host.cut_from_log_until)
+                    .max(host.down_until)
+            })
             .max()
             .unwrap_or_default();
         let end = self.now.max(all_back_at) + SETTLED_WITHIN;
@@ -374,7 +382,8 @@ impl PlainCluster {
                     .hosts
                     .get_mut(&host)
                     .and_then(|host| host.absence.take());
-                let downtime = downtime.unwrap_or_else(|| self.prng.log_uniform_up_to(LONGEST_ABSENCE));
+                let downtime =
+                    downtime.unwrap_or_else(|| self.prng.log_uniform_up_to(LONGEST_ABSENCE));
                 self.inject(
                     host,
                     if absence == LeaseAbsence::ShutDown {
@@ -412,7 +421,11 @@ impl PlainCluster {
             .extract_if(.., |(at, ..)| *at <= now)
             .collect::<Vec<_>>()
         {
-            let Some(host) = self.hosts.get_mut(&id).filter(|host| host.cut_from_log_until <= now) else {
+            let Some(host) = self
+                .hosts
+                .get_mut(&id)
+                .filter(|host| host.cut_from_log_until <= now)
+            else {
                 continue;
             };
             match request {
@@ -514,7 +527,8 @@ impl PlainCluster {
             Ok(Decision::Events(events)) if !events.is_empty() => events,
             other => return Ok(other.err()),
         };
-        self.tail.drain(..self.tail.len().saturating_sub(TAIL_ENTRIES));
+        self.tail
+            .drain(..self.tail.len().saturating_sub(TAIL_ENTRIES));
         self.tail
             .push_back((self.now, host, Rc::new(events.clone())));
         let envelope = command.envelope(events, model, now, &mut Salt::default);

@@ -11,7 +11,7 @@ use log_format::ids::{HostId, ServerId};
 use projections::decide::{ComputeCommand, IdleWork, NewServer, Report, Server, ServerChange};
 use projections::plan::servers::ActionKey;
 
-use super::matrix::{HOME, STANDBY, VAULT, missing_violation, prepare_cluster, submit, run_until};
+use super::matrix::{HOME, STANDBY, VAULT, missing_violation, prepare_cluster, run_until, submit};
 use super::plain::{Disruption, PlainCluster};
 use super::shell::Moment;
 use super::users;
@@ -107,7 +107,11 @@ impl Fixture {
     }
 
     /// Gives the job a failover mode, and runs it once a day.
-    fn set_failover_mode(&mut self, mode: FailoverMode, max_age_seconds: Option<u32>) -> CheckResult {
+    fn set_failover_mode(
+        &mut self,
+        mode: FailoverMode,
+        max_age_seconds: Option<u32>,
+    ) -> CheckResult {
         let paused = users::schedule("geo", Destination::Host(STANDBY, 1));
         let daily = Schedule {
             is_enabled: true,
@@ -368,7 +372,9 @@ fn a_long_lease_ends_when_its_host_is_back(fixture: &mut Fixture) -> CheckResult
     Ok(())
 }
 
-fn a_shutdown_spares_the_wait_and_a_late_report_of_it_does_not(fixture: &mut Fixture) -> CheckResult {
+fn a_shutdown_spares_the_wait_and_a_late_report_of_it_does_not(
+    fixture: &mut Fixture,
+) -> CheckResult {
     let leases = fixture.plain.state().leases_of(HOME);
     fixture.inject(HOME, Disruption::ShutDown, 5);
     fixture.expect_after(30, Some(HOME))?;
@@ -559,7 +565,9 @@ fn a_start_that_arrives_after_the_stop_of_a_move_is_refused(fixture: &mut Fixtur
     fixture.expect_after(30, Some(VAULT))
 }
 
-fn a_move_that_turns_back_keeps_what_was_written_at_its_target(fixture: &mut Fixture) -> CheckResult {
+fn a_move_that_turns_back_keeps_what_was_written_at_its_target(
+    fixture: &mut Fixture,
+) -> CheckResult {
     let pbx = fixture.pbx;
     fixture
         .plain
@@ -673,7 +681,9 @@ impl Fixture {
     }
 }
 
-fn a_server_that_phones_reach_stays_whatever_happens_to_palisade(fixture: &mut Fixture) -> CheckResult {
+fn a_server_that_phones_reach_stays_whatever_happens_to_palisade(
+    fixture: &mut Fixture,
+) -> CheckResult {
     fixture.enable_gateway_fencing()?;
     for hosts in [&[HOME][..], &[HOME, STANDBY, VAULT]] {
         for disruption in [

@@ -39,7 +39,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 pub use self::commands::COMMANDS;
 pub use self::exemptions::Exemption;
-pub use self::steps::{Step, draw, sequences_for_every_kind, sequence_of};
+pub use self::steps::{Step, draw, sequence_of, sequences_for_every_kind};
 pub use self::stored::Stored;
 use self::world::World;
 

@@ -153,7 +153,12 @@ impl Site {
     }
 
     /// One step of a running process.
-    pub(super) fn step_process(&mut self, host: HostId, compute: &Compute, context: &StepContext<'_>) {
+    pub(super) fn step_process(
+        &mut self,
+        host: HostId,
+        compute: &Compute,
+        context: &StepContext<'_>,
+    ) {
         let (now, Some(mut shell)) = (context.now, self.shells.remove(&host)) else {
             return;
         };
@@ -225,7 +230,11 @@ impl Site {
         let is_answered = |(asker, _): &(HostId, String), answer: &mut Option<_>| {
             asker == host && answer.is_some()
         };
-        for ((_, site), answer) in self.external_requests.site_queries.extract_if(.., is_answered) {
+        for ((_, site), answer) in self
+            .external_requests
+            .site_queries
+            .extract_if(.., is_answered)
+        {
             reconciler.on_site_answer(*at, &site, answer.unwrap_or_default());
         }
         if self.external_requests.removed.contains(host) {
@@ -237,7 +246,9 @@ impl Site {
             .take_if(|asked_at| is_confirmed || *asked_at + CONFIRM_WITHIN <= at.now)
             .is_some()
         {
-            reconciler.leases.on_confirmation(*at, is_confirmed, effects);
+            reconciler
+                .leases
+                .on_confirmation(*at, is_confirmed, effects);
         }
         if let Some((_, request)) = shell.grant.take_if(|(due, _)| *due <= at.now) {
             let engine = self.engines.get_mut(host).filter(|engine| engine.is_up());
@@ -344,11 +355,12 @@ impl Site {
         if engine.is_up() {
             engine.agent.apply_orders(&orders, at.now);
             findings = engine.agent.findings(at.now);
-            if shell.prepared_revision.replace(at.compute.revision()) != Some(at.compute.revision()) {
+            if shell.prepared_revision.replace(at.compute.revision()) != Some(at.compute.revision())
+            {
                 engine.startable = alone::startable_servers(at.compute, *host);
-                engine
-                    .borrowed
-                    .retain(|startable| alone::ran_alone_report(at.compute, *host, startable).is_some());
+                engine.borrowed.retain(|startable| {
+                    alone::ran_alone_report(at.compute, *host, startable).is_some()
+                });
             }
             if self.external_requests.removed.contains(host) {
                 engine.startable.clear();
@@ -400,7 +412,12 @@ impl Site {
         requested.into_iter().filter_map(promise).collect()
     }
 
-    fn carry_out_effect(&mut self, process: &mut Process<'_>, effect: Effect, context: &StepContext<'_>) {
+    fn carry_out_effect(
+        &mut self,
+        process: &mut Process<'_>,
+        effect: Effect,
+        context: &StepContext<'_>,
+    ) {
         let Process {
             host,
             shell,
@@ -431,7 +448,11 @@ impl Site {
                     self.abandon(*host, flight);
                 }
             }
-            Effect::AskSite(site) => drop(self.external_requests.site_queries.insert((*host, site), None)),
+            Effect::AskSite(site) => drop(
+                self.external_requests
+                    .site_queries
+                    .insert((*host, site), None),
+            ),
             Effect::AskStandbys(seconds, asked) => {
                 reconciler.leases.on_promises(
                     *at,

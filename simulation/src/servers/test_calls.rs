@@ -28,7 +28,10 @@ pub(super) fn test_call_report(compute: &Compute, ended: &Report) -> Option<Repo
         return None;
     };
     let (occasion, works) = if step == Step::AwaitIdleAgain {
-        (TestCallOccasion::BeforeUpdate, call_works_before_update(task))
+        (
+            TestCallOccasion::BeforeUpdate,
+            call_works_before_update(task),
+        )
     } else if step == Step::AwaitService {
         (TestCallOccasion::Update, call_works_after_update(task))
     } else {

@@ -174,7 +174,11 @@ pub(super) fn pool(host: HostId) -> ComputeCommand {
 }
 
 /// The next command towards a running server with an automatic failover to this host.
-pub(super) fn next_protection_command(prng: &mut Prng, state: &Compute, host: HostId) -> Option<ComputeCommand> {
+pub(super) fn next_protection_command(
+    prng: &mut Prng,
+    state: &Compute,
+    host: HostId,
+) -> Option<ComputeCommand> {
     let schedule_name = format!("to-{host}");
     match (
         state.networks().next(),
@@ -258,7 +262,12 @@ pub(super) fn random_command(
             is_enabled: true,
             ..schedule(&format!("to-{host}"), Destination::Host(host, keep))
         };
-        return Some(replication(schedule, true, random_failover_mode(prng), None));
+        return Some(replication(
+            schedule,
+            true,
+            random_failover_mode(prng),
+            None,
+        ));
     }
     let plan = prng.pick(&plans)?.schedule.name.clone();
     let point = prng

@@ -65,9 +65,11 @@ impl World {
         };
         let process_id = host.process_id();
         let is_fetching = host.chapter_worker.fetches_from().is_some();
-        let after = self
-            .prng
-            .log_uniform_up_to(if is_fetching { FETCH_WITHIN } else { WORK_WITHIN });
+        let after = self.prng.log_uniform_up_to(if is_fetching {
+            FETCH_WITHIN
+        } else {
+            WORK_WITHIN
+        });
         self.schedule(after, Event::ChapterWorkerFinishes(id, process_id));
     }
 

@@ -124,7 +124,11 @@ impl World {
 
     /// Handles a host that did not start. A damaged log is repaired, and an unreadable disk is
     /// tried again. Any other reason is a violation.
-    pub(super) fn handle_failed_start(&mut self, id: HostId, error: &BootError) -> Result<(), Violation> {
+    pub(super) fn handle_failed_start(
+        &mut self,
+        id: HostId,
+        error: &BootError,
+    ) -> Result<(), Violation> {
         let has_ended = self.faults.has_ended();
         let Some(host) = self.hosts.get_mut(&id) else {
             return Ok(());
@@ -340,7 +344,10 @@ impl Host {
     }
 
     fn update_health(&mut self) {
-        if self.is_spoiled && self.health == Health::Rotten && self.remaining_corruption().is_empty() {
+        if self.is_spoiled
+            && self.health == Health::Rotten
+            && self.remaining_corruption().is_empty()
+        {
             self.health = Health::Sound;
         }
         self.is_spoiled &= !self.remaining_damage().is_empty();

@@ -146,7 +146,8 @@ impl World {
                         )
                     })?;
                     self.counters.reads += 1;
-                    self.checks.record_settings_read(called_at, self.now, version);
+                    self.checks
+                        .record_settings_read(called_at, self.now, version);
                 }
             }
             Output::ReadRefused { ticket } => drop(self.reads.remove(&ticket)),

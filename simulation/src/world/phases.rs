@@ -330,7 +330,10 @@ impl World {
             }),
             ("chapters are worked on", Self::has_no_chapter_work),
             ("a lost host is not replaced", Self::are_lost_hosts_replaced),
-            ("a removed host does not know it", Self::do_removed_hosts_know),
+            (
+                "a removed host does not know it",
+                Self::do_removed_hosts_know,
+            ),
             ("a host is not settled", |world| {
                 let is_settled =
                     |host: &Host| host.node().is_some_and(|node| world.is_settled(host, node));
@@ -407,7 +410,9 @@ impl World {
                 crate::check::status_line(&status, node.applied())
             )
         });
-        let unsettled = self.living_hosts().filter_map(|host| Some((host, host.node()?)));
+        let unsettled = self
+            .living_hosts()
+            .filter_map(|host| Some((host, host.node()?)));
         let unsettled = unsettled.flat_map(|(host, node)| {
             let id = host.id;
             let stray = host.stray_provisional_block();

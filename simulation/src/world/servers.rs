@@ -93,9 +93,9 @@ impl World {
                 self.submit(host, id, CommandBody::Compute(command));
             }
             Request::End(absence) => {
-                let downtime = self
-                    .prng
-                    .log_uniform_up_to(if self.is_calm { STEP } else { LONGEST_ABSENCE });
+                let downtime =
+                    self.prng
+                        .log_uniform_up_to(if self.is_calm { STEP } else { LONGEST_ABSENCE });
                 if absence == LeaseAbsence::ShutDown
                     && let Some(site) = self.site()
                 {

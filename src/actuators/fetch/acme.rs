@@ -175,7 +175,10 @@ impl AcmeClient {
         account_key: &[u8],
         certificate: &[u8],
     ) -> anyhow::Result<Option<String>> {
-        let account = self.find_or_create_account(account_key).await.map_err(explain_error)?;
+        let account = self
+            .find_or_create_account(account_key)
+            .await
+            .map_err(explain_error)?;
         let certificate = CertificateDer::from(certificate);
         let request = RevocationRequest {
             certificate: &certificate,
@@ -206,7 +209,10 @@ impl AcmeClient {
         names: &[String],
         former: Option<&[u8]>,
     ) -> anyhow::Result<Order> {
-        let account = self.find_or_create_account(account_key).await.map_err(explain_error)?;
+        let account = self
+            .find_or_create_account(account_key)
+            .await
+            .map_err(explain_error)?;
         let identifiers = Vec::from_iter(names.iter().cloned().map(Identifier::Dns));
         let new_order = || NewOrder::new(&identifiers);
         let replacing = match former.and_then(renewal::identifier) {
@@ -225,7 +231,10 @@ impl AcmeClient {
             Some(Ok(order)) => order,
             // The CA has no renewal information (ARI), or knows the former certificate under
             // another account or as already replaced.
-            Some(Err(_)) | None => account.new_order(&new_order()).await.map_err(explain_error)?,
+            Some(Err(_)) | None => account
+                .new_order(&new_order())
+                .await
+                .map_err(explain_error)?,
         };
         ensure!(
             order.state().authorizations.len() <= names.len(),
@@ -233,7 +242,12 @@ impl AcmeClient {
         );
         let mut authorizations = order.authorizations();
         let mut challenges = Vec::new();
-        while let Some(handle) = authorizations.next().await.transpose().map_err(explain_error)? {
+        while let Some(handle) = authorizations
+            .next()
+            .await
+            .transpose()
+            .map_err(explain_error)?
+        {
             let name = handle.identifier().to_string();
             ensure!(
                 names.contains(&name),
@@ -269,7 +283,12 @@ impl Order {
     /// Has the CA validate the challenges: DNS-01 for these names, and HTTP-01 for the others.
     pub async fn validate(&mut self, dns_names: &[String]) -> anyhow::Result<()> {
         let mut authorizations = self.order.authorizations();
-        while let Some(mut handle) = authorizations.next().await.transpose().map_err(explain_error)? {
+        while let Some(mut handle) = authorizations
+            .next()
+            .await
+            .transpose()
+            .map_err(explain_error)?
+        {
             let kind = if dns_names.contains(&handle.identifier().to_string()) {
                 ChallengeType::Dns01
             } else {
@@ -282,11 +301,22 @@ impl Order {
                 challenge.set_ready().await.map_err(explain_error)?;
             }
         }
-        if self.order.poll_ready(&POLLING).await.map_err(explain_error)? == OrderStatus::Ready {
+        if self
+            .order
+            .poll_ready(&POLLING)
+            .await
+            .map_err(explain_error)?
+            == OrderStatus::Ready
+        {
             return Ok(());
         }
         let mut authorizations = self.order.authorizations();
-        while let Some(mut handle) = authorizations.next().await.transpose().map_err(explain_error)? {
+        while let Some(mut handle) = authorizations
+            .next()
+            .await
+            .transpose()
+            .map_err(explain_error)?
+        {
             let state = handle.refresh().await.map_err(explain_error)?;
             if let Some(problem) = state
                 .challenges

@@ -130,7 +130,10 @@ impl Fetcher {
                 request.body(body).map_err(|_| Reason::NoUrl)?,
             )
             .await?;
-        Ok((response.status(), read_body(response, MAX_ANSWER_BYTES).await?))
+        Ok((
+            response.status(),
+            read_body(response, MAX_ANSWER_BYTES).await?,
+        ))
     }
 }
 

@@ -98,7 +98,8 @@ impl Fetcher {
         dialogue: &mut Vec<String>,
     ) -> Result<(), Undelivered> {
         // A server may greet after minutes (RFC 5321, 4.5.3.2.1); one that expects TLS never does.
-        let Ok(sent) = timeout(within, self.run_dialogue(&mail, within * 2 / 3, dialogue)).await else {
+        let Ok(sent) = timeout(within, self.run_dialogue(&mail, within * 2 / 3, dialogue)).await
+        else {
             return Err(Undelivered::by_server(format!(
                 "the server did not finish within {} s",
                 within.as_secs()
@@ -125,7 +126,10 @@ impl Fetcher {
             .parse()
             .map_err(|_| Undelivered::permanent("the recipient is not an address"))?;
         let body = format_mail(mail, &from, &to)?;
-        let (tcp, peer) = self.connect_to_mail_server(server).await.map_err(Undelivered::by_server)?;
+        let (tcp, peer) = self
+            .connect_to_mail_server(server)
+            .await
+            .map_err(Undelivered::by_server)?;
         dialogue.push(format!("* connected to {peer}"));
         let hello = Ehlo::new(ehlo_name(
             mail,
@@ -175,7 +179,11 @@ impl Fetcher {
             }
             let credentials = Credentials::new(server.user.clone(), password);
             match server.oauth {
-                Some(_) => session.sign_in_with_token(&server_info, credentials).await?,
+                Some(_) => {
+                    session
+                        .sign_in_with_token(&server_info, credentials)
+                        .await?
+                }
                 None => session.sign_in(&server_info, credentials).await?,
             }
         }
@@ -200,7 +208,10 @@ impl Fetcher {
             .map(|()| session)
     }
 
-    async fn connect_to_mail_server(&self, server: &MailServer) -> Result<(TcpStream, SocketAddr), Reason> {
+    async fn connect_to_mail_server(
+        &self,
+        server: &MailServer,
+    ) -> Result<(TcpStream, SocketAddr), Reason> {
         let target = Target {
             uri: hyper::Uri::default(),
             host: server.host.clone(),
@@ -350,7 +361,10 @@ impl Session<'_> {
             let setback = refusal::failure_scope(answer.code().into(), &reply_text(&answer));
             require_positive(answer)
                 .map(drop)
-                .map_err(|refused| Undelivered { failure_scope: setback, ..refused })
+                .map_err(|refused| Undelivered {
+                    failure_scope: setback,
+                    ..refused
+                })
         };
         check_reply(self.send_command(Rcpt::new(to, Vec::new())).await?)?;
         check_reply(self.send_command(Data).await?)?;

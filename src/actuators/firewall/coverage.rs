@@ -322,7 +322,10 @@ mod tests {
             "vmbr0 and its ports eno1, tap100i0, tap101i0"
         );
         assert_eq!(
-            (names(&coverage.fast_path_devices), names(&coverage.repeating_devices)),
+            (
+                names(&coverage.fast_path_devices),
+                names(&coverage.repeating_devices)
+            ),
             (vec!["eno1"], vec!["vmbr0"])
         );
     }

@@ -106,7 +106,9 @@ fn list_rules(customer: &CustomerRules) -> Vec<String> {
         let denied = format_elements(customer.denied.iter().map(|range| (*range, "")), family);
         [
             passing.map(|passing| format!("{protocol_name} saddr {passing} accept")),
-            denied.map(|denied| format!("{protocol_name} saddr {denied} counter name \"{counter}\" drop")),
+            denied.map(|denied| {
+                format!("{protocol_name} saddr {denied} counter name \"{counter}\" drop")
+            }),
         ]
     };
     [(Family::V4, denied4), (Family::V6, denied6)]
@@ -123,7 +125,10 @@ fn country_rules(geo: &GeoProtection, block_ports: &[PortRange]) -> Vec<String> 
     let mut rules = Vec::new();
     if !block_ports.is_empty() {
         rules.push("meta l4proto != { tcp, udp } return".to_owned());
-        rules.push(format!("th dport != {{ {} }} return", format_ports(block_ports)));
+        rules.push(format!(
+            "th dport != {{ {} }} return",
+            format_ports(block_ports)
+        ));
     }
     let [.., countries4, countries6] = COUNTERS;
     for (family, counter) in [(Family::V4, countries4), (Family::V6, countries6)] {
@@ -135,15 +140,17 @@ fn country_rules(geo: &GeoProtection, block_ports: &[PortRange]) -> Vec<String> 
             )
         };
         rules.push(format!("{} return", source_in(List::Home)));
-        rules.extend(needed_country_sets(geo).map(|country| match (geo.policy, country) {
-            (GeoPolicy::Allow, Some(_)) => {
-                format!("{} return", source_in(List::OfCountry(country)))
-            }
-            _ => format!(
-                "{} counter name \"{counter}\" drop",
-                source_in(List::OfCountry(country))
-            ),
-        }));
+        rules.extend(
+            needed_country_sets(geo).map(|country| match (geo.policy, country) {
+                (GeoPolicy::Allow, Some(_)) => {
+                    format!("{} return", source_in(List::OfCountry(country)))
+                }
+                _ => format!(
+                    "{} counter name \"{counter}\" drop",
+                    source_in(List::OfCountry(country))
+                ),
+            }),
+        );
     }
     rules
 }

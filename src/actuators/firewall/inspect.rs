@@ -10,7 +10,7 @@ use super::links::Link;
 use super::netlink::{Netlink, NetlinkError};
 use super::parse;
 use super::ranges::{Range, RangeEnd, Single, ranges_from_ends};
-use super::script::{self, CHAIN, TABLE_MARK, NAT_CHAIN};
+use super::script::{self, CHAIN, NAT_CHAIN, TABLE_MARK};
 use super::sets::SetId;
 use super::wire::{TableRef, Verb, attribute};
 
@@ -39,7 +39,10 @@ pub(super) enum Comparison {
     TableDiffers,
 }
 
-pub(super) fn table_owner(netlink: &mut Netlink, table_ref: TableRef<'_>) -> Result<Owner, NetlinkError> {
+pub(super) fn table_owner(
+    netlink: &mut Netlink,
+    table_ref: TableRef<'_>,
+) -> Result<Owner, NetlinkError> {
     let marked = netlink.read_table(table_ref, |table| {
         parse::comment(table, attribute::TABLE_USERDATA) == Some(TABLE_MARK)
     })?;

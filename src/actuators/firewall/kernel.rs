@@ -25,13 +25,13 @@ use super::inspect::{self, Owner};
 use super::layout::Layout;
 use super::mirror::Mirror;
 use super::netlink::Netlink;
-use super::ranges::{Range, Ranges, Single, number_to_address, canonical, family, single};
-use super::sets::{Family, HOME_SIZE, ElementType, List, PROVISIONAL_SIZE, SetId};
+use super::ranges::{Range, Ranges, Single, canonical, family, number_to_address, single};
+use super::sets::{ElementType, Family, HOME_SIZE, List, PROVISIONAL_SIZE, SetId};
 use super::transaction::{self, Edit, Outcome, TransactionError, Want};
 use super::wire::{TableRef, Verb};
 use super::{
-    Applied, Drift, DropCount, FirewallError, MAX_PROBE_DURATION, MAX_PROVISIONAL_DURATION, Refusal, Refused,
-    SetFill, TableState, parse, script,
+    Applied, Drift, DropCount, FirewallError, MAX_PROBE_DURATION, MAX_PROVISIONAL_DURATION,
+    Refusal, Refused, SetFill, TableState, parse, script,
 };
 use crate::xdp::FastPath;
 use countries::Countries;
@@ -275,7 +275,8 @@ impl Kernel {
     /// How full the sets of single addresses are.
     pub(super) fn fills(&mut self, now: Timestamp) -> Vec<SetFill> {
         self.mirror.forget_expired(now);
-        let is_reported = |set: &SetId| set.element_type() != ElementType::Ranges && set.list != List::Probe;
+        let is_reported =
+            |set: &SetId| set.element_type() != ElementType::Ranges && set.list != List::Probe;
         let sets = SetId::ALL.into_iter().filter(is_reported);
         sets.map(|set| SetFill {
             set: set.name(),
@@ -339,7 +340,10 @@ impl Kernel {
         edits: &mut Vec<Edit>,
         refused: &mut Vec<Refused>,
     ) {
-        if intents.keys().any(|(set, _)| self.mirror.free_capacity(*set) == 0) {
+        if intents
+            .keys()
+            .any(|(set, _)| self.mirror.free_capacity(*set) == 0)
+        {
             self.mirror.forget_expired(now);
         }
         for ((set, range), intent) in intents {
@@ -458,7 +462,9 @@ impl Kernel {
                 lasts,
             } => batch.spare(phone, system, Some(lasts)),
             Change::EndSparing { phone, system } => batch.spare(phone, system, None),
-            Change::UnblockPorts { address } => self.plan_unblock_ports(address.to_canonical(), batch),
+            Change::UnblockPorts { address } => {
+                self.plan_unblock_ports(address.to_canonical(), batch)
+            }
             Change::ExemptRegistered { address, lasts } => {
                 self.plan_registered(address.to_canonical(), lasts, now, batch)
             }
@@ -540,7 +546,9 @@ impl Kernel {
         let Some(timeout) = kernel_timeout(lasts) else {
             return;
         };
-        if self.registered_sources.contains_key(&address) || self.registered_sources.len() < HOME_SIZE as usize {
+        if self.registered_sources.contains_key(&address)
+            || self.registered_sources.len() < HOME_SIZE as usize
+        {
             self.registered_sources.insert(address, now.after(timeout));
             batch.edit(
                 List::Home,
@@ -626,8 +634,9 @@ impl Kernel {
             want,
         };
         let edits_before = edits.len();
-        let has_moved =
-            |single: &Single| self.list_for(set.list, number_to_address(set.family, single.at)) != set.list;
+        let has_moved = |single: &Single| {
+            self.list_for(set.list, number_to_address(set.family, single.at)) != set.list
+        };
         let surplus = self.mirror.singles(set).filter(|(single, until)| {
             !wanted.contains_key(single)
                 && (has_moved(single) || !may_stay_until_expiry(set, until.since(now)))
@@ -672,7 +681,9 @@ impl Kernel {
                 return at_systems::wanted_elements(set, &desired.at_systems, now);
             }
             List::Flooded => return transient::wanted_flooded(set.family, &desired.flooded, now),
-            List::BlockedNets | List::Feeds | List::FeedNets | List::OfCountry(_) => (&empty, &empty),
+            List::BlockedNets | List::Feeds | List::FeedNets | List::OfCountry(_) => {
+                (&empty, &empty)
+            }
             List::PartlyBlocked => return self.wanted_partly_blocked(set.family, desired, now),
             List::Denied => {
                 let denied = self.lists.denied_addresses(set.family);

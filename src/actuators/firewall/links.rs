@@ -108,7 +108,8 @@ fn seen_on<'a>(link: &'a Link, links: &'a [Link]) -> Vec<&'a Link> {
     };
     // A VRF or Open vSwitch is a master, too, but a capture on it lacks the frames of its ports.
     let master = |port: &&Link| {
-        link_with_index(port.master).filter(|master| matches!(master.kind, Kind::Bridge | Kind::Uplink))
+        link_with_index(port.master)
+            .filter(|master| matches!(master.kind, Kind::Bridge | Kind::Uplink))
     };
     let lower = |upper: &&Link| {
         if upper.kind == Kind::Vlan {

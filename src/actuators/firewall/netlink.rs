@@ -142,7 +142,8 @@ impl Netlink {
                 Answer::None
             };
             let sequence = self.next_sequence();
-            self.request.change_element(table_ref, *step, sequence, answer);
+            self.request
+                .change_element(table_ref, *step, sequence, answer);
         }
         match self.end_batch() {
             Err(NetlinkError::Send(error)) if error.raw_os_error() == Some(errno::TOO_LONG) => {

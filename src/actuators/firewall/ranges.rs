@@ -86,7 +86,10 @@ pub(super) enum Side {
 impl Range {
     /// The range of a network.
     fn of(net: &IpNet) -> Self {
-        Self::between(address_to_number(net.network()), address_to_number(net.broadcast()))
+        Self::between(
+            address_to_number(net.network()),
+            address_to_number(net.broadcast()),
+        )
     }
 
     /// The addresses between two of one family, both included.
@@ -326,7 +329,10 @@ mod tests {
                 .iter()
                 .flat_map(|range| range.ends(Family::V4))
                 .collect();
-            assert!(ranges.iter().eq(ranges_from_ends(ends, Family::V4)), "{text}");
+            assert!(
+                ranges.iter().eq(ranges_from_ends(ends, Family::V4)),
+                "{text}"
+            );
         }
         let all = ranges("::/0");
         assert_eq!(

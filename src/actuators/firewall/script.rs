@@ -42,7 +42,7 @@ use super::coverage::Coverage;
 use super::customer_script::{self, CUSTOMERS_CHAIN};
 use super::layout::{DeviceName, Layout, Traffic, merged_ports};
 use super::ranges::{Range, number_to_address};
-use super::sets::{Family, ElementType, List, Meter, MeterKind, SetId};
+use super::sets::{ElementType, Family, List, Meter, MeterKind, SetId};
 use super::wire::TableRef;
 
 /// The comment of the table: only a table that carries it is touched.
@@ -115,7 +115,8 @@ pub(super) fn rules(layout: &Layout, repeats: &[DeviceName]) -> Vec<Rule> {
             rules.extend(pass_other_ports(layout.traffic()));
         }
         rules.extend(
-            rule_for_set(*set, &sip_ports, &block_ports).or_else(|| rule_at_systems(*set, &system_ports)),
+            rule_for_set(*set, &sip_ports, &block_ports)
+                .or_else(|| rule_at_systems(*set, &system_ports)),
         );
         if layout.traffic().closes_servers && matches!(set.list, List::Blocked | List::Provisional)
         {
@@ -156,8 +157,9 @@ fn pass_other_ports(
         first: port,
         last: port,
     });
-    let all =
-        format_ports(&merged_ports(&[sip_ports, block_ports, system_ports, &limited[..]].concat()).ok()?);
+    let all = format_ports(
+        &merged_ports(&[sip_ports, block_ports, system_ports, &limited[..]].concat()).ok()?,
+    );
     (!block_ports.is_empty()).then(|| Rule {
         comment: format!("accept udp except to {}", abbreviated(&all)),
         statement: format!("udp dport != {{ {all} }} accept"),
@@ -196,13 +198,15 @@ fn rule_for_set(set: SetId, sip_ports: &str, block_ports: &str) -> Option<Rule> 
         // Before connection tracking, a later fragment has no port, so no block of a port matches
         // it.
         List::PortBlocks => {
-            let condition = format!("meta l4proto {{ tcp, udp }} {protocol} saddr . th sport @{name}");
+            let condition =
+                format!("meta l4proto {{ tcp, udp }} {protocol} saddr . th sport @{name}");
             drop_rule(name, &condition, sip_ports)
         }
         List::Soft => drop_rule(name, &format!("{protocol} saddr @{name}"), sip_ports),
         // A server's trunks need its name server, which may be a server of another customer.
         List::Pairs => {
-            let condition = format!("{pair} @{name} meta l4proto {{ tcp, udp }} th dport != {DNS_PORT}");
+            let condition =
+                format!("{pair} @{name} meta l4proto {{ tcp, udp }} th dport != {DNS_PORT}");
             drop_rule(name, &condition, block_ports)
         }
         List::SoftPairs => drop_rule(name, &format!("{pair} @{name}"), sip_ports),
@@ -363,9 +367,10 @@ pub(super) fn format_ports(ranges: &[PortRange]) -> String {
 /// The flags of a set, in the kernel's numbers.
 pub(super) const fn set_flags(set: SetId) -> u32 {
     match set.element_type() {
-        ElementType::TimedAddresses | ElementType::TimedPorts | ElementType::TimedPairs | ElementType::TimedPairPorts => {
-            TIMEOUT
-        }
+        ElementType::TimedAddresses
+        | ElementType::TimedPorts
+        | ElementType::TimedPairs
+        | ElementType::TimedPairPorts => TIMEOUT,
         ElementType::Addresses => 0,
         ElementType::Ranges => INTERVAL,
     }
@@ -446,7 +451,9 @@ impl Script {
         &mut self,
         layout: &Layout,
         Coverage {
-            hooked, repeating_devices: repeats, ..
+            hooked,
+            repeating_devices: repeats,
+            ..
         }: &Coverage,
     ) {
         let family = layout.family().name();
@@ -554,7 +561,9 @@ impl Script {
         };
         let flags = match set.element_type() {
             ElementType::TimedAddresses | ElementType::TimedPairs => "; flags timeout;",
-            ElementType::TimedPorts | ElementType::TimedPairPorts => " . inet_service; flags timeout;",
+            ElementType::TimedPorts | ElementType::TimedPairPorts => {
+                " . inet_service; flags timeout;"
+            }
             ElementType::Addresses => ";",
             ElementType::Ranges => "; flags interval;",
         };

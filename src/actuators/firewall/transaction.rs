@@ -110,7 +110,9 @@ pub(super) fn apply_edits(
     edits: &[Edit],
 ) -> Result<Vec<Outcome>, TransactionError> {
     let mut outcomes = Vec::with_capacity(edits.len());
-    let are_ranges = edits.iter().all(|edit| edit.set.element_type() == ElementType::Ranges);
+    let are_ranges = edits
+        .iter()
+        .all(|edit| edit.set.element_type() == ElementType::Ranges);
     for chunk in edits.chunks(if are_ranges { MAX_RANGES } else { MAX_EDITS }) {
         apply_chunk(netlink, table_ref, chunk, &mut outcomes)?;
     }
@@ -136,7 +138,9 @@ fn apply_chunk(
                     let Some(&edit_index) = edit_indexes.get(step) else {
                         continue;
                     };
-                    let (Some(edit), Some(form)) = (edits.get(edit_index), forms.get_mut(edit_index)) else {
+                    let (Some(edit), Some(form)) =
+                        (edits.get(edit_index), forms.get_mut(edit_index))
+                    else {
                         continue;
                     };
                     *form = next_form(edit.set, *form, errno_value)?;
@@ -231,7 +235,10 @@ const fn form_steps(set: SetId, form: Form) -> [Option<Step>; 3] {
     match (form, set.element_type()) {
         (
             Form::Put { timeout },
-            ElementType::TimedAddresses | ElementType::TimedPorts | ElementType::TimedPairs | ElementType::TimedPairPorts,
+            ElementType::TimedAddresses
+            | ElementType::TimedPorts
+            | ElementType::TimedPairs
+            | ElementType::TimedPairPorts,
         ) => [
             Some(Step::Touch),
             Some(Step::Remove),

@@ -12,7 +12,7 @@ use plumbing::netlink::{
 use super::flows::TrackedFlow;
 use super::layout::TableFamily;
 use super::ranges::{Range, Side, Single};
-use super::sets::{Family, ElementType, SetId};
+use super::sets::{ElementType, Family, SetId};
 
 /// A set and the value to look up in it.
 pub(super) type ElementKey = (SetId, u128);
@@ -221,14 +221,18 @@ impl Encoder {
 
     /// Opens a transaction.
     pub(super) fn begin_batch(&mut self, sequence: u32) {
-        let message_start = self.writer.begin_message(BATCH_BEGIN, NLM_F_REQUEST, sequence);
+        let message_start = self
+            .writer
+            .begin_message(BATCH_BEGIN, NLM_F_REQUEST, sequence);
         self.write_generic_header(0, SUBSYSTEM);
         self.writer.end_message(message_start);
     }
 
     /// Commits a transaction.
     pub(super) fn end_batch(&mut self, sequence: u32) {
-        let message_start = self.writer.begin_message(BATCH_END, NLM_F_REQUEST, sequence);
+        let message_start = self
+            .writer
+            .begin_message(BATCH_END, NLM_F_REQUEST, sequence);
         self.write_generic_header(0, SUBSYSTEM);
         self.writer.end_message(message_start);
     }
@@ -343,9 +347,9 @@ impl Encoder {
     /// Asks for everything of a kind in a table. (The kernel lists chains of all tables of the
     /// family.)
     pub(super) fn dump(&mut self, verb: Verb, table_ref: TableRef<'_>, sequence: u32) {
-        let message_start = self
-            .writer
-            .begin_message(verb.number(), NLM_F_REQUEST | NLM_F_DUMP, sequence);
+        let message_start =
+            self.writer
+                .begin_message(verb.number(), NLM_F_REQUEST | NLM_F_DUMP, sequence);
         self.write_generic_header(table_ref.family.number(), 0);
         self.writer.text(attribute::TABLE, table_ref.table);
         if verb == Verb::GetObject {
@@ -392,18 +396,18 @@ impl Encoder {
 
     /// Requests all conntrack entries.
     pub(super) fn dump_flows(&mut self, sequence: u32) {
-        let message_start = self
-            .writer
-            .begin_message(GET_FLOW, NLM_F_REQUEST | NLM_F_DUMP, sequence);
+        let message_start =
+            self.writer
+                .begin_message(GET_FLOW, NLM_F_REQUEST | NLM_F_DUMP, sequence);
         self.write_generic_header(0, 0);
         self.writer.end_message(message_start);
     }
 
     /// Deletes a conntrack entry.
     pub(super) fn delete_flow(&mut self, flow: &TrackedFlow, sequence: u32) {
-        let message_start = self
-            .writer
-            .begin_message(DELETE_FLOW, NLM_F_REQUEST | NLM_F_ACK, sequence);
+        let message_start =
+            self.writer
+                .begin_message(DELETE_FLOW, NLM_F_REQUEST | NLM_F_ACK, sequence);
         self.write_generic_header(
             if flow.source.is_ipv4() {
                 AF_INET
@@ -430,7 +434,8 @@ impl Encoder {
         let element = self.writer.begin_nest(attribute::LIST_ELEMENT);
         let key = self.writer.begin_nest(attribute::ELEMENT_KEY);
         let value = self.writer.begin_attribute(attribute::DATA_VALUE);
-        for address in std::iter::once(at).chain(set.element_type().has_destination().then_some(to)) {
+        for address in std::iter::once(at).chain(set.element_type().has_destination().then_some(to))
+        {
             match set.family {
                 Family::V4 => {
                     self.writer

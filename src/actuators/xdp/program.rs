@@ -245,7 +245,10 @@ impl Program {
             self.held.insert(address, entry);
             return self.maps.release(address);
         }
-        match self.maps.hold(address, entry.to_map_value(monotonic_nanos()))? {
+        match self
+            .maps
+            .hold(address, entry.to_map_value(monotonic_nanos()))?
+        {
             Room::Found => drop(self.held.insert(address, entry)),
             Room::None => drop(self.without_room.insert(address)),
         }
@@ -323,7 +326,8 @@ impl Program {
         let reason_offset = reason.map_or(reasons, |reason| {
             u32::try_from(reason_index(reason)).unwrap_or(u32::MAX)
         });
-        self.maps.sum_counter(family_offset.saturating_add(reason_offset))
+        self.maps
+            .sum_counter(family_offset.saturating_add(reason_offset))
     }
 
     pub(super) fn try_frame(
@@ -378,7 +382,8 @@ impl Entry {
             one == other
                 || (*one != 0 && *other != 0 && one.abs_diff(*other) <= nanoseconds(TOLERANCE))
         };
-        self.ports_only_mask == other.ports_only_mask && self.until.iter().zip(&other.until).all(is_close)
+        self.ports_only_mask == other.ports_only_mask
+            && self.until.iter().zip(&other.until).all(is_close)
     }
 
     /// The entry as the map's value. The next packet of a source that is only soft-blocked is

@@ -111,7 +111,8 @@ pub(super) fn run_days(age: &Age) -> anyhow::Result<()> {
         written += cluster.log.len();
         result.is_ok().then(|| std::mem::take(&mut cluster.log))
     });
-    let configuration = seed::write_host(&age.data, set_up_entries.into_iter().chain(days.flatten()))?;
+    let configuration =
+        seed::write_host(&age.data, set_up_entries.into_iter().chain(days.flatten()))?;
     result?;
     let entries_of_the_day = written / usize::try_from(age.days)?;
     output::merge_into_result(&Written {
@@ -444,7 +445,13 @@ impl Cluster {
         for chunk in routines.chunks(REPORTED_AT_ONCE) {
             let results = chunk
                 .iter()
-                .map(|(id, run)| (*id, *run, RoutineResult::Copied(self.random_number().into())))
+                .map(|(id, run)| {
+                    (
+                        *id,
+                        *run,
+                        RoutineResult::Copied(self.random_number().into()),
+                    )
+                })
                 .collect();
             self.report(host, Report::Routines(results))?;
         }

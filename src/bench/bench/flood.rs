@@ -220,7 +220,11 @@ impl Flood {
         )
     }
 
-    fn write_dialog_headers(&mut self, source: Ipv4Addr, transaction: Transaction<'_>) -> io::Result<()> {
+    fn write_dialog_headers(
+        &mut self,
+        source: Ipv4Addr,
+        transaction: Transaction<'_>,
+    ) -> io::Result<()> {
         let Transaction {
             method,
             cseq,
@@ -240,7 +244,9 @@ impl Flood {
         write_udp_frame(source, target, &self.text, &mut self.frame);
         outcome.messages += 1;
         let frame = Frame {
-            at: Timestamp::from_nanos(1_700_000_000_000_000_000 + at * (1_000_000_000 / FORGED_PER_SECOND)),
+            at: Timestamp::from_nanos(
+                1_700_000_000_000_000_000 + at * (1_000_000_000 / FORGED_PER_SECOND),
+            ),
             link: LinkType::Ethernet,
             bytes: &self.frame,
             original_length: u32::try_from(self.frame.len()).unwrap_or(u32::MAX),

@@ -293,6 +293,10 @@ mod tests {
 
     #[test]
     fn the_note_makes_the_event_as_long_as_it_should_be() {
-        assert!((150..=256).contains(&padding_note().len()), "{}", padding_note().len());
+        assert!(
+            (150..=256).contains(&padding_note().len()),
+            "{}",
+            padding_note().len()
+        );
     }
 }

@@ -92,7 +92,10 @@ mod tests {
         }
         assert_eq!(times.percentile_per_mille(500), Duration::from_micros(100));
         assert_eq!(times.percentile_per_mille(990), Duration::from_micros(198));
-        assert_eq!(times.percentile_per_mille(1_000), Duration::from_micros(200));
+        assert_eq!(
+            times.percentile_per_mille(1_000),
+            Duration::from_micros(200)
+        );
     }
 
     #[test]

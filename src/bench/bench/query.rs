@@ -142,7 +142,8 @@ fn measure_queries(views: &ReadModels) {
     }
     let filter = days(90);
     measure_query("rate-90-days", log, move |log| {
-        log.count_per_bucket(&filter, Duration::from_secs(3_600)).len()
+        log.count_per_bucket(&filter, Duration::from_secs(3_600))
+            .len()
     });
     let filter = days(1);
     let first = Page {

@@ -80,7 +80,8 @@ impl Capture {
             };
             rest = next;
             count += 1;
-            let nanos = u64::from(seconds) * 1_000_000_000 + u64::from(fraction) * self.nanos_per_unit;
+            let nanos =
+                u64::from(seconds) * 1_000_000_000 + u64::from(fraction) * self.nanos_per_unit;
             let at = Timestamp::from_nanos(nanos);
             on_frame(&Frame {
                 at,

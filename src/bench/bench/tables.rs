@@ -288,9 +288,17 @@ impl Crowd {
                 &dialog,
                 &credentials(&user, 1),
             );
-            self.send_datagram((dialog.source, SIP_PORT), (UNFLOODED, SIP_PORT), text.as_bytes());
+            self.send_datagram(
+                (dialog.source, SIP_PORT),
+                (UNFLOODED, SIP_PORT),
+                text.as_bytes(),
+            );
             let text = message("SIP/2.0 401 Unauthorized", &dialog, &challenge(2));
-            self.send_datagram((UNFLOODED, SIP_PORT), (dialog.source, SIP_PORT), text.as_bytes());
+            self.send_datagram(
+                (UNFLOODED, SIP_PORT),
+                (dialog.source, SIP_PORT),
+                text.as_bytes(),
+            );
         }
     }
 
@@ -300,7 +308,11 @@ impl Crowd {
         let dialog = self.dialog(address(41, number), "INVITE", "1000");
         self.send_request(&dialog, "");
         let answer = with_to_tag(message("SIP/2.0 200 OK", &dialog, ""));
-        self.send_datagram((PBX, SIP_PORT), (dialog.source, SIP_PORT), answer.as_bytes());
+        self.send_datagram(
+            (PBX, SIP_PORT),
+            (dialog.source, SIP_PORT),
+            answer.as_bytes(),
+        );
         let ack = Dialog {
             method: "ACK",
             ..dialog
@@ -347,7 +359,11 @@ impl Crowd {
         let user = format!("unseen{number}");
         let dialog = self.dialog(address(32, number), "REGISTER", &user);
         let text = message("SIP/2.0 401 Unauthorized", &dialog, "");
-        self.send_datagram((UNSEEN, SIP_PORT), (dialog.source, SIP_PORT), text.as_bytes());
+        self.send_datagram(
+            (UNSEEN, SIP_PORT),
+            (dialog.source, SIP_PORT),
+            text.as_bytes(),
+        );
     }
 
     /// Sends credentials to a victim whose answers the sensor does not see.
@@ -359,7 +375,11 @@ impl Crowd {
             &dialog,
             &credentials(&user, 1),
         );
-        self.send_datagram((dialog.source, SIP_PORT), (UNHEARD, SIP_PORT), text.as_bytes());
+        self.send_datagram(
+            (dialog.source, SIP_PORT),
+            (UNHEARD, SIP_PORT),
+            text.as_bytes(),
+        );
     }
 
     /// The victim ends a call.
@@ -521,7 +541,10 @@ impl Crowd {
         );
         // A TCP header has its ports at the same offsets as UDP, so only UDP's length and checksum
         // are removed.
-        self.frame.drain(ETHERNET_HEADER_BYTES + IPV4_HEADER_BYTES + 4..ETHERNET_HEADER_BYTES + IPV4_HEADER_BYTES + 8);
+        self.frame.drain(
+            ETHERNET_HEADER_BYTES + IPV4_HEADER_BYTES + 4
+                ..ETHERNET_HEADER_BYTES + IPV4_HEADER_BYTES + 8,
+        );
         let length = u16::try_from(self.frame.len() - ETHERNET_HEADER_BYTES)
             .unwrap_or(u16::MAX)
             .to_be_bytes();

@@ -160,9 +160,12 @@ impl Ledger {
             .take(MAX_LEGS_OF_A_PORT)
             .filter_map(|leg_index| {
                 let leg = self.calls.get(&leg_index.0)?.legs.get(leg_index.1)?;
-                let is_in_time = leg.ended.is_none_or(|(end, _)| from <= end.after(CLOCK_SLACK));
+                let is_in_time = leg
+                    .ended
+                    .is_none_or(|(end, _)| from <= end.after(CLOCK_SLACK));
                 // With direct media, SDP names a peer, whose last packets still come to the system.
-                let is_named = leg.system_sdp.addresses.contains(&system_end) && !addresses.contains(&peer_end.ip());
+                let is_named = leg.system_sdp.addresses.contains(&system_end)
+                    && !addresses.contains(&peer_end.ip());
                 // A phone that has missed or refused the BYE goes on with its stream.
                 let fits = (addresses.contains(&system_end.ip()) || is_named)
                     && leg.hop.at <= until.after(CLOCK_SLACK)
@@ -269,7 +272,11 @@ fn extend_timelines(call: &mut Call, span: Span, addresses: &[IpAddr], is_comple
                 state
             }
         });
-        let source = sources().max_by(|one, other| one.2.effective_loss_percent().total_cmp(&other.2.effective_loss_percent()));
+        let source = sources().max_by(|one, other| {
+            one.2
+                .effective_loss_percent()
+                .total_cmp(&other.2.effective_loss_percent())
+        });
         leg.leg_audio.end_leaving(
             span,
             silence,

@@ -111,7 +111,10 @@ impl BaselineLearner {
             .into_iter()
             .zip(load_from_log(self.known.peak))
             .map(|(base, peak)| base + peak / 4);
-        let loads = load_of_calls(calls.iter(), now).into_iter().zip(limits).zip(SPANS);
+        let loads = load_of_calls(calls.iter(), now)
+            .into_iter()
+            .zip(limits)
+            .zip(SPANS);
         let exceeded = loads
             .filter(|((load, limit), _)| limit <= load)
             .map(|(_, span)| span);
@@ -139,7 +142,12 @@ impl BaselineLearner {
             .into_iter()
             .zip(limits)
             .any(|(load, limit)| limit <= load);
-        let new = Vec::from_iter(calls.iter().copied().filter(|call| self.is_new_destination(call.toll)));
+        let new = Vec::from_iter(
+            calls
+                .iter()
+                .copied()
+                .filter(|call| self.is_new_destination(call.toll)),
+        );
         let excess = self
             .excess_of_new(&new, now)
             .map(|_| Excess::ToNewDestinations);

@@ -25,7 +25,8 @@ pub(super) fn wider_stop(
         .iter()
         .copied()
         .filter(|call| baseline.is_new_destination(call.charge.toll));
-    let (stopped, passing): (Vec<_>, Vec<_>) = to_new_destinations.partition(|call| closed.is_closed(call.charge.toll));
+    let (stopped, passing): (Vec<_>, Vec<_>) =
+        to_new_destinations.partition(|call| closed.is_closed(call.charge.toll));
     let mut stop = policy.stop.clone().unwrap_or_default();
     let mut calls_to_close = stopped;
     if let Some(span) =

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use log_format::event::{Country, Dialling, TrunkPrefixes};
 use log_format::time::Timestamp;
-use numbering::{Plan, Classification, TrunkFormat, WrittenForm};
+use numbering::{Classification, Plan, TrunkFormat, WrittenForm};
 
 use super::TollPolicy;
 use super::baseline::{DAY, HOUR};
@@ -161,7 +161,11 @@ impl NumberReader {
         policy: &TollPolicy,
         now: Timestamp,
     ) {
-        let Some(written) = self.plan.as_ref().and_then(|plan| plan.classify_with_form(dialled).1) else {
+        let Some(written) = self
+            .plan
+            .as_ref()
+            .and_then(|plan| plan.classify_with_form(dialled).1)
+        else {
             return;
         };
         let is_known =

@@ -62,8 +62,10 @@ impl Office {
                 for _ in 0..usual / 2 + draw(state, usual + 1) {
                     let country_index = draw(state, countries.len() as u64)
                         .min(draw(state, countries.len() as u64));
-                    let abroad =
-                        format!("{}{}", self.exit_code, starts[countries[country_index as usize]]);
+                    let abroad = format!(
+                        "{}{}",
+                        self.exit_code, starts[countries[country_index as usize]]
+                    );
                     let start = if is_domestic { self.domestic } else { &abroad };
                     let began = day * DAY_SECONDS + draw(state, 9 * 3_600);
                     let seconds = if draw(state, 50) == 0 {

@@ -27,7 +27,11 @@ pub(super) struct ReportedFraud {
 
 impl TollFraudDetector {
     /// The note that first reports a fraud, or updates its state.
-    pub(super) fn note_if_due(&mut self, policy: &TollPolicy, now: Timestamp) -> Option<NoteObserved> {
+    pub(super) fn note_if_due(
+        &mut self,
+        policy: &TollPolicy,
+        now: Timestamp,
+    ) -> Option<NoteObserved> {
         let is_stuck = self
             .calls
             .values()

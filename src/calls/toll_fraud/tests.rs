@@ -390,7 +390,12 @@ fn redirects_and_transfers_count_once_each() {
                         &number,
                     );
                 } else {
-                    system.pass_in_direction("SIP/2.0 302 Moved Temporarily", "INVITE", &number, true);
+                    system.pass_in_direction(
+                        "SIP/2.0 302 Moved Temporarily",
+                        "INVITE",
+                        &number,
+                        true,
+                    );
                 }
                 lines.push(note_line(&system.wait(1)));
             }

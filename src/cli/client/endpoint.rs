@@ -43,9 +43,12 @@ pub struct Endpoint {
 impl Endpoint {
     /// The host on this machine that has this configuration.
     pub fn local(config: &Config) -> Result<Self, ClientError> {
-        let certificate = console_certificate::certificate_and_key(config).map(|(certificate, _)| certificate);
+        let certificate =
+            console_certificate::certificate_and_key(config).map(|(certificate, _)| certificate);
         let address = reachable_address(config.console.listen);
-        let tls = certificate.map(trust::config_with_pinned_certificate).transpose()?;
+        let tls = certificate
+            .map(trust::config_with_pinned_certificate)
+            .transpose()?;
         let url = config.console_url();
         let tls = tls.map(|tls| (Arc::new(tls), address.ip().into()));
         Ok(Self {
@@ -102,11 +105,16 @@ impl Endpoint {
             }
         }
         for _ in 0..RENEWAL_ATTEMPTS {
-            let (Err(ClientError::Handshake { .. }), Some(file)) = (&opened, &self.pinned_certificate) else {
+            let (Err(ClientError::Handshake { .. }), Some(file)) =
+                (&opened, &self.pinned_certificate)
+            else {
                 break;
             };
             sleep(RENEWAL_RETRY_INTERVAL).await;
-            let tls = Some((Arc::new(trust::config_with_pinned_certificate(file)?), self.address.ip().into()));
+            let tls = Some((
+                Arc::new(trust::config_with_pinned_certificate(file)?),
+                self.address.ip().into(),
+            ));
             opened = Self {
                 tls,
                 ..self.clone()

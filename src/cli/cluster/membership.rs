@@ -22,7 +22,7 @@ use serde::Serialize;
 use serde::de::IgnoredAny;
 
 use crate::host::DEFAULT_CONFIG_PATH;
-use crate::print::{self, format_time_or_never, escape_for_terminal};
+use crate::print::{self, escape_for_terminal, format_time_or_never};
 use crate::setup::Invitation;
 use crate::table::Table;
 use crate::{Failure, Format, Host, block_on, output, requests, secret, setup};
@@ -350,7 +350,8 @@ pub(super) fn remove(arguments: &Remove) -> Result<(), Failure> {
     let losses = requests::get::<HostServers>(&arguments.host, &format!("/hosts/{id}/servers"))
         .map(|servers| servers.ties);
     let losses = String::from_iter(
-        losses.iter()
+        losses
+            .iter()
             .flatten()
             .map(|tie| format!("  {}\n", escape_for_terminal(&tie.detail))),
     );

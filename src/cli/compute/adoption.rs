@@ -12,7 +12,7 @@ use serde::Serialize;
 use super::storage::ensure_engine_service_runs;
 use super::tasks::wait_until_task_ends;
 use super::{display, get_items, parse_size, query_string, resource_path, short_id};
-use crate::client::{percent_encoded, parse_non_empty};
+use crate::client::{parse_non_empty, percent_encoded};
 use crate::print::{counted, escape_for_terminal};
 use crate::requests::send;
 use crate::{Failure, Host, output};
@@ -141,7 +141,11 @@ pub(super) fn run(arguments: &Adopt) -> Result<(), Failure> {
             super::forwards::print_lost(server.lost.as_ref());
         })
     };
-    let mut failures = Vec::from_iter(started.iter().filter_map(|holding| wait_and_print(holding).err()));
+    let mut failures = Vec::from_iter(
+        started
+            .iter()
+            .filter_map(|holding| wait_and_print(holding).err()),
+    );
     if !left_out.is_empty() {
         for command in &missing_network_commands(&left_out) {
             println!("{command}");
@@ -233,11 +237,13 @@ fn find_holding_id(holdings: &[Holding], name_or_id: &str) -> Result<String, Fai
     if let [found] = Vec::from_iter(holdings.iter().filter(is_meant)).as_slice() {
         return Ok(found.id.clone());
     }
-    let names = Vec::from_iter(
-        holdings
-            .iter()
-            .map(|holding| format!("{} ({})", escape_for_terminal(&holding.name), short_id(&holding.id))),
-    );
+    let names = Vec::from_iter(holdings.iter().map(|holding| {
+        format!(
+            "{} ({})",
+            escape_for_terminal(&holding.name),
+            short_id(&holding.id)
+        )
+    }));
     let names = if names.is_empty() {
         "none".to_owned()
     } else {

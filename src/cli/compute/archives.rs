@@ -240,10 +240,11 @@ impl ExportTarget {
         if let Some(stream) = self.open_stream()? {
             // Install no handler: a signal should end this process just as it ends the rest of its
             // pipeline.
-            return block_on(self.download(host, url, &stream)).map(|bytes| self.record_result(bytes));
+            return block_on(self.download(host, url, &stream))
+                .map(|bytes| self.record_result(bytes));
         }
-        let draft =
-            TemporaryFile::beside(Path::new(&self.out)).map_err(|error| self.write_failure(&error))?;
+        let draft = TemporaryFile::beside(Path::new(&self.out))
+            .map_err(|error| self.write_failure(&error))?;
         let bytes = run_until_signal(self.download(host, url, &draft.file))??;
         draft.commit().map_err(|error| self.write_failure(&error))?;
         self.record_result(bytes);
@@ -304,7 +305,11 @@ impl ExportTarget {
     }
 
     fn write_failure(&self, cause: &dyn std::fmt::Display) -> Failure {
-        anyhow!("write the export to '{}': {cause}", escape_for_terminal(&self.out)).into()
+        anyhow!(
+            "write the export to '{}': {cause}",
+            escape_for_terminal(&self.out)
+        )
+        .into()
     }
 }
 
@@ -416,8 +421,9 @@ fn send_file<T: DeserializeOwned>(
     } else {
         File::open(file)
     };
-    let mut input =
-        opened.map_err(|error| Failure::Usage(format!("read '{}': {error}", escape_for_terminal(file))))?;
+    let mut input = opened.map_err(|error| {
+        Failure::Usage(format!("read '{}': {error}", escape_for_terminal(file)))
+    })?;
     if input.is_terminal() {
         return Err(Failure::Usage(
             "an archive cannot be typed; name its file, or pipe it in".to_owned(),

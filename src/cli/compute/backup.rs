@@ -12,7 +12,7 @@ use super::{
     List, NameArguments, datasets, display, format_time, query_string, resource_path, short_id,
     snapshots, submit, submit_empty, switch,
 };
-use crate::client::{percent_encoded, parse_non_empty};
+use crate::client::{parse_non_empty, percent_encoded};
 use crate::requests::{send, send_empty};
 use crate::table::all_pages;
 use crate::{Failure, Host};
@@ -246,7 +246,10 @@ impl Backup {
     }
 
     fn start_restore_test(&self, wait: Wait) -> Result<Option<Task>, Failure> {
-        let point = resource_path("points", &self.resolve_id(false, |note| println!("{note}"))?);
+        let point = resource_path(
+            "points",
+            &self.resolve_id(false, |note| println!("{note}"))?,
+        );
         wait.wait_for_task(
             &self.host,
             &send_empty(&self.host, "POST", &format!("{point}/check"))?,
@@ -257,8 +260,11 @@ impl Backup {
     /// text that says which backup was chosen.
     fn resolve_id(&self, is_for_restore: bool, print_note: fn(String)) -> Result<String, Failure> {
         let Self { backup, host } = self;
-        let server_backups: Vec<Point> =
-            all_pages(host, "/backups", &format!("&vps={}", percent_encoded(backup)))?;
+        let server_backups: Vec<Point> = all_pages(
+            host,
+            "/backups",
+            &format!("&vps={}", percent_encoded(backup)),
+        )?;
         let newest = server_backups.first();
         if let Some(newest) = newest {
             if server_backups

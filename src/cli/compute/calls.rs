@@ -17,7 +17,7 @@ use super::{
     resource_path,
 };
 use crate::client::parse_non_empty;
-use crate::print::{counted, or_dash, escape_for_terminal};
+use crate::print::{counted, escape_for_terminal, or_dash};
 use crate::requests::{Received, get, send};
 use crate::table::Table;
 use crate::{Failure, Format, Host, output, when};
@@ -242,9 +242,9 @@ pub(super) fn list(scope: Scope<'_>, options: &ListOptions) -> Result<(), Failur
     let last_page = match options.format {
         ListFormat::Text if system.is_none() => print_table(&table_with_systems(), scope, options)?,
         ListFormat::Text => print_table(&CALL_TABLE, scope, options)?,
-        ListFormat::Json | ListFormat::Jsonl => {
-            for_each_page(scope, options, |calls| calls.iter().for_each(output::print_item))?
-        }
+        ListFormat::Json | ListFormat::Jsonl => for_each_page(scope, options, |calls| {
+            calls.iter().for_each(output::print_item)
+        })?,
         ListFormat::Csv => {
             // Print the heading together with the first page, so that a refused request prints
             // nothing.
@@ -461,7 +461,10 @@ fn show_or_set_fraud_settings(arguments: &Fraud) -> Result<(), Failure> {
         println!("mode         {}", escape_for_terminal(mode));
         println!("always call  {}", escape_for_terminal(&or_dash(countries)));
     }
-    println!("home         {}", escape_for_terminal(&or_dash(home.country)));
+    println!(
+        "home         {}",
+        escape_for_terminal(&or_dash(home.country))
+    );
     Ok(())
 }
 
@@ -547,7 +550,10 @@ pub(super) fn toll_fraud_rows(server: &Server) -> Vec<(&'static str, String)> {
             .as_ref()
             .map(|detail| format!("would not be stopped: {detail}"));
         let stopped = "would be stopped on UDP trunks, and on others if the guest has a trunk hook";
-        rows.push(("toll fraud", unprotected_reason.unwrap_or_else(|| stopped.to_owned())));
+        rows.push((
+            "toll fraud",
+            unprotected_reason.unwrap_or_else(|| stopped.to_owned()),
+        ));
     }
     if !toll_fraud.stopped.is_empty() {
         let others = if toll_fraud.stops_new {

@@ -20,7 +20,7 @@ use super::{
     underscores_to_spaces,
 };
 use crate::client::parse_non_empty;
-use crate::print::{or_dash, escape_for_terminal};
+use crate::print::{escape_for_terminal, or_dash};
 use crate::progress::{clear_status_line, show_status_line};
 use crate::requests::{Received, get};
 use crate::table::{Table, all_pages};
@@ -231,10 +231,12 @@ fn show_or_set_authority(
         println!("the cluster has no authority; name one with --directory and --email");
         return Ok(());
     };
-    let hook = settings
-        .dns_hook
-        .as_ref()
-        .map(|hook| format!("the hook {} for DNS, and where that fails ", escape_for_terminal(hook)));
+    let hook = settings.dns_hook.as_ref().map(|hook| {
+        format!(
+            "the hook {} for DNS, and where that fails ",
+            escape_for_terminal(hook)
+        )
+    });
     print_name_value_rows(&[
         ("directory", escape_for_terminal(directory)),
         ("email", text_or_empty(settings.email.as_ref())),

@@ -3,7 +3,7 @@
 use api_types::compute::Customer;
 use clap::Args;
 
-use super::{List, get_items, health, appended_parameters, sort_parameter};
+use super::{List, appended_parameters, get_items, health, sort_parameter};
 use crate::Failure;
 use crate::table::Table;
 
@@ -22,7 +22,9 @@ const TABLE: Table<Customer, 10> = Table {
     ],
     row: |customer| {
         let known = customer.health.as_ref().filter(|health| health.servers > 0);
-        let [phones, calls] = known.map(health::format_phones_and_calls).unwrap_or_default();
+        let [phones, calls] = known
+            .map(health::format_phones_and_calls)
+            .unwrap_or_default();
         [
             customer.name.clone(),
             customer.users.to_string(),

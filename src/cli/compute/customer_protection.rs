@@ -15,7 +15,7 @@ use log_format::event::AddressList;
 
 use super::{format_time, resource_path, submit, text_or_empty};
 use crate::client::parse_non_empty;
-use crate::print::{format_block_scope, escape_for_terminal};
+use crate::print::{escape_for_terminal, format_block_scope};
 use crate::requests::{Received, get, send};
 use crate::table::{Table, all_pages};
 use crate::{Failure, Format, Host, output};
@@ -254,7 +254,10 @@ impl CustomerClient<'_> {
         Ok(())
     }
 
-    pub fn show_or_set_countries(self, Countries { allow, deny, off }: &Countries) -> Result<(), Failure> {
+    pub fn show_or_set_countries(
+        self,
+        Countries { allow, deny, off }: &Countries,
+    ) -> Result<(), Failure> {
         let choices = [
             (CountryPolicy::Allow, allow.clone()),
             (CountryPolicy::Deny, deny.clone()),

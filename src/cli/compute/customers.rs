@@ -238,19 +238,24 @@ pub fn suspend(host: &Host, name: &str, reason: Option<&str>) -> Result<(), Fail
     let form = PostSuspension {
         reason: reason.unwrap_or_default().to_owned(),
     };
-    let changed: CustomerChanged = send(host, "POST", &action_path_with_wait(name, "suspend"), &form)?;
+    let changed: CustomerChanged =
+        send(host, "POST", &action_path_with_wait(name, "suspend"), &form)?;
     println!("suspended {name}: its users and tokens open nothing");
     require_settled(&changed, "stopped")
 }
 
 pub fn resume(host: &Host, name: &str) -> Result<(), Failure> {
-    let changed: CustomerChanged = send_empty(host, "POST", &action_path_with_wait(name, "resume"))?;
+    let changed: CustomerChanged =
+        send_empty(host, "POST", &action_path_with_wait(name, "resume"))?;
     let running = if changed.running.is_empty() {
         "none".to_owned()
     } else {
         changed.running.join(", ")
     };
-    println!("resumed {name}; servers that run: {}", escape_for_terminal(&running));
+    println!(
+        "resumed {name}; servers that run: {}",
+        escape_for_terminal(&running)
+    );
     require_settled(&changed, "started")
 }
 

@@ -70,7 +70,11 @@ pub(super) fn list_customers(List { format, host }: &List) -> Result<(), Failure
 }
 
 /// Asks the user at a terminal to confirm by typing `name`.
-pub(super) fn confirm_by_typing_name(warning: &str, name: &str, is_sure: bool) -> Result<(), Failure> {
+pub(super) fn confirm_by_typing_name(
+    warning: &str,
+    name: &str,
+    is_sure: bool,
+) -> Result<(), Failure> {
     if is_sure || !std::io::stdin().is_terminal() {
         return Ok(());
     }

@@ -178,10 +178,13 @@ fn network_rows(server: &Server) -> Vec<(&str, String)> {
         ];
     }
     let row = |(index, nic): (usize, &ServerNic)| {
-        let addresses = nic
-            .addresses
-            .iter()
-            .map(|address| format!("{} ({})", escape_for_terminal(&address.address), escape_for_terminal(&address.network)));
+        let addresses = nic.addresses.iter().map(|address| {
+            format!(
+                "{} ({})",
+                escape_for_terminal(&address.address),
+                escape_for_terminal(&address.network)
+            )
+        });
         let mac = if index == 0 {
             format_mac(server)
         } else {
@@ -287,7 +290,10 @@ pub(super) fn format_mac(server: &Server) -> String {
     let mac = text_or_empty(server.mac.as_ref());
     match &server.running_mac {
         Some(running) if server.running_mac != server.mac => {
-            format!("{mac} from its next start; it runs with {}", escape_for_terminal(running))
+            format!(
+                "{mac} from its next start; it runs with {}",
+                escape_for_terminal(running)
+            )
         }
         Some(_) | None => mac,
     }
@@ -429,7 +435,14 @@ pub(super) fn print_server_details(
     let setting_rows = vec![
         ("firmware", text_or_empty(server.firmware.as_ref())),
         ("processor model", text_or_empty(server.cpu_model.as_ref())),
-        ("ISO", server.iso.as_deref().map(escape_for_terminal).unwrap_or_default()),
+        (
+            "ISO",
+            server
+                .iso
+                .as_deref()
+                .map(escape_for_terminal)
+                .unwrap_or_default(),
+        ),
         ("time zone", text_or_empty(server.time_zone.as_ref())),
         ("grace period", format!("{} s", server.grace_seconds)),
         (

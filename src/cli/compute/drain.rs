@@ -43,7 +43,11 @@ pub fn drain(arguments: &Arguments) -> Result<(), Failure> {
     let name = escape_for_terminal(&final_state.name);
     if !final_state.dependents.is_empty() {
         for dependent in &final_state.dependents {
-            println!("{}; {}", escape_for_terminal(&dependent.detail), escape_for_terminal(&dependent.remedy));
+            println!(
+                "{}; {}",
+                escape_for_terminal(&dependent.detail),
+                escape_for_terminal(&dependent.remedy)
+            );
         }
         let count = format_server_count(final_state.dependents.len());
         return Err(anyhow!(
@@ -141,7 +145,8 @@ fn drain_or_undrain(
             text_or_empty(server.problem.as_ref())
         );
     }
-    let names = Vec::from_iter(stuck.iter().map(|server| escape_for_terminal(&server.name))).join(", ");
+    let names =
+        Vec::from_iter(stuck.iter().map(|server| escape_for_terminal(&server.name))).join(", ");
     Err(anyhow!(
         "the {verb} of {name} has not moved {names}; a server moves once there is room for it, and \
          `palisade host {verb} {name}` repeats a failed move"
@@ -204,7 +209,11 @@ fn print_progress_until_done(
         {
             clear_status_line();
             if let Some(count) = &server.phones_back {
-                println!("{}: {}", escape_for_terminal(&server.name), escape_for_terminal(&count.detail));
+                println!(
+                    "{}: {}",
+                    escape_for_terminal(&server.name),
+                    escape_for_terminal(&count.detail)
+                );
             }
         }
         for (server, deadline) in waiting_for_calls(current)
@@ -212,7 +221,10 @@ fn print_progress_until_done(
         {
             printed_waits.print_once(
                 &server.server,
-                &format_wait(&format_calls(&escape_for_terminal(&server.name), server.calls), deadline),
+                &format_wait(
+                    &format_calls(&escape_for_terminal(&server.name), server.calls),
+                    deadline,
+                ),
             );
         }
         let is_in_progress = |server: &DrainedServer| match server.state {
@@ -264,7 +276,8 @@ fn format_progress(host: &HostServers) -> String {
     };
     let line = format!("{done} of {} moved{phones}", host.drain.len());
     let calls = Vec::from_iter(
-        waiting_for_calls(host).map(|server| format_calls(&escape_for_terminal(&server.name), server.calls)),
+        waiting_for_calls(host)
+            .map(|server| format_calls(&escape_for_terminal(&server.name), server.calls)),
     );
     match &host.deadline {
         Some(deadline) if !calls.is_empty() => {

@@ -102,7 +102,8 @@ async fn start_session(host: &Host, name: &str, exec: &Exec) -> Result<Socket, F
     let mut socket = match host.client()?.open_websocket(&path).await? {
         Ok(socket) => socket,
         Err(refusal) => {
-            return body_or_failure(refusal).and(Err(anyhow!("the host has opened no session").into()));
+            return body_or_failure(refusal)
+                .and(Err(anyhow!("the host has opened no session").into()));
         }
     };
     let json = serde_json::to_string(exec).context("write the command")?;

@@ -92,7 +92,10 @@ mod tests {
             safe: true,
             ..Health::default()
         };
-        assert_eq!([format_problems(&healthy), format_safety(&healthy)], ["ok", "yes"]);
+        assert_eq!(
+            [format_problems(&healthy), format_safety(&healthy)],
+            ["ok", "yes"]
+        );
         assert_eq!(format_phones_and_calls(&healthy), ["3", "0"]);
         let troubled = Health {
             down: 1,
@@ -106,6 +109,9 @@ mod tests {
             [format_problems(&troubled), format_safety(&troubled)],
             ["1 down, 2 alerts", "no: 2 have no replica"]
         );
-        assert_eq!(format_phones_and_calls(&troubled), ["at least 3", "unknown"]);
+        assert_eq!(
+            format_phones_and_calls(&troubled),
+            ["at least 3", "unknown"]
+        );
     }
 }

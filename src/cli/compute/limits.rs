@@ -5,7 +5,7 @@ use clap::Args;
 use engine_protocol::format_bytes;
 use log_format::event::AllowedAddress;
 
-use super::{Amount, parse_size_or_zero, text_or_empty, parse_word};
+use super::{Amount, parse_size_or_zero, parse_word, text_or_empty};
 use crate::Failure;
 use crate::print::escape_for_terminal;
 
@@ -117,8 +117,14 @@ pub(super) fn rows(server: &Server) -> Vec<(&'static str, String)> {
             "limits",
             Vec::from_iter(limits.into_iter().flatten()).join(", "),
         ),
-        ("address filter", escape_for_terminal(server.address_filter.as_str())),
-        ("also sends as", escape_for_terminal(&server.allowed_addresses.join(", "))),
+        (
+            "address filter",
+            escape_for_terminal(server.address_filter.as_str()),
+        ),
+        (
+            "also sends as",
+            escape_for_terminal(&server.allowed_addresses.join(", ")),
+        ),
     ];
     rows.extend(server.filtered.iter().map(|packets| {
         let remedy = packets
@@ -130,7 +136,10 @@ pub(super) fn rows(server: &Server) -> Vec<(&'static str, String)> {
         } else {
             "would drop"
         };
-        (name, escape_for_terminal(&packets.what) + &text_or_empty(remedy.as_ref()))
+        (
+            name,
+            escape_for_terminal(&packets.what) + &text_or_empty(remedy.as_ref()),
+        )
     }));
     rows
 }

@@ -4,7 +4,7 @@ use api_types::compute::{ServerState, TemplateList};
 use clap::Args;
 use clap::builder::PossibleValuesParser;
 
-use super::{List, display, appended_parameters, sort_parameter};
+use super::{List, appended_parameters, display, sort_parameter};
 use crate::client::parse_non_empty;
 use crate::requests::get;
 use crate::table::all_pages;

@@ -25,8 +25,12 @@ pub(super) fn run(
     };
     let answer = block_on(async { Ok::<_, Failure>(client.fetch_file(&path, &mut lines).await) })?;
     lines.print_buffered_line().context("print the output")?;
-    body_or_failure(answer.map_err(|error| super::copy::interruption_failure(error, "the output was interrupted"))?)
-        .map(drop)
+    body_or_failure(
+        answer.map_err(|error| {
+            super::copy::interruption_failure(error, "the output was interrupted")
+        })?,
+    )
+    .map(drop)
 }
 
 /// One line of the output in JSON.

@@ -22,7 +22,11 @@ pub(super) fn confirm_server_move(host: &Host, name: &str) -> Result<(), Failure
 /// Warns and asks before all servers of a host leave it.
 pub(super) fn confirm_moves_from_host(host: &Host, source_host: &str) -> Result<(), Failure> {
     let servers: Vec<Server> = all_pages(host, "/vps", "").unwrap_or_default();
-    warn_and_confirm(servers.iter().filter(|server| runs_on_host(server, source_host)))
+    warn_and_confirm(
+        servers
+            .iter()
+            .filter(|server| runs_on_host(server, source_host)),
+    )
 }
 
 /// Warns and asks before a server is created. If no host is named, the cluster chooses the host of
@@ -53,7 +57,8 @@ pub(super) fn confirm_new_server(host: &Host, form: &PostServer) -> Result<(), F
     else {
         return Ok(());
     };
-    let [name, server, other_host] = [name, &other.name, &other.host.name].map(|text| escape_for_terminal(text));
+    let [name, server, other_host] =
+        [name, &other.name, &other.host.name].map(|text| escape_for_terminal(text));
     eprintln!(
         "attention: {name} does not span the hosts, and has {server} on {other_host}; see `palisade network list`"
     );

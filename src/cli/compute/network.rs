@@ -7,7 +7,9 @@ use api_types::compute::{
 use clap::{ArgGroup, Args, Subcommand};
 use log_format::event::ReachRule;
 
-use super::{List, NameArguments, is_on, resource_path, submit, submit_empty, text_or_empty, parse_word};
+use super::{
+    List, NameArguments, is_on, parse_word, resource_path, submit, submit_empty, text_or_empty,
+};
 use crate::print::escape_for_terminal;
 use crate::requests::{Received, get};
 use crate::table::{Table, all_pages};
@@ -308,7 +310,10 @@ pub fn run(command: &Command) -> Result<(), Failure> {
     Ok(())
 }
 
-fn show_or_change_tunnels(form: &PatchTunnels, List { format, host }: &List) -> Result<(), Failure> {
+fn show_or_change_tunnels(
+    form: &PatchTunnels,
+    List { format, host }: &List,
+) -> Result<(), Failure> {
     if *form != PatchTunnels::default() {
         submit(host, "PATCH", "/tunnels", form)?;
         if *format == Format::Text {

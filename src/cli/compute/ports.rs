@@ -154,7 +154,10 @@ fn print_visits(name: &str, visits: &ServerPortVisits) {
         println!("there were more ports or visitors than are listed");
     }
     if !visits.phones.is_empty() {
-        println!("its phones are at {}", escape_for_terminal(&visits.phones.join(", ")));
+        println!(
+            "its phones are at {}",
+            escape_for_terminal(&visits.phones.join(", "))
+        );
     }
     if let Some(exposed) = exposed_text(name, visits) {
         println!("anyone can reach {exposed}");
@@ -209,7 +212,11 @@ pub(super) fn rows(
     let mut parts = Vec::from_iter(server.ports.rules.iter().map(
         |rule| match rule.from.as_slice() {
             [] => format!("{} closed", escape_for_terminal(&rule.ports)),
-            from => format!("{} open to {}", escape_for_terminal(&rule.ports), escape_for_terminal(&from.join(", "))),
+            from => format!(
+                "{} open to {}",
+                escape_for_terminal(&rule.ports),
+                escape_for_terminal(&from.join(", "))
+            ),
         },
     ));
     let rest = if parts.is_empty() { "all" } else { "others" };

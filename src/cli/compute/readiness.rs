@@ -6,7 +6,7 @@ use api_types::compute::{
 };
 use clap::{Args, Subcommand};
 
-use super::{List, format_time, print_name_value_rows, query_string, parse_word};
+use super::{List, format_time, parse_word, print_name_value_rows, query_string};
 use crate::print::{counted, escape_for_terminal};
 use crate::requests::{Received, get, send};
 use crate::table::Table;
@@ -31,7 +31,13 @@ const HOSTS: Table<HostReadiness, 5> = Table {
         };
         let [back, waiting, without] = [&host.fail_over, &host.require_person, &host.no_copy]
             .map(|names| names.len().to_string());
-        [escape_for_terminal(&host.name), back, waiting, without, lost]
+        [
+            escape_for_terminal(&host.name),
+            back,
+            waiting,
+            without,
+            lost,
+        ]
     },
     empty: "no host runs servers",
 };
@@ -122,7 +128,11 @@ fn print_readiness(answer: &Readiness) {
         );
     }
     for left in &answer.left_to_majority {
-        println!("  {}: {}", format_names(&left.servers), escape_for_terminal(&left.detail));
+        println!(
+            "  {}: {}",
+            format_names(&left.servers),
+            escape_for_terminal(&left.detail)
+        );
         if let Some(command) = &left.command {
             println!("    {}", escape_for_terminal(command));
         }
@@ -140,7 +150,11 @@ fn print_readiness(answer: &Readiness) {
         println!("\ntoll fraud would not be stopped at these servers:");
     }
     for open in &answer.open_to_fraud {
-        println!("  {}: {}", format_names(&open.servers), escape_for_terminal(&open.detail));
+        println!(
+            "  {}: {}",
+            format_names(&open.servers),
+            escape_for_terminal(&open.detail)
+        );
     }
     if answer.ok {
         println!("\nno gaps");
@@ -180,7 +194,12 @@ fn backups_text(
     }
 }
 
-fn restore_tests_text(BackupReadiness { proofs: restore_tests, .. }: &BackupReadiness) -> String {
+fn restore_tests_text(
+    BackupReadiness {
+        proofs: restore_tests,
+        ..
+    }: &BackupReadiness,
+) -> String {
     let passed = Vec::from_iter(
         restore_tests
             .iter()

@@ -7,7 +7,7 @@ use api_types::compute::{
 use clap::Args;
 
 use super::server::ServerWaitArguments;
-use super::{resource_path, schedule, short_id, text_or_empty, parse_word};
+use super::{parse_word, resource_path, schedule, short_id, text_or_empty};
 use crate::Failure;
 use crate::print::escape_for_terminal;
 use crate::requests::send_empty;
@@ -74,7 +74,11 @@ pub(super) fn run_jobs_now(target: &ServerWaitArguments, verb: &str) -> Result<(
     let started: RunsStarted = send_empty(host, "POST", &target.path(verb))?;
     let results = started.runs.iter().map(|run| {
         if target.wait.no_wait {
-            println!("started run {} of {}", short_id(&run.run), escape_for_terminal(&run.job));
+            println!(
+                "started run {} of {}",
+                short_id(&run.run),
+                escape_for_terminal(&run.job)
+            );
             return Ok(());
         }
         schedule::await_run(
@@ -169,8 +173,14 @@ pub(super) fn rows(
                 &Vec::from_iter(settings.map(|(name, value)| format!("{name} {value}"))).join(", "),
             ),
         ),
-        ("apart from", escape_for_terminal(&safety.apart_from.join(", "))),
-        ("together with", escape_for_terminal(&safety.together_with.join(", "))),
+        (
+            "apart from",
+            escape_for_terminal(&safety.apart_from.join(", ")),
+        ),
+        (
+            "together with",
+            escape_for_terminal(&safety.together_with.join(", ")),
+        ),
         ("replicated", replication_interval.unwrap_or_default()),
     ]
 }

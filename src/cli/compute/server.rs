@@ -19,8 +19,8 @@ use super::service::{self, Checks};
 use super::tasks::Wait;
 use super::{
     NameArguments, addresses, archives, calls, copy, deleted, display, exec, forwards, image,
-    listing, logs, metrics, move_warnings, parse_size, ports, power, resource_path, snapshots,
-    submit, submit_empty, switch, test_call, parse_word,
+    listing, logs, metrics, move_warnings, parse_size, parse_word, ports, power, resource_path,
+    snapshots, submit, submit_empty, switch, test_call,
 };
 use crate::address::seconds;
 use crate::client::parse_non_empty;
@@ -522,7 +522,9 @@ pub fn run(command: &Command) -> Result<(), Failure> {
             Ok(())
         }
         Command::Clone(arguments) => clone_server(arguments),
-        Command::Restart { idle, servers } => servers.for_each_server(|target| power::restart(target, *idle)),
+        Command::Restart { idle, servers } => {
+            servers.for_each_server(|target| power::restart(target, *idle))
+        }
         Command::Exec { target, command } => exec::run(target, command),
         Command::Update(arguments) => super::updates::run(arguments),
         Command::Updates(arguments) => super::updates::show(arguments),
@@ -530,8 +532,12 @@ pub fn run(command: &Command) -> Result<(), Failure> {
         Command::Console(server) => exec::run_session(server, Default::default()),
         Command::Password(server) => set_password(server),
         Command::Eject(server) => eject(server),
-        Command::Copy(servers) => servers.for_each_server(|target| safety::run_jobs_now(target, "replicate")),
-        Command::Backup(servers) => servers.for_each_server(|target| safety::run_jobs_now(target, "backup")),
+        Command::Copy(servers) => {
+            servers.for_each_server(|target| safety::run_jobs_now(target, "replicate"))
+        }
+        Command::Backup(servers) => {
+            servers.for_each_server(|target| safety::run_jobs_now(target, "backup"))
+        }
         Command::Logs { server, follow } => logs::run(server, *follow),
         Command::Phones {
             server,
@@ -540,7 +546,9 @@ pub fn run(command: &Command) -> Result<(), Failure> {
         } => service::list_phones(server, *failing, *format),
         Command::Calls { server, options } => calls::list(calls::scope_of_server(server), options),
         Command::Trace { server, options } => calls::trace(calls::scope_of_server(server), options),
-        Command::Quality { server, options } => calls::quality(calls::scope_of_server(server), options),
+        Command::Quality { server, options } => {
+            calls::quality(calls::scope_of_server(server), options)
+        }
         Command::History(arguments) => metrics::show_history(arguments),
         Command::Cp(arguments) => copy::run(arguments),
         Command::Snapshots(command) => snapshots::run(command),
@@ -578,8 +586,10 @@ impl Create {
             .map(|file| read_ssh_keys(file))
             .collect::<Result<_, _>>()?;
         let settings = self.checks.add_to(
-            self.limits
-                .to_request(self.limits.updated_allowed_addresses(|| Ok(Vec::new()), &[])?),
+            self.limits.to_request(
+                self.limits
+                    .updated_allowed_addresses(|| Ok(Vec::new()), &[])?,
+            ),
         );
         let settings = self.safety.add_to(settings);
         Ok(PostServer {
@@ -732,7 +742,11 @@ pub(super) fn print_accounts(
     let Some(echo) = echo_number else { return };
     println!("its SIP accounts, whose passwords are shown only now:");
     for account in accounts {
-        println!("  {}  {}", escape_for_terminal(&account.number), escape_for_terminal(&account.password));
+        println!(
+            "  {}  {}",
+            escape_for_terminal(&account.number),
+            escape_for_terminal(&account.password)
+        );
     }
     println!("call {} to hear your echo", escape_for_terminal(echo));
 }

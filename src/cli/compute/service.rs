@@ -9,7 +9,7 @@ use clap::Args;
 use log_format::event::HealthCheckSetting;
 
 use super::{NameArguments, format_time, is_on, resource_path};
-use crate::print::{counted, or_dash, escape_for_terminal};
+use crate::print::{counted, escape_for_terminal, or_dash};
 use crate::requests::{Received, get};
 use crate::table::{Table, all_pages};
 use crate::{Failure, Format};
@@ -152,13 +152,19 @@ pub(super) fn rows(server: &Server) -> Vec<(&'static str, String)> {
     let mut rows = Vec::from_iter(
         (server.wanted == WantedState::Running).then(|| ("service", describe(&server.service))),
     );
+    rows.extend(server.off_network.as_ref().map(|cause| {
+        (
+            "off the network",
+            escape_for_terminal(&cause.as_str().replace('_', " ")),
+        )
+    }));
     rows.extend(
         server
-            .off_network
+            .service
+            .pbx
             .as_ref()
-            .map(|cause| ("off the network", escape_for_terminal(&cause.as_str().replace('_', " ")))),
+            .map(|name| ("PBX", escape_for_terminal(name))),
     );
-    rows.extend(server.service.pbx.as_ref().map(|name| ("PBX", escape_for_terminal(name))));
     rows.extend(
         server
             .unreachable
@@ -169,7 +175,10 @@ pub(super) fn rows(server: &Server) -> Vec<(&'static str, String)> {
         rows.push(("forwards", super::forwards::describe(&server.forwards)));
     }
     if !server.certificate_names.is_empty() {
-        rows.push(("certificate", escape_for_terminal(&server.certificate_names.join(", "))));
+        rows.push((
+            "certificate",
+            escape_for_terminal(&server.certificate_names.join(", ")),
+        ));
     }
     rows.extend(
         server
@@ -245,7 +254,10 @@ pub(super) fn rows(server: &Server) -> Vec<(&'static str, String)> {
         let at = format_time(&endings.at);
         rows.push((
             "ended",
-            format!("{count} by itself, last at {at}: {}", escape_for_terminal(&endings.cause)),
+            format!(
+                "{count} by itself, last at {at}: {}",
+                escape_for_terminal(&endings.cause)
+            ),
         ));
         rows.extend(
             endings

@@ -7,7 +7,7 @@ use clap::Subcommand;
 
 use super::server::ServerWaitArguments;
 use super::{NameArguments, display, submit_empty, tasks, text_or_empty};
-use crate::client::{percent_encoded, parse_non_empty};
+use crate::client::{parse_non_empty, percent_encoded};
 use crate::{Failure, Host};
 
 #[derive(Subcommand)]

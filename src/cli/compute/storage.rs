@@ -26,9 +26,9 @@ use super::adoption::{self, Adopt};
 use super::tasks::Wait;
 use super::{
     List, NameArguments, WithItems, format_missing_prerequisite, format_optional_bytes, get_items,
-    parse_size, resource_path, parse_word,
+    parse_size, parse_word, resource_path,
 };
-use crate::client::{percent_encoded, parse_non_empty};
+use crate::client::{parse_non_empty, percent_encoded};
 use crate::print::escape_for_terminal;
 use crate::requests::{Received, get, send, send_empty};
 use crate::table::Table;

@@ -267,7 +267,9 @@ pub(super) fn format_task_detail(task: &Task) -> String {
 /// What a task waits for, if that may take long: calls, or the end of a lease.
 pub(super) fn format_long_wait(task: &Task) -> Option<String> {
     let lease = if task.kind == TaskKind::Takeover {
-        task.waits_for.as_ref().map(|wait| escape_for_terminal(wait))
+        task.waits_for
+            .as_ref()
+            .map(|wait| escape_for_terminal(wait))
     } else {
         None
     };
@@ -411,7 +413,8 @@ fn update_task_in_result(task: &Task) {
     }
     let mut is_task_of_result = false;
     output::update_result(|result| {
-        is_task_of_result = Started::deserialize(&*result).is_ok_and(|started| started.task == task.id)
+        is_task_of_result =
+            Started::deserialize(&*result).is_ok_and(|started| started.task == task.id)
     });
     if is_task_of_result {
         output::merge_into_result(&Ended {

@@ -41,7 +41,10 @@ impl Arguments {
         } else {
             return Ok(None);
         };
-        let password = self.password_stdin.then(secret::read_password).transpose()?;
+        let password = self
+            .password_stdin
+            .then(secret::read_password)
+            .transpose()?;
         Ok(Some(PutServerTestCall {
             mode,
             account: self.account.clone(),

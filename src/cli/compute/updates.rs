@@ -15,10 +15,10 @@ use projections::decide::{MAX_AT_ONCE, MAX_TIMEOUT_SECONDS};
 use super::idle::parse_deadline;
 use super::tasks::{Status, poll};
 use super::{
-    format_time, get_items, appended_parameters, problem_text, resource_path, short_id, submit_empty,
-    text_or_empty, underscores_to_spaces,
+    appended_parameters, format_time, get_items, problem_text, resource_path, short_id,
+    submit_empty, text_or_empty, underscores_to_spaces,
 };
-use crate::client::{percent_encoded, parse_non_empty};
+use crate::client::{parse_non_empty, percent_encoded};
 use crate::print::{counted, escape_for_terminal};
 use crate::progress::clear_status_line;
 use crate::requests::{get, send};
@@ -154,7 +154,8 @@ fn switched_on_server_ids(
         ..
     }: &Arguments,
 ) -> Result<Vec<String>, Failure> {
-    let filter = appended_parameters(&[("partition", customer.as_deref()), ("pbx", pbx.as_deref())]);
+    let filter =
+        appended_parameters(&[("partition", customer.as_deref()), ("pbx", pbx.as_deref())]);
     let ids = |query: &str| {
         let names: List<ServerName> = get(host, &format!("/vps-names?{query}{filter}"))?;
         Ok::<_, Failure>(Vec::from_iter(names.items.into_iter().map(|name| name.id)))
@@ -298,7 +299,10 @@ fn print_row_outcome(host: &Host, batch: &str, row: &BatchRow) {
     if row.state == BatchRowState::Done {
         return println!("{name}: updated");
     }
-    let refusal = row.refusal.as_ref().map(|refusal| escape_for_terminal(&refusal.detail));
+    let refusal = row
+        .refusal
+        .as_ref()
+        .map(|refusal| escape_for_terminal(&refusal.detail));
     eprintln!(
         "{name}: {}",
         refusal.unwrap_or_else(|| problem_text(row.problem.as_ref()))

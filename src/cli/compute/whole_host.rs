@@ -94,7 +94,8 @@ pub(super) fn follow_tasks(
     let refused_servers = skipped
         .iter()
         .filter(|server| server.code != SkippedServer::SWITCHED_OFF);
-    let mut failed = Vec::from_iter(refused_servers.map(|server| escape_for_terminal(&server.name)));
+    let mut failed =
+        Vec::from_iter(refused_servers.map(|server| escape_for_terminal(&server.name)));
     if wait.no_wait {
         for task in &*tasks {
             let wait = tasks::format_long_wait(task)
@@ -145,7 +146,8 @@ fn start_tasks(
         else {
             break;
         };
-        let cause = escape_for_terminal(refused_server.detail.split("; ").next().unwrap_or_default());
+        let cause =
+            escape_for_terminal(refused_server.detail.split("; ").next().unwrap_or_default());
         let seconds = (FAILBACK_PAUSE * repeats).as_secs();
         printed_waits.print_once(path, &format!("{cause}; waiting up to {seconds} s for it"));
         std::thread::sleep(FAILBACK_PAUSE);
@@ -178,7 +180,8 @@ fn wait_for_all(host: &Host, awaited_tasks: &mut [Task]) -> Result<(), Failure> 
                 Err(failure) => fatal_failure = Some(failure),
             }
             if let Some(wait) = tasks::format_long_wait(task) {
-                printed_waits.print_once(&task.id, &format!("{}: {wait}", tasks::server_name(task)));
+                printed_waits
+                    .print_once(&task.id, &format!("{}: {wait}", tasks::server_name(task)));
             }
         }
         if fatal_failure.is_some() {
@@ -206,7 +209,9 @@ fn print_result(host: &Host, task: &Task) -> bool {
     let id = task.server.as_ref().map_or("-", |server| &server.id);
     let settled = tasks::require_success(task).and_then(|()| display::wait_until_settled(host, id));
     match &settled {
-        Ok(server) if task.overdue => println!("{}; {OVERDUE_NOTE}", display::format_location(server)),
+        Ok(server) if task.overdue => {
+            println!("{}; {OVERDUE_NOTE}", display::format_location(server))
+        }
         Ok(server) => println!("{}", display::format_location(server)),
         Err(failure) => println!("{}: {failure}", tasks::server_name(task)),
     }

@@ -211,8 +211,14 @@ mod tests {
     #[test]
     fn a_date_covers_its_whole_day() {
         let at = |text| Timestamp::parse(text).unwrap();
-        assert_eq!(parse_start_time("2030-12-31"), Ok(at("2030-12-31T00:00:00Z")));
-        assert_eq!(parse_end_time(" 2030-12-31"), Ok(at("2030-12-31T23:59:59Z")));
+        assert_eq!(
+            parse_start_time("2030-12-31"),
+            Ok(at("2030-12-31T00:00:00Z"))
+        );
+        assert_eq!(
+            parse_end_time(" 2030-12-31"),
+            Ok(at("2030-12-31T23:59:59Z"))
+        );
         assert_eq!(
             parse_end_time("2030-12-31T12:00:00+01:00"),
             Ok(at("2030-12-31T11:00:00Z"))

@@ -5,8 +5,8 @@ use clap::Args;
 use log_format::event::Rule;
 
 use super::{
-    PATH, apply_preset, join_or_none, parse_rule_mode, format_port_range, parse_preset, parse_rule, set_countries, set_rule_mode,
-    set_webhook,
+    PATH, apply_preset, format_port_range, join_or_none, parse_preset, parse_rule, parse_rule_mode,
+    set_countries, set_rule_mode, set_webhook,
 };
 use crate::address::seconds;
 use crate::{Failure, Host, requests};
@@ -42,7 +42,11 @@ pub(super) fn run(Arguments { key, value, host }: &Arguments) -> Result<(), Fail
         .or_else(|| key.strip_prefix("rule "));
     if rule_name.is_some() || Rule::from_name(&key.replace('_', "-")).is_some() {
         let rule = parse_rule(&rule_name.unwrap_or(key).replace('_', "-")).map_err(refuse)?;
-        return set_rule_mode(host, rule, parse_rule_mode(&joined_value).map_err(invalid_value)?);
+        return set_rule_mode(
+            host,
+            rule,
+            parse_rule_mode(&joined_value).map_err(invalid_value)?,
+        );
     }
     match name.as_str() {
         "preset" => apply_preset(host, parse_preset(&joined_value).map_err(invalid_value)?),
@@ -77,7 +81,10 @@ pub(super) fn run(Arguments { key, value, host }: &Arguments) -> Result<(), Fail
 
 /// Parses the change of one setting, and returns it with the value as `show` prints it. The cluster
 /// checks the value's range.
-fn parse_setting(name: &str, arguments: &[String]) -> Result<(FirewallSettingsPatch, String), String> {
+fn parse_setting(
+    name: &str,
+    arguments: &[String],
+) -> Result<(FirewallSettingsPatch, String), String> {
     let joined_value = arguments.join(" ");
     let number = || {
         let number = joined_value.trim().parse::<u64>();
@@ -102,7 +109,9 @@ fn parse_setting(name: &str, arguments: &[String]) -> Result<(FirewallSettingsPa
             .insert(joined_value.as_str().into())
             .to_string(),
         "sip_ports" => {
-            let ranges = words(&joined_value).map(parse_port_range).collect::<Result<_, _>>()?;
+            let ranges = words(&joined_value)
+                .map(parse_port_range)
+                .collect::<Result<_, _>>()?;
             join_or_none(patch.sip_ports.insert(ranges).iter().map(format_port_range))
         }
         "block_seconds" => {
@@ -165,7 +174,8 @@ mod tests {
         ] {
             assert_eq!(parse_setting(name, &[shown.to_owned()]).unwrap().1, shown);
         }
-        let (patch, _) = parse_setting("block_seconds", &["1h,".to_owned(), "1d".to_owned()]).unwrap();
+        let (patch, _) =
+            parse_setting("block_seconds", &["1h,".to_owned(), "1d".to_owned()]).unwrap();
         assert_eq!(
             serde_json::to_string(&patch).unwrap(),
             r#"{"block_seconds":[3600,86400]}"#
@@ -186,7 +196,11 @@ mod tests {
                 "{name}"
             );
         }
-        assert!(parse_setting("version", &[]).unwrap_err().contains("use sip_ports,"));
+        assert!(
+            parse_setting("version", &[])
+                .unwrap_err()
+                .contains("use sip_ports,")
+        );
     }
 
     #[test]

@@ -116,7 +116,10 @@ pub(super) fn parse_own_address(
     Ok(address)
 }
 
-pub(super) fn parse_devices(answer: &str, machine_devices: &[Device]) -> Result<Vec<String>, String> {
+pub(super) fn parse_devices(
+    answer: &str,
+    machine_devices: &[Device],
+) -> Result<Vec<String>, String> {
     let names: Vec<&str> = machine_devices
         .iter()
         .map(|device| device.name.as_str())
@@ -270,7 +273,11 @@ mod tests {
 
     #[test]
     fn answers_may_leave_out_the_port_and_separate_items_freely() {
-        let parse_own = |answer| parse_own_address(answer, &present(), 8443).unwrap().to_string();
+        let parse_own = |answer| {
+            parse_own_address(answer, &present(), 8443)
+                .unwrap()
+                .to_string()
+        };
         assert_eq!(
             [
                 parse_own("10.0.0.1"),
@@ -298,11 +305,17 @@ mod tests {
             via: "[2001:db8::1]:7100".parse().unwrap(),
             tokens,
         };
-        assert_eq!(parse_invitation(&format!("'{printed}'\n")).unwrap(), printed);
+        assert_eq!(
+            parse_invitation(&format!("'{printed}'\n")).unwrap(),
+            printed
+        );
         assert!(printed.is_from([7; 32]) && !printed.is_from([8; 32]));
         let line = printed.to_string();
         for cut in [&line[..18], &line[19..], &line[..line.len() - 5]] {
-            assert!(!parse_invitation(cut).unwrap_err().contains("CQkJ"), "{cut}");
+            assert!(
+                !parse_invitation(cut).unwrap_err().contains("CQkJ"),
+                "{cut}"
+            );
         }
     }
 
@@ -355,7 +368,10 @@ mod tests {
                 parse_cluster_choice("yes").unwrap_err(),
                 "'yes' is not a choice; answer new or join",
             ),
-            (parse_host_name("Proc 1").unwrap_err(), "'Proc 1' is not 1 to 31"),
+            (
+                parse_host_name("Proc 1").unwrap_err(),
+                "'Proc 1' is not 1 to 31",
+            ),
             (
                 parse_own("0.0.0.0"),
                 "'0.0.0.0' is not the address of a host, such as",

@@ -70,8 +70,9 @@ pub(super) fn choose(
     if options.bridge_on.is_none() && !(machine::can_run_servers() && machine::has_program("ip")) {
         return Ok(None);
     }
-    let read =
-        |answer: &str| Bridge::find_or_plan(answer, options, prompter).map_err(|error| format!("{error:#}"));
+    let read = |answer: &str| {
+        Bridge::find_or_plan(answer, options, prompter).map_err(|error| format!("{error:#}"))
+    };
     let mut default_answer = "none".to_owned();
     if options.bridge_on.is_none() {
         let network = Network::read()?;
@@ -80,7 +81,11 @@ pub(super) fn choose(
             .flatten()
             .find(|link| link.is_bridge())
         {
-            return Ok(Some(Bridge::find_or_plan(&bridge.ifname, options, prompter)?));
+            return Ok(Some(Bridge::find_or_plan(
+                &bridge.ifname,
+                options,
+                prompter,
+            )?));
         }
         if let (Some(uplink), Prompter::Terminal, Proposal::Uplink) =
             (network.uplink(), prompter, proposal)
@@ -102,7 +107,11 @@ pub(super) fn choose(
 }
 
 impl Bridge {
-    fn find_or_plan(device: &str, options: &SetupOptions, prompter: Prompter) -> anyhow::Result<Self> {
+    fn find_or_plan(
+        device: &str,
+        options: &SetupOptions,
+        prompter: Prompter,
+    ) -> anyhow::Result<Self> {
         machine::require_program("ip", "iproute2")?;
         let network = Network::read()?;
         let link = if device == "auto" {
@@ -130,8 +139,8 @@ impl Bridge {
                 plan: None,
             });
         }
-        let change =
-            plan_change(link, &network).map_err(|error| anyhow!("{error:#}; {MANUAL_BRIDGE_ADVICE}"))?;
+        let change = plan_change(link, &network)
+            .map_err(|error| anyhow!("{error:#}; {MANUAL_BRIDGE_ADVICE}"))?;
         let ping_targets = ping_targets(link, &network, options.reach)?;
         ensure!(
             !ping_targets.is_empty() || prompter == Prompter::Terminal,
@@ -227,9 +236,10 @@ fn plan_change(port: &Link, network: &Network) -> anyhow::Result<Change> {
     );
     // Refuse rules that name the interface: they would block new connections, while ping and this
     // session would keep working.
-    if let Some(table) =
-        links::foreign_table_mentioning(&machine::run("nft", &["--terse", "list", "ruleset"])?, name)
-    {
+    if let Some(table) = links::foreign_table_mentioning(
+        &machine::run("nft", &["--terse", "list", "ruleset"])?,
+        name,
+    ) {
         bail!("the firewall's {table} names '{name}', and would not apply to {BRIDGE}");
     }
     for (tables, program) in LEGACY_FIREWALLS {

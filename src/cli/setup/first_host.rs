@@ -23,7 +23,7 @@ use super::{Outcome, answers, machine};
 use crate::compute::datasets::env_file;
 use crate::compute::get_items;
 use crate::compute::tasks::wait_until_task_ends;
-use crate::print::{or_dash, escape_for_terminal};
+use crate::print::{escape_for_terminal, or_dash};
 use crate::requests::{get, send, send_empty};
 use crate::table::all_pages;
 use crate::{Failure, Host, secret};
@@ -41,7 +41,10 @@ pub(super) struct Steps<'a> {
 }
 
 /// Refuses wrong options before the machine is changed.
-pub(super) fn check_options(options: &SetupOptions, bridge: Option<&Bridge>) -> Result<(), Failure> {
+pub(super) fn check_options(
+    options: &SetupOptions,
+    bridge: Option<&Bridge>,
+) -> Result<(), Failure> {
     if let Some(range) = unless_none(&options.server_addresses) {
         let required_bridge = bridge.ok_or("they need a bridge; add --bridge-on auto".to_owned());
         required_bridge
@@ -73,7 +76,9 @@ impl Steps<'_> {
     pub(super) fn run(mut self, bridge: Option<&Bridge>) -> Result<(), Failure> {
         let given = self.given;
         if let Some(bridge) = bridge {
-            self.run_step(&given.server_addresses, |steps| steps.set_up_network(bridge))?;
+            self.run_step(&given.server_addresses, |steps| {
+                steps.set_up_network(bridge)
+            })?;
         }
         self.run_step(&given.admin, Self::set_up_administrator)?;
         self.run_step(&given.mail_server, Self::set_up_mail)?;
@@ -123,7 +128,8 @@ impl Steps<'_> {
             "Free addresses for servers in {} (FIRST-LAST)",
             answers::format_ranges(&bridge.subnets)
         );
-        let read = answers::optional(|answer| answers::parse_server_addresses(answer, &bridge.subnets));
+        let read =
+            answers::optional(|answer| answers::parse_server_addresses(answer, &bridge.subnets));
         let Some((subnet, assignable_range)) =
             self.prompter.answer(option, &question, "none", read)?
         else {
@@ -259,9 +265,16 @@ impl Steps<'_> {
             &PostMailTest { to, example: None },
         )?;
         if !trial.accepted {
-            return Err(anyhow!("the test mail failed: {}", escape_for_terminal(&or_dash(trial.error))).into());
+            return Err(anyhow!(
+                "the test mail failed: {}",
+                escape_for_terminal(&or_dash(trial.error))
+            )
+            .into());
         }
-        println!("it accepted a test mail to {}", escape_for_terminal(&trial.to));
+        println!(
+            "it accepted a test mail to {}",
+            escape_for_terminal(&trial.to)
+        );
         Ok(())
     }
 
@@ -288,7 +301,9 @@ impl Steps<'_> {
                 "readiness defaults",
             );
         }
-        if given.backup.is_none() && !(machine::has_program("restic") && super::pool::first_pool(host)?.is_some()) {
+        if given.backup.is_none()
+            && !(machine::has_program("restic") && super::pool::first_pool(host)?.is_some())
+        {
             return Ok(());
         }
         let question = "Repository for backups (s3:URL/BUCKET or rest:URL)";
@@ -340,7 +355,8 @@ impl Steps<'_> {
         if let Some(password) = &written.password {
             let heading =
                 "The password of the backups is shown only now. Keep it outside the cluster:";
-            self.outcome.show_secret("backup_password", heading, password);
+            self.outcome
+                .show_secret("backup_password", heading, password);
         }
         written
             .task
@@ -411,7 +427,11 @@ fn ask_for_keys(location: &str) -> Result<BTreeMap<String, String>, Failure> {
         _ => return Ok(BTreeMap::new()),
     };
     Ok(
-        match ask(question, "none", answers::optional(answers::parse_non_empty))? {
+        match ask(
+            question,
+            "none",
+            answers::optional(answers::parse_non_empty),
+        )? {
             Some(user) => [
                 (account.to_owned(), user),
                 (key.to_owned(), secret::read(name, None)?),

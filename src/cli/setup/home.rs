@@ -54,8 +54,12 @@ pub(super) fn set_home_country(
     };
     let option = ("--home-country", &options.home_country);
     let question = "Country in which calls are domestic, against toll fraud";
-    let Some(country) =
-        prompter.answer(option, question, default_answer, answers::optional(parse_country))?
+    let Some(country) = prompter.answer(
+        option,
+        question,
+        default_answer,
+        answers::optional(parse_country),
+    )?
     else {
         return Ok(());
     };

@@ -85,7 +85,8 @@ impl Identity {
             .find_map(|device| device.addresses.first());
         let default_answer = first_address.map(ToString::to_string).unwrap_or_default();
         let question = "Address on which other hosts and browsers reach this host";
-        let read = |answer: &str| answers::parse_own_address(answer, &machine_devices, *console_port);
+        let read =
+            |answer: &str| answers::parse_own_address(answer, &machine_devices, *console_port);
         let address = prompter.answer(
             ("--address", &options.address),
             question,
@@ -132,8 +133,9 @@ impl Identity {
             answers::parse_networks,
         )?;
         // Other hosts get this answer through the join command that the first host prints.
-        let asks_for_backup_server =
-            prompter == Prompter::Terminal && cluster == Cluster::New && machine::has_program("restic");
+        let asks_for_backup_server = prompter == Prompter::Terminal
+            && cluster == Cluster::New
+            && machine::has_program("restic");
         let backups_prompter = if asks_for_backup_server {
             prompter
         } else {
@@ -141,7 +143,8 @@ impl Identity {
         };
         let option = ("--outside-allow", &options.outside_allow);
         let question = "Backup server's IP address, if it is a private one";
-        let outside_allow = backups_prompter.answer(option, question, "none", answers::parse_networks)?;
+        let outside_allow =
+            backups_prompter.answer(option, question, "none", answers::parse_networks)?;
         let host = NewHost {
             name,
             address,
@@ -229,7 +232,8 @@ pub(super) fn check_options_match_host(
             Vec::from_iter(&config.outside.allow),
         ),
     ] {
-        let networks = Prompter::Silent.answer((option, value), "", "none", answers::parse_networks)?;
+        let networks =
+            Prompter::Silent.answer((option, value), "", "none", answers::parse_networks)?;
         if !networks.iter().all(|network| configured.contains(&network)) {
             eprintln!(
                 "warning: {option} is for a new host; change {key} in this one's configuration"
@@ -245,8 +249,10 @@ fn read_invitation(options: &SetupOptions) -> Result<Option<Invitation>, Failure
         .as_deref()
         .map(|file| secret::read("value of --join", Some(file)));
     let line = in_file.transpose()?.or_else(|| options.join.clone());
-    line.map(|line| answers::parse_invitation(&line).map_err(|reason| invalid_option("--join", &reason)))
-        .transpose()
+    line.map(|line| {
+        answers::parse_invitation(&line).map_err(|reason| invalid_option("--join", &reason))
+    })
+    .transpose()
 }
 
 /// Joins with the first token that no other host has used.

@@ -107,7 +107,8 @@ fn parse_disks(answer: &str, own_disks: &[Disk]) -> anyhow::Result<Disks> {
 }
 
 fn is_mount_point_free() -> bool {
-    let is_foreign = uuid_in_mount_unit().is_none() && machine::succeeds("systemctl", &["cat", UNIT]);
+    let is_foreign =
+        uuid_in_mount_unit().is_none() && machine::succeeds("systemctl", &["cat", UNIT]);
     !is_foreign
         && !machine::succeeds("mountpoint", &[MOUNT])
         && machine::entries(Path::new(MOUNT)).is_empty()
@@ -199,7 +200,10 @@ fn wait_until_host_active(host: &Host) -> Result<(), Failure> {
     ensure_engine_service_runs(&host.load_config()?)?;
     let error_text = "the cluster does not hear this host, or it is sensor-only";
     machine::retry(machine::READY_TIMEOUT, || {
-        Ok(fetch_host_storage(host)?.active.then_some(()).context(error_text)?)
+        Ok(fetch_host_storage(host)?
+            .active
+            .then_some(())
+            .context(error_text)?)
     })
 }
 
@@ -229,7 +233,10 @@ fn format_disks(disks: &[Disk]) -> anyhow::Result<()> {
     // Check again, since minutes may have passed since the question.
     disks.iter().try_for_each(Disk::check_unused)?;
     let uuid = format_uuid(system::random()?);
-    machine::write(&Path::new(machine::UNITS).join(UNIT), &mount_unit_text(&uuid))?;
+    machine::write(
+        &Path::new(machine::UNITS).join(UNIT),
+        &mount_unit_text(&uuid),
+    )?;
     let mut arguments = vec!["--quiet", "--label", POOL_LABEL, "--uuid", &uuid];
     if disks.len() > 1 {
         arguments.extend(["--data", "raid1", "--metadata", "raid1"]);
@@ -241,7 +248,10 @@ fn mount(disks: &[Disk]) -> anyhow::Result<()> {
     let paths = paths(disks);
     let uuid = common_uuid(disks).context("the disks hold no file system")?;
     if uuid_in_mount_unit().as_ref() != Some(&uuid) {
-        machine::write(&Path::new(machine::UNITS).join(UNIT), &mount_unit_text(&uuid))?;
+        machine::write(
+            &Path::new(machine::UNITS).join(UNIT),
+            &mount_unit_text(&uuid),
+        )?;
     }
     // Half of a mirror that is mounted alone would leave the other half behind.
     let others = Vec::from_iter(

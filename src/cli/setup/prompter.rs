@@ -104,7 +104,8 @@ pub(super) fn is_confirmed(question: &str, timeout: Duration) -> bool {
         eprintln!();
         return false;
     }
-    read_line().is_ok_and(|line| ["", "y", "yes"].contains(&line.trim().to_ascii_lowercase().as_str()))
+    read_line()
+        .is_ok_and(|line| ["", "y", "yes"].contains(&line.trim().to_ascii_lowercase().as_str()))
 }
 
 fn read_line() -> Result<String, Failure> {

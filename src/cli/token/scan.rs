@@ -48,7 +48,10 @@ pub(super) fn run(Arguments { paths, format }: &Arguments) -> Result<(), Failure
         let report = |line, id: ApiTokenId| {
             token_count += 1;
             match format {
-                Format::Text => try_line(format_args!("{}:{line}: token {id}", escape_for_terminal(&name))),
+                Format::Text => try_line(format_args!(
+                    "{}:{line}: token {id}",
+                    escape_for_terminal(&name)
+                )),
                 Format::Json => output::try_print_item(&Found {
                     path: &name,
                     line,

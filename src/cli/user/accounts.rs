@@ -8,8 +8,8 @@ use api_types::cluster::PostLoginMail;
 use clap::{Args, Subcommand};
 use serde::de::IgnoredAny;
 
-use crate::client::{percent_encoded, parse_non_empty};
-use crate::print::{self, format_time_or_never, escape_for_terminal};
+use crate::client::{parse_non_empty, percent_encoded};
+use crate::print::{self, escape_for_terminal, format_time_or_never};
 use crate::table::{Table, all_pages, joined};
 use crate::{Failure, Format, Host, output, requests, secret};
 

@@ -120,7 +120,8 @@ fn export_from_data_folder(data: &Path, arguments: &Arguments) -> anyhow::Result
     query.keep_since(kept_since(summary.retention_days, now()));
     query.filter.recovered_at = summary.recovered_at;
     if arguments.has_proof() {
-        let sealed = audit::export_with_proof(&log, &summary, &query, &mut BufWriter::new(Lines))?.sealed;
+        let sealed =
+            audit::export_with_proof(&log, &summary, &query, &mut BufWriter::new(Lines))?.sealed;
         if sealed < log.last().min(query.upto) {
             eprintln!(
                 "entries from {} on are not sealed yet; the export marks them",

@@ -2,7 +2,7 @@
 
 use api_types::access::{AuditActorKind, AuditChange, AuditRecord, AuditRecordList, AuditTarget};
 use clap::Args;
-use cli::print::{format_time_or_never, escape_for_terminal};
+use cli::print::{escape_for_terminal, format_time_or_never};
 use cli::requests::Received;
 use cli::{Failure, Format, Host, output, requests};
 use log_format::ids::LogIndex;

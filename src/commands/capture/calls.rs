@@ -43,7 +43,10 @@ pub(super) fn list(path: &Path, format: Format) -> Result<(), Failure> {
         CALL_TABLE.print_text(&rows);
     }
     let gaps = [
-        (skipped_packets.truncated, "were cut when they were recorded"),
+        (
+            skipped_packets.truncated,
+            "were cut when they were recorded",
+        ),
         (
             skipped_packets.of_unknown_link,
             "have a link type that is not supported",

@@ -136,10 +136,16 @@ fn list(kind: Kind, host: &Host) -> Result<Vec<String>, Failure> {
             format!("{:.8}", task.id)
         }),
         Kind::Datasets => names_on_first_page(host, "/datasets", |dataset: Dataset| dataset.name),
-        Kind::Networks => names_on_all_pages(host, "/networks", |network: ServerNetwork| network.name),
-        Kind::Templates => names_on_first_page(host, "/templates", |template: Template| template.name),
+        Kind::Networks => {
+            names_on_all_pages(host, "/networks", |network: ServerNetwork| network.name)
+        }
+        Kind::Templates => {
+            names_on_first_page(host, "/templates", |template: Template| template.name)
+        }
         Kind::Images => names_on_all_pages(host, "/images", |image: Image| image.name),
-        Kind::Customers => names_on_first_page(host, "/partitions", |customer: Customer| customer.name),
+        Kind::Customers => {
+            names_on_first_page(host, "/partitions", |customer: Customer| customer.name)
+        }
         Kind::Sites => names_on_first_page(host, "/sites", |site: Site| site.name),
     }
 }

@@ -87,8 +87,8 @@ mod tests {
             seccomp: Guard::InForce,
             landlock,
         };
-        let findings =
-            [Guard::InForce, Guard::Unavailable, Guard::Unused].map(|guard| process_finding(&view(guard)));
+        let findings = [Guard::InForce, Guard::Unavailable, Guard::Unused]
+            .map(|guard| process_finding(&view(guard)));
         assert_eq!(
             findings.each_ref().map(|line| line.health),
             [Health::Good, Health::Limited, Health::Good]

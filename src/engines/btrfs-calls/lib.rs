@@ -205,7 +205,8 @@ pub fn children(pool: &File, parent: u64, limit: usize) -> io::Result<Vec<Child>
 /// The path of a folder within its subvolume. It fails beyond 4,079 bytes.
 pub fn path_of(pool: &File, subvolume: u64, folder: u64) -> io::Result<PathBuf> {
     let fields = [subvolume, folder].map(u64::to_ne_bytes);
-    let answer = Argument::<PAGE>::with_fields(&[(0, fields.as_flattened())]).call::<INO_LOOKUP>(pool)?;
+    let answer =
+        Argument::<PAGE>::with_fields(&[(0, fields.as_flattened())]).call::<INO_LOOKUP>(pool)?;
     let path = answer
         .0
         .get(16..)

@@ -18,7 +18,9 @@ use log_format::ids::{Epoch, HostId, ServerId};
 use siphasher::sip::SipHasher24;
 
 use crate::network::deadline::network_number;
-use crate::network::neighbours::{BROADCAST, IPV6_TYPE, NeighbourRequest, SHORTEST_FRAME, parse_answer};
+use crate::network::neighbours::{
+    BROADCAST, IPV6_TYPE, NeighbourRequest, SHORTEST_FRAME, parse_answer,
+};
 
 const IPV4_TYPE: [u8; 2] = [0x08, 0x00];
 /// The first EtherType that IEEE 802 reserves for local use.
@@ -133,7 +135,12 @@ impl Wire<'_> {
 
     /// Builds the frames that ask who has `address`. An ARP request from 0.0.0.0 would claim the
     /// address (RFC 5227), so a host without an address sends from a link-local one (RFC 3927).
-    fn encode_address_query(&self, address: IpAddr, to: Option<Mac>, mark: [u8; 4]) -> Vec<Vec<u8>> {
+    fn encode_address_query(
+        &self,
+        address: IpAddr,
+        to: Option<Mac>,
+        mark: [u8; 4],
+    ) -> Vec<Vec<u8>> {
         let [.., high, low] = self.mac.0;
         let from = self
             .address

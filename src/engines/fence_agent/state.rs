@@ -232,7 +232,11 @@ impl State {
                 gate: fenced.gate,
             })
         };
-        self.local_servers = self.fenced_server_ports.values().filter_map(local_server).collect();
+        self.local_servers = self
+            .fenced_server_ports
+            .values()
+            .filter_map(local_server)
+            .collect();
     }
 
     fn receive_frames(&mut self, number: u32, now: Duration, actions: &mut Vec<AgentAction>) {
@@ -282,14 +286,21 @@ impl State {
                     let _ = self.sip_probes.send_options(&target, network.guest, now);
                 }
             }
-            AgentAction::Renew(server, at) => drop(self.keep_on_network(server, Some(at), Epoch::default())),
+            AgentAction::Renew(server, at) => {
+                drop(self.keep_on_network(server, Some(at), Epoch::default()))
+            }
             AgentAction::Confirm(server, epoch) => drop(self.keep_on_network(server, None, epoch)),
         }
     }
 
     /// Keeps a server on the network. Its lease is not renewed if a claim has arrived since the
     /// last poll, because the decision was made without that claim.
-    fn keep_on_network(&mut self, server: ServerId, renewed_at: Option<Duration>, epoch: Epoch) -> Option<()> {
+    fn keep_on_network(
+        &mut self,
+        server: ServerId,
+        renewed_at: Option<Duration>,
+        epoch: Epoch,
+    ) -> Option<()> {
         let classifier = self.classifier.as_mut()?;
         let port = *self.fenced_server_ports.get(&server)?;
         let local_server = self

@@ -29,7 +29,10 @@ impl Taps {
         let mut previous_taps = std::mem::take(&mut self.0);
         let mut names = Vec::new();
         for (network, probe_mac) in networks.iter().take(MAX_TAPS) {
-            let key = (network.bridge.clone(), gateway_traffic_filter(network, *probe_mac));
+            let key = (
+                network.bridge.clone(),
+                gateway_traffic_filter(network, *probe_mac),
+            );
             let Some(mut tap) = previous_taps
                 .remove(&key)
                 .or_else(|| open(&key.0, &key.1).ok())

@@ -57,9 +57,8 @@ impl ConfigFiles {
     pub(super) fn entry(&self, path: &str) -> Entry {
         let read = |descriptor: OwnedFd| match rustix::fs::readlinkat(&descriptor, "", Vec::new()) {
             Ok(target) => Ok(Entry::Link(OsString::from_vec(target.into_bytes()).into())),
-            Err(_) => {
-                records::read_limited(self.0.describe(descriptor.into())?.open_file()?).map(Entry::File)
-            }
+            Err(_) => records::read_limited(self.0.describe(descriptor.into())?.open_file()?)
+                .map(Entry::File),
         };
         match self
             .0

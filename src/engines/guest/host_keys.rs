@@ -179,7 +179,14 @@ impl HostKey {
         let check_integer = random_bytes::<4>()?;
         let empty = ssh_string(b"");
         let none = ssh_string(b"none");
-        let mut private = [&check_integer[..], &check_integer, &self.public, &self.secret, &empty].concat();
+        let mut private = [
+            &check_integer[..],
+            &check_integer,
+            &self.public,
+            &self.secret,
+            &empty,
+        ]
+        .concat();
         private.extend(
             (1..=u8::MAX).take(private.len().next_multiple_of(BLOCK_BYTES) - private.len()),
         );

@@ -77,7 +77,11 @@ impl ManagedFiles {
 
     /// Writes `wanted` to a path, unless the file was changed by hand. Returns whether the file now
     /// has that content.
-    pub(super) fn write_unless_edited(&mut self, path: &str, wanted: &Entry) -> Result<bool, Problem> {
+    pub(super) fn write_unless_edited(
+        &mut self,
+        path: &str,
+        wanted: &Entry,
+    ) -> Result<bool, Problem> {
         let current = self.files.entry(path);
         if !self.is_replaceable(path, &current) {
             return Ok(false);

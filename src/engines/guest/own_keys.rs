@@ -95,7 +95,8 @@ fn replace_issued_key(files: &ConfigFiles) -> io::Result<()> {
         first_pem_block(&placeholder_key, "PRIVATE KEY").unwrap_or_default(),
     )];
     replacements.extend(
-        first_pem_block(&chain, "CERTIFICATE").zip(first_pem_block(&placeholder_key, "CERTIFICATE")),
+        first_pem_block(&chain, "CERTIFICATE")
+            .zip(first_pem_block(&placeholder_key, "CERTIFICATE")),
     );
 
     let may_be_copy = |name: &str| NAME_PARTS.iter().any(|part| name.contains(part));

@@ -144,7 +144,9 @@ pub(super) fn build(
 ) -> Result<Launch, Problem> {
     match Recipe::find(name)?.usable_source()? {
         Source::Host(build) => build(root, context),
-        Source::Packages(system) => Archive::open_or_build(system, cache, context)?.unpack(root, context),
+        Source::Packages(system) => {
+            Archive::open_or_build(system, cache, context)?.unpack(root, context)
+        }
     }
 }
 

@@ -13,7 +13,9 @@ use log_format::event::Problem;
 use serde::{Deserialize, Serialize};
 
 use super::tar::Writer;
-use super::{finish_volume, folder, image_problem, layer, total_file_bytes, restrict_volume_to_root};
+use super::{
+    finish_volume, folder, image_problem, layer, restrict_volume_to_root, total_file_bytes,
+};
 use crate::context::CallContext;
 use crate::problem::{IoContext, invalid};
 use crate::volume::ROOTFS;

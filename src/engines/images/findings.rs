@@ -62,7 +62,10 @@ impl Findings {
 
     /// Passes `outcome` through, unless it is an error or an entry was refused. The error then
     /// names all causes.
-    pub(super) fn combine_with_refusals<T>(&self, outcome: Result<T, Problem>) -> Result<T, Problem> {
+    pub(super) fn combine_with_refusals<T>(
+        &self,
+        outcome: Result<T, Problem>,
+    ) -> Result<T, Problem> {
         if self.causes.is_empty() {
             return outcome;
         }

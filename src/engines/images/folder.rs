@@ -249,7 +249,9 @@ fn walk(
     let folder_path = records::path_of(folder);
     for entry in fs::read_dir(&folder_path).map_err(|error| read_problem(path, error))? {
         context.check_cancelled()?;
-        let name = entry.map_err(|error| read_problem(path, error))?.file_name();
+        let name = entry
+            .map_err(|error| read_problem(path, error))?
+            .file_name();
         let path = path.join(&name);
         let access_path = folder_path.join(&name);
         let mut visit_and_open = || {

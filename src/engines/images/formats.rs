@@ -386,7 +386,11 @@ pub(super) fn refuse_old_systemd(root: &Root) -> Result<(), Problem> {
     let init_file = root
         .find(Path::new(INIT), OFlags::empty())
         .and_then(|init_file| records::reopen_regular_file(&init_file));
-    let version = systemd::version_of(&init_file.and_then(records::read_limited).unwrap_or_default());
+    let version = systemd::version_of(
+        &init_file
+            .and_then(records::read_limited)
+            .unwrap_or_default(),
+    );
     let has_cgroup_v1 =
         || fs::read_to_string("/proc/self/cgroup").is_ok_and(|text| text.contains("name=systemd"));
     version.filter(|version| *version < FIRST_SYSTEMD_FOR_CGROUP_V2 && !has_cgroup_v1()).map_or(Ok(()), |version| {
@@ -428,7 +432,8 @@ impl Read for ReportingFile<'_> {
         self.context.check_cancelled().map_err(io::Error::other)?;
         let length = std::os::unix::fs::FileExt::read_at(self.file, buffer, self.done_bytes)?;
         self.done_bytes += length as u64;
-        self.context.report_progress(self.done_bytes, Some(self.total_bytes));
+        self.context
+            .report_progress(self.done_bytes, Some(self.total_bytes));
         Ok(length)
     }
 }

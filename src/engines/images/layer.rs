@@ -284,7 +284,12 @@ impl<'a> Unpacker<'a> {
         match &entry.kind {
             // A container gets its devices from LXC.
             Kind::Device => return Ok(None),
-            Kind::Symlink(target) => return self.root.create_symlink(&path, access, target).map(|()| None),
+            Kind::Symlink(target) => {
+                return self
+                    .root
+                    .create_symlink(&path, access, target)
+                    .map(|()| None);
+            }
             Kind::HardLink(target) => return self.make_hard_link(&path, target).map(|()| None),
             Kind::Fifo | Kind::Whiteout => {
                 let kind = if matches!(entry.kind, Kind::Fifo) {
@@ -484,7 +489,9 @@ impl<'a> Unpacker<'a> {
         for rule in &acl.lost_rules {
             self.record_unsupported(path, rule.clone(), "it comes without that rule");
         }
-        if self.set_attribute(path, name, &acl.value)? || name != ACCESS_ACL || !self.role.adapts_unsupported_entries()
+        if self.set_attribute(path, name, &acl.value)?
+            || name != ACCESS_ACL
+            || !self.role.adapts_unsupported_entries()
         {
             return Ok(());
         }

@@ -92,7 +92,10 @@ impl Layout<'_> {
             };
             self.apply_layer(
                 layer,
-                ProgressReader { file, on_read: watch },
+                ProgressReader {
+                    file,
+                    on_read: watch,
+                },
                 root,
                 &mut space_guard,
             )?;

@@ -246,7 +246,11 @@ fn access_of(metadata: &Metadata) -> Access {
 }
 
 /// Writes the [`Listing`] of a container's files.
-pub(crate) fn write_listing(volume: &Path, out: impl Write, context: &CallContext) -> Result<(), Problem> {
+pub(crate) fn write_listing(
+    volume: &Path,
+    out: impl Write,
+    context: &CallContext,
+) -> Result<(), Problem> {
     const ACTION: &str = "list the server's files";
     let top = folder::open(&volume.join(ROOTFS)).failed_to(ACTION)?;
     let mut out = BufWriter::with_capacity(MAX_BODY, out);
@@ -297,7 +301,10 @@ mod tests {
         );
         assert_eq!(input, b"rest");
         for damaged in ["", "a\0", "a\0b", "../a\0\0", "/\0\0"] {
-            assert!(read_removed_paths(&mut damaged.as_bytes()).is_err(), "{damaged}");
+            assert!(
+                read_removed_paths(&mut damaged.as_bytes()).is_err(),
+                "{damaged}"
+            );
         }
     }
 }

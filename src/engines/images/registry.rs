@@ -106,7 +106,8 @@ pub(super) fn download(
         let bytes = folder::measure(&downloads, context)
             .unwrap_or_default()
             .max(counted_bytes);
-        let space_check = space_guard.charge_bytes(bytes - std::mem::replace(&mut counted_bytes, bytes));
+        let space_check =
+            space_guard.charge_bytes(bytes - std::mem::replace(&mut counted_bytes, bytes));
         if let Err(problem) = context
             .check_cancelled()
             .and(space_check.map_err(|error| image_problem("measure the pool", error)))

@@ -96,7 +96,8 @@ impl<'a> Source<'a> {
                     .failed_to("examine the image")??;
             }
             ImageLocation::Registry(reference) => {
-                hasher.update(registry::fetch_manifest(reference, self.reader, context)?.as_bytes());
+                hasher
+                    .update(registry::fetch_manifest(reference, self.reader, context)?.as_bytes());
             }
         }
         Ok(hasher.finalize())

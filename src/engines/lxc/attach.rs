@@ -48,7 +48,8 @@ pub(crate) enum Streams<'a> {
     Terminal(BorrowedFd<'a>),
 }
 
-/// A command in a container. Dropping it before [`Self::wait_for_exit`] kills the command's processes.
+/// A command in a container. Dropping it before [`Self::wait_for_exit`] kills the command's
+/// processes.
 pub(crate) struct Attached {
     lxc_attach: Child,
     pidfd: OwnedFd,
@@ -240,7 +241,9 @@ impl Attached {
     /// A descriptor that becomes readable when the command has ended; `None` until it has started.
     pub(crate) fn command_exit_descriptor(&self) -> Option<OwnedFd> {
         let children = Process::open(self.lxc_attach.id())?.children();
-        let command = children.into_iter().find(|child| child.namespace_pids().len() > 1)?;
+        let command = children
+            .into_iter()
+            .find(|child| child.namespace_pids().len() > 1)?;
         pidfd_open(
             Pid::from_raw(command.id().try_into().ok()?)?,
             PidfdFlags::empty(),

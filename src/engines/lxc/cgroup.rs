@@ -164,7 +164,10 @@ impl<'a> Cgroups<'a> {
     ) -> Result<(), Problem> {
         let open_switch = |freezer: Freezer| {
             Some((
-                File::options().write(true).open(&freezer.control_file).ok()?,
+                File::options()
+                    .write(true)
+                    .open(&freezer.control_file)
+                    .ok()?,
                 freezer,
             ))
         };

@@ -51,7 +51,8 @@ pub(crate) struct Watch {
 
 impl Watch {
     pub(crate) fn begin(server_dir: ServerDir) -> Result<Self, Problem> {
-        let services = service_pids(&server_dir).ok_or_else(|| failed("the server does not run"))?;
+        let services =
+            service_pids(&server_dir).ok_or_else(|| failed("the server does not run"))?;
         let now = SystemTime::now()
             .duration_since(SystemTime::UNIX_EPOCH)
             .unwrap_or_default();

@@ -35,8 +35,10 @@ struct AppliedChange {
 impl Container {
     /// Whether the container has rebooted since its settings were last changed.
     pub(super) fn is_outdated(&self) -> bool {
-        self.last_change()
-            .is_some_and(|change| self.init_process().is_some_and(|init| init.id() != change.init))
+        self.last_change().is_some_and(|change| {
+            self.init_process()
+                .is_some_and(|init| init.id() != change.init)
+        })
     }
 
     pub(super) fn needs_reconfiguration(&self, definition: &RunConfig) -> bool {
@@ -49,9 +51,11 @@ impl Container {
 
     /// Makes sure that the next reboot shows as [`Self::is_outdated`].
     pub(super) fn watch_for_reboot(&self) -> Result<(), Problem> {
-        let (None, Some(init), Some(current)) =
-            (self.last_change(), self.init_process(), self.current_settings())
-        else {
+        let (None, Some(init), Some(current)) = (
+            self.last_change(),
+            self.init_process(),
+            self.current_settings(),
+        ) else {
             return Ok(());
         };
         let unchanged = AppliedChange {

@@ -68,7 +68,9 @@ pub(crate) fn wants_reports(server_dir: &ServerDir) -> bool {
 /// Binds the socket in this thread's network, which must not be the network of LXC's monitor.
 fn bind(monitor: &Process) -> io::Result<UdpSocket> {
     // For a moment after its start, a container's first process is still in the host's network.
-    if fs::metadata("/proc/thread-self/ns/net")?.ino() == monitor.open_network_namespace()?.metadata()?.ino() {
+    if fs::metadata("/proc/thread-self/ns/net")?.ino()
+        == monitor.open_network_namespace()?.metadata()?.ino()
+    {
         return Err(io::ErrorKind::NetworkDown.into());
     }
     let socket = UdpSocket::bind(SIP_REPORT_ADDRESS)?;

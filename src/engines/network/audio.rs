@@ -169,7 +169,8 @@ fn add_map_entry(server: &mut ServerAudio, key: &[u8], value: &[u8]) {
         ssrc: u32_at(key, 36),
     };
     if u16_at(46) != 0 {
-        let words = std::array::from_fn(|index| u32::from_be_bytes(bytes_at(value, 16 + 4 * index)));
+        let words =
+            std::array::from_fn(|index| u32::from_be_bytes(bytes_at(value, 16 + 4 * index)));
         return server.reports.push((
             id,
             ReportHead {

@@ -227,7 +227,9 @@ impl<'a> HostNetwork<'a> {
                     .eq([self.gateway])
         };
         link.kind == "bridge"
-            && (link.alias == OWN_BRIDGE_ALIAS || link.name.starts_with(DEFAULT_NAME_PREFIX) || has_own_shape())
+            && (link.alias == OWN_BRIDGE_ALIAS
+                || link.name.starts_with(DEFAULT_NAME_PREFIX)
+                || has_own_shape())
             && self.ports(link).all(ports::is_added_by_palisade)
     }
 

@@ -192,7 +192,11 @@ impl Classifier {
 
     /// Sets a port's deadline unless it has one. Processes other than the service use this, since a
     /// deadline that the service has set is newer.
-    pub(crate) fn set_deadline_if_absent(&mut self, port: u32, deadline: &Deadline) -> io::Result<()> {
+    pub(crate) fn set_deadline_if_absent(
+        &mut self,
+        port: u32,
+        deadline: &Deadline,
+    ) -> io::Result<()> {
         match (
             self.deadlines
                 .insert(port, self.kernel_time(deadline.end), BPF_NOEXIST),

@@ -184,7 +184,8 @@ pub(crate) fn services_in_use(guard: &Guard) -> Vec<(IpAddr, SocketAddr)> {
             .iter()
             .filter(|(_, outside)| outside.address == to.ip());
         let mut forwards = at_address.flat_map(|(_, outside)| &outside.forwards);
-        forwards.any(|forward| forward.protocol == Protocol::Tcp && forward.ports.contains(to.port()))
+        forwards
+            .any(|forward| forward.protocol == Protocol::Tcp && forward.ports.contains(to.port()))
     };
     // A kernel without connection tracking has no NAT either.
     let mut connections = flows::established().unwrap_or_default();

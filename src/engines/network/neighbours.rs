@@ -297,7 +297,8 @@ fn probe_network(probe: &AddressProbe) -> Result<BTreeSet<(IpAddr, Mac)>, Proble
                 let Ok(packet) = capture.next_packet() else {
                     break;
                 };
-                answers.extend(without_vlan_tag(packet.data).and_then(|frame| parse_answer(&frame)));
+                answers
+                    .extend(without_vlan_tag(packet.data).and_then(|frame| parse_answer(&frame)));
             }
         }
     }

@@ -129,7 +129,12 @@ pub(crate) fn unplug(port: &Link) -> Result<(), Problem> {
 /// Puts a port into a bridge, and sets it `up` or `down`. A bridge takes the lowest MTU and the
 /// lowest MAC address of its ports, so the port first gets the bridge's MTU and an address above
 /// those of real NICs.
-pub(crate) fn join_bridge(links: &[Link], port: &Link, bridge: &str, state: &str) -> Result<(), Problem> {
+pub(crate) fn join_bridge(
+    links: &[Link],
+    port: &Link,
+    bridge: &str,
+    state: &str,
+) -> Result<(), Problem> {
     let mut settings = format!("mtu {}", mtu_of(links, bridge)?);
     if let Some(Mac([first, _, _, d, e, f])) = port.mac
         && (first != HIGHEST_UNICAST_MAC_BYTE || port.master.is_none())

@@ -12,7 +12,7 @@ use super::host_interface::HostInterface;
 use super::netlink::{self, Link};
 use super::sip::private_link::new_namespace;
 use super::wake::in_namespace;
-use super::{run_batch, ip, ports};
+use super::{ip, ports, run_batch};
 use crate::problem::{IoContext, failed, missing};
 
 /// The capture length, which is enough for the largest fencing notice.
@@ -117,8 +117,8 @@ impl Probes {
         filter: &str,
     ) -> Result<(u32, Capture<Active>), Problem> {
         let links = netlink::links().failed_to("list the host's interfaces")?;
-        let port =
-            ports::find_by_name(&links, name).ok_or_else(|| missing("a new probe port has gone"))?;
+        let port = ports::find_by_name(&links, name)
+            .ok_or_else(|| missing("a new probe port has gone"))?;
         // Fails on a kernel without IPv6.
         let _ = fs::write(format!("/proc/sys/net/ipv6/conf/{name}/disable_ipv6"), "1");
         ports::join_bridge(&links, port, &network.bridge, "down")?;

@@ -103,7 +103,10 @@ impl Kernel {
             .applied
             .take()
             .filter(|(_, at)| at.elapsed() < REPAIR_INTERVAL && !is_flushed);
-        if recently_applied.as_ref().is_some_and(|(recently_applied, _)| *recently_applied == inputs) {
+        if recently_applied
+            .as_ref()
+            .is_some_and(|(recently_applied, _)| *recently_applied == inputs)
+        {
             self.applied = recently_applied;
             self.encryption = Some(encryption);
             return Ok(());
@@ -141,9 +144,12 @@ impl Kernel {
         if !is_needed && has_tables && outcome.is_ok() {
             self.load_rules(rules::removal(&self.table), true, routing)?;
         }
-        self.applied = outcome
-            .is_ok()
-            .then(|| (inputs, recently_applied.map_or_else(Instant::now, |(_, at)| at)));
+        self.applied = outcome.is_ok().then(|| {
+            (
+                inputs,
+                recently_applied.map_or_else(Instant::now, |(_, at)| at),
+            )
+        });
         outcome
     }
 

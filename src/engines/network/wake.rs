@@ -134,7 +134,8 @@ pub(crate) fn bare_ack(
         acknowledged,
     }: &DeadConnection,
 ) -> Option<Packet> {
-    let segment = ip_header(local.ip(), peer.ip())?.tcp(local.port(), peer.port(), *sequence, WINDOW);
+    let segment =
+        ip_header(local.ip(), peer.ip())?.tcp(local.port(), peer.port(), *sequence, WINDOW);
     let mut packet = Vec::new();
     segment.ack(*acknowledged).write(&mut packet, &[]).ok()?;
     Some((packet, peer.ip()))

@@ -250,7 +250,8 @@ pub(super) fn while_frozen(
         let mut connection = AgentConnection::open(machine, FREEZE_TIMEOUT)?;
         fs::write(&marker, "")?;
         // An agent that refuses has frozen nothing.
-        connection.ask("guest-fsfreeze-freeze", json!({}))?
+        connection
+            .ask("guest-fsfreeze-freeze", json!({}))?
             .map(drop)
             .or_else(|reason| {
                 fs::remove_file(&marker).and(Err(io::Error::other(quoted(reason.escape_debug()))))

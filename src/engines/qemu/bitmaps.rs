@@ -22,7 +22,10 @@ const GRANULARITY: u64 = 64 << 10;
 
 /// Removes unusable bitmaps. Returns the newest of `snapshots` that has a bitmap, and the number of
 /// bytes written since that snapshot.
-pub(super) fn prune_and_choose_base(qmp: &mut Qmp, snapshots: &[Guid]) -> Result<Option<(Guid, u64)>, Problem> {
+pub(super) fn prune_and_choose_base(
+    qmp: &mut Qmp,
+    snapshots: &[Guid],
+) -> Result<Option<(Guid, u64)>, Problem> {
     let bitmaps = jobs::find_node(qmp, DISK_NODE)?
         .and_then(|node| node.get("dirty-bitmaps").cloned())
         .unwrap_or_default();

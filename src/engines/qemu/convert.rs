@@ -129,7 +129,11 @@ fn detect_format(file: &File) -> DiskFormat {
 }
 
 /// Makes the disk of a draft from a user's file.
-pub(super) fn import_disk(source_file: &File, draft: &Path, context: &CallContext) -> Result<(), Problem> {
+pub(super) fn import_disk(
+    source_file: &File,
+    draft: &Path,
+    context: &CallContext,
+) -> Result<(), Problem> {
     let action = "copy the machine's disk";
     let folder = draft.join(FOLDER);
     let detected = detect_format(source_file);
@@ -274,7 +278,9 @@ fn check_is_one_file(response: &Value) -> Result<(), Problem> {
 fn check_tables(folder: &Path, format: &str, context: &CallContext) -> Result<(), Problem> {
     let mut command = confined_qemu_img(folder, &HEADER_LIMITS);
     match program::run(command.args(["check", "-q", "-f", format, SOURCE]), context) {
-        Err(problem) if context.check_cancelled().is_ok() && !problem.detail.contains(ONLY_LEAKS) => {
+        Err(problem)
+            if context.check_cancelled().is_ok() && !problem.detail.contains(ONLY_LEAKS) =>
+        {
             Err(invalid(
                 "the disk is cut short or damaged, as `qemu-img check` shows; copy or download it again",
             ))
@@ -329,7 +335,8 @@ fn query_qemu_img(
 }
 
 fn as_damaged_disk(problem: Problem, context: &CallContext) -> Problem {
-    if context.check_cancelled().is_err() || problem.code == log_format::event::ProblemCode::NoSpace {
+    if context.check_cancelled().is_err() || problem.code == log_format::event::ProblemCode::NoSpace
+    {
         return problem;
     }
     invalid(format!(

@@ -91,7 +91,9 @@ impl Build {
         accelerator: Accelerator,
     ) -> Result<Self, Problem> {
         let mut hidden_features = Vec::new();
-        if processor::resolve_model(hardware.devices.cpu_model, hardware.is_emulated) == CpuModel::Host {
+        if processor::resolve_model(hardware.devices.cpu_model, hardware.is_emulated)
+            == CpuModel::Host
+        {
             hidden_features = capabilities(accelerator, &CallContext::default())?
                 .processor
                 .features;
@@ -150,7 +152,10 @@ pub(super) fn newest_model() -> Result<CpuModel, Problem> {
 }
 
 /// Refuses a named model that this host cannot provide completely.
-pub(super) fn check_model_available(model: CpuModel, accelerator: Accelerator) -> Result<(), Problem> {
+pub(super) fn check_model_available(
+    model: CpuModel,
+    accelerator: Accelerator,
+) -> Result<(), Problem> {
     if !matches!(model, CpuModel::V2 | CpuModel::V3) {
         return Ok(());
     }

@@ -43,7 +43,9 @@ pub(super) fn fill(
     match source.contents {
         Contents::Point { .. } if setup.is_clone => identity::renew(draft)?,
         Contents::Point { of, .. } => identity::inherit(draft, setup.id_at_source.unwrap_or(*of))?,
-        Contents::Template(_) | Contents::Image(_) | Contents::Added(_) => identity::assign_hardware(draft)?,
+        Contents::Template(_) | Contents::Image(_) | Contents::Added(_) => {
+            identity::assign_hardware(draft)?
+        }
     }
     match source.contents {
         Contents::Template(name) => {

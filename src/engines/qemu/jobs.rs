@@ -46,7 +46,10 @@ impl Job {
 }
 
 /// Ends the job with this name if there is one, and closes its target.
-pub(super) fn cancel_and_close(connect: &impl Fn() -> Result<Qmp, Problem>, name: &str) -> Result<(), Problem> {
+pub(super) fn cancel_and_close(
+    connect: &impl Fn() -> Result<Qmp, Problem>,
+    name: &str,
+) -> Result<(), Problem> {
     let ask = |command, arguments| connect()?.execute(command, arguments);
     if Job::find(&mut connect()?, name)?.is_some() {
         // Fails if the job has already concluded.
@@ -57,7 +60,9 @@ pub(super) fn cancel_and_close(connect: &impl Fn() -> Result<Qmp, Problem>, name
                 .ok()
                 .flatten()
         };
-        wait_for(TIMEOUT, || find_job().is_none_or(|job| job.has_status("concluded")));
+        wait_for(TIMEOUT, || {
+            find_job().is_none_or(|job| job.has_status("concluded"))
+        });
         ask("job-dismiss", json!({"id": name}))?;
     }
     if find_node(&mut connect()?, name)?.is_some() {

@@ -39,7 +39,11 @@ pub(super) fn check_iso(file: &File) -> Result<(), Problem> {
 }
 
 /// Refuses a file that ends before `end`.
-pub(super) fn check_not_truncated(file: &File, what: &str, end: Option<u64>) -> Result<(), Problem> {
+pub(super) fn check_not_truncated(
+    file: &File,
+    what: &str,
+    end: Option<u64>,
+) -> Result<(), Problem> {
     let length = file
         .metadata()
         .failed_to(format_args!("measure the {what}"))?

@@ -219,20 +219,25 @@ impl Side {
         let check = || check().and(check_pause_limit(paused_at));
         if has_mirror {
             // Cancelling a mirror that is ready completes it, with all writes at its target.
-            self.qmp.execute("block-job-cancel", json!({"device": JOB}))?;
+            self.qmp
+                .execute("block-job-cancel", json!({"device": JOB}))?;
             self.wait_until(&check, |qmp| {
                 Ok(Job::require_healthy(qmp, JOB)?.has_status("concluded"))
             })?;
         }
         self.qmp
             .execute("migrate-continue", json!({"state": "pre-switchover"}))?;
-        self.wait_until(&check, |qmp| Ok(has_status(&query_migration(qmp)?, "completed")))
-            .map(|()| paused_at)
+        self.wait_until(&check, |qmp| {
+            Ok(has_status(&query_migration(qmp)?, "completed"))
+        })
+        .map(|()| paused_at)
     }
 
     /// Waits until the target has the whole machine, which is paused.
     pub(crate) fn await_machine(&mut self, check: AbortCheck<'_>) -> Result<(), Problem> {
-        self.wait_until(check, |qmp| Ok(has_status(&query_migration(qmp)?, "completed")))
+        self.wait_until(check, |qmp| {
+            Ok(has_status(&query_migration(qmp)?, "completed"))
+        })
     }
 
     pub(crate) fn close_mirror(&mut self) -> Result<(), Problem> {

@@ -70,7 +70,9 @@ pub(crate) fn unpack(
     };
     ova.verify_checksums()?;
     let mut start = [0; 2];
-    ova.open_member(disk)?.read_exact(&mut start).map_err(unreadable)?;
+    ova.open_member(disk)?
+        .read_exact(&mut start)
+        .map_err(unreadable)?;
     match start {
         [0x1f, 0x8b] => for_each_chunk(MultiGzDecoder::new(ova.open_member(disk)?), write, context),
         _ => for_each_chunk(ova.open_member(disk)?, write, context),
@@ -178,7 +180,12 @@ impl<R: Read + Seek> Ova<'_, R> {
                     .decode_utf8_lossy()
                     .into_owned()
             };
-            let bytes: u64 = self.open_member(&name)?.1.iter().map(|(_, length)| length).sum();
+            let bytes: u64 = self
+                .open_member(&name)?
+                .1
+                .iter()
+                .map(|(_, length)| length)
+                .sum();
             // Some programs write 0 for a size that they do not know.
             let declared_bytes = file.get("size").and_then(|size| size.trim().parse().ok());
             if let Some(declared_bytes) =

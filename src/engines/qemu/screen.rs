@@ -29,8 +29,8 @@ pub(super) fn arguments() -> [String; 4] {
 /// Opens a VNC connection to the machine's screen. It needs no password.
 pub(crate) fn open(server_dir: &ServerDir) -> Result<UnixStream, Problem> {
     Machine::find(server_dir).ok_or_else(|| invalid("the server does not run; start it first"))?;
-    let socket =
-        qmp::connect_socket(&server_dir.folder.join(SOCKET), TIMEOUT).failed_to("open the screen")?;
+    let socket = qmp::connect_socket(&server_dir.folder.join(SOCKET), TIMEOUT)
+        .failed_to("open the screen")?;
     socket
         .set_read_timeout(None)
         .failed_to("open the screen")

@@ -155,7 +155,8 @@ impl Repository<'_> {
                 checked_at = Instant::now();
                 let written =
                     progress.measure(running.0.id(), output.total_bytes + errors.total_bytes);
-                call.on_bytes_written.map_or(Ok(()), |watch| watch(written))?;
+                call.on_bytes_written
+                    .map_or(Ok(()), |watch| watch(written))?;
                 if progress.at.elapsed() >= TIMEOUT {
                     return Err(messages.stall_failure(self.is_folder_full()));
                 }

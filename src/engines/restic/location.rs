@@ -145,7 +145,8 @@ impl Location {
         }
         // restic reads these variables only from 0.16.1 on, but every version reads the URL.
         let [user, password] =
-            require_variables(variables, "a REST server", [REST_USER, REST_PASSWORD])?.map(percent_encoded);
+            require_variables(variables, "a REST server", [REST_USER, REST_PASSWORD])?
+                .map(percent_encoded);
         Ok(self
             .display_address
             .replacen("://", &format!("://{user}:{password}@"), 1))
@@ -156,7 +157,9 @@ impl Location {
             .strip_prefix("//")
             .map_or(rest.split_once(':'), |url| url.split_once('/'));
         let (account, path) = parts.ok_or_else(|| self.malformed_problem())?;
-        let (user, server) = account.split_once('@').ok_or_else(|| self.malformed_problem())?;
+        let (user, server) = account
+            .split_once('@')
+            .ok_or_else(|| self.malformed_problem())?;
         if !is_plain_name(user) || path.is_empty() {
             return Err(self.malformed_problem());
         }
@@ -174,7 +177,10 @@ impl Location {
     /// The host and the path of a URL without its scheme.
     fn split_url<'a>(&self, url: &'a str) -> Result<(String, &'a str), Problem> {
         let (server, path) = url.split_once('/').unwrap_or((url, ""));
-        Ok((host_of(server).ok_or_else(|| self.malformed_problem())?, path))
+        Ok((
+            host_of(server).ok_or_else(|| self.malformed_problem())?,
+            path,
+        ))
     }
 
     fn malformed_problem(&self) -> Problem {
@@ -182,7 +188,9 @@ impl Location {
         let shown = self
             .display_address
             .rsplit_once('@')
-            .map_or(self.display_address.clone(), |(_, rest)| format!("…@{rest}"));
+            .map_or(self.display_address.clone(), |(_, rest)| {
+                format!("…@{rest}")
+            });
         invalid(format!(
             "{} is no repository; use a full path, s3:https://HOST/BUCKET, sftp:USER@HOST:/PATH or \
              rest:https://HOST/PATH, without a password",

@@ -56,7 +56,11 @@ impl Repository<'_> {
             _ => Ok(()),
         };
         let check_result = check_result.map(|integrity| findings.integrity = integrity);
-        findings.problem = forget_result.and(check_result).and(prune_result).err().map(Problem::from);
+        findings.problem = forget_result
+            .and(check_result)
+            .and(prune_result)
+            .err()
+            .map(Problem::from);
         self.context.check_cancelled()?;
         Ok((
             listing

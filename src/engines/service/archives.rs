@@ -28,9 +28,9 @@ impl Service {
         context: &CallContext,
     ) -> Result<EngineResponse, Problem> {
         match request {
-            ArchiveRequest::Describe(manifests) => {
-                self.write_manifests(&manifests).map(|()| EngineResponse::Done)
-            }
+            ArchiveRequest::Describe(manifests) => self
+                .write_manifests(&manifests)
+                .map(|()| EngineResponse::Done),
             ArchiveRequest::AdoptPool { name, path } => self
                 .pools
                 .adopt(&name, &path, context)

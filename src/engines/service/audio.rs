@@ -28,7 +28,10 @@ struct State {
 }
 
 impl Service {
-    pub(super) fn read_audio_counters(&self, wanted: &[ServerId]) -> Result<Vec<ServerAudio>, Problem> {
+    pub(super) fn read_audio_counters(
+        &self,
+        wanted: &[ServerId],
+    ) -> Result<Vec<ServerAudio>, Problem> {
         let runs = self.runs.live_runs();
         let running = Vec::from_iter(
             wanted
@@ -75,9 +78,13 @@ impl Service {
                 .keys()
                 .filter(|port| !attached.contains_key(port))
             {
-                let outcome = counters
-                    .attach(*port)
-                    .or_else(|error| if is_port_gone(&error) { Ok(()) } else { Err(error) });
+                let outcome = counters.attach(*port).or_else(|error| {
+                    if is_port_gone(&error) {
+                        Ok(())
+                    } else {
+                        Err(error)
+                    }
+                });
                 outcome.failed_to("attach the classifier for audio")?;
             }
             for port in attached

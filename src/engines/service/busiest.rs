@@ -102,7 +102,8 @@ fn scan(server_dirs: &[ServerDir]) -> Vec<(engine_protocol::Process, Option<Serv
         };
         Some((summary, server_of(&process, server_dirs)))
     };
-    samples.into_iter()
+    samples
+        .into_iter()
         .filter_map(describe)
         .take(TOP_PROCESSES)
         .collect()

@@ -136,7 +136,8 @@ pub(super) fn check_definition(definition: &RunConfig) -> Result<(), Problem> {
 
 fn check_test_call(order: &TestCallOrder) -> Result<(), Problem> {
     let is_valid = |account: &EchoAccount| {
-        TestAccount::is_valid_name(&account.name) && TestAccount::is_valid_number(&account.echo_number)
+        TestAccount::is_valid_name(&account.name)
+            && TestAccount::is_valid_number(&account.echo_number)
     };
     if order.port == 0 || !order.account.as_ref().is_none_or(is_valid) {
         return Err(invalid(

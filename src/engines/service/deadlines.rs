@@ -334,7 +334,9 @@ impl State {
     fn ensure_classifier(&mut self) -> bool {
         if self.classifier.is_none() && self.failed_at.is_none_or(|at| at.elapsed() >= RETRY_DELAY)
         {
-            match Classifier::load(MAX_PORTS).and_then(|loaded| loaded.check_attachable().map(|()| loaded)) {
+            match Classifier::load(MAX_PORTS)
+                .and_then(|loaded| loaded.check_attachable().map(|()| loaded))
+            {
                 Ok(classifier) => self.classifier = Some(classifier),
                 Err(problem) => {
                     if self.failed_at.replace(Instant::now()).is_none() {

@@ -157,7 +157,8 @@ impl Epochs {
             record.dropped = Some(epoch_token.epoch);
             Ok(())
         };
-        self.check_epoch_and_edit(self.token_after_task(epoch_token)?, edit).map(drop)
+        self.check_epoch_and_edit(self.token_after_task(epoch_token)?, edit)
+            .map(drop)
     }
 
     /// The epoch token of a server once the task with this token has ended.

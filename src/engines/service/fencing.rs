@@ -152,8 +152,9 @@ impl Service {
             let text = boot_id()
                 .and_then(|boot| serde_json::to_vec(&(boot, orders)).failed_to("note the orders"));
             // After a failure, the next pass saves the orders.
-            let _ = text
-                .and_then(|text| records::write_if_changed(&self.server_dirs.directory.join(FILE), &text));
+            let _ = text.and_then(|text| {
+                records::write_if_changed(&self.server_dirs.directory.join(FILE), &text)
+            });
         }
     }
 }

@@ -163,7 +163,10 @@ impl Filters {
     }
 
     /// Stores and applies an isolation, and returns the packets that the filters have caught.
-    pub(super) fn apply_isolation(&self, isolation: &Isolation) -> Result<Vec<FilterReport>, Problem> {
+    pub(super) fn apply_isolation(
+        &self,
+        isolation: &Isolation,
+    ) -> Result<Vec<FilterReport>, Problem> {
         let mut state = held(&self.state);
         if state.isolation != *isolation {
             records::write(&self.server_dirs.directory.join(ISOLATION_FILE), isolation)?;

@@ -69,8 +69,9 @@ impl Service {
         loop {
             let runs = self.runs.live_runs();
             repairers.retain(|(server, id), _| runs.get(server).is_some_and(|run| run.id == *id));
-            held(&self.readings.0)
-                .retain(|server, last_value| runs.get(server).is_some_and(|run| run.id == last_value.run));
+            held(&self.readings.0).retain(|server, last_value| {
+                runs.get(server).is_some_and(|run| run.id == last_value.run)
+            });
             let links = if runs.is_empty() {
                 None
             } else {
@@ -79,12 +80,14 @@ impl Service {
             for (server, run) in runs {
                 let server_dir = self.server_dirs.of(server);
                 let repairer = repairers.entry((server, run.id)).or_default();
-                let current_connection = links
-                    .as_ref()
-                    .and_then(|links| check_and_repair_connection(self, &server_dir, &run, links, repairer));
-                let processes =
-                    (run.engine == EngineKind::Lxc).then(|| lxc::limits::process_usage(&server_dir));
-                let last_value = held(&self.readings.0).get(&server).map(|last_value| last_value.output_length);
+                let current_connection = links.as_ref().and_then(|links| {
+                    check_and_repair_connection(self, &server_dir, &run, links, repairer)
+                });
+                let processes = (run.engine == EngineKind::Lxc)
+                    .then(|| lxc::limits::process_usage(&server_dir));
+                let last_value = held(&self.readings.0)
+                    .get(&server)
+                    .map(|last_value| last_value.output_length);
                 let output_length = console::length(&server_dir.folder);
                 let is_in_emergency = (last_value != Some(output_length))
                     .then(|| console::is_in_emergency(&server_dir.folder));

@@ -192,9 +192,8 @@ impl Service {
                 lxc::update_files(server_dir, &volume, definition);
                 Ok(())
             }
-            (Some(volume), EngineKind::Qemu) => {
-                iso::remove_if_ejected(&volume, definition).and(identity::record_missing_values(server_dir, &volume))
-            }
+            (Some(volume), EngineKind::Qemu) => iso::remove_if_ejected(&volume, definition)
+                .and(identity::record_missing_values(server_dir, &volume)),
             (None, _) => Ok(()),
         };
         if let Err(problem) = self

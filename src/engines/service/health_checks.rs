@@ -351,7 +351,8 @@ pub(super) fn route_inside(process: &Arc<OwnedFd>, nic: Option<&NicConfig>) -> S
 
 /// Whether a container has tried and failed to resolve the MAC address of a NIC's gateway.
 pub(super) fn is_gateway_unresolved(process: &Arc<OwnedFd>, nic: &NicConfig) -> bool {
-    let unanswered = route_inside(process, Some(nic)).run_in_namespace(netlink::unanswered_neighbours);
+    let unanswered =
+        route_inside(process, Some(nic)).run_in_namespace(netlink::unanswered_neighbours);
     unanswered.is_ok_and(|listed| listed.is_ok_and(|addresses| addresses.contains(&nic.gateway)))
 }
 

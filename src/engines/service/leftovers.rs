@@ -23,7 +23,10 @@ impl Service {
             let commands: Vec<_> = all_commands
                 .extract_if(.., |command| command.runs_in(&server_dir))
                 .collect();
-            if commands.is_empty() && !is_after_hook_pending(&server_dir) && !has_staged_files(&server_dir) {
+            if commands.is_empty()
+                && !is_after_hook_pending(&server_dir)
+                && !has_staged_files(&server_dir)
+            {
                 continue;
             }
             spawn_background(self, move |service| {

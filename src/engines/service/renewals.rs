@@ -115,7 +115,8 @@ impl Service {
         self.forget_leases_of_wiped_servers(change);
         let save_result = self.save_leases();
         let if_reconnected = |(server, old_deadlines): (ServerId, Deadline)| {
-            (old_deadlines.end <= now && self.leases.check_not_expired(server).is_ok()).then_some(server)
+            (old_deadlines.end <= now && self.leases.check_not_expired(server).is_ok())
+                .then_some(server)
         };
         self.announce_all(&Vec::from_iter(
             old_deadlines.into_iter().filter_map(if_reconnected),
@@ -140,7 +141,12 @@ impl Service {
     }
 
     fn save_leases(self: &Arc<Self>) -> Result<(), Problem> {
-        if self.renewals.first_unsettled_revision.load(Ordering::SeqCst) <= self.leases.revision() {
+        if self
+            .renewals
+            .first_unsettled_revision
+            .load(Ordering::SeqCst)
+            <= self.leases.revision()
+        {
             return self.settle_leases();
         }
         let saves = &self.renewals.saves;
@@ -169,7 +175,9 @@ impl Service {
     pub(super) fn settle_leases(&self) -> Result<(), Problem> {
         let _guard = held(&self.renewals.settling);
         let revision = self.leases.revision();
-        self.leases.save().and(self.deadlines.sync_files_and_ports())?;
+        self.leases
+            .save()
+            .and(self.deadlines.sync_files_and_ports())?;
         self.renewals
             .first_unsettled_revision
             .store(revision + 1, Ordering::SeqCst);

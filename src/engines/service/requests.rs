@@ -15,8 +15,8 @@ use super::images::Draft;
 use super::locks::{LockKind, ServerLock};
 use super::test_boot::{end_test_boot, is_test_boot};
 use super::{
-    ENGINES, Service, checks, clean_up, engine, folder, find_guest, health, hooks, limits, migration,
-    runs,
+    ENGINES, Service, checks, clean_up, engine, find_guest, folder, health, hooks, limits,
+    migration, runs,
 };
 use crate::context::CallContext;
 use crate::engine::{Guest, ServerDir, VolumeSource};
@@ -59,17 +59,21 @@ impl Service {
         match request {
             EngineRequest::Version => Ok(EngineResponse::Version(VERSION)),
             EngineRequest::Capabilities => Ok(capabilities(())),
-            EngineRequest::Watch(orders) => self.pass_fence_orders(orders).map(EngineResponse::Findings),
+            EngineRequest::Watch(orders) => {
+                self.pass_fence_orders(orders).map(EngineResponse::Findings)
+            }
             EngineRequest::Alone(request) => self.execute_alone_request(request),
             EngineRequest::Observe => Ok(EngineResponse::Running(self.running_states())),
             EngineRequest::Liveness => Ok(EngineResponse::Liveness(self.liveness())),
-            EngineRequest::Audio(servers) => Ok(EngineResponse::Audio(self.read_audio_counters(&servers))),
+            EngineRequest::Audio(servers) => {
+                Ok(EngineResponse::Audio(self.read_audio_counters(&servers)))
+            }
             EngineRequest::CheckHealth(health_checks) => Ok(EngineResponse::HealthCheckResults(
                 self.check_health(health_checks),
             )),
-            EngineRequest::Wake(server, definition, connections) => {
-                self.reset_dead_connections(server, &definition, &connections).map(done)
-            }
+            EngineRequest::Wake(server, definition, connections) => self
+                .reset_dead_connections(server, &definition, &connections)
+                .map(done),
             EngineRequest::TollFraud(server, definition, orders) => {
                 self.end_toll_calls(server, &definition, &orders).map(done)
             }
@@ -77,7 +81,9 @@ impl Service {
                 self.test_call(server, &nic, order).map(called)
             }
             EngineRequest::HideResets(wanted) => resets::hide(&wanted).map(done),
-            EngineRequest::Probe(probe) => neighbours::find_address_holders(&probe).map(EngineResponse::Neighbours),
+            EngineRequest::Probe(probe) => {
+                neighbours::find_address_holders(&probe).map(EngineResponse::Neighbours)
+            }
             EngineRequest::Space => Ok(EngineResponse::Space(self.pools.space())),
             EngineRequest::Capacity(gateways) => {
                 self.capacity(&gateways).map(EngineResponse::Capacity)
@@ -85,23 +91,27 @@ impl Service {
             EngineRequest::ChangePool(name, change) => {
                 self.change_pool(&name, change, context).map(capabilities)
             }
-            EngineRequest::Inspect(server) => self.resource_usage(server).map(EngineResponse::Usage),
+            EngineRequest::Inspect(server) => {
+                self.resource_usage(server).map(EngineResponse::Usage)
+            }
             EngineRequest::Counters(servers) => {
                 Ok(EngineResponse::Counters(self.counters(servers)))
             }
             EngineRequest::BusiestProcesses => self
                 .busiest_processes()
                 .map(EngineResponse::BusiestProcesses),
-            EngineRequest::Points { server, pool } => {
-                self.recovery_point_ids(server, &pool).map(EngineResponse::Points)
-            }
+            EngineRequest::Points { server, pool } => self
+                .recovery_point_ids(server, &pool)
+                .map(EngineResponse::Points),
             EngineRequest::Measure {
                 server,
                 pool,
                 point,
             } => self.measure_point(server, &pool, point, context),
             EngineRequest::MeasureVolume(server) => self.bytes_for_quota(server, context),
-            EngineRequest::CheckRequirements(needs) => self.check_requirements(&needs, context).map(done),
+            EngineRequest::CheckRequirements(needs) => {
+                self.check_requirements(&needs, context).map(done)
+            }
             EngineRequest::MakePool { name, kind, site } => {
                 make_pool(&name, kind, &site).map(capabilities)
             }
@@ -152,9 +162,10 @@ impl Service {
             EngineRequest::SetMac(epoch_token, mac) => {
                 self.set_mac(epoch_token, mac, context).map(started)
             }
-            EngineRequest::Isolate(rules) => {
-                self.filters.apply_isolation(&rules).map(EngineResponse::Filtered)
-            }
+            EngineRequest::Isolate(rules) => self
+                .filters
+                .apply_isolation(&rules)
+                .map(EngineResponse::Filtered),
             EngineRequest::Visits(server) => {
                 self.filters.visits(server).map(EngineResponse::Visits)
             }
@@ -162,9 +173,9 @@ impl Service {
             EngineRequest::ServicesInUse(guard) => {
                 Ok(EngineResponse::ServicesInUse(services_in_use(&guard)))
             }
-            EngineRequest::Route(wanted) => {
-                Ok(EngineResponse::Routed(self.router.set_routing(wanted)?.into()))
-            }
+            EngineRequest::Route(wanted) => Ok(EngineResponse::Routed(
+                self.router.set_routing(wanted)?.into(),
+            )),
             EngineRequest::Wipe(epoch_token) => self.wipe(epoch_token, context).map(done),
             EngineRequest::Snapshot(epoch_token, point) => {
                 self.snapshot(epoch_token, point, context).map(done)
@@ -423,7 +434,8 @@ impl Service {
         if !is_test_boot(&server_dir) {
             self.runs.record_start(&server_dir, began);
         }
-        let guest = started.map_err(|problem| PortFiles(&server_dir.folder).with_script_error(problem))?;
+        let guest =
+            started.map_err(|problem| PortFiles(&server_dir.folder).with_script_error(problem))?;
         limits::warn_on_failure(&server_dir, limits::apply(&server_dir));
         self.server_dirs.update_dhcp(&server_dir);
         if let Err(problem) = health::record_bridges(&server_dir, Some(definition)) {

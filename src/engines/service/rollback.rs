@@ -10,7 +10,7 @@ use log_format::event::Problem;
 use log_format::ids::RecoveryPointId;
 
 use super::locks::LockKind;
-use super::{Service, engine, folder, find_guest};
+use super::{Service, engine, find_guest, folder};
 use crate::context::CallContext;
 use crate::engine::VolumeSource;
 use crate::problem::{invalid, quoted};

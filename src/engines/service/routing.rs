@@ -170,13 +170,16 @@ impl Service {
         {
             return Ok(());
         }
-        self.runs.live_runs().into_iter().try_for_each(|(server, run)| {
-            tunnels::apply_bridge_mtu(
-                PortFiles(&self.server_dirs.of(server).folder),
-                &run.pidfd,
-                &links,
-            )
-        })
+        self.runs
+            .live_runs()
+            .into_iter()
+            .try_for_each(|(server, run)| {
+                tunnels::apply_bridge_mtu(
+                    PortFiles(&self.server_dirs.of(server).folder),
+                    &run.pidfd,
+                    &links,
+                )
+            })
     }
 
     /// Watches the claims to addresses in a separate thread, so that no slow rule update delays

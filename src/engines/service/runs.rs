@@ -193,7 +193,11 @@ impl Runs {
         let mut events = Vec::with_capacity(MAX_EVENTS);
         let timeout = Timespec::try_from(timeout).unwrap_or_default();
         // An interrupted wait returns no events.
-        let _ = epoll::wait(&self.exit_epoll, spare_capacity(&mut events), Some(&timeout));
+        let _ = epoll::wait(
+            &self.exit_epoll,
+            spare_capacity(&mut events),
+            Some(&timeout),
+        );
         for id in events.iter().map(|event| event.data.u64()) {
             for entry in held(&self.table).values_mut() {
                 if entry
@@ -334,7 +338,8 @@ impl Runs {
         )
         .failed_to("watch a process");
         if watch_result.is_ok() && engine == EngineKind::Qemu {
-            let follower = machines::spawn_follower(Arc::clone(self), server_dir.clone(), guest, run);
+            let follower =
+                machines::spawn_follower(Arc::clone(self), server_dir.clone(), guest, run);
             watch_result = follower.map(|follower| {
                 self.edit(server_dir.server, |entry| entry.follower = Some(follower))
             });

@@ -26,10 +26,12 @@ const WRITE_TIMEOUT: Duration = Duration::from_secs(30);
 
 pub(super) fn serve(server_dir: &ServerDir, session: &Session) -> Result<(), Problem> {
     let serial = SerialSession::open(server_dir)?;
-    serial.socket
+    serial
+        .socket
         .set_write_timeout(Some(WRITE_TIMEOUT))
         .failed_to("open the serial console")?;
-    serial.socket
+    serial
+        .socket
         .set_read_timeout(Some(SILENCE_TIMEOUT))
         .failed_to("open the serial console")?;
     session.accept()?;

@@ -179,7 +179,9 @@ impl Session {
         let context = &CallContext::default();
         let (done_sender, done_receiver) = mpsc::channel::<()>();
         let watch = move || {
-            while done_receiver.recv_timeout(DISCONNECT_CHECK_INTERVAL) == Err(RecvTimeoutError::Timeout) {
+            while done_receiver.recv_timeout(DISCONNECT_CHECK_INTERVAL)
+                == Err(RecvTimeoutError::Timeout)
+            {
                 if self.is_disconnected() {
                     context.cancel();
                 }

@@ -141,7 +141,8 @@ impl Service {
                 _ if best_reply == HealthCheckResult::Answered => waited >= MIN_TEST_BOOT_TIME,
                 (Some(at), _) => at + OUTSIDE_TIMEOUT <= waited,
                 (None, Some(deadline)) => {
-                    deadline.record_poll(process.as_ref().is_some_and(Process::is_any_thread_active));
+                    deadline
+                        .record_poll(process.as_ref().is_some_and(Process::is_any_thread_active));
                     deadline.advance_and_check(waited, || guest.processor_time())?
                 }
                 (None, None) => boot_limit <= waited,
@@ -226,10 +227,13 @@ impl BootDeadline {
         let cpu_time = cpu_time();
         let cpu_time_in_step = cpu_time.map(|cpu_time| cpu_time.saturating_sub(self.cpu_time_used));
         let is_mostly_runnable = self.polls <= 2 * self.active_polls;
-        let is_idle =
-            !is_mostly_runnable && cpu_time_in_step.is_some_and(|cpu_time_in_step| cpu_time_in_step <= self.step / IDLE_CPU_DIVISOR);
-        let is_starved =
-            is_mostly_runnable && cpu_time_in_step.is_some_and(|cpu_time_in_step| cpu_time_in_step <= self.step / STARVED_CPU_DIVISOR);
+        let is_idle = !is_mostly_runnable
+            && cpu_time_in_step
+                .is_some_and(|cpu_time_in_step| cpu_time_in_step <= self.step / IDLE_CPU_DIVISOR);
+        let is_starved = is_mostly_runnable
+            && cpu_time_in_step.is_some_and(|cpu_time_in_step| {
+                cpu_time_in_step <= self.step / STARVED_CPU_DIVISOR
+            });
         self.steps += 1;
         self.starved_steps += u32::from(is_starved);
         self.cpu_time_used = cpu_time.unwrap_or(self.cpu_time_used);

@@ -53,7 +53,8 @@ impl Service {
                     hooks::has_hook_failed(&server_dir).then_some(SnapshotTrouble::HookFails);
                 Some((server, hook.or_else(|| agent::freeze_trouble(&server_dir))?))
             };
-            let troubles = BTreeMap::from_iter(self.runs.live_runs().into_keys().filter_map(trouble));
+            let troubles =
+                BTreeMap::from_iter(self.runs.live_runs().into_keys().filter_map(trouble));
             let now = Instant::now();
             let mut pending = held(&self.pending_undos.0);
             pending.retain(|server, entry| troubles.get(server) == Some(&entry.trouble));
@@ -79,7 +80,8 @@ impl Service {
         let server_dir = self.server_dirs.of(server);
         // A snapshot in progress holds this lock.
         if let Some(_lock) = self.locks.try_take(server, LockKind::Volume)
-            && let Err(problem) = agent::thaw_at(&server_dir).and(self.run_pending_after_hook(&server_dir))
+            && let Err(problem) =
+                agent::thaw_at(&server_dir).and(self.run_pending_after_hook(&server_dir))
         {
             tracing::warn!("vps" = %server, "cannot undo what a snapshot has done: {problem}");
         }

@@ -25,7 +25,10 @@ impl Service {
 
     /// Finds a server's volume, and returns it with the name of its pool. The volume that the
     /// server has last used is preferred.
-    pub(super) fn find_pool_and_volume(&self, server: ServerId) -> Result<Option<(String, Volume)>, Problem> {
+    pub(super) fn find_pool_and_volume(
+        &self,
+        server: ServerId,
+    ) -> Result<Option<(String, Volume)>, Problem> {
         let recorded = self
             .epochs
             .read_record(server)

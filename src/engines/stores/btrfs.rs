@@ -36,7 +36,8 @@ const MAGIC: u32 = 0x9123_683e;
 /// The script that runs `btrfs receive` confined to the subvolume `$1`, so that a stream can reach
 /// nothing else by a path, a link or a device.
 const CONFINED_RECEIVE_SCRIPT: &str = r#"mount --bind -o nosuid,nodev,noexec,nosymfollow "$1" "$1" && exec btrfs -q receive -e -C -m "$1" "$1""#;
-/// The script that lifts the limit of the subvolume `$1` by the folder `$0`: see [`Quotas::remove_limit`].
+/// The script that lifts the limit of the subvolume `$1` by the folder `$0`: see
+/// [`Quotas::remove_limit`].
 const LIFT_LIMIT_SCRIPT: &str =
     r#"btrfs qgroup limit none "0/$(btrfs inspect-internal rootid "$1")" "$0""#;
 /// Actions of `find`: make a subvolume writable, and delete it.
@@ -248,7 +249,8 @@ impl VolumeStore for Btrfs {
             if parts.is_empty() {
                 return Ok(());
             }
-            self.quotas.remove_limit(&folder.join(nested::VOLUME_SNAPSHOT_NAME));
+            self.quotas
+                .remove_limit(&folder.join(nested::VOLUME_SNAPSHOT_NAME));
             self.quotas.with_slack(server, || {
                 nested::reserve_inode_numbers(&volume, folder, context)
             })?;
@@ -289,7 +291,8 @@ impl VolumeStore for Btrfs {
 
     fn size(&self, server: ServerId, _: &CallContext) -> Result<VolumeSize, Problem> {
         let volume = self.tree.volume(server).ok_or_else(|| no_volume(server))?;
-        let (referenced_bytes, exclusive_bytes) = self.quotas.used_and_exclusive_bytes(volume).unzip();
+        let (referenced_bytes, exclusive_bytes) =
+            self.quotas.used_and_exclusive_bytes(volume).unzip();
         Ok(VolumeSize {
             provisioned_bytes: self.capacity()?.total_bytes,
             referenced_bytes,

@@ -24,7 +24,9 @@ impl Content {
         folder: &Path,
         is_own: impl Fn(&str) -> bool,
     ) -> Result<Option<Self>, Problem> {
-        let found = files::list_names(folder)?.into_iter().find(|name| !is_own(name));
+        let found = files::list_names(folder)?
+            .into_iter()
+            .find(|name| !is_own(name));
         Ok(found.map(|name| Self::Foreign(folder.join(name).display().to_string())))
     }
 

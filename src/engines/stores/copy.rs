@@ -34,7 +34,9 @@ pub(crate) fn copy_snapshot(
         base: None,
     };
     to.remove_snapshot(server, point)?;
-    let _guard = to.inbox().lock_for_receiving(server, point, true, context)?;
+    let _guard = to
+        .inbox()
+        .lock_for_receiving(server, point, true, context)?;
     let (reader, mut writer) = io::pipe().failed_to("make a pipe")?;
     thread::scope(|scope| {
         let sending = scope.spawn(move || from.send(&header, &mut writer, context));

@@ -122,7 +122,11 @@ impl Inbox {
     }
 
     /// Refuses a snapshot from now on, ends its transfer and removes its spool.
-    pub(super) fn mark_dropped(&self, server: ServerId, point: RecoveryPointId) -> Result<(), Problem> {
+    pub(super) fn mark_dropped(
+        &self,
+        server: ServerId,
+        point: RecoveryPointId,
+    ) -> Result<(), Problem> {
         self.record_dropped(key_hash((server, point)))?;
         let _guard = self
             .locks

@@ -66,7 +66,8 @@ impl Qcow2 {
     fn numbered_snapshots(&self, server: ServerId) -> Result<Vec<(u128, Snapshot)>, Problem> {
         let mut snapshots = Vec::new();
         for point in self.tree.points(server)? {
-            let label = files::read_or_empty(&self.tree.point_path((server, point)).join(LABEL_FILE))?;
+            let label =
+                files::read_or_empty(&self.tree.point_path((server, point)).join(LABEL_FILE))?;
             if let [guid, number] = *label.as_chunks().0 {
                 snapshots.push((u128::from_be_bytes(number), Snapshot { point, guid }));
             }
@@ -138,7 +139,8 @@ impl Qcow2 {
             let extend = || {
                 let length = fs::metadata(&target)?.len();
                 fs::rename(&target, layers::create_layer_folder(&files)?)?;
-                Disk::open(&base.join(FILES_DIR))?.write_with_changes(&files, &changes, length, context)
+                Disk::open(&base.join(FILES_DIR))?
+                    .write_with_changes(&files, &changes, length, context)
             };
             match extend() {
                 Err(_) if !base.exists() => earlier.retain(|snapshot| snapshot.guid != base_guid),
@@ -176,7 +178,12 @@ impl VolumeStore for Qcow2 {
     }
 
     fn made_at(&self, server: ServerId, point: RecoveryPointId) -> Result<Timestamp, Problem> {
-        files::modified_at(&self.tree.existing_point_path((server, point))?.join(LABEL_FILE))
+        files::modified_at(
+            &self
+                .tree
+                .existing_point_path((server, point))?
+                .join(LABEL_FILE),
+        )
     }
 
     fn capacity(&self) -> Result<Capacity, Problem> {
@@ -194,7 +201,9 @@ impl VolumeStore for Qcow2 {
         context: &CallContext,
     ) -> Result<PathBuf, Problem> {
         let draft = self.tree.clear_draft(server)?;
-        let point = from.map(|key| self.tree.existing_point_path(key)).transpose()?;
+        let point = from
+            .map(|key| self.tree.existing_point_path(key))
+            .transpose()?;
         files::make_folder(&draft)?;
         if let Some(source) = point.map(|point| point.join(FILES_DIR)) {
             copy_small_files(&source, &draft, context)?;
@@ -227,7 +236,8 @@ impl VolumeStore for Qcow2 {
             }
             // Check that the snapshot still exists: if it was dropped meanwhile, files may be
             // missing.
-            from.map(|key| self.tree.existing_point_path(key)).transpose()?;
+            from.map(|key| self.tree.existing_point_path(key))
+                .transpose()?;
         }
         Ok(draft)
     }
@@ -285,7 +295,12 @@ impl VolumeStore for Qcow2 {
     }
 
     fn full_read_reason(&self, server: ServerId, point: RecoveryPointId) -> Option<String> {
-        fs::read_to_string(self.tree.point_path((server, point)).join(FULL_READ_REASON_FILE)).ok()
+        fs::read_to_string(
+            self.tree
+                .point_path((server, point))
+                .join(FULL_READ_REASON_FILE),
+        )
+        .ok()
     }
 
     fn read_snapshot(
@@ -294,7 +309,12 @@ impl VolumeStore for Qcow2 {
         point: RecoveryPointId,
         read: ReadFolder<'_>,
     ) -> Result<(), Problem> {
-        read(&self.tree.existing_point_path((server, point))?.join(FILES_DIR))
+        read(
+            &self
+                .tree
+                .existing_point_path((server, point))?
+                .join(FILES_DIR),
+        )
     }
 
     fn size(&self, server: ServerId, _: &CallContext) -> Result<VolumeSize, Problem> {

@@ -276,13 +276,18 @@ impl SharedPool {
 
     /// Takes over an image from a removed host. Returns `None` if it had nothing to keep, and is
     /// gone.
-    pub fn take_over_orphan(&self, orphan: &OrphanedImage) -> Result<Option<Arc<dyn VolumeStore>>, Problem> {
+    pub fn take_over_orphan(
+        &self,
+        orphan: &OrphanedImage,
+    ) -> Result<Option<Arc<dyn VolumeStore>>, Problem> {
         let server = orphan.epoch_token.server;
         let _lock = self.lock(orphan.epoch_token.server)?;
         if orphan.engine.is_none() && self.is_full() {
             return self.discard(orphan.epoch_token).map(|()| None);
         }
-        let epoch = self.claims(server).take_over_claim(orphan.epoch_token.epoch)?;
+        let epoch = self
+            .claims(server)
+            .take_over_claim(orphan.epoch_token.epoch)?;
         let kept = orphan
             .engine
             .zip(self.ceph.size(&self.device(server).image)?);

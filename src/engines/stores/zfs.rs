@@ -199,7 +199,12 @@ impl Zfs {
         datasets: &ServerDatasets,
     ) -> Result<String, Problem> {
         if datasets.parent.is_none() {
-            zfs(&["create", "-o", "mountpoint=none", &self.parent_dataset(server)])?;
+            zfs(&[
+                "create",
+                "-o",
+                "mountpoint=none",
+                &self.parent_dataset(server),
+            ])?;
         }
         Ok(format!(
             "{}/{:08x}",
@@ -250,7 +255,11 @@ impl Zfs {
         if datasets.find_point(point).is_some() {
             return Err(problem);
         }
-        let Some(dataset) = datasets.datasets.iter().find(|dataset| dataset.is_writable()) else {
+        let Some(dataset) = datasets
+            .datasets
+            .iter()
+            .find(|dataset| dataset.is_writable())
+        else {
             return Ok(());
         };
         for _ in 1..MAX_TRIES {
@@ -296,7 +305,9 @@ impl Zfs {
         let zfs_snapshot = datasets
             .find_point(base.point)
             .ok_or_else(|| no_snapshot(base.point))?;
-        if datasets.can_receive_after(zfs_snapshot) && refused_dataset != Some(&zfs_snapshot.dataset) {
+        if datasets.can_receive_after(zfs_snapshot)
+            && refused_dataset != Some(&zfs_snapshot.dataset)
+        {
             return Ok(zfs_snapshot.dataset.clone());
         }
         if self.is_sending(header.server) {
@@ -474,7 +485,9 @@ impl Zfs {
         let pool = matches!(origin, Origin::Empty)
             .then(|| self.capacity())
             .transpose()?;
-        pool.map_or(Ok(()), |pool| pool.check_fits("a new volume", MIN_DRAFT_BYTES))?;
+        pool.map_or(Ok(()), |pool| {
+            pool.check_fits("a new volume", MIN_DRAFT_BYTES)
+        })?;
         let limit = pool.map(|pool| format!("refquota={}", pool.spare_bytes()));
         self.with_datasets(server, |datasets| {
             let origin = match &origin {
@@ -547,7 +560,8 @@ impl VolumeStore for Zfs {
             let Some(dataset) = datasets.dataset_with_role(Role::Volume) else {
                 return Ok(None);
             };
-            mount(&dataset.name, &self.mount_folder(server)).map(|()| Some(self.mount_folder(server)))
+            mount(&dataset.name, &self.mount_folder(server))
+                .map(|()| Some(self.mount_folder(server)))
         })
     }
 
@@ -782,7 +796,11 @@ impl VolumeStore for Zfs {
             match zfs(&[
                 "rename",
                 &zfs_snapshot.name,
-                &format!("{}@{}", zfs_snapshot.dataset, dropped_label(zfs_snapshot.guid)),
+                &format!(
+                    "{}@{}",
+                    zfs_snapshot.dataset,
+                    dropped_label(zfs_snapshot.guid)
+                ),
             ]) {
                 // zfs-fuse unmounts the snapshot's clones, renames it, and may mount them too soon.
                 Err(problem) if problem.detail.contains("cannot mount") => {

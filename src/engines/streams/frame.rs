@@ -133,7 +133,9 @@ impl Head {
 }
 
 fn damaged_frame_error() -> io::Error {
-    corrupt_stream_error("stream hash mismatch in a frame's head or a message; discarded, will restart")
+    corrupt_stream_error(
+        "stream hash mismatch in a frame's head or a message; discarded, will restart",
+    )
 }
 
 impl Message {

@@ -136,7 +136,9 @@ where
         };
         keep(arrival.clone()).await.map(|()| Some(arrival))
     };
-    let result = watchdog.run_unless_stalled(client.copy_timeout, transfer).await;
+    let result = watchdog
+        .run_unless_stalled(client.copy_timeout, transfer)
+        .await;
     let close_connection = async {
         result
             .clone()

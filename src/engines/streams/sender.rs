@@ -215,7 +215,12 @@ impl Sender<'_> {
                     .base
                     .is_some_and(|(_, guid)| guid == plan.guid);
             }
-            if self.write_paced(&mut target, &bytes, &mut due).await.is_err() || is_last {
+            if self
+                .write_paced(&mut target, &bytes, &mut due)
+                .await
+                .is_err()
+                || is_last
+            {
                 // The task that reads from the target ends the transfer, when the answer arrives or
                 // the connection is lost.
                 return pending().await;

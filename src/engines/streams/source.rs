@@ -154,9 +154,10 @@ impl Write for OutgoingStream<'_> {
                 .transfer
                 .connection
                 .send_data(chunk, self.hasher.finalize().into())?,
-            Some((length, _)) if self.hasher.count() < length => {
-                self.transfer.context.report_progress(self.hasher.count(), None)
-            }
+            Some((length, _)) if self.hasher.count() < length => self
+                .transfer
+                .context
+                .report_progress(self.hasher.count(), None),
             Some((length, hash)) if self.hasher.finalize() == hash => {
                 self.prefix = None;
                 self.transfer

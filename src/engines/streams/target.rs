@@ -117,7 +117,10 @@ fn receive_stream(
     let mut chunk = vec![0; CHUNK_BYTES];
     while let count @ 1.. = spool.read(&mut chunk)? {
         hasher.update(chunk.split_at(count).0);
-        transfer.context.check_cancelled().map_err(io::Error::other)?;
+        transfer
+            .context
+            .check_cancelled()
+            .map_err(io::Error::other)?;
         transfer.context.report_progress(hasher.count(), None);
     }
     transfer

@@ -1,8 +1,8 @@
 //! Reads and writes a container's files as the host's root, without escaping the container.
 //!
 //! The kernel resolves every path as if the container's root were `/`, so no link leads out. The
-//! last part of a path is never followed when writing. Only [`Root::find`] and [`Root::open_or_create_folder`] may
-//! be used while a container runs on these files.
+//! last part of a path is never followed when writing. Only [`Root::find`] and
+//! [`Root::open_or_create_folder`] may be used while a container runs on these files.
 
 use std::fs::{self, File, Permissions};
 use std::io::{self, Read};
@@ -189,7 +189,12 @@ impl Root {
         Ok(file)
     }
 
-    pub(crate) fn create_symlink(&self, path: &Path, access: Access, target: &Path) -> io::Result<()> {
+    pub(crate) fn create_symlink(
+        &self,
+        path: &Path,
+        access: Access,
+        target: &Path,
+    ) -> io::Result<()> {
         let resolved = self.resolve_and_remove(path)?;
         symlink(target, &resolved.path)?;
         access.apply(&resolved.path)

@@ -45,7 +45,11 @@ impl Entries {
     ) -> Result<(), &'static str> {
         let index = LogIndex::new(line.index);
         let accepted_at = Timestamp::from_nanos(line.accepted_nanos);
-        if self.open_entry.as_ref().is_some_and(|(open, _)| *open != index) {
+        if self
+            .open_entry
+            .as_ref()
+            .is_some_and(|(open, _)| *open != index)
+        {
             self.finish()?;
         }
         if index <= self.last_closed_index {

@@ -12,7 +12,7 @@ use log_format::merkle::Subtree;
 use log_format::readers::Audience;
 use log_format::seal::{Seal, hex};
 use log_format::verify::LogView;
-use projections::audit::{Log, Query, Record, Span, SettingHistory};
+use projections::audit::{Log, Query, Record, SettingHistory, Span};
 
 use super::line::{
     EventLine, ExportOptions, Line, LineDigest, ONE_CLASS, WITH_RECORDS, class_name,
@@ -218,7 +218,11 @@ impl<'a, D: Disk, W: Write> ExportWriter<'a, D, W> {
     }
 
     /// Writes a span's events. Each entry's audit record follows its events.
-    fn write_records(&mut self, span: &Span<'_>, values: &mut SettingHistory) -> anyhow::Result<()> {
+    fn write_records(
+        &mut self,
+        span: &Span<'_>,
+        values: &mut SettingHistory,
+    ) -> anyhow::Result<()> {
         let log = self.log;
         log.for_each_entry(
             span,

@@ -351,7 +351,11 @@ impl<'a> Reader<'a> {
     /// Checks that the file has exactly the events that the chapter's seal covers.
     fn finish_chapter(&self) -> Result<(), &'static str> {
         let options = self.export_options.ok_or("the first line is missing")?;
-        let Some(seal) = self.seal.as_ref().filter(|seal| options.overlaps_chapter(seal)) else {
+        let Some(seal) = self
+            .seal
+            .as_ref()
+            .filter(|seal| options.overlaps_chapter(seal))
+        else {
             return if self.trees.values().all(|tree| tree.leaves() == 0) {
                 Ok(())
             } else {
@@ -395,11 +399,18 @@ impl<'a> Reader<'a> {
         };
         let position = (line.index, line.ordinal);
         let is_inside = range.contains(&line.index) && line.sealed == expected_sealed;
-        if !is_inside || self.last_event_position.is_some_and(|last| position <= last) || self.is_erased {
+        if !is_inside
+            || self
+                .last_event_position
+                .is_some_and(|last| position <= last)
+            || self.is_erased
+        {
             return Err("the event is out of place");
         }
         // An event that expires is stored with the attacks, whatever its kind.
-        let is_erasable = self.export_options.is_some_and(|wanted| wanted.class.is_erasable());
+        let is_erasable = self
+            .export_options
+            .is_some_and(|wanted| wanted.class.is_erasable());
         let (event, class, leaf) = line
             .verify_and_decode(is_erasable)
             .ok_or("the event's columns do not match its payload")?;
@@ -453,7 +464,9 @@ impl<'a> Reader<'a> {
             .seal
             .as_ref()
             .is_some_and(|seal| seal.chapter.get() == chapter);
-        let is_erasable = self.export_options.is_some_and(|wanted| wanted.class.is_erasable());
+        let is_erasable = self
+            .export_options
+            .is_some_and(|wanted| wanted.class.is_erasable());
         if !is_here || !is_erasable || self.last_event_position.is_some() {
             return Err("events of this class cannot be erased, or not here");
         }

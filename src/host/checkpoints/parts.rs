@@ -26,7 +26,11 @@ pub(super) struct Parts(PathBuf);
 impl Parts {
     /// The parts of a projection in this database's directory.
     pub(super) fn of<P: Projection>(database: &Path) -> Self {
-        Self(database.join(DIRECTORY).join(tree_name(P::NAME, P::VERSION)))
+        Self(
+            database
+                .join(DIRECTORY)
+                .join(tree_name(P::NAME, P::VERSION)),
+        )
     }
 
     /// Writes the parts that are missing.

@@ -139,18 +139,30 @@ fn a_start_that_died_while_opening_is_not_repeated() {
 fn a_new_directory_holds_nothing_of_the_old_one() {
     let data = Scratch::new("renewed");
     let (mut checkpoints, _) = Checkpoints::open(&data.0);
-    checkpoints.save(&state_with_blocks(2_000)).expect("it is written");
+    checkpoints
+        .save(&state_with_blocks(2_000))
+        .expect("it is written");
     assert!(contains_block(&data.0, 1_500));
     // Simulate the leftover of an interrupted attempt.
     fs::create_dir(data.0.join(NEW_DIRECTORY)).expect("a directory");
     fs::write(data.0.join(NEW_DIRECTORY).join("db"), b"half").expect("a file");
-    checkpoints.save(&state_with_blocks(3)).expect("it is written");
-    assert!(have_same_state(&checkpoints.read(&[]), &state_with_blocks(3)));
+    checkpoints
+        .save(&state_with_blocks(3))
+        .expect("it is written");
+    assert!(have_same_state(
+        &checkpoints.read(&[]),
+        &state_with_blocks(3)
+    ));
     assert!(!contains_block(&data.0, 1_500));
     assert!(!data.0.join(DISCARDED_DIRECTORY).exists() && !data.0.join(NEW_DIRECTORY).exists());
-    checkpoints.save(&state_with_blocks(4)).expect("the new one is open");
+    checkpoints
+        .save(&state_with_blocks(4))
+        .expect("the new one is open");
     drop(checkpoints);
-    assert!(have_same_state(&Checkpoints::open(&data.0).1, &state_with_blocks(4)));
+    assert!(have_same_state(
+        &Checkpoints::open(&data.0).1,
+        &state_with_blocks(4)
+    ));
 }
 
 /// Folds entries of a thousand attacks each. Each attack's line contains the number of its entry.

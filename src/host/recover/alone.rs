@@ -157,7 +157,12 @@ pub fn force_new_cluster(configuration: &Path) -> Result<Forced, RecoverError> {
 
 /// Builds the text of the new cluster's configuration. The host keeps its engine service and its
 /// pools, although its data directory gets another name.
-fn new_config_text(old: &Config, text: &str, cluster: ClusterId, id_tag: &str) -> anyhow::Result<String> {
+fn new_config_text(
+    old: &Config,
+    text: &str,
+    cluster: ClusterId,
+    id_tag: &str,
+) -> anyhow::Result<String> {
     let text = rewrite::for_another_cluster(text, cluster, id_tag)?;
     if !old.engines.exists() || config::parse(&old.file, &text)?.engines == old.engines {
         return Ok(text);
@@ -190,8 +195,8 @@ impl NewDataDirectory<'_> {
         StdDisk.create_dir(self.data)?;
         self.link_chapters(recovered.last.index)?;
         self.link_states(recovered.last.index)?;
-        let (_, founders) =
-            wal::oldest_base_and_members(&StdDisk, self.old)?.context("the log has no beginning")?;
+        let (_, founders) = wal::oldest_base_and_members(&StdDisk, self.old)?
+            .context("the log has no beginning")?;
         let mut wal = Wal::create(
             Arc::new(StdDisk),
             self.data,
@@ -580,7 +585,8 @@ pub(super) fn chown_to_host_user(path: &Path) -> anyhow::Result<()> {
 /// Replaces the configuration in one step. The old one stays under another name.
 fn replace_configuration(configuration: &Path, text: &str, old: &Path) -> anyhow::Result<()> {
     let not_replaced = || format!("replace {}", configuration.display());
-    let draft = Draft::beside(configuration, whole_file::PRIVATE_MODE).with_context(not_replaced)?;
+    let draft =
+        Draft::beside(configuration, whole_file::PRIVATE_MODE).with_context(not_replaced)?;
     let old_metadata = fs::metadata(configuration)?;
     draft.file().set_permissions(old_metadata.permissions())?;
     if rustix::process::geteuid().is_root() {

@@ -65,8 +65,11 @@ pub fn from_state(config: &Config, bytes: &[u8]) -> Result<Restored, RecoverErro
         host,
         incarnation,
     };
-    let (mut wal, recovered) =
-        Wal::open(Arc::new(StdDisk), &config.data, replayed::wal_setup(identity))?;
+    let (mut wal, recovered) = Wal::open(
+        Arc::new(StdDisk),
+        &config.data,
+        replayed::wal_setup(identity),
+    )?;
     let ReplayedLog {
         mut model, members, ..
     } = ReplayedLog::fold(&config.data, &wal.reader())?;
@@ -215,8 +218,8 @@ fn adapt_to_host(
         .map_or(&[][..], |host| &host.capabilities.pools);
     let mut left_out = Vec::new();
     let mut dataset_without_pool = None;
-    events.retain_mut(
-        |recorded| match state::adapt_to_new_host(&mut recorded.event, config.host, pools) {
+    events.retain_mut(|recorded| {
+        match state::adapt_to_new_host(&mut recorded.event, config.host, pools) {
             Ok(()) => true,
             Err(unfit) => {
                 match unfit {
@@ -225,8 +228,8 @@ fn adapt_to_host(
                 }
                 false
             }
-        },
-    );
+        }
+    });
     dataset_without_pool.map_or(Ok(left_out), |dataset| {
         Err(format!(
             "the dataset {dataset} needs a pool: start the host, run `palisade storage init`, and stop it again"

@@ -101,9 +101,15 @@ impl Submit for ApiBackend {
                 (true, TestStep::Start) => self.selftest.start(),
                 (true, TestStep::Show) => Ok(self.selftest.current_report()),
                 (false, TestStep::Start) => {
-                    self.selftest.request_from_host(host, &TestRequest::Start).await
+                    self.selftest
+                        .request_from_host(host, &TestRequest::Start)
+                        .await
                 }
-                (false, TestStep::Show) => self.selftest.request_from_host(host, &TestRequest::Show).await,
+                (false, TestStep::Show) => {
+                    self.selftest
+                        .request_from_host(host, &TestRequest::Show)
+                        .await
+                }
             }
         }
         .boxed()

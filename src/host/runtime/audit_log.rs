@@ -92,9 +92,9 @@ impl AuditLog for AuditReader {
         let (sender, chunks) = mpsc::channel(1);
         spawn_blocking(move || {
             let mut out = BufWriter::with_capacity(CHUNK_BYTES, Sink(&sender));
-            let written = reader
-                .applied_log()
-                .and_then(|log| audit::export_with_proof(&log, &LogSummary::of(&log)?, &query, &mut out));
+            let written = reader.applied_log().and_then(|log| {
+                audit::export_with_proof(&log, &LogSummary::of(&log)?, &query, &mut out)
+            });
             drop((out, permit));
             if let Err(error) = written
                 && !sender.is_closed()

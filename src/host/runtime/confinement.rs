@@ -41,7 +41,11 @@ pub(crate) fn harden_process() -> anyhow::Result<()> {
     // The limit does not apply where `core_pattern` names a program.
     process::set_dumpable_behavior(DumpableBehavior::NotDumpable).context("forbid core dumps")?;
     let Rlimit { current, maximum } = process::getrlimit(Resource::Nofile);
-    let current = current.map(|current| current.max(WANTED_OPEN_FILES).min(maximum.unwrap_or(u64::MAX)));
+    let current = current.map(|current| {
+        current
+            .max(WANTED_OPEN_FILES)
+            .min(maximum.unwrap_or(u64::MAX))
+    });
     if let Err(error) = process::setrlimit(Resource::Nofile, Rlimit { current, maximum }) {
         tracing::warn!(%error, "cannot raise the limit of open files");
     }
@@ -52,7 +56,8 @@ pub(crate) fn harden_process() -> anyhow::Result<()> {
 /// kernel without seccomp or Landlock is no error.
 pub(crate) fn confine(name: String, rights: &Rights) -> anyhow::Result<ProcessView> {
     let landlock = files::restrict(&rights.files).context("restrict access to files (Landlock)")?;
-    let kept_capabilities = keep_only_capabilities(rights.capabilities).context("drop capabilities")?;
+    let kept_capabilities =
+        keep_only_capabilities(rights.capabilities).context("drop capabilities")?;
     let seccomp = calls::restrict(rights.calls).context("restrict system calls (seccomp)")?;
     let capabilities = kept_capabilities
         .iter_names()

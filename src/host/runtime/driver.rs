@@ -127,7 +127,11 @@ impl Driver {
             let applied = self.applied;
             let publish_if_changed =
                 |published: &mut LogIndex| std::mem::replace(published, applied) != applied;
-            self.sinks.host.state.applied.send_if_modified(publish_if_changed);
+            self.sinks
+                .host
+                .state
+                .applied
+                .send_if_modified(publish_if_changed);
             self.deliver_replies();
             self.sinks
                 .host

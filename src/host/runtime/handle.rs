@@ -259,6 +259,12 @@ impl HostHandle {
         address: SocketAddr,
     ) -> anyhow::Result<BulkClient> {
         let tls = self.certificate.tls()?;
-        Ok(BulkClient::connect(&tls, self.identity, host, self.paths.address_for(host, address)).await?)
+        Ok(BulkClient::connect(
+            &tls,
+            self.identity,
+            host,
+            self.paths.address_for(host, address),
+        )
+        .await?)
     }
 }

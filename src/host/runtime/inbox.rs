@@ -155,7 +155,10 @@ impl Receiver {
             queue.is_driver_asleep = true;
             queue.commands = commands;
             let is_asleep = |queue: &mut Queue| queue.is_driver_asleep;
-            let woken = self.0.message_arrived.wait_timeout_while(queue, timeout, is_asleep);
+            let woken = self
+                .0
+                .message_arrived
+                .wait_timeout_while(queue, timeout, is_asleep);
             queue = woken.unwrap_or_else(PoisonError::into_inner).0;
             queue.is_driver_asleep = false;
         }

@@ -80,8 +80,8 @@ impl Machine {
             Vec::new()
         });
         let device_view = |device_view: firewall::Device| {
-            let is_watched =
-                self.watched.contains(&device_view.name) || device_view.covered_by(&self.watched).is_some();
+            let is_watched = self.watched.contains(&device_view.name)
+                || device_view.covered_by(&self.watched).is_some();
             let firewall::Device {
                 name,
                 addresses,
@@ -114,7 +114,11 @@ impl Machine {
             );
         }
         MachineView {
-            devices: devices.into_iter().take(MAX_DEVICES).map(device_view).collect(),
+            devices: devices
+                .into_iter()
+                .take(MAX_DEVICES)
+                .map(device_view)
+                .collect(),
             listeners: listeners(&sockets, &programs(sockets.keys().copied().collect())),
         }
     }

@@ -93,7 +93,10 @@ impl<'a> Reloader<'a> {
             host.http_server
                 .set_names(api_server::names(&config), transport);
         }
-        if let Some(resolve) = host.exemptions.reload(&config.firewall, &self.startup_config.data) {
+        if let Some(resolve) = host
+            .exemptions
+            .reload(&config.firewall, &self.startup_config.data)
+        {
             tokio::spawn(super::runner::run(resolve, host.handle.clone()));
         }
         host.handle.wake_background_tasks();

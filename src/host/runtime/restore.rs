@@ -204,7 +204,12 @@ fn build_node(
     )
     .context("restore consensus from the log")?;
     let node = Node::new(identity, core, random()?, clocks.now());
-    Ok(node.with_chapters(config.log, seals, base, load_or_create_witness_key(&config.data)?))
+    Ok(node.with_chapters(
+        config.log,
+        seals,
+        base,
+        load_or_create_witness_key(&config.data)?,
+    ))
 }
 
 fn history(data: &Path, log: &WalReader<StdDisk>) -> History<StdDisk> {
@@ -296,7 +301,8 @@ fn fold_and_save(
     };
     loop {
         let may_stop = || origin == Origin::Log && save_at <= now();
-        let summary = fold::fold_in_parallel(history, folded, commit, &may_stop, &mut report_progress)?;
+        let summary =
+            fold::fold_in_parallel(history, folded, commit, &may_stop, &mut report_progress)?;
         let Some((chapter, last)) = summary.stopped_at else {
             return Ok(summary);
         };
@@ -310,7 +316,14 @@ fn fold_and_save(
             },
             last,
         )
-        .and_then(|_| state::tidy(history, chapter, &folded.views.erased_data(), Rewrite::Whole));
+        .and_then(|_| {
+            state::tidy(
+                history,
+                chapter,
+                &folded.views.erased_data(),
+                Rewrite::Whole,
+            )
+        });
         if let Err(error) = saved {
             tracing::warn!(%chapter, error = format!("{error:#}"), "cannot save the state on the way");
         }
@@ -321,7 +334,11 @@ fn fold_and_save(
 /// Refuses a log that ends before its checkpoint. A checkpoint covers only durable entries, so such
 /// a log has lost its end. A host that continued with it would forget entries that it has
 /// acknowledged.
-fn refuse_truncated_log(data: &Path, checkpoint_index: LogIndex, last: LogIndex) -> anyhow::Result<()> {
+fn refuse_truncated_log(
+    data: &Path,
+    checkpoint_index: LogIndex,
+    last: LogIndex,
+) -> anyhow::Result<()> {
     if checkpoint_index <= last {
         return Ok(());
     }

@@ -228,9 +228,10 @@ impl SelfTest {
         let devices = self.devices.clone();
         let ports = ports_to_capture(&sip_ports, &candidates);
         let workers = Arc::clone(&self.workers);
-        let watch =
-            tokio::task::spawn_blocking(move || RequestCapture::open(&workers, &devices, ports, token))
-                .await?;
+        let watch = tokio::task::spawn_blocking(move || {
+            RequestCapture::open(&workers, &devices, ports, token)
+        })
+        .await?;
         let mut actions = LiveActions {
             client,
             token,
@@ -426,7 +427,10 @@ impl TestActions for LiveActions {
         decode_answers(&answer).context("what the other host heard does not make sense")
     }
 
-    async fn captured_sources(&mut self, answered: &[&SystemAnswer]) -> BTreeMap<u32, BTreeSet<SocketAddr>> {
+    async fn captured_sources(
+        &mut self,
+        answered: &[&SystemAnswer],
+    ) -> BTreeMap<u32, BTreeSet<SocketAddr>> {
         if !self.watch.is_open() {
             // Without a capture only the tester knows its source address.
             let reported_sources = answered
@@ -455,7 +459,8 @@ impl TestActions for LiveActions {
     async fn drop_source(&mut self, source: SocketAddr) -> Result<(), String> {
         let firewall_handle = self.firewall_handle.clone();
         flatten_join_result(
-            tokio::task::spawn_blocking(move || firewall_handle.probe(source, MAX_DROP_DURATION)).await,
+            tokio::task::spawn_blocking(move || firewall_handle.probe(source, MAX_DROP_DURATION))
+                .await,
         )
     }
 

@@ -641,8 +641,8 @@ impl Startup<'_> {
             &never_block,
             network_hints,
         );
-        let policy =
-            SensorServers::of(&self.host.views().compute, &self.hosts_addresses()).add_to_policy(policy);
+        let policy = SensorServers::of(&self.host.views().compute, &self.hosts_addresses())
+            .add_to_policy(policy);
         let sensors = Arc::new(sensor::SensorState::new(policy));
         let tools = relay::SensorTools {
             workers: Arc::clone(self.workers),

@@ -29,7 +29,11 @@ pub(crate) fn instance(config: &Config) -> anyhow::Result<Instance> {
         bail!("{}", running_twice_text(twin_reason.trim(), &config.data));
     }
     let address = own_address(config);
-    let first_address = data.read_text(FIRST_ADDRESS_FILE)?.trim().parse::<SocketAddr>().ok();
+    let first_address = data
+        .read_text(FIRST_ADDRESS_FILE)?
+        .trim()
+        .parse::<SocketAddr>()
+        .ok();
     match first_address {
         None => data.replace(FIRST_ADDRESS_FILE, &format!("{address}\n"))?,
         Some(first_address) if first_address != address => {
@@ -37,7 +41,9 @@ pub(crate) fn instance(config: &Config) -> anyhow::Result<Instance> {
         }
         Some(_) => {}
     }
-    let moved_to = first_address.is_some_and(|first_address| first_address != address).then_some(address);
+    let moved_to = first_address
+        .is_some_and(|first_address| first_address != address)
+        .then_some(address);
     Ok(Instance {
         run: u64::from_le_bytes(random()?).max(1),
         moved_to,
@@ -55,7 +61,9 @@ pub(crate) fn halt_error(reason: HaltReason, data: &Path) -> anyhow::Error {
             data.join(FIRST_ADDRESS_FILE).display()
         ),
         TwinSign::ConnectedFrom(_) => {
-            if let Err(error) = DataDirectory::open(data).replace(CLONE_MARKER_FILE, &format!("{reason}\n")) {
+            if let Err(error) =
+                DataDirectory::open(data).replace(CLONE_MARKER_FILE, &format!("{reason}\n"))
+            {
                 tracing::error!(%error, "cannot mark this data directory as a copy; do not start it again");
             }
             anyhow!("{}", running_twice_text(&reason.to_string(), data))

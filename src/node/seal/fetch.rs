@@ -20,7 +20,7 @@ use log_format::state::{Name, list};
 use thiserror::Error;
 
 pub use self::snapshot::{FetchOrder, Fetcher};
-pub(crate) use self::states::{fetch_past_states, state, fetch_state_from_a_voter, voters};
+pub(crate) use self::states::{fetch_past_states, fetch_state_from_a_voter, state, voters};
 
 /// The bytes by which a compressed file may exceed its contents, in addition to a sixty-fourth of
 /// their size.

@@ -191,10 +191,9 @@ fn mend_all<D: Disk>(
         fetch::fetch_past_states(history, &mut *repair_source);
         let before = damaged.len();
         damaged.retain(|(seal, before, damage)| {
-            let fetched = damage
-                .parts
-                .iter()
-                .try_for_each(|part| fetch::fetch_part(disk, data, &mut *repair_source, seal, *part));
+            let fetched = damage.parts.iter().try_for_each(|part| {
+                fetch::fetch_part(disk, data, &mut *repair_source, seal, *part)
+            });
             fetched.is_err() || chapter::install(disk, data, seal, *before).is_err()
         });
         mended.has_changed |= damaged.len() < before;
@@ -353,8 +352,8 @@ impl<D: Disk> Repair<'_, D> {
                 break *hash;
             }
             // The chapter's own seal is damaged, so it is not read from the disk.
-            let local_seal =
-                (chapter < at).then(|| chapter::read_seal(self.disk, self.data, at).unwrap_or_default());
+            let local_seal = (chapter < at)
+                .then(|| chapter::read_seal(self.disk, self.data, at).unwrap_or_default());
             if let Some(seal) = local_seal.flatten() {
                 at = previous(at);
                 break seal.previous;

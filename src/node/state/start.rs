@@ -14,7 +14,7 @@ use log_format::ids::{ChapterNumber, LogIndex};
 use log_format::state::{Header, Name};
 use projections::projection::Folded;
 
-use super::{load_newer_than, expired_at, load_newest, write};
+use super::{expired_at, load_newer_than, load_newest, write};
 use crate::HaltReason;
 use crate::seal::fetch;
 use crate::seal::repair::{RepairSources, repair};
@@ -38,7 +38,8 @@ pub fn restore<D: Disk, T>(
 ) -> anyhow::Result<(Folded, T)> {
     let mut fold_from =
         |mut folded: Folded, origin| fold(&mut folded, origin).map(|summary| (folded, summary));
-    let newest_local = || load_newer_than(history, &Folded::default(), commit, &[]).unwrap_or_default();
+    let newest_local =
+        || load_newer_than(history, &Folded::default(), commit, &[]).unwrap_or_default();
     let first_attempt = match load_newer_than(history, &checkpoint, commit, &[]) {
         Some(saved) => fold_from(saved, Origin::Log),
         None if checkpoint.farthest() == LogIndex::default() => fold_from(checkpoint, Origin::Log),

@@ -45,7 +45,8 @@ pub fn tidy<D: Disk>(
             .map_err(anyhow::Error::new)
             .and_then(|header| {
                 // A fold from that state could not get past the expired events.
-                let may_lack = forgotten.covers_old_events || Feature::Expiry.is_enabled_at(header.level);
+                let may_lack =
+                    forgotten.covers_old_events || Feature::Expiry.is_enabled_at(header.level);
                 if may_lack && header.last < forgotten.upto() {
                     Ok(state::remove(disk, data, name)?)
                 } else if needs_rewrite(&header) || !(name.is_past || Some(name) == spare) {

@@ -50,7 +50,10 @@ fn the_first_decision_of_a_new_cluster_raises_its_level() {
     cluster.cut.insert(THREE);
     cluster.give(ONE, Input::Observe(attack("192.0.2.1")));
     cluster.pass(Duration::from_secs(5));
-    assert_eq!(cluster.events(TWO).first(), Some(&level_raised(OLDEST_LEVEL)));
+    assert_eq!(
+        cluster.events(TWO).first(),
+        Some(&level_raised(OLDEST_LEVEL))
+    );
     assert!(cluster.verdict(TWO, "192.0.2.1").drops());
 }
 

@@ -88,7 +88,9 @@ pub(super) fn unblock_all_message(networks: &[IpNet]) -> proto::UnblockAddresses
     message
 }
 
-pub(super) fn decode_unblock_all(message: &proto::UnblockAddresses) -> Result<CommandBody, WireError> {
+pub(super) fn decode_unblock_all(
+    message: &proto::UnblockAddresses,
+) -> Result<CommandBody, WireError> {
     Ok(CommandBody::UnblockAddresses {
         networks: decode_networks(message.get_networks())?,
     })

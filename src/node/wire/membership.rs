@@ -7,7 +7,7 @@ use log_format::ids::{ChapterNumber, HostId, JoinTokenId};
 use projections::decide::CommandBody;
 use protobuf::RepeatedField;
 
-use super::{WireError, actor_bytes, decode_address, address_bytes, proto};
+use super::{WireError, actor_bytes, address_bytes, decode_address, proto};
 
 pub(super) fn issue_token_message(
     token: JoinTokenId,
@@ -55,7 +55,9 @@ pub(super) fn revoke_token_message(token: JoinTokenId, by: &Actor) -> proto::Rev
     revoke
 }
 
-pub(super) fn decode_revoke_token(revoke: &proto::RevokeJoinToken) -> Result<CommandBody, WireError> {
+pub(super) fn decode_revoke_token(
+    revoke: &proto::RevokeJoinToken,
+) -> Result<CommandBody, WireError> {
     Ok(CommandBody::RevokeJoinToken {
         token: token_of(revoke.get_token())?,
     })
@@ -131,7 +133,9 @@ pub(super) fn retire_authority_message(key_hash: &[u8; 32], by: &Actor) -> proto
     retire
 }
 
-pub(super) fn decode_retire_authority(retire: &proto::RetireAuthority) -> Result<CommandBody, WireError> {
+pub(super) fn decode_retire_authority(
+    retire: &proto::RetireAuthority,
+) -> Result<CommandBody, WireError> {
     let key_hash = retire
         .get_key_hash()
         .try_into()

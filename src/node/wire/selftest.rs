@@ -9,7 +9,7 @@ use projections::decide::Refusal;
 use projections::host_status::{ProtectionTest, TestedSystem};
 use protobuf::Message;
 
-use super::{decode_address, address_bytes, bytes_of, proto};
+use super::{address_bytes, bytes_of, decode_address, proto};
 
 /// The maximum number of systems in one [`Question`].
 pub const MAX_SYSTEMS_PER_QUESTION: usize = 32;
@@ -86,7 +86,10 @@ impl TestRequest {
             Body::show(_) => Some(Self::Show),
             Body::ask(ask) => {
                 let system = |asked: &proto::AskedSystem| {
-                    Some((asked.number, decode_socket_address(&asked.address, asked.port)?))
+                    Some((
+                        asked.number,
+                        decode_socket_address(&asked.address, asked.port)?,
+                    ))
                 };
                 let systems = ask.systems.iter().map(system).collect::<Option<Vec<_>>>()?;
                 let token = ask.token.as_slice().try_into().ok()?;

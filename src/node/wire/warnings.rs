@@ -6,7 +6,7 @@ use std::time::Duration;
 use log_format::event::Sanction;
 use protobuf::Message;
 
-use super::{decode_address, address_bytes, bytes_of, proto};
+use super::{address_bytes, bytes_of, decode_address, proto};
 
 /// A source that a host blocks provisionally, until the log has decided on it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

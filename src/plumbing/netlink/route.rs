@@ -142,7 +142,12 @@ pub fn links() -> io::Result<Vec<Link>> {
 
 /// The addresses of all interfaces.
 pub fn addresses() -> io::Result<Vec<Prefix>> {
-    query_kernel(RTM_GETADDR, NLM_F_DUMP, &[0; ADDRESS_BYTES], parse_local_address)
+    query_kernel(
+        RTM_GETADDR,
+        NLM_F_DUMP,
+        &[0; ADDRESS_BYTES],
+        parse_local_address,
+    )
 }
 
 /// The addresses whose scope is wider than their own link, each with the index of its interface.

@@ -63,10 +63,14 @@ fn svcrack_keeps_its_call_id_and_counts_in_decimal_across_nonces() {
         &mut Prng::new(2),
     );
     assert_eq!(line_starting_with(&twelfth, "CSeq"), "CSeq: 2 REGISTER");
-    assert_eq!(line_starting_with(&first, "Call-ID"), line_starting_with(&twelfth, "Call-ID"));
+    assert_eq!(
+        line_starting_with(&first, "Call-ID"),
+        line_starting_with(&twelfth, "Call-ID")
+    );
     assert!(decoded_from_tag(&twelfth).starts_with("1002:123456\u{1}"));
     assert!(
-        line_starting_with(&twelfth, "Authorization").contains(",nc=00000012,algorithm=MD5,qop=auth,response=")
+        line_starting_with(&twelfth, "Authorization")
+            .contains(",nc=00000012,algorithm=MD5,qop=auth,response=")
     );
     assert_ne!(first.branch, twelfth.branch);
 }
@@ -139,9 +143,15 @@ fn every_guess_is_right_if_its_password_is() {
 fn svwar_asks_for_a_user_per_call_without_a_blank() {
     let first = svwar(endpoints(), "100", &mut Prng::new(1));
     let second = svwar(endpoints(), "101", &mut Prng::new(2));
-    assert_eq!(line_starting_with(&first, "To"), "To: \"100\"<sip:100@198.51.100.10>");
+    assert_eq!(
+        line_starting_with(&first, "To"),
+        "To: \"100\"<sip:100@198.51.100.10>"
+    );
     assert!(decoded_from_tag(&first).starts_with("100\u{1}"));
-    assert_ne!(line_starting_with(&first, "Call-ID"), line_starting_with(&second, "Call-ID"));
+    assert_ne!(
+        line_starting_with(&first, "Call-ID"),
+        line_starting_with(&second, "Call-ID")
+    );
     assert_eq!(line_starting_with(&second, "CSeq"), "CSeq: 1 REGISTER");
 }
 
@@ -149,7 +159,10 @@ fn svwar_asks_for_a_user_per_call_without_a_blank() {
 fn svmaps_tag_is_the_targets_address() {
     let attempt = svmap(endpoints(), &mut Prng::new(1));
     assert_eq!(lines(&attempt)[0], "OPTIONS sip:100@198.51.100.10 SIP/2.0");
-    assert_eq!(line_starting_with(&attempt, "User-Agent"), "User-Agent: friendly-scanner");
+    assert_eq!(
+        line_starting_with(&attempt, "User-Agent"),
+        "User-Agent: friendly-scanner"
+    );
     assert!(
         decoded_from_tag(&attempt).starts_with("c633640a13c4\u{1}"),
         "{}",
@@ -182,10 +195,16 @@ fn the_fpbx_agent_keeps_the_rules_of_transactions() {
         &mut Prng::new(1),
     );
     assert_eq!(
-        (line_starting_with(&first, "CSeq"), line_starting_with(&second, "CSeq")),
+        (
+            line_starting_with(&first, "CSeq"),
+            line_starting_with(&second, "CSeq")
+        ),
         ("CSeq: 1 REGISTER".into(), "CSeq: 2 REGISTER".into())
     );
-    assert_eq!(line_starting_with(&first, "Call-ID"), line_starting_with(&second, "Call-ID"));
+    assert_eq!(
+        line_starting_with(&first, "Call-ID"),
+        line_starting_with(&second, "Call-ID")
+    );
     assert_eq!(line_starting_with(&first, "User-Agent"), "User-Agent: FPBX");
     assert!(line_starting_with(&second, "Authorization").contains("nc=00000001"));
     assert_ne!(first.branch, second.branch);

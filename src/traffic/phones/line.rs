@@ -16,7 +16,7 @@ use sip::builder::{Request, Response};
 use super::super::prng::Prng;
 use super::super::rtp::{self, PACKET_TIME};
 use super::super::sdp;
-use super::super::wire::{text, header_values};
+use super::super::wire::{header_values, text};
 use super::{FIRST_WAIT, MAX_TRANSMISSIONS, Nonce, PhoneOptions, USER_AGENT};
 
 /// How much longer than planned a callee talks if no BYE comes.
@@ -213,7 +213,10 @@ impl Line {
         self.dialog.to = header_values(response, "To").concat();
         if response.status() == Some(200) && self.audio_stream.is_none() {
             self.dialog.target = text(response.contact().map(|contact| contact.uri));
-            self.dialog.routes = header_values(response, "Record-Route").into_iter().rev().collect();
+            self.dialog.routes = header_values(response, "Record-Route")
+                .into_iter()
+                .rev()
+                .collect();
             // Only the ACK of a refusal belongs to the transaction of its INVITE.
             self.dialog.branch = self.prng.next_u64();
             self.start_audio(response, now, self.plan.talk);

@@ -158,7 +158,9 @@ impl Phone {
             datagrams.push(b"\r\n\r\n".to_vec());
         }
         match &mut self.state {
-            State::Waiting { until } if *until <= now => datagrams.push(self.start_register(Proof::None, now)),
+            State::Waiting { until } if *until <= now => {
+                datagrams.push(self.start_register(Proof::None, now))
+            }
             State::Asking(pending)
                 if pending.again_at <= now && pending.sent < MAX_TRANSMISSIONS =>
             {

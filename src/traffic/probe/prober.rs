@@ -54,8 +54,8 @@ pub enum ProberError {
 /// # Errors
 /// When the source address cannot be used.
 pub fn run(options: &ProberOptions, stop: &Stop) -> Result<Vec<SentTimes>, ProberError> {
-    let socket =
-        clock::bind_udp(options.source).map_err(|error| ProberError::Bind(options.source, error))?;
+    let socket = clock::bind_udp(options.source)
+        .map_err(|error| ProberError::Bind(options.source, error))?;
     let source = socket
         .local_addr()
         .map_err(|error| ProberError::Bind(options.source, error))?;

@@ -133,9 +133,7 @@ pub fn run(
             report(&arrivals.report(address));
         }
     }
-    arrivals
-        .drain_socket(&socket)
-        .map_err(SinkError::Receive)?;
+    arrivals.drain_socket(&socket).map_err(SinkError::Receive)?;
     report(&arrivals.report(address));
     Ok(())
 }

@@ -71,7 +71,11 @@ impl Fixture {
         ))
     }
 
-    fn register_with_credentials(&mut self, login: Login<'_>, nonce: &str) -> (Vec<u8>, Option<Incident>) {
+    fn register_with_credentials(
+        &mut self,
+        login: Login<'_>,
+        nonce: &str,
+    ) -> (Vec<u8>, Option<Incident>) {
         let (account, password) = login;
         let value = authorization("REGISTER", (account, password), nonce);
         self.request(

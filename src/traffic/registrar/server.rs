@@ -209,7 +209,8 @@ impl RegistrarServer {
     /// Forwards a message of a call to the call's other phone. Returns false if it belongs to no
     /// call.
     fn forward_in_call(&self, port: &Port, arrival: Arrival, datagram: &[u8]) -> bool {
-        let Some((message, phone)) = lock_ignoring_poison(&port.calls).route_message(arrival, datagram)
+        let Some((message, phone)) =
+            lock_ignoring_poison(&port.calls).route_message(arrival, datagram)
         else {
             return false;
         };
@@ -228,7 +229,9 @@ impl RegistrarServer {
         let handled = lock_ignoring_poison(&self.registrar).handle(arrival, datagram);
         let connect =
             |callee| lock_ignoring_poison(&port.calls).connect(datagram, arrival.source, callee);
-        if handled.callee.and_then(connect).is_some() && self.forward_in_call(port, arrival, datagram) {
+        if handled.callee.and_then(connect).is_some()
+            && self.forward_in_call(port, arrival, datagram)
+        {
             return;
         }
         let mut sent_at = arrival.at;
@@ -274,7 +277,8 @@ impl RegistrarServer {
 
 impl Port {
     fn bind(address: SocketAddr) -> Result<Self, ServerError> {
-        let socket = clock::bind_udp(address).map_err(|error| ServerError::Listen(address, error))?;
+        let socket =
+            clock::bind_udp(address).map_err(|error| ServerError::Listen(address, error))?;
         let local = socket
             .local_addr()
             .map_err(|error| ServerError::Listen(address, error))?;

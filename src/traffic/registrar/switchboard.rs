@@ -45,8 +45,8 @@ struct Leg {
 }
 
 impl Switchboard {
-    /// Sets up the call of an INVITE, which [`Self::route_message`] then forwards. Returns `None` if that
-    /// fails, for example because there are too many calls or the call already exists.
+    /// Sets up the call of an INVITE, which [`Self::route_message`] then forwards. Returns `None`
+    /// if that fails, for example because there are too many calls or the call already exists.
     pub(super) fn connect(
         &mut self,
         invite: &[u8],
@@ -65,7 +65,11 @@ impl Switchboard {
     }
 
     /// The message to forward and its destination, if the datagram is from a phone in a call.
-    pub(super) fn route_message(&self, arrival: Arrival, datagram: &[u8]) -> Option<(Vec<u8>, SocketAddr)> {
+    pub(super) fn route_message(
+        &self,
+        arrival: Arrival,
+        datagram: &[u8],
+    ) -> Option<(Vec<u8>, SocketAddr)> {
         if self.0.is_empty() {
             return None;
         }

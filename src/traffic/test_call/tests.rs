@@ -59,7 +59,8 @@ fn each_fault_is_named_and_a_wrong_password_is_tried_once() {
 
 /// The result, and the requests with credentials that the server has seen.
 fn call_server(flaw: Flaw, password: &str) -> (TestCall, Vec<String>) {
-    let [signalling, audio] = [(); 2].map(|()| clock::bind_udp(SocketAddr::new(LOOPBACK, 0)).unwrap());
+    let [signalling, audio] =
+        [(); 2].map(|()| clock::bind_udp(SocketAddr::new(LOOPBACK, 0)).unwrap());
     let is_over = AtomicBool::new(false);
     let serve = |socket: &UdpSocket, respond: &mut dyn FnMut(&[u8]) -> Vec<Vec<u8>>| {
         let mut buffer = [0; 2_048];

@@ -9,7 +9,7 @@ use sip::{Message, digest};
 
 use super::{Caller, receive, send};
 use crate::prng::Prng;
-use crate::wire::{text, header_values};
+use crate::wire::{header_values, text};
 use crate::{clock, sdp};
 
 /// The first wait for a response (RFC 3261, T1). It doubles with each repetition.
@@ -264,7 +264,10 @@ impl<'a> UserAgent<'a> {
         if let Some(contact) = response.contact() {
             dialog.target = text(Some(contact.uri));
         }
-        dialog.routes = header_values(response, "Record-Route").into_iter().rev().collect();
+        dialog.routes = header_values(response, "Record-Route")
+            .into_iter()
+            .rev()
+            .collect();
         dialog.branch = self.prng.next_u64();
         let ack = self.request(dialog, "ACK").build();
         self.send(dialog.ack.insert(ack))

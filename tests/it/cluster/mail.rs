@@ -257,7 +257,10 @@ fn users_get_mails_about_their_accounts_and_no_file_has_a_secret() {
         ],
     );
     assert!(!created.contains(&token[14..]), "{created}");
-    cluster.sign_in(0, ADA, None).unwrap().enrol_second_factor(&cluster);
+    cluster
+        .sign_in(0, ADA, None)
+        .unwrap()
+        .enrol_second_factor(&cluster);
     assert_has(&server.wait_for(ADA, "a second factor was set up"), &[ADA]);
     cluster.run(0, &format!("user edit {ADA} --email ada@example.org"));
     assert_has(

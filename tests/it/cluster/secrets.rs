@@ -97,7 +97,9 @@ fn keys_reach_the_hosts_that_may_vote_and_leave_with_their_user() {
     wait_until("the sensor knows the user", || {
         cluster.output_text(3, &["user", "list"]).contains("bob@")
     });
-    assert!(secret_key_files(&cluster, 3).is_empty() && !cluster.folder(3).join("secrets.key").exists());
+    assert!(
+        secret_key_files(&cluster, 3).is_empty() && !cluster.folder(3).join("secrets.key").exists()
+    );
     cluster.sign_in(down, "bob@example.com", None).unwrap();
 }
 
@@ -155,7 +157,10 @@ fn use_secrets(cluster: &Cluster) -> Vec<Vec<u8>> {
             &json!({ "link": link, "password": PASSWORD }),
         )
         .unwrap();
-    let authenticator = cluster.sign_in(1, ADA, None).unwrap().enrol_second_factor(cluster);
+    let authenticator = cluster
+        .sign_in(1, ADA, None)
+        .unwrap()
+        .enrol_second_factor(cluster);
     let session = cluster
         .sign_in(2, ADA, Some(&authenticator.recovery_codes[0]))
         .unwrap();

@@ -48,7 +48,11 @@ impl Cluster {
 #[test]
 fn a_reload_applies_names_and_exemptions_and_names_the_keys_that_need_a_restart() {
     let mut cluster = Cluster::start(1);
-    assert!(!cluster.status_line_for_host_name("console.example.net").contains("200"));
+    assert!(
+        !cluster
+            .status_line_for_host_name("console.example.net")
+            .contains("200")
+    );
     cluster.configure(0, |text| {
         text.replace("[console]", "[console]\nnames = ['console.example.net']")
             .replace(
@@ -57,7 +61,10 @@ fn a_reload_applies_names_and_exemptions_and_names_the_keys_that_need_a_restart(
             )
     });
     cluster.reload(0, "reloaded");
-    assert_eq!(cluster.status_line_for_host_name("console.example.net"), "HTTP/1.1 200 OK");
+    assert_eq!(
+        cluster.status_line_for_host_name("console.example.net"),
+        "HTTP/1.1 200 OK"
+    );
     let is_exempt = || {
         cluster
             .output_text(0, &["explain", "198.51.100.7", "--format", "json"])
@@ -76,7 +83,10 @@ fn a_reload_applies_names_and_exemptions_and_names_the_keys_that_need_a_restart(
 
     fs::write(&cluster.hosts[0].configuration, "[console\n").unwrap();
     cluster.reload(0, "the host keeps its configuration");
-    assert_eq!(cluster.status_line_for_host_name("console.example.net"), "HTTP/1.1 200 OK");
+    assert_eq!(
+        cluster.status_line_for_host_name("console.example.net"),
+        "HTTP/1.1 200 OK"
+    );
     assert!(cluster.sigterm(0).success());
 }
 

@@ -29,7 +29,8 @@ fn of_200_concurrent_creates_10_succeed_also_when_the_leader_dies() {
             match answer["code"].as_str() {
                 None => {
                     assert!(
-                        Caller::with_token(1, answer["token"].as_str().unwrap()).is_authenticated(&cluster)
+                        Caller::with_token(1, answer["token"].as_str().unwrap())
+                            .is_authenticated(&cluster)
                     );
                     assert!(created.insert(answer["id"].to_string()));
                 }

@@ -51,7 +51,10 @@ fn a_code_that_is_sent_to_all_hosts_at_once_works_once() {
     // Two users and one round each: more failures would start the back-off.
     for (email, is_recovery) in [(ADA, false), ("bob@example.com", true)] {
         cluster.add_user(0, email);
-        let authenticator = cluster.sign_in(0, email, None).unwrap().enrol_second_factor(cluster);
+        let authenticator = cluster
+            .sign_in(0, email, None)
+            .unwrap()
+            .enrol_second_factor(cluster);
         let code = &if is_recovery {
             authenticator.recovery_codes[0].clone()
         } else {

@@ -21,7 +21,10 @@ const fn single_address(address: IpAddr) -> AddressRange {
 fn rules(customer: &str, systems: &[&str]) -> CustomerRules {
     CustomerRules {
         customer: customer.to_owned(),
-        systems: systems.iter().map(|system| single_address(ip(system))).collect(),
+        systems: systems
+            .iter()
+            .map(|system| single_address(ip(system)))
+            .collect(),
         allowed: Vec::new(),
         unblocked: Vec::new(),
         denied: Vec::new(),
@@ -145,7 +148,9 @@ fn a_thousand_customers_are_loaded_and_then_left_alone() {
         let address = |first: u32, number: u32| IpAddr::from(Ipv4Addr::from_bits(first + number));
         let sources = |number| address(0xac10_0000, number);
         let ten = |first, number: u32| {
-            Vec::from_iter((0..10).map(|index| single_address(address(first, 20 * number + 2 * index))))
+            Vec::from_iter(
+                (0..10).map(|index| single_address(address(first, 20 * number + 2 * index))),
+            )
         };
         let thousand = Vec::from_iter((0..1_000).map(|number| CustomerRules {
             systems: vec![single_address(address(0x0a00_0001, 2 * number))],

@@ -6,8 +6,8 @@ use actuators::firewall::{Desired, Firewall, Traffic};
 use log_format::event::PortRange;
 use projections::feeds::{Dropped, read, union};
 
-use super::world::{WIRE, set_elements, isolated, nft, on_devices};
-use super::{NOW, full_desired_state, open, expiring_at};
+use super::world::{WIRE, isolated, nft, on_devices, set_elements};
+use super::{NOW, expiring_at, full_desired_state, open};
 
 fn dropped_by_feeds(files: &[&str], quorum: usize) -> Option<Arc<Dropped>> {
     let feeds: Vec<_> = files

@@ -187,7 +187,9 @@ fn a_guest_in_a_vlan_is_protected() {
         let mut firewall = open_with(on_devices(&["br0"]));
         let source = "10.77.0.2";
         world.send_tagged(source);
-        wait_until("the packet reaches the guest", || received_count(source) == 1);
+        wait_until("the packet reaches the guest", || {
+            received_count(source) == 1
+        });
         firewall.apply(&[block(source)], NOW).unwrap();
         let before = super::drops(&mut firewall, "blocked4");
         world.send_tagged(source);
@@ -288,6 +290,8 @@ fn a_guest_behind_an_inner_bridge_and_nat_is_protected() {
             "without such a block it costs nothing"
         );
         world.send("10.77.0.2:6002", outer, MAC);
-        wait_until("the released port passes", || received_count("10.77.0.2") == 4);
+        wait_until("the released port passes", || {
+            received_count("10.77.0.2") == 4
+        });
     });
 }

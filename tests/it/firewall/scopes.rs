@@ -10,7 +10,7 @@ use log_format::event::{PortRange, Scope};
 use projections::decide::{Closed, Pair};
 use projections::plan::firewall::{AtSystem, Sparing};
 
-use super::world::{LOCAL_ADDRESSES, WIRE, World, drops, set_elements, isolated, nft, on_devices};
+use super::world::{LOCAL_ADDRESSES, WIRE, World, drops, isolated, nft, on_devices, set_elements};
 use super::{HOUR, NOW, allow, block, ip, open, open_with, provisional};
 
 /// A port of the voice stream.

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use actuators::firewall::{Change, Desired, Firewall, MAX_PROBE_DURATION, TableState};
 
-use super::world::{LOCAL_ADDRESSES, WIRE, World, drops, set_elements, isolated, nft, on_devices};
+use super::world::{LOCAL_ADDRESSES, WIRE, World, drops, isolated, nft, on_devices, set_elements};
 use super::{HOUR, NOW, allow, ip, open};
 
 #[test]

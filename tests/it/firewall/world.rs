@@ -133,7 +133,12 @@ fn peer(test: &str) {
                 ]);
             }
             ["tagged", source] => {
-                output_of(Command::new("python3").args(["-c", SEND_TAGGED_SCRIPT, PEER_WIRE, source]));
+                output_of(Command::new("python3").args([
+                    "-c",
+                    SEND_TAGGED_SCRIPT,
+                    PEER_WIRE,
+                    source,
+                ]));
             }
             ["tcp", target] => {
                 let target: SocketAddr = target.parse().unwrap();

@@ -29,7 +29,9 @@ impl Lab {
             .join("pools")
             .join(pool)
             .join("pool.img");
-        let new = self.engine_directory(place).with_file_name(format!("{pool}.img"));
+        let new = self
+            .engine_directory(place)
+            .with_file_name(format!("{pool}.img"));
         fs::rename(old, &new).unwrap();
         wait_until("the pool's loop device is free", || {
             output_of(Command::new("losetup").arg("-j").arg(&new)).is_empty()

@@ -116,7 +116,10 @@ fn a_server_is_replicated_taken_over_and_brought_back() {
         (read_mark(&lab, "pbx1"), &lab.server("pbx1")["running_mac"]),
         ("three".to_owned(), &mac)
     );
-    assert_eq!([Host1, Host2].map(|place| lab.container_count(place)), [0, 1]);
+    assert_eq!(
+        [Host1, Host2].map(|place| lab.container_count(place)),
+        [0, 1]
+    );
     reaches_second_nic(Host2);
     assert_eq!(lab.server("pbx1")["cpus"], 1.5);
     wait_until("the attacker stays out", || {
@@ -129,7 +132,10 @@ fn a_server_is_replicated_taken_over_and_brought_back() {
     assert!(lab.run("server failback pbx1").contains("incremental"));
     lab.register_at(ADDRESS);
     assert_eq!(read_mark(&lab, "pbx1"), "written at host2");
-    assert_eq!([Host1, Host2].map(|place| lab.container_count(place)), [1, 0]);
+    assert_eq!(
+        [Host1, Host2].map(|place| lab.container_count(place)),
+        [1, 0]
+    );
     let run = lab.rows("replication run offsite").remove(0);
     assert!(
         run["ended_run"]["state"] == "completed" && run["tasks"][0]["sync"] == "incremental",
@@ -165,7 +171,8 @@ fn a_host_that_is_cut_off_unplugs_its_server_before_another_takes_it_over() {
     };
     lab.without_default_copies("The test runs a job of its own while the host is cut off.");
     // The server keeps its lease and waits for a user, since a failover finds no memory for it.
-    let memory = || lab.cluster.wait_for_answer(Host1, "/capacity")["hosts"][1]["memory_bytes"].as_u64();
+    let memory =
+        || lab.cluster.wait_for_answer(Host1, "/capacity")["hosts"][1]["memory_bytes"].as_u64();
     wait_until("the second host has reported its memory", || {
         memory().is_some()
     });
@@ -195,7 +202,9 @@ fn a_host_that_is_cut_off_unplugs_its_server_before_another_takes_it_over() {
         "{failed}"
     );
     lab.run_at(Host3, "server takeover pbx1 --to host2 --no-wait");
-    wait_until("the second host runs it", || lab.container_count(Host2) == 1);
+    wait_until("the second host runs it", || {
+        lab.container_count(Host2) == 1
+    });
     assert!(!answers_its_host(), "its lease has run out");
     assert_eq!(
         lab.container_count(Host1),
@@ -205,7 +214,10 @@ fn a_host_that_is_cut_off_unplugs_its_server_before_another_takes_it_over() {
     lab.register_at(ADDRESS);
     lab.set_cable(Host1, "up");
     lab.wait_until_tasks_end();
-    assert_eq!([Host1, Host2].map(|place| lab.container_count(place)), [0, 1]);
+    assert_eq!(
+        [Host1, Host2].map(|place| lab.container_count(place)),
+        [0, 1]
+    );
 }
 
 #[test]

@@ -92,7 +92,11 @@ fn own_countries_and_lists_hold_at_the_own_server(lab: &Lab) {
         });
     }
     guess_passwords(lab, 199);
-    assert!(answers_office(lab, OWN) && answers_office(lab, NEIGHBOUR) && lab.cluster.blocks(Host1).is_empty());
+    assert!(
+        answers_office(lab, OWN)
+            && answers_office(lab, NEIGHBOUR)
+            && lab.cluster.blocks(Host1).is_empty()
+    );
     lab.run(&format!("allow remove {} --customer bank", office()));
 }
 

@@ -83,7 +83,10 @@ fn a_server_from_an_image_is_entered_copied_from_and_rolled_back_through_any_hos
         "the second host has fetched it"
     );
     lab.run("image remove pbx");
-    assert_eq!(lab.shell_output("pbx1", "cat /root/.ssh/authorized_keys"), KEY);
+    assert_eq!(
+        lab.shell_output("pbx1", "cat /root/.ssh/authorized_keys"),
+        KEY
+    );
 
     a_command_passes_its_input_its_output_and_its_exit_code(&lab);
     a_new_password_reaches_root_and_no_record(&lab);
@@ -240,7 +243,10 @@ fn a_snapshot_and_a_backup_bring_a_file_and_the_whole_server_back(lab: &Lab) {
         "first\n"
     );
     lab.run(&format!("backup restore {oldest} --replace"));
-    assert_eq!(lab.shell_output("pbx1", "cat /mark; echo fourth >/mark"), "first");
+    assert_eq!(
+        lab.shell_output("pbx1", "cat /mark; echo fourth >/mark"),
+        "first"
+    );
     let after = lab.server("pbx1");
     assert!(
         ["id", "address", "mac", "backup_jobs"]

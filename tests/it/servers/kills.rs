@@ -156,7 +156,10 @@ fn inject_fault_in_routine_copy(
     );
     let task_count = tasks(lab).len();
     let points = point_ids(lab);
-    lab.cluster.network.limit_bandwidth(Host2, SLOW_MBPS).unwrap();
+    lab.cluster
+        .network
+        .limit_bandwidth(Host2, SLOW_MBPS)
+        .unwrap();
     lab.run("replication run default_copies --no-wait");
     lab.run("replication resume default_copies");
     wait_until("a part of the copy is at the target", || {
@@ -169,7 +172,10 @@ fn inject_fault_in_routine_copy(
     );
     inject_fault(lab);
     assert_eq!(point_ids(lab), points, "the copy has ended before the kill");
-    lab.cluster.network.limit_bandwidth(Host2, FAST_MBPS).unwrap();
+    lab.cluster
+        .network
+        .limit_bandwidth(Host2, FAST_MBPS)
+        .unwrap();
     data
 }
 
@@ -249,7 +255,11 @@ fn prepare_command(lab: &Lab, task: &str, owner: DemoNamespace, other: DemoNames
 }
 
 /// Waits until a task has done this many steps, and returns how many it has.
-pub(super) fn wait_for_task_steps(lab: &Lab, is_wanted: impl Fn(&Value) -> bool, steps: u64) -> u64 {
+pub(super) fn wait_for_task_steps(
+    lab: &Lab,
+    is_wanted: impl Fn(&Value) -> bool,
+    steps: u64,
+) -> u64 {
     let mut reached_task = None;
     wait_until("the job reaches its step", || {
         let tasks = lab.cluster.get(Host3, "/vps-tasks?per=5");
@@ -282,7 +292,9 @@ fn assert_consistent(lab: &Lab) {
         wait_until("each container runs on its host alone", || {
             lab.container_count(place) == servers.iter().filter(is_here).count()
         });
-        wait_until("no spool is left", || spool_sizes(lab, place).next().is_none());
+        wait_until("no spool is left", || {
+            spool_sizes(lab, place).next().is_none()
+        });
     }
     for deleted in lab.items("/deleted-vps") {
         lab.run(&format!(

@@ -125,8 +125,13 @@ impl Lab {
     pub(super) fn fetch_template(&self, name: &str) {
         let cache = concat!(env!("CARGO_MANIFEST_DIR"), "/../target/tools/templates").as_ref();
         for place in ENGINE_HOSTS {
-            engines::fetch_template(name, cache, &self.engine_directory(place), &Default::default())
-                .unwrap();
+            engines::fetch_template(
+                name,
+                cache,
+                &self.engine_directory(place),
+                &Default::default(),
+            )
+            .unwrap();
         }
     }
 

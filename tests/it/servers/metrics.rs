@@ -106,11 +106,16 @@ fn a_history_fills_survives_a_restart_and_follows_its_server() {
 
     lab.run("server move pbx --to host2");
     wait_until("the history has moved", || {
-        [history_file_count(&lab, Host1), history_file_count(&lab, Host2)] == [0, 1]
+        [
+            history_file_count(&lab, Host1),
+            history_file_count(&lab, Host2),
+        ] == [0, 1]
     });
     wait_until("the new host shows it", || cpu_history(&lab) == before);
     lab.run("server remove pbx --purge");
-    wait_until("the history is removed", || history_file_count(&lab, Host2) == 0);
+    wait_until("the history is removed", || {
+        history_file_count(&lab, Host2) == 0
+    });
 }
 
 fn a_busy_process_is_shown_with_its_server(lab: &Lab) {

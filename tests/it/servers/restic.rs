@@ -161,7 +161,8 @@ fn recover_from_state(lab: &mut Lab, state: &Path) {
         "ada@example.net"
     );
     wait_for(2, "the attacker stays out", || {
-        lab.cluster.kernel_blocks(ELSEWHERE, [203, 0, 113, 9].into())
+        lab.cluster
+            .kernel_blocks(ELSEWHERE, [203, 0, 113, 9].into())
     });
     let restored = lab.run_at(ELSEWHERE, "backup restore pbx1");
     assert!(

@@ -51,7 +51,9 @@ fn a_bridge_of_the_administrator_is_waited_for_and_never_made() {
     lab.run("server move pbx1 --to host2");
 
     ip(&lab, Host2, "link delete br1");
-    wait_until("the server is reported", || attention_items(&lab).contains("br1"));
+    wait_until("the server is reported", || {
+        attention_items(&lab).contains("br1")
+    });
     assert!(!ip(&lab, Host2, "-o link").contains("br1"));
     add_bridge(Host2);
     wait_until("it is plugged in again", || {
@@ -123,7 +125,10 @@ fn a_server_stays_at_its_source_if_the_target_cannot_run_it() {
     wait_until("it runs at its source", || {
         lab.server("pbx1")["state"] == "running"
     });
-    assert_eq!([Host1, Host2].map(|place| lab.container_count(place)), [1, 0]);
+    assert_eq!(
+        [Host1, Host2].map(|place| lab.container_count(place)),
+        [1, 0]
+    );
     assert_eq!(
         fs::read_to_string(lab.file("pbx1", "mark")).unwrap(),
         "kept"

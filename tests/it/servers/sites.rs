@@ -126,7 +126,8 @@ fn take_over(lab: &Lab) {
 
 fn fail_back(lab: &Lab) {
     wait_for(2, "the source's attackers stay out", || {
-        lab.cluster.kernel_blocks(ELSEWHERE, [203, 0, 113, 9].into())
+        lab.cluster
+            .kernel_blocks(ELSEWHERE, [203, 0, 113, 9].into())
     });
     lab.run("site failback offsite --all");
     let failback = lab

@@ -226,8 +226,12 @@ fn back_up(lab: &Lab, customer: &mut CustomerWorkload) -> ExpectedRows {
     lab.run("backup job pause nightly");
     run_copy(lab, "backup job run nightly");
     customer.assert_undisturbed();
-    let point = customer
-        .rows_around_copy(|| assert_eq!(run_copy(lab, "backup job run nightly")["sync"], "incremental"));
+    let point = customer.rows_around_copy(|| {
+        assert_eq!(
+            run_copy(lab, "backup job run nightly")["sync"],
+            "incremental"
+        )
+    });
     let backups = lab.rows("backup list --dataset vault");
     let newest = backups
         .iter()

@@ -89,10 +89,7 @@ const fn row(
         tool,
         transport,
         line,
-        expected: Expected::Attack {
-            first,
-            strongest,
-        },
+        expected: Expected::Attack { first, strongest },
     }
 }
 

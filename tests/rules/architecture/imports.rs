@@ -281,7 +281,9 @@ fn paths(tokens: &[String], place: &ModulePath) -> Vec<ModulePath> {
                     path.push(next.clone());
                     at += 2;
                 }
-                if path.len() > 1 { found.extend(absolute(&path, &here, &children)); }
+                if path.len() > 1 {
+                    found.extend(absolute(&path, &here, &children));
+                }
             }
             _ => {}
         }

@@ -19,7 +19,11 @@ fn sign_in_record(number: usize, host: HostId) -> SignedIn {
 }
 
 fn session(number: usize, now: Instant) -> LoginSession {
-    LoginSession::new(CredentialKind::Session, sign_in_record(number, THIS_HOST), now)
+    LoginSession::new(
+        CredentialKind::Session,
+        sign_in_record(number, THIS_HOST),
+        now,
+    )
 }
 
 fn with_one_session() -> (Sessions, Instant) {
@@ -77,7 +81,11 @@ fn a_session_ends_after_twelve_hours_of_use_which_is_reported_every_five_minutes
     }
     assert!(
         sessions
-            .touch(id(0), START_TIME.after(MAX_SESSION_AGE), start + MAX_SESSION_AGE)
+            .touch(
+                id(0),
+                START_TIME.after(MAX_SESSION_AGE),
+                start + MAX_SESSION_AGE
+            )
             .is_none()
     );
     assert_eq!(reports, 143);

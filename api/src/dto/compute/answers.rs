@@ -39,7 +39,8 @@ impl ComputeView<'_> {
             .map(|(network, _)| network)
             .collect::<Vec<_>>();
         external_networks.retain(|network| {
-            rights.has(Privilege::SipRead) && self.compute.server_sending_from(network.addr()).is_none()
+            rights.has(Privilege::SipRead)
+                && self.compute.server_sending_from(network.addr()).is_none()
         });
         let unreported = Service::default();
         let systems = external_networks.iter().map(|network| {
@@ -102,9 +103,10 @@ fn rate_phones(health: &Health, external: &[&Service], cut_off: usize) -> Answer
     let refused = health.failing_accounts + sum(|service| service.failing_accounts);
     let answering = health.answering + count(ServiceState::Answering);
     let unchecked = systems.saturating_sub(answering + down + failing);
-    let is_troubled = exceeds_percentage((failing + cut_off) as u64, TROUBLED_PERCENT, systems as u64)
-        || exceeds_percentage(health.bad_calls, BAD_CALLS_PERCENT, health.recent_calls)
-        || exceeds_percentage(refused, REFUSED_PERCENT, registered);
+    let is_troubled =
+        exceeds_percentage((failing + cut_off) as u64, TROUBLED_PERCENT, systems as u64)
+            || exceeds_percentage(health.bad_calls, BAD_CALLS_PERCENT, health.recent_calls)
+            || exceeds_percentage(refused, REFUSED_PERCENT, registered);
     if systems == 0 {
         Answer::Nothing
     } else if (down + failing > 0 && answering + unchecked == 0) || (refused > 0 && registered == 0)

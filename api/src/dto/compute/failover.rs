@@ -102,7 +102,8 @@ impl ComputeView<'_> {
             && (self.compute.may_proceed_at_lease_end(task) || task.is_before(Step::Stop));
         let host_name = self.host_name(host);
         let lease_end = self.compute.lease_end(server);
-        let is_claimed = self.compute.is_gateway_fence_armed(server.id) && self.compute.needs_claims(server);
+        let is_claimed =
+            self.compute.is_gateway_fence_armed(server.id) && self.compute.needs_claims(server);
         let long_lease = if is_claimed {
             None
         } else {

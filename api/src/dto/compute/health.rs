@@ -37,7 +37,10 @@ impl ServerRow<'_> {
 }
 
 impl<'a> ComputeView<'a> {
-    pub(crate) fn server_rows(self, servers: impl Iterator<Item = &'a Server>) -> Vec<ServerRow<'a>> {
+    pub(crate) fn server_rows(
+        self,
+        servers: impl Iterator<Item = &'a Server>,
+    ) -> Vec<ServerRow<'a>> {
         let mut alerts_by_server =
             BTreeMap::from_iter(servers.map(|server| (server.id, (server, Vec::new()))));
         // These are the alerts that a customer sees, too.

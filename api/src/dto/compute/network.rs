@@ -127,7 +127,9 @@ impl ComputeView<'_> {
     /// How a network is fenced. Until all hosts have reported on its bridge, the network may still
     /// turn out to have a gateway.
     fn network_fence(self, network: &event::ServerNetwork) -> Fence {
-        match self.compute.is_cluster_internal(network).is_none() || self.compute.has_single_gateway(network) {
+        match self.compute.is_cluster_internal(network).is_none()
+            || self.compute.has_single_gateway(network)
+        {
             true => self.compute.network_fence(network).name().into(),
             false => Fence::Majority,
         }

@@ -34,9 +34,10 @@ impl ComputeView<'_> {
         memory: &MemoryInUse,
         rights: &Rights,
     ) -> Overview {
-        let measured = readiness::Readiness::with_memory_in_use(self.hosting, cluster, memory, |server| {
-            may_see_server(rights, server)
-        });
+        let measured =
+            readiness::Readiness::with_memory_in_use(self.hosting, cluster, memory, |server| {
+                may_see_server(rights, server)
+            });
         let failing_over = self.surviving_servers(
             measured
                 .hosts
@@ -58,7 +59,11 @@ impl ComputeView<'_> {
             defaults,
             ..
         } = self.readiness_response(measured, cluster, rights);
-        let rows = self.server_rows(self.compute.servers().filter(|server| may_see_server(rights, server)));
+        let rows = self.server_rows(
+            self.compute
+                .servers()
+                .filter(|server| may_see_server(rights, server)),
+        );
         let down = rows
             .iter()
             .filter(|row| row.has_trouble(&ServerTrouble::Down))

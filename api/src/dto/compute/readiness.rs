@@ -13,7 +13,8 @@ use log_format::ids::ServerId;
 use projections::cluster_view::ClusterView;
 use projections::decide::{DefaultsChange, EffectiveDefaults, Rights, Server, Survival};
 use projections::readiness::{
-    self, BackupSummary, BackupState, Gap, GapKind, HostForecast, MemoryInUse, forecast, gap_of_outcome,
+    self, BackupState, BackupSummary, Gap, GapKind, HostForecast, MemoryInUse, forecast,
+    gap_of_outcome,
 };
 
 use super::ComputeView;
@@ -46,25 +47,33 @@ impl ComputeView<'_> {
         memory: &MemoryInUse,
         rights: &Rights,
     ) -> Readiness {
-        let measured = readiness::Readiness::with_memory_in_use(self.hosting, cluster, memory, |server| {
+        let measured =
+            readiness::Readiness::with_memory_in_use(self.hosting, cluster, memory, |server| {
+                may_see_server(rights, server)
+            });
+        let left_to_majority = readiness::servers_fenced_by_majority(self.hosting, |server| {
             may_see_server(rights, server)
         });
-        let left_to_majority = readiness::servers_fenced_by_majority(self.hosting, |server| may_see_server(rights, server));
-        let left_to_majority = left_to_majority.into_iter().map(|(reason, servers)| LeftToMajority {
-            reason: reason.name.into(),
-            servers: sorted_names(servers.into_iter()),
-            detail: reason.detail,
-            command: reason.command,
-        });
+        let left_to_majority =
+            left_to_majority
+                .into_iter()
+                .map(|(reason, servers)| LeftToMajority {
+                    reason: reason.name.into(),
+                    servers: sorted_names(servers.into_iter()),
+                    detail: reason.detail,
+                    command: reason.command,
+                });
         let has_long_registrations = |server: &&Server| {
             let longest = self
                 .health_of(server)
                 .and_then(|health| health.service.longest_registration_seconds);
             may_see_server(rights, server)
-                && longest.is_some_and(|seconds| u64::from(seconds) > PhonesBack::MAX_WAIT.as_secs())
+                && longest
+                    .is_some_and(|seconds| u64::from(seconds) > PhonesBack::MAX_WAIT.as_secs())
                 && self.compute.replicas(server).next().is_some()
         };
-        let long_registrations = sorted_names(self.compute.servers().filter(has_long_registrations));
+        let long_registrations =
+            sorted_names(self.compute.servers().filter(has_long_registrations));
         Readiness {
             left_to_majority: left_to_majority.collect(),
             long_registrations,
@@ -240,16 +249,24 @@ impl ComputeView<'_> {
     ) -> DefaultsEffect {
         let new_defaults = self.compute.defaults_after(change);
         let is_chosen = self.defaults().chosen;
-        let visible = self.compute.servers().filter(|server| may_see_server(rights, server));
-        let servers = Vec::from_iter(
-            visible.map(|server| (server, self.compute.effective_defaults_under(&new_defaults, server))),
-        );
-        let servers_whose_feature_changes = |has_feature: fn(&Server, &EffectiveDefaults) -> bool, gains: bool| {
-            let changed = servers.iter().filter(|(server, new)| {
-                has_feature(server, new) == gains && has_feature(server, &server.safety) != gains
-            });
-            sorted_names(changed.map(|(server, _)| *server))
-        };
+        let visible = self
+            .compute
+            .servers()
+            .filter(|server| may_see_server(rights, server));
+        let servers = Vec::from_iter(visible.map(|server| {
+            (
+                server,
+                self.compute.effective_defaults_under(&new_defaults, server),
+            )
+        }));
+        let servers_whose_feature_changes =
+            |has_feature: fn(&Server, &EffectiveDefaults) -> bool, gains: bool| {
+                let changed = servers.iter().filter(|(server, new)| {
+                    has_feature(server, new) == gains
+                        && has_feature(server, &server.safety) != gains
+                });
+                sorted_names(changed.map(|(server, _)| *server))
+            };
         let is_copied = |_: &Server, safety: &EffectiveDefaults| safety.copies.is_some();
         let fails_over = |server: &Server, safety: &EffectiveDefaults| {
             safety.copies.is_some()
@@ -295,11 +312,10 @@ impl ComputeView<'_> {
                     .filter(is_visible),
             )
         };
-        let plans = Vec::from_iter(
-            self.compute
-                .plans_of(server)
-                .filter(|plan| plan.schedule.is_enabled && self.compute.schedule_copies(plan, server)),
-        );
+        let plans =
+            Vec::from_iter(self.compute.plans_of(server).filter(|plan| {
+                plan.schedule.is_enabled && self.compute.schedule_copies(plan, server)
+            }));
         let plans_to_hosts = || {
             plans
                 .iter()

@@ -18,10 +18,9 @@ const UPCOMING_RUNS_WINDOW: Duration = Duration::from_secs(86_400);
 
 impl ComputeView<'_> {
     fn servers_with_outdated_volume(self, plan: &ScheduleState, rights: &Rights) -> Vec<String> {
-        let visible = self
-            .compute
-            .servers()
-            .filter(|server| plan.selects(server) && rights.has_access_to(&server.profile.customer));
+        let visible = self.compute.servers().filter(|server| {
+            plan.selects(server) && rights.has_access_to(&server.profile.customer)
+        });
         visible
             .filter(|server| self.compute.has_outdated_volume(server.id))
             .map(|server| server.profile.name.clone())

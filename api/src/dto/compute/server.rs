@@ -39,7 +39,10 @@ fn firmware(options: &[ServerOption]) -> Firmware {
 impl ComputeView<'_> {
     pub(crate) fn server(self, server: &decide::Server) -> Server {
         let reason = self.why_fenced_by_majority(server);
-        let fence = self.compute.is_gateway_fence_armed(server.id).then_some(Fence::Gateway);
+        let fence = self
+            .compute
+            .is_gateway_fence_armed(server.id)
+            .then_some(Fence::Gateway);
         Server {
             fence: fence.or(reason.as_ref().map(|_| Fence::Majority)),
             fence_reason: reason.as_ref().map(|reason| reason.name.into()),

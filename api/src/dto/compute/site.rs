@@ -129,7 +129,10 @@ impl<'a> ComputeView<'a> {
             invited_until: invited_until.map(Time::from),
             quota_bytes: policy.quota_bytes,
             used_bytes: Some(self.compute.bytes_of_source(&site.name)),
-            newest_point_at: newest_points().map(|point| point.taken_at).max().map(Time::from),
+            newest_point_at: newest_points()
+                .map(|point| point.taken_at)
+                .max()
+                .map(Time::from),
             networks: self.networks_of_source(&site.name, policy),
             servers: newest_points()
                 .map(|point| self.server_of_source(point, policy))

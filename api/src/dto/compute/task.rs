@@ -58,8 +58,10 @@ impl<'a> ComputeView<'a> {
         let progress = progress.map(|(_, progress)| progress);
         let profile = task.profile.as_ref();
         let transfer = task.transfers().max_by_key(|transfer| transfer.rate.bytes);
-        let live_transfer = progress.and_then(|progress| Some((progress.is_incremental, progress.rate?)));
-        let current_transfer = live_transfer.or(transfer.map(|transfer| (transfer.base.is_some(), transfer.rate)));
+        let live_transfer =
+            progress.and_then(|progress| Some((progress.is_incremental, progress.rate?)));
+        let current_transfer =
+            live_transfer.or(transfer.map(|transfer| (transfer.base.is_some(), transfer.rate)));
         let (failure, cancelled_by) = failure_and_canceller(task);
         let addresses = || {
             profile
@@ -187,7 +189,10 @@ impl<'a> ComputeView<'a> {
     fn waiting_reason(self, task: &decide::Task) -> Option<(TaskWait, String)> {
         task.step()?;
         if let Some(host) = self.compute.host_with_blocking_leftover(task) {
-            return Some(describe_wait_for_host(WaitCode::OlderCopy, self.host_name(host)));
+            return Some(describe_wait_for_host(
+                WaitCode::OlderCopy,
+                self.host_name(host),
+            ));
         }
         let silent = (!self.is_active(task.host()))
             .then(|| describe_wait_for_host(WaitCode::HostSilent, self.host_name(task.host())));

@@ -117,7 +117,11 @@ fn parse_last_id(text: &str) -> Result<LogIndex, ApiError> {
         })
 }
 
-fn open_proof(call: &Call, query: Query, parameters: &ExportQuery) -> Result<ChunkStream, ApiError> {
+fn open_proof(
+    call: &Call,
+    query: Query,
+    parameters: &ExportQuery,
+) -> Result<ChunkStream, ApiError> {
     if !call.rights()?.has_access_to_all() {
         let advice =
             "a proof has the records of all customers; ask for format=jsonl to get those of yours";
@@ -144,7 +148,11 @@ fn open_proof(call: &Call, query: Query, parameters: &ExportQuery) -> Result<Chu
     call.app.ports.audit.proof(query).map_err(past::past_error)
 }
 
-fn plan_records(app: &App, mut query: Query, parameters: &ExportQuery) -> Result<Records, ApiError> {
+fn plan_records(
+    app: &App,
+    mut query: Query,
+    parameters: &ExportQuery,
+) -> Result<Records, ApiError> {
     let name = parameters.format.as_deref().unwrap_or("jsonl");
     let format = Format::from_name(name).ok_or_else(|| {
         let advice = format!("'{name}' is not a format; use jsonl, csv, cef, ocsf or proof");
@@ -233,8 +241,10 @@ impl Export {
                 sealed_upto,
                 ..
             } = found.map_err(|_| ExportAborted)?;
-            self.send(audit::format_records(format, records, sealed_upto, pseudonyms.as_ref()).into())
-                .await?;
+            self.send(
+                audit::format_records(format, records, sealed_upto, pseudonyms.as_ref()).into(),
+            )
+            .await?;
             query.from = next.unwrap_or(upto.next()).max(query.from);
             if next.is_none() && upto < query.upto {
                 sleep(FOLLOW_PAUSE).await;

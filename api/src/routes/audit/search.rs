@@ -27,8 +27,11 @@ struct SearchParameters {
 
 /// Takes the shared parameters out of the request. The query finds only records that are kept and
 /// that the caller may see.
-pub(super) async fn take_search_parameters(call: &mut Call) -> Result<(ReadContext, Query), ApiError> {
-    let context = ReadContext::begin_present_only(call, "send until for the records up to a time").await?;
+pub(super) async fn take_search_parameters(
+    call: &mut Call,
+) -> Result<(ReadContext, Query), ApiError> {
+    let context =
+        ReadContext::begin_present_only(call, "send until for the records up to a time").await?;
     let subject = call
         .take_parameter("customer")
         .map(|name| format!("customer:{name}"))

@@ -18,7 +18,7 @@ use projections::plan::manifests::Manifests;
 use serde::Deserialize;
 use warp::reply::Response;
 
-use super::archives::{settings_not_kept, nic_for};
+use super::archives::{nic_for, settings_not_kept};
 use super::server_access::api_error;
 use super::{is_valid_name, named_or_local_host, require_all_customers, start_task};
 use crate::dto::compute::{ComputeView, escape_for_display};
@@ -158,7 +158,8 @@ async fn fetch_stored_servers(
         .await
         .map_err(api_error)?;
     let compute = &app.ports.reads.views().compute;
-    let is_known_to_cluster = |id: ServerId| compute.server(id).is_some() || !compute.points_of(id).is_empty();
+    let is_known_to_cluster =
+        |id: ServerId| compute.server(id).is_some() || !compute.points_of(id).is_empty();
     holdings.retain(|stored| !(is_shared && is_known_to_cluster(stored.server)));
     holdings.retain(|stored| {
         compute.source_server(stored.server).is_none()

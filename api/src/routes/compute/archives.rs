@@ -30,7 +30,9 @@ use warp::reply::Response;
 
 use self::head::Head;
 use self::passes::Choices;
-use super::files::{BodyParts, stream_attachment, discard_rest, next_part, find_readable_point, send_body};
+use super::files::{
+    BodyParts, discard_rest, find_readable_point, next_part, send_body, stream_attachment,
+};
 use super::options::parse_check;
 use super::server::parse_nic_request;
 use super::server_access::{ServerAccess, api_error};
@@ -53,8 +55,10 @@ pub(in crate::routes) const ROUTES: &[Route] = &[
         Box::pin(passes::list_files(call))
     })
     .may(Privilege::ServerEnter),
-    Route::put("/vps/{vps}/import", |call| Box::pin(passes::receive_pass(call)))
-        .may(Privilege::ServerEnter),
+    Route::put("/vps/{vps}/import", |call| {
+        Box::pin(passes::receive_pass(call))
+    })
+    .may(Privilege::ServerEnter),
 ];
 
 #[derive(Deserialize)]
@@ -439,7 +443,9 @@ async fn send_archive(
     request: ArchiveSession,
     body: &mut BodyParts,
 ) -> Result<ImportResult, ApiError> {
-    let session = server_access.open_session(SessionRequest::Archive(request)).await?;
+    let session = server_access
+        .open_session(SessionRequest::Archive(request))
+        .await?;
     let reply = send_body(server_access, session, body).await?;
     reply
         .map(|json| serde_json::from_slice(&json).unwrap_or_default())

@@ -16,8 +16,8 @@ use warp::reply::Response;
 
 use super::idle::idle_deadline;
 use super::{
-    find_by_prefix, find_host, find_server, is_automatic_host, parse_choice, request_missing_bridge_reports,
-    requested_page,
+    find_by_prefix, find_host, find_server, is_automatic_host, parse_choice,
+    request_missing_bridge_reports, requested_page,
 };
 use crate::dto::compute::ComputeView;
 use crate::dto::page::{self, List};
@@ -65,7 +65,8 @@ fn find_servers(call: &Call, name_or_id: &[String]) -> Result<Vec<ServerId>, Api
         .compute
         .servers()
         .filter(|server| rights.has_access_to(&server.profile.customer));
-    let ids_by_name = BTreeMap::from_iter(visible_servers.map(|server| (&server.profile.name, server.id)));
+    let ids_by_name =
+        BTreeMap::from_iter(visible_servers.map(|server| (&server.profile.name, server.id)));
     name_or_id
         .iter()
         .map(|name_or_id| {
@@ -93,7 +94,10 @@ async fn start_batch(mut call: Call) -> Result<Response, ApiError> {
     let waits_by_default = matches!(action, BatchAction::Move | BatchAction::Restart);
     let when_idle =
         Some(form.when_idle.unwrap_or(waits_by_default) || action == BatchAction::Update);
-    let to = form.to.take().filter(|typed| !is_automatic_host(&call.app, typed));
+    let to = form
+        .to
+        .take()
+        .filter(|typed| !is_automatic_host(&call.app, typed));
     let work = BatchWork {
         action,
         to: to

@@ -100,7 +100,10 @@ struct ListQuery {
     format: Option<String>,
 }
 
-fn parse_text_parameter(parameter: &str, value: Option<String>) -> Result<Option<String>, ApiError> {
+fn parse_text_parameter(
+    parameter: &str,
+    value: Option<String>,
+) -> Result<Option<String>, ApiError> {
     match value
         .as_deref()
         .map(str::trim)
@@ -119,7 +122,8 @@ fn parse_text_parameter(parameter: &str, value: Option<String>) -> Result<Option
 fn parse_time_as_micros(parameter: &str, value: Option<String>) -> Result<Option<u64>, ApiError> {
     let Some(value) = value else { return Ok(None) };
     let advice = format!("{value:?} is not a time; use one such as 2026-03-01T08:00:00Z");
-    let time = parse_instant(&value).ok_or_else(|| ApiError::invalid_parameter(parameter, advice))?;
+    let time =
+        parse_instant(&value).ok_or_else(|| ApiError::invalid_parameter(parameter, advice))?;
     Ok(Some(time.nanos() / 1_000))
 }
 
@@ -154,7 +158,8 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
             format!("{limit} is not from 1 to {max_limit}"),
         ));
     }
-    let after_until = parse_time_as_micros("until", until)?.map(|until| CallRecord::id_prefix(until + 1_000));
+    let after_until =
+        parse_time_as_micros("until", until)?.map(|until| CallRecord::id_prefix(until + 1_000));
     let filter = CallFilter {
         call: None,
         account: parse_text_parameter("account", account)?,
@@ -162,7 +167,10 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
         failed,
         bad,
         since_micros: parse_time_as_micros("since", since)?.unwrap_or(0),
-        before: parse_text_parameter("before", before)?.into_iter().chain(after_until).min(),
+        before: parse_text_parameter("before", before)?
+            .into_iter()
+            .chain(after_until)
+            .min(),
         limit: limit + 1,
     };
     let answer = query_calls(

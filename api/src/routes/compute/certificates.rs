@@ -9,7 +9,7 @@ use log_format::event::{AcmeSet, AcmeSettings, CertificateFailed, CredentialKind
 use log_format::time::Timestamp;
 use projections::decide::{
     Certificate, CertificateCommand, ComputeCommand, Refused, Rights, SYSTEM, check_acme,
-    normalize_dns_name, normalise_email, short_name,
+    normalise_email, normalize_dns_name, short_name,
 };
 use serde::Deserialize;
 use warp::reply::Response;
@@ -108,7 +108,8 @@ fn visible_certificate(
             .as_ref()
             .is_some_and(CertificateFailed::is_rate_limited);
     let order_problem = order_problem.or_else(|| {
-        is_domain_limited.then(|| "a rate limit of the CA holds up new names of this domain".to_owned())
+        is_domain_limited
+            .then(|| "a rate limit of the CA holds up new names of this domain".to_owned())
     });
     Some(types::Certificate {
         rate_limited: is_rate_limited,
@@ -175,7 +176,8 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
     let name = normalize_dns_name(call.path_value("name"));
     let rights = call.rights()?;
     let now = context.now();
-    let found = context.view(|views| visible_certificate(views.compute.certificate(&name)?, rights, now));
+    let found =
+        context.view(|views| visible_certificate(views.compute.certificate(&name)?, rights, now));
     context.json(&found.ok_or(Refused::NotFound("certificate for", name))?)
 }
 

@@ -71,7 +71,8 @@ const AN_ADDRESS: &str = "an address such as 203.0.113.7";
 /// The customer that the path names.
 fn customer_from_path(call: &Call) -> Result<String, ApiError> {
     let name = short_name(call.path_value("partition"));
-    if !call.rights()?.has_access_to(&name) || !call.app.ports.reads.views().accounts.has_customer(&name)
+    if !call.rights()?.has_access_to(&name)
+        || !call.app.ports.reads.views().accounts.has_customer(&name)
     {
         return Err(Refused::NotFound("customer", name).into());
     }

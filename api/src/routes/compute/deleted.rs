@@ -14,7 +14,9 @@ use projections::read::ReadModels;
 use serde::Deserialize;
 use warp::reply::Response;
 
-use super::{find_by_prefix, has_settled_power_state, paginate, requested_page, require_all_customers};
+use super::{
+    find_by_prefix, has_settled_power_state, paginate, requested_page, require_all_customers,
+};
 use crate::dto::compute::ComputeView;
 use crate::error::ApiError;
 use crate::routes::call::Call;
@@ -227,7 +229,9 @@ async fn undelete_customer(mut call: Call) -> Result<Response, ApiError> {
         suspended: views.accounts.suspension(&name).is_some(),
         name,
         complete: is_done(&views),
-        servers: restored_servers.map(|server| server.profile.name.clone()).collect(),
+        servers: restored_servers
+            .map(|server| server.profile.name.clone())
+            .collect(),
         left_out: left_out
             .map(|kept_customer| kept_customer.server.profile.name.clone())
             .collect(),

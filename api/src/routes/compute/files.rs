@@ -64,7 +64,9 @@ async fn read_output(mut call: Call) -> Result<Response, ApiError> {
         server: server_access.server(),
         follows: follow,
     };
-    let session = server_access.record_and_open(GuestAccess::Output, request).await?;
+    let session = server_access
+        .record_and_open(GuestAccess::Output, request)
+        .await?;
     Ok(stream_output(
         server_access,
         None,

@@ -134,8 +134,13 @@ async fn take_over(mut call: Call) -> Result<Response, ApiError> {
     start_for_each(call, is_chosen, |compute_view, server| {
         // A forced takeover replaces one that waits for the lease of a silent host.
         let is_past_wait = |task: &Task| is_forced(task) || task.result_of(Step::Stop).is_some();
-        let makes_new_task_needless = |task: &&Task| !force || compute_view.is_active(host) || is_past_wait(task);
-        if let Some(task) = compute_view.compute.takeover_of(server).filter(makes_new_task_needless) {
+        let makes_new_task_needless =
+            |task: &&Task| !force || compute_view.is_active(host) || is_past_wait(task);
+        if let Some(task) = compute_view
+            .compute
+            .takeover_of(server)
+            .filter(makes_new_task_needless)
+        {
             return Ok(ServerAction::Follow(task.id));
         }
         if !server.is_on {
@@ -205,10 +210,9 @@ fn check_failback(call: &Call, host: HostId) -> Result<(), ApiError> {
                 && task.changes_host()
         })
     };
-    let away = views
-        .compute
-        .servers()
-        .filter(|server| is_former_host(server, host) && rights.has_access_to(&server.profile.customer));
+    let away = views.compute.servers().filter(|server| {
+        is_former_host(server, host) && rights.has_access_to(&server.profile.customer)
+    });
     let harm = harm::of_failback(&views, away.filter(|server| !is_on_its_way(server)));
     harm::check(harm, call.is_confirmed)
 }

@@ -46,10 +46,9 @@ async fn list_networks(mut call: Call) -> Result<Response, ApiError> {
     context.json(&context.view(|views| {
         let is_offered = |network: &ServerNetwork| {
             network.customer == SYSTEM
-                && views
-                    .accounts
-                    .customers()
-                    .any(|name| rights.has_access_to(name) && views.compute.is_offered(network, name))
+                && views.accounts.customers().any(|name| {
+                    rights.has_access_to(name) && views.compute.is_offered(network, name)
+                })
         };
         let visible = views
             .compute

@@ -126,7 +126,8 @@ async fn add(mut call: Call) -> Result<Response, ApiError> {
     }
     let applied_before = steps.app.ports.reads.views().applied();
     let index =
-        super::probes::submit_after_probing(&steps.app, &steps.write, CommandBody::together(parts)).await?;
+        super::probes::submit_after_probing(&steps.app, &steps.write, CommandBody::together(parts))
+            .await?;
     if index <= applied_before {
         // This request is a repetition, and the server keeps the passwords of the first request.
         for accounts in accounts.iter_mut() {

@@ -66,7 +66,9 @@ async fn list_hosts(mut call: Call) -> Result<Response, ApiError> {
             (host, load.unwrap_or_default(), spaces)
         }
     };
-    let health = FetchedHealth::fetch_for_servers(&call.app, &context, |server| may_see_server(rights, server));
+    let health = FetchedHealth::fetch_for_servers(&call.app, &context, |server| {
+        may_see_server(rights, server)
+    });
     let (health, measured) = join(health, join_all(hosts.into_iter().map(measure))).await;
     context.json(&health.view(&context, |compute_view| {
         let mut rows = Vec::from_iter(measured.into_iter().map(|(host, load, spaces)| {

@@ -29,8 +29,10 @@ pub(in crate::routes) const ROUTES: &[Route] = &[
         .may(Privilege::ReplicationEdit)
         .names_harm()
         .merges(),
-    Route::post("/datasets/{dataset}/check", |call| Box::pin(check_repository(call)))
-        .may(Privilege::ReplicationEdit),
+    Route::post("/datasets/{dataset}/check", |call| {
+        Box::pin(check_repository(call))
+    })
+    .may(Privilege::ReplicationEdit),
 ];
 
 /// The most bytes of a password and its keys together. A large SSH key has 4 KiB.

@@ -53,7 +53,9 @@ async fn set_password(mut call: Call) -> Result<Response, ApiError> {
             },
         ),
     };
-    let session = server_access.record_and_open(GuestAccess::Password, request).await?;
+    let session = server_access
+        .record_and_open(GuestAccess::Password, request)
+        .await?;
     let timeout_error = |_| {
         ApiError::new(
             Code::GuestUnreachable,

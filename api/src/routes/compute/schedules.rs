@@ -25,8 +25,8 @@ use warp::reply::Response;
 
 use super::sites::{find_site, site_error};
 use super::{
-    fetch_task_progress, find_by_prefix, find_host, find_server, is_automatic_host, paginate, parse_choice,
-    quoted, requested_page,
+    fetch_task_progress, find_by_prefix, find_host, find_server, is_automatic_host, paginate,
+    parse_choice, quoted, requested_page,
 };
 use crate::app::App;
 use crate::dto::compute::{ComputeView, transfer_rate};
@@ -404,7 +404,13 @@ async fn change_schedule(mut call: Call) -> Result<Response, ApiError> {
             before.destination = host_destination(&call.app, typed, *keep)?;
         }
         (Destination::Dataset(name), None, Some(typed)) => name.clone_from(typed),
-        (_, to, _) => return Err(fixed_field_error(if to.is_some() { "to" } else { "dataset" })),
+        (_, to, _) => {
+            return Err(fixed_field_error(if to.is_some() {
+                "to"
+            } else {
+                "dataset"
+            }));
+        }
     }
     if let Some((field, _)) = [("name", &form.name), ("to_site", &form.to_site)]
         .iter()

@@ -22,7 +22,9 @@ use super::images::find_source;
 use super::options::{RawOptions, RawSafetyOptions};
 use super::phones::fetch_health;
 use super::setup::{new_accounts, seal_root_password, seal_setup};
-use super::{find_host, find_server, is_automatic_host, named_or_local_host, parse_choice, parse_field};
+use super::{
+    find_host, find_server, is_automatic_host, named_or_local_host, parse_choice, parse_field,
+};
 use crate::dto::compute::{ComputeView, server_created};
 use crate::error::ApiError;
 use crate::routes::call::Call;

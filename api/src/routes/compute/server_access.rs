@@ -150,7 +150,10 @@ impl ServerAccess {
     }
 
     /// Opens a session whose audit record has already been written.
-    pub(super) async fn open_session(&self, request: SessionRequest) -> Result<GuestSession, ApiError> {
+    pub(super) async fn open_session(
+        &self,
+        request: SessionRequest,
+    ) -> Result<GuestSession, ApiError> {
         let is_provider = self
             .verified_credential
             .rights(&self.app)
@@ -169,9 +172,9 @@ impl ServerAccess {
         let mut stop = self.app.stop.clone();
         loop {
             let rights = self.verified_credential.rights(&self.app);
-            let Some(rights) = rights
-                .filter(|rights| rights.has(self.privilege) && rights.has_access_to(&self.customer))
-            else {
+            let Some(rights) = rights.filter(|rights| {
+                rights.has(self.privilege) && rights.has_access_to(&self.customer)
+            }) else {
                 return ApiError::new(
                     Code::Unauthenticated,
                     format!(

@@ -176,12 +176,9 @@ async fn list<T: Serialize>(
     };
     let health = FetchedHealth::fetch_for_servers(&call.app, &context, matches_query).await;
     context.json(&health.view(&context, |compute_view| {
-        let mut rows = compute_view.server_rows(
-            compute_view
-                .compute
-                .servers()
-                .filter(|server| matches_query(server) && matches_search(compute_view, &search, server)),
-        );
+        let mut rows = compute_view.server_rows(compute_view.compute.servers().filter(|server| {
+            matches_query(server) && matches_search(compute_view, &search, server)
+        }));
         rows.retain(|row| state.is_none_or(|state| row.state.as_str() == state));
         let pbx_filter = pbx.trim().to_lowercase();
         rows.retain(|row| {
@@ -250,11 +247,15 @@ fn servers_with_alert(
     let cluster = context.cluster();
     let now = context.now();
     Ok(context.view(|views| {
-        let open = context
-            .past()
-            .map_or_else(|| alerts::open_alerts(views, &cluster, &[], now), alerts::recorded_alerts);
+        let open = context.past().map_or_else(
+            || alerts::open_alerts(views, &cluster, &[], now),
+            alerts::recorded_alerts,
+        );
         let visible = open.iter().filter(|alert| {
-            alert.kind == kind && context.compute_view(views, now).sees_alert(alert, None, rights)
+            alert.kind == kind
+                && context
+                    .compute_view(views, now)
+                    .sees_alert(alert, None, rights)
         });
         visible
             .flat_map(|alert| &alert.servers)
@@ -295,7 +296,11 @@ fn page_of_servers(
 }
 
 fn all_names(
-    MatchingServers { compute_view: shown, rows, .. }: MatchingServers<'_>,
+    MatchingServers {
+        compute_view: shown,
+        rows,
+        ..
+    }: MatchingServers<'_>,
     _: &Rights,
 ) -> List<ServerName> {
     let names = rows

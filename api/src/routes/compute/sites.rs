@@ -19,7 +19,9 @@ use serde::Deserialize;
 use warp::reply::Response;
 
 use super::server_access::api_error;
-use super::{MAX_NAME_LENGTH, is_valid_name, named_or_local_host, requested_page, require_all_customers};
+use super::{
+    MAX_NAME_LENGTH, is_valid_name, named_or_local_host, requested_page, require_all_customers,
+};
 use crate::dto::compute::ComputeView;
 use crate::dto::page::List;
 use crate::error::{ApiError, Code};

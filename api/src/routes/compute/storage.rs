@@ -50,7 +50,9 @@ async fn list_storage(mut call: Call) -> Result<Response, ApiError> {
         hosts_for_servers(views).filter(is_answering).collect()
     });
     let spaces = context
-        .fetch_unless_past(async { join_all(queried.iter().map(|host| app.ports.engines.space(*host))).await })
+        .fetch_unless_past(async {
+            join_all(queried.iter().map(|host| app.ports.engines.space(*host))).await
+        })
         .await;
     context.json(&context.view(|views| {
         let space = |host| {

@@ -73,8 +73,9 @@ async fn list_tasks(mut call: Call) -> Result<Response, ApiError> {
     let server = server
         .map(|typed| context.view(|views| find_server(views, &rights, &typed)))
         .transpose()?;
-    let is_of_requested_server =
-        |task: &Task| server.is_none() || [task.server(), task.server_read_from()].contains(&server);
+    let is_of_requested_server = |task: &Task| {
+        server.is_none() || [task.server(), task.server_read_from()].contains(&server)
+    };
     let is_followed = |task: &Task| {
         is_of_requested_server(task)
             && rights.has_access_to(
@@ -83,8 +84,12 @@ async fn list_tasks(mut call: Call) -> Result<Response, ApiError> {
                     .map_or(SYSTEM, |subject| &subject.customer),
             )
     };
-    let health = context.fetch_unless_past(fetch_health_for_waiting_tasks(&app, is_followed)).await;
-    let progress = context.fetch_unless_past(fetch_task_progress(&app, is_followed)).await;
+    let health = context
+        .fetch_unless_past(fetch_health_for_waiting_tasks(&app, is_followed))
+        .await;
+    let progress = context
+        .fetch_unless_past(fetch_task_progress(&app, is_followed))
+        .await;
     let now = context.now();
     context.json(&context.view(|views| {
         let compute_view = ComputeView {
@@ -134,7 +139,9 @@ async fn show_task(mut call: Call) -> Result<Response, ApiError> {
             super::is_task_done(views, id)
         }))
         .await;
-    let health = context.fetch_unless_past(fetch_health_for_waiting_tasks(&app, |task| task.id == id)).await;
+    let health = context
+        .fetch_unless_past(fetch_health_for_waiting_tasks(&app, |task| task.id == id))
+        .await;
     let progress = context
         .fetch_unless_past(fetch_task_progress(&app, |task| task.id == id))
         .await;

@@ -24,7 +24,10 @@ use crate::routes::users::read_present;
 
 pub(in crate::routes) const ROUTES: &[Route] = &[
     Route::get("/vps/{vps}/test-call", |call| Box::pin(show(call))).may(Privilege::ServerRead),
-    Route::post("/vps/{vps}/test-call", |call| Box::pin(place_test_call(call))).may(Privilege::ServerEdit),
+    Route::post("/vps/{vps}/test-call", |call| {
+        Box::pin(place_test_call(call))
+    })
+    .may(Privilege::ServerEdit),
     Route::put("/vps/{vps}/test-call", |call| Box::pin(set(call))).may(Privilege::ServerEdit),
 ];
 

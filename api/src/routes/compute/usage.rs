@@ -132,9 +132,10 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
         ))
     })?;
     match format.as_deref() {
-        Some("csv") => {
-            Ok(context.add_freshness_headers(respond::with_body("text/csv; charset=utf-8", report.to_csv())))
-        }
+        Some("csv") => Ok(context.add_freshness_headers(respond::with_body(
+            "text/csv; charset=utf-8",
+            report.to_csv(),
+        ))),
         _ => context.json(&report),
     }
 }

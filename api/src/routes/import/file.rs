@@ -102,7 +102,9 @@ impl File {
         match summary {
             Ok(summary) => {
                 let Self {
-                    answer, truncated_notes: cut_notes, ..
+                    answer,
+                    truncated_notes: cut_notes,
+                    ..
                 } = &mut file;
                 answer.form = Some(summary.form);
                 answer.lines = summary.lines;
@@ -130,7 +132,9 @@ impl File {
     }
 
     fn new(list: AddressList) -> Self {
-        let private = PRIVATE_NETWORKS.iter().filter_map(|network| network.parse().ok());
+        let private = PRIVATE_NETWORKS
+            .iter()
+            .filter_map(|network| network.parse().ok());
         Self {
             list,
             entries: Vec::new(),

@@ -75,7 +75,11 @@ fn run_planner(
                     "the leader loses its own vote"
                 );
                 members = members_after(members, &conf_change_entry(change));
-                let responding = members.voters.iter().filter(|host| responding(host)).count();
+                let responding = members
+                    .voters
+                    .iter()
+                    .filter(|host| responding(host))
+                    .count();
                 assert!(
                     members.voters.len() < 2 * responding,
                     "{change:?} leaves {members:?} without a majority"

@@ -183,7 +183,8 @@ impl Cluster {
         } = self.hosts.remove(&id).unwrap();
         disk.crash(seed);
         drop(wal);
-        let (wal, recovered) = Wal::open(Arc::clone(&disk), Path::new(DATA), wal_setup(id)).unwrap();
+        let (wal, recovered) =
+            Wal::open(Arc::clone(&disk), Path::new(DATA), wal_setup(id)).unwrap();
         let restored = Restored {
             snapshot,
             ..Restored::from(recovered)

@@ -132,7 +132,10 @@ fn an_old_leader_is_replaced_and_removed_without_interruption() {
     cluster.ticks(4);
     cluster.propose(host(4), &[b"after"]);
     cluster.settle();
-    assert_eq!(cluster.committed_data(host(3)), [b"before".as_slice(), b"after"]);
+    assert_eq!(
+        cluster.committed_data(host(3)),
+        [b"before".as_slice(), b"after"]
+    );
     assert_eq!(cluster.status(host(4)).voters, [2, 3, 4].map(host));
     // The removed host cannot unseat a leader, whatever it tries.
     cluster.ticks(60);
@@ -266,5 +269,7 @@ fn a_leader_without_a_vote_answers_no_read() {
     let ticket = Ticket::new(9);
     cluster.input(host(2), Input::Read { ticket });
     cluster.settle();
-    assert!(!read_answers(&cluster, host(2)).contains(&(ticket, Some(cluster.status(host(2)).commit))));
+    assert!(
+        !read_answers(&cluster, host(2)).contains(&(ticket, Some(cluster.status(host(2)).commit)))
+    );
 }

@@ -80,7 +80,10 @@ fn raft_gets_a_snapshot_only_after_its_chapters_were_fetched() {
     assert_eq!(installed_snapshots(&cluster, 3), [index(11)]);
     cluster.ticks(4);
     commit_entries(&mut cluster, 1);
-    assert_eq!(cluster.committed_data(host(3)), cluster.committed_data(host(1)));
+    assert_eq!(
+        cluster.committed_data(host(3)),
+        cluster.committed_data(host(1))
+    );
     assert_eq!(cluster.committed_data(host(3)).len(), 11);
 }
 
@@ -142,7 +145,11 @@ fn a_failed_fetch_is_repeated() {
     cluster.ticks(6);
     cluster.input(host(3), Input::FetchFailed { index: index(11) });
     cluster.input(host(3), Input::Fetched { index: index(11) });
-    assert_eq!(installed_snapshots(&cluster, 3), [], "what failed is not stepped");
+    assert_eq!(
+        installed_snapshots(&cluster, 3),
+        [],
+        "what failed is not stepped"
+    );
     cluster.ticks(10);
     assert_eq!(fetches(&cluster, 3).len(), 1);
     cluster.ticks(SNAPSHOT_TICKS);
@@ -188,7 +195,11 @@ fn an_installed_snapshot_survives_a_power_cut() {
         }
         commit_entries(&mut cluster, 1);
         cluster.ticks(6);
-        assert_eq!(cluster.committed_data(host(3)).len(), 11, "written: {written}");
+        assert_eq!(
+            cluster.committed_data(host(3)).len(),
+            11,
+            "written: {written}"
+        );
     }
 }
 

@@ -18,7 +18,9 @@ use tokio_rustls::{LazyConfigAcceptor, StartHandshake, TlsConnector};
 use super::datagrams::DatagramKeys;
 use super::link::{Link, Remote};
 use super::slots::Slot;
-use super::{PeerInput, PeerMessage, Peers, Shared, TwinSign, has_other_incarnation_in, serve, twins};
+use super::{
+    PeerInput, PeerMessage, Peers, Shared, TwinSign, has_other_incarnation_in, serve, twins,
+};
 use crate::rt::frame::{self, Channel, Frame, FrameError, Hello, MAX_FRAME, MAX_HELLO, PROTOCOL};
 use crate::rt::tls::IdentityError;
 use crate::rt::{self, pairing, tls};
@@ -387,7 +389,10 @@ async fn with_greeting_timeout<T>(
 }
 
 /// Returns the member that the certificate names. The handshake has already checked the signature.
-fn certified_member(shared: &Shared, chain: Option<&[CertificateDer<'_>]>) -> Result<HostId, Ended> {
+fn certified_member(
+    shared: &Shared,
+    chain: Option<&[CertificateDer<'_>]>,
+) -> Result<HostId, Ended> {
     let certificate = chain.and_then(<[_]>::first);
     let certificate = certificate.ok_or(Ended::Identity(IdentityError::Unreadable))?;
     let host = tls::host_of(certificate, shared.identity.cluster).map_err(Ended::Identity)?;
@@ -534,7 +539,10 @@ async fn receive(
             Ok(Err(error)) => return Ended::Frame(error),
             Ok(Ok(Frame::Idle(None))) => continue,
             Ok(Ok(Frame::Idle(Some(further)))) => {
-                shared.services.paths.store_announced_addresses(host, further);
+                shared
+                    .services
+                    .paths
+                    .store_announced_addresses(host, further);
                 continue;
             }
             Ok(Ok(Frame::Hello(_))) => return Ended::SecondGreeting,
@@ -564,7 +572,9 @@ async fn transmit(shared: &Shared, link: &Link, writer: &mut (impl AsyncWrite + 
     loop {
         buffer.clear();
         if further.has_changed().unwrap_or_default() {
-            buffer.extend(frame::encode_fallback_addresses(&further.borrow_and_update()));
+            buffer.extend(frame::encode_fallback_addresses(
+                &further.borrow_and_update(),
+            ));
         }
         match timeout(IDLE_TIME, link.next_batch(WRITE_BYTES)).await {
             Err(_) => buffer.extend(frame::encode_idle()),
@@ -595,10 +605,15 @@ async fn transmit(shared: &Shared, link: &Link, writer: &mut (impl AsyncWrite + 
 
 /// Returns when the transport stops, the peer is no longer a member, or the log has an incarnation
 /// of the peer that differs from `presented`.
-async fn wait_until_peer_rejected(shared: &Shared, host: HostId, presented: Option<Incarnation>) -> Ended {
+async fn wait_until_peer_rejected(
+    shared: &Shared,
+    host: HostId,
+    presented: Option<Incarnation>,
+) -> Ended {
     let mut peers = shared.peers.clone();
-    let is_another =
-        |peers: &Peers| presented.is_some_and(|presented| has_other_incarnation_in(peers, host, presented));
+    let is_another = |peers: &Peers| {
+        presented.is_some_and(|presented| has_other_incarnation_in(peers, host, presented))
+    };
     tokio::select! {
         () = shared.stopped() => return Ended::Stopped,
         // An error means that the transport has ended, and the connection with it.

@@ -127,9 +127,9 @@ impl PeerSender {
                 .borrow()
                 .get(&host)
                 .map(|peer| peer.address);
-            let sealed = link
-                .datagram_keys()
-                .and_then(|datagram_keys| datagram_keys.encrypt(self.shared.identity.host, payload));
+            let sealed = link.datagram_keys().and_then(|datagram_keys| {
+                datagram_keys.encrypt(self.shared.identity.host, payload)
+            });
             if let (Some(address), Some(sealed)) = (address, sealed) {
                 let _ = socket.send_to(&sealed, address); // Losing one is what datagrams are for.
             }

@@ -62,8 +62,8 @@ impl Others {
 }
 
 impl Paths {
-    /// Listens at the first [`MAX_FALLBACK_ADDRESSES`] of these addresses, besides the configured one. An
-    /// address that cannot be bound is tried again at the next call.
+    /// Listens at the first [`MAX_FALLBACK_ADDRESSES`] of these addresses, besides the configured
+    /// one. An address that cannot be bound is tried again at the next call.
     pub fn set_own_fallback_addresses(&self, mut addresses: Vec<SocketAddr>) {
         addresses.truncate(MAX_FALLBACK_ADDRESSES);
         self.offered.send_replace(addresses);

@@ -56,7 +56,8 @@ pub(super) async fn serve_bulk_requests(
             return Ended::Served;
         }
         let source = Arc::clone(source);
-        let answer = tokio::task::spawn_blocking(move || bulk::answer_request(&*source, host, request));
+        let answer =
+            tokio::task::spawn_blocking(move || bulk::answer_request(&*source, host, request));
         // An error means that the source has panicked, which the panic hook has reported.
         let Ok(answer) = answer.await else {
             return Ended::Channel;

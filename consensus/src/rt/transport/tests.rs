@@ -59,12 +59,17 @@ async fn many_messages_keep_their_order() {
     let (one, mut two) = connected_pair(&authority).await;
     for index in 0..3_000 {
         assert_eq!(
-            one.transport.sender().send(host(2), raft_message(host(1), index)),
+            one.transport
+                .sender()
+                .send(host(2), raft_message(host(1), index)),
             Delivery::Queued
         );
     }
     for index in 0..3_000 {
-        assert_eq!(two.next_message().await, (host(1), raft_message(host(1), index)));
+        assert_eq!(
+            two.next_message().await,
+            (host(1), raft_message(host(1), index))
+        );
     }
 }
 
@@ -76,7 +81,9 @@ async fn a_returning_host_is_connected_again() {
     one.transport.shutdown().await;
     assert_eq!(two.next_event().await.input, PeerInput::Disconnected);
     assert_eq!(
-        two.transport.sender().send(host(1), raft_message(host(2), 1)),
+        two.transport
+            .sender()
+            .send(host(1), raft_message(host(2), 1)),
         Delivery::Lost
     );
     let listener = TcpListener::bind(address).unwrap();
@@ -449,7 +456,10 @@ async fn a_message_from_another_host_ends_the_connection() {
     let mut two = dial_and_greet(&authority, 2, &mut one).await;
     let honest = frame::encode(&raft_message(host(2), 5)).unwrap();
     two.write_all(&honest).await.unwrap();
-    assert_eq!(one.next_message().await, (host(2), raft_message(host(2), 5)));
+    assert_eq!(
+        one.next_message().await,
+        (host(2), raft_message(host(2), 5))
+    );
     let forged = frame::encode(&raft_message(host(3), 6)).unwrap();
     two.write_all(&forged).await.unwrap();
     two.write_all(&honest).await.unwrap();

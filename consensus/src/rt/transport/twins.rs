@@ -20,7 +20,11 @@ const MAX_WATCHED: usize = 3;
 
 /// Returns evidence that the process that greets as `host` is a copy, if there is any. None of that
 /// process's messages is read before this returns.
-pub(super) async fn find_twin_evidence(shared: &Shared, host: HostId, presented: Instance) -> Option<TwinSign> {
+pub(super) async fn find_twin_evidence(
+    shared: &Shared,
+    host: HostId,
+    presented: Instance,
+) -> Option<TwinSign> {
     let known = shared.peers.borrow().get(&host).map(|peer| peer.address);
     if let (Some(known), Some(moved_to)) = (known, presented.moved_to)
         && known != moved_to

@@ -78,7 +78,9 @@ impl Gathered {
         self.number = self.number.max(number);
         if let Some(first) = entries.first() {
             self.truncate_from(first.index);
-            self.bytes = self.bytes.saturating_add(entries.iter().map(stored_size).sum());
+            self.bytes = self
+                .bytes
+                .saturating_add(entries.iter().map(stored_size).sum());
             self.entries.extend(entries);
         }
         self.hard_state = hard_state.or(self.hard_state);

@@ -16,7 +16,11 @@ impl HeldCommit {
     /// Returns the request if it must be written now, and otherwise holds it back. The request
     /// replaces one that is already held: its number is higher, and it inherits that request's hard
     /// state if it has no newer one.
-    pub fn pass_or_hold(&mut self, mut request: PersistRequest, now: Duration) -> Option<PersistRequest> {
+    pub fn pass_or_hold(
+        &mut self,
+        mut request: PersistRequest,
+        now: Duration,
+    ) -> Option<PersistRequest> {
         let due = self.due().unwrap_or(now + IDLE_STEP);
         request.hard_state = request
             .hard_state
@@ -90,7 +94,10 @@ mod tests {
         for (next, commit) in [(synced, 5), (answered, 7)] {
             let mut held = HeldCommit::default();
             assert!(held.pass_or_hold(request(1, Some(5)), NOW).is_none());
-            assert_eq!(held.pass_or_hold(next, NOW).map(summary), Some((2, Some(commit))));
+            assert_eq!(
+                held.pass_or_hold(next, NOW).map(summary),
+                Some((2, Some(commit)))
+            );
             assert_eq!(held.due(), None);
         }
     }

@@ -222,7 +222,10 @@ fn a_missing_file_between_others_is_corrupt() {
     disk.remove(Path::new("/data/wal/0000000000000002.wal"))
         .unwrap();
     let expected = WalSequence::new(2);
-    assert_eq!(expect_corrupt(&disk).evidence, Evidence::MissingFile { expected });
+    assert_eq!(
+        expect_corrupt(&disk).evidence,
+        Evidence::MissingFile { expected }
+    );
 }
 
 #[test]
@@ -230,7 +233,11 @@ fn a_damaged_file_header_is_corrupt() {
     for byte in [0, 9, 60, 3_000] {
         let disk = two_batches();
         disk.flip_bit(Path::new(FILE), byte * 8);
-        assert_eq!(expect_corrupt(&disk).evidence, Evidence::FileHeader, "byte {byte}");
+        assert_eq!(
+            expect_corrupt(&disk).evidence,
+            Evidence::FileHeader,
+            "byte {byte}"
+        );
     }
 }
 

@@ -55,7 +55,11 @@ fn a_full_disk_takes_a_smaller_file_from_a_small_reserve() {
     let reserve = Reserve::new(Arc::clone(&disk), Path::new(DATA), LIMITS);
     assert_eq!(reserve.keep().unwrap(), SpaceState::Ample);
     append_large(&mut wal, 1..=3);
-    assert_eq!(file_sizes_in_mib(&disk), [8, 8, 8], "the third would have had 16 MiB");
+    assert_eq!(
+        file_sizes_in_mib(&disk),
+        [8, 8, 8],
+        "the third would have had 16 MiB"
+    );
     assert_eq!(reserve.state().unwrap(), SpaceState::ReserveSpent);
     let error = append(&mut wal, 1, &[large_entry(4)]).unwrap_err();
     assert!(

@@ -10,7 +10,9 @@ use log_format::ids::{
 };
 use log_format::time::Timestamp;
 
-use self::safety::{batches, certificates, fencing, pool_maintenance_events, level_16_events, shared_pools};
+use self::safety::{
+    batches, certificates, fencing, level_16_events, pool_maintenance_events, shared_pools,
+};
 
 const SERVER: ServerId = ServerId::new([0xe1; 16]);
 const TASK: TaskId = TaskId::new([0xe2; 16]);

@@ -159,7 +159,10 @@ impl Probe {
         if self.next_beacon <= now {
             self.next_beacon = now + PROBE_INTERVAL;
             self.loops_unreturned = self.loops_unreturned.saturating_add(1);
-            let frames = self.take_due_broadcasts(host, now).into_iter().chain([Frame::Loop]);
+            let frames = self
+                .take_due_broadcasts(host, now)
+                .into_iter()
+                .chain([Frame::Loop]);
             actions.extend(frames.map(|frame| AgentAction::Send(self.network.name.clone(), frame)));
         }
         // A host that has lost the network receives no beacons, which says nothing about its peers.

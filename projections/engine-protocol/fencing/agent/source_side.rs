@@ -192,7 +192,8 @@ impl Server {
     fn is_ready_to_reopen(&self, now: Duration) -> bool {
         self.has_waited_for_answer(now)
             && self.listening.is_some_and(|listening| {
-                listening.since + LISTENING_PERIOD <= now && listening.probes_sent >= DUPLICATE_PROBES
+                listening.since + LISTENING_PERIOD <= now
+                    && listening.probes_sent >= DUPLICATE_PROBES
             })
     }
 }

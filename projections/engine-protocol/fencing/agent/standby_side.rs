@@ -380,8 +380,10 @@ impl StandbySide {
             let is_silent = is_ticking && server.is_silent(now);
             // An answer stays valid until the server's next probe, however many other servers are
             // probed meanwhile.
-            let is_answer_valid =
-                is_ticking && server.is_gateway_reachable && server.has_answered_itself() && !is_silent;
+            let is_answer_valid = is_ticking
+                && server.is_gateway_reachable
+                && server.has_answered_itself()
+                && !is_silent;
             let has_answered = is_answer_valid || server.has_answered_lately(now);
             WatchStatus {
                 server: server.order.server,

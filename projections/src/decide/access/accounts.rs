@@ -202,7 +202,11 @@ impl Accounts {
     }
 
     /// The active tokens that are restricted to a list of customers that includes this one.
-    pub fn tokens_restricted_to(&self, customer: &str, now: Timestamp) -> impl Iterator<Item = &ApiToken> {
+    pub fn tokens_restricted_to(
+        &self,
+        customer: &str,
+        now: Timestamp,
+    ) -> impl Iterator<Item = &ApiToken> {
         let names_it = move |token: &ApiToken| {
             token
                 .restrictions

@@ -6,7 +6,9 @@ use log_format::time::Timestamp;
 
 use super::accounts::{Accounts, ApiToken, User};
 use super::reach::rate_limited_customers;
-use super::roles::{OWN_SYSTEM_PRIVILEGES, SYSTEM, is_system_privilege, is_read_privilege, privileges_of};
+use super::roles::{
+    OWN_SYSTEM_PRIVILEGES, SYSTEM, is_read_privilege, is_system_privilege, privileges_of,
+};
 
 /// The question whether a user has a privilege for a customer's objects.
 #[derive(Debug, Clone, Copy)]

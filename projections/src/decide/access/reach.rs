@@ -13,7 +13,7 @@ use log_format::time::Timestamp;
 
 use super::accounts::{Accounts, ApiToken, User};
 use super::refused::Refused;
-use super::roles::{SYSTEM, is_system_privilege, is_read_privilege, privileges_of};
+use super::roles::{SYSTEM, is_read_privilege, is_system_privilege, privileges_of};
 use super::sessions::Sessions;
 use crate::decide::Rejection;
 
@@ -319,7 +319,10 @@ pub fn rate_limited_customers(customers: &[String]) -> &[String] {
     }
 }
 
-pub(in crate::decide) fn forbid_unless(is_allowed: bool, refusal_text: &str) -> Result<(), Refused> {
+pub(in crate::decide) fn forbid_unless(
+    is_allowed: bool,
+    refusal_text: &str,
+) -> Result<(), Refused> {
     if is_allowed {
         Ok(())
     } else {

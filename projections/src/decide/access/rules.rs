@@ -103,7 +103,10 @@ impl Accounts {
 impl Rules<'_> {
     /// Looks up a user that is visible to the caller.
     pub(super) fn user(&self, id: UserId) -> Result<&User, Refused> {
-        let user = self.accounts.user(id).filter(|user| self.rights.may_see_user(user));
+        let user = self
+            .accounts
+            .user(id)
+            .filter(|user| self.rights.may_see_user(user));
         user.ok_or_else(|| Refused::NotFound("user", id.to_string()))
     }
 

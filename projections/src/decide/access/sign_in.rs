@@ -59,7 +59,9 @@ impl Rules<'_> {
         )?;
         self.accounts
             .role(&user.profile.role)
-            .map_or(Ok(()), |role| self.rights.require_same_second_factor_rule(role))?;
+            .map_or(Ok(()), |role| {
+                self.rights.require_same_second_factor_rule(role)
+            })?;
         if !user.is_active() {
             return Err(Refused::Suspended(user.profile.email.clone()));
         }

@@ -37,8 +37,8 @@ pub fn normalise_name(input: &str) -> String {
 }
 
 /// The short name for a company's name: `Bäckerei Süd` gets `backerei-sud`. A text that is already
-/// a valid name only goes through [`normalise_name`]. A name without Latin letters gets a short name
-/// from its hash.
+/// a valid name only goes through [`normalise_name`]. A name without Latin letters gets a short
+/// name from its hash.
 pub fn short_name(input: &str) -> String {
     let plain = normalise_name(input);
     if check_name(&plain).is_ok()

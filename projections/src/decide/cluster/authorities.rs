@@ -307,7 +307,12 @@ mod tests {
             "the unnamed one is trusted still"
         );
         model.authorities.retire(&retirement([1; 32]));
-        assert_eq!(add(&model, added(certificate_with_other_key(1))).unwrap().len(), 1);
+        assert_eq!(
+            add(&model, added(certificate_with_other_key(1)))
+                .unwrap()
+                .len(),
+            1
+        );
         model.authorities.add(&added(certificate_with_other_key(1)));
         assert_eq!(add(&model, added(certificate_with_other_key(2))), Err(full));
         assert_eq!(retire(&model, retirement(first)).unwrap().len(), 1);

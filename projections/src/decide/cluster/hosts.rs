@@ -58,7 +58,11 @@ pub struct Exclusion {
 
 impl Exclusion {
     /// The exclusion that is in force after another order. A new reason does not reset `since`.
-    pub(crate) fn after_order(before: Option<&Self>, order: &HostModeSet, at: Timestamp) -> Option<Self> {
+    pub(crate) fn after_order(
+        before: Option<&Self>,
+        order: &HostModeSet,
+        at: Timestamp,
+    ) -> Option<Self> {
         let HostModeSet {
             host: _,
             mode,
@@ -180,7 +184,10 @@ impl Hosts {
     }
 
     /// A host's own addresses, and the address at which peers reach it.
-    pub(super) fn addresses_and_peer(&self, host: HostId) -> (BTreeSet<IpAddr>, Option<SocketAddr>) {
+    pub(super) fn addresses_and_peer(
+        &self,
+        host: HostId,
+    ) -> (BTreeSet<IpAddr>, Option<SocketAddr>) {
         self.member(host)
             .map(|host| (host.addresses.clone(), host.peer))
             .unwrap_or_default()
@@ -277,7 +284,9 @@ impl Hosts {
                     },
                 );
             }
-            HostEvent::Removed(HostRemoved { host, by: _ }) => self.set_state(*host, HostState::Removed),
+            HostEvent::Removed(HostRemoved { host, by: _ }) => {
+                self.set_state(*host, HostState::Removed)
+            }
             HostEvent::VersionsReported(_) => {}
             HostEvent::Renumbered(renumbered) => {
                 if let Some(host) = self.by_id.get_mut(&renumbered.host) {
@@ -304,7 +313,8 @@ impl Hosts {
             }
             HostEvent::ModeSet(order) => {
                 if let Some(host) = self.by_id.get_mut(&order.host) {
-                    host.exclusion = Exclusion::after_order(host.exclusion.as_ref(), order, accepted_at);
+                    host.exclusion =
+                        Exclusion::after_order(host.exclusion.as_ref(), order, accepted_at);
                 }
             }
             // `dedupe.rs` tracks lost observations, and tests only concern read models.
@@ -823,7 +833,10 @@ pub(in crate::decide) fn remove(
 }
 
 /// Decides on a new leader as far as the log can tell: it must belong to the cluster.
-pub(in crate::decide) fn check_leadership_transfer(model: &Model, to: HostId) -> Result<Vec<Event>, Rejection> {
+pub(in crate::decide) fn check_leadership_transfer(
+    model: &Model,
+    to: HostId,
+) -> Result<Vec<Event>, Rejection> {
     match model.hosts.state(to) {
         None => Err(Rejection::UnknownHost { host: to }),
         Some(HostState::Removed) => Err(Rejection::HostRemoved { host: to }),

@@ -47,7 +47,12 @@ impl States {
 
     /// The most often announced hash for this chapter and format version. It needs at least
     /// `at_least` hosts, and more hosts than any other hash.
-    pub fn agreed_hash(&self, chapter: ChapterNumber, form: u32, at_least: usize) -> Option<[u8; 32]> {
+    pub fn agreed_hash(
+        &self,
+        chapter: ChapterNumber,
+        form: u32,
+        at_least: usize,
+    ) -> Option<[u8; 32]> {
         let mut votes = BTreeMap::<_, usize>::new();
         for (_, hash) in self
             .0

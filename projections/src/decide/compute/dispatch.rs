@@ -52,7 +52,8 @@ pub(in crate::decide) fn decide(
     if is_report {
         // A takeover or failback of a suspended customer's server completes, but leaves it stopped.
         let is_start = |event: &Event| event.kind() == log_format::event::Kind::ServerPowerSet;
-        events.retain(|event| !is_start(event) || rules.suspended_customer_of_start(event).is_none());
+        events
+            .retain(|event| !is_start(event) || rules.suspended_customer_of_start(event).is_none());
     } else if !is_resumption {
         rules.refuse_start_while_suspended(&events)?;
     }

@@ -143,7 +143,12 @@ impl<'a> Rules<'a> {
 
     /// The events that start a requested task and, if needed, list its steps. Refuses if too many
     /// tasks are running.
-    pub(super) fn start_task(&self, subject: Option<Subject>, at: PoolRef, work: TaskKind) -> Decided {
+    pub(super) fn start_task(
+        &self,
+        subject: Option<Subject>,
+        at: PoolRef,
+        work: TaskKind,
+    ) -> Decided {
         if self.compute.open.len() >= MAX_OPEN_TASKS {
             return Err(Refused::Full("tasks at work", MAX_OPEN_TASKS));
         }

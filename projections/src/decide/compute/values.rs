@@ -93,7 +93,11 @@ pub(super) fn checked_rules(mut rules: OwnRules) -> Result<OwnRules, Refused> {
     rules.modes.reverse();
     rules.modes.sort_by_key(|(rule, _)| *rule as usize);
     rules.modes.dedup_by_key(|(rule, _)| *rule);
-    if let Some((_, mode)) = rules.modes.iter().find(|(rule, mode)| !mode.is_allowed_for(*rule)) {
+    if let Some((_, mode)) = rules
+        .modes
+        .iter()
+        .find(|(rule, mode)| !mode.is_allowed_for(*rule))
+    {
         return Err(crate::decide::protection::settings::unfit_mode_error(*mode));
     }
     let limit = rules.bad_registrations_per_minute;

@@ -57,7 +57,9 @@ fn concerns_customer(
 pub fn may_get_alerts(accounts: &Accounts, user: &User) -> bool {
     let rights = accounts.rights_of(user, None);
     let is_customer = !rate_limited_customers(&user.profile.customers).is_empty();
-    rights.require_for_own_customers(Privilege::ServerRead).is_ok()
+    rights
+        .require_for_own_customers(Privilege::ServerRead)
+        .is_ok()
         && (is_customer || (rights.has_access_to_all() && rights.has(Privilege::HostRead)))
 }
 

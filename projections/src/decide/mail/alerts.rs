@@ -12,7 +12,9 @@ use log_format::ids::HostId;
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use crate::alert_kinds::{AlertKind, FRAUD_ALERT_DURATION, SELF_TEST_REMEDY, count_fitting_in_event};
+use crate::alert_kinds::{
+    AlertKind, FRAUD_ALERT_DURATION, SELF_TEST_REMEDY, count_fitting_in_event,
+};
 use crate::decide::{Model, RefusalText, Refused, SYSTEM};
 
 /// The maximum number of open alerts. Each host may open a quarter of them, so that it cannot crowd
@@ -86,7 +88,8 @@ impl Alerts {
             .filter(|at| now.since(*at) < DISMISSAL_LASTS)
     }
 
-    /// Whether an alert was dismissed after this time, which is at most [`FRAUD_ALERT_DURATION`] ago.
+    /// Whether an alert was dismissed after this time, which is at most [`FRAUD_ALERT_DURATION`]
+    /// ago.
     pub(crate) fn is_dismissed_since(&self, id: &str, since: Timestamp) -> bool {
         self.dismissals.get(id).is_some_and(|at| since <= *at)
     }
@@ -185,8 +188,9 @@ impl Alerts {
     }
 
     pub(super) fn apply_dismissed(&mut self, dismissed: &AlertDismissed, at: Timestamp) {
-        self.dismissals
-            .retain(|_, dismissed_at| at.since(*dismissed_at) < FRAUD_ALERT_DURATION.max(DISMISSAL_LASTS));
+        self.dismissals.retain(|_, dismissed_at| {
+            at.since(*dismissed_at) < FRAUD_ALERT_DURATION.max(DISMISSAL_LASTS)
+        });
         self.dismissals.insert(dismissed.alert.clone(), at);
     }
 

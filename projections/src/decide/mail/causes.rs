@@ -134,7 +134,9 @@ fn abuse_shown_by(model: &Model, event: &Event, at: Timestamp) -> Option<(Abuse,
         }
         // This mail is about the attacking server, and is limited for that server.
         AttackEvent::Observed(attack)
-            if model.compute.is_outgoing_attack(attack.source, attack.victim) =>
+            if model
+                .compute
+                .is_outgoing_attack(attack.source, attack.victim) =>
         {
             model
                 .compute

@@ -83,7 +83,12 @@ impl Subscriptions {
 impl Mail {
     /// Updates the subscriptions from a user's choice and customers. A newly subscribed customer
     /// gets no past summaries.
-    pub(super) fn update_subscriptions(&mut self, user: UserId, customers: &[String], at: Timestamp) {
+    pub(super) fn update_subscriptions(
+        &mut self,
+        user: UserId,
+        customers: &[String],
+        at: Timestamp,
+    ) {
         for subscription in self.subscriptions.0.values_mut() {
             subscription.users.remove(&user);
         }
@@ -152,7 +157,8 @@ impl Mail {
         wants: fn(MailChoice) -> bool,
         now: Timestamp,
     ) -> Option<Addressees> {
-        let has_queue_space = self.outbox.queue(Channel::Mail).waiting().len() < MAX_WAITING_FOR_CUSTOMER_MAILS;
+        let has_queue_space =
+            self.outbox.queue(Channel::Mail).waiting().len() < MAX_WAITING_FOR_CUSTOMER_MAILS;
         if !has_queue_space || !self.is_notifying() {
             return None;
         }

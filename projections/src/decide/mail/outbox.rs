@@ -297,7 +297,8 @@ impl Outbox {
         now: Timestamp,
     ) -> Option<&Message> {
         let queue = Some(self.queue(channel)).filter(|queue| queue.paused_until <= now)?;
-        let is_ready = |message: &&Message| message.due <= now && message.is_claimable(&is_active, now);
+        let is_ready =
+            |message: &&Message| message.due <= now && message.is_claimable(&is_active, now);
         match channel {
             Channel::Mail => queue.waiting().filter(is_ready).min_by_key(|message| {
                 (message.is_for_customer || message.attempts > 0, message.due)

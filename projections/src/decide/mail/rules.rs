@@ -64,9 +64,8 @@ pub(in crate::decide) fn decide(
         }
         MailEvent::Chosen(chosen) => choose_notifications(model, &rights, &chosen)?,
         MailEvent::AlertMailsChosen(chosen) => choose_alerts(model, &rights, &chosen)?,
-        MailEvent::Tested(tested) => {
-            require_host_caller().map(|()| mail.is_test_unrecorded(&tested).then(|| tested.into()))?
-        }
+        MailEvent::Tested(tested) => require_host_caller()
+            .map(|()| mail.is_test_unrecorded(&tested).then(|| tested.into()))?,
         MailEvent::TestRefused(refused) => {
             require_host_caller().map(|()| mail.refusal_event(refused))?
         }
@@ -151,7 +150,10 @@ fn visible_user<'a>(
     rights: &Rights,
     id: log_format::ids::UserId,
 ) -> Result<&'a User, Refused> {
-    let user = model.accounts.user(id).filter(|user| rights.may_see_user(user));
+    let user = model
+        .accounts
+        .user(id)
+        .filter(|user| rights.may_see_user(user));
     user.ok_or_else(|| Refused::NotFound("user", id.to_string()))
 }
 
@@ -211,10 +213,13 @@ fn choose_alerts(
 fn check_subscriber_limit(model: &Model, user: &User) -> Result<(), Refused> {
     use super::customers::MAX_SUBSCRIBERS as MAX_OF_CUSTOMER;
     let customers = crate::decide::rate_limited_customers(&user.profile.customers);
-    if let Some(full_customer) = customers
-        .iter()
-        .find(|name| model.mail.subscriptions.count_other_subscribers(name, user.id) >= MAX_OF_CUSTOMER)
-    {
+    if let Some(full_customer) = customers.iter().find(|name| {
+        model
+            .mail
+            .subscriptions
+            .count_other_subscribers(name, user.id)
+            >= MAX_OF_CUSTOMER
+    }) {
         let detail = format!(
             "{MAX_OF_CUSTOMER} users of {full_customer} get notifications, which is the limit"
         );

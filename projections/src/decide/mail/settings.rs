@@ -63,7 +63,9 @@ pub(super) fn checked_server(
             "is half a sign-in; give user and password, or neither",
         ));
     }
-    if !(ehlo_name.is_empty() || is_host_name_or_address(ehlo_name) && ehlo_name.parse::<IpAddr>().is_err()) {
+    if !(ehlo_name.is_empty()
+        || is_host_name_or_address(ehlo_name) && ehlo_name.parse::<IpAddr>().is_err())
+    {
         return Err(Refused::invalid(
             "ehlo_name",
             ehlo_name,

@@ -111,9 +111,16 @@ impl Mail {
         let warnings = accounts.users().flat_map(|user| {
             let mut due: Vec<_> = accounts
                 .tokens_of(user, now)
-                .filter_map(move |token| self.warning_due(token, now)).collect();
- if !due.is_empty() && self.check_rate_limit(accounts, user, &user.profile.email, now).is_err() { due.clear(); }
- due
+                .filter_map(move |token| self.warning_due(token, now))
+                .collect();
+            if !due.is_empty()
+                && self
+                    .check_rate_limit(accounts, user, &user.profile.email, now)
+                    .is_err()
+            {
+                due.clear();
+            }
+            due
         });
         let summary = self.summary_due(now).map(|Day(day)| Topic::Summary { day });
         summary.into_iter().chain(warnings).collect()
@@ -126,8 +133,10 @@ impl Mail {
 
     pub(super) fn summary_due(&self, now: Timestamp) -> Option<Day> {
         let since = self.summaries_since?;
-        let last_due =
-            |at| Calendar::of(&self.notifications).last_due_summary_day(self.notifications.daily_minute, at);
+        let last_due = |at| {
+            Calendar::of(&self.notifications)
+                .last_due_summary_day(self.notifications.daily_minute, at)
+        };
         let done = Day(self.last_summary)
             .max(last_due(since))
             .max(last_due(now).before(MAX_LATE_SUMMARIES));

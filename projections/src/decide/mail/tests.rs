@@ -184,10 +184,16 @@ fn a_year_has_one_summary_for_each_day_sent_on_the_next() {
     ] {
         let mut world = World::new();
         let calendar = Calendar::named(zone).unwrap();
-        world.change_notifications(|set| (set.time_zone, set.daily_minute) = (zone.to_owned(), minute));
+        world.change_notifications(|set| {
+            (set.time_zone, set.daily_minute) = (zone.to_owned(), minute)
+        });
         for _ in 0..366 * 48 {
             world.now = world.now.after(HOUR / 2);
-            for topic in world.model.mail.due_topics(&world.model.accounts, world.now) {
+            for topic in world
+                .model
+                .mail
+                .due_topics(&world.model.accounts, world.now)
+            {
                 world.queue(&topic);
                 world.queue(&topic);
             }
@@ -257,7 +263,10 @@ fn pauses_grow_and_a_mail_that_is_given_up_can_be_retried() {
     for number in 1.. {
         assert!(world.claim(1, number) && world.fail(attempt(1, number), FailureScope::Server));
         let outbox = &world.model.mail.outbox;
-        assert_eq!(outbox.next_to_send(Channel::Mail, |_| true, world.now), None);
+        assert_eq!(
+            outbox.next_to_send(Channel::Mail, |_| true, world.now),
+            None
+        );
         let Some(due) = world.waiting_mails().next().map(|message| message.due) else {
             break;
         };
@@ -474,7 +483,10 @@ fn the_owner_of_a_token_is_warned_once_at_each_step_that_its_life_has() {
                 None
             }
         };
-        assert_eq!(world.waiting_mails().filter_map(step).collect::<Vec<_>>(), expected);
+        assert_eq!(
+            world.waiting_mails().filter_map(step).collect::<Vec<_>>(),
+            expected
+        );
     }
 }
 
@@ -536,11 +548,12 @@ fn many_customers_leave_half_of_the_outbox_and_the_first_turn_to_the_provider() 
         world.waiting_mails().count()
     );
     world.attack(1, Sanction::Block);
-    let next = world
-        .model
-        .mail
-        .outbox
-        .next_to_send(Channel::Mail, |_| true, world.now.after(SECOND));
+    let next =
+        world
+            .model
+            .mail
+            .outbox
+            .next_to_send(Channel::Mail, |_| true, world.now.after(SECOND));
     assert_eq!(next.unwrap().to.as_deref(), Some("noc@example.net"));
 }
 

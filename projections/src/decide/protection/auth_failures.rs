@@ -186,7 +186,8 @@ impl AuthFailures {
             }
             self.evict();
         }
-        self.ages_mut(&window).insert((window.last_second(), source));
+        self.ages_mut(&window)
+            .insert((window.last_second(), source));
         self.sources.insert(source, window);
     }
 
@@ -200,7 +201,8 @@ impl AuthFailures {
                 .buckets
                 .retain(|bucket| is_in_window(bucket.second, second));
             if !window.buckets.is_empty() {
-                kept.ages_mut(&window).insert((window.last_second(), source));
+                kept.ages_mut(&window)
+                    .insert((window.last_second(), source));
                 kept.sources.insert(source, window);
             }
         }
@@ -214,7 +216,8 @@ impl AuthFailures {
 
     fn remove_source(&mut self, source: IpAddr) -> Option<Window> {
         let window = self.sources.remove(&source)?;
-        self.ages_mut(&window).remove(&(window.last_second(), source));
+        self.ages_mut(&window)
+            .remove(&(window.last_second(), source));
         Some(window)
     }
 

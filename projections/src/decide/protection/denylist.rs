@@ -436,7 +436,11 @@ fn sanction_event(
     address: IpAddr,
     at: Timestamp,
 ) -> Option<DenylistEvent> {
-    let is_forgiven = |source| model.addresses.was_released_since(source, offence.seen.at, at);
+    let is_forgiven = |source| {
+        model
+            .addresses
+            .was_released_since(source, offence.seen.at, at)
+    };
     if is_forgiven(address) || is_forgiven(offence.source) {
         return None;
     }
@@ -458,7 +462,9 @@ fn sanction_event(
             Scope::AddressPort(_) | Scope::PortAtSystem(_) | Scope::AroundPhones,
             _,
         ) => None,
-        (_, Scope::PortAtSystem(_) | Scope::AroundPhones, _) => offices::block_at_system(model, offence, at),
+        (_, Scope::PortAtSystem(_) | Scope::AroundPhones, _) => {
+            offices::block_at_system(model, offence, at)
+        }
         (Verdict::SoftBlocked { .. } | Verdict::Free, Scope::AddressPort(port), _) => {
             block_port(model, offence, port, at)
         }
@@ -566,7 +572,8 @@ fn block_network(model: &Model, offence: Offence, at: Timestamp) -> Option<Denyl
         return None;
     }
     let block_count = model.addresses.blocks_counted(source, at).saturating_add(1);
-    let until = escalation::firm_block_until(&model.settings, block_count, offence.block, source, at);
+    let until =
+        escalation::firm_block_until(&model.settings, block_count, offence.block, source, at);
     dynamic_block(model, offence, Sanction::Block, until, block_count)
 }
 
@@ -618,7 +625,8 @@ fn escalate(model: &Model, offence: Offence, at: Timestamp) -> Option<DenylistEv
 fn next_block(model: &Model, offence: Offence, at: Timestamp) -> Option<DenylistEvent> {
     let source = offence.source;
     let block_count = model.addresses.blocks_counted(source, at).saturating_add(1);
-    let until = escalation::firm_block_until(&model.settings, block_count, offence.block, source, at);
+    let until =
+        escalation::firm_block_until(&model.settings, block_count, offence.block, source, at);
     // The kernel stores one end time per address, so a block must not end before the soft block
     // that it replaces.
     let soft_block_end = model

@@ -412,6 +412,9 @@ mod tests {
             list: "endpoints",
             limit: MAX_ENDPOINTS,
         };
-        assert_eq!(decide_naming(&endpoints, named("192.0.2.1/32", "b", "")), Err(full));
+        assert_eq!(
+            decide_naming(&endpoints, named("192.0.2.1/32", "b", "")),
+            Err(full)
+        );
     }
 }

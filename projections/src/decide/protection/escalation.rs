@@ -28,7 +28,11 @@ pub const PORT_BLOCK_SECONDS: [u64; 3] = [300, 900, 3_600];
 pub const MAX_EXTENSION: Duration = Duration::from_secs(86_400);
 
 /// When a soft block made at `at` ends.
-pub(in crate::decide) fn soft_block_until(block: BlockId, source: IpAddr, at: Timestamp) -> Timestamp {
+pub(in crate::decide) fn soft_block_until(
+    block: BlockId,
+    source: IpAddr,
+    at: Timestamp,
+) -> Timestamp {
     at.after(jittered(SOFT_BLOCK_SECONDS, block, source))
 }
 

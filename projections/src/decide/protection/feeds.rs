@@ -94,7 +94,11 @@ impl Feed {
     /// When to fetch the feed next; `None` means never. `tried` is the leader's last attempt since
     /// the feed was requested. `leads_since` is when the leader took over from one that may have
     /// tried as well.
-    pub fn next_fetch_at(&self, tried: Option<Timestamp>, leads_since: Timestamp) -> Option<Timestamp> {
+    pub fn next_fetch_at(
+        &self,
+        tried: Option<Timestamp>,
+        leads_since: Timestamp,
+    ) -> Option<Timestamp> {
         let interval = (self.lasts / FETCHES_PER_FILE).max(self.min_fetch_interval());
         let retry = interval.min(FIRST_RETRY).max(self.min_fetch_interval());
         let regular_time = self
@@ -557,7 +561,9 @@ mod tests {
         submit(&mut feeds, subscribed("https://a.example/list", 86_400), 0);
         submit(&mut feeds, failed("the server says 500"), 0);
         let feed = feeds.get(&Text::new(NAME)).unwrap().clone();
-        let tries = std::iter::successors(Some(hour(0)), |tried| feed.next_fetch_at(Some(*tried), hour(0)));
+        let tries = std::iter::successors(Some(hour(0)), |tried| {
+            feed.next_fetch_at(Some(*tried), hour(0))
+        });
         assert_eq!(
             tries.take(9).collect::<Vec<_>>(),
             [0, 1, 3, 7, 15, 31, 55, 79, 103].map(hour)
@@ -569,7 +575,10 @@ mod tests {
             3_600,
         );
         assert_eq!(
-            feeds.get(&Text::new(NAME)).unwrap().next_fetch_at(None, hour(2)),
+            feeds
+                .get(&Text::new(NAME))
+                .unwrap()
+                .next_fetch_at(None, hour(2)),
             Some(hour(20))
         );
     }

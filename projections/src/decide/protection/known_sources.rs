@@ -136,7 +136,11 @@ impl KnownSources {
     }
 
     /// When the log recorded the list that [`Self::spared`] returns.
-    pub(super) fn spared_list_recorded_at(&self, source: IpAddr, system: IpAddr) -> Option<Timestamp> {
+    pub(super) fn spared_list_recorded_at(
+        &self,
+        source: IpAddr,
+        system: IpAddr,
+    ) -> Option<Timestamp> {
         self.spared_report(source, system).map(|report| report.at)
     }
 

@@ -271,8 +271,8 @@ fn check_width(network: IpNet) -> Result<(), Rejection> {
 }
 
 fn check_blockable(model: &Model, network: IpNet) -> Result<(), Rejection> {
-    let why =
-        special_meaning_within(&network).or(model.hosts.owner_within(&network).map(NeverBlocked::Host));
+    let why = special_meaning_within(&network)
+        .or(model.hosts.owner_within(&network).map(NeverBlocked::Host));
     match why {
         None => Ok(()),
         Some(why) if network.prefix_len() == network.max_prefix_len() => {

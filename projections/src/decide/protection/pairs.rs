@@ -134,7 +134,8 @@ impl Compute {
         })
     }
 
-    /// The addresses for which [`Self::server_sending_from`] returns this server, the primary one first.
+    /// The addresses for which [`Self::server_sending_from`] returns this server, the primary one
+    /// first.
     pub fn sending_addresses<'a>(&'a self, server: &'a Server) -> impl Iterator<Item = IpAddr> {
         let belongs_to_server = move |address: &IpAddr| {
             self.server_sending_from(*address)

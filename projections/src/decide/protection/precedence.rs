@@ -210,7 +210,10 @@ pub fn ruling(rules: &AddressRules) -> Ruling {
     }
 }
 
-fn first_deciding_step(rules: &AddressRules, mut on_skipped: impl FnMut(Step, Passed)) -> (Step, Verdict) {
+fn first_deciding_step(
+    rules: &AddressRules,
+    mut on_skipped: impl FnMut(Step, Passed),
+) -> (Step, Verdict) {
     for step in Step::ALL {
         match evaluate_step(step, rules) {
             Ok(verdict) => return (step, verdict),

@@ -125,7 +125,10 @@ impl Settings {
     /// Interprets an event according to its level of the log. At levels that do not stop bursts of
     /// calls, `observe` is the default of `account-fraud`, so setting it leaves no explicit choice
     /// in the state.
-    pub(crate) fn interpret_at_level(event: &SettingsEvent, level: Level) -> Cow<'_, SettingsEvent> {
+    pub(crate) fn interpret_at_level(
+        event: &SettingsEvent,
+        level: Level,
+    ) -> Cow<'_, SettingsEvent> {
         if Feature::TollStops.is_enabled_at(level) {
             return Cow::Borrowed(event);
         }
@@ -227,7 +230,11 @@ impl Settings {
     }
 
     /// The settings after these changes, if they are allowed.
-    pub fn with_changes(&self, changes: Vec<SettingChange>, at: Timestamp) -> Result<Self, Rejection> {
+    pub fn with_changes(
+        &self,
+        changes: Vec<SettingChange>,
+        at: Timestamp,
+    ) -> Result<Self, Rejection> {
         let mut after = self.clone();
         if changes.is_empty() {
             return Ok(after);

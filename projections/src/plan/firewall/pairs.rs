@@ -16,7 +16,11 @@ use crate::decide::{Model, Pair, Verdict};
 pub const MAX_PAIRS: usize = 16_384;
 
 /// The pairs that a host blocks, with their ends.
-pub(super) fn blocked_pairs(model: &Model, host: HostId, now: Timestamp) -> BTreeMap<Pair, Timestamp> {
+pub(super) fn blocked_pairs(
+    model: &Model,
+    host: HostId,
+    now: Timestamp,
+) -> BTreeMap<Pair, Timestamp> {
     let is_allowed = |source| matches!(model.verdict(source, now), Verdict::Allowed { .. });
     let attacked = model
         .addresses

@@ -93,9 +93,11 @@ impl Lists {
                 LeftoverKind::Diverged(..) | LeftoverKind::Attachment(_)
             )
         };
-        lists
-            .revoked
-            .extend(leftover().filter(was_taken_over).map(|leftover| leftover.server));
+        lists.revoked.extend(
+            leftover()
+                .filter(was_taken_over)
+                .map(|leftover| leftover.server),
+        );
         // An ended lease would stay for ever, and block the first start if the server came back.
         let has_left = |server: &&Server| {
             server

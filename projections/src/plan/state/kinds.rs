@@ -100,7 +100,9 @@ pub fn backup_rule(kind: Kind) -> BackupRule {
         Kind::DefaultsSet => BackupRule::Present(defaults),
         Kind::DefaultsFollowed => BackupRule::Present(following_schedules),
         Kind::CustomerDescribed => BackupRule::Present(descriptions),
-        Kind::ServerRemembered => BackupRule::Present(|views| views.compute.granted_settings_events()),
+        Kind::ServerRemembered => {
+            BackupRule::Present(|views| views.compute.granted_settings_events())
+        }
         Kind::AcmeSet | Kind::CertificateChanged => {
             BackupRule::Present(|views| views.compute.certificate_setup_events().collect())
         }
@@ -310,7 +312,11 @@ fn automatic_denials(views: &ReadModels) -> Vec<Event> {
 }
 
 fn call_choices(views: &ReadModels) -> Vec<Event> {
-    views.compute.call_retention_events().map(Event::from).collect()
+    views
+        .compute
+        .call_retention_events()
+        .map(Event::from)
+        .collect()
 }
 
 fn reach_rules(views: &ReadModels) -> Vec<Event> {

@@ -30,7 +30,10 @@ impl Hosting<'_> {
     /// it stays, because its gateway fences it or it has no lease.
     pub fn why_fenced_by_majority(self, server: &Server) -> Option<MajorityReason> {
         let compute = self.compute;
-        if compute.is_gateway_fence_armed(server.id) || !compute.is_leased(server) || !compute.has_lease(server) {
+        if compute.is_gateway_fence_armed(server.id)
+            || !compute.is_leased(server)
+            || !compute.has_lease(server)
+        {
             return None;
         }
         let reason = |name, detail, command| {

@@ -42,7 +42,7 @@ mod texts;
 pub(crate) use aside::Outline;
 pub use aside::{Part, PartName};
 pub use filter::{AttackFilter, FilterError, KnownNames, MAX_TERMS};
-pub use query::{AttackOrder, Bucket, Dimension, MAX_BUCKETS, GroupValue};
+pub use query::{AttackOrder, Bucket, Dimension, GroupValue, MAX_BUCKETS};
 pub use sources::SourceRow;
 
 /// How long an attack is kept, by log time.
@@ -171,7 +171,9 @@ impl AttackLog {
                 false => Arc::new(Segment::join(&[(segment.as_ref(), rows)])),
             };
             log.rows += kept_segment.len();
-            log.text_bytes += kept_segment.fingerprint_and_text_bytes(0..kept_segment.len()).1;
+            log.text_bytes += kept_segment
+                .fingerprint_and_text_bytes(0..kept_segment.len())
+                .1;
             log.segments.push(kept_segment);
         }
         log.tail.extend(
@@ -253,7 +255,9 @@ impl AttackLog {
             .and_then(|index| Some((index, self.segments.get(index)?)));
         let found = candidate_segment.and_then(|(index, segment)| {
             let dropped_rows = self.dropped_rows_of(index);
-            let mut rows = segment.rows_of_entry(id.index).filter(|row| dropped_rows <= *row);
+            let mut rows = segment
+                .rows_of_entry(id.index)
+                .filter(|row| dropped_rows <= *row);
             segment.row(rows.find(|row| segment.id(*row) == id)?)
         });
         let in_tail = || {
@@ -337,9 +341,11 @@ impl AttackLog {
 
     /// A fingerprint of the rows, independent of their division into segments.
     fn fingerprint(&self) -> RowSum {
-        let segments = (0..)
-            .zip(&self.segments)
-            .map(|(index, segment)| segment.fingerprint_and_text_bytes(self.dropped_rows_of(index)..segment.len()).0);
+        let segments = (0..).zip(&self.segments).map(|(index, segment)| {
+            segment
+                .fingerprint_and_text_bytes(self.dropped_rows_of(index)..segment.len())
+                .0
+        });
         let sum = segments.fold(RowSum::default(), RowSum::plus);
         self.tail
             .iter()

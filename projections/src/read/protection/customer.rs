@@ -281,7 +281,10 @@ impl<'a> CustomerView<'a> {
         let only_watches = self.views.settings.current().mode == EnforcementMode::Watch
             || local_facts.opened.is_some()
             || local_facts.exclusion.is_some();
-        !only_watches && self.outcome(address, &Vec::from_iter(rows), local_facts).drops()
+        !only_watches
+            && self
+                .outcome(address, &Vec::from_iter(rows), local_facts)
+                .drops()
     }
 
     /// What applies to an address. `here` adds the facts that only the answering host knows.
@@ -428,7 +431,12 @@ impl<'a> CustomerView<'a> {
 
     /// What happens to an address's packets. The cases are checked in the order of the kernel's
     /// rules.
-    fn outcome(&self, address: IpAddr, rows: &[DenylistRow<'_>], local_facts: &LocalFacts) -> Outcome {
+    fn outcome(
+        &self,
+        address: IpAddr,
+        rows: &[DenylistRow<'_>],
+        local_facts: &LocalFacts,
+    ) -> Outcome {
         match verdict(&self.views.rules_for(address, None, self.now)) {
             Verdict::NeverBlocked(_) | Verdict::Allowed { .. } => return Outcome::Open,
             Verdict::Denied { .. } => return Outcome::DeniedByProvider,
@@ -465,7 +473,8 @@ impl<'a> CustomerView<'a> {
             country
                 .filter(|country| self.lists.geo.blocks_country(*country))
                 .map(Outcome::CountryDenied),
-            (local_facts.feeds.is_some() && !local_facts.is_known_source).then_some(Outcome::OnBlocklist),
+            (local_facts.feeds.is_some() && !local_facts.is_known_source)
+                .then_some(Outcome::OnBlocklist),
             country
                 .filter(|country| provider_geo.blocks_country(*country))
                 .map(Outcome::CountryDeniedByProvider),

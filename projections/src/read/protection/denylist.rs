@@ -430,10 +430,11 @@ impl DenylistView {
             .filter(move |block| !block.is_of_network(address));
         let around = self.blocks.enclosing_network_blocks(address);
         let blocked = direct.map(move |block| (address, block)).chain(around);
-        let blocked = blocked.filter(move |(address, block)| self.is_block_in_force(*address, block, now));
+        let blocked =
+            blocked.filter(move |(address, block)| self.is_block_in_force(*address, block, now));
         let denied = self.denied.covering(address, now);
-        let denied =
-            denied.filter(move |(network, denied)| self.is_denial_in_force(*network, denied.by, now));
+        let denied = denied
+            .filter(move |(network, denied)| self.is_denial_in_force(*network, denied.by, now));
         let blocked = blocked.map(|(address, block)| block_row(address, block));
         blocked.chain(denied.map(|(network, denied)| denied_row(network, denied)))
     }
@@ -474,7 +475,12 @@ impl DenylistView {
     }
 
     /// Whether a block is in force: it is live, and no allowance contains all of its addresses.
-    pub(super) fn is_block_in_force(&self, address: IpAddr, block: &Block<Detail>, now: Timestamp) -> bool {
+    pub(super) fn is_block_in_force(
+        &self,
+        address: IpAddr,
+        block: &Block<Detail>,
+        now: Timestamp,
+    ) -> bool {
         let is_allowed = || {
             let network = network_of(address, block.scope);
             self.allowed

@@ -63,9 +63,9 @@ impl Endpoints {
         };
         let key = |(network, endpoint): (IpNet, &Endpoint)| match sort {
             EndpointSort::Name => Key::Text(TextFilter::searchable_form(endpoint.name.as_bytes())),
-            EndpointSort::Customer => {
-                Key::Text(TextFilter::searchable_form(endpoint.customer_label.as_bytes()))
-            }
+            EndpointSort::Customer => Key::Text(TextFilter::searchable_form(
+                endpoint.customer_label.as_bytes(),
+            )),
             EndpointSort::Network => Key::Network(network),
             EndpointSort::Since => Key::Time(endpoint.since),
         };
@@ -184,7 +184,10 @@ fn address_key(address: IpAddr) -> AddressKey {
 }
 
 fn first_and_last_key(network: IpNet) -> (AddressKey, AddressKey) {
-    (address_key(network.network()), address_key(network.broadcast()))
+    (
+        address_key(network.network()),
+        address_key(network.broadcast()),
+    )
 }
 
 #[cfg(test)]

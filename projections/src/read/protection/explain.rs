@@ -180,7 +180,11 @@ impl ReadModels {
         blocks: &[DenylistRow<'_>],
         phone_address: Option<SocketAddr>,
     ) -> Ruling {
-        let sparing_blocks = || blocks.iter().filter(|row| self.phones_spared_by(row).is_some());
+        let sparing_blocks = || {
+            blocks
+                .iter()
+                .filter(|row| self.phones_spared_by(row).is_some())
+        };
         let dropping = sparing_blocks()
             .filter(|row| phone_address.is_some_and(|phone| self.block_drops_phone(row, phone)));
         let dropping = dropping.filter_map(|row| {

@@ -123,7 +123,12 @@ impl DenylistView {
     }
 
     /// The entry of exactly this network at `now`.
-    pub fn list_entry(&self, list: AddressList, network: IpNet, now: Timestamp) -> Option<ListRow<'_>> {
+    pub fn list_entry(
+        &self,
+        list: AddressList,
+        network: IpNet,
+        now: Timestamp,
+    ) -> Option<ListRow<'_>> {
         match list {
             AddressList::Allow => self
                 .allowed
@@ -194,7 +199,12 @@ impl DenylistView {
 
     /// The entry of the other list that overrides a row or a part of it. The longest prefix wins,
     /// and the allowlist wins a tie. An automatic denial is overridden by every allowlist entry.
-    pub fn overriding_entry(&self, list: AddressList, row: &ListRow<'_>, now: Timestamp) -> Option<Shadow> {
+    pub fn overriding_entry(
+        &self,
+        list: AddressList,
+        row: &ListRow<'_>,
+        now: Timestamp,
+    ) -> Option<Shadow> {
         let shadow_of = |network: IpNet| Shadow {
             network,
             extent: if network.contains(&row.network) {
@@ -282,7 +292,8 @@ impl Denied {
 impl ReadModels {
     /// Why an address of a network is never blocked, if there is one.
     pub fn never_blocked_within(&self, network: &IpNet) -> Option<NeverBlocked> {
-        special_meaning_within(network).or_else(|| self.hosts.host_within(network).map(NeverBlocked::Host))
+        special_meaning_within(network)
+            .or_else(|| self.hosts.host_within(network).map(NeverBlocked::Host))
     }
 
     /// Whether an address would be blocked once these networks are denied, or no longer allowed.

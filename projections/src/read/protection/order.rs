@@ -277,8 +277,12 @@ impl DenylistView {
             );
         }
         let denied = self.denied.within(network, BEFORE_ANY_END);
-        let denied =
-            denied.map(|(denied, row)| (denied, !self.is_denial_in_force(denied, row.by, BEFORE_ANY_END)));
+        let denied = denied.map(|(denied, row)| {
+            (
+                denied,
+                !self.is_denial_in_force(denied, row.by, BEFORE_ANY_END),
+            )
+        });
         for (denied, is_overridden) in denied.collect::<Vec<_>>() {
             set_membership(&mut self.order.overridden, denied, is_overridden);
         }
@@ -402,7 +406,11 @@ impl DenylistView {
         for address in &self.order.allowed_blocked_addresses {
             let blocks = self.blocks.blocks(*address);
             let is_live = blocks.iter().any(|block| block.is_live(now));
-            if is_live && !blocks.iter().any(|block| self.is_block_in_force(*address, block, now)) {
+            if is_live
+                && !blocks
+                    .iter()
+                    .any(|block| self.is_block_in_force(*address, block, now))
+            {
                 let is_firm = blocks.iter().any(Block::is_firm);
                 let count = if is_firm {
                     &mut blocked

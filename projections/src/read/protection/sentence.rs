@@ -31,7 +31,9 @@ impl Explanation<'_> {
                     None => self.blocked_sentence("is"),
                 }
             }
-            Verdict::Free => self.spared_phones_sentence().unwrap_or_else(|| self.not_blocked_sentence()),
+            Verdict::Free => self
+                .spared_phones_sentence()
+                .unwrap_or_else(|| self.not_blocked_sentence()),
         };
         match (self.country_access, self.ruling.step) {
             (CountryAccess::Open, _) | (CountryAccess::Closed(_), Step::Countries) => {}
@@ -139,8 +141,13 @@ impl Explanation<'_> {
             return None;
         }
         let order = self.views.settings.watching();
-        let order =
-            order.map(|order| format!(" since {}, set by {}", moment(order.at), actor_phrase(&order.by)));
+        let order = order.map(|order| {
+            format!(
+                " since {}, set by {}",
+                moment(order.at),
+                actor_phrase(&order.by)
+            )
+        });
         Some(format!(
             "The cluster only watches: nothing is dropped{}.",
             order.unwrap_or_default()
@@ -292,7 +299,11 @@ impl Explanation<'_> {
                 } else {
                     "blocked"
                 };
-                return format!("{} {verb} it{}", actor_phrase(row.by), note_in_parentheses(note));
+                return format!(
+                    "{} {verb} it{}",
+                    actor_phrase(row.by),
+                    note_in_parentheses(note)
+                );
             }
             Reason::Attack(reason) => reason,
         };
@@ -382,7 +393,12 @@ impl Explanation<'_> {
                     self.block_phrase(row)
                 )
             }
-            (None, Some(last)) if self.views.compute.is_outgoing_attack(self.address, last.victim) => {
+            (None, Some(last))
+                if self
+                    .views
+                    .compute
+                    .is_outgoing_attack(self.address, last.victim) =>
+            {
                 format!(
                     "{subject} is not blocked; its last attack was at {}: it {}, the last time on {}. {}",
                     moment(last.at),
@@ -430,7 +446,10 @@ pub(crate) fn describe_attack(rule: Rule, count: u32) -> String {
         Rule::RequestRate => {
             format!("sent {count} requests without credentials, more than allowed")
         }
-        Rule::NotSip => format!("sent other data than SIP to a SIP port, {}", times_phrase(count)),
+        Rule::NotSip => format!(
+            "sent other data than SIP to a SIP port, {}",
+            times_phrase(count)
+        ),
         Rule::Tftp => format!("requested {count} files over TFTP"),
         Rule::Dns => format!("requested {count} answers over DNS"),
         Rule::AccountUnderAttack => {

@@ -135,7 +135,12 @@ impl SummaryView {
         }
     }
 
-    fn count_of_kind(&self, attack: AttackKind, kept: &[(GroupValue, usize)], now: Timestamp) -> KindCount {
+    fn count_of_kind(
+        &self,
+        attack: AttackKind,
+        kept: &[(GroupValue, usize)],
+        now: Timestamp,
+    ) -> KindCount {
         let last = |minutes: u64| {
             let last = minute_of(now);
             let first = last.saturating_sub(minutes.saturating_sub(1));

@@ -360,7 +360,10 @@ fn a_running_container_is_reconfigured_until_that_succeeds_and_then_gets_its_mac
     };
     assert_eq!(ServerOption::cpus(&config.options), Some(&Cpus(50)));
     cluster.observe("pbx", running(&cluster));
-    assert!(matches!(cluster.planned_request(), Some(EngineRequest::SetMac(..))));
+    assert!(matches!(
+        cluster.planned_request(),
+        Some(EngineRequest::SetMac(..))
+    ));
     cluster.observe("pbx", running(&cluster));
     assert_eq!(cluster.planned_request(), None);
     let lifted = cluster.grant(set_cpu_limit(cluster.pbx, 0));

@@ -39,7 +39,12 @@ impl Cluster {
     }
 
     /// Reports that `hacked` has guessed passwords.
-    fn report_guessing_at(&mut self, victim: IpAddr, scope: Scope, sanction: Sanction) -> Vec<Event> {
+    fn report_guessing_at(
+        &mut self,
+        victim: IpAddr,
+        scope: Scope,
+        sanction: Sanction,
+    ) -> Vec<Event> {
         let CommandBody::Observe(AttackEvent::Observed(observed)) =
             attack(self.address_of("hacked"), Evidence::Proven, sanction)
         else {
@@ -106,7 +111,10 @@ fn a_server_is_dropped_at_its_victims_and_at_strangers_until_it_is_unblocked() {
         CommandBody::Observe(AttackEvent::KnownSourcesSeen(KnownSourcesSeen { pairs })),
     );
     cluster.report_guessing_at_server("victim");
-    assert_eq!(cluster.closed_servers(THIS_HOST), ["other", "pbx", "victim"]);
+    assert_eq!(
+        cluster.closed_servers(THIS_HOST),
+        ["other", "pbx", "victim"]
+    );
     assert_eq!(cluster.closed_servers(TWO), ["victim"]);
     assert_eq!(
         cluster.report_guessing_at_server("victim").len(),

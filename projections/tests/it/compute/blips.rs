@@ -176,7 +176,10 @@ fn an_update_keeps_the_result_of_its_command_and_is_not_rolled_back() {
         before: ServiceBeforeUpdate::default(),
         silent_at: None,
     };
-    assert_ne!(cluster.report_step_result_of(task, Ok(Output::Ran(Box::new(run)))), []);
+    assert_ne!(
+        cluster.report_step_result_of(task, Ok(Output::Ran(Box::new(run)))),
+        []
+    );
     cluster.hear_its_host_again();
     cluster.work_on(task, None);
     assert!(cluster.start_due().iter().all(|task| task.run().is_some()));

@@ -38,7 +38,11 @@ fn a_bridge_is_made_only_if_no_host_had_it_or_reached_its_range() {
     ] {
         let mut cluster = Cluster::new();
         cluster.report_bridges(states);
-        assert_eq!(cluster.state().is_cluster_internal(&cluster.lan()), is_own, "{states:?}");
+        assert_eq!(
+            cluster.state().is_cluster_internal(&cluster.lan()),
+            is_own,
+            "{states:?}"
+        );
         assert_eq!(cluster.awaits_bridge(), is_own != Some(true), "{states:?}");
     }
 }

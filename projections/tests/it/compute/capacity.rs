@@ -6,7 +6,12 @@ const GIB: u64 = 1 << 30;
 
 impl Cluster {
     /// Reports a host's memory, and the free part of its pool of 100 GiB.
-    pub(super) fn report_capacity(&mut self, host: HostId, memory_gib: u64, free_gib: u64) -> Vec<Kind> {
+    pub(super) fn report_capacity(
+        &mut self,
+        host: HostId,
+        memory_gib: u64,
+        free_gib: u64,
+    ) -> Vec<Kind> {
         let pools = vec![PoolRoom {
             pool: "main".to_owned(),
             total_bytes: 100 * GIB,
@@ -46,7 +51,11 @@ fn a_server_that_cannot_fit_is_refused_with_the_figures() {
     for host in [ONE, TWO, THREE] {
         cluster.report_capacity(host, 8, 50);
     }
-    cluster.refuse(create(server_with_memory("a", 9, None)), "no_capacity", "it has 8 GiB");
+    cluster.refuse(
+        create(server_with_memory("a", 9, None)),
+        "no_capacity",
+        "it has 8 GiB",
+    );
     let server = cluster.create(server_with_memory("a", 8, Some(TWO)));
     cluster.create(server_with_memory("b", 8, Some(TWO)));
     cluster.refuse(
@@ -112,7 +121,10 @@ fn a_server_stays_near_while_there_is_memory_and_room_and_else_goes_to_the_roomi
 #[test]
 fn a_pool_that_fills_is_judged_once_and_small_changes_are_not_logged() {
     let mut cluster = Cluster::new();
-    assert_eq!(cluster.report_capacity(ONE, 8, 18), [Kind::CapacityMeasured]);
+    assert_eq!(
+        cluster.report_capacity(ONE, 8, 18),
+        [Kind::CapacityMeasured]
+    );
     assert_eq!(cluster.report_capacity(ONE, 8, 16), []);
     assert_eq!(
         cluster.report_capacity(ONE, 8, 14),

@@ -207,8 +207,9 @@ fn an_authority_brings_a_renewal_forward_and_puts_none_off_until_the_end() {
         .issued
         .clone()
         .unwrap();
-    let window =
-        |from, to| issued.renewal_time_within(&(cluster.time_after(from * DAY)..cluster.time_after(to * DAY)));
+    let window = |from, to| {
+        issued.renewal_time_within(&(cluster.time_after(from * DAY)..cluster.time_after(to * DAY)))
+    };
     assert_eq!((window(59, 61), window(88, 89)), (None, None));
     let server = issued.server.clone();
     let names = issued.names.clone();

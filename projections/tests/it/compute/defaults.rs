@@ -211,7 +211,12 @@ fn a_failover_and_its_failback_cost_one_full_copy() {
 #[test]
 fn a_job_adds_its_points_and_only_the_servers_own_setting_takes_the_defaults_away() {
     let mut cluster = Cluster::with_safe_defaults();
-    cluster.grant(replication(geo_schedule(1), true, FailoverMode::Manual, None));
+    cluster.grant(replication(
+        geo_schedule(1),
+        true,
+        FailoverMode::Manual,
+        None,
+    ));
     cluster.grant(ComputeCommand::Run("geo".to_owned()));
     cluster.settle_copies();
     assert_eq!(cluster.replicas_of("pbx").len(), 2);
@@ -317,7 +322,13 @@ fn a_host_is_awaited_only_if_all_others_have_started_since_it_fell_silent() {
     cluster.silence_host(ONE);
     for (host, is_awaited) in [(TWO, false), (THREE, true)] {
         cluster.log_lease_policy(host, None);
-        assert_eq!(cluster.state().cold_start_wait_until(ONE).is_some(), is_awaited);
+        assert_eq!(
+            cluster.state().cold_start_wait_until(ONE).is_some(),
+            is_awaited
+        );
     }
-    assert!(cluster.state().cold_start_wait_until(ONE) <= Some(cluster.world.now.after(COLD_START_WAIT)));
+    assert!(
+        cluster.state().cold_start_wait_until(ONE)
+            <= Some(cluster.world.now.after(COLD_START_WAIT))
+    );
 }

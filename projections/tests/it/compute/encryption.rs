@@ -50,7 +50,10 @@ fn tunnels_with_a_public_end_are_encrypted_and_the_others_on_request() {
     let mut cluster = Cluster::new();
     let private = ["10.0.0.1", "100.64.0.2", "203.0.113.3"];
     assert_eq!(planned_encryption(&cluster, private), None);
-    assert_eq!(planned_encryption(&cluster, ["fd00::1", "2001:db8::2", "::1"]), None);
+    assert_eq!(
+        planned_encryption(&cluster, ["fd00::1", "2001:db8::2", "::1"]),
+        None
+    );
     assert_eq!(encrypted_peers(&cluster, PUBLIC), [TWO, THREE]);
     assert_eq!(
         encrypted_peers(&cluster, ["10.0.0.1", "10.0.0.2", "2002:c058:6301::3"]),

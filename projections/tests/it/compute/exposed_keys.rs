@@ -87,7 +87,10 @@ fn issue(cluster: &mut Cluster, serial: &str) {
         certificate: Vec::new(),
     };
     submit_certificate_command(cluster, CertificateCommand::Noted(noted));
-    assert_eq!(cluster.state().certificate_to_record(cluster.world.now), None);
+    assert_eq!(
+        cluster.state().certificate_to_record(cluster.world.now),
+        None
+    );
 }
 
 fn install(cluster: &mut Cluster, serial: &str, problem: Option<&str>) {
@@ -126,7 +129,10 @@ fn a_new_owner_gets_a_new_key_and_the_older_ones_are_revoked_once_that_is_in_use
     let (mut cluster, server) = cluster_with_certificate(EngineKind::Lxc);
     issue(&mut cluster, "second");
     install(&mut cluster, "second", None);
-    assert!(serials_to_revoke(&cluster).is_empty(), "a renewal revokes nothing");
+    assert!(
+        serials_to_revoke(&cluster).is_empty(),
+        "a renewal revokes nothing"
+    );
     transfer_to_customer(&mut cluster, server, "alpha");
     assert_eq!(days_to_order(&cluster), 0);
     assert_eq!(

@@ -49,7 +49,10 @@ fn a_server_of_a_silent_host_fails_over_to_its_newest_point() {
     assert!(cluster.task().is_failover());
     assert_eq!(cluster.task().source_point(), cluster.points_on(TWO).pop());
     assert_eq!(
-        (cluster.server("pbx").place.host, cluster.failover_target_of("pbx")),
+        (
+            cluster.server("pbx").place.host,
+            cluster.failover_target_of("pbx")
+        ),
         (TWO, None)
     );
     let (model, views) = crate::world::replay(&cluster.world.log);
@@ -159,7 +162,8 @@ fn a_point_that_was_too_old_when_its_host_fell_silent_needs_a_person() {
         );
         cluster.revive(ONE);
         cluster.silence_host(ONE);
-        let Some(Err(hold @ FailoverHold::TooOld { limit: allowed, .. })) = cluster.failover_target_of("pbx")
+        let Some(Err(hold @ FailoverHold::TooOld { limit: allowed, .. })) =
+            cluster.failover_target_of("pbx")
         else {
             panic!()
         };
@@ -430,10 +434,12 @@ fn a_server_that_ran_alone_stays_there_and_its_former_data_is_left_behind() {
             .state()
             .leftovers()
             .filter(|(leftover, _)| !matches!(leftover.remains, LeftoverKind::Snapshot(_)));
-        let leftovers = Vec::from_iter(
-            leftovers
-                .map(|(leftover, _)| (leftover.place.host, leftover.remains.rescue_snapshot().is_some())),
-        );
+        let leftovers = Vec::from_iter(leftovers.map(|(leftover, _)| {
+            (
+                leftover.place.host,
+                leftover.remains.rescue_snapshot().is_some(),
+            )
+        }));
         assert_eq!(
             (cluster.server("pbx").place.host, leftovers),
             (winner, vec![(loser, true)])

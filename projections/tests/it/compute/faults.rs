@@ -119,7 +119,9 @@ fn a_server_of_a_stalled_host_fails_over_and_waits_for_its_lease() {
         [],
         "the host is heard, so only the target can count the lease"
     );
-    assert!(cluster.task().is_failover() && cluster.state().may_proceed_at_lease_end(&cluster.task()));
+    assert!(
+        cluster.task().is_failover() && cluster.state().may_proceed_at_lease_end(&cluster.task())
+    );
 }
 
 #[test]
@@ -169,7 +171,10 @@ fn a_move_that_keeps_failing_is_left_to_a_person() {
         assert_ne!(cluster.report(THREE, Report::FailOver(cluster.pbx)), []);
         cluster.report_step_result(Err(Problem::new(ProblemCode::EngineFailed, "no")));
     }
-    assert_eq!(cluster.failover_target_of("pbx"), Some(Err(FailoverHold::Repeated)));
+    assert_eq!(
+        cluster.failover_target_of("pbx"),
+        Some(Err(FailoverHold::Repeated))
+    );
 }
 
 #[test]
@@ -213,7 +218,10 @@ fn a_server_in_a_broken_pool_is_taken_over_unless_its_copy_is_in_one_too() {
     for host in [ONE, TWO] {
         cluster.report_fault(host, pool.clone(), true);
     }
-    assert_eq!(cluster.failover_target_of("pbx"), Some(Err(FailoverHold::NoTarget)));
+    assert_eq!(
+        cluster.failover_target_of("pbx"),
+        Some(Err(FailoverHold::NoTarget))
+    );
     cluster.report_fault(TWO, pool, false);
     cluster.report(THREE, Report::FailOver(cluster.pbx));
     assert!(cluster.task().is_failover());

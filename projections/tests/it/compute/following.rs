@@ -108,7 +108,10 @@ fn a_failed_copy_to_the_former_host_keeps_the_stand_in_and_waits_for_the_next_ru
     cluster.revive(ONE);
     cluster.start_copy();
     cluster.report_step_result(step_failure(ProblemCode::NoSpace));
-    assert_eq!((cluster.run_due_work(), cluster.replica_hosts()), (vec![], vec![THREE]));
+    assert_eq!(
+        (cluster.run_due_work(), cluster.replica_hosts()),
+        (vec![], vec![THREE])
+    );
     cluster.run("geo");
     assert_eq!(cluster.replica_hosts(), [ONE]);
 }
@@ -124,7 +127,10 @@ fn a_restart_of_the_host_with_the_copies_causes_no_full_copy_elsewhere() {
     cluster.finish_runs();
     cluster.log_lease_policy(ONE, Some(LeaseAbsence::Stopped(3_600)));
     cluster.silence_host(ONE);
-    assert_eq!((cluster.run_due_work(), cluster.replica_hosts()), (vec![], vec![ONE]));
+    assert_eq!(
+        (cluster.run_due_work(), cluster.replica_hosts()),
+        (vec![], vec![ONE])
+    );
 }
 
 #[test]

@@ -55,7 +55,11 @@ impl Cluster {
 fn an_image_is_known_in_each_pool_that_has_made_a_server_of_it() {
     let mut cluster = Cluster::new();
     let image = cluster.add_image("pbx");
-    cluster.refuse(add_image_command("pbx", "/other"), "already_exists", "image");
+    cluster.refuse(
+        add_image_command("pbx", "/other"),
+        "already_exists",
+        "image",
+    );
     cluster.refuse(
         create(NewServer::named("a", Source::Added(image))),
         "invalid_value",
@@ -96,7 +100,11 @@ fn an_image_is_known_in_each_pool_that_has_made_a_server_of_it() {
 fn an_image_that_fails_is_not_added_and_its_pool_drops_it() {
     let mut cluster = Cluster::new();
     cluster.grant(add_image_command("pbx", "/srv/cut.tar"));
-    cluster.refuse(add_image_command("pbx", "/other"), "already_exists", "image");
+    cluster.refuse(
+        add_image_command("pbx", "/other"),
+        "already_exists",
+        "image",
+    );
     cluster.report_step_result(step_failure(ProblemCode::Invalid));
     assert_eq!(
         (
@@ -111,14 +119,20 @@ fn an_image_that_fails_is_not_added_and_its_pool_drops_it() {
 fn the_password_of_a_registry_is_refused_and_not_quoted() {
     let mut cluster = Cluster::new();
     let refusal = cluster
-        .try_command(add_image_command("pbx", "docker://ada:hunter2@registry.example/pbx"))
+        .try_command(add_image_command(
+            "pbx",
+            "docker://ada:hunter2@registry.example/pbx",
+        ))
         .unwrap_err()
         .to_string();
     assert!(
         refusal.contains("skopeo copy") && !refusal.contains("hunter2"),
         "{refusal}"
     );
-    cluster.grant(add_image_command("pbx", "docker://registry.example/pbx@sha256:00"));
+    cluster.grant(add_image_command(
+        "pbx",
+        "docker://registry.example/pbx@sha256:00",
+    ));
 }
 
 #[test]

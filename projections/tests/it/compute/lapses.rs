@@ -113,7 +113,8 @@ fn the_servers_of_a_host_fail_over_in_the_order_of_their_priority() {
     cluster.grant(set_option(zulu, ServerOption::Priority(5)));
     cluster.run("geo");
     cluster.silence_host(ONE);
-    let reports = cluster.leader_reports(&lapses_after_contact(), Duration::ZERO, LAST_CONTACT + WAIT);
+    let reports =
+        cluster.leader_reports(&lapses_after_contact(), Duration::ZERO, LAST_CONTACT + WAIT);
     assert_eq!(
         reports,
         [urgent, zulu, alpha, cluster.pbx].map(Report::FailOver)
@@ -242,7 +243,10 @@ fn a_dead_engine_service_causes_a_failover_that_waits_at_its_target() {
     );
     cluster.report(THREE, Report::FailOver(cluster.pbx));
     cluster.work_until(Some(Step::Stop));
-    assert_eq!(cluster.report_step_result(step_failure(ProblemCode::EnginesUnreachable)), []);
+    assert_eq!(
+        cluster.report_step_result(step_failure(ProblemCode::EnginesUnreachable)),
+        []
+    );
     assert_eq!(
         cluster.leader_reports(&lapses_after_contact(), Duration::ZERO, LAST_CONTACT),
         []

@@ -119,8 +119,12 @@ fn a_server_that_does_not_start_at_the_target_goes_on_at_its_source() {
         (cluster.server("pbx").place.host, cluster.leftover_volumes()),
         (ONE, vec![(TWO, true)])
     );
-    let sent_points =
-        [Task::point, Task::second_snapshot_id, Task::last_snapshot_id].map(|id| id(&cluster.task()));
+    let sent_points = [
+        Task::point,
+        Task::second_snapshot_id,
+        Task::last_snapshot_id,
+    ]
+    .map(|id| id(&cluster.task()));
     let is_reused = |leftover: &Leftover| matches!(leftover.remains, LeftoverKind::Diverged(_, id) if sent_points.contains(&id));
     assert!(
         !cluster

@@ -67,7 +67,11 @@ fn a_failover_is_one_outage_that_only_the_new_host_ends() {
         "a completed task is no answer of the server"
     );
     cluster.report_in_service("pbx");
-    assert_eq!(cluster.report_in_service("pbx"), [], "a report may come twice");
+    assert_eq!(
+        cluster.report_in_service("pbx"),
+        [],
+        "a report may come twice"
+    );
     let [record] = &cluster.outages()[..] else {
         panic!("{:?}", cluster.outages())
     };

@@ -311,8 +311,14 @@ fn a_missing_office_is_a_fault_once_the_wait_is_over_and_a_single_laptop_is_none
         PhoneFacts::outcome_of_return(Some(&count), Some(Duration::from_secs(uptime_seconds)))
     };
     assert_eq!(judge(phone_count(9, &[2]), 100), Outcome::Unknown);
-    assert_eq!(judge(phone_count(9, &[2]), 145), Outcome::Fails(phone_count(9, &[2])));
-    assert_eq!(judge(phone_count(0, &[1]), 145), Outcome::Fails(phone_count(0, &[1])));
+    assert_eq!(
+        judge(phone_count(9, &[2]), 145),
+        Outcome::Fails(phone_count(9, &[2]))
+    );
+    assert_eq!(
+        judge(phone_count(0, &[1]), 145),
+        Outcome::Fails(phone_count(0, &[1]))
+    );
     assert_eq!(judge(phone_count(9, &[1, 1]), 145), Outcome::Works);
     assert_eq!(PhoneFacts::outcome_of_return(None, None), Outcome::Unknown);
 }

@@ -110,7 +110,10 @@ fn a_copy_fails_its_check_if_it_has_lost_the_sip_of_its_server() {
     assert_eq!(cluster.protection_gap_of("pbx"), Some("check_failed"));
     cluster.back_up(true, Ok(Output::TestBooted(true)));
     assert_eq!(
-        (cluster.restore_test_results(), cluster.protection_gap_of("pbx")),
+        (
+            cluster.restore_test_results(),
+            cluster.protection_gap_of("pbx")
+        ),
         (vec![true, true, false, false, true], None)
     );
     cluster.grant(ComputeCommand::RestoreTest(cluster.points_on(THREE)[4]));
@@ -262,7 +265,9 @@ fn a_restored_server_takes_the_place_of_its_deleted_original_in_its_jobs() {
         .find(|point| point.id == backup)
         .unwrap();
     assert_eq!(
-        ["pbx", "second"].map(|name| cluster.state().is_point_of_server(backup, cluster.server(name))),
+        ["pbx", "second"].map(|name| cluster
+            .state()
+            .is_point_of_server(backup, cluster.server(name))),
         [true, false]
     );
 }

@@ -125,7 +125,10 @@ fn a_change_touches_only_the_ports_and_sources_that_it_names() {
         ServerOption::ports(&cluster.server("pbx").profile.options),
         None
     );
-    assert_eq!(cluster.grant(cluster.ports_command(set_others_closed(false))), []);
+    assert_eq!(
+        cluster.grant(cluster.ports_command(set_others_closed(false))),
+        []
+    );
 }
 
 #[test]

@@ -36,7 +36,9 @@ fn a_new_server_and_a_clone_skip_an_address_that_answers() {
         } else {
             create(new("next"))
         };
-        let refusal = cluster.try_command(with_probe_answers(command.clone(), &[])).unwrap_err();
+        let refusal = cluster
+            .try_command(with_probe_answers(command.clone(), &[]))
+            .unwrap_err();
         let expected = Unprobed {
             host: ONE,
             address: address(3),
@@ -48,7 +50,10 @@ fn a_new_server_and_a_clone_skip_an_address_that_answers() {
             "address_unprobed",
             "10.1.0.4",
         );
-        cluster.grant(with_probe_answers(command, &[(3, Some(STRANGER)), (4, None)]));
+        cluster.grant(with_probe_answers(
+            command,
+            &[(3, Some(STRANGER)), (4, None)],
+        ));
         assert!(cluster.server("next").profile.has_address(address(4)));
     }
 }

@@ -29,7 +29,11 @@ fn no_way_to_a_further_server_passes_the_quota() {
         name: Some("b".to_owned()),
         nic: None,
     };
-    for command in [create(new_server_of("acme", "b")), clone_of(server, "b"), restore] {
+    for command in [
+        create(new_server_of("acme", "b")),
+        clone_of(server, "b"),
+        restore,
+    ] {
         cluster.refuse(
             command,
             "quota_exceeded",
@@ -153,7 +157,11 @@ fn users_and_roles_count_against_the_quota_and_a_customer_cannot_raise_it() {
     cluster.grant(set_acme_quota(Resource::Users, 1));
     cluster.grant(set_acme_quota(Resource::Roles, 0));
     cluster.act_as("partition-admin", &["acme"]);
-    assert!(cluster.try_command(set_acme_quota(Resource::Users, 2)).is_err());
+    assert!(
+        cluster
+            .try_command(set_acme_quota(Resource::Users, 2))
+            .is_err()
+    );
 
     let email = "b@example.net".to_owned();
     let role = "viewer".to_owned();

@@ -117,7 +117,9 @@ fn only_a_restore_for_another_customer_goes_without_the_keys() {
             with_trunks: false,
             customer,
         };
-        cluster.try_remote_command(RemoteCommand::RestoreInto(new)).unwrap();
+        cluster
+            .try_remote_command(RemoteCommand::RestoreInto(new))
+            .unwrap();
         let host = cluster.server(name).place.host;
         let withholds = cluster.actions(host).into_iter().find_map(|action| {
             let Action::Request(EngineRequest::MakeVolume { setup, .. }, _) = action else {
@@ -198,7 +200,11 @@ fn a_file_brings_forwards_and_names_only_if_the_provider_vouches_for_it() {
 
 #[test]
 fn a_source_gets_forwards_at_a_routed_network_of_the_site_and_is_told_otherwise() {
-    let source_profile = Cluster::with_forward_and_name().0.server("pbx").profile.clone();
+    let source_profile = Cluster::with_forward_and_name()
+        .0
+        .server("pbx")
+        .profile
+        .clone();
     let mut site = Cluster::as_site(None);
     let policy = site
         .state()

@@ -85,7 +85,10 @@ fn a_failover_is_judged_by_the_memory_in_use() {
         let views = &cluster.world.views;
         let hosting = Hosting::new(views, cluster.world.now);
         let gaps =
-            Readiness::with_memory_in_use(hosting, &ClusterView::from_log(views), &memory, |_| true).gaps;
+            Readiness::with_memory_in_use(hosting, &ClusterView::from_log(views), &memory, |_| {
+                true
+            })
+            .gaps;
         let without_room = gaps
             .iter()
             .filter(|gap| gap.kind == GapKind::NoRoom)

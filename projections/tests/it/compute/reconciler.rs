@@ -57,7 +57,8 @@ impl Process {
 
     fn advance(&mut self, cluster: &Cluster, seconds: u64) {
         self.now += Duration::from_secs(seconds);
-        self.reconciler.advance(self.host_context(cluster), &mut self.effects);
+        self.reconciler
+            .advance(self.host_context(cluster), &mut self.effects);
     }
 
     /// Reports to the reconciler that no server runs.
@@ -69,9 +70,11 @@ impl Process {
     /// Answers the request for a majority, if there is one. No standby promises anything.
     fn confirm(&mut self, cluster: &Cluster, has_majority: bool) {
         for () in self.take(|effect| (*effect == Effect::Confirm).then_some(())) {
-            self.reconciler
-                .leases
-                .on_confirmation(self.host_context(cluster), has_majority, &mut self.effects);
+            self.reconciler.leases.on_confirmation(
+                self.host_context(cluster),
+                has_majority,
+                &mut self.effects,
+            );
         }
         for () in self.take(|effect| matches!(effect, Effect::AskStandbys(..)).then_some(())) {
             self.reconciler.leases.on_promises(
@@ -100,9 +103,11 @@ impl Process {
             panic!()
         };
         let answer = Ok(EngineResponse::Leased { unplugs: true });
-        self.reconciler
-            .leases
-            .on_grant_answer(self.host_context(cluster), answer, &mut self.effects);
+        self.reconciler.leases.on_grant_answer(
+            self.host_context(cluster),
+            answer,
+            &mut self.effects,
+        );
         Some(grant)
     }
 
@@ -263,9 +268,11 @@ fn a_copy_needs_no_new_list_of_running_servers() {
     }];
     for _ in 0..2 {
         process.effects.clear();
-        process
-            .reconciler
-            .on_observed(process.host_context(&cluster), Some(&running), &mut process.effects);
+        process.reconciler.on_observed(
+            process.host_context(&cluster),
+            Some(&running),
+            &mut process.effects,
+        );
         process.advance(&cluster, 0);
     }
     cluster.grant(ComputeCommand::Run("geo".to_owned()));
@@ -297,7 +304,14 @@ fn a_host_without_replicated_servers_stops_asking_for_a_majority() {
     let mut process = Process::settled(&mut cluster);
     assert_eq!(process.renew_and_report(&mut cluster), None);
     cluster.replicate();
-    assert_eq!(process.renew_and_report(&mut cluster).unwrap().renewed.len(), 1);
+    assert_eq!(
+        process
+            .renew_and_report(&mut cluster)
+            .unwrap()
+            .renewed
+            .len(),
+        1
+    );
 }
 
 #[test]
@@ -463,7 +477,10 @@ fn a_host_revokes_the_long_lease_of_a_takeover_before_it_reports_that_it_is_back
     let mut process = Process::start(ONE);
     cluster.log_lease_policy(ONE, Some(LeaseAbsence::Stopped(3_600)));
     cluster.take_over(false);
-    assert_eq!(process.renew_and_report(&mut cluster).unwrap().revoked, [cluster.pbx]);
+    assert_eq!(
+        process.renew_and_report(&mut cluster).unwrap().revoked,
+        [cluster.pbx]
+    );
     assert!(cluster.state().is_away(ONE));
     process.renew_and_report(&mut cluster);
     assert!(!cluster.state().is_away(ONE));
@@ -510,7 +527,10 @@ fn a_waiver_ends_after_a_renewal_and_is_never_used_again() {
     let mut process = Process::settled(&mut cluster);
     cluster.silence_host(TWO);
     process.renew_and_report(&mut cluster);
-    assert_eq!(process.renew_and_report(&mut cluster).unwrap().released, [cluster.pbx]);
+    assert_eq!(
+        process.renew_and_report(&mut cluster).unwrap().released,
+        [cluster.pbx]
+    );
 
     cluster.revive(TWO);
     process.advance(&cluster, 2);
@@ -523,7 +543,10 @@ fn a_waiver_ends_after_a_renewal_and_is_never_used_again() {
 
     cluster.silence_host(TWO);
     assert_eq!(process.renew_and_report(&mut cluster).unwrap().released, []);
-    assert_eq!(process.renew_and_report(&mut cluster).unwrap().released, [cluster.pbx]);
+    assert_eq!(
+        process.renew_and_report(&mut cluster).unwrap().released,
+        [cluster.pbx]
+    );
     assert_eq!(cluster.report(ONE, late.clone()), []);
     assert_eq!(
         cluster.first_grant(ONE).released,

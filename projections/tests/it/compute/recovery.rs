@@ -88,7 +88,9 @@ impl Prng {
     }
 
     fn network(&mut self) -> ipnet::IpNet {
-        format!("203.0.113.{}/32", self.one_to_three()).parse().unwrap()
+        format!("203.0.113.{}/32", self.one_to_three())
+            .parse()
+            .unwrap()
     }
 }
 
@@ -106,9 +108,9 @@ fn random_customer_command(prng: &mut Prng, state: &Compute, name: &str) -> Cust
         (0 | 4, _) => CustomerCommand::Remove,
         (1 | 5, _) => CustomerCommand::Suspend("toll fraud".to_owned()),
         (2 | 6, _) => CustomerCommand::Resume,
-        (7, _) => {
-            CustomerCommand::SetLimits(vec![ServerOption::Processes(500 * u32::from(prng.one_to_three()))])
-        }
+        (7, _) => CustomerCommand::SetLimits(vec![ServerOption::Processes(
+            500 * u32::from(prng.one_to_three()),
+        )]),
         (8, _) => CustomerCommand::Delist {
             list: AddressList::Deny,
             networks: vec![prng.network()],

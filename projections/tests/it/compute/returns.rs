@@ -78,7 +78,10 @@ fn a_deleted_server_frees_its_name_and_comes_back_under_its_id() {
     cluster.remove_leftovers(ONE);
     assert_eq!((cluster.server("pbx").id, cluster.nic("pbx")), (pbx, nic));
     assert_eq!(
-        (cluster.deleted_server_names().len(), cluster.state().points().count()),
+        (
+            cluster.deleted_server_names().len(),
+            cluster.state().points().count()
+        ),
         (0, 0)
     );
 }
@@ -97,7 +100,10 @@ fn kept_data_goes_after_seven_days_however_short_room_is() {
         cluster.start_due();
         cluster.remove_leftovers(ONE);
         assert_eq!(
-            [cluster.deleted_server_names().len(), cluster.state().points().count()],
+            [
+                cluster.deleted_server_names().len(),
+                cluster.state().points().count()
+            ],
             [usize::from(stays); 2]
         );
     }
@@ -130,7 +136,10 @@ fn a_pool_without_room_for_the_snapshot_keeps_its_server_until_that_is_purged() 
     assert!(cluster.server("pbx").is_on && cluster.state().leftovers().next().is_none());
     cluster.complete(ComputeCommand::Purge(cluster.pbx));
     assert_eq!(
-        (cluster.state().servers().count(), cluster.deleted_server_names().len()),
+        (
+            cluster.state().servers().count(),
+            cluster.deleted_server_names().len()
+        ),
         (0, 0)
     );
 }

@@ -39,7 +39,10 @@ fn add_routed(network: ServerNetwork, hook: Option<&str>) -> ComputeCommand {
 }
 
 pub(super) fn add_public(hook: Option<&str>) -> ComputeCommand {
-    add_routed(public_network("203.0.113.0/30", "169.254.1.1", "pal-public"), hook)
+    add_routed(
+        public_network("203.0.113.0/30", "169.254.1.1", "pal-public"),
+        hook,
+    )
 }
 
 pub(super) fn span(name: &str, spans: bool) -> ComputeCommand {

@@ -78,7 +78,11 @@ fn after_a_rollback_the_recovery_points_are_outdated_and_the_job_copies_at_once(
         server: cluster.pbx,
         label: "before".to_owned(),
     });
-    let snapshot = cluster.state().snapshot_by_label(cluster.pbx, "before").unwrap().id;
+    let snapshot = cluster
+        .state()
+        .snapshot_by_label(cluster.pbx, "before")
+        .unwrap()
+        .id;
     cluster.complete(ComputeCommand::Rollback(snapshot));
     assert_eq!(cluster.protection_gap_of("pbx"), Some("outdated"));
     cluster.run_due_work();

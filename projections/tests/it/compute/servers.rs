@@ -271,7 +271,11 @@ fn a_takeover_keeps_the_mac_address_of_its_point_unless_that_is_in_use() {
             to,
             mac_held_by: is_in_use.then(|| "other".to_owned()),
         };
-        assert!(cluster.report_step_result(Ok(Output::Done)).contains(&moved.into()));
+        assert!(
+            cluster
+                .report_step_result(Ok(Output::Done))
+                .contains(&moved.into())
+        );
         assert_eq!(cluster.nic("pbx").mac == original_mac, !is_in_use);
     }
 }
@@ -561,7 +565,10 @@ fn each_command_needs_its_privilege() {
         ),
         (
             "replication.edit",
-            copies.into_iter().chain(backups(keep_last(1), false)).collect(),
+            copies
+                .into_iter()
+                .chain(backups(keep_last(1), false))
+                .collect(),
         ),
         ("only a host", vec![ComputeCommand::Report(Report::Due)]),
     ] {
@@ -782,14 +789,23 @@ fn the_audit_log_has_each_wish_and_each_end_and_no_step() {
         }
         if end_action.is_some() {
             cluster.work_until(None);
-            assert_eq!(cluster.last_audit_record().map(|record| record.action), end_action);
+            assert_eq!(
+                cluster.last_audit_record().map(|record| record.action),
+                end_action
+            );
         }
     }
     cluster.grant(clone_of(cluster.server("pbx").id, "copy"));
     cluster.report_step_result(Ok(Output::Done));
     assert_eq!(cluster.last_audit_record(), None);
     cluster.report_step_result(step_failure(ProblemCode::NoSpace));
-    assert!(cluster.last_audit_record().unwrap().sentence.contains("it broke"));
+    assert!(
+        cluster
+            .last_audit_record()
+            .unwrap()
+            .sentence
+            .contains("it broke")
+    );
     cluster.grant(ComputeCommand::Delete(cluster.server("pbx").id));
     cluster.report_step_result(step_failure(ProblemCode::EngineFailed));
     assert_eq!(cluster.last_audit_record().unwrap().result, Outcome::Error);

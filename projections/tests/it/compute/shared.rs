@@ -108,7 +108,10 @@ impl Cluster {
     fn expect_image_on(&self, host: HostId) {
         assert_eq!(self.server("pbx").place, shared_pool(host));
         assert_eq!(
-            self.state().snapshot_by_label(self.pbx, "before").unwrap().place,
+            self.state()
+                .snapshot_by_label(self.pbx, "before")
+                .unwrap()
+                .place,
             shared_pool(host)
         );
         let leftovers = Vec::from_iter(
@@ -388,7 +391,9 @@ fn another_host_inherits_the_snapshots_that_a_removed_host_had_in_ceph() {
 #[test]
 fn backups_in_a_repository_outlive_the_image_at_the_place_of_their_dataset() {
     let mut cluster = Cluster::on_ceph();
-    cluster.complete(ComputeCommand::Remote(repositories::vault_at(shared_pool(ONE))));
+    cluster.complete(ComputeCommand::Remote(repositories::vault_at(shared_pool(
+        ONE,
+    ))));
     let [_, job] = backups(keep_last(1), false);
     cluster.grant(job);
     cluster.run("nightly");

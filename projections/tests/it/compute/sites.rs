@@ -34,7 +34,9 @@ impl Cluster {
             customer: None,
             policy,
         };
-        cluster.try_remote_command(RemoteCommand::Invite(new)).unwrap();
+        cluster
+            .try_remote_command(RemoteCommand::Invite(new))
+            .unwrap();
         cluster
     }
 
@@ -78,7 +80,10 @@ impl Cluster {
         found_point(9, point, &spec)
     }
 
-    pub(super) fn offer_point(&mut self, copy: &FoundRecoveryPoint) -> Result<Vec<Event>, Rejection> {
+    pub(super) fn offer_point(
+        &mut self,
+        copy: &FoundRecoveryPoint,
+    ) -> Result<Vec<Event>, Rejection> {
         self.learn(RemoteReport::Offered {
             site: name(),
             copy: Box::new(copy.clone()),
@@ -265,7 +270,10 @@ fn a_source_cannot_exceed_its_quota_or_name_what_is_not_its_own() {
             ..copy.clone()
         },
     ] {
-        assert_eq!(site.offer_point(&stolen).unwrap_err().code(), "already_exists");
+        assert_eq!(
+            site.offer_point(&stolen).unwrap_err().code(),
+            "already_exists"
+        );
     }
     let unoffered = RemoteReport::Received {
         site: name(),
@@ -371,7 +379,12 @@ fn a_source_stops_what_the_site_runs_and_keeps_its_own_data_at_the_failback() {
 
     source.complete(fail_back);
     assert!(source.server("pbx").is_on && source.state().taken_over_by(pbx).is_none());
-    assert!(source.state().snapshot_by_label(pbx, "left-behind-1").is_some());
+    assert!(
+        source
+            .state()
+            .snapshot_by_label(pbx, "left-behind-1")
+            .is_some()
+    );
     source.report_site_answer(&[]);
     assert_eq!(source.state().returned_from("other"), []);
 }
@@ -386,7 +399,10 @@ fn a_source_is_removed_with_its_points_only_on_request() {
     })
     .unwrap();
     assert_eq!(
-        (site.state().site("other").unwrap().site.pin, site.kept_point_numbers()),
+        (
+            site.state().site("other").unwrap().site.pin,
+            site.kept_point_numbers()
+        ),
         (None, vec![1])
     );
     site.try_remote_command(RemoteCommand::RemoveSite {

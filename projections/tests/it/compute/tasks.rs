@@ -93,7 +93,10 @@ fn trouble_that_may_pass_gets_three_more_attempts() {
         cluster.report_step_result(step_failure(ProblemCode::EnginesUnreachable));
     }
     assert_eq!(
-        (cluster.failure_code(), cluster.state().server_named("other")),
+        (
+            cluster.failure_code(),
+            cluster.state().server_named("other")
+        ),
         (Some(ProblemCode::EnginesUnreachable), None)
     );
 }
@@ -139,7 +142,9 @@ fn a_takeover_ends_the_lease_and_waits_for_it_and_for_the_grace_period() {
     let [Action::StartLeased(start)] = &cluster.actions(ONE)[..] else {
         panic!()
     };
-    assert!(may_start(cluster.state(), start) && cluster.renewed_and_released_leases(ONE) == (1, 0));
+    assert!(
+        may_start(cluster.state(), start) && cluster.renewed_and_released_leases(ONE) == (1, 0)
+    );
     cluster.grant(ComputeCommand::Change {
         server: cluster.pbx,
         change: ServerChange {
@@ -149,7 +154,9 @@ fn a_takeover_ends_the_lease_and_waits_for_it_and_for_the_grace_period() {
         options: Vec::new(),
     });
     cluster.take_over(true);
-    assert!(!may_start(cluster.state(), start) && cluster.renewed_and_released_leases(ONE) == (0, 0));
+    assert!(
+        !may_start(cluster.state(), start) && cluster.renewed_and_released_leases(ONE) == (0, 0)
+    );
     let wait_seconds = |cluster: &Cluster| cluster.planned(TWO, &[])[0].after.as_secs();
     assert_eq!(
         wait_seconds(&cluster),
@@ -161,7 +168,10 @@ fn a_takeover_ends_the_lease_and_waits_for_it_and_for_the_grace_period() {
     assert_eq!(cluster.run_due_work(), []);
     cluster.grant(cluster.takeover(true));
     let wipe = cluster.planned(TWO, &[]).remove(0);
-    cluster.report(TWO, wipe.report_of_answer(Ok(EngineResponse::Done)).unwrap());
+    cluster.report(
+        TWO,
+        wipe.report_of_answer(Ok(EngineResponse::Done)).unwrap(),
+    );
     cluster.work_until(Some(Step::Stop));
     assert_eq!(wait_seconds(&cluster), 0);
 }
@@ -204,7 +214,10 @@ fn the_silence_of_a_host_without_leases_lets_only_a_forced_takeover_go_on() {
     cluster.silence_host(ONE);
     cluster.grant(cluster.takeover(true));
     let wipe = cluster.planned(TWO, &[]).remove(0);
-    cluster.report(TWO, wipe.report_of_answer(Ok(EngineResponse::Done)).unwrap());
+    cluster.report(
+        TWO,
+        wipe.report_of_answer(Ok(EngineResponse::Done)).unwrap(),
+    );
     cluster.work_until(Some(Step::Stop));
     assert!(matches!(cluster.actions(TWO)[..], [Action::Report(_)]));
 }
@@ -311,7 +324,10 @@ fn a_task_does_not_wait_for_ever_for_an_old_volume_behind_a_dead_engine_service(
         },
     );
     cluster.run_due_work();
-    assert_eq!(cluster.failure_code(), Some(ProblemCode::EnginesUnreachable));
+    assert_eq!(
+        cluster.failure_code(),
+        Some(ProblemCode::EnginesUnreachable)
+    );
 }
 
 #[test]
@@ -354,7 +370,10 @@ fn a_former_host_keeps_the_lease_until_it_has_removed_the_volume() {
     cluster.complete(cluster.takeover_from_point());
     while let Some(planned) = cluster.planned(ONE, &[]).pop() {
         assert_eq!(cluster.renewed_and_released_leases(ONE), (0, 0));
-        cluster.report(ONE, planned.report_of_answer(Ok(EngineResponse::Done)).unwrap());
+        cluster.report(
+            ONE,
+            planned.report_of_answer(Ok(EngineResponse::Done)).unwrap(),
+        );
     }
     assert_eq!(cluster.renewed_and_released_leases(ONE), (0, 1));
     assert!(

@@ -110,7 +110,11 @@ fn a_failed_call_rolls_an_update_back_only_if_it_worked_just_before() {
         let mut cluster = Cluster::new();
         cluster.record_manual_call(WORKING_CALL);
         cluster.update_with_call(before);
-        assert_eq!(cluster.abandon_reason_after(after), None, "{before:?} {after:?}");
+        assert_eq!(
+            cluster.abandon_reason_after(after),
+            None,
+            "{before:?} {after:?}"
+        );
     }
     let mut cluster = Cluster::new();
     cluster.update_with_call(Some(WORKING_CALL));
@@ -199,7 +203,10 @@ fn a_failure_is_tried_again_unless_it_is_a_wrong_password_or_a_pbx_that_drops_st
         cluster.report_call(ONE, TestCallOccasion::Retry, UNANSWERED_CALL),
         []
     );
-    assert_ne!(cluster.report_call(ONE, TestCallOccasion::Retry, WORKING_CALL), []);
+    assert_ne!(
+        cluster.report_call(ONE, TestCallOccasion::Retry, WORKING_CALL),
+        []
+    );
 }
 
 #[test]

@@ -192,7 +192,8 @@ fn fraud_restricts_a_server_only_under_enforce_and_with_a_known_home() {
     let mut cluster = Cluster::new();
     let id = cluster.server("pbx").id;
     let host = cluster.server("pbx").place.host;
-    let home = |cluster: &mut Cluster| cluster.try_command(set_option(id, ServerOption::HomeOnly(true)));
+    let home =
+        |cluster: &mut Cluster| cluster.try_command(set_option(id, ServerOption::HomeOnly(true)));
     assert!(
         home(&mut cluster)
             .unwrap_err()

@@ -104,7 +104,12 @@ fn customer_terms_rows() -> Vec<Row> {
                 quotas: vec![(Resource::Servers, Some(3))],
             }
             .into(),
-            |cluster, name| format!("{:?}", cluster.state().configured_quota(name, Resource::Servers)),
+            |cluster, name| {
+                format!(
+                    "{:?}",
+                    cluster.state().configured_quota(name, Resource::Servers)
+                )
+            },
         ),
         (
             LimitsImposed {
@@ -320,7 +325,11 @@ fn protection_rows(subject: Subject) -> Vec<Row> {
 #[test]
 fn each_kind_that_is_said_to_be_restored_comes_back_and_reaches_no_namesake() {
     let (mut cluster, _) = Cluster::with_acme();
-    let rows = [customer_terms_rows(), protection_rows(cluster.server("a").subject())].concat();
+    let rows = [
+        customer_terms_rows(),
+        protection_rows(cluster.server("a").subject()),
+    ]
+    .concat();
     for kind in Kind::ALL.iter().copied() {
         let has_row = rows.iter().any(|(event, _)| event.kind() == kind);
         assert_eq!(has_row, Undo::of(kind) == Undo::Restored, "{kind:?}");

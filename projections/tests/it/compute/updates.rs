@@ -2,7 +2,11 @@
 
 use super::*;
 
-pub(super) fn update_batch_command(program: &str, at_once: u16, servers: Vec<ServerId>) -> BatchCommand {
+pub(super) fn update_batch_command(
+    program: &str,
+    at_once: u16,
+    servers: Vec<ServerId>,
+) -> BatchCommand {
     let arguments = Sealed {
         key: SecretId::new([7; 16]),
         bytes: Vec::new(),
@@ -41,7 +45,9 @@ impl Cluster {
             servers.push(self.create(new(&name)));
             self.observe(&name, Condition::Running(None));
         }
-        self.grant(ComputeCommand::Batch(update_batch_command("apt-get", 2, servers)));
+        self.grant(ComputeCommand::Batch(update_batch_command(
+            "apt-get", 2, servers,
+        )));
         self.start_due();
     }
 

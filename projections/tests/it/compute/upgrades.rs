@@ -424,7 +424,10 @@ fn a_template_gets_its_restart_once_it_serves_unless_that_was_switched_off() {
 
     upgrade(&mut cluster);
     assert_eq!(restarts(&cluster), [false; 4]);
-    assert_eq!(report_earlier_choices(&mut cluster, &log), [Kind::ServerChanged]);
+    assert_eq!(
+        report_earlier_choices(&mut cluster, &log),
+        [Kind::ServerChanged]
+    );
     assert_eq!(restarts(&cluster), [true, false, false, false]);
     assert_eq!(cluster.server("plain").generation, generation);
 
@@ -621,6 +624,9 @@ fn an_upgraded_cluster_has_no_gap_that_a_new_one_lacks() {
             expected,
             "from level {level}"
         );
-        assert!(cluster.state().is_gateway_fence_armed(cluster.pbx), "from level {level}");
+        assert!(
+            cluster.state().is_gateway_fence_armed(cluster.pbx),
+            "from level {level}"
+        );
     }
 }

@@ -74,7 +74,10 @@ fn a_gap_between_readings_loses_nothing_and_is_shared_among_its_days() {
         most_phones: Some(if hours == 1 { 6 } else { 0 }),
         ..Usage::default()
     };
-    assert_eq!(usage_by_day(&meter), [(100, of_hours(1)), (101, of_hours(3))]);
+    assert_eq!(
+        usage_by_day(&meter),
+        [(100, of_hours(1)), (101, of_hours(3))]
+    );
 }
 
 #[test]
@@ -234,7 +237,10 @@ fn a_day_is_recorded_once_and_a_closed_month_never_changes() {
     );
     cluster.silence_host(TWO);
     assert_eq!(cluster.report(ONE, report(TWO)).len(), 1);
-    assert_eq!(cluster.state().usage().first_open_month(cluster.world.now), month);
+    assert_eq!(
+        cluster.state().usage().first_open_month(cluster.world.now),
+        month
+    );
 
     cluster.world.now = month.next().start().after(2 * HOUR);
     assert_eq!(cluster.report(THREE, report(THREE)).len(), 1);

@@ -44,8 +44,13 @@ impl Lan {
                     AgentAction::Send(name, frame) => {
                         let looped = (*frame == Frame::Loop).then_some(Frame::Loop);
                         if let Some(frame) = reply.or(looped) {
-                            self.agent
-                                .handle_frame(name, &frame, &self.held, self.now, &mut actions);
+                            self.agent.handle_frame(
+                                name,
+                                &frame,
+                                &self.held,
+                                self.now,
+                                &mut actions,
+                            );
                         }
                     }
                     AgentAction::AskSip(target) if reply.is_some() => {
@@ -341,8 +346,16 @@ fn silence_to_sip_counts_only_after_an_answer_and_never_while_the_server_serves(
         ("hung", [pbx, pbx, kernel_reply], false),
         ("answers", [pbx, pbx, pbx], true),
         ("serves phones", [pbx, pbx, serving_port], true),
-        ("never answered", [kernel_reply, kernel_reply, kernel_reply], true),
-        ("has banned the standby", [pbx, kernel_reply, kernel_reply], true),
+        (
+            "never answered",
+            [kernel_reply, kernel_reply, kernel_reply],
+            true,
+        ),
+        (
+            "has banned the standby",
+            [pbx, kernel_reply, kernel_reply],
+            true,
+        ),
     ];
     for (case, [at_first, later, in_doubt], answers) in cases {
         let address = SocketAddr::new(address(9), 5060);
@@ -359,7 +372,8 @@ fn silence_to_sip_counts_only_after_an_answer_and_never_while_the_server_serves(
         let mut lan = Lan::new(&orders(None));
         lan.run_for_seconds(5, at_first);
         lan.run_for_seconds(310, later);
-        lan.agent.apply_orders(&orders(Some(WatchMode::Ask)), lan.now);
+        lan.agent
+            .apply_orders(&orders(Some(WatchMode::Ask)), lan.now);
         lan.run_for_seconds(30, in_doubt);
         assert_eq!(lan.answers(), [Some(answers)], "{case}");
     }

@@ -241,7 +241,12 @@ impl Reader {
     }
 
     /// Notes that a system has closed or reset a connection.
-    pub(crate) fn note_closed_connection(&mut self, system: SocketAddr, peer: SocketAddr, is_known_source: bool) {
+    pub(crate) fn note_closed_connection(
+        &mut self,
+        system: SocketAddr,
+        peer: SocketAddr,
+        is_known_source: bool,
+    ) {
         self.note_indicator(system.ip(), is_known_source, || {
             Some(Indicator::Closed {
                 peer,

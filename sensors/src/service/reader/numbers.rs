@@ -45,7 +45,9 @@ impl Numbers {
     }
 
     pub(super) fn has(&self, system: IpAddr, user: &[u8]) -> bool {
-        self.by_system.get(&(system, last_digits_id(user))).is_some()
+        self.by_system
+            .get(&(system, last_digits_id(user)))
+            .is_some()
     }
 
     /// Whether the system takes calls to other numbers, and is not known to have this one.

@@ -67,7 +67,10 @@ fn calls_that_a_carrier_refuses_count_as_failed_whatever_the_caller_hears() {
     }
     assert_eq!(host.summary().failed_percent, Some(80));
     host.restart_palisade(600);
-    assert_eq!(host.outcomes_after(200_000).carriers, carrier_fails(Refuses(403)));
+    assert_eq!(
+        host.outcomes_after(200_000).carriers,
+        carrier_fails(Refuses(403))
+    );
     host.dismiss(Part::Carriers);
     assert_eq!(host.outcomes_after(0).carriers, Works);
 }

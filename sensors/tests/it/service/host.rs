@@ -111,11 +111,22 @@ impl Host {
     }
 
     /// Sends a request with these headers, and the usual ones for those that are missing.
-    pub(super) fn send_request(&mut self, ends: Ends, method: &str, headers: &[(&str, &str)]) -> Sent {
+    pub(super) fn send_request(
+        &mut self,
+        ends: Ends,
+        method: &str,
+        headers: &[(&str, &str)],
+    ) -> Sent {
         self.send_request_to_uri(&format!("sip:{}", ends.1.ip()), ends, method, headers)
     }
 
-    fn send_request_to_uri(&mut self, uri: &str, ends: Ends, method: &str, headers: &[(&str, &str)]) -> Sent {
+    fn send_request_to_uri(
+        &mut self,
+        uri: &str,
+        ends: Ends,
+        method: &str,
+        headers: &[(&str, &str)],
+    ) -> Sent {
         let (from, to) = ends;
         let fresh = self.wire.fresh_number();
         let default_headers = [
@@ -373,7 +384,8 @@ impl Host {
 
     /// The system sends OPTIONS to these phones twice without an answer, and twelve seconds pass.
     pub(super) fn check_unanswered(&mut self, phones: &[Device]) -> Summary {
-        let ask = |phone: &Device| self.send_from_system(phone.at, "OPTIONS", phone.user.into(), &[]);
+        let ask =
+            |phone: &Device| self.send_from_system(phone.at, "OPTIONS", phone.user.into(), &[]);
         let sent = Vec::from_iter(phones.iter().map(ask));
         self.summary_after(2);
         for sent in sent.iter() {

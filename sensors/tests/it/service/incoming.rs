@@ -46,7 +46,11 @@ fn refusals_of_a_carrier_fail_until_a_call_is_taken_while_busy_and_unanswered_ca
         }
         assert_eq!(calls_outcome(&mut host), Works, "four calls get {status}");
         call(&mut host, CARRIER, 5, OWN_NUMBER, status);
-        assert_eq!(calls_outcome(&mut host), expected, "five calls get {status}");
+        assert_eq!(
+            calls_outcome(&mut host),
+            expected,
+            "five calls get {status}"
+        );
         call(&mut host, CARRIER, 6, OWN_NUMBER, 180);
         assert_eq!(calls_outcome(&mut host), Works);
     }

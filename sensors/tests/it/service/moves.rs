@@ -56,7 +56,8 @@ fn a_late_packet_in_a_named_network_does_not_hide_the_phones_of_a_server_that_ha
     let mut host = Host::new();
     host.register_phones(&office::<3>(1), 600);
     host.summary();
-    host.tracker.set_followed(&[], &[SYSTEM[0].into()], host.wire.now);
+    host.tracker
+        .set_followed(&[], &[SYSTEM[0].into()], host.wire.now);
     host.register_phones(&office::<1>(1), 600);
     assert_eq!(host.move_to_new_host(1).summary().known_phones, 3);
 }
@@ -123,7 +124,10 @@ fn an_office_that_goes_after_a_move_is_missed() {
     host.check_phones(&phones);
     let mut next = host.move_to_new_host(15);
     next.summary_after(30);
-    assert_eq!(next.check_unanswered(&phones).outcomes.offices, offices_gone(1, 3));
+    assert_eq!(
+        next.check_unanswered(&phones).outcomes.offices,
+        offices_gone(1, 3)
+    );
 }
 
 #[test]

@@ -202,7 +202,10 @@ fn a_dismissed_office_is_missed_again_only_after_it_was_back() {
     for _ in 0..2 {
         host.register_phones(&phones, 600);
         host.check_phones(&phones);
-        assert_eq!(host.check_unanswered(&phones).outcomes.offices, offices_gone(1, 3));
+        assert_eq!(
+            host.check_unanswered(&phones).outcomes.offices,
+            offices_gone(1, 3)
+        );
         host.dismiss(Part::Offices);
         assert_eq!(host.check_unanswered(&phones).outcomes.offices, Works);
     }

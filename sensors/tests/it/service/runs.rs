@@ -75,7 +75,11 @@ fn a_live_move_keeps_calls_and_connections_and_awaits_no_phone() {
     next.tracker
         .import(ServerId::new([1; 16]), Arrival::Live, &bytes, next.wire.now);
     assert_eq!(
-        (next.summary().calls, next.phones_back_text(), next.dead_peers()),
+        (
+            next.summary().calls,
+            next.phones_back_text(),
+            next.dead_peers()
+        ),
         (Some(1), String::new(), vec![])
     );
     assert_eq!(next.tracker.connected_ports(&SYSTEM), [5060]);

@@ -71,7 +71,9 @@ fn an_office_that_the_system_drops_fails_until_that_office_gets_a_response() {
         Fails(())
     );
     assert_eq!(
-        ask_unanswered(&mut host, &[dropped], |host| host.register_phones(&[served], 600)).responses,
+        ask_unanswered(&mut host, &[dropped], |host| host
+            .register_phones(&[served], 600))
+        .responses,
         Fails(())
     );
     host.register_phones(&[served], 600);

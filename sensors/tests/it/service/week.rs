@@ -113,7 +113,8 @@ impl Week {
         let time = self.now % DAY;
         if kind == Kind::Laptop && time == 0 {
             let works = self.now < 5 * DAY && self.random_below(10) != 0;
-            let hours = 7 * HOUR + self.random_below(2 * HOUR)..16 * HOUR + self.random_below(2 * HOUR);
+            let hours =
+                7 * HOUR + self.random_below(2 * HOUR)..16 * HOUR + self.random_below(2 * HOUR);
             self.members[index].hours = if works { hours } else { 0..0 };
         }
         let is_on = match kind {

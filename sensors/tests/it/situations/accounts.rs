@@ -1,7 +1,9 @@
 //! Accounts that many try, a stolen account, and many accounts behind one address.
 
-use super::talk::{Call, guess, office, register_at, rest, consecutive_addresses, register_phones, sip_at};
-use super::{About, Address, Attack, Situation, DEFAULT_SITUATION};
+use super::talk::{
+    Call, consecutive_addresses, guess, office, register_at, register_phones, rest, sip_at,
+};
+use super::{About, Address, Attack, DEFAULT_SITUATION, Situation};
 use crate::wire::{PASSWORD, PBX, Phone, Wire, phone};
 
 const AT_HOME: Address = [203, 0, 113, 130];
@@ -95,7 +97,12 @@ fn stolen_account(wire: &mut Wire) {
     for hour in 0..8 {
         register_phones(wire, &phones);
         for (number, caller) in phones.iter().enumerate() {
-            let call = Call::place_with_credentials(wire, caller, &format!("022555{hour}0{number}"), PASSWORD);
+            let call = Call::place_with_credentials(
+                wire,
+                caller,
+                &format!("022555{hour}0{number}"),
+                PASSWORD,
+            );
             rest(wire, 5);
             call.end(wire, 200);
         }

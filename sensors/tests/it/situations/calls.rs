@@ -1,7 +1,7 @@
 //! Calls that ring for long, are cancelled, or are refused after an announcement.
 
 use super::talk::{Call, call, office, rest};
-use super::{Address, Attack, Situation, DEFAULT_SITUATION};
+use super::{Address, Attack, DEFAULT_SITUATION, Situation};
 use crate::wire::{PASSWORD, PBX, Phone, Wire, phone};
 
 const HANGS_UP: Address = [203, 0, 113, 190];

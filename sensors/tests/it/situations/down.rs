@@ -1,8 +1,8 @@
 //! Systems that are down, and a certificate that phones reject.
 
 use super::packets::{UNKNOWN_AUTHORITY, Unreachable, begin_tls, send_undelivered};
-use super::talk::{office, rest, consecutive_addresses, register_phones, sip_at};
-use super::{About, Address, Attack, SYSTEM, Situation, DEFAULT_SITUATION};
+use super::talk::{consecutive_addresses, office, register_phones, rest, sip_at};
+use super::{About, Address, Attack, DEFAULT_SITUATION, SYSTEM, Situation};
 use crate::catalogue::initial_request;
 use crate::wire::{PBX, Phone, Wire};
 
@@ -85,7 +85,8 @@ fn rack_without_power(wire: &mut Wire) {
             for (number, phone) in phones.iter().enumerate() {
                 let ends = (phone.at, sip_at(system));
                 let plain = wire.register(phone, None);
-                let lamp = initial_request("SUBSCRIBE", ends.0, (ends.1, "400"), wire.fresh_number());
+                let lamp =
+                    initial_request("SUBSCRIBE", ends.0, (ends.1, "400"), wire.fresh_number());
                 if number % 20 == 0 {
                     send_undelivered(wire, ends, &plain, ROUTER, Unreachable::Host);
                 } else {

@@ -4,8 +4,8 @@ use std::net::{Ipv4Addr, SocketAddrV4};
 use std::time::Duration;
 
 use super::packets::{dns_answer, dns_query};
-use super::talk::{answer, call, office, rest, consecutive_addresses, register_phones, sip_at};
-use super::{About, Address, Attack, SYSTEM, Situation, DEFAULT_SITUATION};
+use super::talk::{answer, call, consecutive_addresses, office, register_phones, rest, sip_at};
+use super::{About, Address, Attack, DEFAULT_SITUATION, SYSTEM, Situation};
 use crate::catalogue::{initial_request, request};
 use crate::wire::{PBX, Wire, challenged, phone};
 

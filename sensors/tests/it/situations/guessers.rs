@@ -2,8 +2,8 @@
 
 use sip::builder::Request;
 
-use super::talk::{answer, ask, guess, office, register_at, rest, consecutive_addresses, sip_at};
-use super::{Address, Attack, Situation, DEFAULT_SITUATION};
+use super::talk::{answer, ask, consecutive_addresses, guess, office, register_at, rest, sip_at};
+use super::{Address, Attack, DEFAULT_SITUATION, Situation};
 use crate::wire::{PASSWORD, PBX, Phone, Wire, challenged, phone};
 
 const MANY_HEADERS: Address = [203, 0, 113, 170];

@@ -246,7 +246,8 @@ impl About {
             let is_about_it = match self {
                 Self::Victim(_) => !NOTES_ABOUT_ONE_CLIENT.contains(&note.kind),
                 Self::Faulty(_) => {
-                    !NOTES_ABOUT_ONE_CLIENT.contains(&note.kind) && note.kind != NoteKind::RuleObserved
+                    !NOTES_ABOUT_ONE_CLIENT.contains(&note.kind)
+                        && note.kind != NoteKind::RuleObserved
                 }
                 Self::Source(_) => !HARMLESS_NOTES.contains(&note.kind),
             };

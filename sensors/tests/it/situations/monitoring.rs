@@ -1,8 +1,8 @@
 //! Monitoring, and attackers that imitate it.
 
 use super::packets::{CLOSE_NOTIFY, Connection, begin_tls};
-use super::talk::{answer, ask, guess, options, rest, consecutive_addresses, sip_at};
-use super::{Address, Attack, SYSTEM, Situation, DEFAULT_SITUATION};
+use super::talk::{answer, ask, consecutive_addresses, guess, options, rest, sip_at};
+use super::{Address, Attack, DEFAULT_SITUATION, SYSTEM, Situation};
 use crate::catalogue::request;
 use crate::wire::{PBX, Wire};
 

@@ -2,8 +2,8 @@
 
 use sip::builder::Request;
 
-use super::talk::{call, office, rest, register_phones};
-use super::{About, Address, Attack, Situation, DEFAULT_SITUATION};
+use super::talk::{call, office, register_phones, rest};
+use super::{About, Address, Attack, DEFAULT_SITUATION, Situation};
 use crate::wire::{PBX, Wire, phone};
 
 const AGENCY: Address = [203, 0, 113, 150];

@@ -55,7 +55,12 @@ pub(super) struct Connection {
 impl Connection {
     pub(super) fn open(wire: &mut Wire, client: End, server: End) -> Self {
         wire.frame(&tcp_packet((client, server), (1_000, 0), SYN, &[]));
-        wire.frame(&tcp_packet((server, client), (7_000, 1_001), SYN | ACK, &[]));
+        wire.frame(&tcp_packet(
+            (server, client),
+            (7_000, 1_001),
+            SYN | ACK,
+            &[],
+        ));
         wire.frame(&tcp_packet((client, server), (1_001, 7_001), ACK, &[]));
         Self {
             client,

@@ -1,7 +1,9 @@
 //! Business partners of a protected system: carriers, dialling centres and other telephone systems.
 
-use super::talk::{Call, answer, ask, call, office, options, register_at, rest, register_phones, sip_at};
-use super::{Address, SYSTEM, Situation, DEFAULT_SITUATION};
+use super::talk::{
+    Call, answer, ask, call, office, options, register_at, register_phones, rest, sip_at,
+};
+use super::{Address, DEFAULT_SITUATION, SYSTEM, Situation};
 use crate::catalogue::initial_request;
 use crate::wire::{PASSWORD, PBX, Phone, Wire};
 
@@ -172,7 +174,12 @@ fn business_abroad(wire: &mut Wire) {
             agent: "Asterisk PBX 20.5.0",
         };
         register_at(wire, &trunk, sip_at(PROVIDER), PASSWORD);
-        let message = initial_request("MESSAGE", PBX, (sip_at(BRANCH), "desk"), wire.fresh_number());
+        let message = initial_request(
+            "MESSAGE",
+            PBX,
+            (sip_at(BRANCH), "desk"),
+            wire.fresh_number(),
+        );
         ask(
             wire,
             (PBX, sip_at(BRANCH)),

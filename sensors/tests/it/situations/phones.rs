@@ -4,7 +4,7 @@ use std::net::SocketAddrV4;
 
 use super::packets::tftp_fetch;
 use super::talk::rest;
-use super::{Address, Attack, Situation, DEFAULT_SITUATION};
+use super::{Address, Attack, DEFAULT_SITUATION, Situation};
 use crate::wire::Wire;
 
 const OFFICE: Address = [203, 0, 113, 160];

@@ -4,8 +4,10 @@ use std::time::Duration;
 
 use sensors::Policy;
 
-use super::talk::{blocks, call, guess, is_blocked, office, register_at, rest, register_phones, sip_at};
-use super::{Address, Attack, Situation, DEFAULT_SITUATION};
+use super::talk::{
+    blocks, call, guess, is_blocked, office, register_at, register_phones, rest, sip_at,
+};
+use super::{Address, Attack, DEFAULT_SITUATION, Situation};
 use crate::wire::{PASSWORD, PBX, Wire, phone};
 
 const SEARCHER: Address = [203, 0, 113, 180];

@@ -3,7 +3,7 @@
 use sip::builder::Request;
 
 use super::talk::{Way, answer, office, proxy_challenge, rest, sip_at};
-use super::{Address, Attack, SYSTEM, Situation, DEFAULT_SITUATION};
+use super::{Address, Attack, DEFAULT_SITUATION, SYSTEM, Situation};
 use crate::wire::{PASSWORD, Phone, Wire, challenged, phone};
 
 const WORKER: Address = [203, 0, 113, 110];

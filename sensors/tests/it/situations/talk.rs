@@ -153,7 +153,12 @@ impl Call {
     }
 
     /// A call with credentials, after a challenge.
-    pub(super) fn place_with_credentials(wire: &mut Wire, caller: &Phone, user: &str, password: &str) -> Self {
+    pub(super) fn place_with_credentials(
+        wire: &mut Wire,
+        caller: &Phone,
+        user: &str,
+        password: &str,
+    ) -> Self {
         let way = (caller.at, PBX);
         let nonce = format!("call-{}", wire.fresh_number());
         let plain = initial_request("INVITE", way.0, (PBX, user), wire.fresh_number());

@@ -1,7 +1,7 @@
 //! Many addresses that each do little, and together a lot.
 
-use super::talk::{guess, office, register_at, rest, consecutive_addresses, register_phones};
-use super::{About, Address, Attack, SYSTEM, Situation, DEFAULT_SITUATION};
+use super::talk::{consecutive_addresses, guess, office, register_at, register_phones, rest};
+use super::{About, Address, Attack, DEFAULT_SITUATION, SYSTEM, Situation};
 use crate::wire::{PASSWORD, PBX, Phone, Wire, phone};
 
 const OFFICE: Address = [192, 0, 2, 20];

@@ -44,13 +44,21 @@ impl Ceph {
     }
 
     /// Whether another host has claimed the server in this epoch or a later one.
-    pub(super) fn is_claimed_by_other(&self, host: HostId, EpochToken { server, epoch }: EpochToken) -> bool {
+    pub(super) fn is_claimed_by_other(
+        &self,
+        host: HostId,
+        EpochToken { server, epoch }: EpochToken,
+    ) -> bool {
         self.claims
             .get(&server)
             .is_some_and(|(owner, since)| *owner != host && epoch <= *since)
     }
 
-    pub(super) fn check_not_fenced(&self, host: HostId, epoch_token: EpochToken) -> Result<(), Problem> {
+    pub(super) fn check_not_fenced(
+        &self,
+        host: HostId,
+        epoch_token: EpochToken,
+    ) -> Result<(), Problem> {
         self.check_reachable(host)?;
         if self.is_claimed_by_other(host, epoch_token) {
             Err(problem(ProblemCode::Fenced))

@@ -107,7 +107,8 @@ impl Engine {
         );
         if let Some(epoch) = mounted_in {
             ceph.check_not_fenced(self.host, epoch_token)?;
-            if ceph.is_claimed_by_other(self.host, EpochToken { server, epoch }) || self.is_mount_fenced(ceph, server)
+            if ceph.is_claimed_by_other(self.host, EpochToken { server, epoch })
+                || self.is_mount_fenced(ceph, server)
             {
                 self.disconnect(server);
             }

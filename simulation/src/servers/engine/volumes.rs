@@ -7,7 +7,7 @@ use log_format::ids::{Epoch, RecoveryPointId, ServerId};
 use projections::decide::{Compute, Report, Server};
 
 use super::store::Volume;
-use super::{Ceph, Engine, EngineDefect, SnapshotKey, SHARED, problem};
+use super::{Ceph, Engine, EngineDefect, SHARED, SnapshotKey, problem};
 
 /// What a service knows of a server's volumes.
 #[derive(Clone, Default)]
@@ -166,9 +166,9 @@ impl Engine {
         }
         let writes = match contents {
             Contents::Template(_) | Contents::Image(_) | Contents::Added(_) => 0,
-            Contents::Point { of, point } => {
-                self.open_store(ceph, pool, *of)?.snapshot(pool, *of, *point)?
-            }
+            Contents::Point { of, point } => self
+                .open_store(ceph, pool, *of)?
+                .snapshot(pool, *of, *point)?,
         };
         self.commit_volume(ceph, epoch_token, pool, writes)
     }
@@ -323,7 +323,11 @@ impl Engine {
         })
     }
 
-    pub(super) fn drop_snapshot(&mut self, ceph: &mut Ceph, key: SnapshotKey) -> Result<(), Problem> {
+    pub(super) fn drop_snapshot(
+        &mut self,
+        ceph: &mut Ceph,
+        key: SnapshotKey,
+    ) -> Result<(), Problem> {
         let is_shared = key.0 == SHARED;
         let server = key.1;
         if is_shared

@@ -136,7 +136,11 @@ impl Cluster {
         self.model.host_is_active(host).is_some()
     }
 
-    pub(super) fn machine_matches(&self, host: HostId, predicate: impl Fn(&Machine) -> bool) -> bool {
+    pub(super) fn machine_matches(
+        &self,
+        host: HostId,
+        predicate: impl Fn(&Machine) -> bool,
+    ) -> bool {
         self.machines.get(&host).is_some_and(predicate)
     }
 
@@ -290,7 +294,9 @@ impl Cluster {
                 || (members.len() == 1 && machine.power == Power::On && !machine.is_crashed)
         };
         let voter_count = voters.clone().count();
-        let connected_voters = voters.filter(|host| self.machine_matches(**host, is_connected)).count();
+        let connected_voters = voters
+            .filter(|host| self.machine_matches(**host, is_connected))
+            .count();
         self.leader = (voter_count < 2 * connected_voters)
             .then(|| self.leader.take().unwrap_or((Lapses::default(), self.now)));
         for (host, machine) in &mut self.machines {
@@ -387,11 +393,10 @@ impl Cluster {
 
     /// The claims that each host acts on by its own state, with the servers that keep them valid.
     pub(super) fn announced_claims(&self) -> Vec<(HostId, Claim)> {
-        let powered_engines = self
-            .site
-            .engines
-            .iter()
-            .filter(|(host, _)| self.machine_matches(**host, |machine| machine.power == Power::On));
+        let powered_engines =
+            self.site.engines.iter().filter(|(host, _)| {
+                self.machine_matches(**host, |machine| machine.power == Power::On)
+            });
         let valid_claims = powered_engines.flat_map(|(host, engine)| {
             claims(self.state_at(*host), *host)
                 .into_iter()
@@ -444,8 +449,9 @@ impl Cluster {
         else {
             return true;
         };
-        let receives_packets =
-            |host: &HostId| routing.on_move.is_none() || self.switched_addresses.get(&address) == Some(host);
+        let receives_packets = |host: &HostId| {
+            routing.on_move.is_none() || self.switched_addresses.get(&address) == Some(host)
+        };
         !routing.is_routed
             || self
                 .announced_claims()
@@ -491,7 +497,9 @@ impl Cluster {
                 .map(|(fault, _)| fault)
                 .filter(|fault| **fault != HostFault::Stalled);
             let is_uplink = |fault: &&HostFault| matches!(fault, HostFault::Uplink(_));
-            let other_faults = reported_faults.chain(broken).filter(|fault| !is_uplink(fault));
+            let other_faults = reported_faults
+                .chain(broken)
+                .filter(|fault| !is_uplink(fault));
             let reports = other_faults.filter_map(|fault| {
                 self.state()
                     .fault_report(host, fault.clone(), broken.contains(fault))
@@ -608,7 +616,11 @@ impl Cluster {
         self.submit_command_from(self.any_host(), body)
     }
 
-    pub(super) fn submit_command_from(&mut self, host: HostId, body: CommandBody) -> Result<(), String> {
+    pub(super) fn submit_command_from(
+        &mut self,
+        host: HostId,
+        body: CommandBody,
+    ) -> Result<(), String> {
         let id = CommandId::new(self.prng.bytes());
         let result = self.decide(host, id, body);
         self.update_majority();

@@ -365,7 +365,8 @@ impl World {
     }
 
     pub(super) fn take_over_one(&mut self, choice: &mut Choice) -> Option<()> {
-        let (name, id) = choice.pick_by_key(self.takeover_candidates(), |(name, _)| name.clone())?;
+        let (name, id) =
+            choice.pick_by_key(self.takeover_candidates(), |(name, _)| name.clone())?;
         let oldest = self
             .site
             .state()

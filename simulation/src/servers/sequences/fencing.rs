@@ -228,7 +228,8 @@ impl World {
     /// The other hosts lose their power, and a user starts the servers on the remaining host.
     pub(super) fn run_alone(&mut self, choice: &mut Choice) -> Option<()> {
         let host = choice.host(self, |host| {
-            self.source.machine_matches(host, |machine| machine.power == Power::On)
+            self.source
+                .machine_matches(host, |machine| machine.power == Power::On)
         })?;
         let others = Vec::from_iter(
             self.source
@@ -236,8 +237,11 @@ impl World {
                 .into_iter()
                 .filter(|host_id| *host_id != host),
         );
-        (self.source.machine_matches(host, |machine| machine.power == Power::On) && !others.is_empty())
-            .then_some(())?;
+        (self
+            .source
+            .machine_matches(host, |machine| machine.power == Power::On)
+            && !others.is_empty())
+        .then_some(())?;
         for other in others {
             self.set_power(Side::Source, other, Power::Off);
         }

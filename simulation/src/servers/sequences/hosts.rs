@@ -44,7 +44,10 @@ impl World {
     }
 
     pub(super) fn set_cut(&mut self, host: HostId, is_cut: bool) {
-        if self.source.machine_matches(host, |machine| machine.is_cut != is_cut) {
+        if self
+            .source
+            .machine_matches(host, |machine| machine.is_cut != is_cut)
+        {
             self.record_fault(&format!(
                 "h{host} {}",
                 if is_cut {
@@ -109,9 +112,9 @@ impl World {
     }
 
     pub(super) fn hang_disk(&mut self, choice: &mut Choice) -> Option<()> {
-        let host = self
-            .pick_host_with_servers(choice)
-            .filter(|host| self.source.members().len() > 1 && self.source.is_following_leader(*host))?;
+        let host = self.pick_host_with_servers(choice).filter(|host| {
+            self.source.members().len() > 1 && self.source.is_following_leader(*host)
+        })?;
         self.record_fault(&format!("the disk of h{host} hangs"));
         self.source.set_cut(host, true);
         self.source.machines.get_mut(&host)?.is_hung = true;
@@ -262,9 +265,10 @@ impl World {
                 .into_iter()
                 .filter(|host_id| *host_id != host),
         );
-        let answering = staying
-            .iter()
-            .filter(|host_id| self.source.machine_matches(**host_id, |machine| machine.is_connected()));
+        let answering = staying.iter().filter(|host_id| {
+            self.source
+                .machine_matches(**host_id, |machine| machine.is_connected())
+        });
         (staying.len() <= 2 * answering.count()).then_some(())?;
         self.process_new_events();
         let state_before = self.source.state().clone();
@@ -293,7 +297,10 @@ impl World {
 
     /// Loses all hosts but one, which continues alone.
     pub(super) fn recover(&mut self, choice: &mut Choice) -> Option<()> {
-        let still_exists = |host| self.source.machine_matches(host, |machine| machine.power != Power::Gone);
+        let still_exists = |host| {
+            self.source
+                .machine_matches(host, |machine| machine.power != Power::Gone)
+        };
         let survivor = choice.pick_by_key(
             self.source
                 .members()

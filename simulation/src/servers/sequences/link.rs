@@ -137,7 +137,10 @@ impl World {
     }
 
     fn reaches_site(&self, host: HostId) -> bool {
-        self.link.up_since.is_some() && self.source.machine_matches(host, |machine| machine.is_connected())
+        self.link.up_since.is_some()
+            && self
+                .source
+                .machine_matches(host, |machine| machine.is_connected())
     }
 
     /// Answers the source's queries and remote steps, and polls the site when that is due.
@@ -148,7 +151,14 @@ impl World {
                 .machine_matches(SITE_HOST, |machine| machine.power == Power::On)
             && self.is_paired();
         self.link.up_since = is_up.then(|| self.link.up_since.unwrap_or(self.now));
-        for (host, site) in Vec::from_iter(self.source.site.external_requests.site_queries.keys().cloned()) {
+        for (host, site) in Vec::from_iter(
+            self.source
+                .site
+                .external_requests
+                .site_queries
+                .keys()
+                .cloned(),
+        ) {
             let taken = if self.reaches_site(host) {
                 self.site
                     .state()
@@ -173,7 +183,11 @@ impl World {
             .filter(|(_, result)| result.is_none());
         for (host, task) in Vec::from_iter(waiting.map(|(step, _)| *step)) {
             let result = self.run_remote_step(host, task).transpose();
-            self.source.site.external_requests.steps.insert((host, task), result);
+            self.source
+                .site
+                .external_requests
+                .steps
+                .insert((host, task), result);
         }
         if !self.source.has_leader() {
             // A new leader has decided on its first runs before the site answers it.
@@ -195,7 +209,11 @@ impl World {
         let returned = self.source.state().returned_from(SITE);
         let is_up = self.link.up_since.is_some() && self.site.has_leader() && self.is_paired();
         let open = Vec::from_iter(open.into_iter().map(counterpart_id));
-        let done = Vec::from_iter(returned.iter().map(|(id, last)| (counterpart_id(*id), *last)));
+        let done = Vec::from_iter(
+            returned
+                .iter()
+                .map(|(id, last)| (counterpart_id(*id), *last)),
+        );
         if is_up {
             for _ in 0..=done.len() {
                 let site = SOURCE.to_owned();
@@ -216,11 +234,14 @@ impl World {
         let taken_over = is_up
             .then_some(taken)
             .ok_or_else(|| problem(ProblemCode::TargetUnreachable));
-        drop(self.source.submit_remote_report(RemoteReport::SiteAnswered {
-            site: SITE.to_owned(),
-            reported: returned,
-            taken_over,
-        }));
+        drop(
+            self.source
+                .submit_remote_report(RemoteReport::SiteAnswered {
+                    site: SITE.to_owned(),
+                    reported: returned,
+                    taken_over,
+                }),
+        );
         if is_up {
             self.report_site_power_to_source();
         }
@@ -248,7 +269,9 @@ impl World {
                 store,
                 keep,
                 ..
-            } => self.send_point_to_site(host, &transfer, &manifest, store, keep).map(Some),
+            } => self
+                .send_point_to_site(host, &transfer, &manifest, store, keep)
+                .map(Some),
             RemoteStep::Fetch {
                 transfer, is_last, ..
             } => self.fetch_point_from_site(host, &transfer, is_last),
@@ -399,7 +422,8 @@ impl World {
         let snapshot = state
             .server(server)
             .and_then(|known| state.point(server, point, &known.place));
-        let Some(data) = snapshot.and_then(|snapshot| self.point_contents(Side::Site, snapshot)) else {
+        let Some(data) = snapshot.and_then(|snapshot| self.point_contents(Side::Site, snapshot))
+        else {
             return Ok(None);
         };
         let engine = self

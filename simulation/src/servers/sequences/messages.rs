@@ -29,10 +29,13 @@ impl World {
             .map(|id| state.report_for_sites(accounts, *id))
             .collect();
         for part in self.site.state().unrecorded_from_source(SOURCE, reports) {
-            drop(self.site.submit_remote_report(RemoteReport::ServersReported {
-                source: SOURCE.to_owned(),
-                servers: part,
-            }));
+            drop(
+                self.site
+                    .submit_remote_report(RemoteReport::ServersReported {
+                        source: SOURCE.to_owned(),
+                        servers: part,
+                    }),
+            );
         }
     }
 

@@ -37,7 +37,8 @@ impl World {
                 on_move,
             },
         };
-        self.submit_compute(side, &line, ComputeCommand::Routing(add)).ok()
+        self.submit_compute(side, &line, ComputeCommand::Routing(add))
+            .ok()
     }
 
     fn remove_lan(&mut self, side: Side) -> Option<ServerNetwork> {
@@ -185,9 +186,10 @@ impl World {
     }
 
     pub(super) fn remove_forward(&mut self, choice: &mut Choice) -> Option<()> {
-        let (server, forwarded) = choice.pick_by_key(self.source.state().forwards(), |(server, _)| {
-            server.profile.name.clone()
-        })?;
+        let (server, forwarded) = choice
+            .pick_by_key(self.source.state().forwards(), |(server, _)| {
+                server.profile.name.clone()
+            })?;
         let forward = *forwarded.outside.forwards.first()?;
         let line = format!("server forward remove {} {forward}", server.profile.name);
         let id = server.id;

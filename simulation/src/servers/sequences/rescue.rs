@@ -68,7 +68,9 @@ impl World {
         } else {
             self.desired_power_of(at_source)
         };
-        desired_power == DesiredPower::On && !self.is_suspended(at_source) && !self.is_deleted(at_source)
+        desired_power == DesiredPower::On
+            && !self.is_suspended(at_source)
+            && !self.is_deleted(at_source)
     }
 
     fn runs_at_source(&self, id: ServerId) -> bool {
@@ -111,7 +113,10 @@ impl World {
             if !is_known_at_site {
                 return None;
             }
-            self.site.state().points_from_site(counterpart_id(id)).next()?;
+            self.site
+                .state()
+                .points_from_site(counterpart_id(id))
+                .next()?;
             self.take_over_at_site(&server.profile.name, counterpart_id(id), None);
         }
         Some(id)

@@ -202,7 +202,11 @@ impl World {
         })?;
         let id = kept.server.id;
         let old_profile = kept.server.profile.clone();
-        let is_taken = self.source.state().server_named(&old_profile.name).is_some();
+        let is_taken = self
+            .source
+            .state()
+            .server_named(&old_profile.name)
+            .is_some();
         let free_name = self.free_name(Side::Source, choice);
         let is_renamed = free_name.is_some() && (is_taken || choice.chance_per_mille(200));
         let new_name = if is_renamed { free_name } else { None };

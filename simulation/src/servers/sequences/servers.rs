@@ -690,7 +690,9 @@ impl World {
         let is_forced = choice.chance_per_mille(300);
         if is_forced
             && choice.chance_per_mille(800)
-            && self.source.machine_matches(server.place.host, |machine| machine.is_cut)
+            && self
+                .source
+                .machine_matches(server.place.host, |machine| machine.is_cut)
         {
             self.set_power(Side::Source, server.place.host, Power::Off);
         }

@@ -24,7 +24,8 @@ pub(super) const CUSTOMERS: [&str; 2] = ["acme", "bolt"];
 const QUIET_PERIOD: Duration = Duration::from_secs(17);
 /// The time after a fault by which a failover, or the end of a stuck task, has begun.
 pub(super) const AFTERMATH: Duration = Duration::from_secs(36);
-/// The longest wait for [`QUIET_PERIOD`]. With jobs that run every minute, the logs may never be quiet.
+/// The longest wait for [`QUIET_PERIOD`]. With jobs that run every minute, the logs may never be
+/// quiet.
 const LONGEST_WAIT: Duration = Duration::from_secs(280);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -165,7 +166,8 @@ impl World {
 
     pub(super) fn has_disk(&self, side: Side, host: HostId) -> bool {
         let cluster = self.cluster(side);
-        cluster.is_member(host) && cluster.machine_matches(host, |machine| machine.power != Power::Gone)
+        cluster.is_member(host)
+            && cluster.machine_matches(host, |machine| machine.power != Power::Gone)
     }
 
     /// Adds an action to the verdict. Any action discards the pending forecast.

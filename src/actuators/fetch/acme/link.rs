@@ -17,7 +17,7 @@ use projections::feeds::provider::retry_after;
 use serde_json::Value;
 use tokio::time::timeout;
 
-use crate::fetch::{Fetcher, Reason, Target, read_body, redacted_url, header_text};
+use crate::fetch::{Fetcher, Reason, Target, header_text, read_body, redacted_url};
 
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(30);
 const MAX_ANSWER_BYTES: usize = 256 << 10;
@@ -82,8 +82,14 @@ impl AcmeHttpClient {
         {
             parts.headers.remove(RETRY_AFTER);
         }
-        *self.last_retry_after.lock().unwrap_or_else(PoisonError::into_inner) = retry_after_text;
-        Ok((parts, read_body(Response::new(body), MAX_ANSWER_BYTES).await?))
+        *self
+            .last_retry_after
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner) = retry_after_text;
+        Ok((
+            parts,
+            read_body(Response::new(body), MAX_ANSWER_BYTES).await?,
+        ))
     }
 
     async fn exchange(

@@ -180,7 +180,8 @@ impl Kernel {
         }));
         let remaining =
             unloaded.map(|(_, rest, _)| rest.len()).sum::<usize>() + rest.len() - edits.len();
-        match transaction::apply_edits(&mut self.netlink, inspect::table_ref(&self.layout), &edits) {
+        match transaction::apply_edits(&mut self.netlink, inspect::table_ref(&self.layout), &edits)
+        {
             Ok(_) => *count += edits.len(),
             // Another program removed the table: the next convergence makes the sets again.
             Err(TransactionError::NoSet(_)) => {

@@ -10,7 +10,7 @@ use log_format::time::Timestamp;
 use super::super::DropCount;
 use super::super::ranges::{Range, Ranges, Single, number_to_address};
 use super::super::script;
-use super::super::sets::{Family, ElementType, List, SetId};
+use super::super::sets::{ElementType, Family, List, SetId};
 use super::super::transaction::{Edit, Outcome, Want};
 use super::Kernel;
 use crate::firewall::layout::Traffic;
@@ -57,7 +57,10 @@ impl Kernel {
                 }
             }
         }
-        if edits.iter().any(|edit| edit.set.element_type() == ElementType::Ranges) {
+        if edits
+            .iter()
+            .any(|edit| edit.set.element_type() == ElementType::Ranges)
+        {
             self.update_fast_path_networks();
         }
     }

@@ -68,7 +68,8 @@ impl Kernel {
         };
         let read_error = FirewallError::netlink("read the firewall's table");
         let owner = inspect::table_owner(&mut self.netlink, table_ref).map_err(read_error)?;
-        let other_family_owner = inspect::table_owner(&mut self.netlink, other_family_table).map_err(read_error)?;
+        let other_family_owner =
+            inspect::table_owner(&mut self.netlink, other_family_table).map_err(read_error)?;
         let installed = match owner {
             Owner::Foreign => return Err(FirewallError::not_ours(table_ref)),
             Owner::Nobody => None,
@@ -80,8 +81,11 @@ impl Kernel {
         if installed == Some(Comparison::Intact) && other_family_owner != Owner::Ours {
             return Ok(TableState::Intact);
         }
-        let script = self.rebuild_script(installed, other_family_owner).map_err(read_error)?;
-        let keeps_sets = installed == Some(Comparison::RulesDiffer) && other_family_owner != Owner::Ours;
+        let script = self
+            .rebuild_script(installed, other_family_owner)
+            .map_err(read_error)?;
+        let keeps_sets =
+            installed == Some(Comparison::RulesDiffer) && other_family_owner != Owner::Ours;
         if !keeps_sets {
             self.mirror.invalidate();
             self.countries.invalidate();

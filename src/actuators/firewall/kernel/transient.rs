@@ -147,7 +147,10 @@ pub(super) fn wanted_flooded(
     canonical
         .filter(|(address, _)| Family::of(*address) == family)
         .filter_map(|(address, until)| {
-            Some((Single::new(address, 0), Some(kernel_timeout(until.since(now))?)))
+            Some((
+                Single::new(address, 0),
+                Some(kernel_timeout(until.since(now))?),
+            ))
         })
         .collect()
 }

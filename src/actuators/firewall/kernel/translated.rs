@@ -8,7 +8,7 @@ use log_format::time::Timestamp;
 
 use super::super::layout::DeviceName;
 use super::super::ranges::number_to_address;
-use super::super::script::{Script, NAT_CHAIN};
+use super::super::script::{NAT_CHAIN, Script};
 use super::super::sets::{Family, List, SetId};
 use super::super::wire::Verb;
 use super::super::{FirewallError, inspect, nft, parse};
@@ -58,7 +58,8 @@ impl Kernel {
         let sets = [List::SystemPorts, List::AroundPhones].map(|list| SetId::new(list, Family::V4));
         let blocks = sets.into_iter().flat_map(|set| self.mirror.singles(set));
         let live = blocks.filter(|(_, until)| now < *until);
-        let sources = Vec::from_iter(live.map(|(single, _)| number_to_address(Family::V4, single.at)));
+        let sources =
+            Vec::from_iter(live.map(|(single, _)| number_to_address(Family::V4, single.at)));
         if sources.is_empty()
             || sources
                 .iter()

@@ -372,7 +372,9 @@ impl Generator {
         };
         match due.step {
             Step::Register => self.queue_server_message(position, next(Step::RegisterChallenge, 1)),
-            Step::RegisterChallenge => self.queue_client_message(position, next(Step::RegisterAgain, 2)),
+            Step::RegisterChallenge => {
+                self.queue_client_message(position, next(Step::RegisterAgain, 2))
+            }
             Step::RegisterAgain => {
                 let at = self.draw_server_position(position);
                 let is_stale = self.random.below(20) == 0;
@@ -391,7 +393,9 @@ impl Generator {
                     },
                 );
             }
-            Step::RegisterStale => self.queue_client_message(position, next(Step::RegisterThird, 3)),
+            Step::RegisterStale => {
+                self.queue_client_message(position, next(Step::RegisterThird, 3))
+            }
             Step::RegisterThird => self.queue_server_message(position, next(Step::RegisterOk, 3)),
             Step::RegisterRefused => {
                 let again = DueMessage {

@@ -81,7 +81,13 @@ impl Source {
     }
 
     /// Counts a bad registration.
-    pub(super) fn count_bad_registration(&mut self, positions: Places, now: u64, threshold: usize, window: u64) {
+    pub(super) fn count_bad_registration(
+        &mut self,
+        positions: Places,
+        now: u64,
+        threshold: usize,
+        window: u64,
+    ) {
         self.bad_registrations += 1;
         self.window.push_back(now);
         while self
@@ -121,7 +127,10 @@ impl Generator {
             write!(out, "{address}\t{kind}\t{agent}\t{bad}\t{first}\t{at}\t")?;
             match crossing {
                 Some((request_position, response_position)) => {
-                    let times = (self.micros_at(*request_position), self.micros_at(*response_position));
+                    let times = (
+                        self.micros_at(*request_position),
+                        self.micros_at(*response_position),
+                    );
                     writeln!(
                         out,
                         "{request_position}\t{}\t{response_position}\t{}",

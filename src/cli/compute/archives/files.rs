@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use engine_protocol::{ListedFile, Listing, ImportPass};
+use engine_protocol::{ImportPass, ListedFile, Listing};
 
 use super::facts::{Facts, State};
 use super::mounts::{KERNEL_FOLDERS, Mount, MountHandling, is_within};
@@ -177,8 +177,8 @@ struct OpenFolder<'a> {
 }
 
 impl Files {
-    /// Parses the output of [`Selection::listing_script`]. The error quotes the start of the part that
-    /// cannot be parsed.
+    /// Parses the output of [`Selection::listing_script`]. The error quotes the start of the part
+    /// that cannot be parsed.
     pub(super) fn parse(
         bytes: &[u8],
         selection: &Selection,
@@ -263,8 +263,8 @@ impl Files {
                 .saturating_add(blocks.saturating_mul(BLOCK_BYTES) / link_count.max(1));
         } else if entry.starts_with(b"d ") {
             let folder = String::from_utf8_lossy(if path.is_empty() { b"/" } else { path });
-            let is_empty =
-                KERNEL_FOLDERS.contains(&&*folder) || selection.left_out_mounts.contains_key(&*folder);
+            let is_empty = KERNEL_FOLDERS.contains(&&*folder)
+                || selection.left_out_mounts.contains_key(&*folder);
             let is_mount = selection.mounts.contains_key(&*folder);
             let part = match parent {
                 Some(parent) if is_empty || (parent.device == device && !is_mount) => parent.part,

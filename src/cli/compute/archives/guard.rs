@@ -27,8 +27,8 @@ type SharedStatus = (Mutex<GuardStatus>, Condvar);
 
 /// A machine that has left the network rejoins it if it has not seen its server within this time.
 pub(super) const SERVER_START_TIMEOUT: Duration = Duration::from_secs(45);
-/// Replaces [`SERVER_START_TIMEOUT`] for a machine whose ARP requests get no answer. Every trial of a server
-/// has ended by then.
+/// Replaces [`SERVER_START_TIMEOUT`] for a machine whose ARP requests get no answer. Every trial of
+/// a server has ended by then.
 pub(super) const TIMEOUT_WITHOUT_ARP: Duration = Duration::from_secs(300);
 const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(50);
 /// How long the guard may be silent. The guard itself gives up after about as long without a

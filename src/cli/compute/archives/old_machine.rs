@@ -231,8 +231,7 @@ impl OldMachine {
             .run(&selection.listing_script(), Vec::new(), MAX_PAUSE, read)
             .map_err(failed)?;
         let mut denied = Vec::new();
-        exit
-            .check_except(|line| selection.explains_error(line, &mut denied))
+        exit.check_except(|line| selection.explains_error(line, &mut denied))
             .map_err(failed)?;
         Files::parse(&bytes, selection, denied).map_err(|start| {
             anyhow!(
@@ -246,7 +245,11 @@ impl OldMachine {
 
     /// Writes a tar archive of these paths. If a file could not be read, this fails after the
     /// archive is complete.
-    pub(super) fn write_tar(&self, paths: &BTreeSet<Vec<u8>>, out: &mut dyn Write) -> io::Result<()> {
+    pub(super) fn write_tar(
+        &self,
+        paths: &BTreeSet<Vec<u8>>,
+        out: &mut dyn Write,
+    ) -> io::Result<()> {
         let mut names = Vec::new();
         for path in paths {
             names.extend_from_slice(b"./");

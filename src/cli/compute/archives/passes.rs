@@ -13,7 +13,7 @@ use std::thread;
 
 use anyhow::anyhow;
 use api_types::compute::{MovedIn, Server, StartedTask};
-use engine_protocol::{ImportResult, Listing, ImportPass, format_bytes};
+use engine_protocol::{ImportPass, ImportResult, Listing, format_bytes};
 use log_format::event::DEFAULT_SIP_PORT;
 use serde::de::DeserializeOwned;
 
@@ -118,7 +118,10 @@ impl<'a> MigrationSource<'a> {
             removal_list.push(0);
         }
         let url = format!("{}?changes=true", url_of_passes(name));
-        Ok((self.send_pass(host, "PUT", &url, removal_list, pass)?, summary))
+        Ok((
+            self.send_pass(host, "PUT", &url, removal_list, pass)?,
+            summary,
+        ))
     }
 
     /// Sends `start`, and then an archive of the pass.
@@ -298,8 +301,13 @@ fn list_server(host: &Host, name: &str) -> Result<Listing, Failure> {
             interruption_failure(error, "the list of the server's files was interrupted")
         })?)
     })?;
-    Listing::parse(&bytes)
-        .map_err(|start| anyhow!("the server's list of files has '{}'", escape_for_terminal(&start)).into())
+    Listing::parse(&bytes).map_err(|start| {
+        anyhow!(
+            "the server's list of files has '{}'",
+            escape_for_terminal(&start)
+        )
+        .into()
+    })
 }
 
 /// Reads what earlier passes have recorded in the server. A server that was imported from an
@@ -317,7 +325,12 @@ fn read_record(host: &Host, name: &str) -> Result<Record, Failure> {
     }
     body_or_failure(answer)?;
     Record::parse(&json).map_err(|reason| {
-        anyhow!("read {RECORD_FILE} of {}: {}", escape_for_terminal(name), escape_for_terminal(&reason)).into()
+        anyhow!(
+            "read {RECORD_FILE} of {}: {}",
+            escape_for_terminal(name),
+            escape_for_terminal(&reason)
+        )
+        .into()
     })
 }
 
@@ -390,7 +403,10 @@ pub(super) fn start_unless_old_machine_serves(
     Ok(())
 }
 
-pub(super) fn start_server(Import { host, no_start, .. }: &Import, name: &str) -> Result<(), Failure> {
+pub(super) fn start_server(
+    Import { host, no_start, .. }: &Import,
+    name: &str,
+) -> Result<(), Failure> {
     if !no_start {
         submit_empty(
             host,

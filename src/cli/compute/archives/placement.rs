@@ -142,7 +142,8 @@ fn network_refusal(
             "there is no network '{name}'; `palisade network list` shows them"
         ));
     }
-    let address = address.filter(|address| !candidates.any(|network| network_contains(network, *address)))?;
+    let address =
+        address.filter(|address| !candidates.any(|network| network_contains(network, *address)))?;
     Some(format!(
         "no network has {address}; add one with `palisade network add`, or choose with --address"
     ))

@@ -107,7 +107,8 @@ impl Survey {
     }
 
     fn warn_of_container_limits(&mut self, facts: &Facts) {
-        let is_other_architecture = |name: &&String| !name.ends_with("86") && *name != std::env::consts::ARCH;
+        let is_other_architecture =
+            |name: &&String| !name.ends_with("86") && *name != std::env::consts::ARCH;
         if let Some(name) = facts
             .processor
             .as_ref()

@@ -59,7 +59,11 @@ struct Switch<'a> {
 }
 
 /// Moves the phones to a server that has just had a pass from this source.
-pub(super) fn run(arguments: &Import, server: &Server, source: &MigrationSource<'_>) -> Result<(), Failure> {
+pub(super) fn run(
+    arguments: &Import,
+    server: &Server,
+    source: &MigrationSource<'_>,
+) -> Result<(), Failure> {
     let host = &arguments.host;
     let boot_limit = run_restore_test(host, server, source)?;
     // Make one more pass first, so that little is left for the last one, during which the phones
@@ -77,9 +81,12 @@ pub(super) fn run(arguments: &Import, server: &Server, source: &MigrationSource<
         .last_pass()
         .map_err(|reason| switch.await_return(&reason))?;
     if arguments.no_start {
-        guard
-            .switch_off()
-            .map_err(|reason| anyhow!("{}: {reason}; see whether it serves", switch.old_machine_name()))?;
+        guard.switch_off().map_err(|reason| {
+            anyhow!(
+                "{}: {reason}; see whether it serves",
+                switch.old_machine_name()
+            )
+        })?;
         return switch.await_silence();
     }
     let handed_over = guard.hand_over();
@@ -87,7 +94,8 @@ pub(super) fn run(arguments: &Import, server: &Server, source: &MigrationSource<
         .as_ref()
         .map_or(!guard.shares_address, |is_reachable| *is_reachable);
     drop(guard);
-    let hand_over_result = handed_over.map_err(|reason| format!("{}: {reason}", switch.old_machine_name()));
+    let hand_over_result =
+        handed_over.map_err(|reason| format!("{}: {reason}", switch.old_machine_name()));
     match hand_over_result.and_then(|_| switch.start_and_judge_server(boot_limit)) {
         Ok(()) => switch.power_off_old_machine(is_reachable),
         Err(reason) => Err(switch.roll_back(&reason, is_reachable)),
@@ -258,7 +266,10 @@ impl Switch<'_> {
         let stopped = guard.await_stop(&is_interrupted);
         require_no_signal()?;
         stopped.map_err(|reason| format!("{}: {reason}", self.old_machine_name()))?;
-        print_line(&format!("stopped the services of {}", self.old_machine_name()));
+        print_line(&format!(
+            "stopped the services of {}",
+            self.old_machine_name()
+        ));
         let copy_result = self.copy_changes(facts.sip.map(|sip| sip.port()));
         require_no_signal()?;
         copy_result
@@ -267,7 +278,11 @@ impl Switch<'_> {
     }
 
     fn start_and_judge_server(&self, boot_limit: Option<Duration>) -> Result<(), String> {
-        print_line(&format!("{} waits, and {} starts", self.old_machine_name(), self.server_name()));
+        print_line(&format!(
+            "{} waits, and {} starts",
+            self.old_machine_name(),
+            self.server_name()
+        ));
         let start = format!("{}/start", resource_path("vps", &self.server.name));
         submit_empty(self.host, "POST", &start).map_err(|failure| describe(&failure))?;
         await_trial_verdict(

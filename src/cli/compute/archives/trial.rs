@@ -146,7 +146,7 @@ mod tests {
 
     #[test]
     fn a_trial_ends_before_the_old_machine_returns_by_itself() {
-        use super::super::guard::{TIMEOUT_WITHOUT_ARP, SERVER_START_TIMEOUT};
+        use super::super::guard::{SERVER_START_TIMEOUT, TIMEOUT_WITHOUT_ARP};
         let changing = |second| if second % 2 == 0 { NoGateway } else { Nearby };
         let (second, result) = verdict(Trial::new(BOOT_LIMIT, true), changing);
         assert!(result.is_err() && second + 60 < TIMEOUT_WITHOUT_ARP.as_secs());

@@ -182,9 +182,9 @@ impl Units {
             if pbx_units.contains(name) || !needed.is_disjoint(&pbx_units) {
                 1
             } else if is_database(name)
-                || needs
-                    .iter()
-                    .any(|(dependent, dependencies)| is_database(dependent) && dependencies.contains(name))
+                || needs.iter().any(|(dependent, dependencies)| {
+                    is_database(dependent) && dependencies.contains(name)
+                })
             {
                 3
             } else {
@@ -243,7 +243,9 @@ impl Unit {
 }
 
 fn is_kept(name: &str) -> bool {
-    KEPT_UNITS.split_whitespace().any(|kept| kept == unit_stem(name))
+    KEPT_UNITS
+        .split_whitespace()
+        .any(|kept| kept == unit_stem(name))
         || KEPT_UNIT_PREFIXES
             .iter()
             .any(|start| name.starts_with(start))

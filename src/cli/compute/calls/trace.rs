@@ -17,7 +17,7 @@ use clap::Args;
 
 use super::{Scope, mos_cell, print_gaps};
 use crate::compute::{format_time, query_string};
-use crate::print::{counted, or_dash, escape_for_terminal};
+use crate::print::{counted, escape_for_terminal, or_dash};
 use crate::requests::{block_on, body_or_failure, get};
 use crate::table::Table;
 use crate::{Failure, Format, Host, output};
@@ -261,7 +261,11 @@ impl Ladder {
                 )
             );
         }
-        let label = format!(" {:.1$} ", escape_for_terminal(&message.label), COLUMN_WIDTH - 5);
+        let label = format!(
+            " {:.1$} ",
+            escape_for_terminal(&message.label),
+            COLUMN_WIDTH - 5
+        );
         let arrow = if message.inbound == is_right {
             format!("<{label:-^0$}", COLUMN_WIDTH - 1)
         } else {

@@ -157,7 +157,10 @@ pub(super) fn print_site(site: &Site) {
         ("customer", text_or_empty(site.customer.as_ref())),
         ("used", format_space_used(site.used_bytes, site.quota_bytes)),
         ("keeps", format_retention(site)),
-        ("networks", escape_for_terminal(&mapped.collect::<Vec<_>>().join(", "))),
+        (
+            "networks",
+            escape_for_terminal(&mapped.collect::<Vec<_>>().join(", ")),
+        ),
     ]);
     println!("");
     SERVER_TABLE.print_text(&site.servers);

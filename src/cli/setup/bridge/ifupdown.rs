@@ -21,7 +21,10 @@ pub(super) fn change(port: &Link) -> anyhow::Result<Option<Change>> {
     if !machine::succeeds("ifquery", &[name]) {
         return Ok(None);
     }
-    let files = rewrite(&read_with_includes(Path::new(INTERFACES_FILE), MAX_DEPTH)?, port)?;
+    let files = rewrite(
+        &read_with_includes(Path::new(INTERFACES_FILE), MAX_DEPTH)?,
+        port,
+    )?;
     files
         .iter()
         .try_for_each(|(path, text)| check_not_generated(path, text))?;
@@ -227,8 +230,10 @@ mod tests {
     fn rewritten(text: &str) -> anyhow::Result<String> {
         let port =
             serde_json::from_str(r#"{"ifname":"eth0","address":"02:00:00:00:00:01"}"#).unwrap();
-        Ok(rewrite(&vec![(INTERFACES_FILE.into(), text.to_owned())], &port)?
-            .remove(0)
-            .1)
+        Ok(
+            rewrite(&vec![(INTERFACES_FILE.into(), text.to_owned())], &port)?
+                .remove(0)
+                .1,
+        )
     }
 }

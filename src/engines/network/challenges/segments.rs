@@ -99,7 +99,8 @@ impl Answers {
                 .any(|network| network.contains(&server));
         let reply = is_ours.then(|| self.choose_reply((client, server), tcp, now))??;
 
-        let link_header = frame.get(..ip_header_start.addr().checked_sub(frame.as_ptr().addr())?)?;
+        let link_header =
+            frame.get(..ip_header_start.addr().checked_sub(frame.as_ptr().addr())?)?;
         let mut bytes = link_header.to_vec();
         if let Some(macs) = bytes.get_mut(..2 * MAC_BYTES) {
             macs.rotate_left(MAC_BYTES);
@@ -136,7 +137,12 @@ impl Answers {
         Some(bytes)
     }
 
-    fn choose_reply(&mut self, ends: AddressPair, tcp: &TcpSlice<'_>, now: Duration) -> Option<Reply> {
+    fn choose_reply(
+        &mut self,
+        ends: AddressPair,
+        tcp: &TcpSlice<'_>,
+        now: Duration,
+    ) -> Option<Reply> {
         // All hosts of an ACME order choose the same sequence number, which cannot be guessed
         // without the tokens.
         let flow = BuildHasherDefault::<DefaultHasher>::default().hash_one((

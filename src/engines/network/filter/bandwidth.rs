@@ -78,7 +78,9 @@ fn queue_commands(device: &str, mbps: u32) -> Vec<String> {
             "qdisc add dev {device} parent 1:{class} bfifo limit {queue_bytes}"
         ));
     }
-    lines.extend(VOICE_FILTERS.map(|rule| format!("filter add dev {device} parent 1: {rule} flowid 1:2")));
+    lines.extend(
+        VOICE_FILTERS.map(|rule| format!("filter add dev {device} parent 1: {rule} flowid 1:2")),
+    );
     lines
 }
 
@@ -114,7 +116,11 @@ pub(super) fn apply(rules: &PortRules, port: &str, links: &[Link]) -> Result<boo
 
 /// Removes the remains of a NIC's former limit. Call this only when no rule leads to its queue any
 /// more.
-pub(super) fn remove_former_limit(rules: &PortRules, port: &str, links: &[Link]) -> Result<(), Problem> {
+pub(super) fn remove_former_limit(
+    rules: &PortRules,
+    port: &str,
+    links: &[Link],
+) -> Result<(), Problem> {
     if rules.mbps.is_some() {
         return Ok(());
     }

@@ -79,9 +79,9 @@ impl Kernel {
             }
         }
         nftables::run(&script)?;
-        wanted
-            .iter()
-            .try_for_each(|(rules, port)| bandwidth::remove_former_limit(rules, &port.name, &self.links))
+        wanted.iter().try_for_each(|(rules, port)| {
+            bandwidth::remove_former_limit(rules, &port.name, &self.links)
+        })
     }
 
     /// Whether the kernel already has these rules on this port.

@@ -65,8 +65,12 @@ impl<'a> NicsWithCaughtPackets<'a> {
             ("ports", |key| {
                 Some(Filtered::PeerPort(u16::from_be_bytes(*key.first_chunk()?)))
             }),
-            ("closed4", |key| parse_address(key).map(Filtered::ClosedNetwork)),
-            ("closed6", |key| parse_address(key).map(Filtered::ClosedNetwork)),
+            ("closed4", |key| {
+                parse_address(key).map(Filtered::ClosedNetwork)
+            }),
+            ("closed6", |key| {
+                parse_address(key).map(Filtered::ClosedNetwork)
+            }),
         ];
         let mut caught = Vec::new();
         for (set, parse) in sets {

@@ -135,7 +135,10 @@ impl PortRules {
             format!("fwd to \"{}\"", id.queue())
         });
         let mut placeholders = vec![
-            ("$FAST_PATH", fast_path::rules_for_sent(nic, access).join("\n")),
+            (
+                "$FAST_PATH",
+                fast_path::rules_for_sent(nic, access).join("\n"),
+            ),
             ("$PASS", pass),
             ("$SHARED_SETS", shared_sets(&Default::default())),
             ("$KEY", id.key().to_string()),
@@ -196,7 +199,8 @@ impl PortRules {
             + &chain_commands(&["add", "flush", "delete"], &self.table, &chains)
     }
 
-    /// The commands that replace the rules after [`Self::detach_commands`]. The sets keep their elements.
+    /// The commands that replace the rules after [`Self::detach_commands`]. The sets keep their
+    /// elements.
     pub(super) fn load_commands(&self, port: &str) -> String {
         let chains = template_name_suffixes("chain")
             .filter(|part| *part != "sent")
@@ -285,7 +289,8 @@ pub(super) fn isolation_commands(table: &str, isolation: &Isolation) -> (String,
                 .filter(|host| host.is_ipv4() == is_ipv4),
         )
     };
-    let networks = |family: Family| anonymous_set(private.iter().filter(|network| family.includes(**network)));
+    let networks =
+        |family: Family| anonymous_set(private.iter().filter(|network| family.includes(**network)));
     let peers = &isolation.peer_ports;
     let console = &isolation.console_ports;
     let filled = shared_sets(&[
@@ -348,7 +353,10 @@ fn source_placeholders(nic: &FilteredNic, settings: &Settings) -> Vec<(&'static 
             anonymous_set(sources_of(Family::V4))
                 .map_or("0.0.0.0/0".to_owned(), |list| format!("!= {list}")),
         ),
-        ("$OWN6", anonymous_set(sources_of(Family::V6)).unwrap_or_default()),
+        (
+            "$OWN6",
+            anonymous_set(sources_of(Family::V6)).unwrap_or_default(),
+        ),
         (
             "$RAW_OWN6",
             anonymous_set(sources_of(Family::V6).map(raw_range)).unwrap_or_default(),

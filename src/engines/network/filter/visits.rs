@@ -8,7 +8,9 @@ use std::time::Duration;
 use engine_protocol::{PortVisit, PortVisits};
 
 use super::reports::{parse_address, parse_mark};
-use super::rules::inbound::{BARRED_SECONDS, RECORDING_BEGAN_MARK, BEGUN_DAYS, MAX_BARRED, MAX_SERVED, SET_WAS_FULL_MARK};
+use super::rules::inbound::{
+    BARRED_SECONDS, BEGUN_DAYS, MAX_BARRED, MAX_SERVED, RECORDING_BEGAN_MARK, SET_WAS_FULL_MARK,
+};
 use super::rules::{NicId, Table};
 use super::settings::Settings;
 use crate::network::nftables;
@@ -60,7 +62,11 @@ pub(crate) fn read(
         let id = NicId::of(folder, nic.number);
         let elements = |set: &str| nftables::timed_elements(&table.name, &id.name(set));
         let marks = elements("notes")?;
-        let find_mark = |wanted| marks.iter().find(|(key, _)| parse_mark(key) == Some(wanted));
+        let find_mark = |wanted| {
+            marks
+                .iter()
+                .find(|(key, _)| parse_mark(key) == Some(wanted))
+        };
         let Some((_, expires_in)) = find_mark(RECORDING_BEGAN_MARK) else {
             return Ok(None);
         };

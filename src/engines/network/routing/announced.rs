@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 
 use log_format::event::{NetworkRouting, Problem};
 
-use crate::network::{run_batch, netlink, ports};
+use crate::network::{netlink, ports, run_batch};
 use crate::problem::IoContext;
 use crate::process::since_boot;
 

@@ -61,7 +61,10 @@ impl Sender {
         } else {
             format!("{port_field} set {}", to.1.first)
         };
-        let difference = checksum_difference((ipv4_bits(from.0), from.1.first), (ipv4_bits(to.0), to.1.first));
+        let difference = checksum_difference(
+            (ipv4_bits(from.0), from.1.first),
+            (ipv4_bits(to.0), to.1.first),
+        );
         format!(
             "{} {address_field} set {:#x} {port} {UNUSED_FIELD} set {difference}",
             self.quotation_match(forward.protocol, from),

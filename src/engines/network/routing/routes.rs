@@ -11,7 +11,7 @@ use log_format::ids::HostId;
 
 use super::tunnels::{HOST_TUNNEL_DEVICE, Underlay, link_local};
 use crate::network::netlink::{self, Link};
-use crate::network::{run_batch, ip, ports};
+use crate::network::{ip, ports, run_batch};
 use crate::problem::IoContext;
 
 /// The number of the routing table with the routes to servers, and the priority of its policy rule.
@@ -89,18 +89,26 @@ impl Routes {
     }
 }
 
-fn routes_to_servers(routing: &Routing, underlay: &Underlay, links: &[Link]) -> BTreeMap<IpNet, String> {
+fn routes_to_servers(
+    routing: &Routing,
+    underlay: &Underlay,
+    links: &[Link],
+) -> BTreeMap<IpNet, String> {
     let route_via = |address: IpAddr, host: HostId| match address {
         IpAddr::V4(_) => format!(
             "{address} via {} dev {HOST_TUNNEL_DEVICE} src {}",
             tunnel_address(host),
             tunnel_address(routing.host)
         ),
-        IpAddr::V6(_) => format!("{address} via {} dev {HOST_TUNNEL_DEVICE}", link_local(host)),
+        IpAddr::V6(_) => format!(
+            "{address} via {} dev {HOST_TUNNEL_DEVICE}",
+            link_local(host)
+        ),
     };
     let mut routes = BTreeMap::new();
     for network in &routing.networks {
-        let has_bridge = ports::find_by_name(links, &network.bridge).is_some_and(|bridge| bridge.is_up);
+        let has_bridge =
+            ports::find_by_name(links, &network.bridge).is_some_and(|bridge| bridge.is_up);
         for (address, host) in network.servers.iter().copied() {
             if underlay.peers.contains_key(&host) {
                 routes.insert(address.into(), route_via(address, host));

@@ -149,7 +149,10 @@ pub(super) fn key_slot_script(table: &str, key_slots: &Layout, underlay: &Underl
 }
 
 fn tunnel_match() -> String {
-    format!("udp dport {} @th,96,8 {VNI_PREFIX}", NetworkRouting::TUNNEL_PORT)
+    format!(
+        "udp dport {} @th,96,8 {VNI_PREFIX}",
+        NetworkRouting::TUNNEL_PORT
+    )
 }
 
 fn chain_name(chain: &str, address: IpAddr) -> String {

@@ -14,7 +14,7 @@ use crate::context::CallContext;
 use crate::network::filter::PortFiles;
 use crate::network::netlink::{self, Link};
 use crate::network::ports::{self, TUNNEL_GROUP};
-use crate::network::{run_batch, bridges, ip, wake};
+use crate::network::{bridges, ip, run_batch, wake};
 use crate::nic_names::NicNames;
 use crate::problem::IoContext;
 use crate::program;
@@ -229,7 +229,8 @@ pub(super) fn follow(
         }
     }
     let unneeded = links.iter().filter(|link| {
-        (ports::is_tunnel(link) || link.name == HOST_TUNNEL_DEVICE) && !needed_names.contains(&link.name)
+        (ports::is_tunnel(link) || link.name == HOST_TUNNEL_DEVICE)
+            && !needed_names.contains(&link.name)
     });
     outcome.and(run_batch(
         "ip",
@@ -258,8 +259,8 @@ fn ensure_host_tunnel(underlay: &Underlay, links: &[Link]) -> Result<(), Problem
             link_local(host)
         ));
     }
-    let existing =
-        ports::find_by_name(links, HOST_TUNNEL_DEVICE).filter(|link| (link.mac, link.mtu) == (Some(mac), mtu));
+    let existing = ports::find_by_name(links, HOST_TUNNEL_DEVICE)
+        .filter(|link| (link.mac, link.mtu) == (Some(mac), mtu));
     underlay.ensure_tunnel(HOST_TUNNEL_DEVICE, 0, existing, &set_up)?;
     // Packets from outside that arrive through another host take a different route than their
     // answers.

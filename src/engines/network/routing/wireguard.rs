@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 use super::tunnels::{DISCARD_PORT, FLOOD_MAC, Underlay, VNI_PREFIX, set_sysctl};
 use crate::context::CallContext;
 use crate::network::netlink::{self, Link};
-use crate::network::{run_batch, ip, ports};
+use crate::network::{ip, ports, run_batch};
 use crate::problem::IoContext;
 use crate::program;
 
@@ -307,7 +307,8 @@ pub(super) fn follow(layout: &Layout, underlay: &Underlay, links: &[Link]) -> Re
 fn ensure_device(layout: &Layout, pair: &KeyPair, links: &[Link]) -> Result<bool, Problem> {
     let name = device_name(pair.key_slot());
     let alias = BASE64.encode(&pair.key.public);
-    let is_new = !ports::find_by_name(links, &name).is_some_and(|link| link.is_up && link.alias == alias);
+    let is_new =
+        !ports::find_by_name(links, &name).is_some_and(|link| link.is_up && link.alias == alias);
     if is_new {
         // Fails if there is no such device.
         let _ = ip(&format!("link delete dev {name}"));
@@ -396,7 +397,11 @@ fn ensure_probe_device(
     // Only an entry that names the key slot sends through it, so the device must not learn entries
     // by itself.
     let entries = |peer: &Peer| {
-        let destination = format!("dev {name} dst {} via {}", peer.address, device_name(key_slot));
+        let destination = format!(
+            "dev {name} dst {} via {}",
+            peer.address,
+            device_name(key_slot)
+        );
         [
             format!("fdb append {FLOOD_MAC} {destination}"),
             format!("fdb replace {} {destination}", probe_mac(peer.host)),

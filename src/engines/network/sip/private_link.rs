@@ -21,7 +21,7 @@ use super::route::{SOURCES_V4, SOURCES_V6};
 use crate::context::CallContext;
 use crate::network::netlink::Link;
 use crate::network::wake::in_namespace;
-use crate::network::{add_gateway_address, run_batch, ip};
+use crate::network::{add_gateway_address, ip, run_batch};
 use crate::problem::{IoContext, failed};
 use crate::program;
 

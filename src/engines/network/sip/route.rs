@@ -40,7 +40,10 @@ impl SipRoute {
     }
 
     /// Runs `work` on a thread of its own in the namespace. Sockets that it opens stay there.
-    pub(crate) fn run_in_namespace<T: Send>(&self, work: impl FnOnce() -> T + Send) -> Result<T, Problem> {
+    pub(crate) fn run_in_namespace<T: Send>(
+        &self,
+        work: impl FnOnce() -> T + Send,
+    ) -> Result<T, Problem> {
         in_namespace(&self.network, || Ok(work()))
     }
 }

@@ -89,7 +89,11 @@ impl Imports {
         Ok(())
     }
 
-    fn with_import<T>(&self, epoch_token: EpochToken, visit: impl FnOnce(&mut Import) -> T) -> Option<T> {
+    fn with_import<T>(
+        &self,
+        epoch_token: EpochToken,
+        visit: impl FnOnce(&mut Import) -> T,
+    ) -> Option<T> {
         held(&self.0)
             .iter_mut()
             .find(|import| import.epoch_token == epoch_token)
@@ -189,7 +193,9 @@ impl Service {
         let context = &CallContext::default();
         let (done_sender, done_receiver) = mpsc::channel::<()>();
         let watch = move || {
-            while done_receiver.recv_timeout(DISCONNECT_CHECK_INTERVAL) == Err(RecvTimeoutError::Timeout) {
+            while done_receiver.recv_timeout(DISCONNECT_CHECK_INTERVAL)
+                == Err(RecvTimeoutError::Timeout)
+            {
                 if let Err(problem) = self.check_not_cancelled(epoch_token, session) {
                     context.cancel();
                     session.shut_down(Shutdown::Read);
@@ -208,7 +214,11 @@ impl Service {
         })
     }
 
-    fn check_not_cancelled(&self, epoch_token: EpochToken, session: &Session) -> Result<(), Problem> {
+    fn check_not_cancelled(
+        &self,
+        epoch_token: EpochToken,
+        session: &Session,
+    ) -> Result<(), Problem> {
         if session.is_disconnected() {
             return Err(failed("the upload was interrupted; start the import again"));
         }

@@ -65,7 +65,10 @@ impl Service {
     }
 }
 
-pub(super) fn send_import_result(import_result: &ImportResult, session: &Session) -> Result<(), Problem> {
+pub(super) fn send_import_result(
+    import_result: &ImportResult,
+    session: &Session,
+) -> Result<(), Problem> {
     let json = serde_json::to_vec(import_result).failed_to("list the changes")?;
     session
         .send(Frame::Data(json))

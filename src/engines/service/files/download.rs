@@ -113,7 +113,12 @@ impl<W: Write> Packer<'_, W> {
     }
 
     /// Appends the entry `name` of a folder, and returns whether that entry is a folder itself.
-    fn pack_entry(&mut self, folder: &FoundFile, name: &Path, path: &Path) -> Result<bool, Problem> {
+    fn pack_entry(
+        &mut self,
+        folder: &FoundFile,
+        name: &Path,
+        path: &Path,
+    ) -> Result<bool, Problem> {
         let packed = self.find_below(folder, name).and_then(|found| {
             let Some(found) = found else { return Ok(false) };
             self.append(&self.top_name.join(path), &found)

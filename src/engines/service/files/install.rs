@@ -75,20 +75,22 @@ pub(super) fn run(
         })
         .failed_to(action_of(step))
     });
-    let rename_result = stage_result.and_then(|()| context.check_cancelled()).and_then(|()| {
-        steps().try_for_each(|(step, temporary)| {
-            let folder = open_folder(files, &step.folder)?;
-            let rename = || {
-                Ok(rustix::fs::renameat(
-                    &folder.handle,
-                    temporary,
-                    &folder.handle,
-                    &step.name,
-                )?)
-            };
-            as_permitted_user(&folder, rename).failed_to(action_of(step))
-        })
-    });
+    let rename_result = stage_result
+        .and_then(|()| context.check_cancelled())
+        .and_then(|()| {
+            steps().try_for_each(|(step, temporary)| {
+                let folder = open_folder(files, &step.folder)?;
+                let rename = || {
+                    Ok(rustix::fs::renameat(
+                        &folder.handle,
+                        temporary,
+                        &folder.handle,
+                        &step.name,
+                    )?)
+                };
+                as_permitted_user(&folder, rename).failed_to(action_of(step))
+            })
+        });
     if rename_result.is_ok() {
         return records::remove(&server_dir.folder.join(RECORD))
             .failed_to("record the end of the upload");

@@ -197,7 +197,11 @@ impl Link {
             .map_err(Problem::clone)
     }
 
-    fn create_namespace(&self, server_dir: &ServerDir, nic: &NicConfig) -> Result<LinkNamespace, Problem> {
+    fn create_namespace(
+        &self,
+        server_dir: &ServerDir,
+        nic: &NicConfig,
+    ) -> Result<LinkNamespace, Problem> {
         let guest = find_guest(server_dir).ok_or_else(not_running_problem)?;
         if self.key.is_isolated {
             // Outside a test boot, the server's port is among the host's own interfaces.
@@ -263,8 +267,9 @@ impl Link {
 
     fn is_paused(&self, process: &Arc<OwnedFd>, nic: &NicConfig) -> bool {
         let mut paused_at = held(&self.paused_at);
-        paused_at
-            .take_if(|at| at.elapsed() >= PAUSE_WITHOUT_GATEWAY || !is_gateway_unresolved(process, nic));
+        paused_at.take_if(|at| {
+            at.elapsed() >= PAUSE_WITHOUT_GATEWAY || !is_gateway_unresolved(process, nic)
+        });
         paused_at.is_some()
     }
 

@@ -54,7 +54,9 @@ impl Service {
             link.send(&Message::Mirrored)
                 .and_then(|()| link.expect(&Message::Ready, &never_cancel))?;
             let paused_at = side.send_memory(qemu_memory, &check)?;
-            link.expect(&Message::Loaded, &|| migration::check_pause_limit(paused_at))?;
+            link.expect(&Message::Loaded, &|| {
+                migration::check_pause_limit(paused_at)
+            })?;
             self.epochs.admit(epoch_token)?;
             // A power cut ends QEMU too, so the pause need not wait for this file to be synced.
             records::replace_without_sync(&Mark::HandedOver.path(&server_dir), &epoch_token.epoch)?;

@@ -40,7 +40,12 @@ struct PastRun {
 
 impl History {
     /// Records an unrequested exit of the current run.
-    pub(super) fn record_exit(&mut self, ended_at: Duration, cause: ExitCause, last_output: Vec<String>) {
+    pub(super) fn record_exit(
+        &mut self,
+        ended_at: Duration,
+        cause: ExitCause,
+        last_output: Vec<String>,
+    ) {
         let began = self.run.take().map_or(ended_at, |run| run.began);
         self.endings.push(PastRun {
             began,

@@ -85,7 +85,8 @@ impl OomKills {
         }
         while self.last_by_container.len() > MAX_CONTAINERS {
             let oldest = self.last_by_container.values().map(|(at, _)| *at).min();
-            self.last_by_container.retain(|_, (at, _)| Some(*at) != oldest);
+            self.last_by_container
+                .retain(|_, (at, _)| Some(*at) != oldest);
         }
     }
 

@@ -230,14 +230,18 @@ fn rewrite_attribute(
     match (command_number, attribute_number) {
         (SUBVOLUME | SNAPSHOT, PATH) => *value = NAME.into(),
         (SUBVOLUME | SNAPSHOT, UUID) if !is_own => {
-            return Err(bad_stream_error("it holds another snapshot than was announced"));
+            return Err(bad_stream_error(
+                "it holds another snapshot than was announced",
+            ));
         }
         (CLONE, CLONE_UUID) if is_own => {}
         (_, CLONE_UUID) => {
             let is_from_base = announced.base.is_some_and(|base| *value == base.guid);
             let copy = if is_from_base { base_copy } else { None };
             *value = copy
-                .ok_or_else(|| bad_stream_error("it builds on another snapshot than was announced"))?
+                .ok_or_else(|| {
+                    bad_stream_error("it builds on another snapshot than was announced")
+                })?
                 .into();
         }
         (_, CLONE_PATH) => {

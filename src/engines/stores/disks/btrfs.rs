@@ -158,7 +158,10 @@ impl Disks for BtrfsDisks {
     }
 
     fn mirror(&self, condition: &Condition) -> Result<Option<Mirror>, Problem> {
-        if !self.is_made_by_setup || condition.disks.len() < 2 || self.mount_column("FSROOT")? != "/" {
+        if !self.is_made_by_setup
+            || condition.disks.len() < 2
+            || self.mount_column("FSROOT")? != "/"
+        {
             return Ok(None);
         }
         let commits = condition

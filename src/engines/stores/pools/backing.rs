@@ -314,7 +314,10 @@ impl Backing<'_> {
         let is_inside = taken_locations
             .iter()
             .any(|other| Path::new(dataset).starts_with(Path::new(other).join(HOME)));
-        if is_inside || dataset.starts_with(&format!("{HOME}-")) || zfs::exists(&self.dataset_name())? {
+        if is_inside
+            || dataset.starts_with(&format!("{HOME}-"))
+            || zfs::exists(&self.dataset_name())?
+        {
             return Err(invalid(FailureSentence::DatasetTaken.with(&[&dataset])));
         }
         Ok(())
@@ -358,7 +361,8 @@ pub(super) fn location_flaw(text: &str, taken_locations: &[String]) -> Option<&'
     }
     let is_safe = |ancestor: &Path| {
         // In a sticky folder, users cannot replace what root owns.
-        let is_writable_by_root_only = |mode: u32| mode & 0o022 == 0 || (mode & 0o1000 != 0 && ancestor != path);
+        let is_writable_by_root_only =
+            |mode: u32| mode & 0o022 == 0 || (mode & 0o1000 != 0 && ancestor != path);
         fs::symlink_metadata(ancestor)
             .is_ok_and(|metadata| metadata.uid() == 0 && is_writable_by_root_only(metadata.mode()))
     };

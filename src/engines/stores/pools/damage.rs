@@ -118,7 +118,9 @@ impl Search<'_> {
             };
             let path = format!("{path}/{}", name.to_string_lossy());
             let read_result = match open(OFlags::DIRECTORY) {
-                Ok(inner) if depth < MAX_DEPTH => self.search_folder(&inner, &path, depth + 1).map(Ok)?,
+                Ok(inner) if depth < MAX_DEPTH => {
+                    self.search_folder(&inner, &path, depth + 1).map(Ok)?
+                }
                 Ok(_) => Ok(()),
                 Err(_) => open(OFlags::PATH)
                     .map_err(io::Error::from)

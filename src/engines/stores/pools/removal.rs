@@ -121,7 +121,9 @@ impl Backing<'_> {
         let mount = self.own_folder.join("mount");
         match self.record.kind {
             _ if !files::is_mounted(&mount) => Ok(()),
-            StoreKind::Zfs => zfs::call("zfs", &["unmount", &self.dataset_name()], &context).map(drop),
+            StoreKind::Zfs => {
+                zfs::call("zfs", &["unmount", &self.dataset_name()], &context).map(drop)
+            }
             StoreKind::Btrfs | StoreKind::Qcow2 | StoreKind::Rbd => {
                 run(command("umount").arg(mount), &context).map(drop)
             }
@@ -140,7 +142,8 @@ impl Backing<'_> {
             zfs::destroy("zfs", &self.dataset_name())?;
         }
         if let PoolSite::Loop(_) = self.record.backing {
-            self.loop_file_paths().try_for_each(|file| files::remove(&file))?;
+            self.loop_file_paths()
+                .try_for_each(|file| files::remove(&file))?;
         }
         for name in ["dropped", "dropped.new", QUOTA_MARKER] {
             files::remove(&self.own_folder.join(name))?;

@@ -59,7 +59,12 @@ impl Pools {
             ))),
             None => Ok(()),
         };
-        let backing = PoolSite::Existing(SharedPool::make(&backing.own_folder, access, key, check_location)?);
+        let backing = PoolSite::Existing(SharedPool::make(
+            &backing.own_folder,
+            access,
+            key,
+            check_location,
+        )?);
         self.save([others, vec![Record { backing, ..record }]].concat())
     }
 

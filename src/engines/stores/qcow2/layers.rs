@@ -181,8 +181,8 @@ impl Disk {
         target.set_len(self.length)
     }
 
-    /// Completes the disk that [`create_layer_folder`] has started in `files`, as `self` plus the given changes.
-    /// A change is true if the newest layer has its data, and false if it is zeros.
+    /// Completes the disk that [`create_layer_folder`] has started in `files`, as `self` plus the
+    /// given changes. A change is true if the newest layer has its data, and false if it is zeros.
     pub(super) fn write_with_changes(
         mut self,
         files: &Path,
@@ -234,8 +234,9 @@ impl Disk {
     /// if the pool has space to copy its remaining data. So a snapshot takes at most twice the size
     /// of its data.
     fn layers_to_keep(&self, mut spare_bytes: u64) -> Vec<usize> {
-        let used =
-            |layer| extents::total_bytes(self.extents.iter().filter(|(_, extent)| *extent == layer));
+        let used = |layer| {
+            extents::total_bytes(self.extents.iter().filter(|(_, extent)| *extent == layer))
+        };
         let sizes = self
             .layers
             .iter()

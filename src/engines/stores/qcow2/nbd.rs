@@ -29,7 +29,11 @@ const DISCONNECT: u32 = 2;
 const FLUSH: u32 = 3;
 
 /// Makes the file [`DISK`] in `folder`.
-pub(super) fn write_qcow2(disk: &Disk, folder: &Path, context: &CallContext) -> Result<(), Problem> {
+pub(super) fn write_qcow2(
+    disk: &Disk,
+    folder: &Path,
+    context: &CallContext,
+) -> Result<(), Problem> {
     let size = disk.length.to_string();
     program::run(
         command("qemu-img")

@@ -222,7 +222,9 @@ impl IncomingFile {
             if changes.last().is_some_and(|(last, _)| offset < last.end)
                 || changes.len() >= extents::MAX_EXTENTS
             {
-                return Err(bad_stream_error("its records are out of order, or too many"));
+                return Err(bad_stream_error(
+                    "its records are out of order, or too many",
+                ));
             }
             extents::push(changes, (offset..offset + count, has_data));
         }
@@ -286,7 +288,9 @@ pub(super) fn read(
     let mut layered = incoming_files
         .into_iter()
         .filter_map(|file| Some((file.layered?, file.length)));
-    layered.try_for_each(|((base, changes), length)| base.write_with_changes(folder, &changes, length, context))
+    layered.try_for_each(|((base, changes), length)| {
+        base.write_with_changes(folder, &changes, length, context)
+    })
 }
 
 fn is_safe_file_name(name: &str) -> bool {

@@ -257,7 +257,8 @@ impl Ceph {
     }
 
     pub(super) fn locks(&self, image: &str) -> Result<Vec<Lock>, Problem> {
-        none_if_missing(self.call_json("rbd", &["lock", "ls", image])).map(Option::unwrap_or_default)
+        none_if_missing(self.call_json("rbd", &["lock", "ls", image]))
+            .map(Option::unwrap_or_default)
     }
 
     /// QEMU's options for an image. With `direct`, librbd keeps no write in a cache.

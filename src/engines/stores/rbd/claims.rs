@@ -74,11 +74,15 @@ impl Claims<'_> {
     }
 
     pub(super) fn read(&self) -> Result<Entries, Problem> {
-        let keys =
-            none_if_missing(self.ceph.rados(&["listomapkeys", &self.object_name()]))?.unwrap_or_default();
+        let keys = none_if_missing(self.ceph.rados(&["listomapkeys", &self.object_name()]))?
+            .unwrap_or_default();
         let parse_key = |key| {
-            entry_of(key)
-                .ok_or_else(|| failed(format!("{} has the unknown key {key:?}", self.object_name())))
+            entry_of(key).ok_or_else(|| {
+                failed(format!(
+                    "{} has the unknown key {key:?}",
+                    self.object_name()
+                ))
+            })
         };
         keys.lines()
             .map(parse_key)
@@ -113,7 +117,8 @@ impl Claims<'_> {
                 self.server
             )
         };
-        let entries = Some(self.read()?).filter(|entries| !self.is_claimed_by_other(entries, epoch));
+        let entries =
+            Some(self.read()?).filter(|entries| !self.is_claimed_by_other(entries, epoch));
         entries.ok_or_else(|| Problem::new(ProblemCode::Fenced, detail()))
     }
 
@@ -146,7 +151,8 @@ impl Claims<'_> {
         {
             self.unset(host, &Entry::Claim(earlier))?;
         }
-        self.fence_others(epoch, self.read_unless_claimed(epoch)?).map(|_| epoch)
+        self.fence_others(epoch, self.read_unless_claimed(epoch)?)
+            .map(|_| epoch)
     }
 
     /// Fences the other hosts' clients among the entries that a claim has returned. Returns them,
@@ -274,7 +280,11 @@ impl Claims<'_> {
     }
 
     pub(super) fn remove(&self) -> Result<(), Problem> {
-        none_if_missing(self.ceph.rados(&["rm", &self.object_name(), "--force-full"])).map(drop)
+        none_if_missing(
+            self.ceph
+                .rados(&["rm", &self.object_name(), "--force-full"]),
+        )
+        .map(drop)
     }
 }
 

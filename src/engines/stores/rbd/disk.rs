@@ -113,7 +113,8 @@ impl CephDisk {
     }
 
     pub(in crate::stores) fn remove(&self) -> Result<(), Problem> {
-        self.claims().forget_own_clients(&disk_image_name(self.server))?;
+        self.claims()
+            .forget_own_clients(&disk_image_name(self.server))?;
         self.claims()
             .read_unless_claimed(self.epoch)
             .and_then(|_| self.ceph.remove(&disk_image_name(self.server)))

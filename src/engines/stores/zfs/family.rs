@@ -236,7 +236,11 @@ impl ServerDatasets {
             .iter()
             .filter(|zfs_snapshot| zfs_snapshot.kind == Kind::Garbage)
             .filter(is_free);
-        let idle = || self.datasets.iter().filter(|dataset| !dataset.is_writable());
+        let idle = || {
+            self.datasets
+                .iter()
+                .filter(|dataset| !dataset.is_writable())
+        };
         let without_snapshots = idle().filter(|dataset| {
             self.last_snapshot_of(&dataset.name).is_none()
                 && !self.has_items_of_other_programs(&dataset.name)

@@ -15,7 +15,7 @@ use crate::host::{
     wait_until,
 };
 use crate::liveness::wait_for_liveness;
-use crate::machines::{SIP_RESPONDER_SOURCE, PACK_INITRD_SCRIPT, empty_disk};
+use crate::machines::{PACK_INITRD_SCRIPT, SIP_RESPONDER_SOURCE, empty_disk};
 use crate::ports::definition_with_filter_mode;
 use crate::session::script_request;
 
@@ -73,7 +73,9 @@ fn a_machine_gets_its_address_by_dhcp_and_is_entered_through_its_agent() {
     let mut definition = definition_with_filter_mode(&host, 1, AddressFilter::On);
     definition.name_servers = vec!["10.9.0.53".parse().unwrap()];
     host.ok(EngineRequest::Start(epoch_token(1), definition));
-    wait_until("the agent answers", || host.open_session(script_request(1, "true")).is_ok());
+    wait_until("the agent answers", || {
+        host.open_session(script_request(1, "true")).is_ok()
+    });
     assert!(
         run(&host, "cat /said; : >/said").contains("bound 10.9.0.1 24 10.9.0.254 10.9.0.53 pbx1\n")
     );
@@ -111,7 +113,9 @@ fn a_routed_address_is_served_too(host: &Host) {
     nic.bridge = Some("br8".to_owned());
     host.ok(make(epoch_token(4), image(&host.scratch.0), None));
     host.ok(EngineRequest::Start(epoch_token(4), definition));
-    wait_until("the agent answers", || host.open_session(script_request(4, "true")).is_ok());
+    wait_until("the agent answers", || {
+        host.open_session(script_request(4, "true")).is_ok()
+    });
     let hook_log = host.run_session(script_request(4, "cat /said"), b"").text();
     assert!(
         hook_log.contains("bound 203.0.113.0 32 169.254.1.1 "),
@@ -180,7 +184,8 @@ fn commands_pass_through(host: &Host) {
         )
     };
     assert_eq!(
-        host.run_session(exec(&["none-such"], Exec::default()), b"").end,
+        host.run_session(exec(&["none-such"], Exec::default()), b"")
+            .end,
         Ok(127)
     );
     let env = vec!["A=b c".to_owned()];
@@ -211,7 +216,10 @@ fn commands_pass_through(host: &Host) {
         ))
         .unwrap();
     let cut = host
-        .open_session(script_request(1, "echo $$ >/cut; while :; do sleep 0.1; done"))
+        .open_session(script_request(
+            1,
+            "echo $$ >/cut; while :; do sleep 0.1; done",
+        ))
         .unwrap();
     wait_until("both run without input", || {
         run(host, "ls /begun /cut | wc -l") == "2\n"

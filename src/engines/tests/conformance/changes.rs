@@ -6,7 +6,9 @@ use log_format::event::{ProblemCode, StoreKind};
 use crate::host::{Host, require_root, server, wait_until};
 
 fn is_changed_by(host: &Host, script: &str) -> bool {
-    let watch = host.open_session(SessionRequest::Changes(server(1))).unwrap();
+    let watch = host
+        .open_session(SessionRequest::Changes(server(1)))
+        .unwrap();
     host.shell(1, script);
     watch.send(Frame::End);
     watch.finish().end.unwrap() != 0

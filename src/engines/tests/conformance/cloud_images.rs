@@ -464,7 +464,8 @@ fn cloud_init_sets_up_a_debian_by_bios_and_follows_a_new_name_and_address() {
         assert!(output.contains(part), "{part}: {output}");
     }
     crate::host::wait_until("the agent answers", || {
-        host.open_session(crate::session::script_request(1, "true")).is_ok()
+        host.open_session(crate::session::script_request(1, "true"))
+            .is_ok()
     });
     let word = Password("another word".to_owned());
     host.run_session(SessionRequest::SetPassword(server(1), word), b"")

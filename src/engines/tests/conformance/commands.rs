@@ -33,7 +33,9 @@ fn a_command_runs_inside_its_container_and_ends_with_its_session() {
     a_terminal_has_job_control_and_a_size(&host);
     a_cut_ends_the_command_but_a_normal_end_leaves_daemons(&host);
 
-    let abandoned = host.open_session(script_request(1, "echo ready; exec sleep 7004")).unwrap();
+    let abandoned = host
+        .open_session(script_request(1, "echo ready; exec sleep 7004"))
+        .unwrap();
     abandoned.read_until("ready");
     host.kill_service();
     // This descriptor stays open in the next service, which must not pass it on.
@@ -45,7 +47,9 @@ fn a_command_runs_inside_its_container_and_ends_with_its_session() {
     });
     a_command_is_confined_like_the_first_process(&host);
 
-    let stopped = host.open_session(script_request(1, "echo ready; exec sleep 7005")).unwrap();
+    let stopped = host
+        .open_session(script_request(1, "echo ready; exec sleep 7005"))
+        .unwrap();
     stopped.read_until("ready");
     host.stop(1, 0);
     assert_eq!(stopped.finish().end, Ok(137));
@@ -54,7 +58,8 @@ fn a_command_runs_inside_its_container_and_ends_with_its_session() {
         scope.spawn(|| host.execute(EngineRequest::TestBoot(epoch_token(1), host.definition(1))));
         let is_refused = |problem: Problem| problem.detail.contains("only for a restore test");
         wait_until("a test boot refuses commands", || {
-            host.open_session(script_request(1, "true")).is_err_and(is_refused)
+            host.open_session(script_request(1, "true"))
+                .is_err_and(is_refused)
         });
         host.ok(EngineRequest::Wipe(epoch_token(1)));
     });
@@ -64,11 +69,15 @@ fn streams_and_exit_codes_pass_through(host: &Host) {
     let bytes: Vec<u8> = (0..1_000_000_u32)
         .map(|number| (number % 257) as u8)
         .collect();
-    let echoed = host.run_session(script_request(1, "cat; echo oops >/dev/stderr; exit 7"), &bytes);
+    let echoed = host.run_session(
+        script_request(1, "cat; echo oops >/dev/stderr; exit 7"),
+        &bytes,
+    );
     assert!(echoed.data == bytes);
     assert_eq!((echoed.errors, echoed.end), (b"oops\n".to_vec(), Ok(7)));
     assert_eq!(
-        host.run_session(script_request(1, "kill -TERM $$"), &bytes).end,
+        host.run_session(script_request(1, "kill -TERM $$"), &bytes)
+            .end,
         Ok(143)
     );
     for (program, code, expected_text) in [
@@ -89,7 +98,8 @@ fn streams_and_exit_codes_pass_through(host: &Host) {
         );
     }
     assert_eq!(
-        host.run_session(exec(Exec::default()), b"pwd; umask").text(),
+        host.run_session(exec(Exec::default()), b"pwd; umask")
+            .text(),
         "/root\n0022\n"
     );
     host.refuses_session(
@@ -128,7 +138,8 @@ fn a_command_is_confined_like_the_first_process(host: &Host) {
         "{ignored}"
     );
     assert_eq!(
-        host.run_session(script_request(1, "ls /proc/$$/fd; true"), b"").text(),
+        host.run_session(script_request(1, "ls /proc/$$/fd; true"), b"")
+            .text(),
         "0\n1\n2\n"
     );
 }
@@ -180,7 +191,8 @@ fn a_user_gets_its_ids_groups_and_variables(host: &Host) {
         .output()
         .unwrap()
         .stdout;
-    host.run_session(script_request(1, "tar -x"), &archive).text();
+    host.run_session(script_request(1, "tar -x"), &archive)
+        .text();
     let by_setpriv = host.run_session(as_user("pbx"), b"");
     assert!(
         String::from_utf8_lossy(&by_setpriv.errors)
@@ -215,7 +227,9 @@ fn a_terminal_has_job_control_and_a_size(host: &Host) {
     );
     shell.read_until("42\r\n");
     shell.send_data(b"\x03");
-    wait_until("Ctrl-C ends the job", || !is_running_in_container(host, "sleep 7000"));
+    wait_until("Ctrl-C ends the job", || {
+        !is_running_in_container(host, "sleep 7000")
+    });
     // The daemon keeps the terminal open.
     shell.send_data(b"trap '' HUP; sleep 7001 & echo last$((1+1)); exit 3\n");
     let outcome = shell.finish();
@@ -344,7 +358,8 @@ fn a_snapshot_hook_runs_after_every_before() {
             "#!/bin/sh\necho $1 >>/runs\ncase $1 in before) {before};; after) {after};; esac\n"
         );
         let install = format!("mkdir -p /etc/palisade; cat >{HOOK}; chmod +x {HOOK}; : >/runs");
-        host.run_session(script_request(1, &install), text.as_bytes()).text();
+        host.run_session(script_request(1, &install), text.as_bytes())
+            .text();
     };
     let snapshot = |number| EngineRequest::Snapshot(epoch_token(1), point(number));
     let has_run_twice =
@@ -395,7 +410,9 @@ fn a_snapshot_hook_runs_after_every_before() {
     set_hook(&host, "sleep 7001", "true");
     let client = host.client.clone();
     let request = std::thread::spawn(move || crate::host::block_on(client.execute(snapshot(4))));
-    wait_until("the hook runs", || is_running_in_container(&host, "sleep 7001"));
+    wait_until("the hook runs", || {
+        is_running_in_container(&host, "sleep 7001")
+    });
     host.kill_service();
     request.join().unwrap().unwrap_err();
     host.start_engine_service(&[]);

@@ -93,7 +93,8 @@ fn each_image_gets_its_own_stop_signal() {
         (4, "TERM", ""),
     ];
     for (number, trap, signal) in traps {
-        let script = format!("trap 'echo flushed >/last; exit' {trap}; echo >/ready; {IDLE_SCRIPT}");
+        let script =
+            format!("trap 'echo flushed >/last; exit' {trap}; echo >/ready; {IDLE_SCRIPT}");
         host.make_script(number, &script, signal);
         host.start(number);
         host.read(number, "ready");
@@ -101,7 +102,11 @@ fn each_image_gets_its_own_stop_signal() {
         host.start(number);
         assert_eq!(host.read(number, "last"), "flushed\n");
     }
-    host.make_script(5, &format!("trap '' PWR; trap exit TERM; {IDLE_SCRIPT}"), "SIGPWR");
+    host.make_script(
+        5,
+        &format!("trap '' PWR; trap exit TERM; {IDLE_SCRIPT}"),
+        "SIGPWR",
+    );
     host.start(5);
     assert!(!host.stop(5, 1).unwrap().is_graceful);
     assert_eq!(host.running().len(), traps.len());

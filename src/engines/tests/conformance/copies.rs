@@ -42,12 +42,16 @@ fn copy_in_both_directions(kind: StoreKind) {
     let mut host = Host::new(kind);
     host.ok(make_template(epoch_token(1), "busybox"));
     assert_eq!(
-        host.run_session(upload("/never-started", false), b"early").end,
+        host.run_session(upload("/never-started", false), b"early")
+            .end,
         Ok(0)
     );
     host.start(1);
     assert_eq!(
-        run(&host, &format!("set -e; {SETUP_SCRIPT}; cat /never-started")),
+        run(
+            &host,
+            &format!("set -e; {SETUP_SCRIPT}; cat /never-started")
+        ),
         "early"
     );
     // zfs-fuse lets only the host's root change an owner.
@@ -120,7 +124,8 @@ fn a_snapshot_is_read_through_a_clone_that_does_not_keep_it(host: &Host) {
 
 fn downloads_show_the_guests_own_files(host: &Host) {
     assert_eq!(
-        host.run_session(download("/srv/pbx/users", false), b"").text(),
+        host.run_session(download("/srv/pbx/users", false), b"")
+            .text(),
         run(host, "cat /etc/passwd")
     );
     assert_eq!(
@@ -186,9 +191,13 @@ fn downloads_show_the_guests_own_files(host: &Host) {
 }
 
 fn uploads_merge_like_cp(host: &Host) {
-    assert_eq!(host.run_session(upload("/srv/link", false), b"two").end, Ok(0));
     assert_eq!(
-        host.run_session(upload("/memory/new", false), b"in memory").end,
+        host.run_session(upload("/srv/link", false), b"two").end,
+        Ok(0)
+    );
+    assert_eq!(
+        host.run_session(upload("/memory/new", false), b"in memory")
+            .end,
         Ok(0)
     );
     assert_eq!(listing(host, "/memory/new"), ["new 0:0 644 in memory"]);
@@ -215,7 +224,8 @@ fn uploads_merge_like_cp(host: &Host) {
         ]
     );
     assert_eq!(
-        host.run_session(upload("/memory/renamed", true), &archive).end,
+        host.run_session(upload("/memory/renamed", true), &archive)
+            .end,
         Ok(0)
     );
     assert_eq!(
@@ -268,7 +278,11 @@ fn failed_uploads_change_nothing(host: &Host) {
             Invalid,
             "is a folder",
         ),
-        (valid_prefix().into_tar()[..1024].to_vec(), Invalid, "cut off"),
+        (
+            valid_prefix().into_tar()[..1024].to_vec(),
+            Invalid,
+            "cut off",
+        ),
         (vec![b'x'; 2048], Invalid, "damaged"),
         (huge.as_bytes().to_vec(), NoSpace, "does not fit"),
     ] {

@@ -85,7 +85,11 @@ fn host_with_small_pool() -> (Host, RunConfig) {
         password: None,
         setup: GuestSetup::default(),
     });
-    host.refuses_session(script_request(1, "true"), ProblemCode::Invalid, "start it first");
+    host.refuses_session(
+        script_request(1, "true"),
+        ProblemCode::Invalid,
+        "start it first",
+    );
     let definition = RunConfig {
         pool,
         ..host.definition(1)

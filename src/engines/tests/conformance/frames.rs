@@ -11,7 +11,7 @@ use log_format::event::{
 };
 
 use crate::host::{Host, epoch_token, mac, make_template, output_of, require_root, wait_until};
-use crate::ports::{filtered, definition_with_filter_mode, reconfigure};
+use crate::ports::{definition_with_filter_mode, filtered, reconfigure};
 
 /// Sends frames from one processor, so that they stay in order.
 const SEND_SCRIPT: &str = "import os, socket, sys
@@ -134,7 +134,10 @@ fn honest_frames() -> Vec<(&'static str, Frame)> {
             "a later fragment that looks like a router's",
             ipv6(OWN6, 44, &with_extension_header(ICMPV6, 8, &icmpv6(134))),
         ),
-        ("a first fragment", ipv6(OWN6, 44, &with_extension_header(UDP, 1, &call))),
+        (
+            "a first fragment",
+            ipv6(OWN6, 44, &with_extension_header(UDP, 1, &call)),
+        ),
         ("ARP", arp(mac(1), OWN4)),
         ("a probe of ARP", arp(mac(1), "0.0.0.0")),
         (
@@ -245,7 +248,11 @@ fn forged() -> Vec<(&'static str, Frame, Filtered)> {
         ),
         (
             "discovery in a fragment",
-            ipv6(OWN6, 44, &with_extension_header(ICMPV6, 1, &discovery(136, OWN6, &[]))),
+            ipv6(
+                OWN6,
+                44,
+                &with_extension_header(ICMPV6, 1, &discovery(136, OWN6, &[])),
+            ),
             other,
         ),
         (
@@ -298,7 +305,11 @@ fn hidden_frames() -> Vec<(&'static str, Frame)> {
         ),
         (
             "a fragment that ends before its ports",
-            ipv6(OWN6, 44, &with_extension_header(60, 1, &with_extension_header(UDP, 0, &[]))),
+            ipv6(
+                OWN6,
+                44,
+                &with_extension_header(60, 1, &with_extension_header(UDP, 0, &[])),
+            ),
         ),
     ]
 }
@@ -308,7 +319,14 @@ fn send(host: &Host, frames: impl Iterator<Item = (Mac, Frame)>) {
     let mut python = Command::new("nsenter");
     output_of(
         python
-            .args(["--net", "--target", &host.init(1), "python3", "-c", SEND_SCRIPT])
+            .args([
+                "--net",
+                "--target",
+                &host.init(1),
+                "python3",
+                "-c",
+                SEND_SCRIPT,
+            ])
             .args(frames),
     );
 }
@@ -369,7 +387,10 @@ fn a_port_passes_only_the_frames_that_its_guest_may_send() {
     wait_until("both families work", || {
         host.reaches(OWN4) && host.reaches(OWN6)
     });
-    assert_eq!(arrivals(&host, &honest_frames()), [names(&honest_frames()), Vec::new()]);
+    assert_eq!(
+        arrivals(&host, &honest_frames()),
+        [names(&honest_frames()), Vec::new()]
+    );
     assert_eq!(filtered(&host, 1), []);
 
     let forged_frames = Vec::from_iter(forged().into_iter().map(|(name, frame, _)| (name, frame)));
@@ -377,7 +398,13 @@ fn a_port_passes_only_the_frames_that_its_guest_may_send() {
         "from a guest that has no address yet",
         ipv6("::1", UDP, &udp(10_000, 5_060, &[])),
     )];
-    let all_frames = [honest_frames(), forged_frames.clone(), hidden_frames(), early].concat();
+    let all_frames = [
+        honest_frames(),
+        forged_frames.clone(),
+        hidden_frames(),
+        early,
+    ]
+    .concat();
     let kinds = Vec::from_iter(BTreeSet::from_iter(
         forged().into_iter().map(|(.., kind)| kind),
     ));
@@ -390,7 +417,10 @@ fn a_port_passes_only_the_frames_that_its_guest_may_send() {
         )]
         .into_iter(),
     );
-    assert_eq!(arrivals(&host, &all_frames), [names(&honest_frames()), Vec::new()]);
+    assert_eq!(
+        arrivals(&host, &all_frames),
+        [names(&honest_frames()), Vec::new()]
+    );
     assert!(!host.run("bridge fdb show").contains(&mac(2).to_string()));
     assert_eq!(filtered(&host, 1), kinds);
 

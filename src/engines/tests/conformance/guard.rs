@@ -11,7 +11,7 @@ use log_format::event::{AddressFilter, Filtered, Forward, PortRange, Protocol, S
 use crate::host::{
     Host, PROGRAM, epoch_token, mac, make_template, output_of, require_root, server, wait_until,
 };
-use crate::ports::{in_guest, definition_with_filter_mode};
+use crate::ports::{definition_with_filter_mode, in_guest};
 
 /// How long one attempt waits. A packet that must arrive gets many attempts.
 const ATTEMPT_TIMEOUT: Duration = Duration::from_millis(100);

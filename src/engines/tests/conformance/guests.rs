@@ -380,7 +380,10 @@ fn the_keys_that_it_was_given_reach_no_copy(host: &Host) {
     ));
     host.ok(make_with(13, snapshot(), GuestSetup::default()));
 
-    host.ok(add_image(14, ServerSource(server(1)).to_source_text("pbx1")));
+    host.ok(add_image(
+        14,
+        ServerSource(server(1)).to_source_text("pbx1"),
+    ));
     let image = host
         .run_session(
             SessionRequest::ExportImage(image_id(14), POOL.to_owned()),
@@ -400,7 +403,9 @@ fn the_keys_that_it_was_given_reach_no_copy(host: &Host) {
         "rules": log_format::event::OwnRules::default(),
     });
     let export = ArchiveSession::Export(POOL.to_owned(), serde_json::from_value(manifest).unwrap());
-    let export = host.run_session(SessionRequest::Archive(export), b"").bytes();
+    let export = host
+        .run_session(SessionRequest::Archive(export), b"")
+        .bytes();
     fs::write(host.scratch.0.join("export.tar.zst"), export).unwrap();
     shell(
         &host.scratch.0,

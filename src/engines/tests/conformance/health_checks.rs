@@ -12,8 +12,8 @@ use engine_protocol::{
 use log_format::event::{AddressFilter, InboundPorts, ServerOption, StoreKind};
 
 use crate::host::{Host, epoch_token, mac, make_template, require_root, server, wait_until};
-use crate::liveness::{wait_for_liveness, set_frozen};
-use crate::ports::{filtered, in_guest, definition_with_filter_mode};
+use crate::liveness::{set_frozen, wait_for_liveness};
+use crate::ports::{definition_with_filter_mode, filtered, in_guest};
 
 pub(crate) fn check_health(
     host: &Host,

@@ -37,7 +37,11 @@ fn a_root_file_system_is_taken_as_a_folder_and_as_any_archive() {
         tar -C incus --sparse --format=pax --sparse-version=0.1 -cf incus.tar metadata.yaml rootfs",
     );
     let incus = fs::File::open(host.scratch_path("incus.tar")).unwrap();
-    fs::write(host.scratch_path("zstd"), zstd::encode_all(incus, 1).unwrap()).unwrap();
+    fs::write(
+        host.scratch_path("zstd"),
+        zstd::encode_all(incus, 1).unwrap(),
+    )
+    .unwrap();
     host.run_in_scratch("chmod a+r zstd");
     let describe_script = format!(
         "cmp holes {}; du -m holes; stat -c %h twin; echo $(($(stat -c %u twin) % 65536)); head -1 etc/shadow
@@ -47,7 +51,11 @@ fn a_root_file_system_is_taken_as_a_folder_and_as_any_archive() {
     for (number, form) in (1..).zip(["root", "gzip", "xz", "plain:1", "zstd", "incus-export"]) {
         host.ok(host.make_from_image_request(number, form));
         let expected = "1\tholes\n2\n70\nroot:*:1::::::\n/dev/null\n";
-        assert_eq!(host.run_in_volume(number, &describe_script), expected, "{form}");
+        assert_eq!(
+            host.run_in_volume(number, &describe_script),
+            expected,
+            "{form}"
+        );
     }
     host.refuses(
         host.make_from_image_request(9, "gzip:1"),
@@ -127,7 +135,11 @@ fn a_file_that_no_container_can_have_is_adapted_and_listed_and_a_refusal_names_a
         "'../out' of the image",
         "'first/below' of the image",
     ] {
-        host.refuses(host.make_from_image_request(3, "bad.tar"), ProblemCode::Invalid, cause);
+        host.refuses(
+            host.make_from_image_request(3, "bad.tar"),
+            ProblemCode::Invalid,
+            cause,
+        );
     }
 }
 
@@ -205,7 +217,11 @@ fn a_damaged_archive_or_another_kind_of_file_is_refused_and_leaves_nothing() {
     host.run_in_scratch(": >bad");
     for (bytes, expected) in cases {
         fs::write(host.scratch_path("bad"), bytes).unwrap();
-        host.refuses(host.make_from_image_request(1, "bad"), ProblemCode::Invalid, expected);
+        host.refuses(
+            host.make_from_image_request(1, "bad"),
+            ProblemCode::Invalid,
+            expected,
+        );
     }
     assert_eq!(host.pool_entries("drafts volumes points incoming"), [""; 0]);
     assert_eq!(
@@ -314,7 +330,11 @@ fn write_new_docker_form(host: &Host) {
         .map(|blob| path(blob["digest"].as_str().unwrap()));
     let docker_manifest =
         json!([{"Config": config, "RepoTags": ["pbx:latest"], "Layers": [layer]}]);
-    fs::write(host.scratch_path("manifest.json"), docker_manifest.to_string()).unwrap();
+    fs::write(
+        host.scratch_path("manifest.json"),
+        docker_manifest.to_string(),
+    )
+    .unwrap();
     host.run_in_scratch("tar -cf new.tar manifest.json -C oci .");
 }
 

@@ -89,7 +89,11 @@ fn an_added_image_travels_between_stores_and_its_servers_outlive_it() {
         ProblemCode::Missing,
         "does not have the image",
     );
-    zfs.refuses_session(export_request(), ProblemCode::Missing, "does not have the image");
+    zfs.refuses_session(
+        export_request(),
+        ProblemCode::Missing,
+        "does not have the image",
+    );
     std::thread::scope(|scope| {
         scope.spawn(|| zfs.run_session(import_request(IMAGE), &stream).bytes());
         zfs.run_session(import_request(IMAGE), &stream).bytes();
@@ -103,7 +107,10 @@ fn an_added_image_travels_between_stores_and_its_servers_outlive_it() {
 
     btrfs.run_session(import_request(201), &stream).bytes();
     btrfs
-        .run_session(import_request(202), &zfs.run_session(export_request(), &[]).bytes())
+        .run_session(
+            import_request(202),
+            &zfs.run_session(export_request(), &[]).bytes(),
+        )
         .bytes();
     btrfs.ok(make_with_key(2, Contents::Added(image_id(201))));
     btrfs.ok(make_with_key(3, Contents::Added(image_id(202))));

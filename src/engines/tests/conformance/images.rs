@@ -36,7 +36,11 @@ fn a_server_from_an_oci_image_needs_a_new_root_password() {
     let users = Layer::default()
         .file("etc/passwd", "root::0:0::/root:/bin/sh\n")
         .file("etc/shadow", shadow);
-    let contents = image(&sleeping_image().with_layer(users.into_tar()).write(&host.scratch.0));
+    let contents = image(
+        &sleeping_image()
+            .with_layer(users.into_tar())
+            .write(&host.scratch.0),
+    );
     let make_with_password = |password| make(epoch_token(1), contents.clone(), password);
     host.refuses(
         make_with_password(None),
@@ -164,7 +168,9 @@ fn no_path_and_no_link_of_an_image_leads_out_of_it() {
         linked().with_entry(EntryType::Link, "twin", "out/file"),
     ];
     for layer in refused {
-        let path = sleeping_image().with_layer(layer.into_tar()).write(&host.scratch.0);
+        let path = sleeping_image()
+            .with_layer(layer.into_tar())
+            .write(&host.scratch.0);
         host.refuses(make_image(1, &path), ProblemCode::Invalid, "cannot unpack");
     }
     let confined = linked()
@@ -176,7 +182,9 @@ fn no_path_and_no_link_of_an_image_leads_out_of_it() {
         .with_entry(EntryType::Symlink, "etc/shadow", format!("{out}/file"));
     host.ok(make_image(
         1,
-        &sleeping_image().with_layer(confined.into_tar()).write(&host.scratch.0),
+        &sleeping_image()
+            .with_layer(confined.into_tar())
+            .write(&host.scratch.0),
     ));
     host.start(1);
     assert_eq!(
@@ -228,7 +236,10 @@ fn a_bad_image_is_refused_with_the_reason() {
         },
         "'linux/mips'",
     );
-    refuses(sleeping_image().with_layer(vec![7; 2_000]), "not a tar archive");
+    refuses(
+        sleeping_image().with_layer(vec![7; 2_000]),
+        "not a tar archive",
+    );
     let long_name = Layer::default()
         .with_entry(EntryType::GNULongName, "name", vec![b'a'; 2 << 20])
         .file("a", "");
@@ -238,7 +249,9 @@ fn a_bad_image_is_refused_with_the_reason() {
     );
 
     let layer = Layer::default().file("note", "right").into_tar();
-    let path = sleeping_image().with_layer(layer.clone()).write(&host.scratch.0);
+    let path = sleeping_image()
+        .with_layer(layer.clone())
+        .write(&host.scratch.0);
     let blob = blob_path(&path, &layer);
     fs::write(&blob, Layer::default().file("note", "wrong").into_tar()).unwrap();
     host.refuses(

@@ -13,7 +13,9 @@ use log_format::event::{
 
 use crate::host::{Host, epoch_token, output_of, require_root, server, wait_until};
 use crate::liveness::liveness;
-use crate::ports::{isolate_and_read_filtered, in_guest, definition_with_filter_mode, reboot, reconfigure};
+use crate::ports::{
+    definition_with_filter_mode, in_guest, isolate_and_read_filtered, reboot, reconfigure,
+};
 
 /// How long one attempt waits. A packet that must arrive gets many attempts.
 const ATTEMPT_TIMEOUT: Duration = Duration::from_millis(60);
@@ -363,8 +365,14 @@ fn only_the_named_reach_a_port(host: &Host, network: &str) {
     assert!(!office.connects(8_089) && !phone.connects(22) && !office.connects(161));
     assert!(!stranger.connects(8_089) && !stranger.connects(3_306));
     assert!(!stranger.delivers(161, &[b'a'; 2_000]) && !stranger.delivers(10_000, b"hello"));
-    assert!(office.is_recorded_as_visitor(22, false, false) && !office.is_recorded_as_visitor(22, false, true));
-    assert!(stranger.is_recorded_as_visitor(8_089, false, true) && stranger.is_recorded_as_visitor(161, true, true));
+    assert!(
+        office.is_recorded_as_visitor(22, false, false)
+            && !office.is_recorded_as_visitor(22, false, true)
+    );
+    assert!(
+        stranger.is_recorded_as_visitor(8_089, false, true)
+            && stranger.is_recorded_as_visitor(161, true, true)
+    );
 }
 
 fn calls_and_answers_pass(stranger: Visitor<'_>) {
@@ -377,7 +385,10 @@ fn calls_and_answers_pass(stranger: Visitor<'_>) {
         stranger.wait_until_reaches_udp(4_000, start);
         stranger.wait_until_reaches_udp(40_000, start);
     }
-    assert!(!stranger.delivers(53, CALL_PACKET_STARTS[0]) && !stranger.delivers(4_569, CALL_PACKET_STARTS[0]));
+    assert!(
+        !stranger.delivers(53, CALL_PACKET_STARTS[0])
+            && !stranger.delivers(4_569, CALL_PACKET_STARTS[0])
+    );
     wait_until("a ping is answered", || {
         host.reaches(&stranger.server.to_string())
     });

@@ -8,7 +8,7 @@ use engine_protocol::{EngineRequest, Isolation, Reach, RunConfig};
 use log_format::event::{AddressFilter, Filtered, StoreKind};
 
 use crate::host::{Host, epoch_token, make_template, require_root, server, wait_until};
-use crate::ports::{isolate_and_read_filtered, in_guest, definition_with_filter_mode, reconfigure};
+use crate::ports::{definition_with_filter_mode, in_guest, isolate_and_read_filtered, reconfigure};
 
 /// The numbers of the machine that connects and of the machine that listens.
 type Ends = (u8, u8);
@@ -156,7 +156,10 @@ fn a_guest_reaches_no_port_of_the_cluster_and_only_answers_a_closed_network() {
         .private_networks
         .extend((1..9).map(|n| format!("100.{n}.0.0/24").parse::<ipnet::IpNet>().unwrap()));
     opened.peer_ports.extend(7_101..7_110);
-    assert_eq!(isolate_and_read_filtered(&host, &opened, 1), [caught[0], caught[3]]);
+    assert_eq!(
+        isolate_and_read_filtered(&host, &opened, 1),
+        [caught[0], caught[3]]
+    );
     assert_open(&host, (1, 2), address("10.8.0.2", 5_061));
     assert_open(&host, (1, HOST), address("10.9.0.254", CONSOLE_PORT));
     assert_closed(&host, (1, 2), address("fd08::2", 5_061));

@@ -89,8 +89,9 @@ impl Layout {
 
     pub(crate) fn of_busybox(config: Value) -> Self {
         let program = Layer::default().file("bin/busybox", fs::read("/bin/busybox").unwrap());
-        let link =
-            |layer: Layer, tool| layer.with_entry(EntryType::Symlink, &format!("bin/{tool}"), "busybox");
+        let link = |layer: Layer, tool| {
+            layer.with_entry(EntryType::Symlink, &format!("bin/{tool}"), "busybox")
+        };
         Self::new(config).with_layer(TOOLS.split(' ').fold(program, link).into_tar())
     }
 

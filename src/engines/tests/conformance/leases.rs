@@ -18,7 +18,7 @@ use rustix::process::Signal;
 use rustix::time::{ClockId, clock_gettime};
 
 use crate::host::{Host, epoch_token, mac, output_of, require_root, running, server, wait_until};
-use crate::ports::{in_guest, definition_with_filter_mode, reboot, reconfigure};
+use crate::ports::{definition_with_filter_mode, in_guest, reboot, reconfigure};
 
 pub(crate) const HOUR: Duration = Duration::from_secs(3_600);
 pub(crate) const SOON: Duration = Duration::from_millis(500);
@@ -135,7 +135,9 @@ fn broadcast_passes(host: &Host, broadcast: &str) -> [bool; 2] {
 
 #[track_caller]
 fn assert_plugged(host: &Host) {
-    wait_until("frames pass", || broadcast_passes(host, "10.9.0.255") == [true; 2]);
+    wait_until("frames pass", || {
+        broadcast_passes(host, "10.9.0.255") == [true; 2]
+    });
 }
 
 #[track_caller]
@@ -520,7 +522,12 @@ fn the_gateway_keeps_a_server_on_without_the_service_and_only_a_signed_new_claim
     require_root!();
     let mut host = host_with(&[1]);
     host.start(1);
-    let path = |host: &Host| send_agent_orders(host, None).paths.pop().map(|(_, path)| path);
+    let path = |host: &Host| {
+        send_agent_orders(host, None)
+            .paths
+            .pop()
+            .map(|(_, path)| path)
+    };
     wait_until("the gateway answers", || {
         path(&host).is_some_and(|path| path.gateway.is_some())
     });

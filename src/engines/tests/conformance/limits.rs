@@ -120,7 +120,11 @@ fn limits_have_defaults_change_live_and_outlast_a_reboot_and_the_guest_cannot_li
     ));
     assert_eq!(observed_limits(&host), changed);
 
-    let output = String::from_utf8(host.run_session(script_request(1, LIFT_LIMITS_SCRIPT), b"").data).unwrap();
+    let output = String::from_utf8(
+        host.run_session(script_request(1, LIFT_LIMITS_SCRIPT), b"")
+            .data,
+    )
+    .unwrap();
     assert!(
         output.starts_with("40\n") && !output.contains("escaped"),
         "{output}"
@@ -156,7 +160,10 @@ fn limits_have_defaults_change_live_and_outlast_a_reboot_and_the_guest_cannot_li
     assert_eq!(observed_limits(&host), defaults);
 
     host.stop(1, 0);
-    host.ok(EngineRequest::Start(epoch_token(1), limited_definition(&host, 128)));
+    host.ok(EngineRequest::Start(
+        epoch_token(1),
+        limited_definition(&host, 128),
+    ));
     host.kill_service();
     reboot_from_inside(&host);
     assert_eq!(
@@ -241,7 +248,10 @@ fn memory_below_the_use_waits_for_the_next_start() {
         (64, "40", vec![running(1)])
     );
     host.stop(1, 0);
-    host.ok(EngineRequest::Start(epoch_token(1), limited_definition(&host, 24)));
+    host.ok(EngineRequest::Start(
+        epoch_token(1),
+        limited_definition(&host, 24),
+    ));
     assert_eq!(observed_limits(&host).memory_mib, 24);
 }
 

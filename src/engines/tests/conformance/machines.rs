@@ -19,7 +19,7 @@ use crate::host::{
     require_root, running, server, wait_until,
 };
 use crate::leases::{HOUR, SOON, renew, wait_for_clock};
-use crate::ports::{filtered, isolate_and_read_filtered, definition_with_filter_mode, reconfigure};
+use crate::ports::{definition_with_filter_mode, filtered, isolate_and_read_filtered, reconfigure};
 use crate::preflight::requirements_request;
 use crate::wake::a_machine_s_peers_are_woken;
 
@@ -242,14 +242,21 @@ fn it_is_asked_for_sip_by_a_host_without_an_address(
     assert_eq!(isolate_and_read_filtered(host, &isolation, 1), before);
 
     isolate_and_read_filtered(host, &Isolation::default(), 1);
-    a_machine_s_peers_are_woken(host, &definition_with_filter_mode(host, 1, AddressFilter::On));
+    a_machine_s_peers_are_woken(
+        host,
+        &definition_with_filter_mode(host, 1, AddressFilter::On),
+    );
     wait_until("it still answers", || {
         check_health(host, &[(1, sip(&nics[0], 5_060))]) == [Answered]
     });
 
     assert!(router.wait().unwrap().success());
     host.run("ip address add 10.9.0.254/24 dev br9");
-    reconfigure(host, 1, definition_with_filter_mode(host, 1, AddressFilter::Off));
+    reconfigure(
+        host,
+        1,
+        definition_with_filter_mode(host, 1, AddressFilter::Off),
+    );
     wait_until("the host reaches it again", || host.reaches("10.9.0.1"));
 }
 
@@ -259,14 +266,22 @@ fn its_filter_follows_its_options(host: &Host, in_guest: &dyn Fn(&str) -> String
         [],
         "an ordinary machine, and QEMU's announcements"
     );
-    reconfigure(host, 1, definition_with_filter_mode(host, 1, AddressFilter::On));
+    reconfigure(
+        host,
+        1,
+        definition_with_filter_mode(host, 1, AddressFilter::On),
+    );
     in_guest("ip address add 10.9.0.99/24 dev eth0");
     wait_until("the foreign address is reported", || {
         assert!(!host.reaches("10.9.0.99"));
         filtered(host, 1) == [Filtered::Address([10, 9, 0, 99].into())]
     });
     wait_until("its own address works", || host.reaches("10.9.0.1"));
-    reconfigure(host, 1, definition_with_filter_mode(host, 1, AddressFilter::Off));
+    reconfigure(
+        host,
+        1,
+        definition_with_filter_mode(host, 1, AddressFilter::Off),
+    );
     wait_until("the foreign address passes", || host.reaches("10.9.0.99"));
 }
 
@@ -292,7 +307,11 @@ fn its_closed_port_admits_only_the_named(host: &Host) {
     wait_until("the named address reaches it", || {
         in_machine(host, "echo reached") == "reached\n"
     });
-    reconfigure(host, 1, definition_with_filter_mode(host, 1, AddressFilter::Off));
+    reconfigure(
+        host,
+        1,
+        definition_with_filter_mode(host, 1, AddressFilter::Off),
+    );
 }
 
 #[test]

@@ -19,7 +19,11 @@ const FORGER: &str = "busybox ip address add 10.9.0.99/24 dev eth0
 const FOREIGN: &str = "10.9.0.99";
 
 /// Server 2 has the addresses 10.9.0.2 and fd09::2.
-pub(crate) fn definition_with_filter_mode(host: &Host, number: u8, mode: AddressFilter) -> RunConfig {
+pub(crate) fn definition_with_filter_mode(
+    host: &Host,
+    number: u8,
+    mode: AddressFilter,
+) -> RunConfig {
     let plain = host.definition(number);
     let address = format!("fd09::{number}/64").parse().unwrap();
     let gateway = "fd09::fe".parse().unwrap();
@@ -41,7 +45,11 @@ pub(crate) fn reconfigure(host: &Host, number: u8, definition: RunConfig) {
 }
 
 /// Sets an isolation, and returns the packets that a server's filter has caught.
-pub(crate) fn isolate_and_read_filtered(host: &Host, isolation: &Isolation, number: u8) -> Vec<Filtered> {
+pub(crate) fn isolate_and_read_filtered(
+    host: &Host,
+    isolation: &Isolation,
+    number: u8,
+) -> Vec<Filtered> {
     let EngineResponse::Filtered(reports) = host.ok(EngineRequest::Isolate(isolation.clone()))
     else {
         panic!("another answer")

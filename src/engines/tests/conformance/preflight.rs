@@ -16,7 +16,10 @@ fn points_request(number: u8) -> EngineRequest {
     }
 }
 
-pub(crate) fn requirements_request(host: &Host, edit: impl FnOnce(&mut TargetRequirements)) -> EngineRequest {
+pub(crate) fn requirements_request(
+    host: &Host,
+    edit: impl FnOnce(&mut TargetRequirements),
+) -> EngineRequest {
     let mut needs = TargetRequirements {
         server: server(1),
         definition: host.definition(1),
@@ -39,8 +42,14 @@ fn points_are_listed_and_measured_and_a_pool_that_has_gone_is_not_empty() {
         };
         host.ok(make_template(epoch_token(1), "busybox"));
         host.ok(EngineRequest::Snapshot(epoch_token(1), point(1)));
-        assert_eq!(host.ok(points_request(1)), EngineResponse::Points(vec![point(1)]));
-        assert_eq!(host.ok(points_request(2)), EngineResponse::Points(Vec::new()));
+        assert_eq!(
+            host.ok(points_request(1)),
+            EngineResponse::Points(vec![point(1)])
+        );
+        assert_eq!(
+            host.ok(points_request(2)),
+            EngineResponse::Points(Vec::new())
+        );
         assert!(matches!(
             host.ok(measure(1)),
             EngineResponse::Bytes(500_000..20_000_000)
@@ -89,7 +98,11 @@ fn a_check_names_what_would_keep_a_server_from_starting_and_changes_nothing() {
     host.ok(make_template(epoch_token(1), "busybox"));
     host.ok(EngineRequest::Snapshot(epoch_token(1), point(1)));
     let assert_missing = |expected, edit: &dyn Fn(&mut TargetRequirements)| {
-        host.refuses(requirements_request(&host, edit), ProblemCode::Missing, expected)
+        host.refuses(
+            requirements_request(&host, edit),
+            ProblemCode::Missing,
+            expected,
+        )
     };
     assert_missing("has no pool", &|needs| {
         needs.definition.pool = "other".to_owned()
@@ -101,7 +114,8 @@ fn a_check_names_what_would_keep_a_server_from_starting_and_changes_nothing() {
         needs.definition.memory_bytes = 32 << 40
     });
     assert_missing("no recovery point", &|needs| needs.point = Some(point(2)));
-    let for_machine = requirements_request(&host, |needs| needs.definition.engine = EngineKind::Qemu);
+    let for_machine =
+        requirements_request(&host, |needs| needs.definition.engine = EngineKind::Qemu);
     host.refuses(for_machine, ProblemCode::Invalid, "the other engine");
     // A conflicting volume is reported last, once nothing else is missing.
     let without_memory = requirements_request(&host, |needs| {

@@ -194,7 +194,8 @@ fn a_container_returns_from_a_repository_with_its_owners_also_by_restic_alone() 
     let files = host.shell(1, &format!("cd /; {LIST}"));
     fs::write(host.volume(1).join("rootfs/root/of-the-host"), "").unwrap();
     assert_eq!(manifests_after_prune(&host, &repository, &[]), []);
-    let EngineResponse::Bytes(bytes) = host.ok(snapshot_and_upload_request(&host, &repository, 1)) else {
+    let EngineResponse::Bytes(bytes) = host.ok(snapshot_and_upload_request(&host, &repository, 1))
+    else {
         panic!("another answer")
     };
     assert!(bytes > 100_000, "{bytes}");
@@ -386,7 +387,11 @@ fn a_machine_returns_from_a_rest_server_that_wants_a_password() {
             .arg(disk(1)),
     );
     host.ok(tidy_request(&access_with("p@ss/word"), &[], true));
-    host.ok(snapshot_and_upload_request(&host, &access_with("p@ss/word"), 1));
+    host.ok(snapshot_and_upload_request(
+        &host,
+        &access_with("p@ss/word"),
+        1,
+    ));
     host.ok(restore_request(&access_with("p@ss/word"), 1, 2));
     output_of(
         Command::new("qemu-img")
@@ -427,7 +432,11 @@ fn an_sftp_server_is_used_only_with_its_own_host_key() {
     // restic cannot make a repository through rclone, whose SFTP sessions end without a status.
     run_restic_script(&host, "restic -r repository/pbx init");
     host.ok(tidy_request(&access_with("server.pub"), &[], true));
-    host.ok(snapshot_and_upload_request(&host, &access_with("server.pub"), 1));
+    host.ok(snapshot_and_upload_request(
+        &host,
+        &access_with("server.pub"),
+        1,
+    ));
     assert_eq!(
         host.run_session(download(&access_with("server.pub"), 1, "/srv/twin"), b"")
             .text(),

@@ -146,7 +146,9 @@ fn running_servers_are_joined_and_a_forward_reaches_one_through_the_other_host()
         });
     }
     wait_until("the other host answers", || {
-        apply_routing(&one, &spanning_routing(ONE)).silent.is_empty()
+        apply_routing(&one, &spanning_routing(ONE))
+            .silent
+            .is_empty()
     });
     let bind = |address: &'static str| move || UdpSocket::bind(address).unwrap();
     let neighbour = in_guest(&one, 1, bind("0.0.0.0:5070"));

@@ -236,7 +236,9 @@ fn try_telephone_system(template: &str) -> Host {
         run_phone(&host, SERVER, "tls pair 100 secret-100 101 secret-101"),
         "200 voice 200, voice"
     );
-    assert!(["401", "407"].contains(&run_phone(&host, SERVER, "udp call 555 no-account 600").as_str()));
+    assert!(
+        ["401", "407"].contains(&run_phone(&host, SERVER, "udp call 555 no-account 600").as_str())
+    );
     assert_eq!(
         run_phone(&host, SERVER, "udp call 100 secret-100 555@10.9.0.254"),
         "404",

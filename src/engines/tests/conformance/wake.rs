@@ -10,7 +10,7 @@ use engine_protocol::{DeadConnection, EngineRequest, HiddenResets, RunConfig};
 use log_format::event::{AddressFilter, ProblemCode, StoreKind};
 
 use crate::host::{Host, epoch_token, mac, make_template, require_root, server, wait_until};
-use crate::ports::{filtered, in_guest, definition_with_filter_mode};
+use crate::ports::{definition_with_filter_mode, filtered, in_guest};
 
 fn wake_request(definition: &RunConfig, local: SocketAddr, peer: SocketAddr) -> EngineRequest {
     EngineRequest::Wake(

@@ -65,7 +65,10 @@ fn a_snapshot_that_was_made_writable_is_no_base() {
             "btrfs property set -f {path} ro false; echo > {path}/data; btrfs property set {path} ro true"
         ));
         assert_eq!(
-            a.ship(&b, &transfer_request(3, Some(2))).await.unwrap().base,
+            a.ship(&b, &transfer_request(3, Some(2)))
+                .await
+                .unwrap()
+                .base,
             Some(point(1))
         );
         b.assert_holds(3, &data);
@@ -103,7 +106,10 @@ fn streams_that_clone_stay_incremental_in_both_directions() {
             ));
             from.snapshot(number);
             let base = Some(number - 1).filter(|base| *base > 0);
-            let sent = from.ship(to, &transfer_request(number, base)).await.unwrap();
+            let sent = from
+                .ship(to, &transfer_request(number, base))
+                .await
+                .unwrap();
             assert_eq!((sent.base, sent.fallback), (base.map(point), None));
             assert!(
                 base.is_none() || sent.rate.bytes < MIB as u64,
@@ -233,7 +239,8 @@ fn a_received_stream_writes_through_no_path_link_or_device() {
         sh("echo kept > /mnt/outside");
         let path = 15;
         let zero = &[0; 8][..];
-        let write = |name: &[u8]| send_stream_command(15, &[(path, name), (18, zero), (19, b"changed")]);
+        let write =
+            |name: &[u8]| send_stream_command(15, &[(path, name), (18, zero), (19, b"changed")]);
         let null = send_stream_command(
             5,
             &[
@@ -246,7 +253,10 @@ fn a_received_stream_writes_through_no_path_link_or_device() {
         for (number, commands, refusal) in [
             (
                 1,
-                [send_stream_command(3, &[(path, b"f"), (3, zero)]), write(b"f")],
+                [
+                    send_stream_command(3, &[(path, b"f"), (3, zero)]),
+                    write(b"f"),
+                ],
                 None,
             ),
             (

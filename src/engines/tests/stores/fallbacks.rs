@@ -102,7 +102,10 @@ async fn a_full_stream_follows_one_that_a_store_fails_at(kind: StoreKind) {
 
     let data = a.write_and_snapshot(0, &noise(5, 4_096), 5);
     assert_eq!(
-        a.ship(&b, &transfer_request(5, Some(4))).await.unwrap().base,
+        a.ship(&b, &transfer_request(5, Some(4)))
+            .await
+            .unwrap()
+            .base,
         Some(point(4))
     );
     b.assert_holds(5, &data);

@@ -169,7 +169,8 @@ async fn no_fault_corrupts_or_loses_a_snapshot(kind: StoreKind) {
             let range = if prng[4] < 64 { 1_000 } else { CHANGE_BYTES };
             let fault_offset = u32::from_le_bytes(*prng.first_chunk().unwrap()) as usize % range;
             let data = a.write_and_snapshot(0, &noise(attempts, CHANGE_BYTES), attempts as u16);
-            let shipment = transfer_request(attempts as u16, earlier.as_ref().map(|(number, _)| *number));
+            let shipment =
+                transfer_request(attempts as u16, earlier.as_ref().map(|(number, _)| *number));
             transfer_with_fault(&mut a, &mut b, &shipment, fault, fault_offset).await;
             let transfer = a
                 .ship(&b, &shipment)
@@ -264,7 +265,10 @@ async fn a_cut_transfer_resumes_or_starts_again_if_a_snapshot_is_gone(kind: Stor
     a.drop_point(3).await;
     let data = a.write_and_snapshot(0, &noise(4, 2 * MIB), 4);
     assert_eq!(
-        a.ship(&b, &transfer_request(4, Some(2))).await.unwrap().base,
+        a.ship(&b, &transfer_request(4, Some(2)))
+            .await
+            .unwrap()
+            .base,
         Some(point(2))
     );
     b.assert_holds(4, &data);
@@ -296,9 +300,14 @@ async fn snapshots_are_dropped_while_they_travel(kind: StoreKind) {
         tokio::join!(a.drop_point(3), b.drop_point(3));
         true
     };
-    through_proxy(clients(), &transfer_request(3, Some(1)), Some(MIB), dropping)
-        .await
-        .unwrap_err();
+    through_proxy(
+        clients(),
+        &transfer_request(3, Some(1)),
+        Some(MIB),
+        dropping,
+    )
+    .await
+    .unwrap_err();
     let dropping = async |_: &mut [u8]| {
         tokio::join!(a.drop_point(1), b.drop_point(1));
         // The service wipes only a volume that it has noted as its own.
@@ -314,9 +323,14 @@ async fn snapshots_are_dropped_while_they_travel(kind: StoreKind) {
             .unwrap();
         true
     };
-    through_proxy(clients(), &transfer_request(2, Some(1)), Some(MIB), dropping)
-        .await
-        .unwrap();
+    through_proxy(
+        clients(),
+        &transfer_request(2, Some(1)),
+        Some(MIB),
+        dropping,
+    )
+    .await
+    .unwrap();
     assert_eq!((a.points(), b.points()), (vec![2], vec![2]));
     b.assert_holds(2, &data);
     tokio::join!(a.drop_point(2), b.drop_point(2));

@@ -27,7 +27,10 @@ async fn a_full_volume_is_copied_and_comes_back_larger(kind: StoreKind) {
     let data = b.write_and_snapshot(MIB, &noise(2, 4 * MIB), 2);
     a.store.wipe(SERVER).unwrap();
     assert_eq!(
-        b.ship(&a, &transfer_request(2, Some(1))).await.unwrap().fallback,
+        b.ship(&a, &transfer_request(2, Some(1)))
+            .await
+            .unwrap()
+            .fallback,
         None
     );
     assert!(a.read(&a.restore(SERVER, 2)) == data);

@@ -91,10 +91,15 @@ fn a_shaped_link_is_blamed_on_the_link() {
     isolated(async {
         let (a, b) = hosts().await;
         assert_limited_by(
-            ship(&a.client, &b.client, shaped_connection().await, &transfer_request(1, None))
-                .await
-                .unwrap()
-                .rate,
+            ship(
+                &a.client,
+                &b.client,
+                shaped_connection().await,
+                &transfer_request(1, None),
+            )
+            .await
+            .unwrap()
+            .rate,
             Limiter::Link,
         );
     });

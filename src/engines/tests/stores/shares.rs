@@ -1,7 +1,7 @@
 //! How a pool's free space is divided, with servers that write in any order.
 
 use engines::stores::Capacity;
-use engines::stores::shares::{Claim, Quota, quota_changes, promised_bytes};
+use engines::stores::shares::{Claim, Quota, promised_bytes, quota_changes};
 use log_format::ids::ServerId;
 use proptest::prelude::*;
 

@@ -113,7 +113,10 @@ fn one_that_cannot_be_copied_fails_only_its_own_snapshot_and_is_named() {
         for (number, base) in [(1, None), (3, Some(1))] {
             host.snapshot(number);
             assert_eq!(
-                host.ship(&b, &transfer_request(number, base)).await.unwrap().base,
+                host.ship(&b, &transfer_request(number, base))
+                    .await
+                    .unwrap()
+                    .base,
                 base.map(point)
             );
         }

@@ -24,7 +24,14 @@ async fn copies_are_full_then_incremental(kind: StoreKind) {
         (None, None, 0)
     );
     assert!(full.rate.bytes >= 3 * MIB as u64);
-    assert_eq!(a.ship(&b, &transfer_request(1, None)).await.unwrap().rate.bytes, 0);
+    assert_eq!(
+        a.ship(&b, &transfer_request(1, None))
+            .await
+            .unwrap()
+            .rate
+            .bytes,
+        0
+    );
 
     let second = a.write_and_snapshot(MIB, &[noise(2, MIB / 8), vec![0; MIB / 8]].concat(), 2);
     let step = a.ship(&b, &transfer_request(2, Some(1))).await.unwrap();

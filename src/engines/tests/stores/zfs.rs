@@ -65,7 +65,10 @@ fn a_snapshot_tool_on_the_target_keeps_its_snapshots_and_no_dropped_point() {
             data = a.write_and_snapshot(0, &noise(round.into(), 2 * MIB), round);
             let base = Some(round - 1).filter(|base| *base > 0);
             assert_eq!(
-                a.ship(&b, &transfer_request(round, base)).await.unwrap().base,
+                a.ship(&b, &transfer_request(round, base))
+                    .await
+                    .unwrap()
+                    .base,
                 base.map(point)
             );
             b.drop_point(round - 1).await;
@@ -102,7 +105,10 @@ fn a_foreign_snapshot_with_later_writes_outlives_a_failback_and_the_server() {
         b.restore(SERVER, 1);
         let data = b.write_and_snapshot(0, b"moved", 2);
         assert_eq!(
-            b.ship(&a, &transfer_request(2, Some(1))).await.unwrap().base,
+            b.ship(&a, &transfer_request(2, Some(1)))
+                .await
+                .unwrap()
+                .base,
             Some(point(1))
         );
         a.assert_holds(2, &data);
@@ -248,7 +254,10 @@ fn openzfs_pools_without_their_key_or_zpool_name_the_command_that_helps() {
         let data = a.write_and_snapshot(0, b"later", 2);
         a.ship(&b, &transfer_request(1, None)).await.unwrap();
         assert_eq!(
-            a.ship(&b, &transfer_request(2, Some(1))).await.unwrap().base,
+            a.ship(&b, &transfer_request(2, Some(1)))
+                .await
+                .unwrap()
+                .base,
             Some(point(1))
         );
         b.kill();
@@ -336,7 +345,10 @@ fn a_clone_of_an_image_is_copied_without_taking_the_image_away() {
         assert_eq!(a.store.snapshots(image).unwrap(), []);
         let data = a.write_and_snapshot(0, &noise(2, 4_096), 2);
         assert_eq!(
-            a.ship(&b, &transfer_request(2, Some(1))).await.unwrap().base,
+            a.ship(&b, &transfer_request(2, Some(1)))
+                .await
+                .unwrap()
+                .base,
             Some(point(1))
         );
         assert_eq!(data.len(), MIB);

@@ -133,7 +133,9 @@ fn a_forged_anchor_is_detected() {
         .iter()
         .position(|line| has_type(line, "witness"))
         .unwrap();
-    let seal = chapter::read_seals(&disk(), Path::new(DATA)).unwrap().remove(0);
+    let seal = chapter::read_seals(&disk(), Path::new(DATA))
+        .unwrap()
+        .remove(0);
     let sign = |seal: &Seal| {
         let key = WitnessKey::from_seed(&[FOREIGN; 32]).unwrap();
         text(&Line::Witness {
@@ -160,20 +162,29 @@ fn a_forged_anchor_is_detected() {
         })
     };
     forged[1] = line(&seal);
-    assert_refused(&signed_again(forged.clone(), OWN_KEY_SEED), "the signature is wrong");
+    assert_refused(
+        &signed_again(forged.clone(), OWN_KEY_SEED),
+        "the signature is wrong",
+    );
     forged.remove(witness);
     assert_refused(
         &signed_again(forged.clone(), OWN_KEY_SEED),
         "does not follow the one before it",
     );
-    let next = chapter::read_seals(&disk_of([OUR_CLUSTER; 2], unblocked("ada")), Path::new(DATA))
-        .unwrap()
-        .remove(1);
+    let next = chapter::read_seals(
+        &disk_of([OUR_CLUSTER; 2], unblocked("ada")),
+        Path::new(DATA),
+    )
+    .unwrap()
+    .remove(1);
     forged[witness] = line(&Seal {
         previous: seal.hash(),
         ..next
     });
-    assert_refused(&signed_again(forged, OWN_KEY_SEED), "agreed on another seal");
+    assert_refused(
+        &signed_again(forged, OWN_KEY_SEED),
+        "agreed on another seal",
+    );
 
     // A completely rewritten log is consistent in itself. Only a seal from elsewhere exposes it.
     assert!(
@@ -190,7 +201,10 @@ fn the_unsealed_part_is_as_safe_as_the_hosts_key() {
     let at = record_at(&lines, 16);
     lines.drain(at - 1..=at);
     assert_refused(&lines, "another digest");
-    assert_refused(&signed_again(lines.clone(), FOREIGN), "no host has announced");
+    assert_refused(
+        &signed_again(lines.clone(), FOREIGN),
+        "no host has announced",
+    );
     assert!(verify_lines(&signed_again(lines, OWN_KEY_SEED)).is_ok());
 }
 
@@ -269,8 +283,11 @@ fn no_export_has_the_key_in_a_url_and_each_verifies() {
     for event in [webhook, feed.into(), carried.into()] {
         let class = event.kind().class();
         let disk = disk_of([OUR_CLUSTER; 2], event);
-        let with_records =
-            proof(&disk, &Query::oldest_first_from(LogIndex::new(1), Filter::default())).join("\n");
+        let with_records = proof(
+            &disk,
+            &Query::oldest_first_from(LogIndex::new(1), Filter::default()),
+        )
+        .join("\n");
         for file in [
             with_records,
             String::from_utf8(exported(&disk, class, 1)).unwrap(),
@@ -302,7 +319,10 @@ fn only_an_event_with_a_secret_can_stand_by_its_hash() {
         }
         .into(),
     );
-    let mut lines = proof(&disk, &Query::oldest_first_from(LogIndex::new(1), Filter::default()));
+    let mut lines = proof(
+        &disk,
+        &Query::oldest_first_from(LogIndex::new(1), Filter::default()),
+    );
     let at = record_at(&lines, 7);
     let (_, leaf) = lines[at - 1].split_once(",\"leaf\":").unwrap();
     let other = proof_of("eve");
@@ -321,7 +341,10 @@ fn proof_of(name: &str) -> Vec<String> {
         .unwrap()
         .write_at(0, &[OWN_KEY_SEED; 32])
         .unwrap();
-    proof(&disk, &Query::oldest_first_from(LogIndex::new(1), Filter::default()))
+    proof(
+        &disk,
+        &Query::oldest_first_from(LogIndex::new(1), Filter::default()),
+    )
 }
 
 fn proof(disk: &MemoryDisk, query: &Query) -> Vec<String> {

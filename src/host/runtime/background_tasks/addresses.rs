@@ -90,7 +90,11 @@ impl AddressReporter {
             .collect())
     }
 
-    fn report_if_due(&mut self, present: &BTreeSet<IpAddr>, now: Duration) -> Option<HostRenumbered> {
+    fn report_if_due(
+        &mut self,
+        present: &BTreeSet<IpAddr>,
+        now: Duration,
+    ) -> Option<HostRenumbered> {
         let host = self.host.identity.host;
         let views = self.host.views();
         let main_address = self.configured.address;
@@ -108,7 +112,12 @@ impl AddressReporter {
             .iter()
             .filter(|address| !is_local(address) && !configured.contains(address));
         self.missing_since = missing_addresses
-            .map(|address| (*address, self.missing_since.get(address).copied().unwrap_or(now)))
+            .map(|address| {
+                (
+                    *address,
+                    self.missing_since.get(address).copied().unwrap_or(now),
+                )
+            })
             .collect();
         let is_kept = |address: &&IpAddr| {
             self.missing_since

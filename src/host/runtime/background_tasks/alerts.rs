@@ -57,7 +57,10 @@ impl BackgroundTask for AlertTask {
                 AlertKind::Secrets,
                 self.secrets.exposure_warning().map(without_remedy),
             ),
-            (AlertKind::Webhook, self.webhook_problem().map(without_remedy)),
+            (
+                AlertKind::Webhook,
+                self.webhook_problem().map(without_remedy),
+            ),
             (AlertKind::Reports, self.reports().map(without_remedy)),
         ];
         let local = local.into_iter().chain(self.coverage_alerts(&cluster));

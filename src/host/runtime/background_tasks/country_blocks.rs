@@ -66,8 +66,8 @@ impl BackgroundTask for CountryBlocks {
         let inputs = self.lookup.inputs();
         let now = self.lookup.host.clocks.now().monotonic;
         let next = Next::OnLogOrAfter(COUNT_INTERVAL);
-        let is_new =
-            inputs != self.applied_inputs && (inputs.protection.is_on || self.applied_inputs.protection.is_on);
+        let is_new = inputs != self.applied_inputs
+            && (inputs.protection.is_on || self.applied_inputs.protection.is_on);
         if is_new {
             let lookup = Arc::clone(&self.lookup);
             let firewall_handle = self.firewall_handle.clone();
@@ -128,7 +128,11 @@ impl Lookup {
         let protection = views.settings.current().geo.clone();
         GeoInputs {
             protection,
-            database: self.geo.current().database.map(|database| database.file.digest),
+            database: self
+                .geo
+                .current()
+                .database
+                .map(|database| database.file.digest),
         }
     }
 

@@ -32,7 +32,8 @@ impl EarlierChoices {
 
     fn is_done(&self) -> bool {
         let views = self.host.views();
-        Feature::ChosenSettings.is_enabled_at(views.level()) && !views.compute.lacks_earlier_choices()
+        Feature::ChosenSettings.is_enabled_at(views.level())
+            && !views.compute.lacks_earlier_choices()
     }
 
     fn is_due(&self) -> bool {

@@ -259,7 +259,11 @@ impl FeedDownloadTask {
 
     /// Fetches one page. A key goes only to the server for which the configuration has it, so a
     /// changed URL cannot send it elsewhere.
-    async fn fetch_page(&self, url: &str, known: &Version) -> Result<Result<Fetched, Reason>, String> {
+    async fn fetch_page(
+        &self,
+        url: &str,
+        known: &Version,
+    ) -> Result<Result<Fetched, Reason>, String> {
         let url = match self.api_key_for(url) {
             Some(key) => url.replace(provider::KEY, &key),
             None if url.contains(provider::KEY) => {

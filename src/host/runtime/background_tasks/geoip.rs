@@ -217,9 +217,10 @@ impl DatabaseValidator {
         };
         let geo = self.geo.clone();
         let files = Arc::clone(&self.files);
-        let examined =
-            tokio::task::spawn_blocking(move || validate_and_store(&geo, &files, bytes, on_suspicious, now))
-                .await;
+        let examined = tokio::task::spawn_blocking(move || {
+            validate_and_store(&geo, &files, bytes, on_suspicious, now)
+        })
+        .await;
         examined.map_err(|error| refusal("not_examined", None, error.to_string()))?
     }
 

@@ -108,7 +108,10 @@ impl Syslog {
             next,
             sealed_upto,
             as_of,
-        } = self.audit.records(Query::oldest_first_from(from, filter)).await?;
+        } = self
+            .audit
+            .records(Query::oldest_first_from(from, filter))
+            .await?;
         let next_undelivered = next.unwrap_or(as_of.next()).max(from);
         let SyslogConfig {
             server,
@@ -127,7 +130,8 @@ impl Syslog {
         }
         self.next = Some(next_undelivered);
         if !batch.is_empty() {
-            spawn_blocking(move || data.replace(POSITION_FILE, &format!("{next_undelivered}\n"))).await??;
+            spawn_blocking(move || data.replace(POSITION_FILE, &format!("{next_undelivered}\n")))
+                .await??;
         }
         Ok(if next.is_some() {
             Next::After(Duration::ZERO)

@@ -70,8 +70,9 @@ pub(super) async fn run(engines: &EngineHost, planned: &PlannedAction) -> Option
         Action::Request(engine_request, secret) => planned.report_of_answer(
             send_engine_request(engines, planned, engine_request.clone(), secret.clone()).await,
         ),
-        Action::StartLeased(engine_request) => planned
-            .report_of_answer(send_engine_request(engines, planned, engine_request.clone(), None).await),
+        Action::StartLeased(engine_request) => planned.report_of_answer(
+            send_engine_request(engines, planned, engine_request.clone(), None).await,
+        ),
         Action::Both(first, second) => {
             planned.report_of_answer(send_both(engines, planned, first, second).await)
         }
@@ -79,10 +80,13 @@ pub(super) async fn run(engines: &EngineHost, planned: &PlannedAction) -> Option
             let reply = engines.check_health(*server, probe.clone()).await;
             let snapshot_result =
                 send_engine_request(engines, planned, snapshot.clone(), None).await;
-            planned.report_of_answer(snapshot_result.map(|_| EngineResponse::from_health_check(reply)))
+            planned
+                .report_of_answer(snapshot_result.map(|_| EngineResponse::from_health_check(reply)))
         }
         Action::Remote(task) => planned.report_step(engines.run_remote_step(*task).await),
-        Action::CheckHardware(machine) => planned.report_of_answer(engines.check_hardware(machine).await),
+        Action::CheckHardware(machine) => {
+            planned.report_of_answer(engines.check_hardware(machine).await)
+        }
         Action::Migrate(machine) => planned.report_of_answer(
             engines
                 .migrate(machine, |progress| {
@@ -187,7 +191,10 @@ async fn await_idle(engines: &EngineHost, server: ServerId) {
         let is_idle = match engines.sensors.get() {
             Some(sensors) => {
                 let calls = calls_of(engines, sensors, server);
-                sensors.call_gaps.is_idle(&engines.client, server, calls).await
+                sensors
+                    .call_gaps
+                    .is_idle(&engines.client, server, calls)
+                    .await
             }
             None => false,
         };

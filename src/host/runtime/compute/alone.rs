@@ -60,8 +60,9 @@ impl AloneTask {
         let heard_hosts = self.engines.hosts_heard_within(MAX_PING_AGE).0;
         let compute = &self.engines.host.views().compute;
         compute.host(local_host)?;
-        let is_settled =
-            |startable: &&Startable| alone::ran_alone_report(compute, local_host, startable).is_none();
+        let is_settled = |startable: &&Startable| {
+            alone::ran_alone_report(compute, local_host, startable).is_none()
+        };
         let settled = self
             .borrowed
             .iter()
@@ -145,15 +146,14 @@ impl AloneTask {
         if self.borrowed.is_empty() || self.engines.host.leader().is_none() {
             return Ok(());
         }
-        let reports = {
-            let compute = &self.engines.host.views().compute;
-            let local_host = self.engines.local_host_id();
-            Vec::from_iter(
-                self.borrowed
-                    .iter()
-                    .filter_map(|startable| alone::ran_alone_report(compute, local_host, startable)),
-            )
-        };
+        let reports =
+            {
+                let compute = &self.engines.host.views().compute;
+                let local_host = self.engines.local_host_id();
+                Vec::from_iter(self.borrowed.iter().filter_map(|startable| {
+                    alone::ran_alone_report(compute, local_host, startable)
+                }))
+            };
         join_all(
             reports
                 .into_iter()

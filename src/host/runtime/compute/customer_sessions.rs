@@ -40,9 +40,9 @@ impl CustomerSessions {
             .by_server
             .try_acquire(server, MAX_PER_SERVER)
             .ok_or_else(|| too_many("this server"))?;
-        let share = self
-            .by_customer
-            .try_acquire_fair_share(&[customer], usize::MAX, MAX_IN_ALL_SERVERS);
+        let share =
+            self.by_customer
+                .try_acquire_fair_share(&[customer], usize::MAX, MAX_IN_ALL_SERVERS);
         Ok(SessionPermit {
             _of_server,
             _of_customer: share.ok_or_else(|| too_many("the servers of this host"))?,

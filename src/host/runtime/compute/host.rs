@@ -281,7 +281,8 @@ impl EngineHost {
             && !self.host.views().compute.has_leases(self.local_host_id())
         {
             let since = since_boot();
-            let renewal = self.wait_for_reconciler(|reconciler| reconciler.leases.renewal_since(since));
+            let renewal =
+                self.wait_for_reconciler(|reconciler| reconciler.leases.renewal_since(since));
             let renewal = timeout(ENGINE_QUERY_TIMEOUT, renewal)
                 .await
                 .map_err(|_| "no lease was renewed")?;
@@ -303,7 +304,11 @@ impl EngineHost {
             .overview()
             .as_ref()
             .is_some_and(|overview| overview.voters.len() <= 2);
-        if has_few_voters { 0 } else { self.lease_seconds }
+        if has_few_voters {
+            0
+        } else {
+            self.lease_seconds
+        }
     }
 
     /// The client for the heavy steps of a task.

@@ -126,8 +126,8 @@ impl EngineHost {
             return false;
         }
         self.apply_result(|reconciler, _, _| reconciler.copy_last_writes());
-        let is_requested =
-            self.submit_report(Report::LastCopies).await.is_ok() && self.host.catch_up_with_leader().await.is_some();
+        let is_requested = self.submit_report(Report::LastCopies).await.is_ok()
+            && self.host.catch_up_with_leader().await.is_some();
         while is_requested && self.host.leader().is_some() {
             if !self
                 .host

@@ -46,7 +46,10 @@ impl ManifestTask {
     }
 
     /// Returns the manifests that the pools should have, and the subset that must still be sent.
-    fn wanted_and_unsent(&self, manifests: Manifests<'_>) -> (SentManifests, Vec<(String, Manifest)>) {
+    fn wanted_and_unsent(
+        &self,
+        manifests: Manifests<'_>,
+    ) -> (SentManifests, Vec<(String, Manifest)>) {
         let host = self.engines.local_host_id();
         let mut wanted = SentManifests::default();
         let mut unsent = Vec::new();
@@ -66,10 +69,11 @@ impl ManifestTask {
             );
         }
         let incoming_copies = manifests.of_copies_to(host);
-        unsent
-            .extend(incoming_copies.filter(|(pool, manifest)| {
-                manifest.point.is_some_and(|point| add_if_unsent(point, pool))
-            }));
+        unsent.extend(incoming_copies.filter(|(pool, manifest)| {
+            manifest
+                .point
+                .is_some_and(|point| add_if_unsent(point, pool))
+        }));
         for volume in manifests.of_volumes_on(host) {
             if self.written.volumes.get(&volume.2.id) != Some(&volume) {
                 unsent.push((volume.0.clone(), volume.2.clone()));

@@ -145,7 +145,10 @@ impl EngineHost {
                 "the source hears no majority",
             )
         };
-        self.host.catch_up_with_leader().await.ok_or_else(unconfirmed)?;
+        self.host
+            .catch_up_with_leader()
+            .await
+            .ok_or_else(unconfirmed)?;
         let views = self.host.views();
         let mut moves = views
             .compute

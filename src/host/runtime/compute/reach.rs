@@ -151,7 +151,11 @@ impl EngineHost {
 
     /// Records how a server answered the health check before its update. Returns whether it
     /// answered.
-    pub(super) fn record_reply_before_update(&self, task: TaskId, reply: HealthCheckResult) -> bool {
+    pub(super) fn record_reply_before_update(
+        &self,
+        task: TaskId,
+        reply: HealthCheckResult,
+    ) -> bool {
         let views = self.host.views();
         let mut reached = lock(&self.reached_before_update);
         reached.retain(|id| {

@@ -202,7 +202,9 @@ impl ReconcilerTask {
             Effect::Confirm => drop(tokio::spawn(async move {
                 let is_confirmed = engines.host.catch_up_with_leader().await.is_some();
                 engines.apply_result(|reconciler, context, effects| {
-                    reconciler.leases.on_confirmation(context, is_confirmed, effects)
+                    reconciler
+                        .leases
+                        .on_confirmation(context, is_confirmed, effects)
                 });
             })),
             Effect::Lease(request) => drop(tokio::spawn(async move {
@@ -227,7 +229,9 @@ impl ReconcilerTask {
             })),
             // A report that is lost is made again after the next renewal.
             Effect::Report(report) => {
-                drop(tokio::spawn(async move { engines.submit_report(report).await }))
+                drop(tokio::spawn(
+                    async move { engines.submit_report(report).await },
+                ))
             }
         }
     }

@@ -34,7 +34,12 @@ impl EngineHost {
             )
         };
         match self.host.submit(HOUSEKEEPING, Caller::SYSTEM, body).await {
-            Ok(_) => self.host.catch_up_with_leader().await.map(drop).ok_or_else(unavailable),
+            Ok(_) => self
+                .host
+                .catch_up_with_leader()
+                .await
+                .map(drop)
+                .ok_or_else(unavailable),
             Err(SubmitError::Rejected(refusal)) => {
                 let code = if refusal.code == "quota_exceeded" {
                     ProblemCode::NoSpace

@@ -71,7 +71,10 @@ impl EngineHost {
         }
     }
 
-    pub(super) async fn repository_access_for(&self, dataset: &str) -> Result<RepositoryAccess, Problem> {
+    pub(super) async fn repository_access_for(
+        &self,
+        dataset: &str,
+    ) -> Result<RepositoryAccess, Problem> {
         let repository = self
             .host
             .views()
@@ -109,7 +112,8 @@ impl EngineHost {
         dataset: String,
         request: RepositoryRequest,
     ) -> Result<Output, Problem> {
-        let engine_request = EngineRequest::Repository(self.repository_access_for(&dataset).await?, request);
+        let engine_request =
+            EngineRequest::Repository(self.repository_access_for(&dataset).await?, request);
         let report_progress = |progress| {
             self.progress().insert(task, progress);
         };
@@ -192,7 +196,12 @@ impl EngineHost {
             };
             Vec::from_iter(stored.iter().filter_map(to_found_point))
         };
-        let in_repository_now = BTreeSet::from_iter(found.iter().map(|backup| backup.point)); let unrecorded = Vec::from_iter(found.into_iter().filter(|backup| !in_log.contains(&backup.point)));
+        let in_repository_now = BTreeSet::from_iter(found.iter().map(|backup| backup.point));
+        let unrecorded = Vec::from_iter(
+            found
+                .into_iter()
+                .filter(|backup| !in_log.contains(&backup.point)),
+        );
         for batch in unrecorded.chunks(FoundRecoveryPoint::MAX) {
             self.report_remote(RemoteReport::Found {
                 dataset: dataset.clone(),

@@ -151,7 +151,10 @@ impl EngineHost {
     }
 
     /// Acquires a permit for a session, if it enters a customer's server or one of its backups.
-    fn acquire_customer_permit(&self, request: &SessionRequest) -> Result<Option<SessionPermit>, Problem> {
+    fn acquire_customer_permit(
+        &self,
+        request: &SessionRequest,
+    ) -> Result<Option<SessionPermit>, Problem> {
         let Some(server_id) = request.server() else {
             return Ok(None);
         };

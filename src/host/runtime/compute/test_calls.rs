@@ -233,7 +233,9 @@ impl BackgroundTask for TestCallTask {
                 let Some((occasion, task)) = compute.due_test_call(server, now.wall) else {
                     continue;
                 };
-                if calls.len() < MAX_CONCURRENT_CALLS && !self.last_called_at.contains_key(&(server.id, task)) {
+                if calls.len() < MAX_CONCURRENT_CALLS
+                    && !self.last_called_at.contains_key(&(server.id, task))
+                {
                     self.last_called_at.insert((server.id, task), now.monotonic);
                     let should_work = task.is_some() && compute.test_calls(server.id).has_worked;
                     calls.push(engines.call_and_report(server.id, occasion, task, should_work));

@@ -131,7 +131,7 @@ impl WatchTask {
     /// used.
     async fn key(&mut self) -> Result<Option<FenceKey>, String> {
         let sealed = self.engines.host.views().compute.fence_key().cloned();
-let secrets = &self.engines.secrets;
+        let secrets = &self.engines.secrets;
         match sealed {
             _ if self.key.is_some() => {}
             Some(sealed) => {

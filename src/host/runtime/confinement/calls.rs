@@ -151,7 +151,12 @@ impl Allowed {
     }
 
     /// Allows a call if its argument at `position` has one of these values.
-    fn allow_with_values(&mut self, call: c_long, position: u8, values: &[c_int]) -> anyhow::Result<()> {
+    fn allow_with_values(
+        &mut self,
+        call: c_long,
+        position: u8,
+        values: &[c_int],
+    ) -> anyhow::Result<()> {
         values
             .iter()
             .try_for_each(|value| self.allow_if(call, [Argument(position, Eq, (*value).into())]))

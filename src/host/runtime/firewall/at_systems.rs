@@ -49,8 +49,9 @@ impl BlocksAtSystems {
         decided: &SystemBlocks,
         now: Timestamp,
     ) -> Vec<Change> {
-        let keys =
-            BTreeSet::from_iter(keys_of_source(&self.decided, source).chain(decided.keys().copied()));
+        let keys = BTreeSet::from_iter(
+            keys_of_source(&self.decided, source).chain(decided.keys().copied()),
+        );
         let changes = keys.into_iter().flat_map(|key| {
             self.edit_block(key, now, |blocks| match decided.get(&key) {
                 Some(sparing) => drop(blocks.decided.insert(key, sparing.clone())),
@@ -75,9 +76,9 @@ impl BlocksAtSystems {
             .filter(|key| key.port.is_none());
         let lifted =
             BTreeSet::from_iter(keys_of_source(&self.provisional, address).chain(around_phones));
-        let changes = lifted
-            .into_iter()
-            .flat_map(|key| self.edit_block(key, now, |blocks| drop(blocks.provisional.remove(&key))));
+        let changes = lifted.into_iter().flat_map(|key| {
+            self.edit_block(key, now, |blocks| drop(blocks.provisional.remove(&key)))
+        });
         changes.collect()
     }
 
@@ -112,7 +113,12 @@ impl BlocksAtSystems {
     }
 
     /// Changes one block, and returns the kernel's changes for that.
-    fn edit_block(&mut self, key: AtSystem, now: Timestamp, edit: impl FnOnce(&mut Self)) -> Vec<Change> {
+    fn edit_block(
+        &mut self,
+        key: AtSystem,
+        now: Timestamp,
+        edit: impl FnOnce(&mut Self),
+    ) -> Vec<Change> {
         let before = self.merged_block(key, now);
         edit(self);
         let after = self.merged_block(key, now);

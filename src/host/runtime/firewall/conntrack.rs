@@ -54,7 +54,12 @@ fn run(workers: &Arc<Workers>, blocked: &Receiver<BlockedSource>) {
         let mut sources = BTreeSet::from([first]);
         sources.extend(blocked.try_iter().map(|(source, _)| source));
         let batch_start = Instant::now();
-        match worker_process.and_then(|mut worker_process| Ok((end_connections(&mut worker_process, &sources, &ports)?, worker_process))) {
+        match worker_process.and_then(|mut worker_process| {
+            Ok((
+                end_connections(&mut worker_process, &sources, &ports)?,
+                worker_process,
+            ))
+        }) {
             Ok((ended, worker_process)) => {
                 tracing::debug!(ended, "connection tracking forgot flows of blocked sources");
                 worker = Some(worker_process);
@@ -85,7 +90,9 @@ pub(crate) fn serve() -> anyhow::Result<()> {
     let Link {
         mut commands,
         mut reports,
-    } = UnconfinedWorker::begin::<()>(&WorkerRole::Flows)?.0.confine()?;
+    } = UnconfinedWorker::begin::<()>(&WorkerRole::Flows)?
+        .0
+        .confine()?;
     while let Ok((sources, ports)) = commands.receive::<(BTreeSet<IpAddr>, Vec<PortRange>)>() {
         reports.send(
             &Flows::open()

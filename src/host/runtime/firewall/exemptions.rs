@@ -89,7 +89,8 @@ impl Exemptions {
         let permanent = exemptions::exempt_networks(&config.never_block);
         {
             let mut shared = self.lock();
-            shared.last_answers = DnsAnswerCache::read(&shared.last_answers.write(), &config.never_block_names);
+            shared.last_answers =
+                DnsAnswerCache::read(&shared.last_answers.write(), &config.never_block_names);
             shared.names = config.never_block_names.clone();
             shared.permanent = permanent;
         }
@@ -136,7 +137,9 @@ impl BackgroundTask for ResolveNames {
         let (names, due) = {
             let mut shared = self.exemptions.lock();
             let future_due = shared.due.filter(|due| now < *due);
-            let due = *shared.due.insert(future_due.unwrap_or(now + RESOLVE_INTERVAL));
+            let due = *shared
+                .due
+                .insert(future_due.unwrap_or(now + RESOLVE_INTERVAL));
             (future_due.is_none().then(|| shared.names.clone()), due)
         };
         if let Some(names) = names {

@@ -250,9 +250,8 @@ pub(crate) fn serve(table: &str) -> anyhow::Result<()> {
                 };
                 service.run_and_reply(|firewall| firewall.converge(&desired, now))
             }
-            FirewallRequest::LoadFeeds => {
-                service.run_and_reply(|firewall| watch.load_chunk_muted(|| firewall.load_feeds(), &false))
-            }
+            FirewallRequest::LoadFeeds => service
+                .run_and_reply(|firewall| watch.load_chunk_muted(|| firewall.load_feeds(), &false)),
             FirewallRequest::Relayout(layout) => {
                 require_own_table(&layout)?;
                 service.run_and_reply(|firewall| firewall.relayout(layout))
@@ -261,15 +260,16 @@ pub(crate) fn serve(table: &str) -> anyhow::Result<()> {
                 service.firewall.set_countries(ranges.into_iter());
                 service.run_and_reply(|_| Ok(()))
             }
-            FirewallRequest::SetCustomerCountries(networks) => {
-                service.run_and_reply(|firewall| firewall.set_customer_countries(networks.into_owned()))
-            }
-            FirewallRequest::StepCountries => {
-                service.run_and_reply(|firewall| watch.load_chunk_muted(|| firewall.load_more_countries(), &0))
-            }
+            FirewallRequest::SetCustomerCountries(networks) => service
+                .run_and_reply(|firewall| firewall.set_customer_countries(networks.into_owned())),
+            FirewallRequest::StepCountries => service.run_and_reply(|firewall| {
+                watch.load_chunk_muted(|| firewall.load_more_countries(), &0)
+            }),
             FirewallRequest::FollowDevices => service.run_and_reply(Firewall::hook_new_devices),
             FirewallRequest::IsIntact => service.run_and_reply(Firewall::is_intact),
-            FirewallRequest::Count(now) => service.run_and_reply(|firewall| Ok(counts(firewall, now))),
+            FirewallRequest::Count(now) => {
+                service.run_and_reply(|firewall| Ok(counts(firewall, now)))
+            }
             FirewallRequest::Remove => {
                 let outcome = service.firewall.remove().map_err(describe);
                 return Ok(service.host.send(&Answer {

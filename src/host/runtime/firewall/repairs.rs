@@ -48,7 +48,9 @@ impl Repairs {
     /// Records that a check found damage and a repair begins. Returns whether it is the first of a
     /// series.
     pub(super) fn record_repair(&mut self, now: Duration) -> bool {
-        let recent = self.last_repair.filter(|(at, _)| now < *at + PAUSE_RESET_AFTER);
+        let recent = self
+            .last_repair
+            .filter(|(at, _)| now < *at + PAUSE_RESET_AFTER);
         let pause = recent.map_or(SHORTEST_PAUSE, |(_, pause)| LONGEST_PAUSE.min(pause * 2));
         self.last_repair = Some((now, pause));
         self.not_before = now + pause;

@@ -189,7 +189,10 @@ impl FirewallWorker {
         loop {
             self.poll_switch();
             self.add_new_devices();
-            if let Err(error) = self.counters.read_if_due(self.firewall.as_mut(), &self.host) {
+            if let Err(error) = self
+                .counters
+                .read_if_due(self.firewall.as_mut(), &self.host)
+            {
                 self.record_failure(&error);
             }
             self.publish_status();
@@ -893,7 +896,9 @@ impl FirewallWorker {
                 FirewallMode::Off,
                 "switched off in this host's configuration (firewall.enabled)".to_owned(),
             ),
-            (None, None) if !self.may_drop() => (FirewallMode::WatchOnly, self.switch.description()),
+            (None, None) if !self.may_drop() => {
+                (FirewallMode::WatchOnly, self.switch.description())
+            }
             (None, None) => (FirewallMode::Failing, "not opened yet".to_owned()),
             (None, Some(firewall)) => state_of(
                 firewall.mode(),

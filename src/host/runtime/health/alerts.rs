@@ -6,7 +6,9 @@ use std::time::Duration;
 
 use api::ports::RunsOn;
 use log_format::event::{AlertsEnded, AlertsRaised};
-use projections::alerts::{AlertChanges, Tracker, count_fitting_in_event, shared_findings, is_orphan};
+use projections::alerts::{
+    AlertChanges, Tracker, count_fitting_in_event, is_orphan, shared_findings,
+};
 use projections::decide::{Caller, CommandBody, HOUSEKEEPING};
 
 use crate::runtime::handle::HostHandle;
@@ -44,10 +46,11 @@ impl BackgroundTask for AlertListTask {
         }
         let changes = {
             let views = self.host.views();
-            let mut changes =
-                self.tracker
-                    .1
-                    .changes(&shared_findings(&views, &cluster, now), &views.mail.alerts, now);
+            let mut changes = self.tracker.1.changes(
+                &shared_findings(&views, &cluster, now),
+                &views.mail.alerts,
+                now,
+            );
             let open = views.mail.alerts.open().map(|open| &open.alert);
             changes
                 .ended
@@ -64,7 +67,10 @@ impl BackgroundTask for AlertListTask {
 
 /// Asks the leader to raise and end alerts. Changes that do not reach the log are repeated by the
 /// next poll.
-pub(super) async fn submit_alert_changes(host: &HostHandle, AlertChanges { raised, ended }: AlertChanges) {
+pub(super) async fn submit_alert_changes(
+    host: &HostHandle,
+    AlertChanges { raised, ended }: AlertChanges,
+) {
     let ended = (!ended.is_empty()).then(|| {
         CommandBody::mail(AlertsEnded {
             alerts: ended,

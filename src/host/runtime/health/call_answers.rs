@@ -75,7 +75,8 @@ pub(super) fn answer(
             answer
                 .lacks
                 .extend(search.losses(since).gaps.into_iter().map(|missing_calls| {
-                    let since = (missing_calls.since != 0).then(|| time_from_micros(missing_calls.since));
+                    let since =
+                        (missing_calls.since != 0).then(|| time_from_micros(missing_calls.since));
                     let until = Some(time_from_micros(missing_calls.until));
                     (
                         missing_calls.host,

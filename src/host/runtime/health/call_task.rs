@@ -74,7 +74,9 @@ impl BackgroundTask for CallTask {
         let mut step = self.collect_messages();
         if self.next_reading <= now {
             step.audio = self.read_audio_counters(&step).await;
-            self.sensors.call_gaps.record_audio(audio_with_addresses(&step));
+            self.sensors
+                .call_gaps
+                .record_audio(audio_with_addresses(&step));
             let streams = u32::try_from(
                 step.audio
                     .iter()
@@ -120,7 +122,8 @@ impl BackgroundTask for CallTask {
             }
         });
         let (written, actions) = writing.await.unwrap_or((Ok(false), Vec::new()));
-        self.toll_fraud.carry_out(&self.host, &self.engines, actions);
+        self.toll_fraud
+            .carry_out(&self.host, &self.engines, actions);
         match written {
             Ok(false) => {}
             Ok(true) => self.store_problem = None,
@@ -143,8 +146,14 @@ impl BackgroundTask for CallTask {
 
 impl CallTask {
     pub(crate) fn new(config: &Config, host: Arc<HostHandle>, sensors: Arc<SensorState>) -> Self {
-        let (next_reading, next_maintenance, pruned_revision, informed, audio_problem, store_problem) =
-            Default::default();
+        let (
+            next_reading,
+            next_maintenance,
+            pruned_revision,
+            informed,
+            audio_problem,
+            store_problem,
+        ) = Default::default();
         let engines = Client::at(config.engines.clone());
         Self {
             host,
@@ -189,7 +198,11 @@ impl CallTask {
             !step.systems.contains_key(system)
                 && matches!(system, RecordedSystem::Server(id) if !has_arrived_by_live_move(&views.compute, *id, now))
         };
-        step.cut = recorded_systems.iter().copied().filter(has_lost_its_calls).collect();
+        step.cut = recorded_systems
+            .iter()
+            .copied()
+            .filter(has_lost_its_calls)
+            .collect();
         let servers = step.systems.iter().flat_map(|(system, settings)| {
             settings.addresses.iter().map(|address| (*address, *system))
         });
@@ -312,5 +325,7 @@ fn prune_store(host: &HostHandle, sensors: &SensorState, must_expire: bool) -> i
     let free = rustix::fs::statvfs(&host.data)
         .map_or(u64::MAX, |disk| disk.f_bavail.saturating_mul(disk.f_frsize));
     store.max_bytes = size_limit.min(store.bytes().saturating_add(free) / DISK_SHARE_DIVISOR);
-    store.shrink_to_limit(now).and(first_error.map_or(Ok(()), Err))
+    store
+        .shrink_to_limit(now)
+        .and(first_error.map_or(Ok(()), Err))
 }

@@ -40,7 +40,8 @@ impl BackgroundTask for ConflictTask {
     async fn run_once(&mut self) -> BackgroundTaskOutcome {
         let local_host = self.health_reports.host.identity.host;
         let watched = watched_addresses(&self.health_reports.host.views().compute, local_host);
-        lock(&self.health_reports.foreign_machines).retain(|address, _| watched.contains_key(address));
+        lock(&self.health_reports.foreign_machines)
+            .retain(|address, _| watched.contains_key(address));
         let mut by_network: BTreeMap<String, Vec<IpAddr>> = BTreeMap::new();
         for (address, network) in next_batch(watched, self.last_probed) {
             self.last_probed = Some(address);

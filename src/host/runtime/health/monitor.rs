@@ -86,7 +86,12 @@ struct WatchedServer {
 impl WatchedServer {
     /// Counts SIP traffic that the server has served as an answer to its health check, if it
     /// matches that check. Returns the port of that traffic if the host may choose the check.
-    fn record_served_traffic(&mut self, server: &Server, summary: &Summary, now: Now) -> Option<u16> {
+    fn record_served_traffic(
+        &mut self,
+        server: &Server,
+        summary: &Summary,
+        now: Now,
+    ) -> Option<u16> {
         let chosen_check = ServerOption::check(&server.profile.options);
         let (at, port) = summary.served?;
         if matches!(chosen_check, None | Some(HealthCheckSetting::Off))
@@ -294,7 +299,8 @@ impl ServiceMonitor {
                 .into_iter()
                 .flat_map(|liveness| pool_changes(compute, cluster.this_host, &liveness.pools)),
         );
-        poll.reports.extend(mounts::changes(compute, cluster.this_host));
+        poll.reports
+            .extend(mounts::changes(compute, cluster.this_host));
         poll.facts.foreign_machines = lock(&shared.foreign_machines).clone();
         poll.facts.authority_expires_at = host.state.certificates.borrow().ends;
         poll.findings = own_findings(Hosting::new(blocks.views, now.wall), &cluster, &poll.facts);
@@ -359,7 +365,8 @@ impl ServiceMonitor {
         let run_time = server_liveness
             .and_then(|server_liveness| server_liveness.run_millis)
             .map(Duration::from_millis);
-        let has_started_recently = liveness.is_some() && self.track_run(blocks.views, sample, server_liveness);
+        let has_started_recently =
+            liveness.is_some() && self.track_run(blocks.views, sample, server_liveness);
         let summary = self.summary(blocks, &target, &addresses);
         let watched = self.servers.entry(server.id).or_default();
         if !server.is_on {
@@ -399,7 +406,8 @@ impl ServiceMonitor {
             _ => ServiceState::Unknown,
         };
         let phones_back = summary.back.clone();
-        let (mut service, mut phones) = blocks.summarise_service(&target, &addresses, state, summary);
+        let (mut service, mut phones) =
+            blocks.summarise_service(&target, &addresses, state, summary);
         service.pbx = server_liveness.and_then(|liveness| liveness.pbx.clone());
         service.reach = if is_in_service {
             watched.watch.reach(now.monotonic)
@@ -409,7 +417,11 @@ impl ServiceMonitor {
         let system = RecordedSystem::Server(server.id);
         let (audio, peers) =
             call_facts::add_call_facts(blocks, &self.sensors.calls, system, &target, &mut service);
-        let has_phone_state = run_time.is_some() && !self.health_reports.phone_states().awaits_state_of(server.id);
+        let has_phone_state = run_time.is_some()
+            && !self
+                .health_reports
+                .phone_states()
+                .awaits_state_of(server.id);
         phones.phones_back = PhoneFacts::outcome_of_return(
             phones_back.as_ref(),
             if has_phone_state { run_time } else { None },
@@ -518,9 +530,11 @@ impl ServiceMonitor {
         let has_open_outage = outages.open_of(server.id).is_some();
         let last_end = outages.last_end(server.id);
         let is_running = condition == Some(ServerCondition::Running);
-        let report = watched
-            .uptime
-            .unrecorded_report(has_open_outage, last_end, log_now.before(run_time))?;
+        let report = watched.uptime.unrecorded_report(
+            has_open_outage,
+            last_end,
+            log_now.before(run_time),
+        )?;
         if !is_running {
             return None;
         }
@@ -595,7 +609,10 @@ impl ServiceMonitor {
                 .and_modify(|recording| recording.ledger.close_calls_begun_by(began));
         }
         let has_started_recently = run_time.is_some_and(|run_time| run_time < RECENT_START_PERIOD)
-            && !self.health_reports.phone_states().awaits_state_of(server.id)
+            && !self
+                .health_reports
+                .phone_states()
+                .awaits_state_of(server.id)
             && (watched.has_restarted || !has_arrived_by_live_move(compute, server.id, now.wall));
         if has_started_recently {
             let last_outage = compute
@@ -686,7 +703,8 @@ impl ServiceMonitor {
                 Some((at, _)) if now.since(at) < SYSTEM_ANSWER_LASTS => ServiceState::Answering,
                 Some(_) | None => ServiceState::Unknown,
             };
-            let (mut service, phones) = blocks.summarise_service(&target, &addresses, state, summary);
+            let (mut service, phones) =
+                blocks.summarise_service(&target, &addresses, state, summary);
             call_facts::add_call_facts(
                 blocks,
                 &self.sensors.calls,
@@ -694,10 +712,7 @@ impl ServiceMonitor {
                 &target,
                 &mut service,
             );
-            poll.facts.systems.push(SystemFacts {
-                target,
-                phones,
-            });
+            poll.facts.systems.push(SystemFacts { target, phones });
             poll.health.systems.insert(network, service);
         }
     }
@@ -724,7 +739,12 @@ impl ServiceMonitor {
             self.tracker
                 .changes(&findings, &host.views().mail.alerts, host.clocks.now().wall);
         let is_idle = reports.is_empty() && changes.raised.is_empty() && changes.ended.is_empty();
-        if !is_idle && self.pending_submission.as_ref().is_none_or(JoinHandle::is_finished) {
+        if !is_idle
+            && self
+                .pending_submission
+                .as_ref()
+                .is_none_or(JoinHandle::is_finished)
+        {
             let sensors = Arc::clone(&self.sensors);
             let engines = self.engines.clone();
             self.pending_submission = Some(tokio::spawn(async move {

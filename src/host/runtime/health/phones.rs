@@ -43,7 +43,12 @@ impl<'a> Blocks<'a> {
         CustomerView::new(self.views, owner.unwrap_or(SYSTEM), self.now)
     }
 
-    fn is_dropped(self, protection: &CustomerView<'_>, system: &[IpAddr], source: SocketAddr) -> bool {
+    fn is_dropped(
+        self,
+        protection: &CustomerView<'_>,
+        system: &[IpAddr],
+        source: SocketAddr,
+    ) -> bool {
         let state = &self.host.state;
         let address = source.ip();
         let matching_feeds = naming(
@@ -62,7 +67,11 @@ impl<'a> Blocks<'a> {
     }
 
     /// The blocked addresses among those of a system's phones.
-    fn count_blocked_addresses(self, system: &[IpAddr], sources: impl Iterator<Item = SocketAddr>) -> usize {
+    fn count_blocked_addresses(
+        self,
+        system: &[IpAddr],
+        sources: impl Iterator<Item = SocketAddr>,
+    ) -> usize {
         let protection = self.protection(system);
         BTreeSet::from_iter(
             sources
@@ -87,7 +96,10 @@ impl<'a> Blocks<'a> {
         let blocked_offices = if blocked == 0 {
             0
         } else {
-            self.count_blocked_addresses(system, summary.sources.iter().copied().filter(is_not_fraud_source))
+            self.count_blocked_addresses(
+                system,
+                summary.sources.iter().copied().filter(is_not_fraud_source),
+            )
         };
         let blocking_outcome = self.blocking_outcome(target, system, blocked_offices, &summary);
         let mut facts = PhoneFacts {
@@ -107,7 +119,10 @@ impl<'a> Blocks<'a> {
             } else {
                 ServiceState::Failing
             },
-            failing: failing_sides.iter().map(|side| side.name().into()).collect(),
+            failing: failing_sides
+                .iter()
+                .map(|side| side.name().into())
+                .collect(),
             phones: summary.phones,
             at_least_phones: Some(summary.known_phones)
                 .filter(|known| *known > 0 && summary.phones.is_none()),
@@ -321,7 +336,11 @@ pub(super) fn list(
     }
 }
 
-fn failing_accounts(host: &HostHandle, sensors: &SensorState, query: &PhoneQuery) -> Vec<FailingAccount> {
+fn failing_accounts(
+    host: &HostHandle,
+    sensors: &SensorState,
+    query: &PhoneQuery,
+) -> Vec<FailingAccount> {
     let now = host.clocks.system();
     let of_servers = query.servers.iter().flat_map(|id| {
         let server = host

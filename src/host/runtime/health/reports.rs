@@ -184,7 +184,9 @@ impl Health for HealthReports {
         async move {
             if host != self.host.identity.host
                 && self.cached_report(host, REPORT_REFRESH_AFTER).is_none()
-                && let Some(health) = self.request_from_host(host, PeerRequest::Report, REPORT_TIMEOUT).await
+                && let Some(health) = self
+                    .request_from_host(host, PeerRequest::Report, REPORT_TIMEOUT)
+                    .await
             {
                 self.cache_report(host, health);
             }

@@ -67,7 +67,8 @@ impl Waking {
             )
         };
         let was_hidden = resets::hides_boot(compute, server, !dead_connections.is_empty());
-        let unhide_request = (self.rounds == 0 && was_hidden).then(|| resets::request_after_answer(server));
+        let unhide_request =
+            (self.rounds == 0 && was_hidden).then(|| resets::request_after_answer(server));
         unhide_request
             .into_iter()
             .chain(dead_connections.chunks(DeadConnection::MAX).map(wake))

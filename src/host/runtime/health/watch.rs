@@ -130,7 +130,9 @@ impl Watch {
     pub(super) fn start_check_if_due(&mut self, is_required: bool, now: Duration) -> bool {
         let (last, interval) = match (is_required, self.answered_at) {
             (false, _) => (self.asked_at, CHECK_INTERVAL_WHILE_IGNORED),
-            (true, None) if !self.was_check_unsendable => (self.asked_at, CHECK_INTERVAL_WHILE_STARTING),
+            (true, None) if !self.was_check_unsendable => {
+                (self.asked_at, CHECK_INTERVAL_WHILE_STARTING)
+            }
             (true, answered_at) => (self.asked_at.max(answered_at), CHECK_INTERVAL),
         };
         let is_pbx_name_due = self
@@ -167,7 +169,10 @@ impl Watch {
             | HealthCheckResult::WithoutGateway
                 if self.answered_at.is_none_or(|at| at < asked_at) =>
             {
-                self.unanswered_checks = Some((self.unanswered_checks.map_or(asked_at, |(first, _)| first), asked_at));
+                self.unanswered_checks = Some((
+                    self.unanswered_checks.map_or(asked_at, |(first, _)| first),
+                    asked_at,
+                ));
             }
             HealthCheckResult::Silent
             | HealthCheckResult::Nearby
@@ -289,7 +294,9 @@ impl Watch {
         match boot_limit {
             _ if is_in_crash_loop(liveness) => ServerCondition::KeepsEnding,
             _ if liveness.pause.is_some() => ServerCondition::Paused,
-            Some(limit) if self.answered_at.is_none() && !self.was_check_unsendable && length < limit => {
+            Some(limit)
+                if self.answered_at.is_none() && !self.was_check_unsendable && length < limit =>
+            {
                 ServerCondition::Starting
             }
             Some(_) if is_silent => ServerCondition::Silent,

@@ -52,7 +52,10 @@ impl BackgroundTask for DirectAlertTask {
             self.alerts.defer_webhook(pause, host.clocks.now().wall);
         }
         for (messages, result) in [(mail, results.0), (webhook, results.1)] {
-            let failure = result.as_ref().err().map(|undelivered| undelivered.failure_scope);
+            let failure = result
+                .as_ref()
+                .err()
+                .map(|undelivered| undelivered.failure_scope);
             self.alerts
                 .record_attempt(&messages, failure, host.clocks.now().wall);
             if let Err(Undelivered { reason, .. }) = result {

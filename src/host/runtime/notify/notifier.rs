@@ -235,8 +235,8 @@ impl Notifier {
                 "the cluster has no webhook; set one with `palisade settings webhook URL`",
             ));
         }
-        let request =
-            webhook::build_request(incident, form, self.webhook_key.as_ref()).map_err(Undelivered::permanent)?;
+        let request = webhook::build_request(incident, form, self.webhook_key.as_ref())
+            .map_err(Undelivered::permanent)?;
         let url = self
             .vault
             .decrypt_url(None, &settings.webhook, settings.sealed_webhook)
@@ -244,11 +244,16 @@ impl Notifier {
         let url = url.map_err(Undelivered::by_server)?;
         let posted = self
             .fetcher()
-            .post(&webhook::url_to_post_to(url.clone(), form), request, WEBHOOK_TIMEOUT)
+            .post(
+                &webhook::url_to_post_to(url.clone(), form),
+                request,
+                WEBHOOK_TIMEOUT,
+            )
             .await;
         // Leave the URL out of the error, since the URL of a chat's webhook is a secret.
         posted.map_err(|error| {
-            let failed = webhook::classify_failure(&error.reason, attempt, self.host.clocks.system());
+            let failed =
+                webhook::classify_failure(&error.reason, attempt, self.host.clocks.system());
             Undelivered {
                 reason: redact_url_keys(&url, &failed.reason),
                 ..failed
@@ -380,9 +385,10 @@ impl Notifier {
             };
             let calendar = Calendar::of(&host.views().mail.notifications);
             let log = host.views().attacks.clone();
-let mut filter = projections::read::AttackFilter::default();
+            let mut filter = projections::read::AttackFilter::default();
             if let Topic::CustomerSummary { customer, .. } = &topic {
-                filter = filter.on_systems(host.views().owners().systems(|owner| owner == customer));
+                filter =
+                    filter.on_systems(host.views().owners().systems(|owner| owner == customer));
             }
             anyhow::Ok(RenderContext {
                 attacks: Some(DayOfAttacks::count_only(log, filter, calendar, Day(day))),

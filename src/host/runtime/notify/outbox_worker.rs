@@ -182,7 +182,10 @@ impl OutboxWorker {
         let now = views
             .log_time(host.clocks.now().wall)
             .max(views.last_accepted_at());
-        let message = views.mail.outbox.next_to_send(self.channel, is_active, now)?;
+        let message = views
+            .mail
+            .outbox
+            .next_to_send(self.channel, is_active, now)?;
         Some(Attempt {
             message: message.number,
             number: message.attempts.saturating_add(1),

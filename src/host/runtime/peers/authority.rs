@@ -162,7 +162,10 @@ mod tests {
         let two = one.make_successor(CLUSTER, NOW).unwrap();
         let (second, hash) = pem_and_hash(&two.key_pem, &two.certificate);
         let mut trust = Trust::default();
-        assert_eq!(trusted_cas_pem(first.as_bytes(), &trust).unwrap(), first.as_bytes());
+        assert_eq!(
+            trusted_cas_pem(first.as_bytes(), &trust).unwrap(),
+            first.as_bytes()
+        );
         trust.added.push(two.certificate);
         let merged_pem = trusted_cas_pem(first.as_bytes(), &trust).unwrap();
         assert_eq!(
@@ -175,13 +178,19 @@ mod tests {
             "once each"
         );
         assert_eq!(
-            (newest_ca_hash(&trust), cross_signed_certificate(&trust, hash)),
+            (
+                newest_ca_hash(&trust),
+                cross_signed_certificate(&trust, hash)
+            ),
             (Some(hash), Some(second.clone()))
         );
         let old = ca_key_hashes(&merged_pem).unwrap()[0];
         assert_eq!(cross_signed_certificate(&trust, old), None);
         trust.retired = BTreeSet::from([old]);
-        assert_eq!(trusted_cas_pem(&merged_pem, &trust).unwrap(), second.as_bytes());
+        assert_eq!(
+            trusted_cas_pem(&merged_pem, &trust).unwrap(),
+            second.as_bytes()
+        );
     }
 
     #[test]

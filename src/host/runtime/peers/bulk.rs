@@ -103,7 +103,10 @@ impl BulkSource for BulkService {
         if let Some(answer) = self.tokio.block_on(self.selftest.answer(from, &request)) {
             return answer;
         }
-        if let Some(answer) = self.tokio.block_on(self.engines.answer_peer_request(from, &request)) {
+        if let Some(answer) = self
+            .tokio
+            .block_on(self.engines.answer_peer_request(from, &request))
+        {
             return answer;
         }
         if let Some(answer) = self.health.answer(from, &request) {

@@ -351,7 +351,10 @@ fn validity(certificate: &[u8]) -> Option<(Timestamp, Timestamp)> {
         signed = split_der_element(signed)?.2;
     }
     let (_, validity, _) = split_der_element(signed)?;
-    Some((parse_der_time(validity)?, parse_der_time(split_der_element(validity)?.2)?))
+    Some((
+        parse_der_time(validity)?,
+        parse_der_time(split_der_element(validity)?.2)?,
+    ))
 }
 
 fn parse_der_time(der: &[u8]) -> Option<Timestamp> {

@@ -161,9 +161,14 @@ impl EnrolmentService {
     /// Whether the joining host has connected from an address. Only such an address is certified
     /// and exempted from blocks. Any process can use any loopback address, so among those only the
     /// host's main address counts.
-    fn has_connected_from(&self, request: &JoinRequest, details: &JoinDetails, address: IpAddr) -> bool {
+    fn has_connected_from(
+        &self,
+        request: &JoinRequest,
+        details: &JoinDetails,
+        address: IpAddr,
+    ) -> bool {
         let sources = self.sources.lock().unwrap_or_else(PoisonError::into_inner);
-let source = address.to_canonical();
+        let source = address.to_canonical();
         sources.contains(&(request.token, source))
             && (!source.is_loopback() || address == details.address.ip())
     }
@@ -179,7 +184,9 @@ let source = address.to_canonical();
         }
         // A joining host that repeats its request is already recorded with this address, which is
         // no conflict.
-        let joiner = self.find_host_row(|row| row.token == Some(token)).map(|row| row.host);
+        let joiner = self
+            .find_host_row(|row| row.token == Some(token))
+            .map(|row| row.host);
         let occupant = self
             .members()
             .into_iter()
@@ -233,16 +240,16 @@ let source = address.to_canonical();
         self.require_leader()?;
         let trust = self.host.state.trust.borrow().clone();
         let trusted = self.trusted(&trust)?;
-        let trusted =
-            authority::ca_key_hashes(&trusted).map_err(|error| log_and_refuse("read its authorities", &*error))?;
+        let trusted = authority::ca_key_hashes(&trusted)
+            .map_err(|error| log_and_refuse("read its authorities", &*error))?;
         if trusted.len() > 1 {
             let advice = "the last rotation is not finished: retire the old authority first (`palisade cluster authority retire`)";
             return Err(refused(advice));
         }
-        let next = self
-            .load_authority()
-            .await?
-            .make_successor(self.host.identity.cluster, self.host.clocks.earlier_and_later_now().0);
+        let next = self.load_authority().await?.make_successor(
+            self.host.identity.cluster,
+            self.host.clocks.earlier_and_later_now().0,
+        );
         let next = next.map_err(|error| log_and_refuse("make an authority", &error))?;
         let key_hash = provision::key_hash(&next.key_pem)
             .map_err(|error| log_and_refuse("make an authority", &error))?;
@@ -330,7 +337,9 @@ let source = address.to_canonical();
         if leader == self.host.identity.host {
             return Ok(());
         }
-        let logged_address = self.find_host_row(|row| row.host == leader).and_then(|row| row.peer);
+        let logged_address = self
+            .find_host_row(|row| row.host == leader)
+            .and_then(|row| row.peer);
         Err(self.host.addresses.of(leader, logged_address).map_or_else(
             || refused("this host does not lead, and does not know where the leader is"),
             |address| Certified::Elsewhere { address },

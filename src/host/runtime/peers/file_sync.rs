@@ -78,7 +78,9 @@ impl FileSyncTask {
     async fn remove_unreferenced(&self, referenced: &BTreeMap<FileDigest, u64>) {
         let files = Arc::clone(&self.shared_files);
         let referenced = referenced.keys().copied().collect::<BTreeSet<_>>();
-        if let Ok(1..) = tokio::task::spawn_blocking(move || files.remove_unreferenced(&referenced)).await {
+        if let Ok(1..) =
+            tokio::task::spawn_blocking(move || files.remove_unreferenced(&referenced)).await
+        {
             tracing::info!("removed unused files");
         }
     }
@@ -138,7 +140,10 @@ fn part_request(digest: FileDigest, offset: usize) -> Bytes {
 }
 
 /// Answers a request for a part of a file; `None` if it is another request.
-pub(crate) fn answer_part_request(files: &SharedFiles, request: &[u8]) -> Option<Result<Bytes, String>> {
+pub(crate) fn answer_part_request(
+    files: &SharedFiles,
+    request: &[u8],
+) -> Option<Result<Bytes, String>> {
     let (digest, offset) = request
         .strip_prefix(PART_REQUEST_PREFIX)?
         .split_first_chunk::<32>()?;

@@ -39,9 +39,11 @@ impl PathTracker {
                 .unwrap_or_default(),
         );
         for (peer, addresses) in saved.iter() {
-            host.paths.store_announced_addresses(*peer, addresses.clone());
+            host.paths
+                .store_announced_addresses(*peer, addresses.clone());
         }
-        host.paths.set_configured_addresses(host.addresses.configured.clone());
+        host.paths
+            .set_configured_addresses(host.addresses.configured.clone());
         let allowed = cluster.further_addresses;
         let listen = cluster.listen;
         let tracker = Self {
@@ -106,7 +108,11 @@ impl PathTracker {
 
 /// Selects the addresses to announce. The first address of each device comes first, since the
 /// transport accepts only a few.
-fn addresses_to_announce(devices: &[Device], allowed: FurtherAddresses, excluded: &[IpAddr]) -> Vec<IpAddr> {
+fn addresses_to_announce(
+    devices: &[Device],
+    allowed: FurtherAddresses,
+    excluded: &[IpAddr],
+) -> Vec<IpAddr> {
     let is_eligible = |address: &&IpAddr| {
         allowed.allows(**address) && is_routable(**address) && !excluded.contains(address)
     };
@@ -164,7 +170,9 @@ mod tests {
             addresses: parse_addresses(addresses),
             seen_on: Vec::new(),
         });
-        let chosen = |allowed| addresses_to_announce(&devices, allowed, &parse_addresses("10.0.0.1 10.9.0.1"));
+        let chosen = |allowed| {
+            addresses_to_announce(&devices, allowed, &parse_addresses("10.0.0.1 10.9.0.1"))
+        };
         assert_eq!(chosen(FurtherAddresses::Off), parse_addresses(""));
         assert_eq!(
             chosen(FurtherAddresses::Private),

@@ -61,7 +61,10 @@ async fn fetch(
 }
 
 impl RecordSources for PeerRepairSources<'_> {
-    fn fetch_from_each_host(&mut self, need: NeededRecords) -> Box<dyn Iterator<Item = Fetched> + '_> {
+    fn fetch_from_each_host(
+        &mut self,
+        need: NeededRecords,
+    ) -> Box<dyn Iterator<Item = Fetched> + '_> {
         let members = vec![self.first_members.clone()];
         let Some(range) = need.entries else {
             return Box::new(std::iter::empty());

@@ -52,7 +52,10 @@ impl TemporarySigner {
         let ca_pem = self.host.certificate.tls()?.ca_pem;
         let key =
             config::text_file::read_pem(&self.ca_key.0).context("read the authority's key")?;
-        let cross_signed_certificate = authority::cross_signed_certificate(&self.host.state.trust.borrow(), provision::key_hash(&key)?);
+        let cross_signed_certificate = authority::cross_signed_certificate(
+            &self.host.state.trust.borrow(),
+            provision::key_hash(&key)?,
+        );
         let authority = Authority::load(subject.cluster, String::from_utf8(ca_pem.clone())?, key)?;
         let (earliest, latest) = self.host.clocks.earlier_and_later_now();
         let mut certificate =

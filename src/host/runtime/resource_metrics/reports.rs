@@ -103,7 +103,12 @@ impl MetricsReports {
         let now = self.host.clocks.now().wall;
         let reading = self.with_store(move |store| store.read(owner).points(step, now));
         let points = timeout(ANSWER_TIMEOUT, reading).await.ok()??;
-        Some(points.into_iter().map(|point| point.to_figures(step)).collect())
+        Some(
+            points
+                .into_iter()
+                .map(|point| point.to_figures(step))
+                .collect(),
+        )
     }
 
     /// Answers another host's request; `None` if the request lacks this module's prefix.
@@ -269,7 +274,9 @@ impl ResourceMetrics for MetricsReports {
     fn open_usage(&self, host: HostId) -> BoxFuture<'_, Option<Vec<(HostId, OpenDays)>>> {
         async move {
             if host != self.host.identity.host {
-                return self.request_from_host(host, PeerRequest::Usage, ANSWER_TIMEOUT).await;
+                return self
+                    .request_from_host(host, PeerRequest::Usage, ANSWER_TIMEOUT)
+                    .await;
             }
             Some(lock(&self.usage).clone())
         }
@@ -281,7 +288,8 @@ impl ResourceMetrics for MetricsReports {
             let load = if host == self.host.identity.host {
                 Some(load::measure(&self.host, &self.engines).await)
             } else {
-                self.request_from_host(host, PeerRequest::Load, ANSWER_TIMEOUT).await
+                self.request_from_host(host, PeerRequest::Load, ANSWER_TIMEOUT)
+                    .await
             };
             self.cache_or_last_load(host, load)
         }

@@ -232,9 +232,13 @@ impl SamplerTask {
 
     fn time_to_next_sample(&self) -> Duration {
         let now = self.metrics_reports.host.clocks.now();
-        let minute_start =
-            Timestamp::from_seconds(u64::from(self.last_full_sample.0.unwrap_or_default()) * MINUTE.as_secs());
-        let early = self.servers.values().filter(|server| server.extra_samples.0 > 0);
+        let minute_start = Timestamp::from_seconds(
+            u64::from(self.last_full_sample.0.unwrap_or_default()) * MINUTE.as_secs(),
+        );
+        let early = self
+            .servers
+            .values()
+            .filter(|server| server.extra_samples.0 > 0);
         let early = early.map(|server| server.extra_samples.1.saturating_sub(now.monotonic));
         early.fold(
             minute_start.after(MINUTE).since(now.wall).min(MINUTE),

@@ -156,7 +156,10 @@ impl UsageTask {
     }
 
     fn open_days(&self) -> Vec<(HostId, OpenDays)> {
-        let local_days = (self.metrics_reports.host.identity.host, self.meter.open.clone());
+        let local_days = (
+            self.metrics_reports.host.identity.host,
+            self.meter.open.clone(),
+        );
         self.copies
             .clone()
             .into_iter()
@@ -337,10 +340,10 @@ impl UsageTask {
         let now = self.meter.trusted_time();
         let calendar = usage_book.calendar();
         // A day is complete only after a reading past its end.
-        let local_report = self
-            .meter
-            .open
-            .next_report(host.identity.host, usage_book, calendar.day_of(now));
+        let local_report =
+            self.meter
+                .open
+                .next_report(host.identity.host, usage_book, calendar.day_of(now));
         // A host without servers reads nothing.
         let now = if now == Timestamp::ZERO {
             host.clocks.now().wall
@@ -352,10 +355,14 @@ impl UsageTask {
                 .iter()
                 .filter_map(|(owner, days)| match views.hosts.get(*owner)?.state {
                     HostState::Active => None,
-                    HostState::Inactive { .. } => {
-                        days.next_report(*owner, usage_book, calendar.day_of(now.before(RECORD_FOR_ABSENT_HOST_AFTER)))
+                    HostState::Inactive { .. } => days.next_report(
+                        *owner,
+                        usage_book,
+                        calendar.day_of(now.before(RECORD_FOR_ABSENT_HOST_AFTER)),
+                    ),
+                    HostState::Removed => {
+                        days.next_report(*owner, usage_book, calendar.day_of(now).next())
                     }
-                    HostState::Removed => days.next_report(*owner, usage_book, calendar.day_of(now).next()),
                 });
         local_report.into_iter().chain(reports_for_others).collect()
     }

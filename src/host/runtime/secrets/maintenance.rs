@@ -45,7 +45,10 @@ impl BackgroundTask for SecretKeyTask {
         if used != self.used || spent != self.spent || self.next_check_at <= self.now() {
             self.used = used;
             self.spent = spent;
-            let checked = self.reconcile_key_files().await.map_err(|error| format!("{error:#}"));
+            let checked = self
+                .reconcile_key_files()
+                .await
+                .map_err(|error| format!("{error:#}"));
             self.next_check_at = self.now() + checked.clone().unwrap_or(RETRY_INTERVAL);
             let previous_problem = std::mem::replace(&mut self.problem, checked.err());
             if previous_problem != self.problem
@@ -103,7 +106,9 @@ impl SecretKeyTask {
         }
         let used = self.keys_in_use();
         for id in &unused - &used {
-            self.vault.with_key_store(move |store| store.delete(id)).await?;
+            self.vault
+                .with_key_store(move |store| store.delete(id))
+                .await?;
             tracing::info!(%id, "deleted the key of a secret");
         }
         let lost = missing?.intersection(&used).count();

@@ -77,7 +77,9 @@ impl KeyStore {
             has_room,
             "{MAX_PENDING} new keys are unused; try again in ten minutes"
         );
-        let wrapped = self.load_or_create_wrapping_key()?.encrypt(key.0.to_vec(), &id.get())?;
+        let wrapped = self
+            .load_or_create_wrapping_key()?
+            .encrypt(key.0.to_vec(), &id.get())?;
         StdDisk.create_dir(&self.folder)?;
         let path = self.path(id, stage);
         // The file is written in place: a torn file counts as missing, and erasure need not find a

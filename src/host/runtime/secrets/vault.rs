@@ -259,7 +259,12 @@ impl Vault {
         Ok(())
     }
 
-    async fn send_key_with_retries(self, host: HostId, id: SecretId, key: Key) -> anyhow::Result<HostId> {
+    async fn send_key_with_retries(
+        self,
+        host: HostId,
+        id: SecretId,
+        key: Key,
+    ) -> anyhow::Result<HostId> {
         let attempt = || async {
             self.connect(host)
                 .await?

@@ -65,7 +65,8 @@ impl OptionsSender {
         let mut answers = Vec::new();
         let mut unanswered = BTreeMap::new();
         for &(number, system) in &question.systems {
-            let source = check_destination(system, sip_ports).and_then(|()| sockets.source_towards(system));
+            let source =
+                check_destination(system, sip_ports).and_then(|()| sockets.source_towards(system));
             let refusal = source.as_ref().err().cloned().unwrap_or_default();
             let source = source.ok();
             if let Some(source) = source {
@@ -87,8 +88,8 @@ impl OptionsSender {
         Ok(answers)
     }
 
-    /// Returns the sockets of this test. They are closed after `SOCKET_LIFETIME`, or when the host starts
-    /// its next test.
+    /// Returns the sockets of this test. They are closed after `SOCKET_LIFETIME`, or when the host
+    /// starts its next test.
     async fn sockets(
         self: &Arc<Self>,
         from: HostId,
@@ -122,7 +123,12 @@ impl OptionsSender {
     }
 
     /// Replaces a host's sockets, if they belong to this test.
-    fn replace_sockets(&self, host: HostId, sockets: Option<Arc<Sockets>>, only_if_token: Option<[u8; 16]>) {
+    fn replace_sockets(
+        &self,
+        host: HostId,
+        sockets: Option<Arc<Sockets>>,
+        only_if_token: Option<[u8; 16]>,
+    ) {
         let mut clients = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let client = clients.entry(host).or_default();
         let current_token = client.sockets.as_ref().map(|current| current.token);
@@ -379,7 +385,11 @@ mod tests {
     #[test]
     fn only_sip_ports_of_other_machines_may_be_asked() {
         for allowed in ["192.0.2.1:5060", "10.1.2.3:5061", "[2001:db8::1]:5060"] {
-            assert_eq!(check_destination(allowed.parse().unwrap(), &SIP), Ok(()), "{allowed}");
+            assert_eq!(
+                check_destination(allowed.parse().unwrap(), &SIP),
+                Ok(()),
+                "{allowed}"
+            );
         }
         for refused in [
             "192.0.2.1:22",
@@ -416,7 +426,10 @@ mod tests {
             "192.0.2.1:5060".parse().unwrap(),
             "192.0.2.9:4000".parse().unwrap(),
         );
-        assert_eq!(round_and_system_of(question.as_bytes(), &token), Some((2, 31)));
+        assert_eq!(
+            round_and_system_of(question.as_bytes(), &token),
+            Some((2, 31))
+        );
         assert_eq!(round_and_system_of(question.as_bytes(), &[0xac; 16]), None);
         assert_eq!(
             round_and_system_of(
@@ -436,7 +449,9 @@ mod tests {
         assert!(allowance.try_consume(RATE_LIMIT_BURST, start));
         assert!(!allowance.try_consume(1, start));
         let later = start + Duration::from_secs(1);
-        assert!(allowance.try_consume(RATE_LIMIT_PER_SECOND, later) && !allowance.try_consume(1, later));
+        assert!(
+            allowance.try_consume(RATE_LIMIT_PER_SECOND, later) && !allowance.try_consume(1, later)
+        );
         assert!(allowance.try_consume(RATE_LIMIT_BURST, start + Duration::from_secs(3_600)));
     }
 }

@@ -25,7 +25,10 @@ pub(super) trait TestActions {
 
     /// Returns for each system the source addresses with which the first round's requests passed
     /// this host. There are none if the requests did not pass it.
-    async fn captured_sources(&mut self, answered: &[&SystemAnswer]) -> BTreeMap<u32, BTreeSet<SocketAddr>>;
+    async fn captured_sources(
+        &mut self,
+        answered: &[&SystemAnswer],
+    ) -> BTreeMap<u32, BTreeSet<SocketAddr>>;
 
     /// Drops a source in the kernel; an error says why not.
     async fn drop_source(&mut self, source: SocketAddr) -> Result<(), String>;
@@ -56,7 +59,10 @@ pub(super) async fn run_rounds(
     }
     let captured_sources = actions.captured_sources(&answered).await;
     for answer in &answered {
-        if captured_sources.get(&answer.number).is_none_or(BTreeSet::is_empty) {
+        if captured_sources
+            .get(&answer.number)
+            .is_none_or(BTreeSet::is_empty)
+        {
             let detail = "the packets do not pass this host";
             results.insert(answer.number, (None, detail.to_owned()));
         }

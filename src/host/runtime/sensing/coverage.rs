@@ -82,7 +82,11 @@ impl CoverageHints {
 
     /// Records whether the kernel has accepted the filter of this sensor. Returns whether that has
     /// changed.
-    pub(super) fn record_filter_result(&mut self, sensor: usize, result: Result<(), String>) -> bool {
+    pub(super) fn record_filter_result(
+        &mut self,
+        sensor: usize,
+        result: Result<(), String>,
+    ) -> bool {
         match result {
             Ok(()) => self.unfiltered.remove(&sensor).is_some(),
             Err(why) => self.unfiltered.insert(sensor, why).is_none(),
@@ -293,7 +297,9 @@ fn is_recent(coverage_hint: Coverage, seen: SeenTimes, now: Timestamp) -> bool {
     let lifetime = match coverage_hint {
         Coverage::Encrypted(_) => TLS_HINT_LIFETIME,
         Coverage::AnswersBlocked(_) => BlockChange::PROOF_LASTS,
-        Coverage::UnwatchedUdp(_) | Coverage::UnwatchedTcp(_) | Coverage::Reported(_) => HINT_LIFETIME,
+        Coverage::UnwatchedUdp(_) | Coverage::UnwatchedTcp(_) | Coverage::Reported(_) => {
+            HINT_LIFETIME
+        }
     };
     now.since(seen.last) < lifetime
 }

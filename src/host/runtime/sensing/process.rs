@@ -118,7 +118,10 @@ impl Sensor {
     }
 
     /// Passes one packet to the detection engine, and reports its findings.
-    fn process_packet(&mut self, packet: impl FnOnce(&mut Engine, &mut Vec<Finding>)) -> io::Result<()> {
+    fn process_packet(
+        &mut self,
+        packet: impl FnOnce(&mut Engine, &mut Vec<Finding>),
+    ) -> io::Result<()> {
         self.handle_commands();
         self.analyse(packet)
     }
@@ -135,7 +138,12 @@ impl Sensor {
         {
             self.analyse(|engine, findings| {
                 if let Ok(report) = sensors::hep::parse(&guest_report.datagram) {
-                    engine.process_guest_report(&report, &guest_report.addresses, now.wall, findings);
+                    engine.process_guest_report(
+                        &report,
+                        &guest_report.addresses,
+                        now.wall,
+                        findings,
+                    );
                 }
             })?;
         }
@@ -146,7 +154,10 @@ impl Sensor {
     fn analyse(&mut self, packet: impl FnOnce(&mut Engine, &mut Vec<Finding>)) -> io::Result<()> {
         if let Err(message) = panics::contain(|| packet(&mut self.engine, &mut self.findings)) {
             self.panics += 1;
-            if let Some(count) = self.panic_log_throttle.count_occurrence(self.clocks.now().monotonic) {
+            if let Some(count) = self
+                .panic_log_throttle
+                .count_occurrence(self.clocks.now().monotonic)
+            {
                 self.host.send(&Report::Panicked { count, message })?;
             }
         }
@@ -277,7 +288,8 @@ fn queue_commands(
 
 /// Watches a device until it disappears.
 pub(crate) fn watch(device: &str) -> anyhow::Result<()> {
-    let (starting, settings) = UnconfinedWorker::begin::<Settings>(&WorkerRole::Sensor(device.to_owned()))?;
+    let (starting, settings) =
+        UnconfinedWorker::begin::<Settings>(&WorkerRole::Sensor(device.to_owned()))?;
     watch_device(device, starting, settings)
 }
 
@@ -294,7 +306,11 @@ pub(crate) fn watch_bridge() -> anyhow::Result<()> {
     }
 }
 
-fn watch_device(device: &str, starting: UnconfinedWorker, settings: Settings) -> anyhow::Result<()> {
+fn watch_device(
+    device: &str,
+    starting: UnconfinedWorker,
+    settings: Settings,
+) -> anyhow::Result<()> {
     system::raise_priority();
     let mut capture = match LiveCapture::open(device, &settings.policy.watched_ports()) {
         Ok(capture) => capture,

@@ -484,7 +484,9 @@ impl Relay {
                 sanction,
                 lasts,
             };
-            self.tools.firewall.block_provisionally(warning, triggered_at);
+            self.tools
+                .firewall
+                .block_provisionally(warning, triggered_at);
             self.tools.warnings.send(warning);
         }
         let country = self.tools.geo.country_of(source);

@@ -94,7 +94,12 @@ impl SensorState {
         lock(&self.coverage_hints)
     }
 
-    pub(super) fn record_coverage(&self, coverage_hints: &[Coverage], reports: u64, now: Timestamp) {
+    pub(super) fn record_coverage(
+        &self,
+        coverage_hints: &[Coverage],
+        reports: u64,
+        now: Timestamp,
+    ) {
         let mut hints = self.coverage_hints();
         hints.record(coverage_hints, now);
         hints.count_reports(reports, now);

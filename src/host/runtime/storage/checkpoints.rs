@@ -191,7 +191,8 @@ impl CheckpointWorker {
         let served = self.live_attack_parts();
         let last = self.checkpoints.read(&served);
         // A host that has caught up by a snapshot may lack the entries after its checkpoint.
-        let mut folded = state::load_newer_than(&self.history, &last, upto, &served).unwrap_or(last);
+        let mut folded =
+            state::load_newer_than(&self.history, &last, upto, &served).unwrap_or(last);
         if let Err(error) = self.fold(&mut folded, upto, |_| {}) {
             tracing::warn!(
                 error = format!("{error:#}"),
@@ -276,7 +277,10 @@ impl CheckpointWorker {
 
     /// Replaces the live projections with rebuilt ones. Returns the entry at which they took over,
     /// and the old ones that differed.
-    fn replace_live_projections(&mut self, commands: &Receiver<Command>) -> anyhow::Result<(LogIndex, Vec<String>)> {
+    fn replace_live_projections(
+        &mut self,
+        commands: &Receiver<Command>,
+    ) -> anyhow::Result<(LogIndex, Vec<String>)> {
         let host = Arc::clone(&self.host);
         let report_progress = |index| checkpoint_status(&host.state).rebuild = Some(index);
         let saved = state::load_newer_than(&self.history, &Folded::default(), self.applied(), &[]);

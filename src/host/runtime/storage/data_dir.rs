@@ -109,7 +109,10 @@ impl DataDirectory {
 
     /// Counts this start, durably. Returns its number, from 1.
     pub fn count_start(&self) -> Result<u32, FileError> {
-        let start_number = self.read_number(STARTS)?.unwrap_or_default().saturating_add(1);
+        let start_number = self
+            .read_number(STARTS)?
+            .unwrap_or_default()
+            .saturating_add(1);
         self.replace(STARTS, &format!("{start_number}\n"))?;
         Ok(start_number)
     }

@@ -241,14 +241,14 @@ impl HistoryCache {
         };
         report(from);
         drop(views.take_attacks());
-        fold::fold_read_models(history, &mut views, index, report).map_err(
-            |error| match state::expired_at(&error) {
+        fold::fold_read_models(history, &mut views, index, report).map_err(|error| {
+            match state::expired_at(&error) {
                 Some(expired) => PastError::Expired {
                     nearest: state::nearest_known(history, index, expired),
                 },
                 None => unreadable(error),
-            },
-        )?;
+            }
+        })?;
         if views.applied() == LogIndex::default() {
             let first = first_command(history, applied).map_err(unreadable)?;
             return Err(
@@ -336,7 +336,8 @@ impl Progress {
         let count = |from: LogIndex, upto: LogIndex| {
             u32::try_from(upto.get().saturating_sub(from.get())).unwrap_or(u32::MAX)
         };
-        let time_left = since.elapsed().saturating_mul(count(folded, upto)) / count(from, folded).max(1);
+        let time_left =
+            since.elapsed().saturating_mul(count(folded, upto)) / count(from, folded).max(1);
         PastError::Folding {
             folded,
             upto,
@@ -371,7 +372,8 @@ pub(crate) fn last_entry_accepted_by<D: Disk>(
     accepted_after(history, time, LogIndex::default(), last)
 }
 
-/// Does the search of [`last_entry_accepted_by`] from the entry `known` on, which was accepted by that time.
+/// Does the search of [`last_entry_accepted_by`] from the entry `known` on, which was accepted by
+/// that time.
 fn accepted_after<D: Disk>(
     history: &History<D>,
     time: Timestamp,

@@ -43,7 +43,10 @@ pub(crate) struct Fetched {
 /// Sources for the records of a damaged batch.
 pub(crate) trait RecordSources {
     /// Asks one host after the other, until an answer restores the same bytes.
-    fn fetch_from_each_host(&mut self, need: NeededRecords) -> Box<dyn Iterator<Item = Fetched> + '_>;
+    fn fetch_from_each_host(
+        &mut self,
+        need: NeededRecords,
+    ) -> Box<dyn Iterator<Item = Fetched> + '_>;
 }
 
 /// Opens the log of a data directory, or creates it with these members and a new incarnation.
@@ -148,7 +151,10 @@ fn repair_records(
         members: Vec::new(),
     };
     let empty = need.entries.is_none().then_some(empty);
-    for Fetched { entries, members } in empty.into_iter().chain(repair_sources.fetch_from_each_host(need)) {
+    for Fetched { entries, members } in empty
+        .into_iter()
+        .chain(repair_sources.fetch_from_each_host(need))
+    {
         match repair::apply(&StdDisk, data, identity, order, &entries, &members) {
             Err(RepairError::NotReproduced { .. } | RepairError::Entries { .. }) => {}
             repaired => return repaired.context("repair the log"),
@@ -178,7 +184,10 @@ mod tests {
     struct Peer(Vec<Vec<LogEntry>>);
 
     impl RecordSources for Peer {
-        fn fetch_from_each_host(&mut self, _: NeededRecords) -> Box<dyn Iterator<Item = Fetched> + '_> {
+        fn fetch_from_each_host(
+            &mut self,
+            _: NeededRecords,
+        ) -> Box<dyn Iterator<Item = Fetched> + '_> {
             Box::new(self.0.drain(..).map(|entries| Fetched {
                 entries,
                 members: Vec::new(),

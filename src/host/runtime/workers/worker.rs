@@ -145,7 +145,10 @@ impl UnconfinedWorker {
     }
 
     /// Reports to the host why the worker cannot start.
-    pub(crate) fn report_start_failure(mut self, error: impl Into<anyhow::Error>) -> anyhow::Result<()> {
+    pub(crate) fn report_start_failure(
+        mut self,
+        error: impl Into<anyhow::Error>,
+    ) -> anyhow::Result<()> {
         Ok(self
             .host
             .reports

@@ -103,7 +103,10 @@ pub(crate) fn fetch_state_from_a_voter<D: Disk>(
 
 /// Fetches the older states that this host lacks. They are optional: without them the host only
 /// shows less history.
-pub(crate) fn fetch_past_states<D: Disk>(history: &History<D>, repair_source: &mut dyn RepairSource) {
+pub(crate) fn fetch_past_states<D: Disk>(
+    history: &History<D>,
+    repair_source: &mut dyn RepairSource,
+) {
     let (disk, data) = history.disk_and_data_dir();
     let local_states = state::list(disk, data).unwrap_or_default();
     let Some(newest) = local_states.last() else {
@@ -118,7 +121,11 @@ pub(crate) fn fetch_past_states<D: Disk>(history: &History<D>, repair_source: &m
                 .iter()
                 .all(|local| local.chapter != name.chapter)
     };
-    for name in list_remote_states(repair_source).into_iter().rev().filter(is_lacking) {
+    for name in list_remote_states(repair_source)
+        .into_iter()
+        .rev()
+        .filter(is_lacking)
+    {
         if state(history, repair_source, name, &|_| true).is_err() {
             return;
         }

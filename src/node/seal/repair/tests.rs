@@ -223,8 +223,13 @@ impl Host {
             host.append(Event::Chapter(ChapterEvent::Sealed(sealed)));
         }
         host.append(Event::Host(HostEvent::Active(HostActive { host: HOST })));
-        host.wal.retire(LogIndex::new(3 * ENTRIES_PER_CHAPTER + 1)).unwrap();
-        assert_eq!(host.wal.reader().base().index, LogIndex::new(3 * ENTRIES_PER_CHAPTER));
+        host.wal
+            .retire(LogIndex::new(3 * ENTRIES_PER_CHAPTER + 1))
+            .unwrap();
+        assert_eq!(
+            host.wal.reader().base().index,
+            LogIndex::new(3 * ENTRIES_PER_CHAPTER)
+        );
         host
     }
 
@@ -296,7 +301,10 @@ impl Host {
         for seal in &seals {
             chapter::verify(&StdDisk, &self.data, seal).unwrap();
             let entries = ChapterReader::open(&StdDisk, &self.data, seal).unwrap();
-            assert_eq!(entries.map(Result::unwrap).count() as u64, ENTRIES_PER_CHAPTER);
+            assert_eq!(
+                entries.map(Result::unwrap).count() as u64,
+                ENTRIES_PER_CHAPTER
+            );
         }
     }
 }

@@ -12,7 +12,12 @@ use crate::cluster::secrets::files_with;
 use crate::support::wait_until;
 
 /// Sets the server with a secret, or with the stored one, and returns what the command says.
-fn set_mail_server(cluster: &Cluster, server: &SmtpServer, options: &str, secret: Option<&str>) -> String {
+fn set_mail_server(
+    cluster: &Cluster,
+    server: &SmtpServer,
+    options: &str,
+    secret: Option<&str>,
+) -> String {
     let port = server.ports[1];
     let file = server.file("secret");
     let mut line = format!(

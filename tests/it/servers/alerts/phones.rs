@@ -156,7 +156,9 @@ fn a_named_system_that_is_silent_or_loses_its_phones_is_told_of() {
     let system = start_registrar(&site);
     let phones = Phones::register_at(&site, "10.77.0.11");
     let count = || site.lab.items("/endpoints")[0]["service"]["phones"].as_u64();
-    wait_for(DEADLINE_FACTOR, "its phones are known", || Some(3) <= count());
+    wait_for(DEADLINE_FACTOR, "its phones are known", || {
+        Some(3) <= count()
+    });
     assert!(Some(3) <= site.lab.rows("settings endpoints")[0]["service"]["phones"].as_u64());
     drop(system);
     site.wait_for_alerts(&[("system-silent", "")]);

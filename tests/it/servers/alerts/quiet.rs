@@ -17,7 +17,8 @@ const CALL_DURATION: Duration = Duration::from_secs(20);
 
 #[test]
 fn honest_traffic_and_restarts_that_were_asked_for_raise_no_alert() {
-    let Some(mut site) = AlertFixture::with_alert_delay("honest_traffic_raises_no_alert", 300) else {
+    let Some(mut site) = AlertFixture::with_alert_delay("honest_traffic_raises_no_alert", 300)
+    else {
         return;
     };
     site.lab.add_pools("3G");

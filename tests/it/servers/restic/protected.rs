@@ -62,7 +62,13 @@ impl RestServer {
             options: format!("rest:http://{ADDRESS}/ --env-file {}", keys.display()),
         };
         wait_until("the server listens", || {
-            output_of(lab.cluster.network.command_in(Office, "/bin/ss").arg("-ltn")).contains(ADDRESS)
+            output_of(
+                lab.cluster
+                    .network
+                    .command_in(Office, "/bin/ss")
+                    .arg("-ltn"),
+            )
+            .contains(ADDRESS)
         });
         server
     }

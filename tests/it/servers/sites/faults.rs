@@ -121,7 +121,10 @@ fn no_cut_stall_or_kill_of_a_transfer_leaves_a_damaged_point() {
     else {
         return;
     };
-    lab.cluster.network.limit_bandwidth(ELSEWHERE, LINK_MBPS).unwrap();
+    lab.cluster
+        .network
+        .limit_bandwidth(ELSEWHERE, LINK_MBPS)
+        .unwrap();
     let number =
         |name, usual| std::env::var(name).map_or(usual, |text: String| text.parse().unwrap());
     let mut state: u64 = number("PALISADE_SEED", 42);

@@ -40,7 +40,8 @@ pub(super) fn write_rows(stop: &Stop, acknowledge: &mpsc::Sender<String>) {
         if stop.wait(BETWEEN_ROWS * timeout_factor()) {
             break;
         }
-        connection = connection.or_else(|| Database::connect(WRITER_SILENCE * timeout_factor()).ok());
+        connection =
+            connection.or_else(|| Database::connect(WRITER_SILENCE * timeout_factor()).ok());
         let insert = format!("INSERT INTO ledger VALUES ({id}, {})", filling(&id));
         match connection.as_mut().map(|database| database.query(&insert)) {
             Some(Ok(_)) => acknowledge.send(id).unwrap_or_default(),

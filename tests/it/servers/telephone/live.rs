@@ -10,7 +10,9 @@ use std::time::Duration;
 
 use traffic::namespaces::DemoNamespace::{self, Host1, Host2, Office};
 
-use super::{Call, CustomerWorkload, Lab, PBX, TOOLS, run_copy, run_and_check_tasks, take_over, wait};
+use super::{
+    Call, CustomerWorkload, Lab, PBX, TOOLS, run_and_check_tasks, run_copy, take_over, wait,
+};
 use crate::servers::lab::EMULATION_STARVES_HOSTS;
 use crate::servers::small_machine::{is_running, monitor};
 use crate::support::{Scratch, output_of};

@@ -9,7 +9,7 @@ use traffic::namespaces::DemoNamespace::{self, Host1, Host2, Host3, Office};
 
 use super::customer::{CustomerWorkload, ExpectedRows};
 use super::{Lab, PBX, Store, bare_lab, create, run_and_check_tasks, wait};
-use crate::servers::lab::{ELSEWHERE, OWN_SERVERS, ENGINE_HOSTS};
+use crate::servers::lab::{ELSEWHERE, ENGINE_HOSTS, OWN_SERVERS};
 use crate::servers::restic::protected::RestServer;
 use crate::support::{Scratch, wait_until};
 

@@ -59,8 +59,12 @@ fn a_call_and_its_database_lose_nothing_beside_the_worst_neighbour() {
                 .assert_nothing_lost_during(|| output = run_hostile_script(&lab, is_machine));
             output
         });
-        work.join()
-            .unwrap_or_else(|_| panic!("in the guest:\n{}", lab.shell_output("pbx", WHAT_THE_GUEST_SAW)))
+        work.join().unwrap_or_else(|_| {
+            panic!(
+                "in the guest:\n{}",
+                lab.shell_output("pbx", WHAT_THE_GUEST_SAW)
+            )
+        })
     });
     assert!(output.contains("the disk is full"), "{output}");
     // A VM's processes belong to its own kernel, and under emulation they end as fast as they

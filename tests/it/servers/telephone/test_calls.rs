@@ -54,7 +54,9 @@ fn update(lab: &Lab, script: &str) -> String {
         .unwrap()
         .to_owned();
     wait_for(10, "the update ends", || {
-        lab.cluster.wait_for_answer(Host1, &format!("/vps-batches/{id}"))["state"] != "running"
+        lab.cluster
+            .wait_for_answer(Host1, &format!("/vps-batches/{id}"))["state"]
+            != "running"
     });
     lab.attempt(Host1, &format!("server updates {id}")).1
 }

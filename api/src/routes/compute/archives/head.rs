@@ -80,7 +80,9 @@ impl Head {
         while input.pos() < part.len() && self.unpacked_len < UNPACKED_BYTES {
             let mut output = OutBuffer::around_pos(self.unpacked.as_mut_slice(), self.unpacked_len);
             let unpacked = self.decoder.run(&mut input, &mut output);
-            unpacked.map_err(|error| not_an_export_error(&format!("zstd cannot unpack it ({error})")))?;
+            unpacked.map_err(|error| {
+                not_an_export_error(&format!("zstd cannot unpack it ({error})"))
+            })?;
             self.unpacked_len = output.pos();
         }
         Ok(())
@@ -105,11 +107,13 @@ impl Head {
             }));
         }
         self.unpacked.truncate(self.unpacked_len);
-        let Some(json) = manifest_in(&self.unpacked).map_err(|why| not_an_export_error(&why))? else {
+        let Some(json) = manifest_in(&self.unpacked).map_err(|why| not_an_export_error(&why))?
+        else {
             return Ok((None, self.packed));
         };
-        let unreadable =
-            |error| not_an_export_error(&format!("its {} cannot be read ({error})", Manifest::FILE));
+        let unreadable = |error| {
+            not_an_export_error(&format!("its {} cannot be read ({error})", Manifest::FILE))
+        };
         let Versioned { format } = serde_json::from_slice(&json).map_err(unreadable)?;
         if format > Manifest::FORMAT {
             return Err(format!(

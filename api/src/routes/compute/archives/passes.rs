@@ -14,7 +14,7 @@ use projections::decide::{CommandBody, ComputeCommand, NicRequest, Refused, SYST
 use serde::Deserialize;
 use warp::reply::Response;
 
-use super::super::files::{stream_attachment, discard_rest};
+use super::super::files::{discard_rest, stream_attachment};
 use super::super::server_access::ServerAccess;
 use super::super::{await_task, probes, start_task};
 use super::send_archive;
@@ -136,7 +136,8 @@ impl CommandSequence<'_> {
         import_result: &ImportResult,
         notes: &mut Vec<String>,
     ) {
-        let mut has_former_address = wanted.address.is_some() && wanted.address == import_result.address;
+        let mut has_former_address =
+            wanted.address.is_some() && wanted.address == import_result.address;
         if let (None, Some(former)) = (wanted.address, import_result.address) {
             let request = NicRequest {
                 address: Some(former),
@@ -164,7 +165,8 @@ impl CommandSequence<'_> {
                 request: wanted.clone(),
             });
             let result =
-                probes::submit_after_probing(self.app, &self.write.part_named(b"address"), command).await;
+                probes::submit_after_probing(self.app, &self.write.part_named(b"address"), command)
+                    .await;
             notes.extend(refusal_note("it has no address", result));
         }
         if has_former_address && wanted.mac.is_none() && import_result.mac.is_some() {
@@ -261,8 +263,9 @@ fn check_can_receive_pass(app: &App, id: ServerId) -> Result<Option<String>, Api
             "before-pass-{}",
             Duration::from_nanos(server.condition.1.nanos()).as_secs()
         );
-        return Ok(Some(label)
-            .filter(|label| server.last_stop.is_some() && compute.snapshot_by_label(id, label).is_none()));
+        return Ok(Some(label).filter(|label| {
+            server.last_stop.is_some() && compute.snapshot_by_label(id, label).is_none()
+        }));
     };
     Err(ApiError::new(Code::Refused, detail))
 }

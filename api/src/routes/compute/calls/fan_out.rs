@@ -345,7 +345,11 @@ fn host_of(views: &ReadModels, system: RecordedSystem) -> Option<HostId> {
 
 /// The server's name for this caller. A former owner must not learn the name that the next one
 /// gave.
-fn server_name_for_caller<'a>(views: &'a ReadModels, rights: &Rights, id: ServerId) -> Option<&'a str> {
+fn server_name_for_caller<'a>(
+    views: &'a ReadModels,
+    rights: &Rights,
+    id: ServerId,
+) -> Option<&'a str> {
     let present = views
         .compute
         .server(id)
@@ -396,7 +400,8 @@ fn merge(
         } = answer.unwrap_or_default();
         for (system, mut call) in calls {
             if let RecordedSystem::Server(id) = system {
-                call.server = server_name_for_caller(views, rights, id).map(|name| ServerName::new(id, name));
+                call.server =
+                    server_name_for_caller(views, rights, id).map(|name| ServerName::new(id, name));
                 let rank = (
                     call.state != CallState::Unknown,
                     host_of(views, system) == Some(host),

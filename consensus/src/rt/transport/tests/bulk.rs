@@ -78,7 +78,11 @@ fn start_bulk_server(authority: &Authority) -> Node {
     Node::start_serving(listener, host(2), peers, authority.tls(2), services)
 }
 
-async fn connect_client(authority: &Authority, id: u64, to: &Node) -> Result<BulkClient, BulkError> {
+async fn connect_client(
+    authority: &Authority,
+    id: u64,
+    to: &Node,
+) -> Result<BulkClient, BulkError> {
     let tls = authority.tls(id);
     let identity = identity(host(id));
     BulkClient::connect(&tls, identity, host(2), to.transport.address()).await
@@ -146,7 +150,12 @@ async fn a_new_host_gets_no_data_before_its_membership_is_known() {
     };
     let two = Node::start_serving(listener, host(2), [], authority.tls(2), services);
     // The greeting may be refused before or after the first request is sent.
-    let fetched = async || connect_client(&authority, 3, &two).await?.owner(Bytes::new()).await;
+    let fetched = async || {
+        connect_client(&authority, 3, &two)
+            .await?
+            .owner(Bytes::new())
+            .await
+    };
     assert!(fetched().await.is_err());
     two.transport
         .sender()

@@ -71,15 +71,25 @@ async fn exchange_messages(one: &mut Node, two: &mut Node) {
         assert!(matches!(input, PeerInput::Connected { .. }), "{input:?}");
     }
     assert_eq!(
-        one.transport.sender().send(host(2), raft_message(host(1), 1)),
+        one.transport
+            .sender()
+            .send(host(2), raft_message(host(1), 1)),
         Delivery::Queued
     );
     assert_eq!(
-        two.transport.sender().send(host(1), raft_message(host(2), 2)),
+        two.transport
+            .sender()
+            .send(host(1), raft_message(host(2), 2)),
         Delivery::Queued
     );
-    assert_eq!(two.next_message().await, (host(1), raft_message(host(1), 1)));
-    assert_eq!(one.next_message().await, (host(2), raft_message(host(2), 2)));
+    assert_eq!(
+        two.next_message().await,
+        (host(1), raft_message(host(1), 1))
+    );
+    assert_eq!(
+        one.next_message().await,
+        (host(2), raft_message(host(2), 2))
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -172,10 +182,20 @@ fn addresses_that_are_local_or_of_several_hosts_are_not_used() {
     paths
         .listening
         .send_replace(addresses("10.1.0.1 172.17.0.1 fd00::1"));
-    assert_eq!(paths.usable_fallback_addresses(host(2), &peers), addresses("10.1.0.2 fd00::2"));
+    assert_eq!(
+        paths.usable_fallback_addresses(host(2), &peers),
+        addresses("10.1.0.2 fd00::2")
+    );
     paths.store_announced_addresses(host(4), vec![unused_address(); 2 * MAX_FALLBACK_ADDRESSES]);
-    assert_eq!(paths.fallback_addresses()[&host(4)].len(), MAX_FALLBACK_ADDRESSES);
-    assert_eq!(paths.usable_fallback_addresses(host(4), &peers), [], "it is no member");
+    assert_eq!(
+        paths.fallback_addresses()[&host(4)].len(),
+        MAX_FALLBACK_ADDRESSES
+    );
+    assert_eq!(
+        paths.usable_fallback_addresses(host(4), &peers),
+        [],
+        "it is no member"
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]

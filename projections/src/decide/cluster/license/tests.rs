@@ -14,13 +14,22 @@ use crate::license::tests::{DAY, authority, sample_terms};
 #[test]
 fn a_newer_file_replaces_the_licence_and_the_same_one_changes_nothing() {
     let mut cluster = Cluster::licensed();
-    assert_eq!(cluster.submit_license_event(signed_application(&sample_terms(1), 1)), Ok(Vec::new()));
+    assert_eq!(
+        cluster.submit_license_event(signed_application(&sample_terms(1), 1)),
+        Ok(Vec::new())
+    );
     let newer = LicenseTerms {
         key: "0000AAAA".to_owned(),
         issued_at: day(11),
         ..sample_terms(1)
     };
-    assert_eq!(cluster.submit_license_event(signed_application(&newer, 1)).unwrap().len(), 1);
+    assert_eq!(
+        cluster
+            .submit_license_event(signed_application(&newer, 1))
+            .unwrap()
+            .len(),
+        1
+    );
     assert_eq!(cluster.terms(), Some(newer));
 }
 
@@ -112,8 +121,14 @@ fn the_leader_and_every_host_believe_only_the_signed_file() {
         terms: generous.clone(),
         ..signed_application(&sample_terms(1), 1)
     };
-    assert_eq!(cluster.submit_license_event(wanted), Ok(vec![signed_application(&sample_terms(1), 1).into()]));
-    for unchecked in [signed_application(&generous, 2), signed_application(&sample_terms(2), 2)] {
+    assert_eq!(
+        cluster.submit_license_event(wanted),
+        Ok(vec![signed_application(&sample_terms(1), 1).into()])
+    );
+    for unchecked in [
+        signed_application(&generous, 2),
+        signed_application(&sample_terms(2), 2),
+    ] {
         cluster.model.license.evolve(&unchecked.into(), day(21));
         assert_eq!(cluster.terms(), Some(sample_terms(1)));
     }
@@ -151,7 +166,9 @@ fn a_limit_below_the_present_hosts_is_applied_and_removes_none() {
     for host in 1..=5 {
         cluster.join(host).unwrap();
     }
-    cluster.submit_license_event(signed_application(&sample_terms(1), 1)).unwrap();
+    cluster
+        .submit_license_event(signed_application(&sample_terms(1), 1))
+        .unwrap();
     assert_eq!(cluster.model.members().count(), 5);
     assert_eq!(cluster.join(6), Err(LicenseRefused::HostLimit(3).into()));
 }
@@ -217,7 +234,9 @@ fn a_removal_ends_the_limit_and_the_trust_in_the_authority() {
     for host in 1..=4 {
         cluster.join(host).unwrap();
     }
-    cluster.submit_license_event(signed_application(&sample_terms(2), 2)).unwrap();
+    cluster
+        .submit_license_event(signed_application(&sample_terms(2), 2))
+        .unwrap();
     assert_eq!(cluster.terms(), Some(sample_terms(2)));
 }
 
@@ -259,7 +278,9 @@ impl Cluster {
             clock: day(20),
             ..Self::default()
         };
-        cluster.submit_license_event(signed_application(&sample_terms(1), 1)).unwrap();
+        cluster
+            .submit_license_event(signed_application(&sample_terms(1), 1))
+            .unwrap();
         cluster
     }
 
@@ -270,7 +291,10 @@ impl Cluster {
             .map(|license| license.terms.clone())
     }
 
-    fn submit_license_event(&mut self, wanted: impl Into<LicenseEvent>) -> Result<Vec<Event>, Rejection> {
+    fn submit_license_event(
+        &mut self,
+        wanted: impl Into<LicenseEvent>,
+    ) -> Result<Vec<Event>, Rejection> {
         self.run(CommandBody::License(Box::new(wanted.into())))
     }
 

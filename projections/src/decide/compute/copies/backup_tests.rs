@@ -157,7 +157,8 @@ impl Rules<'_> {
     pub(in crate::decide::compute) fn start_backup_test(&self) -> Option<Vec<Event>> {
         let now = self.now.clock;
         let due = self.compute.backups_to_test(self.now.clock);
-        let rotation_index = (now.since(Timestamp::ZERO).as_secs() as usize).checked_rem(due.len())?;
+        let rotation_index =
+            (now.since(Timestamp::ZERO).as_secs() as usize).checked_rem(due.len())?;
         due.iter()
             .min_by_key(|(at, _)| at)
             .into_iter()

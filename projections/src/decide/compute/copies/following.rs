@@ -234,6 +234,10 @@ impl Rules<'_> {
             | SnapshotPurpose::SentToSite(_)
             | SnapshotPurpose::FromSite(_) => false,
         };
-        points.iter().filter(is_needless).map(snapshot_leftover).collect()
+        points
+            .iter()
+            .filter(is_needless)
+            .map(snapshot_leftover)
+            .collect()
     }
 }

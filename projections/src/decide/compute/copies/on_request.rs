@@ -90,10 +90,9 @@ impl Rules<'_> {
         let server = self.server(id, Privilege::ReplicationEdit)?;
         self.refuse_if_at_site(server)?;
         let name = &server.profile.name;
-        let plans = self
-            .compute
-            .plans()
-            .filter(|plan| plan.is_replication() != is_backup && self.compute.schedule_copies(plan, server));
+        let plans = self.compute.plans().filter(|plan| {
+            plan.is_replication() != is_backup && self.compute.schedule_copies(plan, server)
+        });
         let plans = Vec::from_iter(plans);
         let reason = match (is_backup, server.safety.copies.is_some()) {
             _ if !plans.is_empty() => return Ok(plans),

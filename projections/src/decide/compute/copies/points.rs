@@ -36,7 +36,10 @@ impl Compute {
     }
 
     /// Whether a snapshot passed its last restore test; `None`: it had none.
-    pub(in crate::decide::compute) fn has_passed_restore_test(&self, point: &RecoveryPoint) -> Option<bool> {
+    pub(in crate::decide::compute) fn has_passed_restore_test(
+        &self,
+        point: &RecoveryPoint,
+    ) -> Option<bool> {
         self.restore_test_of(point)
             .map(|check| check.problem.is_none())
     }
@@ -112,7 +115,11 @@ impl Compute {
         self.task(TaskId::new(point.get()))
     }
 
-    pub(in crate::decide::compute) fn apply_point_kept(&mut self, point: &RecoveryPoint, at: Timestamp) {
+    pub(in crate::decide::compute) fn apply_point_kept(
+        &mut self,
+        point: &RecoveryPoint,
+        at: Timestamp,
+    ) {
         let point = &self.with_reachability(point);
         self.usage
             .record_ownership(&point.profile.customer, point.server, at);

@@ -60,7 +60,8 @@ impl Compute {
         };
         let replication_schedule =
             find_schedule_name(&|plan| plan.is_replication() && self.schedule_copies(plan, server));
-        let backup_schedule = find_schedule_name(&|plan| !plan.is_replication() && plan.selects(server));
+        let backup_schedule =
+            find_schedule_name(&|plan| !plan.is_replication() && plan.selects(server));
         let history = server.history;
         let is_excluded = server.profile.exclusion == BackupExclusion::Always;
         let has_backup = self
@@ -88,9 +89,8 @@ impl Compute {
             .map(ProtectionGap::OnTarget),
         };
         let backup_gap = match backup_schedule {
-            Some(find_schedule_name) => {
-                (history.had_backup && !has_backup).then_some(ProtectionGap::NoBackup(find_schedule_name))
-            }
+            Some(find_schedule_name) => (history.had_backup && !has_backup)
+                .then_some(ProtectionGap::NoBackup(find_schedule_name)),
             None => (history.had_schedule && replication_schedule.is_none())
                 .then_some(ProtectionGap::NoSchedule),
         };

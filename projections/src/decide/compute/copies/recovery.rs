@@ -23,7 +23,10 @@ impl Compute {
 
     /// The jobs that still list this server of the lost cluster, until a restored server replaces
     /// it. A server that is deleted in this cluster is removed from its jobs instead.
-    pub(super) fn schedules_listing_absent(&self, id: ServerId) -> impl Iterator<Item = &ScheduleState> {
+    pub(super) fn schedules_listing_absent(
+        &self,
+        id: ServerId,
+    ) -> impl Iterator<Item = &ScheduleState> {
         let is_absent = self.server(id).is_none();
         self.plans().filter(move |plan| {
             is_absent

@@ -536,7 +536,9 @@ impl Rules<'_> {
             .into()
         });
         Ok(lost
-            .chain(self.mark_for_removal(None, expired.into_iter().map(snapshot_leftover).collect()))
+            .chain(
+                self.mark_for_removal(None, expired.into_iter().map(snapshot_leftover).collect()),
+            )
             .collect())
     }
 

@@ -88,7 +88,11 @@ impl Compute {
     }
 
     /// The share of a repository's data that is due to be read now.
-    pub(super) fn share_due_for_check(&self, state: &RepositoryState, now: Timestamp) -> Option<DataShare> {
+    pub(super) fn share_due_for_check(
+        &self,
+        state: &RepositoryState,
+        now: Timestamp,
+    ) -> Option<DataShare> {
         let RepositoryChecks {
             times,
             suspect,

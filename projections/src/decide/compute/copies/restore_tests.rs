@@ -17,7 +17,9 @@ impl Compute {
     /// an older kept snapshot was taken. Older ones count so that a telephone system that had died
     /// before the copy is noticed.
     pub fn expects_sip(&self, point: &RecoveryPoint) -> bool {
-        let mut own_and_older = self.points_in_same_series(point).skip_while(|peer| peer.id != point.id);
+        let mut own_and_older = self
+            .points_in_same_series(point)
+            .skip_while(|peer| peer.id != point.id);
         own_and_older.any(|peer| self.answered_sip(peer))
     }
 

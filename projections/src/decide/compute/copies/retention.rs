@@ -158,7 +158,8 @@ impl Compute {
     pub fn can_set_time_zone_safely(&self) -> bool {
         let is_safe = |point: &RecoveryPoint| {
             self.dataset_of(point).is_none_or(|dataset| {
-                self.points_in_same_series(point).count() <= usize::from(dataset.retention.newest_kept().max(1))
+                self.points_in_same_series(point).count()
+                    <= usize::from(dataset.retention.newest_kept().max(1))
             })
         };
         !self.has_time_zone() && self.points().all(is_safe)
@@ -199,7 +200,9 @@ impl Compute {
                 && !self.is_pruned_elsewhere(point)
         };
         let backups = Vec::from_iter(self.points_of(server).iter().rev().filter(is_removable));
-        let kept_indices = self.indices_kept_by(dataset, &backups, |point| self.has_passed_restore_test(point));
+        let kept_indices = self.indices_kept_by(dataset, &backups, |point| {
+            self.has_passed_restore_test(point)
+        });
         without_indices(backups, &kept_indices)
     }
 
@@ -233,7 +236,9 @@ impl Compute {
         let mut kept_indices =
             indices_to_keep_of_deleted(&times, dataset.retention, self.calendar(), elapsed);
         if !kept_indices.is_empty() {
-            kept_indices.extend(best_tested_index(&backups, |point| self.has_passed_restore_test(point)));
+            kept_indices.extend(best_tested_index(&backups, |point| {
+                self.has_passed_restore_test(point)
+            }));
         }
         without_indices(backups, &kept_indices)
     }
@@ -285,7 +290,10 @@ impl Rules<'_> {
             .filter(|point| !self.is_used_by_open_task(point));
         let events = self.mark_for_removal(
             None,
-            unused.take(MAX_EXPIRED_PER_ENTRY).map(snapshot_leftover).collect(),
+            unused
+                .take(MAX_EXPIRED_PER_ENTRY)
+                .map(snapshot_leftover)
+                .collect(),
         );
         (!events.is_empty()).then_some(events)
     }

@@ -101,7 +101,8 @@ impl Compute {
         let mut due = Vec::from_iter(due);
         if !due.is_empty() {
             let in_rounds = self.plans().filter(|plan| plan.runs_in_rounds());
-            let pending = BTreeSet::from_iter(in_rounds.flat_map(|plan| self.pending_servers(plan)));
+            let pending =
+                BTreeSet::from_iter(in_rounds.flat_map(|plan| self.pending_servers(plan)));
             due.retain(|(_, server)| !pending.contains(&server.id));
         }
         due
@@ -147,7 +148,8 @@ impl Compute {
                 better_host.is_some_and(|host| !self.needs_only_changes(server, host));
             new_target_count += usize::from(needs_full_copy);
             has_usable_base
-                && (better_host.is_none() || (needs_full_copy && new_target_count > MAX_NEW_TARGETS))
+                && (better_host.is_none()
+                    || (needs_full_copy && new_target_count > MAX_NEW_TARGETS))
         };
         servers
             .iter()

@@ -89,8 +89,9 @@ impl Compute {
     /// The servers that a new run of a schedule would copy.
     fn servers_for_run<'a>(&'a self, plan: &'a ScheduleState) -> impl Iterator<Item = &'a Server> {
         let pending = self.pending_servers(plan);
-        self.servers()
-            .filter(move |server| self.would_copy_now(plan, server) && !pending.contains(&server.id))
+        self.servers().filter(move |server| {
+            self.would_copy_now(plan, server) && !pending.contains(&server.id)
+        })
     }
 
     /// Whether a run that begins now copies this server. If the cluster chooses the target, a copy
@@ -202,7 +203,10 @@ impl Rules<'_> {
             .or_else(|| {
                 self.compute.plans().find_map(|plan| {
                     self.claim_slot(plan)
-                        .or_else(|| plan.open_runs().find_map(|run| self.start_next_copy(plan, run)))
+                        .or_else(|| {
+                            plan.open_runs()
+                                .find_map(|run| self.start_next_copy(plan, run))
+                        })
                         .or_else(|| self.claim_run_for_first_copies(plan))
                 })
             })

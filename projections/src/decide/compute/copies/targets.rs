@@ -108,7 +108,11 @@ impl Compute {
 
     /// The candidate pools for the server's next copy; empty while the current target is expected
     /// back.
-    fn candidate_pools(&self, plan: &ScheduleState, server: &Server) -> impl Iterator<Item = PoolRef> {
+    fn candidate_pools(
+        &self,
+        plan: &ScheduleState,
+        server: &Server,
+    ) -> impl Iterator<Item = PoolRef> {
         let all_pools = || {
             self.engine_hosts()
                 .filter_map(|host| self.pool_for_copy(host, server))
@@ -135,7 +139,8 @@ impl Compute {
     pub(super) fn awaits_target(&self, plan: &ScheduleState, server: &Server) -> bool {
         let last_target = plan.copied_to.get(&server.id).copied();
         let awaits_start_time = last_target.is_none() && Some(plan.claimed_until) < plan.first_slot;
-        if awaits_start_time || (last_target.is_some() && self.current_target(plan, server).is_some())
+        if awaits_start_time
+            || (last_target.is_some() && self.current_target(plan, server).is_some())
         {
             return false;
         }
@@ -171,8 +176,9 @@ impl Compute {
         let plan = self.plan(name).filter(|plan| plan.chooses_hosts())?;
         let server = self.server(task.server()?)?;
         let is_back = |place: PoolRef| self.needs_only_changes(server, place.host);
-        (!self.needs_only_changes(server, to.host) && self.candidate_pools(plan, server).any(is_back))
-            .then_some(())?;
+        (!self.needs_only_changes(server, to.host)
+            && self.candidate_pools(plan, server).any(is_back))
+        .then_some(())?;
         #[cfg(bug = "returned_target_unused")]
         (!log_format::planted::is_on("returned_target_unused")).then_some(())?;
         Some(self.needs_only_changes(server, self.best_target(plan, server, &Loads::of(self))?))

@@ -59,7 +59,10 @@ impl Compute {
 }
 
 impl Rules<'_> {
-    pub(in crate::decide::compute) fn set_call_retention(&self, change: RetentionChange) -> Decided {
+    pub(in crate::decide::compute) fn set_call_retention(
+        &self,
+        change: RetentionChange,
+    ) -> Decided {
         let RetentionChange {
             customer,
             message_days,

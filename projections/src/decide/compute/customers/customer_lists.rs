@@ -91,11 +91,17 @@ impl Rules<'_> {
 
     /// Restores the unblocks of an undeleted customer, for addresses that are still under a block
     /// from before the removal.
-    pub(super) fn restore_unblocks(&self, customer_name: &str, customer: &KeptCustomer) -> Vec<Event> {
+    pub(super) fn restore_unblocks(
+        &self,
+        customer_name: &str,
+        customer: &KeptCustomer,
+    ) -> Vec<Event> {
         let now = self.now.log;
         let blocks = &self.model.addresses.blocks;
         let still_applies = |(source, _): &(IpAddr, Unblock)| {
-            let network_blocks = blocks.enclosing_network_blocks(*source).map(|(_, block)| block);
+            let network_blocks = blocks
+                .enclosing_network_blocks(*source)
+                .map(|(_, block)| block);
             let all_blocks = blocks
                 .blocks(*source)
                 .iter()

@@ -154,8 +154,11 @@ impl Rules<'_> {
         let lowered = |server: &Server| {
             let before = server.profile.clone();
             let mut after = server.profile.clone();
-            self.compute
-                .tighten_limits(&mut after, &server.place, Limits::among(&limits).options());
+            self.compute.tighten_limits(
+                &mut after,
+                &server.place,
+                Limits::among(&limits).options(),
+            );
             (after != before).then(|| {
                 ServerChanged {
                     server: server.id,

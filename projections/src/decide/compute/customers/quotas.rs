@@ -201,7 +201,9 @@ impl Rules<'_> {
                 .copied()
         };
         let mut quotas = Vec::from_iter(Resource::ALL.into_iter().filter_map(last_of));
-        quotas.retain(|(resource, amount)| self.compute.configured_quota(&customer, *resource) != *amount);
+        quotas.retain(|(resource, amount)| {
+            self.compute.configured_quota(&customer, *resource) != *amount
+        });
         Ok(Vec::from_iter(
             (!quotas.is_empty()).then(|| QuotasSet { customer, quotas }.into()),
         ))

@@ -169,7 +169,10 @@ impl<'a> Rules<'a> {
 
     fn remove_copies(&self, copies: impl Iterator<Item = &'a RecoveryPoint>) -> Option<Vec<Event>> {
         let unused = copies.filter(|point| !self.is_used_by_open_task(point));
-        let leftovers = unused.take(MAX_REMOVED_COPIES).map(snapshot_leftover).collect();
+        let leftovers = unused
+            .take(MAX_REMOVED_COPIES)
+            .map(snapshot_leftover)
+            .collect();
         Some(self.mark_for_removal(None, leftovers)).filter(|events| !events.is_empty())
     }
 

@@ -113,7 +113,11 @@ impl Rules<'_> {
             return Err(Refused::conflict("vps_busy", detail));
         }
         for resource in [Resource::Memory, Resource::Cpus, Resource::Disk] {
-            self.check_growth(&customer, resource, quota_usage_of(&point.profile, resource))?;
+            self.check_growth(
+                &customer,
+                resource,
+                quota_usage_of(&point.profile, resource),
+            )?;
         }
         let tests_on_host = self
             .compute

@@ -226,8 +226,9 @@ impl Compute {
             Some((point, plan.max_point_age(plan.cycle_of(server))))
         });
         let points = Vec::from_iter(points);
-        let would_copy =
-            |plan: &ScheduleState| plan.schedule.destination.is_host() && self.schedule_copies(plan, server);
+        let would_copy = |plan: &ScheduleState| {
+            plan.schedule.destination.is_host() && self.schedule_copies(plan, server)
+        };
         let is_chosen = !points.is_empty()
             || self
                 .plans_of(server)
@@ -320,7 +321,11 @@ impl Compute {
         &self,
         server: &Server,
         mut points: Vec<(&'a RecoveryPoint, Duration)>,
-        Failure { since, booked_memory: booked, .. }: Failure<'_>,
+        Failure {
+            since,
+            booked_memory: booked,
+            ..
+        }: Failure<'_>,
     ) -> Result<&'a RecoveryPoint, FailoverHold> {
         points.retain(|(point, _)| {
             self.could_take_over(server, (*point).into())
@@ -576,7 +581,8 @@ impl Rules<'_> {
 
     pub(in crate::decide::compute) fn fail_over(&self, id: ServerId) -> Option<Vec<Event>> {
         let server = self.compute.server(id)?;
-        let Recovery { host, point, .. } = self.compute.failover_decision(server, self.now.log)?.ok()?;
+        let Recovery { host, point, .. } =
+            self.compute.failover_decision(server, self.now.log)?.ok()?;
         if matches!(
             self.compute.outage_of(server),
             Some((OutageReason::Uplink, _))

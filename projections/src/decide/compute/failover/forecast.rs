@@ -100,7 +100,9 @@ impl Compute {
                     Survival::NeedsPerson(target, ManualReason::NoMajority)
                 }
                 (Some(target), None) => Survival::NeedsPerson(target, ManualReason::Manual),
-                (Some(target), Some(Err(hold))) => Survival::NeedsPerson(target, ManualReason::Held(hold)),
+                (Some(target), Some(Err(hold))) => {
+                    Survival::NeedsPerson(target, ManualReason::Held(hold))
+                }
                 (Some(_), Some(Ok(target))) => Survival::FailsOver(target),
             };
             if let Survival::FailsOver(target) = outcome {

@@ -240,7 +240,8 @@ impl Compute {
 
     /// Whether a server is known to answer on its guest network.
     pub fn is_answering(&self, server: ServerId) -> bool {
-        self.probe_answer_of(server).is_some_and(|(answers, _)| answers)
+        self.probe_answer_of(server)
+            .is_some_and(|(answers, _)| answers)
     }
 
     /// Since when a server is known not to answer on its guest network.
@@ -265,7 +266,10 @@ impl Compute {
             self.server(**id)
                 .is_some_and(|server| server.place.host == host)
         });
-        servers.filter_map(|id| Some(self.probe_answer_of(*id)?.0)).max() == Some(false)
+        servers
+            .filter_map(|id| Some(self.probe_answer_of(*id)?.0))
+            .max()
+            == Some(false)
     }
 
     /// The last epoch in which a server certainly belongs to its host. A takeover claims the next

@@ -139,6 +139,12 @@ pub(in crate::decide::compute) fn last_snapshots_of(task: &Task) -> Vec<Leftover
     };
     let places = [&task.at].into_iter().chain(task.work.target());
     places
-        .map(|place| leftover_in(place, server, LeftoverKind::Snapshot(task.last_snapshot_id())))
+        .map(|place| {
+            leftover_in(
+                place,
+                server,
+                LeftoverKind::Snapshot(task.last_snapshot_id()),
+            )
+        })
         .collect()
 }

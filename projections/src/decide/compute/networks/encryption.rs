@@ -290,7 +290,8 @@ impl Rules<'_> {
             };
             let gets_own_bridges = match self.compute.network(name) {
                 Some(known) => {
-                    self.compute.is_cluster_internal(known) == Some(true) && !self.compute.has_tunnel(known)
+                    self.compute.is_cluster_internal(known) == Some(true)
+                        && !self.compute.has_tunnel(known)
                 }
                 None => routing.is_routed || has_default_bridge,
             };

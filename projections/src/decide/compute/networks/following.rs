@@ -181,7 +181,8 @@ impl Compute {
     ) -> Option<&ServerNetwork> {
         self.faults_of(host).next()?;
         self.networks_reaching(nics).find(|network| {
-            self.lacks_route(host, network) && self.address_failover_of(network) != AddressFailover::No
+            self.lacks_route(host, network)
+                && self.address_failover_of(network) != AddressFailover::No
         })
     }
 
@@ -218,7 +219,8 @@ impl Compute {
         server: &'a Server,
         network: &'a ServerNetwork,
     ) -> impl Iterator<Item = &'a Server> {
-        let is_local = self.is_cluster_internal(network) == Some(true) && self.is_host_local(network);
+        let is_local =
+            self.is_cluster_internal(network) == Some(true) && self.is_host_local(network);
         let servers = is_local
             .then(|| self.servers_on(network))
             .into_iter()
@@ -238,7 +240,8 @@ impl Compute {
             return true;
         }
         let has_fixed_route = |network: &ServerNetwork| {
-            self.routing_of(network).is_routed && self.address_failover_of(network) == AddressFailover::No
+            self.routing_of(network).is_routed
+                && self.address_failover_of(network) == AddressFailover::No
         };
         let has_fixed_forwards = |forwards: &Forwards| match forwards.host {
             Some(host) => host == server.place.host,

@@ -266,7 +266,10 @@ impl Rules<'_> {
                     None
                 };
                 let is_free = |old: &IpAddr| {
-                    !spec.has_address(*old) && !self.compute.is_reserved_for_other_takeover(*old, taken_over)
+                    !spec.has_address(*old)
+                        && !self
+                            .compute
+                            .is_reserved_for_other_takeover(*old, taken_over)
                 };
                 let address = self
                     .check_address(spec, network, address.address)
@@ -511,7 +514,8 @@ impl Rules<'_> {
         attempts
             .into_iter()
             .find(|mac| {
-                self.compute.server_with_mac(*mac).is_none() && own_nics.iter().all(|nic| nic.mac != *mac)
+                self.compute.server_with_mac(*mac).is_none()
+                    && own_nics.iter().all(|nic| nic.mac != *mac)
             })
             .unwrap_or(Mac([2, 0, 0, 0, 0, 1]))
     }

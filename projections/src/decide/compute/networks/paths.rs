@@ -52,7 +52,8 @@ impl Compute {
     /// Whether the hosts probe a network: it is a shared switched network, not a cluster-internal
     /// one.
     pub fn is_probed(&self, network: &ServerNetwork) -> bool {
-        self.is_cluster_internal(network) == Some(false) && self.address_failover_of(network) == AddressFailover::Switch
+        self.is_cluster_internal(network) == Some(false)
+            && self.address_failover_of(network) == AddressFailover::Switch
     }
 
     /// Whether another host could take a server over from this one on a network.
@@ -96,7 +97,12 @@ impl Compute {
     }
 
     /// Whether the broadcasts of `peer` reach `host` on a network; `None`: that is untested.
-    pub fn receives_broadcasts_of(&self, host: HostId, peer: HostId, network: &str) -> Option<bool> {
+    pub fn receives_broadcasts_of(
+        &self,
+        host: HostId,
+        peer: HostId,
+        network: &str,
+    ) -> Option<bool> {
         self.path_of(host, network)?
             .peers
             .iter()

@@ -39,7 +39,8 @@ impl Compute {
 
     /// Whether a server has this MAC address, or may send from it.
     pub fn is_mac_of_a_server(&self, mac: Mac) -> bool {
-        self.server_with_mac(mac).is_some() || self.other_holder(AllowedAddress::Mac(mac), "").is_some()
+        self.server_with_mac(mac).is_some()
+            || self.other_holder(AllowedAddress::Mac(mac), "").is_some()
     }
 
     /// Four widely spaced addresses that expose a machine which answers for every address, as with

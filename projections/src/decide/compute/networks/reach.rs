@@ -72,7 +72,10 @@ impl Compute {
 
     /// Whether guests can get a host's address, so that the hosts must know all of each other's.
     pub fn needs_public_addresses(&self) -> bool {
-        let has_nat = || self.networks().any(|network| self.has_address_translation(network));
+        let has_nat = || {
+            self.networks()
+                .any(|network| self.has_address_translation(network))
+        };
         self.guards_hosts() && (!self.unguarded.is_empty() || has_nat())
     }
 
@@ -177,7 +180,10 @@ impl Rules<'_> {
             let (_, added) = wanted
                 .entry(&network.name)
                 .or_insert_with(|| (network, BTreeSet::new()));
-            added.insert(ReachRule::for_address_and_port(service.ip(), service.port()));
+            added.insert(ReachRule::for_address_and_port(
+                service.ip(),
+                service.port(),
+            ));
         }
         let event = |(network, mut reaches): (&ServerNetwork, BTreeSet<ReachRule>)| {
             let before = self.compute.reach_rules_of_network(network);

@@ -119,7 +119,11 @@ pub(super) fn check_gateway(network: &ServerNetwork, is_routed: bool) -> Result<
 
 impl Rules<'_> {
     /// The event that says how a new network's addresses reach their hosts.
-    pub(super) fn initial_routing_events(&self, network: &ServerNetwork, new: NewRouting) -> Decided {
+    pub(super) fn initial_routing_events(
+        &self,
+        network: &ServerNetwork,
+        new: NewRouting,
+    ) -> Decided {
         let is_subnet = network.range.contains(&network.gateway);
         let NewRouting { is_routed, on_move } = new;
         forbid_unless(

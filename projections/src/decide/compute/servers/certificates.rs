@@ -175,7 +175,8 @@ impl<'a> Rules<'a> {
                 report(should_record, noted.into())
             }
             CertificateCommand::Revoked(revoked) => report(
-                self.compute.has_recorded_certificate(revoked.subject.id, &revoked.serial),
+                self.compute
+                    .has_recorded_certificate(revoked.subject.id, &revoked.serial),
                 revoked.into(),
             ),
             CertificateCommand::Failed(certificate_failed) => report(
@@ -340,7 +341,11 @@ impl<'a> Rules<'a> {
             )?;
             is_charged = change != CertificateChange::Remove;
             if is_charged
-                && self.compute.certificates.charged_order_count(customer, self.now.log) >= MAX_ORDERS_A_WEEK
+                && self
+                    .compute
+                    .certificates
+                    .charged_order_count(customer, self.now.log)
+                    >= MAX_ORDERS_A_WEEK
             {
                 let detail = format!(
                     "{customer} has asked for {MAX_ORDERS_A_WEEK} certificates within a week; wait, or ask your provider"

@@ -47,8 +47,9 @@ impl Compute {
         };
         task.work == TaskKind::Delete
             && task.result_of(Step::Snapshot).is_none()
-            && !points
-                .any(|point| point.place == task.at && (self.is_unexamined(point) || is_read(point)))
+            && !points.any(|point| {
+                point.place == task.at && (self.is_unexamined(point) || is_read(point))
+            })
     }
 
     /// Whether kept data may have to be erased, or a customer is being undeleted.
@@ -305,7 +306,8 @@ impl<'a> Rules<'a> {
             customer: profile.customer.clone(),
         };
         let is_on = is_on.unwrap_or(kept.server.is_on);
-        let reachability_events = self.restore_reachability_events(id, &profile, old_spec, Origin::Log);
+        let reachability_events =
+            self.restore_reachability_events(id, &profile, old_spec, Origin::Log);
         let mut events = vec![
             ServerAdded {
                 server: id,

@@ -49,7 +49,8 @@ impl Compute {
 
     /// The country in which a server's calls are domestic.
     pub fn home_country(&self, server: &Server) -> Option<Country> {
-        self.home_country_with_source(server).map(|(country, _)| country)
+        self.home_country_with_source(server)
+            .map(|(country, _)| country)
     }
 
     /// The home country of a server that has no setting of its own.
@@ -153,7 +154,10 @@ impl Rules<'_> {
         set.customer
             .iter()
             .try_for_each(|customer| self.check_customer(customer).map(drop))?;
-        let has_changed = self.compute.configured_home_country(set.customer.as_deref()) != set.country;
+        let has_changed = self
+            .compute
+            .configured_home_country(set.customer.as_deref())
+            != set.country;
         Ok(Vec::from_iter(has_changed.then(|| set.into())))
     }
 }

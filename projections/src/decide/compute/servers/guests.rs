@@ -12,7 +12,11 @@ const LONGEST_PATH: usize = 4_095;
 
 impl Rules<'_> {
     /// The event that puts an access into the audit log. The API opens the session only after it.
-    pub(in crate::decide::compute) fn record_guest_access(&self, id: ServerId, access: GuestAccess) -> Decided {
+    pub(in crate::decide::compute) fn record_guest_access(
+        &self,
+        id: ServerId,
+        access: GuestAccess,
+    ) -> Decided {
         let (subject, engine) = if let GuestAccess::Download {
             point: Some(point), ..
         }
@@ -48,7 +52,10 @@ impl Rules<'_> {
             .into(),
         ];
         if is_export {
-            events.extend(self.compute.keys_copied_event(subject, engine, self.now.clock));
+            events.extend(
+                self.compute
+                    .keys_copied_event(subject, engine, self.now.clock),
+            );
         }
         Ok(events)
     }

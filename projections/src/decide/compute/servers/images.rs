@@ -253,8 +253,9 @@ impl<'a> Rules<'a> {
     /// Finds an image that a new server of this customer may use. The provider may use any image
     /// for any customer.
     pub(super) fn offered_image(&self, id: ImageId, customer: &str) -> Result<&'a Image, Refused> {
-        let may_use =
-            |added: &&AddedImage| added.is_offered_to(customer) || self.rights.has_access_to(SYSTEM);
+        let may_use = |added: &&AddedImage| {
+            added.is_offered_to(customer) || self.rights.has_access_to(SYSTEM)
+        };
         let added = self.compute.image(id).filter(may_use);
         added
             .map(|added| &added.image)

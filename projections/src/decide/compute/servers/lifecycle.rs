@@ -292,13 +292,14 @@ impl<'a> Rules<'a> {
             &point.profile,
             self.origin_of(point),
         );
-        let keys_exposed_event =
-            if profile.engine == EngineKind::Qemu && profile.customer != point.profile.customer {
-                self.compute
-                    .keys_exposed_event(self.compute.subject_of(point), true, self.now.clock)
-            } else {
-                None
-            };
+        let keys_exposed_event = if profile.engine == EngineKind::Qemu
+            && profile.customer != point.profile.customer
+        {
+            self.compute
+                .keys_exposed_event(self.compute.subject_of(point), true, self.now.clock)
+        } else {
+            None
+        };
         let added = self.add_server(
             profile,
             place,
@@ -412,7 +413,11 @@ impl<'a> Rules<'a> {
             place: place.clone(),
             is_on,
         };
-        Ok([vec![added.into()], self.start_task(Some(subject), place, work)?].concat())
+        Ok([
+            vec![added.into()],
+            self.start_task(Some(subject), place, work)?,
+        ]
+        .concat())
     }
 
     pub(in crate::decide::compute) fn change_server(

@@ -162,9 +162,9 @@ impl Rules<'_> {
         let AllowedAddress::Range(range) = address else {
             return false;
         };
-        self.compute
-            .networks()
-            .any(|network| network.range.contains(range) && self.rights.has_access_to(&network.customer))
+        self.compute.networks().any(|network| {
+            network.range.contains(range) && self.rights.has_access_to(&network.customer)
+        })
     }
 }
 

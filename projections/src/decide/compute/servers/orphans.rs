@@ -105,7 +105,9 @@ impl Compute {
                 return;
             };
             self.move_snapshots(server, place, &next_holder);
-            let (point, task) = self.remove_volume_leftovers(server, place, &next_holder).unzip();
+            let (point, task) = self
+                .remove_volume_leftovers(server, place, &next_holder)
+                .unzip();
             let epoch = self
                 .server(server)
                 .map_or(Epoch::new(u64::MAX), |server| server.epoch);

@@ -30,8 +30,9 @@ impl Compute {
 
     /// The last task that stopped a server or moved it live, if that was recent.
     pub fn last_interruption(&self, server: &Server, now: Timestamp) -> Option<&Task> {
-        let interrupts =
-            |task: &Task| task.result_of(Step::Stop).is_some() || task.pause_millis_on_arrival().is_some();
+        let interrupts = |task: &Task| {
+            task.result_of(Step::Stop).is_some() || task.pause_millis_on_arrival().is_some()
+        };
         self.recent_tasks(now)
             .find(|task| task.server() == Some(server.id) && interrupts(task))
     }
@@ -42,7 +43,8 @@ impl Compute {
             return None;
         }
         let task = self.last_interruption(server, now)?;
-        (task.end.is_some() && task.pause_millis_on_arrival().is_none() && task.phones.is_none()).then_some(task)
+        (task.end.is_some() && task.pause_millis_on_arrival().is_none() && task.phones.is_none())
+            .then_some(task)
     }
 
     /// The task whose recorded count of phones `count` should replace, because all phones are back

@@ -9,7 +9,7 @@ use log_format::ids::ServerId;
 
 use crate::decide::SYSTEM;
 use crate::decide::compute::rules::Rules;
-use crate::decide::compute::state::certificates::{name_addition, matches_any_name};
+use crate::decide::compute::state::certificates::{matches_any_name, name_addition};
 use crate::decide::compute::state::{Compute, Server};
 
 /// Who vouches for the forwards and names in a copy's settings.
@@ -140,7 +140,9 @@ impl<'a> Rules<'a> {
             has_address
                 && self.compute.acme().is_some()
                 && self.compute.certificate(name).is_none()
-                && self.compute.keeps_name_in_transfer(name, from, &spec.customer)
+                && self
+                    .compute
+                    .keeps_name_in_transfer(name, from, &spec.customer)
         });
         let names = Vec::from_iter(
             granted
@@ -196,7 +198,8 @@ impl<'a> Rules<'a> {
         } else {
             None
         };
-        let host = outside.and_then(|outside| self.host_of_outside_address(spec, outside.address).ok());
+        let host =
+            outside.and_then(|outside| self.host_of_outside_address(spec, outside.address).ok());
         let mut events = Vec::new();
         wanted.retain_forwards(|at, &forward| {
             let Some(host) = host else { return false };

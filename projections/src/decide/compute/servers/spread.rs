@@ -134,7 +134,11 @@ impl Loads {
     }
 
     /// The memory booked on `host` after a failover of this server's host, including this server.
-    pub(in crate::decide::compute) fn booked_after_failover(&self, server: &Server, host: HostId) -> u64 {
+    pub(in crate::decide::compute) fn booked_after_failover(
+        &self,
+        server: &Server,
+        host: HostId,
+    ) -> u64 {
         let standby = self
             .standby
             .get(&(server.place.host, host))
@@ -297,10 +301,11 @@ impl Compute {
             (from, loads.booked(from)),
             (to, loads.booked(to) + server.profile.memory_bytes),
         ];
-        let [source_share, target_share] = shares.map(|(host, bytes)| self.memory_share_of(host, bytes));
+        let [source_share, target_share] =
+            shares.map(|(host, bytes)| self.memory_share_of(host, bytes));
         // A move interrupts a server, so a gain of less than half of its size is not worth it.
-        let is_relief =
-            target_share + self.memory_share_of(to, server.profile.memory_bytes) / 2 <= source_share;
+        let is_relief = target_share + self.memory_share_of(to, server.profile.memory_bytes) / 2
+            <= source_share;
         ((violations_fixed != (0, 0) || is_relief)
             && self.has_room_beside(place, &server.profile, loads.booked(to)))
         .then(|| {

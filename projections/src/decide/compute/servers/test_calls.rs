@@ -210,7 +210,9 @@ impl Compute {
             return has_settled.then_some((occasion, Some(task.id)));
         }
         let calls = self.test_calls(server.id);
-        let failed = calls.last.filter(|last| calls.needs_attention(&last.call))?;
+        let failed = calls
+            .last
+            .filter(|last| calls.needs_attention(&last.call))?;
         // A wrong password stays wrong, and fail2ban would ban the addresses of the health check.
         let is_harmless = failed.call.fault != Some(TestCallFault::RegistrationRefused);
         (is_harmless && now.since(failed.at) >= TEST_CALL_RETRY)
@@ -263,7 +265,11 @@ impl Compute {
         calls.last = recorded;
         calls.has_worked |= made.call.has_succeeded();
         if made.occasion == TestCallOccasion::BeforeUpdate {
-            calls.worked_before = if made.call.has_succeeded() { made.task } else { None };
+            calls.worked_before = if made.call.has_succeeded() {
+                made.task
+            } else {
+                None
+            };
         }
     }
 }

@@ -152,7 +152,11 @@ impl Compute {
     }
 
     /// The settings that a server gets after toll fraud; `None`: the fraud is only reported.
-    pub fn spec_after_toll_fraud(&self, server: &Server, settings: &Settings) -> Option<ServerSpec> {
+    pub fn spec_after_toll_fraud(
+        &self,
+        server: &Server,
+        settings: &Settings,
+    ) -> Option<ServerSpec> {
         let is_enforced = settings.mode == EnforcementMode::Block
             && self.fraud_mode(&server.profile, settings) == RuleMode::Enforce;
         let is_open = server.profile.trunks() == Trunks::On && !server.profile.is_home_only();
@@ -246,7 +250,9 @@ impl Rules<'_> {
 
     pub(in crate::decide::compute) fn stop_fraud(&self, id: ServerId) -> Option<Vec<Event>> {
         let server = self.server_of_reporter(id)?;
-        let after = self.compute.spec_after_toll_fraud(server, &self.model.settings)?;
+        let after = self
+            .compute
+            .spec_after_toll_fraud(server, &self.model.settings)?;
         Some(vec![
             ServerChanged {
                 server: id,

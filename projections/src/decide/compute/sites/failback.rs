@@ -177,7 +177,8 @@ impl Rules<'_> {
                         .is_none_or(|last| reported.contains(&(server.id, last)))
             }
             None => {
-                self.compute.servers_sent_to(site).contains(&server.id) || self.is_sent_to(site, server)
+                self.compute.servers_sent_to(site).contains(&server.id)
+                    || self.is_sent_to(site, server)
             }
         };
         if !is_concerned || self.compute.failbacks_from(site).contains(&server.id) {

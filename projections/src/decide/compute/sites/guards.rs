@@ -15,7 +15,10 @@ use crate::decide::compute::state::Compute;
 impl Compute {
     /// The settings that this cluster has granted to a server: its current ones, those of its
     /// newest copy, or those from a restored cluster state.
-    pub(in crate::decide::compute) fn settings_granted_to(&self, id: ServerId) -> Option<&ServerSpec> {
+    pub(in crate::decide::compute) fn settings_granted_to(
+        &self,
+        id: ServerId,
+    ) -> Option<&ServerSpec> {
         let is_own =
             |point: &&RecoveryPoint| self.facts(point).is_some_and(|facts| !facts.is_found);
         let spec_of_newest_copy = || {
@@ -107,7 +110,9 @@ impl Compute {
     /// The settings with which a snapshot may run.
     pub fn guarded_settings_of(&self, point: &RecoveryPoint) -> ServerSpec {
         match self.facts(point).is_some_and(|facts| facts.is_found) {
-            true => self.without_loosened_guards(&point.profile, self.settings_granted_to(point.server)),
+            true => {
+                self.without_loosened_guards(&point.profile, self.settings_granted_to(point.server))
+            }
             false => point.profile.clone(),
         }
     }

@@ -377,8 +377,12 @@ impl Rules<'_> {
             customer: profile.customer.clone(),
         };
         let naming_events = name_all_endpoints(&profile);
-        let reachability_events =
-            self.restore_reachability_events(id, &profile, &manifest_spec, Origin::Manifest(Some(id)));
+        let reachability_events = self.restore_reachability_events(
+            id,
+            &profile,
+            &manifest_spec,
+            Origin::Manifest(Some(id)),
+        );
         let added = ServerAdded {
             server: id,
             profile,

@@ -406,7 +406,10 @@ impl<'a> Rules<'a> {
     ) -> Decided {
         self.require_right_to_pair()?;
         let (site, policy) = self.source_site(name)?;
-        Ok(policy_change_events(site, changed_policy(policy.clone(), change)?))
+        Ok(policy_change_events(
+            site,
+            changed_policy(policy.clone(), change)?,
+        ))
     }
 
     pub(in crate::decide::compute) fn map_network(

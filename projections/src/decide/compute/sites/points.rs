@@ -160,7 +160,10 @@ impl Compute {
 
     /// Adds a dropped point's bytes to the next point, which may share all of that data. The
     /// estimate is corrected only when the oldest point is measured.
-    pub(in crate::decide::compute) fn charge_bytes_to_next_point(&mut self, dropped: &RecoveryPoint) {
+    pub(in crate::decide::compute) fn charge_bytes_to_next_point(
+        &mut self,
+        dropped: &RecoveryPoint,
+    ) {
         let mut later = self
             .points_from_site(dropped.server)
             .skip_while(|point| point.id != dropped.id)

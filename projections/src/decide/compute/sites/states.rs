@@ -163,7 +163,12 @@ impl Compute {
             .filter_map(|(id, _)| self.server(id));
         let taken_over = taken_over.filter(|server| self.state_of(server) != ServerPhase::Deleting);
         taken_over
-            .map(|server| (state.site.translate_server_id(server.id), !self.is_off_here(server.id)))
+            .map(|server| {
+                (
+                    state.site.translate_server_id(server.id),
+                    !self.is_off_here(server.id),
+                )
+            })
             .collect()
     }
 

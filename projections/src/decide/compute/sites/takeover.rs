@@ -48,7 +48,10 @@ fn translated_into(address: IpAddr, range: IpNet) -> Option<IpAddr> {
 
 impl Compute {
     /// The servers of a source that this cluster has taken over, and has not given back.
-    pub fn servers_taken_over_from<'a>(&'a self, site: &'a str) -> impl Iterator<Item = &'a Server> {
+    pub fn servers_taken_over_from<'a>(
+        &'a self,
+        site: &'a str,
+    ) -> impl Iterator<Item = &'a Server> {
         let local_servers = self
             .servers_of_source(site)
             .filter_map(|(id, _)| self.server(id));
@@ -388,7 +391,9 @@ impl<'a> Rules<'a> {
 
     /// Finds a server that this cluster runs for a source.
     fn taken_server(&self, site: &'a str, id: ServerId) -> Option<&'a Server> {
-        self.compute.servers_taken_over_from(site).find(|server| server.id == id)
+        self.compute
+            .servers_taken_over_from(site)
+            .find(|server| server.id == id)
     }
 
     /// Advances the snapshot that a source requests for its failback: stops the server if this is

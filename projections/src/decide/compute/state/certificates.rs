@@ -204,7 +204,11 @@ impl Certificates {
         issued.chain(self.account.iter().map(|account| account.key.key))
     }
 
-    pub(in crate::decide::compute) fn charged_order_count(&self, customer: &str, now: Timestamp) -> usize {
+    pub(in crate::decide::compute) fn charged_order_count(
+        &self,
+        customer: &str,
+        now: Timestamp,
+    ) -> usize {
         self.charged
             .get(customer)
             .into_iter()
@@ -427,7 +431,8 @@ impl Compute {
             .keys()
             .chain(self.points.keys())
             .chain(self.customer_limits.remembered.keys());
-        let specs = BTreeMap::from_iter(ids.filter_map(|id| Some((*id, self.last_granted_spec(*id)?))));
+        let specs =
+            BTreeMap::from_iter(ids.filter_map(|id| Some((*id, self.last_granted_spec(*id)?))));
         let additions = specs.into_iter().flat_map(|(id, spec)| {
             spec.reachability().names.iter().map(move |name| {
                 name_addition(

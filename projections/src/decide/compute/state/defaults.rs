@@ -179,7 +179,8 @@ impl Compute {
         let Some(server) = self.server(id) else {
             return;
         };
-        let safety = self.effective_defaults_under(&self.defaults.clone().unwrap_or_default(), server);
+        let safety =
+            self.effective_defaults_under(&self.defaults.clone().unwrap_or_default(), server);
         self.servers.entry(id).and_modify(|server| {
             server.safety = safety;
             let selecting = self.plans.values().filter(|plan| plan.selects(server));
@@ -189,7 +190,11 @@ impl Compute {
 
     /// The protection that a server would have under these defaults. Its own settings override
     /// them. A user's job never reduces the protection, and can make the failover automatic.
-    pub fn effective_defaults_under(&self, defaults: &Defaults, server: &Server) -> EffectiveDefaults {
+    pub fn effective_defaults_under(
+        &self,
+        defaults: &Defaults,
+        server: &Server,
+    ) -> EffectiveDefaults {
         let selecting = self
             .plans()
             .filter(|plan| server.is_selected_by(&plan.schedule.selection));

@@ -499,7 +499,8 @@ impl Compute {
             .insert(name.to_ascii_lowercase(), services.clone());
         let is_affected = |server: &&Server| {
             server.is_on
-                && (server.profile.engine == EngineKind::Lxc || Feature::LiveNat.is_enabled_at(self.level))
+                && (server.profile.engine == EngineKind::Lxc
+                    || Feature::LiveNat.is_enabled_at(self.level))
                 && server
                     .profile
                     .addresses()

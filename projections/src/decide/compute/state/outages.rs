@@ -282,7 +282,9 @@ impl Compute {
             ComputeEvent::TaskEnded(ended) if ended.ending == TaskOutcome::Completed => {
                 self.record_lost_writes(ended.task);
             }
-            ComputeEvent::ServerPowerSet(set) if !set.is_on => self.begin_outage_at_stop(set.subject.id, at),
+            ComputeEvent::ServerPowerSet(set) if !set.is_on => {
+                self.begin_outage_at_stop(set.subject.id, at)
+            }
             ComputeEvent::ServerObserved(observed)
                 if matches!(observed.condition, Condition::Running(_))
                     && !self.has(Feature::Observations)
@@ -379,7 +381,11 @@ impl Compute {
 
     /// Updates the outages when this site takes over a source's server, which it restores under the
     /// same id.
-    fn begin_outage_at_site_takeover(&mut self, started: &TaskStarted, at: Timestamp) -> Option<()> {
+    fn begin_outage_at_site_takeover(
+        &mut self,
+        started: &TaskStarted,
+        at: Timestamp,
+    ) -> Option<()> {
         let TaskKind::Restore { of, .. } = started.work else {
             return None;
         };

@@ -246,7 +246,13 @@ impl Compute {
     /// Starts a new owner's period for a server's calls. A previous owner reuses its old folder. A
     /// new folder has the time in its name, since a host that was away may still have the folder of
     /// an earlier customer of this name.
-    fn begin_ownership_period(&mut self, server: ServerId, name: &str, customer: &str, at: Timestamp) {
+    fn begin_ownership_period(
+        &mut self,
+        server: ServerId,
+        name: &str,
+        customer: &str,
+        at: Timestamp,
+    ) {
         let tenant = Tenant::Customer(customer.to_owned());
         let periods = self.kept.owners.periods.entry(server).or_default();
         let earlier = periods

@@ -25,7 +25,10 @@ impl Server {
 
 impl Compute {
     /// The settings in which this cluster has last granted a server forwards and names.
-    pub(in crate::decide::compute) fn last_granted_spec(&self, id: ServerId) -> Option<&ServerSpec> {
+    pub(in crate::decide::compute) fn last_granted_spec(
+        &self,
+        id: ServerId,
+    ) -> Option<&ServerSpec> {
         let is_own = |point: &&RecoveryPoint| {
             !is_of_source(point) && self.facts(point).is_some_and(|facts| !facts.is_found)
         };

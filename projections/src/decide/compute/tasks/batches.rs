@@ -469,7 +469,11 @@ impl Rules<'_> {
     }
 
     /// The final state of a start or stop, once the server's host has confirmed it or cannot.
-    pub(super) fn outcome_of_power_change(&self, id: ServerId, is_on: bool) -> Option<BatchItemState> {
+    pub(super) fn outcome_of_power_change(
+        &self,
+        id: ServerId,
+        is_on: bool,
+    ) -> Option<BatchItemState> {
         let Some(server) = self
             .compute
             .server(id)

@@ -88,7 +88,11 @@ impl Rules<'_> {
     }
 
     /// The events that end a task with this outcome, including clean-up and mails.
-    pub(in crate::decide::compute) fn end_task(&self, task: &Task, ending: TaskOutcome) -> Vec<Event> {
+    pub(in crate::decide::compute) fn end_task(
+        &self,
+        task: &Task,
+        ending: TaskOutcome,
+    ) -> Vec<Event> {
         let mut events = vec![
             TaskEnded {
                 task: task.id,
@@ -410,9 +414,9 @@ impl Rules<'_> {
                 self.points_not_kept(&points, &(0..BASE_SNAPSHOTS_PER_TARGET).collect())
             }
             (SnapshotPurpose::SentToSite(_), ..) => self.bases_displaced_by(&point),
-            (_, _, Some(dataset)) => {
-                self.surplus_backups(dataset, &points, |point| self.compute.has_passed_restore_test(point))
-            }
+            (_, _, Some(dataset)) => self.surplus_backups(dataset, &points, |point| {
+                self.compute.has_passed_restore_test(point)
+            }),
             (_, Some(Destination::Host(_, keep) | Destination::AnyHost(keep)), None) => {
                 self.points_not_kept(&points, &(0..usize::from(*keep)).collect())
             }
@@ -486,7 +490,9 @@ fn temporary_data_of(task: &Task) -> Vec<Leftover> {
         TaskKind::Move { .. } if task.is_live() || task.keeps_volume() => Vec::new(),
         TaskKind::Move { to } => {
             let second = task.planned.as_ref().map(|_| task.second_snapshot_id());
-            let points = [task.point(), task.last_snapshot_id()].into_iter().chain(second);
+            let points = [task.point(), task.last_snapshot_id()]
+                .into_iter()
+                .chain(second);
             points
                 .flat_map(|point| {
                     [&task.at, to]

@@ -280,7 +280,10 @@ impl Rules<'_> {
     fn leftover_at_source(&self, task: &Task) -> LeftoverKind {
         if let Some(remains) = task.leftover_without_data() {
             remains
-        } else if task.target_owns_server() && !task.is_live() && task.output_of(Step::Start).is_none() {
+        } else if task.target_owns_server()
+            && !task.is_live()
+            && task.output_of(Step::Start).is_none()
+        {
             LeftoverKind::Diverged(
                 task.epoch,
                 RecoveryPointId::new(self.unique_bytes(b"left behind")),

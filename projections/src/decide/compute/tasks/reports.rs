@@ -220,8 +220,8 @@ impl Rules<'_> {
         }
         // The kernel disconnects a server that its engine service fails to stop, so the takeover
         // waits for the end of the lease instead.
-        let waits_for_lease_end =
-            self.compute.may_proceed_at_lease_end(task) && self.compute.leases_of(task.at.host).policy.unplugs;
+        let waits_for_lease_end = self.compute.may_proceed_at_lease_end(task)
+            && self.compute.leases_of(task.at.host).policy.unplugs;
         if reporter != task.host()
             || self.removed_target(task).is_some()
             || (waits_for_lease_end && result.is_err())
@@ -266,7 +266,9 @@ impl Rules<'_> {
                         {
                             self.abandon_update(task, problem)
                         }
-                        false if task.target_owns_server() => self.after_failed_start(task, problem),
+                        false if task.target_owns_server() => {
+                            self.after_failed_start(task, problem)
+                        }
                         false => self.after_failed_step(task, problem),
                     }
                 }
@@ -321,7 +323,8 @@ impl Rules<'_> {
     }
 
     fn record_lease_end(&self, task: &Task) -> Option<Vec<Event>> {
-        let has_lapsed = self.compute.may_proceed_at_lease_end(task) && self.removed_target(task).is_none();
+        let has_lapsed =
+            self.compute.may_proceed_at_lease_end(task) && self.removed_target(task).is_none();
         has_lapsed.then(|| {
             self.cancel_needless_task(task)
                 .unwrap_or_else(|| self.step_done_events(task, Step::Stop, Output::Lapsed))

@@ -495,7 +495,9 @@ impl Rules<'_> {
             format!("{name} could not be rolled back: {why}")
         } else if ended != BatchItemState::Done {
             format!("the rollback of {name} was cancelled")
-        } else if let BatchItemState::Failed(why) = self.outcome_of_power_change(server.id, server.is_on)? {
+        } else if let BatchItemState::Failed(why) =
+            self.outcome_of_power_change(server.id, server.is_on)?
+        {
             format!("{name} was rolled back, but does not start: {why}")
         } else {
             format!("{name} was rolled back, and the snapshot {label} keeps its newer data")

@@ -61,7 +61,9 @@ pub(super) fn narrow_offence(
     let mut blocks_at_systems = model.addresses.blocks.blocks_at_systems(address, at);
     let may_have_phones = offence.scope == scope
         || known_sources_in(scope).any(|pair| pair.system == victim)
-        || blocks_at_systems.any(|blocks_at_systems| (blocks_at_systems.scope, blocks_at_systems.system) == (scope, Some(victim)));
+        || blocks_at_systems.any(|blocks_at_systems| {
+            (blocks_at_systems.scope, blocks_at_systems.system) == (scope, Some(victim))
+        });
     let empty_list = PhonesSpared {
         source,
         system: victim,
@@ -78,7 +80,11 @@ pub(super) fn narrow_offence(
 }
 
 /// The block at the attacked system; `None` if one that is as severe is in force there.
-pub(super) fn block_at_system(model: &Model, offence: Offence, at: Timestamp) -> Option<DenylistEvent> {
+pub(super) fn block_at_system(
+    model: &Model,
+    offence: Offence,
+    at: Timestamp,
+) -> Option<DenylistEvent> {
     let BlockReason::Attack { victim, .. } = offence.reason else {
         return None;
     };

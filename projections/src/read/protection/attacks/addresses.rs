@@ -117,7 +117,11 @@ mod tests {
                 .zip(&parsed)
                 .filter(|(_, address)| filter.matches_address(**address));
             let expected: Vec<u16> = expected.map(|(index, _)| index).collect();
-            assert_eq!(dictionary.codes_matching(&filter), expected, "{search_text}");
+            assert_eq!(
+                dictionary.codes_matching(&filter),
+                expected,
+                "{search_text}"
+            );
         }
     }
 }

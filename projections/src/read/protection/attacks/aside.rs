@@ -136,7 +136,8 @@ impl Outline {
             dropped,
         }) = self;
         let load_segment = |storage| match storage {
-            SegmentStorage::Here(segment) => Ok(Arc::new(segment)), SegmentStorage::Apart(name) => find(name).map(|Part(segment)| segment),
+            SegmentStorage::Here(segment) => Ok(Arc::new(segment)),
+            SegmentStorage::Apart(name) => find(name).map(|Part(segment)| segment),
         };
         let segments = segments
             .into_iter()

@@ -90,7 +90,10 @@ impl Codes {
     pub(super) fn counts(&self, range: Range<usize>, value_count: usize) -> Vec<u32> {
         match self {
             Self::Few(Cow::Borrowed(zeros)) => {
-                vec![u32::try_from(slice_or_empty(zeros, range).len()).unwrap_or(u32::MAX); value_count]
+                vec![
+                    u32::try_from(slice_or_empty(zeros, range).len()).unwrap_or(u32::MAX);
+                    value_count
+                ]
             }
             Self::Few(codes) => counts(slice_or_empty(codes, range), value_count),
             Self::Many(codes) => counts(slice_or_empty(codes, range), value_count),

@@ -63,7 +63,9 @@ impl<D: Dictionary> Column<D> {
         D: 'a,
     {
         let mut distinct = Distinct::with_capacity(items.len());
-        let mut codes: Vec<u16> = items.map(|item| to_u16(distinct.index_or_insert(item))).collect();
+        let mut codes: Vec<u16> = items
+            .map(|item| to_u16(distinct.index_or_insert(item)))
+            .collect();
         let (values, sorted_indexes) = distinct.into_sorted();
         remap_codes(&mut codes, &sorted_indexes);
         Self::new(&values, codes, lookup)
@@ -112,8 +114,8 @@ impl<D: Dictionary> Column<D> {
 
     /// Indexes of the matching values.
     pub(super) fn codes_where(&self, mut fits: impl FnMut(D::Item<'_>) -> bool) -> Vec<u16> {
-        let values =
-            (0..self.rows.value_count()).filter(|code| self.values.item(*code).is_some_and(&mut fits));
+        let values = (0..self.rows.value_count())
+            .filter(|code| self.values.item(*code).is_some_and(&mut fits));
         values.map(to_u16).collect()
     }
 
@@ -179,7 +181,10 @@ mod tests {
         assert_eq!(joined.rows.value_count(), 150);
         for code in 0..150 {
             let mut marks = vec![0; 150];
-            joined.rows.rows_with_codes(&[to_u16(code)]).mark(0, &mut marks);
+            joined
+                .rows
+                .rows_with_codes(&[to_u16(code)])
+                .mark(0, &mut marks);
             let rows: Vec<usize> = (0..150).filter(|row| marks[*row] == 1).collect();
             assert_eq!(
                 (rows.len(), joined.get(rows[0])),

@@ -114,7 +114,10 @@ mod tests {
     fn values_keep_their_places_while_the_list_grows() {
         let values = (0..20_000_u32).map(|number| number * 7 % 3_000);
         let mut distinct = Distinct::with_capacity(0);
-        let indexes: Vec<usize> = values.clone().map(|value| distinct.index_or_insert(value)).collect();
+        let indexes: Vec<usize> = values
+            .clone()
+            .map(|value| distinct.index_or_insert(value))
+            .collect();
         assert!(
             distinct.values.len() < 3_100,
             "{} listed",
@@ -140,7 +143,10 @@ mod tests {
     fn colliding_values_cost_few_comparisons_and_are_sorted_once_each() {
         let values = (0..4_000).map(|number| Colliding(number % 1_000));
         let mut distinct = Distinct::with_capacity(1_000);
-        let indexes: Vec<usize> = values.clone().map(|value| distinct.index_or_insert(value)).collect();
+        let indexes: Vec<usize> = values
+            .clone()
+            .map(|value| distinct.index_or_insert(value))
+            .collect();
         assert!(
             COMPARED.get() <= 2 * MAX_PROBES * 4_000,
             "{} comparisons",

@@ -316,7 +316,9 @@ fn condition(
         "country" => Condition::Country(parse_country(value)?),
         "host" => Condition::Host(parse_host(value, hosts)?),
         "endpoint" => system_condition(&text, value, endpoints, |endpoint| &endpoint.name),
-        "customer" => system_condition(&text, value, endpoints, |endpoint| &endpoint.customer_label),
+        "customer" => {
+            system_condition(&text, value, endpoints, |endpoint| &endpoint.customer_label)
+        }
         _ => {
             return Err("no field is called that; choose from, to, agent, account, type, rule, country, host, endpoint \
                         or customer, or put the text in quotes"

@@ -211,7 +211,9 @@ impl AttackLog {
                     |segment| &segment.agents,
                     |row| row.user_agent.as_bytes(),
                 );
-                most_frequent(counts, limit, |agent| GroupValue::UserAgent(Text::new(agent)))
+                most_frequent(counts, limit, |agent| {
+                    GroupValue::UserAgent(Text::new(agent))
+                })
             }
         }
     }

@@ -143,7 +143,8 @@ impl CodedRows {
         const MAX_RUNS: usize = 6;
         let count = self.count_of(codes);
         let runs = codes.chunk_by(|code, next| code + 1 == *next);
-        let access_path = if !self.order.is_empty() && count <= self.codes.len() / INDEX_COST_FACTOR {
+        let access_path = if !self.order.is_empty() && count <= self.codes.len() / INDEX_COST_FACTOR
+        {
             let mut rows: Vec<u16> = codes
                 .iter()
                 .flat_map(|code| self.rows_of(usize::from(*code)))

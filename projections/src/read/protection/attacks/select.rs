@@ -101,7 +101,10 @@ impl<'a> Selector<'a> {
 }
 
 /// The rows whose victim was one of these systems at their time; `None` if there are none.
-fn rows_of_owned_systems<'s>(systems: &crate::decide::Systems, segment: &'s Segment) -> Option<Marking<'s>> {
+fn rows_of_owned_systems<'s>(
+    systems: &crate::decide::Systems,
+    segment: &'s Segment,
+) -> Option<Marking<'s>> {
     let victims = &segment.victims;
     let mut by_first_row = std::collections::BTreeMap::<usize, Vec<u16>>::new();
     for code in victims.codes_where(|victim| systems.owned_since(victim).is_some()) {
@@ -164,7 +167,9 @@ fn matching_codes<'s>(
         Condition::Kind(kind) => vec![column_matches(kinds, |value| value == *kind)],
         Condition::Rule(rule) => vec![column_matches(rules, |value| value == *rule)],
         Condition::Country(country) => vec![column_matches(countries, |value| value == *country)],
-        Condition::Host(wanted_hosts) => vec![column_matches(hosts, |host| wanted_hosts.contains(&host))],
+        Condition::Host(wanted_hosts) => {
+            vec![column_matches(hosts, |host| wanted_hosts.contains(&host))]
+        }
         Condition::Owned(_) => Vec::new(), // See `owned`.
         Condition::System { ranges, is_within } => {
             vec![(
@@ -187,7 +192,8 @@ impl Stretch {
         let end = self
             .until
             .map_or(segment.len(), |until| segment.first_row_since(until));
-        dropped_rows.max(segment.first_row_since(self.since))..end.min(segment.first_row_after(self.last))
+        dropped_rows.max(segment.first_row_since(self.since))
+            ..end.min(segment.first_row_after(self.last))
     }
 }
 

@@ -23,7 +23,9 @@ impl ShownTexts {
     /// The column of some rows.
     pub(super) fn of<'a>(texts: impl ExactSizeIterator<Item = &'a [u8]>) -> Self {
         let mut distinct = Distinct::with_capacity(texts.len());
-        let codes = texts.map(|text| to_u16(distinct.index_or_insert(text))).collect();
+        let codes = texts
+            .map(|text| to_u16(distinct.index_or_insert(text)))
+            .collect();
         Self::new(&distinct.into_values(), codes)
     }
 

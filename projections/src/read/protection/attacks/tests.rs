@@ -84,8 +84,16 @@ fn the_attacks_up_to_an_entry_equal_the_log_of_that_time() {
     for (last, earlier_log) in earlier {
         let truncated = log.copy_until(last);
         assert_eq!(
-            (truncated.len(), truncated.text_bytes, truncated.fingerprint()),
-            (earlier_log.len(), earlier_log.text_bytes, earlier_log.fingerprint()),
+            (
+                truncated.len(),
+                truncated.text_bytes,
+                truncated.fingerprint()
+            ),
+            (
+                earlier_log.len(),
+                earlier_log.text_bytes,
+                earlier_log.fingerprint()
+            ),
             "{last}"
         );
     }

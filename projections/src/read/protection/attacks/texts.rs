@@ -242,8 +242,8 @@ mod tests {
             let found = texts.containing(&memmem::Finder::new(&number.to_string()));
             assert_eq!(found, [number - 10_000]);
         }
-        let rejected =
-            (0..1_000).filter(|number| !texts.trigrams.may_contain(format!("x{number}y").as_bytes()));
+        let rejected = (0..1_000)
+            .filter(|number| !texts.trigrams.may_contain(format!("x{number}y").as_bytes()));
         assert!(rejected.count() > 900);
     }
 }

@@ -104,7 +104,9 @@ fn outcomes(fixture: &Fixture, alert: &Alert) -> Vec<FailoverOutcome> {
 fn a_fenced_server_of_a_failed_host_is_shown_as_unknown_as_answering_or_as_failing_over() {
     type Failure = (AlertKind, fn(&mut Fixture));
     let failures: [Failure; 4] = [
-        (AlertKind::HostInactive, |fixture| fixture.cluster.silence_host(ONE)),
+        (AlertKind::HostInactive, |fixture| {
+            fixture.cluster.silence_host(ONE)
+        }),
         (AlertKind::HostInactive, |fixture| {
             fixture
                 .cluster
@@ -214,8 +216,8 @@ fn the_alert_and_the_gap_about_a_standby_that_phones_do_not_reach_name_the_cause
         fixture
             .cluster
             .expect_gap(GapKind::StandbyUnreached, "network list");
-        let reason =
-            Readiness::of(fixture.hosting(), &fixture.view, |_| true).gaps[0].reason(fixture.hosting());
+        let reason = Readiness::of(fixture.hosting(), &fixture.view, |_| true).gaps[0]
+            .reason(fixture.hosting());
         assert!(
             reason.contains("at host2, ") && reason.contains(cause),
             "{reason}"
@@ -242,7 +244,8 @@ fn a_failed_probe_alone_is_no_fault_and_leaves_the_server_to_the_majority() {
         assert_eq!(state.path_trouble(host, lan), None);
 
         fixture.cluster.run_due_work();
-        let reasons = Vec::from_iter(servers_fenced_by_majority(fixture.hosting(), |_| true).into_keys());
+        let reasons =
+            Vec::from_iter(servers_fenced_by_majority(fixture.hosting(), |_| true).into_keys());
         assert_eq!(reasons[0].name, "gateway_silent");
         assert!(
             reasons[0].detail.ends_with(&format!("host{host}")),

@@ -5,8 +5,8 @@ use std::time::Duration;
 use engine_protocol::{Connection, Gauges, LimitUsage, PoolLiveness};
 use log_format::outcomes::{Outcome, Outcomes};
 use projections::alerts::{
-    AlertChanges, OwnFacts, PhoneFacts, ServerCondition, ServerFacts, Tracker, shared_findings, open_alerts,
-    own_findings, recorded_alerts,
+    AlertChanges, OwnFacts, PhoneFacts, ServerCondition, ServerFacts, Tracker, open_alerts,
+    own_findings, recorded_alerts, shared_findings,
 };
 use projections::cluster_view::ClusterView;
 use projections::host_status::{FirewallMode, HostStatus};
@@ -81,7 +81,10 @@ impl Fixture {
         };
         fixture.settle();
         assert_eq!(
-            (recorded_alerts(&fixture.cluster.world.views), fixture.listed_alerts()),
+            (
+                recorded_alerts(&fixture.cluster.world.views),
+                fixture.listed_alerts()
+            ),
             (vec![], vec![])
         );
         fixture
@@ -121,7 +124,9 @@ impl Fixture {
         let now = self.cluster.world.now;
         let mut cluster_findings = shared_findings(views, &self.view, now);
         let host_alerts = own_findings(self.hosting(), &self.view, &self.facts);
-        cluster_findings.found.retain(|alert| self.is_alert_of_interest(alert));
+        cluster_findings
+            .found
+            .retain(|alert| self.is_alert_of_interest(alert));
         let changes = [
             (
                 leader,

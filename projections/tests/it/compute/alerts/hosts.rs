@@ -57,7 +57,9 @@ pub(super) const ROWS: &[Row] = &[
         AlertKind::TunnelExposed,
         |fixture| {
             fixture.cluster.report_bridges(&[BridgeState::Missing; 3]);
-            fixture.cluster.report(ONE, encryption::encryption_report(TWO, None));
+            fixture
+                .cluster
+                .report(ONE, encryption::encryption_report(TWO, None));
         },
         |fixture| {
             fixture
@@ -139,7 +141,13 @@ pub(super) const ROWS: &[Row] = &[
     ),
     (
         AlertKind::CertificateExpired,
-        |fixture| fixture.cluster.add_certificate_name().issue(0).install(None),
+        |fixture| {
+            fixture
+                .cluster
+                .add_certificate_name()
+                .issue(0)
+                .install(None)
+        },
         |fixture| fixture.cluster.issue(90).install(None),
     ),
     (
@@ -337,7 +345,9 @@ fn fail_a_drain(fixture: &mut Fixture) {
         idle_seconds: 600,
     });
     fixture.cluster.run_due_work();
-    fixture.cluster.report_step_result(step_failure(ProblemCode::NoSpace));
+    fixture
+        .cluster
+        .report_step_result(step_failure(ProblemCode::NoSpace));
 }
 
 fn enforce(fixture: &mut Fixture) {

@@ -2,7 +2,7 @@
 
 use log_format::outcomes::{OfficesGone, Outcome};
 use projections::alerts::{
-    Affected, AlertTarget, FailoverOutcome, PhoneFacts, ServerCondition, ServerFacts, FaultySide,
+    Affected, AlertTarget, FailoverOutcome, FaultySide, PhoneFacts, ServerCondition, ServerFacts,
 };
 use projections::host_status::Danger;
 use projections::readiness::AlertDelivery;
@@ -168,7 +168,11 @@ fn troubles_that_coincide_name_the_side_from_which_the_others_follow() {
             &[FaultySide::Carrier],
             &[TrunkUnregistered],
         ),
-        ([CallsFailing, PhonesGone], &[FaultySide::Office], &[PhonesGone]),
+        (
+            [CallsFailing, PhonesGone],
+            &[FaultySide::Office],
+            &[PhonesGone],
+        ),
         (
             [SystemSilent, TrunkUnregistered],
             &[FaultySide::System],
@@ -195,7 +199,11 @@ fn troubles_that_coincide_name_the_side_from_which_the_others_follow() {
         for (_, cause, _) in rows().filter(|(kind, ..)| troubles.contains(kind)) {
             cause(&mut fixture);
         }
-        assert_eq!(fixture.server().phones.sides_at_fault(), sides, "{troubles:?}");
+        assert_eq!(
+            fixture.server().phones.sides_at_fault(),
+            sides,
+            "{troubles:?}"
+        );
         fixture.settle();
         let raised = troubles
             .into_iter()

@@ -279,7 +279,9 @@ fn vault(is_new: bool) -> ComputeCommand {
 fn fail_to_tidy(fixture: &mut Fixture) {
     fixture.cluster.complete(vault(true));
     fixture.cluster.grant(vault(false));
-    fixture.cluster.report_step_result(step_failure(ProblemCode::Invalid));
+    fixture
+        .cluster
+        .report_step_result(step_failure(ProblemCode::Invalid));
 }
 
 fn miss_the_site(fixture: &mut Fixture) {

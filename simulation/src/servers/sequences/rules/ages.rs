@@ -151,9 +151,10 @@ impl World {
         };
         for server in state.servers().filter(|server| is_settled(server.id)) {
             let key = (Side::Source, server.id);
-            self.judge
-                .newest_writes
-                .extend(self.volume_contents(key, server.place.host).map(|data| (key, data)));
+            self.judge.newest_writes.extend(
+                self.volume_contents(key, server.place.host)
+                    .map(|data| (key, data)),
+            );
         }
     }
 
@@ -180,7 +181,12 @@ impl World {
             .all(|host| self.source.is_following_leader(host));
         let plans = state.plans().filter(|plan| plan.schedule.is_enabled);
         let overdue = plans
-            .flat_map(|plan| self.judge.replaced_data.iter().map(move |entry| (plan, entry)))
+            .flat_map(|plan| {
+                self.judge
+                    .replaced_data
+                    .iter()
+                    .map(move |entry| (plan, entry))
+            })
             .filter_map(|(plan, (id, (_, tried)))| {
                 let server = state
                     .server(*id)
@@ -191,7 +197,10 @@ impl World {
                     .rfind(|point| point.purpose == SnapshotPurpose::Replica(name.clone()))?;
                 let exemptions = [
                     (!all_answer, Exemption::HostAway),
-                    (!self.has_working_pool_elsewhere(&server.place), Exemption::PoolsBroken),
+                    (
+                        !self.has_working_pool_elsewhere(&server.place),
+                        Exemption::PoolsBroken,
+                    ),
                     (tried.contains(name), Exemption::CopyFailed),
                     (state.open_tasks().next().is_some(), Exemption::TaskOpen),
                 ];

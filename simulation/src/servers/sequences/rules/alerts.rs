@@ -27,7 +27,10 @@ impl World {
                     self.source.state().taken_over_by(server.id).is_some(),
                     Exemption::AtSite,
                 ),
-                (self.has_open_task((Side::Source, server.id)), Exemption::TaskOpen),
+                (
+                    self.has_open_task((Side::Source, server.id)),
+                    Exemption::TaskOpen,
+                ),
             ];
             let alerts = self.alerts_about(&server);
             let critical = || {
@@ -42,8 +45,8 @@ impl World {
                     .any(|affected| affected.id == server.id)
             }) {
                 // A host that cannot report has one alert for all that may be wrong there.
-                let has_alert =
-                    !self.source.is_following_leader(host) && critical().any(|alert| alert.host == Some(host));
+                let has_alert = !self.source.is_following_leader(host)
+                    && critical().any(|alert| alert.host == Some(host));
                 self.record_violation_unless_exempt(
                     Check::OffUntold,
                     &[[(has_alert, Exemption::HostAway)].as_slice(), &exemptions].concat(),

@@ -262,7 +262,10 @@ impl World {
                     .iter()
                     .map(|(last, exemption)| (writes.includes(*last, branch.newest), *exemption)),
             );
-            exemptions.push((self.is_of_removed_customer(branch.writer), Exemption::CustomerRemoved));
+            exemptions.push((
+                self.is_of_removed_customer(branch.writer),
+                Exemption::CustomerRemoved,
+            ));
             (
                 exemptions,
                 format!(

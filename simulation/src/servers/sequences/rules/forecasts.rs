@@ -27,7 +27,9 @@ impl World {
             .state()
             .open_tasks()
             .any(|task| task.run().is_none() || task.at.host == host);
-        (self.source.is_following_leader(host) && self.last_fault_at + AFTERMATH <= self.now && !is_moving)
+        (self.source.is_following_leader(host)
+            && self.last_fault_at + AFTERMATH <= self.now
+            && !is_moving)
             .then_some(())?;
         let views = &self.source.views;
         let answer = readiness::forecast(

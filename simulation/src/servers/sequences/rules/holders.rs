@@ -129,7 +129,10 @@ impl World {
         } else {
             counterpart_id(original.1)
         };
-        let is_of_source = self.judge.trunk_accounts.contains_key(&(Side::Source, at_source));
+        let is_of_source = self
+            .judge
+            .trunk_accounts
+            .contains_key(&(Side::Source, at_source));
         let original = if self.judge.trunk_accounts.contains_key(&original) {
             original
         } else {
@@ -184,7 +187,11 @@ impl World {
     pub(super) fn note_twin_at_site(&mut self, id: ServerId) {
         let new = (Side::Site, id);
         let original = (Side::Source, counterpart_id(id));
-        self.note_clone(new, original, self.is_deleted(original) || !self.is_paired());
+        self.note_clone(
+            new,
+            original,
+            self.is_deleted(original) || !self.is_paired(),
+        );
         self.judge.ancestors.insert(new, self.ancestor(original));
     }
 
@@ -247,8 +254,9 @@ impl World {
         };
         for (place, one) in online_servers.iter().enumerate() {
             for other in online_servers.iter().skip(place + 1) {
-                let is_shared =
-                    |address: &AllowedAddress| self.judge.shared_addresses.contains(&(one.0.0, *address));
+                let is_shared = |address: &AllowedAddress| {
+                    self.judge.shared_addresses.contains(&(one.0.0, *address))
+                };
                 let common = addresses(one).filter(|address| {
                     one.0.0 == other.0.0
                         && addresses(other).any(|other_address| other_address == *address)

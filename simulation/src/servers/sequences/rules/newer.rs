@@ -17,7 +17,9 @@ impl World {
             let host = server.place.host;
             server.place.pool != SHARED
                 && self.source.is_following_leader(host)
-                && self.source.machine_matches(host, |machine| machine.faults.is_empty())
+                && self
+                    .source
+                    .machine_matches(host, |machine| machine.faults.is_empty())
                 && self
                     .judge
                     .guests
@@ -25,7 +27,9 @@ impl World {
                 && !self.has_open_task((Side::Source, server.id))
                 && self.source.state().replicas(server).next().is_some()
         };
-        choice.server(self, Side::Source, is_healthy).filter(is_healthy)
+        choice
+            .server(self, Side::Source, is_healthy)
+            .filter(is_healthy)
     }
 
     /// A user takes a server over from a healthy host, and names no recovery point.
@@ -57,7 +61,10 @@ impl World {
     }
 
     /// A server is copied, and its host then boots with that server's data from before the copy.
-    pub(in crate::servers::sequences) fn boot_with_old_disk(&mut self, choice: &mut Choice) -> Option<()> {
+    pub(in crate::servers::sequences) fn boot_with_old_disk(
+        &mut self,
+        choice: &mut Choice,
+    ) -> Option<()> {
         let server = self.pick_healthy_server(choice)?;
         let key = (Side::Source, server.id);
         let host = server.place.host;
@@ -70,7 +77,10 @@ impl World {
         let copy = self.source.state().replicas(&server).next_back()?;
         let copied = self.point_contents(Side::Source, copy)?;
         let present = self.volume_contents(key, host)?;
-        if self.server(key)?.epoch != server.epoch || self.has_open_task(key) || copied <= old.writes {
+        if self.server(key)?.epoch != server.epoch
+            || self.has_open_task(key)
+            || copied <= old.writes
+        {
             return None;
         }
         self.judge.writes.truncate_branch(present, copied)?;

@@ -86,7 +86,10 @@ impl World {
                 .engines
                 .get(host)
                 .is_some_and(|engine| engine.has_server_on_network(now));
-            if has_server && cluster.is_following_leader(*host) && paths.healthy_since.contains_key(host) {
+            if has_server
+                && cluster.is_following_leader(*host)
+                && paths.healthy_since.contains_key(host)
+            {
                 paths.serving_since.entry(*host).or_insert(now);
             } else {
                 paths.serving_since.remove(host);
@@ -105,9 +108,9 @@ impl World {
         let members = cluster.members();
         let is_calm = phones.path_faults.is_empty()
             && members.len() >= 3
-            && members
-                .iter()
-                .all(|host| cluster.is_following_leader(*host) && paths.healthy_since.contains_key(host));
+            && members.iter().all(|host| {
+                cluster.is_following_leader(*host) && paths.healthy_since.contains_key(host)
+            });
         paths.calm_since = is_calm.then(|| paths.calm_since.unwrap_or(now));
         // The hosts go back to the majority's lease while their test fails, and a majority knows
         // that.
@@ -197,7 +200,14 @@ impl World {
             .plain
             .split_at
             .is_some_and(|at| self.now < at + REOPENS_WITHIN);
-        for (host, id) in Vec::from_iter(self.judge.plain.placements.keys().filter(is_unplugged).copied()) {
+        for (host, id) in Vec::from_iter(
+            self.judge
+                .plain
+                .placements
+                .keys()
+                .filter(is_unplugged)
+                .copied(),
+        ) {
             let state = self.source.state();
             let is_asked_for = |task: &Task| {
                 task.server() == Some(id)
@@ -243,8 +253,8 @@ impl World {
         host: HostId,
     ) -> impl Iterator<Item = ServerId> {
         let state = self.source.state();
-        let is_settled =
-            self.last_fault_at + AFTERMATH <= self.now && self.last_entry_at + ARMS_WITHIN <= self.now;
+        let is_settled = self.last_fault_at + AFTERMATH <= self.now
+            && self.last_entry_at + ARMS_WITHIN <= self.now;
         let is_known = move |server: &&Server| {
             is_settled
                 && self.judge.plain.calm_since.is_some()
@@ -316,7 +326,9 @@ impl World {
             .get(&to.host)
             .is_some_and(|at| *at + AFTERMATH < self.now)
         {
-            let is_usable = |host: &HostId| self.source.is_following_leader(*host) && self.is_host_healthy(*host);
+            let is_usable = |host: &HostId| {
+                self.source.is_following_leader(*host) && self.is_host_healthy(*host)
+            };
             let exemptions = [(
                 !self.source.members().iter().any(is_usable),
                 Exemption::HostAway,

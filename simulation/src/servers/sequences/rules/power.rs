@@ -108,14 +108,21 @@ impl World {
             {
                 self.note_deletion_at_site(server);
             }
-        } else if self.judge.taken_by_site.remove(&counterpart_id(server.1)).is_some()
+        } else if self
+            .judge
+            .taken_by_site
+            .remove(&counterpart_id(server.1))
+            .is_some()
             || self
                 .source
                 .state()
                 .taken_over_by(counterpart_id(server.1))
                 .is_some()
         {
-            self.set_desired_power((Side::Source, counterpart_id(server.1)), DesiredPower::Unknown);
+            self.set_desired_power(
+                (Side::Source, counterpart_id(server.1)),
+                DesiredPower::Unknown,
+            );
         }
     }
 
@@ -239,12 +246,16 @@ impl World {
             && matches!(task.work, TaskKind::Restore { of, .. } if of == id)
             && self.is_paired()
         {
-            self.judge.taken_by_site.insert(counterpart_id(id), self.now);
+            self.judge
+                .taken_by_site
+                .insert(counterpart_id(id), self.now);
             let twins = self
                 .judge
                 .guests
                 .iter_mut()
-                .filter(|((side, _, server), _)| (*side, *server) == (Side::Source, counterpart_id(id)));
+                .filter(|((side, _, server), _)| {
+                    (*side, *server) == (Side::Source, counterpart_id(id))
+                });
             for (_, exemption) in twins {
                 *exemption = Some(Exemption::SiteUnheard);
             }
@@ -287,7 +298,9 @@ impl World {
         self.link
             .up_since
             .zip(led_since)
-            .is_some_and(|(up, in_majority_since)| up.max(in_majority_since).max(since) + AGREE_WITHIN <= self.now)
+            .is_some_and(|(up, in_majority_since)| {
+                up.max(in_majority_since).max(since) + AGREE_WITHIN <= self.now
+            })
     }
 
     /// Whether a host could know at time `at` of a takeover that the site made at time `since`.
@@ -306,9 +319,9 @@ impl World {
             && machine.connected_since <= machine.booted_at;
         machine.is_connected()
             && (has_asked
-                || machine
-                    .in_majority_since
-                    .is_some_and(|in_majority_since| in_majority_since.max(up).max(since) + AGREE_WITHIN <= at))
+                || machine.in_majority_since.is_some_and(|in_majority_since| {
+                    in_majority_since.max(up).max(since) + AGREE_WITHIN <= at
+                }))
     }
 
     pub(in crate::servers::sequences) fn check_takeover_of_all(
@@ -368,7 +381,12 @@ impl World {
         let is_by_service = machine.is_crashed;
         let has_waited = machine.is_confirmed || machine.booted_at + ALONE_AFTER <= self.now;
         let has_waited = has_waited || is_by_service;
-        let knows_of_removal = self.cluster(side).site.external_requests.removed.contains(&host)
+        let knows_of_removal = self
+            .cluster(side)
+            .site
+            .external_requests
+            .removed
+            .contains(&host)
             && machine.connected_since + MAX_START_IN_FLIGHT <= self.now;
         let is_alone = has_waited
             && !knows_of_removal
@@ -405,11 +423,18 @@ impl World {
                 (is_unheard, Exemption::SiteUnheard),
                 (is_moved, Exemption::LiveMove),
             ];
-            self.record_violation_unless_exempt(Check::StartedBesideSite, &exemptions, detail.clone());
+            self.record_violation_unless_exempt(
+                Check::StartedBesideSite,
+                &exemptions,
+                detail.clone(),
+            );
         }
         if is_off {
             let exemptions = [
-                (self.now <= since + MAX_START_IN_FLIGHT, Exemption::StartInFlight),
+                (
+                    self.now <= since + MAX_START_IN_FLIGHT,
+                    Exemption::StartInFlight,
+                ),
                 (is_alone, Exemption::Alone),
                 (is_moved, Exemption::LiveMove),
             ];
@@ -425,7 +450,8 @@ impl World {
         for (side, host, id) in Vec::from_iter(self.judge.guests.keys().copied()) {
             let cluster = self.cluster(side);
             let server = (side, id);
-            let is_reached = cluster.is_following_leader(host) || cluster.site.external_requests.removed.contains(&host);
+            let is_reached = cluster.is_following_leader(host)
+                || cluster.site.external_requests.removed.contains(&host);
             let is_elsewhere = match side {
                 Side::Source => self.judge.taken_by_site.contains_key(&id),
                 Side::Site => self.judge.barred_at_site.contains(&id),
@@ -438,7 +464,10 @@ impl World {
             if is_off || !is_on_own_host || is_elsewhere {
                 let exemptions = [
                     (!is_reached, Exemption::HostAway),
-                    (!is_off && is_on_own_host && !has_agreed, Exemption::SiteUnheard),
+                    (
+                        !is_off && is_on_own_host && !has_agreed,
+                        Exemption::SiteUnheard,
+                    ),
                     (self.has_open_task(server), Exemption::TaskOpen),
                 ];
                 let detail = format!("{}{} runs on h{host}", side.prefix(), self.name(server));
@@ -453,21 +482,32 @@ impl World {
     }
 
     fn has_agreed_with_site(&self) -> bool {
-        self.has_heard_site_since(self.last_entry_at.min(self.now.saturating_sub(AGREE_WITHIN)))
+        self.has_heard_site_since(
+            self.last_entry_at
+                .min(self.now.saturating_sub(AGREE_WITHIN)),
+        )
     }
 
     fn check_running(&mut self, side: Side, server: &Server) {
         let key = (side, server.id);
         let cluster = self.cluster(side);
-        if self.is_suspended(key) || (side == Side::Site && self.judge.barred_at_site.contains(&server.id))
+        if self.is_suspended(key)
+            || (side == Side::Site && self.judge.barred_at_site.contains(&server.id))
         {
             return;
         }
-        let is_at_site = self.site.state().server(counterpart_id(server.id)).is_some()
+        let is_at_site = self
+            .site
+            .state()
+            .server(counterpart_id(server.id))
+            .is_some()
             || self.source.state().taken_over_by(server.id).is_some();
         let unsettled = [
             (side == Side::Source && is_at_site, Exemption::AtSite),
-            (!cluster.is_following_leader(server.place.host), Exemption::HostAway),
+            (
+                !cluster.is_following_leader(server.place.host),
+                Exemption::HostAway,
+            ),
             (self.has_open_task(key), Exemption::TaskOpen),
             (
                 side == Side::Site && self.is_paired() && !self.has_agreed_with_site(),

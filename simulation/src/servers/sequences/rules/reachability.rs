@@ -279,7 +279,8 @@ impl World {
                         .get(host)
                         .is_some_and(|row| row.addresses.contains(&at))
                         || announced.iter().any(|(by, claim)| {
-                            (*by, claim.address) == (host, at) && self.source.is_following_leader(host)
+                            (*by, claim.address) == (host, at)
+                                && self.source.is_following_leader(host)
                         })
                 };
                 let dependents = state.dependents_of(host);

@@ -31,7 +31,12 @@ impl World {
     }
 
     /// Checks the end of a task at the source.
-    pub(super) fn check_task_end_at_source(&mut self, task: &Task, id: ServerId, outcome: &TaskOutcome) {
+    pub(super) fn check_task_end_at_source(
+        &mut self,
+        task: &Task,
+        id: ServerId,
+        outcome: &TaskOutcome,
+    ) {
         let server = (Side::Source, id);
         if task.work == TaskKind::Delete && task.result_of(Step::Snapshot).is_none() {
             self.judge.at_deletion.remove(&id);
@@ -50,7 +55,10 @@ impl World {
             if restored_write.zip(write_at_deletion).is_some_and(
                 |(restored_write, write_at_deletion)| {
                     write_at_deletion != 0
-                        && !self.judge.writes.includes(restored_write, write_at_deletion)
+                        && !self
+                            .judge
+                            .writes
+                            .includes(restored_write, write_at_deletion)
                 },
             ) {
                 self.record_violation(
@@ -68,14 +76,17 @@ impl World {
     /// it began.
     fn check_promised_failover(&mut self, task: &Task, id: ServerId) {
         // With two votes, readiness promises nothing for a host's death.
-        let is_promised = self.source.members().len() >= 3 || self.source.is_following_leader(task.at.host);
+        let is_promised =
+            self.source.members().len() >= 3 || self.source.is_following_leader(task.at.host);
         if !is_promised {
             return;
         }
         let Some(to) = task.work.target() else { return };
         let task_duration = self.source.clock().since(task.started_at);
         let is_troubled = |at: &_| self.now < *at + task_duration + AFTERMATH;
-        let has_fault = !self.source.machine_matches(to.host, |machine| machine.faults.is_empty())
+        let has_fault = !self
+            .source
+            .machine_matches(to.host, |machine| machine.faults.is_empty())
             || !self.source.site.phones.path_faults.is_empty()
             || self.now < self.last_fault_at + task_duration;
         let exemptions = [

@@ -32,7 +32,9 @@ impl World {
             true => self.judge.newest_writes_in_ceph.insert(id, write),
             false => self.judge.newest_writes_in_ceph.remove(&id),
         };
-        if previous_write.is_some_and(|previous_write| !self.judge.writes.includes(write, previous_write)) {
+        if previous_write
+            .is_some_and(|previous_write| !self.judge.writes.includes(write, previous_write))
+        {
             self.record_violation(
                 Check::WriteMissed,
                 format!(
@@ -161,7 +163,8 @@ impl World {
 
     pub(in crate::servers::sequences) fn alert_about_orphans(&self) -> Option<Alert> {
         let views = &self.source.views;
-        let found = shared_findings(views, &ClusterView::from_log(views), self.source.clock()).found;
+        let found =
+            shared_findings(views, &ClusterView::from_log(views), self.source.clock()).found;
         found
             .into_iter()
             .find(|alert| AlertKind::of(alert) == Some(AlertKind::CephOrphans))
@@ -223,8 +226,9 @@ impl World {
             host: *host,
             pool: SHARED.to_owned(),
         };
-        let mut sharing = engines
-            .filter(|(host, _)| self.source.is_following_leader(**host) && state.is_shared(&shared(host)));
+        let mut sharing = engines.filter(|(host, _)| {
+            self.source.is_following_leader(**host) && state.is_shared(&shared(host))
+        });
         sharing.find_map(|(host, engine)| {
             let name = |id| self.name((Side::Source, id));
             if let Some((first_leftover, _)) = state

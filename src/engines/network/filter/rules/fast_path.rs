@@ -61,7 +61,12 @@ impl Family {
             .closed_networks()
             .find(|network| self.includes(**network))?;
         let (header, private) = self.nft_names();
-        let open = anonymous_set(access.open.iter().filter(|network| self.includes(**network)));
+        let open = anonymous_set(
+            access
+                .open
+                .iter()
+                .filter(|network| self.includes(**network)),
+        );
         let not_open = open
             .map(|open| format!("{header} {field} != {open} "))
             .unwrap_or_default();
@@ -144,7 +149,12 @@ fn open_targets(family: Family, own_network: IpNet, access: &Access<'_>) -> Vec<
     let (_, offset) = family.offsets();
     let (header, private) = family.nft_names();
     let outside = |covers: BTreeSet<IpNet>| {
-        Vec::from_iter(covers.into_iter().map(|cover| prefix_match(offset, "!=", cover))).join(" ")
+        Vec::from_iter(
+            covers
+                .into_iter()
+                .map(|cover| prefix_match(offset, "!=", cover)),
+        )
+        .join(" ")
     };
     let mut tests = Vec::from_iter(family.covering_prefixes(access).map(outside));
     tests.extend([
@@ -172,8 +182,8 @@ pub(super) fn rules_for_received(family: Family, access: &Access<'_>) -> Vec<Str
 fn prefix_match(offset: u32, operator: &str, prefix: IpNet) -> String {
     let piece = |start: u32| {
         let bits_after = u32::from(prefix.max_prefix_len()) - start - 32;
-        let [mask, value] =
-            [prefix.netmask(), prefix.network()].map(|bits| (address_bits(bits) >> bits_after) as u32);
+        let [mask, value] = [prefix.netmask(), prefix.network()]
+            .map(|bits| (address_bits(bits) >> bits_after) as u32);
         format!(
             "@nh,{},32 & {mask:#x} {operator} {value:#x}",
             offset + start

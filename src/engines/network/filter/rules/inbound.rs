@@ -43,10 +43,12 @@ const NO_CALL_PORTS: &str = "{ 0-1023, 2049, 4569, 5353, 5355 }";
 /// The first rules for outgoing packets. They match a datagram that does not look like RTP, a
 /// datagram from a port below 8,192, and a SYN-ACK. Other RTP fails the first comparison of each
 /// rule, which costs no function call in the kernel.
-const FIRST_OUTGOING_RULES: &str = "@th,64,8 != 0x80 @th,64,8 & 0xc0 != 0x80 meta l4proto udp jump $ID_outgoing
+const FIRST_OUTGOING_RULES: &str =
+    "@th,64,8 != 0x80 @th,64,8 & 0xc0 != 0x80 meta l4proto udp jump $ID_outgoing
 @th,0,32 & 0xe0000000 == 0 @th,64,8 & 0xc0 == 0x80 meta l4proto udp jump $ID_outgoing
 @th,96,32 & 0x0e170000 == 0x120000 meta l4proto tcp jump $ID_accepted";
-/// Completes [`FIRST_OUTGOING_RULES`]: matches an outgoing datagram that only begins like RTP, as a DNS query may.
+/// Completes [`FIRST_OUTGOING_RULES`]: matches an outgoing datagram that only begins like RTP, as a
+/// DNS query may.
 const LATE_OUTGOING_RULES: &str = "udp dport < 1024 @th,64,8 & 0xc0 == 0x80 jump $ID_outgoing";
 /// With inbound rules, a datagram from the guest counts as an answer if a request has just arrived
 /// on its flow.
@@ -97,7 +99,10 @@ impl Additions {
         additions.declarations = template
             .replace("$ACCEPT_CALLS", &call_rules("accept"))
             .replace("$RETURN_CALLS", &call_rules("return"))
-            .replace("$SIP_PORTS", &anonymous_set(&access.sip_ports).unwrap_or_default())
+            .replace(
+                "$SIP_PORTS",
+                &anonymous_set(&access.sip_ports).unwrap_or_default(),
+            )
             .replace("$SIP_RESPONSE", &raw_text(SIP_RESPONSE))
             .replace("$NO_CALL_PORTS", NO_CALL_PORTS);
         additions

@@ -147,7 +147,9 @@ fn number_end_rules(emergency_numbers: &[String]) -> Vec<String> {
                 any_of(numbers.collect())
             ));
         }
-        rules.push(format!("@th,{end_bit},8 {{ {terminators} }} goto $ID_refused"));
+        rules.push(format!(
+            "@th,{end_bit},8 {{ {terminators} }} goto $ID_refused"
+        ));
     }
     rules
 }

@@ -11,7 +11,7 @@ use log_format::ids::SecretId;
 use log_format::time::Timestamp;
 use projections::decide::{CertificateCommand, ComputeCommand};
 
-use super::{to_short_line, shell_request};
+use super::{shell_request, to_short_line};
 use crate::runtime::compute::host::EngineHost;
 use crate::runtime::runner::{BackgroundTask, BackgroundTaskOutcome, Next};
 
@@ -61,9 +61,14 @@ impl BackgroundTask for GuestCertificateTask {
             result,
         ) in due.into_iter().zip(results)
         {
-            let (next_poll, failed_polls) = self.next_polls.entry((issued.pem.key, started_at)).or_default();
+            let (next_poll, failed_polls) = self
+                .next_polls
+                .entry((issued.pem.key, started_at))
+                .or_default();
             let is_in_use = matches!(result, Ok(true));
-            let problem = result.err().map(|error| to_short_line(&format!("{error:#}")));
+            let problem = result
+                .err()
+                .map(|error| to_short_line(&format!("{error:#}")));
             let mut pause = if is_in_use {
                 CHECK_INTERVAL
             } else {

@@ -211,6 +211,9 @@ impl EngineHost {
             .acme_client(&settings)
             .register(&settings.email, former, binding.as_ref())
             .await?;
-        Ok(self.secrets.seal(key, ACCOUNT_KEY_PURPOSE.to_owned()).await?)
+        Ok(self
+            .secrets
+            .seal(key, ACCOUNT_KEY_PURPOSE.to_owned())
+            .await?)
     }
 }

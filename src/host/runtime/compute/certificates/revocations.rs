@@ -13,8 +13,8 @@ use log_format::time::Timestamp;
 use projections::decide::{CertificateCommand, ComputeCommand};
 use tokio::time::timeout;
 
-use super::to_short_line;
 use super::orders::ACCOUNT_KEY_PURPOSE;
+use super::to_short_line;
 use crate::runtime::compute::host::EngineHost;
 use crate::runtime::runner::{BackgroundTask, BackgroundTaskOutcome, Next};
 
@@ -42,8 +42,9 @@ impl BackgroundTask for RevocationTask {
         let record_result = self.record_public_certificate(now).await;
         if let Some((account, certificate)) = self.due_revocation(now) {
             let names = certificate.names.join(", ");
-            let describe =
-                |why: String| to_short_line(&format!("cannot revoke a certificate for {names}: {why}"));
+            let describe = |why: String| {
+                to_short_line(&format!("cannot revoke a certificate for {names}: {why}"))
+            };
             match self.revoke(account, certificate.clone()).await {
                 Ok(None) => {}
                 Ok(Some(refusal)) => {
@@ -155,7 +156,8 @@ impl RevocationTask {
             serial,
             problem: problem.clone(),
         };
-        self.submit_command(CertificateCommand::Revoked(revoked)).await?;
+        self.submit_command(CertificateCommand::Revoked(revoked))
+            .await?;
         Ok(problem)
     }
 

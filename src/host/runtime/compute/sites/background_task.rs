@@ -88,7 +88,11 @@ impl SiteTask {
                     .map(|id| views.compute.report_for_sites(&views.accounts, *id)),
             )
         };
-        let reported = || self.accepted_states.lock().unwrap_or_else(PoisonError::into_inner);
+        let reported = || {
+            self.accepted_states
+                .lock()
+                .unwrap_or_else(PoisonError::into_inner)
+        };
         let is_up_to_date = reported().get(name).is_some_and(|(at, last_states)| {
             *last_states == servers && now < *at + STATES_REPEAT_INTERVAL
         });
@@ -136,7 +140,14 @@ impl SiteTask {
                 None,
             );
         }
-        let sent = async { self.engines.site_target(name).await?.request::<bool>(&lists).await }.await;
+        let sent = async {
+            self.engines
+                .site_target(name)
+                .await?
+                .request::<bool>(&lists)
+                .await
+        }
+        .await;
         (
             Some(ListsAttempt {
                 at: now,

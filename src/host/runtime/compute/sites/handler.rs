@@ -74,7 +74,10 @@ impl PairingHandler for SiteHandler {
                     .policy()
                     .is_some_and(|policy| policy.invitation.is_some())
         };
-        let sealed = self.source_cluster(pairing).filter(is_open).map(|site| site.key);
+        let sealed = self
+            .source_cluster(pairing)
+            .filter(is_open)
+            .map(|site| site.key);
         async move { self.engines.decrypt_pairing_key(sealed?).await.ok() }.boxed()
     }
 
@@ -203,14 +206,23 @@ impl SiteHandler {
         let follow_up = match request {
             SiteRequest::Pair(_) => FollowUp::Nothing,
             SiteRequest::Status { open, done } => {
-                return send_final_answer(stream, &self.handle_status_request(site, &open, &done).await?).await;
+                return send_final_answer(
+                    stream,
+                    &self.handle_status_request(site, &open, &done).await?,
+                )
+                .await;
             }
             SiteRequest::Servers(reported) => {
-                return send_final_answer(stream, &self.receive_server_states(site, reported).await?).await;
+                return send_final_answer(
+                    stream,
+                    &self.receive_server_states(site, reported).await?,
+                )
+                .await;
             }
             SiteRequest::Points => return send_final_answer(stream, &self.inventory(site)).await,
             SiteRequest::Lists { blocked, allowed } => {
-                return send_final_answer(stream, &self.store_lists(site, blocked, allowed).await?).await;
+                return send_final_answer(stream, &self.store_lists(site, blocked, allowed).await?)
+                    .await;
             }
             SiteRequest::Copy {
                 manifest,
@@ -281,9 +293,15 @@ impl SiteHandler {
         host.catch_up_with_leader()
             .await
             .ok_or_else(|| unreachable_problem("it hears no majority of its hosts"))?;
-        let open_failbacks = Vec::from_iter(open_failbacks.iter().take(MAX_FAILBACKS).map(|id| site.translate_server_id(*id)));
+        let open_failbacks = Vec::from_iter(
+            open_failbacks
+                .iter()
+                .take(MAX_FAILBACKS)
+                .map(|id| site.translate_server_id(*id)),
+        );
         let finished_failbacks = Vec::from_iter(
-            finished_failbacks.iter()
+            finished_failbacks
+                .iter()
                 .take(MAX_FAILBACKS)
                 .map(|(id, last)| (site.translate_server_id(*id), *last)),
         );
@@ -477,15 +495,16 @@ impl SiteHandler {
             unreachable_problem("another copy of this server has begun meanwhile")
         })?;
         let quota = site.policy().and_then(|policy| policy.quota_bytes);
-        let limit = compute
-            .quota_left_of_source(&site.name)
-            .zip(quota)
-            .map(|(free_bytes, quota)| {
-                (
-                    free_bytes,
-                    Problem::new(ProblemCode::NoSpace, quota_text(&site.name, quota)),
-                )
-            });
+        let limit =
+            compute
+                .quota_left_of_source(&site.name)
+                .zip(quota)
+                .map(|(free_bytes, quota)| {
+                    (
+                        free_bytes,
+                        Problem::new(ProblemCode::NoSpace, quota_text(&site.name, quota)),
+                    )
+                });
         let request = transfer_of(
             EpochToken {
                 server: copy.server,

@@ -137,7 +137,10 @@ impl EngineHost {
     }
 
     pub(super) async fn decrypt_pairing_key(&self, sealed: Sealed) -> Result<PairingKey, Problem> {
-        let opened = self.secrets.open(sealed, PAIRING_KEY_PURPOSE.to_owned()).await;
+        let opened = self
+            .secrets
+            .open(sealed, PAIRING_KEY_PURPOSE.to_owned())
+            .await;
         let bytes = opened.map_err(|error| Problem::new(ProblemCode::TargetUnreachable, error))?;
         let parts = bytes
             .split_first_chunk()

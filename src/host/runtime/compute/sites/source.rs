@@ -186,11 +186,22 @@ impl EngineHost {
                 .report_for_sites(&views.accounts, transfer.epoch_token.server)
         };
         self.exchange_server_states(site, vec![reported]).await?;
-        let connect = || async { target.connect_and_request::<()>(&offer).await.map(|(stream, ())| stream) };
+        let connect = || async {
+            target
+                .connect_and_request::<()>(&offer)
+                .await
+                .map(|(stream, ())| stream)
+        };
         let report_progress = |progress| {
             self.progress().insert(transfer.task, progress);
         };
-        let sent = streams::ship(&self.client_with_priority_of(transfer.task), connect, transfer, report_progress).await;
+        let sent = streams::ship(
+            &self.client_with_priority_of(transfer.task),
+            connect,
+            transfer,
+            report_progress,
+        )
+        .await;
         sent.map_err(|problem| target.with_site_name("the target", problem))
     }
 
@@ -307,7 +318,9 @@ impl EngineHost {
             })
         };
         let servers = if has_taken_over_any {
-            self.exchange_server_states(site, Vec::new()).await.unwrap_or_default()
+            self.exchange_server_states(site, Vec::new())
+                .await
+                .unwrap_or_default()
         } else {
             Vec::new()
         };
@@ -331,7 +344,10 @@ impl EngineHost {
         &self,
         site: &str,
     ) -> Result<SiteInventory, Problem> {
-        self.site_target(site).await?.request(&SiteRequest::Points).await
+        self.site_target(site)
+            .await?
+            .request(&SiteRequest::Points)
+            .await
     }
 
     pub(in crate::runtime::compute) async fn measure_link_to_site(

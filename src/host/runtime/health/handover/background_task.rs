@@ -181,8 +181,13 @@ impl HandoverTask {
         let (files, file_selections) = self
             .with_stores(move |stores| (stores.build_requests(&file_selections), file_selections))
             .await;
-        let (phone_states, response) = self.health_reports.fetch_handover(peer, phones, files).await;
-        self.health_reports.phone_states().store_answer(peer, phone_states, now);
+        let (phone_states, response) = self
+            .health_reports
+            .fetch_handover(peer, phones, files)
+            .await;
+        self.health_reports
+            .phone_states()
+            .store_answer(peer, phone_states, now);
         self.with_stores(move |stores| {
             let local_host = stores.host.identity.host;
             let mut outcomes = Vec::new();

@@ -14,7 +14,11 @@ const REQUEST_INTERVAL_DURING_MOVE: Duration = Duration::from_secs(1);
 const SHARING_COPY_HOLDERS: usize = 2;
 
 /// The other host that runs a server or ran it last, unless that host is away.
-pub(super) fn host_to_copy_from(compute: &Compute, local_host: HostId, server: &Server) -> Option<HostId> {
+pub(super) fn host_to_copy_from(
+    compute: &Compute,
+    local_host: HostId,
+    server: &Server,
+) -> Option<HostId> {
     let place = if server.place.host == local_host {
         server.former_place.as_ref()?
     } else {
@@ -24,7 +28,11 @@ pub(super) fn host_to_copy_from(compute: &Compute, local_host: HostId, server: &
 }
 
 /// How often this host polls for another host's server; `None` if that server cannot come here.
-pub(super) fn poll_interval(compute: &Compute, local_host: HostId, server: &Server) -> Option<Duration> {
+pub(super) fn poll_interval(
+    compute: &Compute,
+    local_host: HostId,
+    server: &Server,
+) -> Option<Duration> {
     let mut moves = compute
         .open_tasks()
         .filter(|task| task.server() == Some(server.id) && task.changes_host());

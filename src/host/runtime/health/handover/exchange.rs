@@ -67,12 +67,11 @@ impl Stores {
         let build_request = |file_selection: &FileSelection| FilesRequest {
             server: file_selection.server,
             calls: match self.recording_settings(file_selection.server) {
-                Some(settings) if file_selection.calls => self
-                    .sensors
-                    .calls
-                    .store()
-                    .as_ref()
-                    .map(|store| store.held_summaries(&settings.folder, settings.retention, now)),
+                Some(settings) if file_selection.calls => {
+                    self.sensors.calls.store().as_ref().map(|store| {
+                        store.held_summaries(&settings.folder, settings.retention, now)
+                    })
+                }
                 _ => None,
             },
             metrics: file_selection
@@ -113,7 +112,8 @@ impl Stores {
                 let now = self.host.clocks.now().wall;
                 let mut store = self.metrics.store();
                 let has_changed;
-                (response.metrics, has_changed) = store.read(request.server).points_for_gaps(gaps, now);
+                (response.metrics, has_changed) =
+                    store.read(request.server).points_for_gaps(gaps, now);
                 response.has_changes = response.has_changes || has_changed;
                 histories += usize::from(has_changed);
                 if !has_changed && self.can_drop_history(request.server, requester) {
@@ -170,7 +170,11 @@ impl Stores {
                 })
                 .collect(),
             has_stopped_recording: has_stopped,
-            copied: if is_local_server { Some(up_to_now) } else { remembered },
+            copied: if is_local_server {
+                Some(up_to_now)
+            } else {
+                remembered
+            },
             lacks: store.gaps(&folder).to_vec(),
             customer: folder.customer,
             metrics: History::default(),
@@ -261,7 +265,8 @@ impl Stores {
             open_since,
         };
         match (
-            self.recording_settings(server).filter(RecordingSettings::keeps_calls),
+            self.recording_settings(server)
+                .filter(RecordingSettings::keeps_calls),
             self.sensors.calls.store().as_mut(),
         ) {
             (Some(settings), Some(store)) => {

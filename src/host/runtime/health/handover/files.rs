@@ -6,7 +6,7 @@ use std::time::Duration;
 use log_format::ids::{HostId, ServerId};
 use projections::decide::{Compute, Server};
 
-use super::copy_holders::{poll_interval, is_copy_holder};
+use super::copy_holders::{is_copy_holder, poll_interval};
 use super::messages::{Copied, FilesResponse};
 
 /// The time between two copies of a server's history of metrics. Each copy writes to the disk.
@@ -113,7 +113,8 @@ impl Copies {
                     host: *host,
                     server: server.id,
                     calls: is_local_server || sync_state.revision.is_none(),
-                    metrics: is_local_server || has_elapsed(sync_state.metrics_at, METRICS_INTERVAL),
+                    metrics: is_local_server
+                        || has_elapsed(sync_state.metrics_at, METRICS_INTERVAL),
                 };
                 let is_due = sync_state.has_more
                     || has_elapsed(
@@ -190,7 +191,12 @@ impl Copies {
 }
 
 /// The time from one request about a server to the next.
-fn pause_between_requests(compute: &Compute, local_host: HostId, server: &Server, tries: u32) -> Duration {
+fn pause_between_requests(
+    compute: &Compute,
+    local_host: HostId,
+    server: &Server,
+    tries: u32,
+) -> Duration {
     match poll_interval(compute, local_host, server) {
         Some(interval) if server.is_on => interval,
         Some(_) => STOPPED_INTERVAL,

@@ -15,7 +15,7 @@ use data_encoding::BASE64;
 use log_format::ids::{HostId, ServerId};
 use projections::decide::{Compute, Server};
 
-use super::copy_holders::{poll_interval, host_to_copy_from};
+use super::copy_holders::{host_to_copy_from, poll_interval};
 use crate::runtime::handle::HostHandle;
 use crate::runtime::health::phones::addresses_of;
 use crate::runtime::locks::lock;
@@ -178,7 +178,8 @@ impl PhoneStateCache {
         self.track_arrivals(compute, local_host, now);
         let is_complete = |id: &ServerId, state: &mut CachedState| {
             state.arrived_at.is_some_and(|at| {
-                Some(at) <= state.asked_at || at + last_answer_timeout(compute, local_host, *id) <= now
+                Some(at) <= state.asked_at
+                    || at + last_answer_timeout(compute, local_host, *id) <= now
             })
         };
         self.states
@@ -205,7 +206,9 @@ impl PhoneStateCache {
     ) -> BTreeMap<HostId, Vec<ServerId>> {
         let mut by_host = BTreeMap::<_, Vec<_>>::new();
         for (id, state) in &mut self.states {
-            let Some(tried) = &state.hosts_without_state else { continue };
+            let Some(tried) = &state.hosts_without_state else {
+                continue;
+            };
             let mut untried = others
                 .iter()
                 .filter(|host| !tried.contains(host))
@@ -215,7 +218,8 @@ impl PhoneStateCache {
                 by_host.entry(*host).or_default().push(*id);
             }
         }
-        let asked_at = |server: &Server| self.states.get(&server.id).and_then(|state| state.asked_at);
+        let asked_at =
+            |server: &Server| self.states.get(&server.id).and_then(|state| state.asked_at);
         let is_due = |server: &&Server| {
             let is_old = |pause| asked_at(server).is_none_or(|at| at + pause <= now);
             self.awaits_state_of(server.id)

@@ -97,7 +97,10 @@ fn datagrams_come_over_the_socket() {
     let mut received = Vec::new();
     while received.len() < 2 {
         if let Some(next) = listener.next().unwrap() {
-            received.push(next.parse_and_authenticate().map(|report| report.payload.to_vec()));
+            received.push(
+                next.parse_and_authenticate()
+                    .map(|report| report.payload.to_vec()),
+            );
         }
     }
     let sender = socket.local_addr().unwrap();

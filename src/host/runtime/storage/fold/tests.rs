@@ -25,7 +25,8 @@ fn both_ways_of_folding_reach_the_state_of_one_entry_after_the_other() {
     let seen = fold_in_parallel(&history, &mut fast, LogIndex::new(ENTRIES), &|| false, drop)
         .expect("it is folded");
     assert_eq!(
-        fold_on_this_thread(&history, &mut slow, LogIndex::new(ENTRIES), |_| {}).expect("it is folded"),
+        fold_on_this_thread(&history, &mut slow, LogIndex::new(ENTRIES), |_| {})
+            .expect("it is folded"),
         seen
     );
     assert!(have_same_state(&fast, &expected) && have_same_state(&slow, &expected));
@@ -37,7 +38,8 @@ fn projections_that_stand_at_different_entries_fold_what_each_lacks() {
     let history = data.history();
     let upto = |upto| {
         let mut folded = Folded::default();
-        fold_on_this_thread(&history, &mut folded, LogIndex::new(upto), |_| {}).expect("it is folded");
+        fold_on_this_thread(&history, &mut folded, LogIndex::new(upto), |_| {})
+            .expect("it is folded");
         folded
     };
     for (model, views) in [
@@ -126,7 +128,8 @@ fn a_fold_counts_bytes_from_the_last_cut_on_and_may_stop_there() {
     .expect("folded");
     assert_eq!(seen.open_bytes, bytes(2_990));
     let mut folded = Folded::default();
-    fold_on_this_thread(&data.history(), &mut folded, LogIndex::new(2_995), |_| {}).expect("it is folded");
+    fold_on_this_thread(&data.history(), &mut folded, LogIndex::new(2_995), |_| {})
+        .expect("it is folded");
     let seen = fold_in_parallel(
         &data.history(),
         &mut folded,
@@ -140,8 +143,8 @@ fn a_fold_counts_bytes_from_the_last_cut_on_and_may_stop_there() {
     let mut folded = Folded::default();
     let upto = LogIndex::new(ENTRIES);
     let stops = [(); 3].map(|()| {
-        let seen =
-            fold_in_parallel(&data.history(), &mut folded, upto, &|| true, drop).expect("it is folded");
+        let seen = fold_in_parallel(&data.history(), &mut folded, upto, &|| true, drop)
+            .expect("it is folded");
         (
             seen.stopped_at.map(|(_, last)| last.get()),
             folded.applied().get(),

@@ -110,7 +110,11 @@ impl Certificates {
 
 impl Compute {
     /// Whether the log has the public part of a server's certificate, and that is still current.
-    pub(in crate::decide::compute) fn has_recorded_certificate(&self, server: ServerId, serial: &str) -> bool {
+    pub(in crate::decide::compute) fn has_recorded_certificate(
+        &self,
+        server: ServerId,
+        serial: &str,
+    ) -> bool {
         self.certificates
             .placed_in(server)
             .iter()
