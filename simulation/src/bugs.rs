@@ -56,7 +56,7 @@ pub const ARE_PLANTED: bool = cfg!(bug);
 /// defects.
 pub fn enable_only(bug: Option<Bug>) {
     #[cfg(bug)]
-    log_format::planted::enable_only(bug.map(|bug| bug.name));
+    log_format::planted::switch(bug.map(|bug| bug.name));
     #[cfg(not(bug))]
     let _ = bug;
 }

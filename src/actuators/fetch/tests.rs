@@ -251,7 +251,7 @@ async fn private_addresses_are_refused_unless_the_configuration_names_them() {
     }
     // These addresses are not the test's own, so only the check is called, and nothing connects.
     let metadata = allowed
-        .objection("https://169.254.169.254/latest")
+        .refusal_reason("https://169.254.169.254/latest")
         .unwrap()
         .to_string();
     assert!(
@@ -259,7 +259,7 @@ async fn private_addresses_are_refused_unless_the_configuration_names_them() {
         "{metadata}"
     );
     let peer = Fetcher::new(Outside::default(), ["9.9.9.9".parse().unwrap()]);
-    let refused = peer.objection("https://9.9.9.9/").unwrap().to_string();
+    let refused = peer.refusal_reason("https://9.9.9.9/").unwrap().to_string();
     assert!(
         refused.contains("9.9.9.9 is a host of this cluster"),
         "{refused}"

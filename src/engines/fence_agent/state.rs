@@ -287,7 +287,7 @@ impl State {
                 }
             }
             AgentAction::Renew(server, at) => {
-                drop(self.keep_on_network(server, Some(at), Epoch::default()))
+                self.keep_on_network(server, Some(at), Epoch::default());
             }
             AgentAction::Confirm(server, epoch) => drop(self.keep_on_network(server, None, epoch)),
         }

@@ -356,7 +356,7 @@ mod tests {
             feeds in prop::option::of(network()),
             country_access in prop_oneof![Just(CountryAccess::Open), Just(CountryAccess::Exempt), network().prop_map(CountryAccess::Closed)],
         ) -> AddressRules {
-            let ports = BlockedPorts { asked, others };
+            let ports = BlockedPorts { of_wanted_port: asked, other_ports: others };
             let lists = [allowed, denied].map(|network| network.map(|network| (network, None)));
             let [allowed, denied] = lists;
             AddressRules { never, allowed, denied, ports, block, permanent, feeds, country_access, ..AddressRules::default() }

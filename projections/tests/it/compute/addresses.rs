@@ -37,7 +37,7 @@ impl Cluster {
             cluster.grant(ComputeCommand::add_plain_network(network.clone()));
             cluster.grant(ComputeCommand::AddAddress {
                 server: cluster.pbx,
-                planned_request: request_in_network(&network.name),
+                request: request_in_network(&network.name),
             });
         }
         cluster
@@ -203,7 +203,7 @@ fn a_changed_address_keeps_its_nic_and_the_old_one_is_no_decoy() {
     cluster.grant(ComputeCommand::ChangeAddress {
         server: pbx,
         address: ip("10.1.0.2"),
-        planned_request: request_for("10.1.0.9"),
+        request: request_for("10.1.0.9"),
     });
     assert_eq!(
         cluster.nics("pbx"),
@@ -225,7 +225,7 @@ fn a_changed_address_keeps_its_nic_and_the_old_one_is_no_decoy() {
         cluster.grant(ComputeCommand::ChangeAddress {
             server: pbx,
             address: ip("10.1.0.9"),
-            planned_request: request_for("10.1.0.9")
+            request: request_for("10.1.0.9")
         }),
         []
     );
@@ -238,7 +238,7 @@ fn a_changed_address_keeps_its_nic_and_the_old_one_is_no_decoy() {
     cluster.grant(ComputeCommand::ChangeAddress {
         server: pbx,
         address: ip("10.2.0.2"),
-        planned_request: request_in_network("lab"),
+        request: request_in_network("lab"),
     });
     assert_eq!(
         (cluster.nics("pbx").as_str(), macs(&cluster)),
@@ -247,7 +247,7 @@ fn a_changed_address_keeps_its_nic_and_the_old_one_is_no_decoy() {
     cluster.grant(ComputeCommand::ChangeAddress {
         server: pbx,
         address: ip("10.1.0.9"),
-        planned_request: request_in_network("wan"),
+        request: request_in_network("wan"),
     });
     assert_eq!(
         cluster.nics("pbx"),
@@ -272,7 +272,7 @@ fn an_address_that_a_server_cannot_have_is_refused() {
     let second = cluster.server("pbx").profile.nics[1].mac;
     let add = |address| ComputeCommand::AddAddress {
         server: pbx,
-        planned_request: NicRequest {
+        request: NicRequest {
             address: Some(ip(address)),
             ..NicRequest::default()
         },
@@ -290,7 +290,7 @@ fn an_address_that_a_server_cannot_have_is_refused() {
     cluster.refuse(
         ComputeCommand::AddAddress {
             server: pbx,
-            planned_request: NicRequest {
+            request: NicRequest {
                 mac: Some(mac(1)),
                 ..request_in_network("wan")
             },
@@ -318,14 +318,14 @@ fn an_address_that_a_server_cannot_have_is_refused() {
         }));
         let added = cluster.try_command(ComputeCommand::AddAddress {
             server: pbx,
-            planned_request: request_in_network(&name),
+            request: request_in_network(&name),
         });
         assert_eq!(added.is_ok(), number < ServerSpec::MAX_NICS, "{added:?}");
     }
     while cluster
         .try_command(ComputeCommand::AddAddress {
             server: pbx,
-            planned_request: request_in_network("lan"),
+            request: request_in_network("lan"),
         })
         .is_ok()
     {}

@@ -58,7 +58,7 @@ macro_rules! require_root {
 pub(crate) use require_root;
 
 pub(crate) fn not_run(reason: &str) {
-    crate::not_run::report_progress("conformance", reason);
+    crate::not_run::report("conformance", reason);
 }
 
 impl Scratch {

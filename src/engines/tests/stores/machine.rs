@@ -38,7 +38,7 @@ fn run(wrapper: &[&str], test: impl Future<Output = ()>) {
             .block_on(test);
     }
     if !rustix::process::geteuid().is_root() {
-        return crate::not_run::report_progress("stores", "pools need root");
+        return crate::not_run::report("stores", "pools need root");
     }
     let name = std::thread::current().name().unwrap().to_owned();
     let mut unshare = Command::new("setpriv");

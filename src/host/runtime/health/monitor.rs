@@ -540,7 +540,7 @@ impl ServiceMonitor {
         }
         Some(Report::Serves {
             server: server.id,
-            unrecorded_report: ServiceReport {
+            report: ServiceReport {
                 calls_cut: self.sensors.calls_cut(&addresses_of(server)),
                 ..report
             },

@@ -355,7 +355,7 @@ impl SiteHandler {
         for part in changes {
             self.engines
                 .report_remote(RemoteReport::ServersReported {
-                    source_cluster: site.name.clone(),
+                    source: site.name.clone(),
                     servers: part,
                 })
                 .await?;
@@ -568,7 +568,7 @@ impl SiteHandler {
         if has_bypassed && !is_recorded {
             self.engines
                 .report_remote(RemoteReport::BuiltOn {
-                    source_cluster: site.name.clone(),
+                    source: site.name.clone(),
                     server,
                     base: arrival.base,
                 })
