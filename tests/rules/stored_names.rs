@@ -22,7 +22,9 @@ use syn::{Attribute, Expr, Fields, Ident, Lit, Meta, Token};
 use super::syntax::rust_files;
 use super::tidy::workspace_root;
 
-/// Commands are sent as bincode, which has no names. `projections/golden/commands` has their bytes.
+/// The enums of commands are sent only as bincode, which has no names.
+/// `projections/golden/commands` has their bytes. The structs beside them are pinned, since some
+/// also travel to a site as JSON.
 const COMMANDS: &str = "projections/src/decide/compute/command";
 const LOG_MACROS: &[&str] = &[
     "error",
@@ -41,7 +43,8 @@ fn no_stored_name_changes() {
         let has_names = ["Serialize", "Deserialize", "tracing"]
             .iter()
             .any(|word| file.text.contains(word));
-        if has_names && !file.is_test() && !file.path.starts_with(COMMANDS) {
+        if has_names && !file.is_test() {
+            names.skips_enums = file.path.starts_with(COMMANDS);
             names.visit_file(&file.parse());
         }
     }
@@ -89,6 +92,7 @@ fn a_rename_shows_unless_the_name_is_kept() {
 
 #[derive(Default)]
 struct StoredNames {
+    skips_enums: bool,
     lines: BTreeSet<String>,
 }
 
@@ -106,7 +110,7 @@ impl Visit<'_> for StoredNames {
     }
 
     fn visit_item_enum(&mut self, item: &syn::ItemEnum) {
-        if !derives_serde(&item.attrs) {
+        if self.skips_enums || !derives_serde(&item.attrs) {
             return;
         }
         let case = serde_value(&item.attrs, "rename_all");

@@ -65,6 +65,7 @@ pub struct NewServer {
     pub source: Source,
     /// The encrypted root password.
     pub password: Option<Sealed>,
+    #[serde(rename = "partition")]
     pub customer: Option<String>,
     pub host: Option<HostId>,
     /// The name of the pool that will hold the server's volume.
@@ -76,6 +77,7 @@ pub struct NewServer {
     /// Whether `qemu` may emulate the processor.
     pub may_emulate: bool,
     /// The server's first NIC and address.
+    #[serde(rename = "card")]
     pub nic: NicRequest,
     /// Whether the server is started once it has been created.
     pub is_on: bool,
@@ -133,6 +135,7 @@ pub struct NewClone {
     pub original: ServerId,
     pub name: String,
     /// The clone's first NIC.
+    #[serde(rename = "card")]
     pub nic: NicRequest,
     /// The name of a replication job that is to include the clone.
     pub replicate: Option<String>,
@@ -212,6 +215,7 @@ pub struct DefaultsChange {
     /// Where servers are backed up.
     pub backup: Option<BackupTarget>,
     /// How often the servers' backups get a restore test.
+    #[serde(rename = "prove_every")]
     pub restore_test_every: Option<ReplicationInterval>,
 }
 

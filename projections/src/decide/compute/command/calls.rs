@@ -16,6 +16,7 @@ pub enum RecordedSystem {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RetentionChange {
     /// The customer; `None`: the cluster.
+    #[serde(rename = "partition")]
     pub customer: Option<String>,
     /// How many days SIP messages are kept.
     pub message_days: Option<u16>,

@@ -23,8 +23,10 @@ pub struct IncomingServer {
     /// `None`: the server keeps the name in `spec`.
     pub name: Option<String>,
     /// `None`: the server's owner according to the log, or else the caller's customer.
+    #[serde(rename = "partition")]
     pub customer: Option<String>,
     /// The primary NIC; `None`: the server gets no network.
+    #[serde(rename = "card")]
     pub nic: Option<NicRequest>,
     /// Whether the server is started.
     pub is_on: bool,
@@ -51,10 +53,12 @@ pub struct NewRestore {
     /// The server's name; `None`: the original's.
     pub name: Option<String>,
     /// The primary NIC; `None`: the server gets no network.
+    #[serde(rename = "card")]
     pub nic: Option<NicRequest>,
     /// Whether the new server may use its trunks although the original may still run.
     pub with_trunks: bool,
     /// `None`: the customer that owns the backup or recovery point.
+    #[serde(rename = "partition")]
     pub customer: Option<String>,
 }
 
@@ -73,6 +77,7 @@ pub enum Trusted {
 /// JSON.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReportedServer {
+    #[serde(rename = "vps")]
     pub server: ServerId,
     pub state: SourceState,
     /// The server's settings at the source, not yet validated; `None` for a deleted server.
@@ -82,6 +87,7 @@ pub struct ReportedServer {
 /// A snapshot found in an adopted pool, or a backup found in a repository.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FoundRecoveryPoint {
+    #[serde(rename = "vps")]
     pub server: ServerId,
     pub point: RecoveryPointId,
     pub taken_at: Timestamp,
@@ -123,8 +129,10 @@ pub struct NewInvitation {
     /// The host that receives the copies.
     pub host: HostId,
     /// The customer that owns the copies; `None`: `system`.
+    #[serde(rename = "partition")]
     pub customer: Option<String>,
     /// Quota and retention.
+    #[serde(rename = "terms")]
     pub policy: SourceChange,
 }
 

@@ -253,6 +253,7 @@ pub(super) enum WireCommand {
 pub(super) struct WireClone {
     original: ServerId,
     name: String,
+    #[serde(rename = "card")]
     nic: NicRequest,
     replicate: Option<String>,
     exclusion: BackupExclusion,
