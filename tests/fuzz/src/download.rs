@@ -26,7 +26,7 @@ pub(crate) fn run(bytes: &[u8]) {
     ] {
         let copy = |staging: Staging| staging.unpack(bytes).and_then(|()| staging.commit());
         // A refusal is as good as a complete copy here.
-        let _ = Staging::for_data_folder(&target, Path::new("/copy")).and_then(copy);
+        let _ = Staging::beside(&target, Path::new("/copy")).and_then(copy);
     }
     assert_eq!(
         fs::read_to_string(neighbour.join("file")).unwrap(),
