@@ -24,7 +24,7 @@ use crate::ports::{AuditLog, Reads, Tail};
 const MARKER_DELIMITER: &str = "zq";
 /// The customers in the samples.
 const CUSTOMERS: [&[u8]; 3] = [b"bank", b"city-bank", b"acme"];
-const REASON: &str = "PartitionSuspended.reason";
+const REASON: &str = "CustomerSuspended.reason";
 
 /// The locations of the planted markers, by name.
 struct PlantedMarkers(BTreeMap<String, TextLocation>);

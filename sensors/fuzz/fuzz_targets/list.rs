@@ -2,4 +2,6 @@
 
 #![no_main]
 
-libfuzzer_sys::fuzz_target!(|bytes: &[u8]| projections::feeds::fuzzing::list(bytes));
+libfuzzer_sys::fuzz_target!(
+    |bytes: &[u8]| projections::feeds::fuzzing::check_list_properties(bytes)
+);

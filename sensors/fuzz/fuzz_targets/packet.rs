@@ -2,4 +2,4 @@
 
 #![no_main]
 
-libfuzzer_sys::fuzz_target!(|bytes: &[u8]| sensors::fuzzing::tcp_packet(bytes));
+libfuzzer_sys::fuzz_target!(|bytes: &[u8]| sensors::fuzzing::packet(bytes));
