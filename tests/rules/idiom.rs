@@ -21,6 +21,7 @@ const RETIRED_WORDS: &[(&str, &str)] = &[
 const EXEMPT_IDENTIFIERS: &[&str] = &[
     "ACTIVE_PARTITION_FLAG",
     "MBR_PARTITION_TABLE",
+    "draw_partition",
     "has_efi_partition",
     "mbr_partitions",
     "partition_point",
