@@ -12,8 +12,6 @@ use log_format::ids::BlockId;
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use crate::digest::{Canonical, CanonicalHasher};
-
 /// The maximum number of blocked addresses in the cluster. Measurements show that a kernel set
 /// holds this many without slowing down. A million distinct sources at once is a spoofed flood, and
 /// soft blocks would never keep up with it.
@@ -525,39 +523,6 @@ impl LastEnd {
             until,
             is_firm: blocks.iter().any(Block::is_firm),
         }
-    }
-}
-
-impl<T: Canonical> Canonical for Block<T> {
-    fn put(&self, out: &mut CanonicalHasher) {
-        let Self {
-            id,
-            scope,
-            system,
-            sanction,
-            until,
-            detail,
-        } = self;
-        id.put(out);
-        scope.put(out);
-        system.put(out);
-        sanction.put(out);
-        until.put(out);
-        detail.put(out);
-    }
-}
-
-impl<T: Canonical> Canonical for BlockTable<T> {
-    fn put(&self, out: &mut CanonicalHasher) {
-        let Self {
-            by_address,
-            soft_ends: _,
-            firm_ends: _,
-            evicted,
-            limit: _,
-        } = self;
-        by_address.put(out);
-        evicted.put(out);
     }
 }
 

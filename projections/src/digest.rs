@@ -1,23 +1,27 @@
-//! Canonical bytes of a state for SHA-256: equal states give equal hashes on every host.
+//! Hashes that are equal on every host.
 //!
-//! Numbers are little-endian, variants have a number, and collections start with their length, so
-//! no two states share their bytes. Structs are destructured: a new field does not compile until it
-//! is hashed.
+//! A state's hash is that of its encoding, and may change with each release. [`Canonical`] bytes
+//! are for the few hashes that must never change, above all that of the attack log, which saved
+//! states store. Numbers are little-endian, and collections start with their length.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::net::{IpAddr, SocketAddr};
+use std::net::IpAddr;
 
-use ipnet::IpNet;
-use log_format::event::{
-    Actor, AttackKind, BlockScope, Country, EnforcementMode, Evidence, GeoProtection, HostRole,
-    PortRange, Rule, RuleMode, Sanction, Scope, SharedFile, TestOutcome, Text,
-};
-use log_format::ids::{
-    BlockId, ChapterNumber, CommandId, CredentialId, HostId, Incarnation, JoinTokenId, Level,
-    LogIndex, OriginSequence, Position,
-};
+use log_format::codec;
+use log_format::event::{AttackKind, Country, Evidence, Rule, Sanction, Scope, Text};
+use log_format::ids::{BlockId, HostId, LogIndex, Position};
 use log_format::time::Timestamp;
+use serde::Serialize;
 use sha2::{Digest, Sha256};
+
+/// The hash of a state's encoding. Every collection in a state is encoded in order, so equal states
+/// have equal hashes.
+pub(crate) fn hash_of_encoding(state: &impl Serialize) -> [u8; 32] {
+    match codec::encode_state(state) {
+        Ok(bytes) => Sha256::digest(bytes).into(),
+        // Such a state cannot be saved either, and that failure is reported.
+        Err(too_large) => Sha256::digest(too_large.to_string()).into(),
+    }
+}
 
 /// The size of the buffer in front of the hash. Fields are small, and a call for each would cost
 /// more than the hashing. A whole attack fits into the buffer.
@@ -96,17 +100,7 @@ macro_rules! wrapped {
         }
     )*};
 }
-wrapped!(
-    BlockId,
-    ChapterNumber,
-    CommandId,
-    HostId,
-    Incarnation,
-    JoinTokenId,
-    LogIndex,
-    OriginSequence
-);
-wrapped!(CredentialId, Level);
+wrapped!(BlockId, HostId, LogIndex);
 
 impl Canonical for usize {
     fn put(&self, out: &mut CanonicalHasher) {
@@ -120,21 +114,9 @@ impl Canonical for bool {
     }
 }
 
-impl Canonical for () {
-    fn put(&self, _out: &mut CanonicalHasher) {}
-}
-
 impl<const N: usize> Canonical for [u8; N] {
     fn put(&self, out: &mut CanonicalHasher) {
         out.update(self);
-    }
-}
-
-impl Canonical for SharedFile {
-    fn put(&self, out: &mut CanonicalHasher) {
-        let Self { digest, size } = self;
-        digest.get().put(out);
-        size.put(out);
     }
 }
 
@@ -167,32 +149,6 @@ impl Canonical for IpAddr {
     }
 }
 
-impl Canonical for SocketAddr {
-    fn put(&self, out: &mut CanonicalHasher) {
-        self.ip().put(out);
-        self.port().put(out);
-    }
-}
-
-impl Canonical for HostRole {
-    fn put(&self, out: &mut CanonicalHasher) {
-        self.name().put(out);
-    }
-}
-
-impl Canonical for TestOutcome {
-    fn put(&self, out: &mut CanonicalHasher) {
-        self.name().put(out);
-    }
-}
-
-impl Canonical for IpNet {
-    fn put(&self, out: &mut CanonicalHasher) {
-        self.addr().put(out);
-        self.prefix_len().put(out);
-    }
-}
-
 impl Canonical for Text {
     fn put(&self, out: &mut CanonicalHasher) {
         self.as_bytes().len().put(out);
@@ -205,18 +161,6 @@ impl Canonical for str {
     fn put(&self, out: &mut CanonicalHasher) {
         self.len().put(out);
         out.update(self.as_bytes());
-    }
-}
-
-impl Canonical for Actor {
-    fn put(&self, out: &mut CanonicalHasher) {
-        match self {
-            Self::System => 0_u8.put(out),
-            Self::Administrator(name) => {
-                1_u8.put(out);
-                name.put(out);
-            }
-        }
     }
 }
 
@@ -257,51 +201,9 @@ impl Canonical for Scope {
     }
 }
 
-impl Canonical for PortRange {
-    fn put(&self, out: &mut CanonicalHasher) {
-        let Self { first, last } = self;
-        first.put(out);
-        last.put(out);
-    }
-}
-
-impl Canonical for BlockScope {
-    fn put(&self, out: &mut CanonicalHasher) {
-        self.name().put(out);
-    }
-}
-
 impl Canonical for Country {
     fn put(&self, out: &mut CanonicalHasher) {
         <[u8; 2]>::from(*self).put(out);
-    }
-}
-
-impl Canonical for GeoProtection {
-    fn put(&self, out: &mut CanonicalHasher) {
-        let Self {
-            is_on,
-            policy,
-            countries,
-        } = self;
-        is_on.put(out);
-        policy.name().put(out);
-        countries.put(out);
-    }
-}
-
-impl Canonical for EnforcementMode {
-    fn put(&self, out: &mut CanonicalHasher) {
-        match self {
-            Self::Block => 0_u8.put(out),
-            Self::Watch => 1_u8.put(out),
-        }
-    }
-}
-
-impl Canonical for RuleMode {
-    fn put(&self, out: &mut CanonicalHasher) {
-        self.name().put(out);
     }
 }
 
@@ -321,30 +223,6 @@ impl<T: Canonical> Canonical for Vec<T> {
     fn put(&self, out: &mut CanonicalHasher) {
         self.len().put(out);
         self.iter().for_each(|value| value.put(out));
-    }
-}
-
-impl<T: Canonical> Canonical for VecDeque<T> {
-    fn put(&self, out: &mut CanonicalHasher) {
-        self.len().put(out);
-        self.iter().for_each(|value| value.put(out));
-    }
-}
-
-impl<T: Canonical> Canonical for BTreeSet<T> {
-    fn put(&self, out: &mut CanonicalHasher) {
-        self.len().put(out);
-        self.iter().for_each(|value| value.put(out));
-    }
-}
-
-impl<K: Canonical, V: Canonical> Canonical for BTreeMap<K, V> {
-    fn put(&self, out: &mut CanonicalHasher) {
-        self.len().put(out);
-        for (key, value) in self {
-            key.put(out);
-            value.put(out);
-        }
     }
 }
 

@@ -9,8 +9,6 @@ use ipnet::IpNet;
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use crate::digest::{Canonical, CanonicalHasher};
-
 /// The data of a list entry.
 pub(crate) trait Listed {
     /// When the entry expires; `None` if it stays until an administrator removes it.
@@ -156,18 +154,6 @@ impl<T: Listed> NetworkList<T> {
             IpNet::V4(_) => &mut self.v4_lengths,
             IpNet::V6(_) => &mut self.v6_lengths,
         }
-    }
-}
-
-impl<T: Canonical> Canonical for NetworkList<T> {
-    fn put(&self, out: &mut CanonicalHasher) {
-        let Self {
-            entries,
-            ends: _,
-            v4_lengths: _,
-            v6_lengths: _,
-        } = self;
-        entries.put(out);
     }
 }
 

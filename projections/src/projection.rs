@@ -14,7 +14,7 @@ use sha2::{Digest, Sha256};
 use thiserror::Error;
 
 use crate::decide::Model;
-use crate::digest::CanonicalHasher;
+use crate::digest::hash_of_encoding;
 use crate::read::ReadModels;
 pub use crate::read::{Part, PartName};
 
@@ -63,7 +63,7 @@ impl Projection for Model {
     }
 
     fn state_hash(&self) -> [u8; 32] {
-        CanonicalHasher::of(|out| self.digest_into(out))
+        hash_of_encoding(self)
     }
 
     fn encode(&self) -> Result<Vec<u8>, StateError> {
@@ -88,7 +88,7 @@ impl Projection for ReadModels {
     }
 
     fn state_hash(&self) -> [u8; 32] {
-        CanonicalHasher::of(|out| self.digest_into(out))
+        hash_of_encoding(&(self, self.attacks_hash()))
     }
 
     fn parts(&self) -> Vec<Part> {

@@ -40,7 +40,7 @@ impl ReadModels {
         self.compute.forget_contacts(&self.accounts, forgotten);
     }
 
-    fn attacks_hash(&self) -> [u8; 32] {
+    pub(crate) fn attacks_hash(&self) -> [u8; 32] {
         CanonicalHasher::of(|out| self.attacks.put(out))
     }
 }

@@ -16,7 +16,6 @@ use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use super::command::HOUSEKEEPING;
-use crate::digest::{Canonical, CanonicalHasher};
 
 /// How long a command's id is remembered. A request that is repeated after more than a day counts
 /// as a new one.
@@ -172,36 +171,5 @@ impl Dedupe {
             self.order.pop_front();
             self.by_id.0.remove(&id);
         }
-    }
-}
-
-impl Canonical for Acknowledged {
-    fn put(&self, out: &mut CanonicalHasher) {
-        let Self {
-            sequence,
-            index,
-            gaps,
-        } = self;
-        sequence.put(out);
-        index.put(out);
-        gaps.put(out);
-    }
-}
-
-impl Canonical for Dedupe {
-    fn put(&self, out: &mut CanonicalHasher) {
-        let Self {
-            by_id,
-            order,
-            origins,
-        } = self;
-        by_id
-            .0
-            .iter()
-            .map(|(id, index)| (*id, *index))
-            .collect::<BTreeMap<_, _>>()
-            .put(out);
-        order.put(out);
-        origins.put(out);
     }
 }

@@ -6,7 +6,6 @@
 
 use std::collections::BTreeMap;
 
-use log_format::codec;
 use log_format::envelope::Envelope;
 use log_format::event::{AccountEvent, Event, HttpRequest, Kind, Text};
 use log_format::ids::LogIndex;
@@ -14,7 +13,6 @@ use serde::{Deserialize, Serialize};
 
 use super::{Caller, Refused};
 use crate::action::main_target;
-use crate::digest::{Canonical, CanonicalHasher};
 use crate::subjects::{EventSubject, subjects};
 
 /// The maximum number of resources whose last change is kept. A read from before the evicted
@@ -126,11 +124,5 @@ impl Edits {
             return Err(Refused::conflict("version_conflict", advice.to_owned()));
         }
         Ok(())
-    }
-}
-
-impl Canonical for Edits {
-    fn put(&self, out: &mut CanonicalHasher) {
-        codec::encode_state(self).ok().put(out);
     }
 }

@@ -29,7 +29,6 @@ use super::protection::precedence::{self, AddressRules, CountryAccess};
 use super::protection::settings::Settings;
 use super::{Accounts, Compute, KnownSources, Licensing, LogTime, Mail, Sessions, Times};
 use crate::address::{NeverBlocked, canonical, special_meaning};
-use crate::digest::{Canonical, CanonicalHasher};
 use crate::erasure::Erasure;
 
 /// The state against which commands are decided. Every host keeps one of the committed log; the
@@ -109,7 +108,7 @@ pub struct Overflows {
 
 impl Model {
     /// The version of the state and of the code that folds it. Raise it when either changes.
-    pub(crate) const STATE_VERSION: u32 = 49;
+    pub(crate) const STATE_VERSION: u32 = 50;
 
     /// Folds one committed entry. Entries come in log order, each once.
     pub fn evolve(&mut self, index: LogIndex, envelope: &Envelope) {
@@ -516,53 +515,5 @@ impl Model {
             blocks_evicted: self.addresses.blocks.evicted(),
             sources_evicted: self.auth_failures.evicted(),
         }
-    }
-
-    /// Feeds the state's canonical bytes to the hasher.
-    pub(crate) fn digest_into(&self, out: &mut CanonicalHasher) {
-        let Self {
-            addresses,
-            auth_failures,
-            settings,
-            hosts,
-            join_tokens,
-            authorities,
-            chapters,
-            dedupe,
-            edits,
-            feeds,
-            license,
-            endpoints,
-            known_sources,
-            sessions,
-            accounts,
-            mail,
-            compute,
-            log_time,
-            level,
-            applied,
-            last_accepted_at,
-        } = self;
-        addresses.put(out);
-        auth_failures.put(out);
-        settings.put(out);
-        hosts.put(out);
-        join_tokens.put(out);
-        authorities.put(out);
-        chapters.put(out);
-        dedupe.put(out);
-        edits.put(out);
-        feeds.put(out);
-        license.put(out);
-        endpoints.put(out);
-        known_sources.put(out);
-        sessions.put(out);
-        accounts.put(out);
-        mail.put(out);
-        compute.put(out);
-        log_time.put(out);
-        level.put(out);
-        applied.put(out);
-        last_accepted_at.put(out);
     }
 }

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use log_format::codec;
 use log_format::envelope::Envelope;
 use log_format::event::{
     AccountEvent, ComputeEvent, Event, HostEvent, Kind, MailEvent, TaskKind, TaskStarted,
@@ -12,7 +11,6 @@ use serde::{Deserialize, Serialize};
 
 use crate::alert_kinds::AlertKind;
 use crate::decide::Compute;
-use crate::digest::{Canonical, CanonicalHasher};
 
 /// The maximum number of entries whose cause is kept: some years of monthly drains of 1,000
 /// servers.
@@ -193,10 +191,4 @@ fn trigger_of_task(started: &TaskStarted, compute: &Compute) -> Option<Source> {
         TaskKind::Delete => Source::Removal(server.profile.customer.clone()),
         _ => return None,
     })
-}
-
-impl Canonical for Causes {
-    fn put(&self, out: &mut CanonicalHasher) {
-        codec::encode_state(self).ok().put(out);
-    }
 }

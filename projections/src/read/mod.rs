@@ -80,7 +80,8 @@ use crate::decide::{
     Accounts, Compute, Endpoints, Feeds, KnownSources, Licensing, LogTime, Mail, Model, Sessions,
     Times,
 };
-use crate::digest::{Canonical, CanonicalHasher};
+use crate::digest::hash_of_encoding;
+use crate::projection::Projection;
 
 /// The read models of the log.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
@@ -127,7 +128,7 @@ pub struct ReadModels {
 
 impl ReadModels {
     /// The version of fold and state: raise it when either changes.
-    pub(crate) const STATE_VERSION: u32 = 47;
+    pub(crate) const STATE_VERSION: u32 = 48;
 
     /// Folds one committed entry. Entries come in log order, each once.
     pub fn evolve(&mut self, index: LogIndex, envelope: &Envelope) {
@@ -406,56 +407,6 @@ impl ReadModels {
         self.denylist
             .rebuild_order(self.applied, self.last_accepted_at);
     }
-
-    /// Feeds the state's canonical bytes to the hasher.
-    pub(crate) fn digest_into(&self, out: &mut CanonicalHasher) {
-        let Self {
-            denylist,
-            attacks,
-            notes,
-            hosts,
-            settings,
-            history,
-            attack_context,
-            join_tokens,
-            feeds,
-            license,
-            endpoints,
-            known_sources,
-            sessions,
-            accounts,
-            mail,
-            compute,
-            causes,
-            log_time,
-            level,
-            summary,
-            applied,
-            last_accepted_at,
-        } = self;
-        denylist.put(out);
-        attacks.put(out);
-        notes.put(out);
-        hosts.put(out);
-        settings.put(out);
-        history.put(out);
-        attack_context.put(out);
-        join_tokens.put(out);
-        feeds.put(out);
-        license.put(out);
-        endpoints.put(out);
-        known_sources.put(out);
-        sessions.put(out);
-        accounts.put(out);
-        mail.put(out);
-        compute.put(out);
-        causes.put(out);
-        log_time.put(out);
-        level.put(out);
-        summary.put(out);
-        applied.put(out);
-        last_accepted_at.put(out);
-    }
 }
 
 /// The attacker's User-Agent, from the attack event in the same entry as a block. The block does
@@ -486,8 +437,5 @@ pub fn attacker_user_agent<'a>(envelope: &'a Envelope, blocked: &IpNet) -> Optio
 
 /// The fingerprint of both projections: equal on all hosts at equal index.
 pub fn state_hash(model: &Model, views: &ReadModels) -> [u8; 32] {
-    CanonicalHasher::of(|out| {
-        model.digest_into(out);
-        views.digest_into(out);
-    })
+    hash_of_encoding(&[model.state_hash(), views.state_hash()])
 }

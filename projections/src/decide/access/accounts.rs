@@ -3,7 +3,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
-use log_format::codec;
 use log_format::event::{
     AccountEvent, ApiTokenCreated, ApiTokenId, Factor, PasswordLink, Person, Profile, Role, Sealed,
     TokenRestrictions, TokenUse, TotpEnrolled, UserCreated, UserStatus,
@@ -15,7 +14,6 @@ use serde::{Deserialize, Serialize};
 use super::api_tokens::MAX_API_TOKENS;
 use super::roles::{ADMINISTRATOR, BUILT_IN_ROLES, SYSTEM};
 use super::values::unicode_forms;
-use crate::digest::{Canonical, CanonicalHasher};
 
 /// After this many wrong codes in a row, only a recovery code is accepted.
 const MAX_WRONG_CODES: u8 = 8;
@@ -438,12 +436,5 @@ impl Accounts {
         {
             token.last_used = Some(used);
         }
-    }
-}
-
-/// Every collection here is ordered, so the saved bytes are canonical.
-impl Canonical for Accounts {
-    fn put(&self, out: &mut CanonicalHasher) {
-        codec::encode_state(self).ok().put(out);
     }
 }

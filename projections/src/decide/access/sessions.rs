@@ -13,7 +13,6 @@ use serde::{Deserialize, Serialize};
 
 use crate::decide::cluster::hosts::require_own_report;
 use crate::decide::{Model, Rejection};
-use crate::digest::{Canonical, CanonicalHasher};
 
 /// The maximum number of open sessions of one host, those of the provider and of all customers
 /// together.
@@ -203,38 +202,4 @@ pub(in crate::decide) fn end_sessions(
     } else {
         vec![ended.into()]
     })
-}
-
-impl Canonical for Session {
-    fn put(&self, out: &mut CanonicalHasher) {
-        let Self {
-            began:
-                SignedIn {
-                    session: _,
-                    host,
-                    address,
-                    at,
-                    by,
-                },
-            user,
-            is_open,
-            used_at,
-            changed,
-        } = self;
-        host.put(out);
-        address.put(out);
-        at.put(out);
-        by.put(out);
-        user.map(UserId::get).put(out);
-        is_open.put(out);
-        used_at.put(out);
-        changed.put(out);
-    }
-}
-
-impl Canonical for Sessions {
-    fn put(&self, out: &mut CanonicalHasher) {
-        let Self { by_id } = self;
-        by_id.put(out);
-    }
 }

@@ -10,7 +10,6 @@ use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
 use crate::decide::{Model, Rejection};
-use crate::digest::{Canonical, CanonicalHasher};
 
 /// The maximum number of CAs trusted at one time, including the first one. A rotation needs two,
 /// and a third key would sign nothing.
@@ -201,14 +200,6 @@ impl<'a> DerElement<'a> {
             content: whole.get(header_length..)?,
             rest,
         })
-    }
-}
-
-impl Canonical for Authorities {
-    fn put(&self, out: &mut CanonicalHasher) {
-        let Self { trusted, retired } = self;
-        trusted.put(out);
-        retired.put(out);
     }
 }
 

@@ -20,7 +20,6 @@ use serde::{Deserialize, Serialize};
 
 pub use super::states::States;
 use crate::decide::{CommandBody, Model, Rejection};
-use crate::digest::{Canonical, CanonicalHasher};
 
 /// The maximum number of chapters in the model. That is about ten megabytes, or three months at one
 /// chapter every two minutes. A dropped chapter accepts no more witnesses, and its attack data is
@@ -355,40 +354,4 @@ pub(in crate::decide) fn roll_up(
         return Ok(Vec::new());
     }
     Ok(vec![AttackRolledUp { chapter, counts }.into()])
-}
-
-impl Canonical for Chapter {
-    fn put(&self, out: &mut CanonicalHasher) {
-        let Self {
-            last,
-            cut_at,
-            seal,
-            witnesses,
-            is_rolled_up,
-        } = self;
-        last.put(out);
-        cut_at.put(out);
-        seal.put(out);
-        witnesses.put(out);
-        is_rolled_up.put(out);
-    }
-}
-
-impl Canonical for Chapters {
-    fn put(&self, out: &mut CanonicalHasher) {
-        let Self {
-            by_number,
-            last_cut,
-            last_sealed,
-            erased_upto,
-            open_since,
-            states,
-        } = self;
-        by_number.put(out);
-        last_cut.put(out);
-        last_sealed.put(out);
-        erased_upto.put(out);
-        open_since.put(out);
-        states.put(out);
-    }
 }

@@ -15,7 +15,6 @@ use serde::{Deserialize, Serialize};
 
 use crate::address::{canonical, special_meaning};
 use crate::decide::{Model, RefusalText, Rejection, Times};
-use crate::digest::{Canonical, CanonicalHasher};
 
 /// The maximum number of hosts, including removed ones, whose ids are never reused. A hosting
 /// cluster has tens of hosts.
@@ -841,61 +840,5 @@ pub(in crate::decide) fn check_leadership_transfer(
         None => Err(Rejection::UnknownHost { host: to }),
         Some(HostState::Removed) => Err(Rejection::HostRemoved { host: to }),
         Some(HostState::Active | HostState::Inactive { .. }) => Ok(Vec::new()),
-    }
-}
-
-impl Canonical for HostState {
-    fn put(&self, out: &mut CanonicalHasher) {
-        match self {
-            Self::Active => 0_u8.put(out),
-            Self::Inactive { last_heard } => {
-                1_u8.put(out);
-                last_heard.put(out);
-            }
-            Self::Removed => 2_u8.put(out),
-        }
-    }
-}
-
-impl Canonical for Exclusion {
-    fn put(&self, out: &mut CanonicalHasher) {
-        let Self { since, by, note } = self;
-        since.put(out);
-        by.put(out);
-        note.put(out);
-    }
-}
-
-impl Canonical for Host {
-    fn put(&self, out: &mut CanonicalHasher) {
-        let Self {
-            name,
-            addresses,
-            peer,
-            role,
-            state,
-            key,
-            incarnation,
-            switch,
-            switched_at,
-            exclusion,
-        } = self;
-        name.put(out);
-        addresses.put(out);
-        peer.put(out);
-        role.put(out);
-        state.put(out);
-        key.put(out);
-        incarnation.put(out);
-        switch.put(out);
-        switched_at.put(out);
-        exclusion.put(out);
-    }
-}
-
-impl Canonical for Hosts {
-    fn put(&self, out: &mut CanonicalHasher) {
-        let Self { by_id, owners: _ } = self;
-        by_id.put(out);
     }
 }

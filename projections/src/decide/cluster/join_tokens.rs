@@ -21,7 +21,6 @@ use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use crate::decide::{CLOCK_TOLERANCE, Model, Rejection, Times};
-use crate::digest::{Canonical, CanonicalHasher};
 
 /// The maximum and default lifetime of a token: long enough to type it on another machine.
 pub const MAX_JOIN_TOKEN_SECONDS: u64 = 900;
@@ -219,42 +218,5 @@ pub(in crate::decide) fn revoke(
         Some(JoinTokenState::Used { host }) => Err(Rejection::JoinTokenUsed { token, host }),
         Some(JoinTokenState::Revoked) => Ok(Vec::new()),
         Some(JoinTokenState::Open) => Ok(vec![revoked.into()]),
-    }
-}
-
-impl Canonical for JoinTokenState {
-    fn put(&self, out: &mut CanonicalHasher) {
-        match self {
-            Self::Open => 0_u8.put(out),
-            Self::Used { host } => {
-                1_u8.put(out);
-                host.put(out);
-            }
-            Self::Revoked => 2_u8.put(out),
-        }
-    }
-}
-
-impl Canonical for JoinToken {
-    fn put(&self, out: &mut CanonicalHasher) {
-        let Self {
-            verifier,
-            role,
-            expires,
-            void_at,
-            state,
-        } = self;
-        verifier.put(out);
-        role.put(out);
-        expires.put(out);
-        void_at.put(out);
-        state.put(out);
-    }
-}
-
-impl Canonical for JoinTokens {
-    fn put(&self, out: &mut CanonicalHasher) {
-        let Self { by_id } = self;
-        by_id.put(out);
     }
 }

@@ -21,7 +21,6 @@ use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use crate::decide::Rejection;
-use crate::digest::{Canonical, CanonicalHasher};
 use crate::license::{LicenseFile, LicenseRefused};
 
 /// How long before its expiry a licence is reported, which leaves time to order another one.
@@ -210,39 +209,5 @@ impl Licensing {
             }),
             Some(_) | None => Ok((file, terms)),
         }
-    }
-}
-
-impl Canonical for Licensing {
-    fn put(&self, out: &mut CanonicalHasher) {
-        self.0.put(out);
-    }
-}
-
-impl Canonical for License {
-    fn put(&self, out: &mut CanonicalHasher) {
-        let Self {
-            terms,
-            applied_at,
-            by,
-        } = self;
-        let LicenseTerms {
-            key,
-            authority,
-            customer,
-            host_limit,
-            issued_at,
-            not_before,
-            expires_at,
-        } = terms;
-        key.as_str().put(out);
-        authority.put(out);
-        customer.as_str().put(out);
-        host_limit.put(out);
-        issued_at.put(out);
-        not_before.put(out);
-        expires_at.put(out);
-        applied_at.put(out);
-        by.put(out);
     }
 }

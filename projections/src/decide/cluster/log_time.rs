@@ -11,7 +11,6 @@ use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use crate::decide::{CommandBody, Expiry};
-use crate::digest::{Canonical, CanonicalHasher};
 
 /// How far the log may be ahead of a clock before one of them counts as wrong.
 pub const CLOCK_TOLERANCE: Duration = Duration::from_secs(120);
@@ -117,12 +116,5 @@ fn end_time_mut(event: &mut Event) -> Option<&mut Timestamp> {
             })
         }
         _ => None,
-    }
-}
-
-impl Canonical for LogTime {
-    fn put(&self, out: &mut CanonicalHasher) {
-        let Self { ahead } = self;
-        ahead.map(|Times { log, clock }| (log, clock)).put(out);
     }
 }

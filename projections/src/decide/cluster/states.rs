@@ -6,8 +6,6 @@ use log_format::event::StateSaved;
 use log_format::ids::{ChapterNumber, HostId};
 use serde::{Deserialize, Serialize};
 
-use crate::digest::{Canonical, CanonicalHasher};
-
 /// The maximum number of chapters whose hashes are kept. A host that is further behind saves a
 /// later state.
 const MAX_STATES: usize = 8;
@@ -88,12 +86,6 @@ impl States {
         let (chapter, hosts) = self.0.iter().rfind(|(_, hosts)| hosts.len() > 1)?;
         let &(form, hash) = hosts.get(&host)?;
         (self.agreed_hash(*chapter, form, 1) != Some(hash)).then_some(*chapter)
-    }
-}
-
-impl Canonical for States {
-    fn put(&self, out: &mut CanonicalHasher) {
-        self.0.put(out);
     }
 }
 

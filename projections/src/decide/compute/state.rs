@@ -31,7 +31,6 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::IpAddr;
 use std::time::Duration;
 
-use log_format::codec;
 use log_format::event::{
     AllowedAddress, BackupExclusion, CallRecordsSet, Condition, CustomerDescribed,
     CustomerTollFraudSet, Dataset, Defaults, Destination, FailoverPolicy, Feature, Filtered,
@@ -57,7 +56,6 @@ use self::sites::Sites;
 use self::task::{Run, Task};
 use self::usage::UsageBook;
 use crate::decide::Calendar;
-use crate::digest::{Canonical, CanonicalHasher};
 
 /// A host that has, or had, an engine service.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -730,11 +728,5 @@ impl Compute {
         ];
         uses.into_iter()
             .find_map(|(what, is_used)| is_used.then_some(what))
-    }
-}
-
-impl Canonical for Compute {
-    fn put(&self, out: &mut CanonicalHasher) {
-        codec::encode_state(self).ok().put(out);
     }
 }

@@ -4,7 +4,6 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::IpAddr;
 use std::time::Duration;
 
-use log_format::codec;
 use log_format::event::{
     Abuse, AccountEvent, Addressees, ApiTokenId, Event, MailChoice, MailEvent, MailServer,
     Notifications, SettingChange, SettingsEvent, Topic,
@@ -18,7 +17,6 @@ use super::calendar::{Calendar, Day};
 use super::outbox::{Channel, Outbox};
 use super::rate_limits::{CustomerMails, account_of};
 use crate::decide::{Accounts, ApiToken, User, normalise_email};
-use crate::digest::{Canonical, CanonicalHasher};
 
 /// The rate limits for mails about attacks: a number of mails and its time window.
 const RATE_LIMITS: [(usize, Duration); 2] = [
@@ -393,12 +391,5 @@ impl Mail {
             | Topic::CustomerAlerts { .. }
             | Topic::Incident { .. } => {}
         }
-    }
-}
-
-/// Every collection here is ordered, so the saved bytes are canonical.
-impl Canonical for Mail {
-    fn put(&self, out: &mut CanonicalHasher) {
-        codec::encode_state(self).ok().put(out);
     }
 }

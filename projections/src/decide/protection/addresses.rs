@@ -19,7 +19,6 @@ use super::pairs::{AttackedPairs, Closed, Pair};
 use super::seen::Seen;
 use super::settings::MAX_BLOCK_THRESHOLD;
 use crate::block_table::{Block, BlockTable};
-use crate::digest::{Canonical, CanonicalHasher};
 use crate::networks::{Listed, NetworkList};
 
 /// The maximum number of entries of the denylist. Most are single addresses with repeated, proven
@@ -514,89 +513,5 @@ pub(crate) fn victim_of(reason: &BlockReason) -> Seen<IpAddr> {
     match reason {
         BlockReason::Attack { victim, .. } if !victim.is_unspecified() => Seen::One(*victim),
         BlockReason::Attack { .. } | BlockReason::Manual { .. } => Seen::Nobody,
-    }
-}
-
-impl Canonical for DeniedBy {
-    fn put(&self, out: &mut CanonicalHasher) {
-        match self {
-            Self::Threshold => 0_u8.put(out),
-            Self::Person => 1_u8.put(out),
-        }
-    }
-}
-
-impl Canonical for Denial {
-    fn put(&self, out: &mut CanonicalHasher) {
-        let Self { by, since, until } = self;
-        by.put(out);
-        since.put(out);
-        until.put(out);
-    }
-}
-
-impl Canonical for Allowance {
-    fn put(&self, out: &mut CanonicalHasher) {
-        let Self { until } = self;
-        until.put(out);
-    }
-}
-
-impl Canonical for BlockDetail {
-    fn put(&self, out: &mut CanonicalHasher) {
-        let Self {
-            length,
-            block_count,
-            is_dynamic,
-        } = self;
-        u64::try_from(length.as_nanos())
-            .unwrap_or(u64::MAX)
-            .put(out);
-        block_count.put(out);
-        u8::from(*is_dynamic).put(out);
-    }
-}
-
-impl Canonical for History {
-    fn put(&self, out: &mut CanonicalHasher) {
-        let Self {
-            blocks,
-            victims,
-            hosts,
-        } = self;
-        blocks.put(out);
-        victims.put(out);
-        hosts.put(out);
-    }
-}
-
-impl Canonical for Histories {
-    fn put(&self, out: &mut CanonicalHasher) {
-        let Self { blocks, ages: _ } = self;
-        blocks.put(out);
-    }
-}
-
-impl Canonical for Addresses {
-    fn put(&self, out: &mut CanonicalHasher) {
-        let Self {
-            blocks,
-            denied,
-            automatic: _,
-            allowed,
-            pairs,
-            histories,
-            released,
-            port_blocks,
-            system_blocks,
-        } = self;
-        blocks.put(out);
-        denied.put(out);
-        allowed.put(out);
-        pairs.put(out);
-        histories.put(out);
-        released.put(out);
-        port_blocks.put(out);
-        system_blocks.put(out);
     }
 }

@@ -15,7 +15,6 @@ use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use super::seen::Seen;
-use crate::digest::{Canonical, CanonicalHasher};
 
 /// How long a failed authentication counts.
 pub const AUTH_FAILURE_WINDOW: Duration = Duration::from_secs(60);
@@ -266,47 +265,6 @@ const fn second_of(at: Timestamp) -> u64 {
 /// up to a second shorter.
 const fn is_in_window(second: u64, now: u64) -> bool {
     now < second.saturating_add(WINDOW_SECONDS)
-}
-
-impl Canonical for Tally {
-    fn put(&self, out: &mut CanonicalHasher) {
-        let Self {
-            proven,
-            unproven,
-            witness,
-        } = self;
-        proven.put(out);
-        unproven.put(out);
-        witness.put(out);
-    }
-}
-
-impl Canonical for Bucket {
-    fn put(&self, out: &mut CanonicalHasher) {
-        let Self { second, tally } = self;
-        second.put(out);
-        tally.put(out);
-    }
-}
-
-impl Canonical for Window {
-    fn put(&self, out: &mut CanonicalHasher) {
-        let Self { buckets } = self;
-        buckets.put(out);
-    }
-}
-
-impl Canonical for AuthFailures {
-    fn put(&self, out: &mut CanonicalHasher) {
-        let Self {
-            sources,
-            weak_ages: _,
-            proven_ages: _,
-            evicted,
-        } = self;
-        sources.put(out);
-        evicted.put(out);
-    }
 }
 
 #[cfg(test)]

@@ -15,7 +15,6 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use super::lists::shortest_prefix_if_too_wide;
 use crate::address::{canonical, canonical_network};
 use crate::decide::Rejection;
-use crate::digest::{Canonical, CanonicalHasher};
 use crate::networks::{Listed, NetworkList};
 
 /// The maximum number of named systems. They take a few megabytes on every host, and no cluster
@@ -210,32 +209,6 @@ impl Serialize for Endpoints {
 impl<'de> Deserialize<'de> for Endpoints {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         NetworkList::deserialize(deserializer).map(|list| Self(Arc::new(list)))
-    }
-}
-
-impl Canonical for Endpoint {
-    fn put(&self, out: &mut CanonicalHasher) {
-        let Self {
-            name,
-            customer_label,
-            by,
-            since,
-            log_index,
-            customer: _,
-            customer_since,
-        } = self;
-        customer_since.put(out);
-        name.put(out);
-        customer_label.put(out);
-        by.put(out);
-        since.put(out);
-        log_index.put(out);
-    }
-}
-
-impl Canonical for Endpoints {
-    fn put(&self, out: &mut CanonicalHasher) {
-        self.0.put(out);
     }
 }
 

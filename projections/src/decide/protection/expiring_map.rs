@@ -7,8 +7,6 @@ use std::time::Duration;
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use crate::digest::{Canonical, CanonicalHasher};
-
 /// How long and how many entries are kept.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Bound {
@@ -73,13 +71,6 @@ impl<K: Ord + Copy, V> ExpiringMap<K, V> {
             self.ages.remove(&(at, key));
             self.entries.remove(&key);
         }
-    }
-}
-
-impl<K: Ord + Canonical, V: Canonical> Canonical for ExpiringMap<K, V> {
-    fn put(&self, out: &mut CanonicalHasher) {
-        let Self { entries, ages: _ } = self;
-        entries.put(out);
     }
 }
 

@@ -12,7 +12,6 @@ use serde::{Deserialize, Serialize};
 
 use super::settings::check_range;
 use crate::decide::{Rejection, SITE_FEED_SCHEME};
-use crate::digest::{Canonical, CanonicalHasher};
 use crate::feeds::provider;
 use crate::url::{UrlError, WebUrl};
 
@@ -358,52 +357,6 @@ fn check_subscription(
         MIN_FEED_SECONDS,
         MAX_FEED_SECONDS,
     )
-}
-
-impl Canonical for FeedFile {
-    fn put(&self, out: &mut CanonicalHasher) {
-        let Self {
-            file,
-            entries,
-            left_out,
-            at,
-        } = self;
-        file.put(out);
-        entries.put(out);
-        left_out.put(out);
-        at.put(out);
-    }
-}
-
-impl Canonical for Feed {
-    fn put(&self, out: &mut CanonicalHasher) {
-        let Self {
-            url,
-            sealed_url,
-            lasts,
-            mode,
-            by,
-            asked_at,
-            file,
-            failure,
-        } = self;
-        url.put(out);
-        if let Some(sealed) = sealed_url {
-            sealed.key.get().put(out);
-        }
-        lasts.as_secs().put(out);
-        mode.put(out);
-        by.put(out);
-        asked_at.put(out);
-        file.put(out);
-        failure.put(out);
-    }
-}
-
-impl Canonical for Feeds {
-    fn put(&self, out: &mut CanonicalHasher) {
-        self.0.put(out);
-    }
 }
 
 #[cfg(test)]

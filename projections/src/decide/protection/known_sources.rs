@@ -21,7 +21,6 @@ use serde::{Deserialize, Serialize};
 
 use crate::address::canonical;
 use crate::decide::Rejection;
-use crate::digest::{Canonical, CanonicalHasher};
 
 /// The maximum number of pairs with accounts or a trunk, some ten megabytes. The oldest report is
 /// evicted first.
@@ -488,61 +487,6 @@ impl<T> Reports<T> {
         reports
             .filter(move |(_, report)| now < report.at.after(lasts))
             .map(|(pair, report)| (*pair, report))
-    }
-}
-
-impl Canonical for Phones {
-    fn put(&self, out: &mut CanonicalHasher) {
-        let Self {
-            accounts,
-            shared_port,
-            is_trunk,
-        } = self;
-        accounts.put(out);
-        shared_port.put(out);
-        is_trunk.put(out);
-    }
-}
-
-impl<T: Canonical> Canonical for Report<T> {
-    fn put(&self, out: &mut CanonicalHasher) {
-        let Self { index, at, what } = self;
-        index.put(out);
-        at.put(out);
-        what.put(out);
-    }
-}
-
-impl Canonical for KnownSourceRemoval {
-    fn put(&self, out: &mut CanonicalHasher) {
-        let Self {
-            source,
-            at,
-            until,
-            by,
-        } = self;
-        source.put(out);
-        at.put(out);
-        until.put(out);
-        by.put(out);
-    }
-}
-
-impl Canonical for KnownSources {
-    fn put(&self, out: &mut CanonicalHasher) {
-        let Self {
-            phones,
-            partners,
-            spared,
-            spared_count: _,
-            removals,
-            revision,
-        } = self;
-        phones.by_pair.put(out);
-        partners.by_pair.put(out);
-        spared.by_pair.put(out);
-        removals.put(out);
-        revision.put(out);
     }
 }
 

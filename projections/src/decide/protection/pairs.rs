@@ -9,7 +9,6 @@ use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use crate::decide::{Compute, Server};
-use crate::digest::{Canonical, CanonicalHasher};
 
 /// The maximum number of pairs for one attacking address. The pair that ends first is evicted.
 const MAX_VICTIMS: usize = 64;
@@ -105,12 +104,6 @@ impl AttackedPairs {
 
     pub(crate) fn release(&mut self, source: IpAddr) {
         self.0.remove(&source);
-    }
-}
-
-impl Canonical for AttackedPairs {
-    fn put(&self, out: &mut CanonicalHasher) {
-        log_format::codec::encode_state(self).ok().put(out);
     }
 }
 

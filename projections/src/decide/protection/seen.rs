@@ -2,8 +2,6 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::digest::{Canonical, CanonicalHasher};
-
 /// Whether there was no value, one, or several.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub(crate) enum Seen<T> {
@@ -19,19 +17,6 @@ impl<T: Copy + Eq> Seen<T> {
             (Self::Nobody, seen) | (seen, Self::Nobody) => seen,
             (Self::One(one), Self::One(two)) if one == two => self,
             (Self::One(_) | Self::Several, Self::One(_) | Self::Several) => Self::Several,
-        }
-    }
-}
-
-impl<T: Canonical> Canonical for Seen<T> {
-    fn put(&self, out: &mut CanonicalHasher) {
-        match self {
-            Self::Nobody => 0_u8.put(out),
-            Self::One(one) => {
-                1_u8.put(out);
-                one.put(out);
-            }
-            Self::Several => 2_u8.put(out),
         }
     }
 }

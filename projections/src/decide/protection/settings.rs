@@ -15,7 +15,6 @@ use serde::{Deserialize, Serialize};
 
 use super::feeds::MAX_FEEDS;
 use crate::decide::{Refused, Rejection};
-use crate::digest::{Canonical, CanonicalHasher};
 use crate::url::WebUrl;
 
 /// The maximum number of ranges of SIP ports: a firewall rule lists each of them.
@@ -516,62 +515,6 @@ pub(in crate::decide) fn check_range(
 
 fn is_blank(text: &Text) -> bool {
     text.as_bytes().iter().all(u8::is_ascii_whitespace)
-}
-
-impl Canonical for Settings {
-    fn put(&self, out: &mut CanonicalHasher) {
-        let Self {
-            version,
-            sip_ports,
-            bad_registrations_per_minute,
-            block_seconds,
-            block_threshold,
-            blocked_user_agents,
-            mode,
-            rule_modes,
-            block_scope,
-            geo,
-            geo_trial,
-            feed_quorum,
-            geo_database,
-            webhook,
-            sealed_webhook,
-        } = self;
-        version.put(out);
-        sip_ports.put(out);
-        bad_registrations_per_minute.put(out);
-        block_seconds.put(out);
-        block_threshold.put(out);
-        blocked_user_agents.put(out);
-        mode.put(out);
-        rule_modes.put(out);
-        block_scope.put(out);
-        geo.put(out);
-        geo_trial.put(out);
-        webhook.put(out);
-        feed_quorum.put(out);
-        geo_database.put(out);
-        if let Some(sealed) = sealed_webhook {
-            sealed.key.get().put(out);
-        }
-    }
-}
-
-impl Canonical for GeoDatabaseChosen {
-    fn put(&self, out: &mut CanonicalHasher) {
-        let Self { file, built_at, by } = self;
-        file.put(out);
-        built_at.put(out);
-        by.put(out);
-    }
-}
-
-impl Canonical for GeoTrial {
-    fn put(&self, out: &mut CanonicalHasher) {
-        let Self { before, until } = self;
-        before.put(out);
-        until.put(out);
-    }
 }
 
 #[cfg(test)]

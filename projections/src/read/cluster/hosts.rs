@@ -14,7 +14,6 @@ use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use crate::decide::{Exclusion, HostState};
-use crate::digest::{Canonical, CanonicalHasher};
 
 /// The maximum number of telephone systems of one host with test results; the oldest result is
 /// dropped first.
@@ -229,59 +228,6 @@ impl HostRow {
         {
             self.tests.remove(&oldest);
         }
-    }
-}
-
-impl Canonical for SystemTest {
-    fn put(&self, out: &mut CanonicalHasher) {
-        let Self {
-            tester,
-            outcome,
-            detail,
-            at,
-            passed,
-        } = self;
-        tester.put(out);
-        outcome.put(out);
-        detail.put(out);
-        at.put(out);
-        passed.put(out);
-    }
-}
-
-impl Canonical for HostRow {
-    fn put(&self, out: &mut CanonicalHasher) {
-        let Self {
-            host,
-            name,
-            addresses,
-            peer,
-            role,
-            token,
-            state,
-            since,
-            log_index,
-            tests,
-            exclusion,
-        } = self;
-        host.put(out);
-        name.put(out);
-        addresses.put(out);
-        peer.put(out);
-        role.put(out);
-        token.put(out);
-        state.put(out);
-        since.put(out);
-        log_index.put(out);
-        tests.put(out);
-        exclusion.put(out);
-    }
-}
-
-impl Canonical for HostsView {
-    fn put(&self, out: &mut CanonicalHasher) {
-        let Self { rows } = self;
-        rows.put(out);
     }
 }
 

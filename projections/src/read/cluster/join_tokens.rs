@@ -6,7 +6,6 @@ use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use crate::decide::{JoinToken, JoinTokenState, JoinTokens, Times};
-use crate::digest::{Canonical, CanonicalHasher};
 
 /// Folds the events of join tokens; bounded by [`crate::decide::MAX_JOIN_TOKENS`].
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
@@ -47,12 +46,5 @@ impl JoinTokensView {
     /// Records that a host has joined with a token.
     pub(in crate::read) fn mark_used(&mut self, token: JoinTokenId, host: HostId) {
         self.tokens.consume(token, host);
-    }
-}
-
-impl Canonical for JoinTokensView {
-    fn put(&self, out: &mut CanonicalHasher) {
-        let Self { tokens } = self;
-        tokens.put(out);
     }
 }

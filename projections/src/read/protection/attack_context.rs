@@ -7,8 +7,6 @@ use log_format::event::{HostVersionsReported, Text};
 use log_format::ids::{HostId, LogIndex};
 use serde::{Deserialize, Serialize};
 
-use crate::digest::{Canonical, CanonicalHasher};
-
 /// The maximum number of changes that are kept of one value. Far fewer occur in three months.
 const MAX_CHANGES: usize = 64;
 
@@ -90,13 +88,6 @@ impl AttackContext {
 
     pub(in crate::read) fn set_geo_protection(&mut self, index: LogIndex, is_on: bool) {
         self.geo_protection.set(index, is_on);
-    }
-}
-
-/// Every collection here is ordered, so the saved bytes are canonical.
-impl Canonical for AttackContext {
-    fn put(&self, out: &mut CanonicalHasher) {
-        log_format::codec::encode_state(self).ok().put(out);
     }
 }
 

@@ -18,7 +18,6 @@ use super::search::{BlockSearch, page_of};
 use crate::block_table::{Block, BlockTable, network_of};
 use crate::decide::DeniedBy;
 use crate::decide::precedence::AddressRules;
-use crate::digest::{Canonical, CanonicalHasher};
 use crate::networks::{Listed, NetworkList};
 use crate::read::{Found, Page, TextFilter};
 
@@ -646,98 +645,5 @@ impl Detail {
             by,
             log_index: *log_index,
         }
-    }
-}
-
-impl Canonical for Reason {
-    fn put(&self, out: &mut CanonicalHasher) {
-        match self {
-            Self::Attack(reason) => {
-                let AttackReason {
-                    rule,
-                    attack,
-                    evidence,
-                    count,
-                    victim,
-                    user_agent,
-                    known_user_agent,
-                } = reason;
-                0_u8.put(out);
-                rule.put(out);
-                attack.put(out);
-                evidence.put(out);
-                count.put(out);
-                victim.put(out);
-                user_agent.put(out);
-                known_user_agent.put(out);
-            }
-            Self::Manual { note } => {
-                1_u8.put(out);
-                note.put(out);
-            }
-        }
-    }
-}
-
-impl Canonical for Detail {
-    fn put(&self, out: &mut CanonicalHasher) {
-        let Self {
-            since,
-            block_count,
-            reason,
-            by,
-            log_index,
-        } = self;
-        since.put(out);
-        block_count.put(out);
-        reason.put(out);
-        by.put(out);
-        log_index.put(out);
-    }
-}
-
-impl Canonical for Denied {
-    fn put(&self, out: &mut CanonicalHasher) {
-        let Self {
-            block,
-            by,
-            until,
-            detail,
-        } = self;
-        block.put(out);
-        by.put(out);
-        until.put(out);
-        detail.put(out);
-    }
-}
-
-impl Canonical for AllowedRow {
-    fn put(&self, out: &mut CanonicalHasher) {
-        let Self {
-            since,
-            until,
-            by,
-            note,
-            log_index,
-        } = self;
-        since.put(out);
-        until.put(out);
-        by.put(out);
-        note.put(out);
-        log_index.put(out);
-    }
-}
-
-impl Canonical for DenylistView {
-    fn put(&self, out: &mut CanonicalHasher) {
-        let Self {
-            blocks,
-            denied,
-            allowed,
-            order: _,
-        } = self;
-        blocks.put(out);
-        denied.put(out);
-        allowed.put(out);
     }
 }

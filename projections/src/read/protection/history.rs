@@ -10,7 +10,6 @@ use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use crate::decide::MAX_CHAPTERS;
-use crate::digest::{Canonical, CanonicalHasher};
 use crate::erasure::Erasure;
 
 /// The maximum number of counts: a hundred hosts and six kinds for a year. The oldest days are
@@ -92,22 +91,5 @@ impl AttackHistory {
         while self.counts.len() > MAX_ATTACK_COUNTS {
             self.counts.pop_first();
         }
-    }
-}
-
-impl Canonical for AttackHistory {
-    fn put(&self, out: &mut CanonicalHasher) {
-        let Self {
-            counts,
-            cuts,
-            erased,
-        } = self;
-        counts.len().put(out);
-        for ((day, host, attack), count) in counts {
-            (*day, *host).put(out);
-            (*attack, *count).put(out);
-        }
-        cuts.put(out);
-        erased.map(|Erasure { last, until }| (last, until)).put(out);
     }
 }

@@ -9,7 +9,6 @@ use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use super::attacks::ATTACKS_KEPT_FOR;
-use crate::digest::{Canonical, CanonicalHasher};
 
 /// The maximum number of notes, in some ten megabytes. Sensors aggregate them, so this lasts a
 /// large cluster for months. The oldest are dropped first, and counted.
@@ -85,54 +84,6 @@ impl NoteLog {
 
 fn is_kept(row: &NoteRow, now: Timestamp) -> bool {
     now < row.at.after(ATTACKS_KEPT_FOR)
-}
-
-impl Canonical for NoteRow {
-    fn put(&self, out: &mut CanonicalHasher) {
-        let Self {
-            id,
-            at,
-            observed_at,
-            host,
-            noted,
-        } = self;
-        let NoteObserved {
-            kind,
-            source,
-            source_port,
-            victim,
-            victim_port,
-            attack,
-            rule,
-            account,
-            user_agent,
-            count,
-            line,
-        } = noted;
-        id.put(out);
-        at.put(out);
-        observed_at.put(out);
-        host.put(out);
-        kind.name().put(out);
-        source.put(out);
-        source_port.put(out);
-        victim.put(out);
-        victim_port.put(out);
-        attack.put(out);
-        rule.put(out);
-        account.put(out);
-        user_agent.put(out);
-        count.put(out);
-        line.put(out);
-    }
-}
-
-impl Canonical for NoteLog {
-    fn put(&self, out: &mut CanonicalHasher) {
-        let Self { rows, dropped } = self;
-        rows.put(out);
-        dropped.put(out);
-    }
 }
 
 #[cfg(test)]

@@ -6,7 +6,6 @@ use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use crate::decide::Settings;
-use crate::digest::{Canonical, CanonicalHasher};
 
 /// The latest change of settings.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -87,30 +86,6 @@ impl SettingsView {
                 *is_chosen |= *by != Actor::System;
             }
         }
-    }
-}
-
-impl Canonical for LastChange {
-    fn put(&self, out: &mut CanonicalHasher) {
-        let Self { by, at, log_index } = self;
-        by.put(out);
-        at.put(out);
-        log_index.put(out);
-    }
-}
-
-impl Canonical for SettingsView {
-    fn put(&self, out: &mut CanonicalHasher) {
-        let Self {
-            current,
-            last_change,
-            watching,
-            is_chosen,
-        } = self;
-        current.put(out);
-        last_change.put(out);
-        watching.put(out);
-        is_chosen.put(out);
     }
 }
 

@@ -10,7 +10,6 @@ use serde::{Deserialize, Serialize};
 
 use super::attacks::{AttackFilter, AttackLog, Dimension, GroupValue};
 use super::denylist::{DenylistCounts, DenylistRow, DenylistView};
-use crate::digest::{Canonical, CanonicalHasher};
 
 pub const RECENT_MINUTES: usize = 60;
 /// Number of latest blocks that are kept: more than a page shows, since some may have ended.
@@ -194,14 +193,6 @@ impl SummaryView {
 
 const fn minute_of(at: Timestamp) -> u64 {
     at.nanos() / NANOS_PER_MINUTE
-}
-
-impl Canonical for SummaryView {
-    fn put(&self, out: &mut CanonicalHasher) {
-        let Self { minutes, latest } = self;
-        minutes.put(out);
-        latest.put(out);
-    }
 }
 
 #[cfg(test)]

@@ -8,7 +8,7 @@ use log_format::ids::{CommandId, HostId, Incarnation, JoinTokenId, Origin, Origi
 
 use super::*;
 use crate::decide::{Caller, Command, CommandBody, Decision, Model, decide};
-use crate::digest::CanonicalHasher;
+use crate::digest::hash_of_encoding;
 use crate::license::tests::{DAY, authority, sample_terms};
 
 #[test]
@@ -247,8 +247,7 @@ fn a_checkpoint_keeps_the_licence() {
     assert_eq!(restored.license.current(), cluster.model.license.current());
     let mut without = restored.clone();
     without.license = Licensing::default();
-    let hash = |model: &Model| CanonicalHasher::of(|out| model.digest_into(out));
-    assert_ne!(hash(&without), hash(&restored));
+    assert_ne!(hash_of_encoding(&without), hash_of_encoding(&restored));
 }
 
 fn day(number: u64) -> Timestamp {

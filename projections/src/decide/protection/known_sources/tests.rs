@@ -2,6 +2,7 @@ use log_format::event::{AttackKind, NoteObserved, RetentionCut, Text};
 use log_format::ids::ChapterNumber;
 
 use super::*;
+use crate::digest::hash_of_encoding;
 
 const HOUR: u64 = 3_600;
 const DAY: u64 = 24 * HOUR;
@@ -127,7 +128,7 @@ fn the_oldest_make_room_and_erasure_leaves_the_state_of_a_log_without_them() {
         by: Actor::System,
     };
     log.push((now, cut.into()));
-    let hash = |known_sources: KnownSources| CanonicalHasher::of(|out| known_sources.put(out));
+    let hash = |known_sources: KnownSources| hash_of_encoding(&known_sources);
     assert_eq!(hash(fold(&log)), hash(fold(&log[2..])));
 }
 
