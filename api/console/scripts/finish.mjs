@@ -91,14 +91,16 @@ function filesOf(key, found = new Set()) {
 const bytesOf = (files) => [...files].reduce((sum, file) => sum + sizes.get(file), 0);
 const entry = Object.keys(manifest).find((key) => manifest[key].name === 'frame');
 const frame = new Set(['index.html', 'theme.js', ...filesOf(entry), ...filesOf(FIRST_PAGE)]);
+const wordsFile = (language, name) =>
+  Object.keys(manifest).find(
+    (key) => key.startsWith(`src/words/${language}/`) && key.endsWith(`/${name}.ts`),
+  );
 const textsOf = (...names) =>
   Math.max(
     ...LANGUAGES.map((language) =>
       bytesOf(
         new Set(
-          names.flatMap((name) =>
-            [...filesOf(`src/words/${language}/${name}.ts`)].filter((file) => !frame.has(file)),
-          ),
+          names.flatMap((name) => [...filesOf(wordsFile(language, name))].filter((file) => !frame.has(file))),
         ),
       ),
     ),

@@ -11,6 +11,13 @@ test('every language has the same files', () => {
   expect(filesOf('de')).toEqual(filesOf('en'));
 });
 
+test('no two files of a language have the same name', () => {
+  const names = Object.keys(FILES)
+    .filter((path) => path.startsWith('./en/'))
+    .map((path) => path.split('/').at(-1));
+  expect(names).toEqual([...new Set(names)]);
+});
+
 /** Members of the texts that a page reads, and the file that must come with it. */
 const PARTS = {
   attackLog: 'attack-log',
@@ -50,7 +57,7 @@ const PARTS = {
 };
 
 test('each page loads the texts that it reads', () => {
-  const sources = import.meta.glob<string>(['../pages/*/*.{svelte,ts}', '../routes.ts'], {
+  const sources = import.meta.glob<string>(['../pages/*/**/*.{svelte,ts}', '../routes.ts'], {
     query: '?raw',
     import: 'default',
     eager: true,
@@ -59,11 +66,12 @@ test('each page loads the texts that it reads', () => {
     sources['../routes.ts']?.match(/withWords\(\s*\[[^\]]*\],\s*\(\) =>\s*import\('[^']*'/g) ?? [];
   expect(routes.length).toBe(sources['../routes.ts']?.match(/withWords\(/g)?.length);
   const missing = Object.entries(sources).flatMap(([path, source]) => {
-    const folder = /pages\/([\w-]+)\//.exec(path)?.[1];
+    const folder = /pages\/(.+)\//.exec(path)?.[1];
     // The forms of a folder also have the texts that are fetched with them.
     const isForm = sources[`../pages/${folder}/Forms.svelte`]?.includes(`'./${path.split('/').at(-1)}'`);
     const opener = (isForm && sources[`../pages/${folder}/OpenForm.svelte`]) || '';
-    const loads = routes.filter((route) => route.includes(`./pages/${folder}/`)).join(' ') + opener;
+    const pageOfFolder = new RegExp(`'\\./pages/${folder}/[^/]+'`);
+    const loads = routes.filter((route) => pageOfFolder.test(route)).join(' ') + opener;
     const read = Object.entries(PARTS).filter(([member]) => new RegExp(`words\\.${member}\\b`).test(source));
     return folder === undefined || loads === ''
       ? []
