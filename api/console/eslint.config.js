@@ -44,12 +44,12 @@ export default defineConfig(
   {
     // Their sets, dates and parameters are local values or lists of listeners, on which no effect
     // may depend.
-    files: ['src/state/{blocklist,polled,route}.svelte.ts', 'src/pages/events/Moments.svelte'],
+    files: ['src/state/{blocklist,polled,route}.svelte.ts', 'src/pages/cluster/events/Moments.svelte'],
     rules: { 'svelte/prefer-svelte-reactivity': 'off' },
   },
   {
     // It removes a terminal's escape sequences, which consist of control characters.
-    files: ['src/pages/guest/output.ts'],
+    files: ['src/pages/servers/guest/output.ts'],
     rules: { 'no-control-regex': 'off' },
   },
 );

@@ -8,6 +8,13 @@ if (base === undefined) throw new Error('PALISADE_CONSOLE must hold the address 
 
 export default defineConfig({
   testDir: 'tests',
+  // All tests share one cluster. Those of protection need the attack while it is fresh, and those
+  // of access add the first user.
+  projects: [
+    { name: 'first', testDir: 'tests/protection' },
+    { name: 'others', testIgnore: ['**/tests/protection/*', '**/tests/access/*'] },
+    { name: 'last', testDir: 'tests/access' },
+  ],
   // A test that is filtered out here is not listed, and counts neither as passed nor as skipped.
   grepInvert: RUNS_ALL ? [] : [/@extra/],
   workers: 1,

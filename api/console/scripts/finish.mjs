@@ -8,10 +8,12 @@ import { brotliCompressSync, constants, gzipSync } from 'node:zlib';
 const FIRST_PAGE_BYTES = 80 * 1024;
 /** The budget for what any other page adds to the first. */
 const OTHER_PAGE_BYTES = 25 * 1024;
-/** The terminal brings xterm.js and the screen noVNC, which no other page loads. */
 const OWN_BUDGETS = {
-  'src/pages/guest/Terminal.svelte': 100 * 1024,
-  'src/pages/guest/Screen.svelte': 70 * 1024,
+  // It loads the texts of all lists.
+  'src/pages/protection/lists/Blocks.svelte': 26 * 1024,
+  // The terminal brings xterm.js and the screen noVNC, which no other page loads.
+  'src/pages/servers/guest/Terminal.svelte': 100 * 1024,
+  'src/pages/servers/guest/Screen.svelte': 70 * 1024,
 };
 const FIRST_PAGE = 'src/pages/overview/Overview.svelte';
 const LANGUAGES = ['en', 'de'];
@@ -21,11 +23,14 @@ const TEXTS = {
   archives: ['compute', 'archives'],
   attacks: ['attack-log'],
   backups: ['compute', 'jobs', 'backups'],
-  'customer-panels': ['servers'],
+  copies: ['compute'],
   endpoints: ['endpoints', 'service'],
   failover: ['compute', 'failover'],
   'hosting-setup': ['compute', 'jobs', 'backups', 'repositories', 'safety'],
   customers: ['access', 'compute', 'customers'],
+  mail: ['notifications'],
+  networks: ['compute', 'readiness', 'storage'],
+  panels: ['servers'],
   protection: ['compute', 'own-protection'],
   replication: ['compute', 'jobs'],
   routing: ['compute', 'routing'],

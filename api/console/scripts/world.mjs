@@ -1,5 +1,5 @@
-// Writes src/pages/dashboard/world.json, the map of the dashboard. It is committed: run this only
-// to change it. Its tools are no dependencies of the console; install them in another folder:
+// Writes src/pages/protection/dashboard/world.json, the map of the dashboard. It is committed: run
+// this only to change it. Its tools are no dependencies of the console; install them elsewhere:
 //
 //   npm install world-atlas@2.0.2 topojson-client@3.1.0 topojson-simplify@3.0.3 d3-geo@3.1.2 \
 //     i18n-iso-countries@7.14.0
@@ -140,7 +140,7 @@ for (const [code, place] of Object.entries(LACKING)) dots[code] = projection(pla
 const sorted = (table) => Object.fromEntries(Object.entries(table).sort(([a], [b]) => (a < b ? -1 : 1)));
 const credit = `Made with Natural Earth (public domain) and world-atlas. ${licence.replaceAll(/\s+/g, ' ').trim()}`;
 const world = { credit, width: WIDTH, height, lands: sorted(countryPaths), dots: sorted(dots) };
-const file = new URL('../src/pages/dashboard/world.json', import.meta.url);
+const file = new URL('../src/pages/protection/dashboard/world.json', import.meta.url);
 writeFileSync(file, `${JSON.stringify(world, null, 1)}\n`);
 console.log(
   `${new Set([...Object.keys(countryPaths), ...Object.keys(dots)]).size} countries, ${Object.keys(countryPaths).length} outlines`,

@@ -2,7 +2,7 @@ import type { Plugin } from 'vite';
 
 /**
  * The places where xterm.js makes inline styles, which the content security policy forbids, each
- * with a form that the policy allows. `src/pages/guest/xterm.ts` defines `adopted-style`.
+ * with a form that the policy allows. `src/pages/servers/guest/xterm.ts` defines `adopted-style`.
  */
 const REPLACEMENTS = [
   { from: '.createElement("style")', to: '.createElement("adopted-style")', times: 3 },

@@ -57,41 +57,41 @@ const PAGES: readonly NavPage[] = [
   {
     path: '/dashboard',
     name: words.dashboard.title,
-    load: () => import('./pages/Dashboard.svelte'),
+    load: () => import('./pages/protection/dashboard/Dashboard.svelte'),
     needs: 'sip.read',
   },
   {
     path: '/attacks',
     name: words.titles.attacks,
-    load: withWords(['attack-log'], () => import('./pages/attacks/Attacks.svelte')),
+    load: withWords(['attack-log'], () => import('./pages/protection/attacks/Attacks.svelte')),
     key: 'l',
     needs: 'sip.read',
   },
   {
     path: '/blocks',
     name: words.blocks.title,
-    load: withWords(['lists'], () => import('./pages/Blocks.svelte')),
+    load: withWords(['lists'], () => import('./pages/protection/lists/Blocks.svelte')),
     key: 'b',
     needs: 'sip.read',
   },
   {
     path: '/deny',
     name: words.titles.deny,
-    load: withWords(['lists'], () => import('./pages/lists/Denylist.svelte')),
+    load: withWords(['lists'], () => import('./pages/protection/lists/Denylist.svelte')),
     key: 'n',
     needs: 'sip.read',
   },
   {
     path: '/allow',
     name: words.titles.allow,
-    load: withWords(['lists'], () => import('./pages/lists/Allowlist.svelte')),
+    load: withWords(['lists'], () => import('./pages/protection/lists/Allowlist.svelte')),
     key: 'a',
     needs: 'sip.read',
   },
   {
     path: '/partners',
     name: words.titles.knownSources,
-    load: withWords(['known-sources'], () => import('./pages/known-sources/KnownSources.svelte')),
+    load: withWords(['known-sources'], () => import('./pages/protection/known-sources/KnownSources.svelte')),
     key: 'z',
     needs: 'sip.read',
   },
@@ -105,14 +105,17 @@ const PAGES: readonly NavPage[] = [
   {
     path: '/backups',
     name: words.titles.backups,
-    load: withWords(['compute', 'jobs', 'backups'], () => import('./pages/backups/Backups.svelte')),
+    load: withWords(['compute', 'jobs', 'backups'], () => import('./pages/copies/backups/Backups.svelte')),
     key: 'y',
     needs: 'vps.read',
   },
   {
     path: '/storage',
     name: words.titles.storage,
-    load: withWords(['compute', 'readiness', 'storage'], () => import('./pages/storage/Storage.svelte')),
+    load: withWords(
+      ['compute', 'readiness', 'storage'],
+      () => import('./pages/servers/storage/Storage.svelte'),
+    ),
     key: 'w',
     needs: 'host.read',
   },
@@ -126,84 +129,84 @@ const PAGES: readonly NavPage[] = [
   {
     path: '/replication',
     name: words.titles.replication,
-    load: withWords(['compute', 'jobs'], () => import('./pages/replication/Replication.svelte')),
+    load: withWords(['compute', 'jobs'], () => import('./pages/copies/replication/Replication.svelte')),
     key: 'j',
     needs: 'host.read',
   },
   {
     path: '/hosts',
     name: words.titles.hosts,
-    load: withWords(['hosts'], () => import('./pages/hosts/Hosts.svelte')),
+    load: withWords(['hosts'], () => import('./pages/cluster/hosts/Hosts.svelte')),
     key: 'h',
     needs: 'host.read',
   },
   {
     path: '/cluster',
     name: words.titles.health,
-    load: withWords(['health'], () => import('./pages/health/Health.svelte')),
+    load: withWords(['health'], () => import('./pages/cluster/health/Health.svelte')),
     key: 'c',
     needs: 'host.read',
   },
   {
     path: '/events',
     name: words.titles.events,
-    load: withWords(['events'], () => import('./pages/events/Events.svelte')),
+    load: withWords(['events'], () => import('./pages/cluster/events/Events.svelte')),
     key: 'e',
     needs: 'log.read',
   },
   {
     path: '/settings/firewall',
     name: words.titles.firewall,
-    load: withWords(['firewall'], () => import('./pages/firewall/Firewall.svelte')),
+    load: withWords(['firewall'], () => import('./pages/protection/firewall/Firewall.svelte')),
     key: 's',
     needs: 'sip.read',
   },
   {
     path: '/settings/endpoints',
     name: words.titles.endpoints,
-    load: withWords(['endpoints', 'service'], () => import('./pages/endpoints/Endpoints.svelte')),
+    load: withWords(['endpoints', 'service'], () => import('./pages/protection/endpoints/Endpoints.svelte')),
     key: 't',
     needs: 'sip.read',
   },
   {
     path: '/calls',
     name: words.titles.calls,
-    load: withWords(['calls'], () => import('./pages/calls/Calls.svelte')),
+    load: withWords(['calls'], () => import('./pages/servers/calls/Calls.svelte')),
     key: 'q',
     needs: 'calls.read',
   },
   {
     path: '/settings/calls',
     name: words.titles.callRetention,
-    load: withWords(['calls', 'compute'], () => import('./pages/calls/Retention.svelte')),
+    load: withWords(['calls', 'compute'], () => import('./pages/servers/calls/Retention.svelte')),
     key: 'g',
     needs: 'host.read',
   },
   {
     path: '/settings/feeds',
     name: words.titles.feeds,
-    load: withWords(['feeds'], () => import('./pages/feeds/Feeds.svelte')),
+    load: withWords(['feeds'], () => import('./pages/protection/feeds/Feeds.svelte')),
     key: 'f',
     needs: 'sip.read',
   },
   {
     path: '/settings/notifications',
     name: words.titles.notifications,
-    load: withWords(['notifications'], () => import('./pages/notifications/Notifications.svelte')),
+    load: withWords(['notifications'], () => import('./pages/mail/Notifications.svelte')),
     key: 'm',
     needs: 'sip.read',
   },
   {
     path: '/users',
     name: words.titles.users,
-    load: withWords(['access', 'users'], () => import('./pages/users/Users.svelte')),
+    load: withWords(['access', 'users'], () => import('./pages/access/users/Users.svelte')),
     key: 'u',
     needs: 'user.read',
   },
   {
     path: '/roles',
     name: words.titles.roles,
-    load: withWords(['access', 'roles'], () => import('./pages/roles/Roles.svelte')),
+    load: withWords(['access', 'roles'], () => import('./pages/access/roles/Roles.svelte')),
     key: 'r',
   },
   {
@@ -218,13 +221,13 @@ const PAGES: readonly NavPage[] = [
   {
     path: '/account/tokens',
     name: words.titles.tokens,
-    load: withWords(['access', 'tokens'], () => import('./pages/tokens/Tokens.svelte')),
+    load: withWords(['access', 'tokens'], () => import('./pages/access/tokens/Tokens.svelte')),
     key: 'k',
   },
   {
     path: '/settings/sessions',
     name: words.titles.sessions,
-    load: withWords(['sessions'], () => import('./pages/Sessions.svelte')),
+    load: withWords(['sessions'], () => import('./pages/access/sessions/Sessions.svelte')),
     key: 'i',
   },
   {
@@ -237,25 +240,31 @@ const PAGES: readonly NavPage[] = [
   {
     path: '/recovery',
     name: words.titles.failover,
-    load: withWords(['compute', 'safety'], () => import('./pages/safety/Failover.svelte')),
+    load: withWords(['compute', 'safety'], () => import('./pages/failover/safety/Failover.svelte')),
     needs: 'host.read',
   },
   {
     path: '/networks',
     name: words.titles.networks,
-    load: withWords(['compute', 'readiness', 'storage'], () => import('./pages/storage/Networks.svelte')),
+    load: withWords(['compute', 'readiness', 'storage'], () => import('./pages/networks/Networks.svelte')),
     needs: 'vps.read',
   },
   {
     path: '/certificates',
     name: words.titles.certificates,
-    load: withWords(['compute', 'certificates'], () => import('./pages/certificates/Certificates.svelte')),
+    load: withWords(
+      ['compute', 'certificates'],
+      () => import('./pages/networks/certificates/Certificates.svelte'),
+    ),
     needs: 'vps.read',
   },
   {
     path: '/images',
     name: words.titles.images,
-    load: withWords(['compute', 'readiness', 'storage'], () => import('./pages/storage/Images.svelte')),
+    load: withWords(
+      ['compute', 'readiness', 'storage'],
+      () => import('./pages/servers/storage/Images.svelte'),
+    ),
     needs: 'vps.read',
   },
   {
@@ -272,7 +281,7 @@ const PAGES: readonly NavPage[] = [
   {
     path: '/settings/license',
     name: words.titles.license,
-    load: withWords(['hosts'], () => import('./pages/hosts/LicensePage.svelte')),
+    load: withWords(['hosts'], () => import('./pages/cluster/hosts/LicensePage.svelte')),
     needs: 'host.read',
   },
 ];
@@ -280,7 +289,10 @@ const PAGES: readonly NavPage[] = [
 const PROTECTION: NavPage = {
   path: '/protection',
   name: words.titles.protection,
-  load: withWords(['compute', 'own-protection'], () => import('./pages/protection/Protection.svelte')),
+  load: withWords(
+    ['compute', 'own-protection'],
+    () => import('./pages/customers/protection/Protection.svelte'),
+  ),
   key: 'b',
 };
 
@@ -354,7 +366,7 @@ function entriesOfCustomer(): Entry[] {
 const OTHERS: readonly (Page & { path: RegExp })[] = [
   {
     path: /^\/ip\/[^/]+$/,
-    load: withWords(['ip', 'attack-log', 'known-sources'], () => import('./pages/ip/Ip.svelte')),
+    load: withWords(['ip', 'attack-log', 'known-sources'], () => import('./pages/protection/ip/Ip.svelte')),
     needs: 'sip.read',
   },
   {
@@ -377,30 +389,33 @@ const OTHERS: readonly (Page & { path: RegExp })[] = [
   },
   {
     path: /^\/hosts\/[^/]+$/,
-    load: withWords(['hosts'], () => import('./pages/hosts/Host.svelte')),
+    load: withWords(['hosts'], () => import('./pages/cluster/hosts/Host.svelte')),
     needs: 'host.read',
   },
   {
     path: /^\/setup$/,
-    load: withWords(['setup', 'firewall'], () => import('./pages/setup/Setup.svelte')),
+    load: withWords(['setup', 'firewall'], () => import('./pages/cluster/setup/Setup.svelte')),
     needs: 'settings.edit',
   },
   {
     path: /^\/users\/[^/]+$/,
-    load: withWords(['access', 'users', 'tokens'], () => import('./pages/users/User.svelte')),
+    load: withWords(['access', 'users', 'tokens'], () => import('./pages/access/users/User.svelte')),
     needs: 'user.read',
   },
   {
     path: /^\/account$/,
-    load: withWords(['access', 'profile'], () => import('./pages/profile/Profile.svelte')),
+    load: withWords(['access', 'profile'], () => import('./pages/access/profile/Profile.svelte')),
   },
 ];
 
 /** The pages that need no session. */
-export const signInPage = withWords(['access', 'sign-in'], () => import('./pages/sign-in/SignIn.svelte'));
+export const signInPage = withWords(
+  ['access', 'sign-in'],
+  () => import('./pages/access/sign-in/SignIn.svelte'),
+);
 export const setPasswordPage = withWords(
   ['access', 'sign-in'],
-  () => import('./pages/sign-in/SetPassword.svelte'),
+  () => import('./pages/access/sign-in/SetPassword.svelte'),
 );
 
 const isOpen = ({ needs }: Page): boolean => needs === undefined || may(needs);

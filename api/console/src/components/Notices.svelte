@@ -9,7 +9,7 @@
   import { route } from '../state/route.svelte';
   import { isProvider, may, mayInOwn, sessions } from '../state/session.svelte';
   import { silence } from '../state/silence.svelte';
-  import { lazyWithTexts } from '../pages/guest/lazy';
+  import { lazyWithTexts } from '../pages/servers/guest/lazy';
   import HostText from './HostText.svelte';
   import LicenseNotices from './LicenseNotices.svelte';
   import Notice from './Notice.svelte';
@@ -18,7 +18,10 @@
   const hasAlerts = $derived(/^\/(?:$|alerts$)/.test(route.path));
   const notices = $derived(hasAlerts ? [] : hostNotices(hosts.cluster?.hosts ?? []));
   const list = new Intl.ListFormat(words.locale);
-  const ownAddress = lazyWithTexts(() => import('../pages/protection/OwnAddress.svelte'), 'own-protection');
+  const ownAddress = lazyWithTexts(
+    () => import('../pages/customers/protection/OwnAddress.svelte'),
+    'own-protection',
+  );
   const isCustomer = $derived(!isProvider() && mayInOwn('sip.read'));
   $effect(() => {
     if (isCustomer) void ownAddress.load();

@@ -12,7 +12,7 @@
   import { route } from '../state/route.svelte';
   import { may } from '../state/session.svelte';
   import { silence } from '../state/silence.svelte';
-  import { Lazy } from '../pages/dashboard/lazy.svelte';
+  import { Lazy } from '../pages/protection/dashboard/lazy.svelte';
   import Account from './Account.svelte';
   import Logo from './Logo.svelte';
   import Notices from './Notices.svelte';

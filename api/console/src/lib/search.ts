@@ -1,7 +1,7 @@
 /** The customers, servers, users, phones and calls that a search finds. Pure. */
 
 import { words } from '../words';
-import { callsPage, scopeOf } from '../pages/calls/links';
+import { callsPage, scopeOf } from '../pages/servers/calls/links';
 import type { Server } from '../pages/compute/dto';
 import type { Endpoint, FailingAccount, Customer, Phone, PhoneList, User } from './dto';
 import { safeText } from './text';

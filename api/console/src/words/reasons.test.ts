@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
 import type { Explanation } from '../lib/dto';
 import { sampleAttack, sampleBlock } from '../lib/samples';
-import { ip } from './de/ip';
-import { users } from './de/users';
+import { ip } from './de/protection/ip';
+import { users } from './de/access/users';
 
 const FREE: Partial<Explanation> = {
   decision: 'free',

@@ -8,7 +8,7 @@
   import { clock } from '../../state/clock.svelte';
   import { route } from '../../state/route.svelte';
   import { may } from '../../state/session.svelte';
-  import { lazyWithTexts } from '../guest/lazy';
+  import { lazyWithTexts } from '../servers/guest/lazy';
   import { hasFates } from './affected';
   import Affected from './Affected.svelte';
   import Dismiss from './Dismiss.svelte';

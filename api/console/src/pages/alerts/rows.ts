@@ -4,12 +4,12 @@
  */
 
 import { words } from '../../words';
-import type { HeadlineAndAdvice } from '../../words/en/alerts';
+import type { HeadlineAndAdvice } from '../../words/en/alerts/alerts';
 import { isAddress } from '../../lib/address';
 import type { Affected, Alert } from '../../lib/dto';
 import { find } from '../../lib/find';
 import { escapeInvisible, safeText } from '../../lib/text';
-import { callsPage } from '../calls/links';
+import { callsPage } from '../servers/calls/links';
 import { jobPage } from '../compute/job-page';
 import { affectedBy, hasFates, tally } from './affected';
 

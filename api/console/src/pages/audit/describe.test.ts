@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import source from '../../../../../projections/src/action.rs?raw';
 import type { AuditRecord } from '../../lib/dto';
-import { audit as german } from '../../words/de/audit';
+import { audit as german } from '../../words/de/audit/audit';
 import { describeRecord } from './describe';
 
 test('German has words for every action that a host records', () => {

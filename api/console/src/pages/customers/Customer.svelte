@@ -16,8 +16,8 @@
   import type { Quotas } from '../compute/dto';
   import Remark from '../compute/Remark.svelte';
   import { mayAct } from '../compute/writes';
-  import { Lazy } from '../dashboard/lazy.svelte';
-  import { lazyWithTexts } from '../guest/lazy';
+  import { Lazy } from '../protection/dashboard/lazy.svelte';
+  import { lazyWithTexts } from '../servers/guest/lazy';
   import Actions from './Actions.svelte';
   import Month from './Month.svelte';
   import Summary from './Summary.svelte';
@@ -56,19 +56,19 @@
   );
   const mayEdit = $derived(mayAct('partition.edit') && isCustomer);
   const overview = lazyWithTexts(
-    () => import('../customer-panels/Overview.svelte'),
+    () => import('./panels/Overview.svelte'),
     ['alerts', 'own-protection', 'service', 'servers'],
   );
-  const protection = lazyWithTexts(() => import('../protection/Parts.svelte'), 'own-protection');
-  const calls = lazyWithTexts(() => import('../calls/Views.svelte'), 'calls');
-  const retention = lazyWithTexts(() => import('../calls/Retention.svelte'), 'calls');
-  const timeline = lazyWithTexts(() => import('../outages/Timeline.svelte'), ['events', 'outages']);
+  const protection = lazyWithTexts(() => import('./protection/Parts.svelte'), 'own-protection');
+  const calls = lazyWithTexts(() => import('../servers/calls/Views.svelte'), 'calls');
+  const retention = lazyWithTexts(() => import('../servers/calls/Retention.svelte'), 'calls');
+  const timeline = lazyWithTexts(() => import('../alerts/outages/Timeline.svelte'), ['events', 'outages']);
   $effect(() => void { overview, calls, protection, timeline, usage: retention }[part ?? 'usage'].load());
-  const names = lazyWithTexts(() => import('../certificates/GivenNames.svelte'), 'certificates');
+  const names = lazyWithTexts(() => import('../networks/certificates/GivenNames.svelte'), 'certificates');
   $effect(() => {
     if ((part ?? 'usage') === 'usage') void names.load();
   });
-  const tollFraud = lazyWithTexts(() => import('../calls/TollFraud.svelte'), 'calls');
+  const tollFraud = lazyWithTexts(() => import('../servers/calls/TollFraud.svelte'), 'calls');
   $effect(() => {
     if ((part ?? 'usage') === 'usage') void tollFraud.load();
   });

@@ -15,7 +15,7 @@
   import { Searched } from '../compute/searched.svelte';
   import { mayAct } from '../compute/writes';
   import Pagination, { pageIn } from '../compute/Pagination.svelte';
-  import { lazyWithTexts } from '../guest/lazy';
+  import { lazyWithTexts } from '../servers/guest/lazy';
   import Row from './Row.svelte';
 
   const PER = 25;
@@ -33,11 +33,8 @@
       isBusy: ({ items }) => items.some(({ state }) => state === 'removing'),
     },
   ).show(({ name }) => name);
-  const form = lazyWithTexts(
-    () => import('../customer-panels/NewCustomer.svelte'),
-    ['readiness', 'safety', 'servers'],
-  );
-  const removed = lazyWithTexts(() => import('../deleted/Deleted.svelte'), 'deleted');
+  const form = lazyWithTexts(() => import('./panels/NewCustomer.svelte'), ['readiness', 'safety', 'servers']);
+  const removed = lazyWithTexts(() => import('../servers/deleted/Deleted.svelte'), 'deleted');
   let adding = $state(false);
 
   $effect(() => {

@@ -9,7 +9,7 @@
   import LinesField from '../../components/LinesField.svelte';
   import type { Quotas } from '../compute/dto';
   import { announceDone } from '../compute/writes';
-  import { differences } from '../safety/settings';
+  import { differences } from '../failover/safety/settings';
 
   const { customer, onclose }: { customer: Quotas; onclose: () => void } = $props();
 

@@ -10,7 +10,7 @@
   import PageHeader from '../../components/PageHeader.svelte';
   import Loading from '../../components/Loading.svelte';
   import { openAlerts } from '../alerts/open';
-  import { lazyWithTexts } from '../guest/lazy';
+  import { lazyWithTexts } from '../servers/guest/lazy';
   import { answersOf, isTrouble, type Overview } from './answers';
   import AttackLine from './AttackLine.svelte';
   import Card from './Card.svelte';
@@ -38,7 +38,7 @@
   });
 
   const hasOutages = $derived(isNow && may('vps.read'));
-  const outages = lazyWithTexts(() => import('../outages/Outages.svelte'), 'outages');
+  const outages = lazyWithTexts(() => import('../alerts/outages/Outages.svelte'), 'outages');
   $effect(() => {
     if (hasOutages) void outages.load();
   });
@@ -56,7 +56,7 @@
   const urgent = $derived(answers.find(isTrouble));
   const maySetUp = $derived(isNow && may('settings.edit'));
   const isYoung = $derived(maySetUp && hosts.cluster !== null && (hosts.cluster.applied ?? 0) < YOUNG);
-  const invitation = lazyWithTexts(() => import('../setup/Invitation.svelte'), 'setup');
+  const invitation = lazyWithTexts(() => import('../cluster/setup/Invitation.svelte'), 'setup');
   $effect(() => {
     if (isYoung) void invitation.load();
   });

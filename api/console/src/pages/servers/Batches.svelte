@@ -11,7 +11,7 @@
   import { route } from '../../state/route.svelte';
   import type { Batch } from '../compute/dto';
   import Remark from '../compute/Remark.svelte';
-  import { lazyWithTexts } from '../guest/lazy';
+  import { lazyWithTexts } from './guest/lazy';
 
   const { hasList }: { hasList: boolean } = $props();
 

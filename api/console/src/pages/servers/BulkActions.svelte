@@ -7,7 +7,7 @@
   import ActionButton from '../../components/ActionButton.svelte';
   import SelectionBar from '../../components/SelectionBar.svelte';
   import type { Batch, Server, ServerName } from '../compute/dto';
-  import { lazyWithTexts } from '../guest/lazy';
+  import { lazyWithTexts } from './guest/lazy';
   import { forms } from './open-form.svelte';
   import { fitting } from './health';
   import type { ServerSelection } from './selection.svelte';

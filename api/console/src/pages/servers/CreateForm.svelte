@@ -19,9 +19,9 @@
   import Remark from '../compute/Remark.svelte';
   import { bytes, given, refuse } from '../compute/fields';
   import { announceTask } from '../compute/writes';
-  import { lazyWithTexts } from '../guest/lazy';
-  import Fields from '../safety/Fields.svelte';
-  import { AS_DEFAULTS, differences } from '../safety/settings';
+  import { lazyWithTexts } from './guest/lazy';
+  import Fields from '../failover/safety/Fields.svelte';
+  import { AS_DEFAULTS, differences } from '../failover/safety/settings';
   import { forms } from './open-form.svelte';
   import { readCpus } from './cpus';
   import ZoneField from './ZoneField.svelte';
@@ -71,7 +71,7 @@
   });
   let safety = $state({ ...AS_DEFAULTS });
   let customer = $state(customers.includes('system') ? 'system' : (customers[0] ?? ''));
-  const lazy = lazyWithTexts(() => import('../limits/NewLimits.svelte'), 'limits');
+  const lazy = lazyWithTexts(() => import('./limits/NewLimits.svelte'), 'limits');
   let limits = $state<{ request: () => object }>();
   let isUnfolded = $state(false);
   $effect(() => {

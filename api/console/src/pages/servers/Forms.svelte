@@ -1,6 +1,6 @@
 <!-- Shows the open form, and the accounts of a new telephone system. -->
 <script lang="ts">
-  import { lazyWithTexts } from '../guest/lazy';
+  import { lazyWithTexts } from './guest/lazy';
   import Accounts from './Accounts.svelte';
   import AddressForm from './AddressForm.svelte';
   import { forms } from './open-form.svelte';
@@ -13,9 +13,9 @@
   const create = lazyWithTexts(() => import('./CreateForm.svelte'), ['readiness', 'safety']);
   const move = lazyWithTexts(() => import('./MoveForm.svelte'), 'failover');
   const takeover = lazyWithTexts(() => import('../failover/TakeoverForm.svelte'), 'failover');
-  const importing = lazyWithTexts(() => import('../archives/ImportForm.svelte'), 'archives');
-  const exporting = lazyWithTexts(() => import('../archives/ExportForm.svelte'), 'archives');
-  const password = lazyWithTexts(() => import('../guest/PasswordForm.svelte'));
+  const importing = lazyWithTexts(() => import('./archives/ImportForm.svelte'), 'archives');
+  const exporting = lazyWithTexts(() => import('./archives/ExportForm.svelte'), 'archives');
+  const password = lazyWithTexts(() => import('./guest/PasswordForm.svelte'));
   const lazyForms: Record<string, { load: () => Promise<void> }> = {
     create,
     move,

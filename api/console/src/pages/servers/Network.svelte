@@ -9,8 +9,8 @@
   import { ownNetworks } from '../compute/own-networks';
   import Remark from '../compute/Remark.svelte';
   import { mayAct } from '../compute/writes';
-  import { Lazy } from '../dashboard/lazy.svelte';
-  import Forwards from '../routing/Forwards.svelte';
+  import { Lazy } from '../protection/dashboard/lazy.svelte';
+  import Forwards from '../networks/routing/Forwards.svelte';
   import { forms, removeAddress } from './open-form.svelte';
   import { addressesOf, MAX_ADDRESSES } from './nics';
   import { isHeld } from './servers';
@@ -21,7 +21,7 @@
   const computeTexts = words.compute;
   const networks = ownNetworks();
   $effect(() => networks.follow());
-  const inbound = new Lazy(() => import('../routing/Inbound.svelte'));
+  const inbound = new Lazy(() => import('../networks/routing/Inbound.svelte'));
   $effect(() => void inbound.load());
 
   const count = $derived(addressesOf(server).length);

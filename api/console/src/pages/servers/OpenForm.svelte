@@ -1,6 +1,6 @@
 <!-- Loads the forms when the first one is opened. -->
 <script lang="ts">
-  import { lazyWithTexts } from '../guest/lazy';
+  import { lazyWithTexts } from './guest/lazy';
   import { forms } from './open-form.svelte';
 
   const lazy = lazyWithTexts(() => import('./Forms.svelte'), ['guest', 'server-forms']);

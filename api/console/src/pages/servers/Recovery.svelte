@@ -11,10 +11,10 @@
   import Facts from '../../components/Facts.svelte';
   import Loading from '../../components/Loading.svelte';
   import Section from '../../components/Section.svelte';
-  import BackupList from '../compute/BackupList.svelte';
+  import BackupList from '../copies/BackupList.svelte';
   import type { Dataset, Point, Server } from '../compute/dto';
   import EmptyState from '../compute/EmptyState.svelte';
-  import Points from '../compute/Points.svelte';
+  import Points from '../copies/Points.svelte';
   import { mayAct } from '../compute/writes';
   import Age from './Age.svelte';
   import { testRestore, forms } from './open-form.svelte';

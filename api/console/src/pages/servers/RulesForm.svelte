@@ -9,7 +9,7 @@
   import type { Server } from '../compute/dto';
   import { whole } from '../compute/fields';
   import { announceDone } from '../compute/writes';
-  import { modesOf } from '../firewall/settings';
+  import { modesOf } from '../protection/firewall/settings';
 
   const { server, onclose }: { server: Server; onclose: () => void } = $props();
 

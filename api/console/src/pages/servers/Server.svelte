@@ -15,8 +15,8 @@
   import Reason from '../compute/Reason.svelte';
   import Remark from '../compute/Remark.svelte';
   import { mayAct } from '../compute/writes';
-  import { Lazy } from '../dashboard/lazy.svelte';
-  import { lazyWithTexts } from '../guest/lazy';
+  import { Lazy } from '../protection/dashboard/lazy.svelte';
+  import { lazyWithTexts } from './guest/lazy';
   import { failoverMark } from './health';
   import { cachedServer } from './cache';
   import OpenForm from './OpenForm.svelte';
@@ -65,23 +65,23 @@
       current: name === part,
     })),
   );
-  const overview = lazyWithTexts(() => import('../service/Overview.svelte'), ['alerts', 'service']);
-  const phones = lazyWithTexts(() => import('../service/Registrations.svelte'), 'service');
-  const settings = lazyWithTexts(() => import('../service/Settings.svelte'), 'service');
-  const calls = lazyWithTexts(() => import('../calls/Views.svelte'), 'calls');
-  const screen = lazyWithTexts(() => import('../guest/Screen.svelte'));
-  const terminal = lazyWithTexts(() => import('../guest/Terminal.svelte'));
-  const output = lazyWithTexts(() => import('../guest/Output.svelte'));
-  const snapshots = lazyWithTexts(() => import('../guest/Snapshots.svelte'));
+  const overview = lazyWithTexts(() => import('./service/Overview.svelte'), ['alerts', 'service']);
+  const phones = lazyWithTexts(() => import('./service/Registrations.svelte'), 'service');
+  const settings = lazyWithTexts(() => import('./service/Settings.svelte'), 'service');
+  const calls = lazyWithTexts(() => import('./calls/Views.svelte'), 'calls');
+  const screen = lazyWithTexts(() => import('./guest/Screen.svelte'));
+  const terminal = lazyWithTexts(() => import('./guest/Terminal.svelte'));
+  const output = lazyWithTexts(() => import('./guest/Output.svelte'));
+  const snapshots = lazyWithTexts(() => import('./guest/Snapshots.svelte'));
   const network = lazyWithTexts(() => import('./Network.svelte'), 'routing');
-  const unreachable = lazyWithTexts(() => import('../routing/Unreachable.svelte'), 'routing');
-  const limits = lazyWithTexts(() => import('../limits/Limits.svelte'), 'limits');
+  const unreachable = lazyWithTexts(() => import('../networks/routing/Unreachable.svelte'), 'routing');
+  const limits = lazyWithTexts(() => import('./limits/Limits.svelte'), 'limits');
   const recovery = new Lazy(() => import('./Recovery.svelte'));
-  const fate = lazyWithTexts(() => import('../safety/Fate.svelte'), 'safety');
-  const safety = lazyWithTexts(() => import('../safety/OfServer.svelte'), 'safety');
+  const fate = lazyWithTexts(() => import('../failover/safety/Fate.svelte'), 'safety');
+  const safety = lazyWithTexts(() => import('../failover/safety/OfServer.svelte'), 'safety');
   const attacks = new Lazy(() => import('./Attacks.svelte'));
-  const tasks = lazyWithTexts(() => import('../compute/Tasks.svelte'), 'tasks');
-  const timeline = lazyWithTexts(() => import('../outages/Timeline.svelte'), ['events', 'outages']);
+  const tasks = lazyWithTexts(() => import('../tasks/Tasks.svelte'), 'tasks');
+  const timeline = lazyWithTexts(() => import('../alerts/outages/Timeline.svelte'), ['events', 'outages']);
   const lazyForms: Record<string, { load: () => Promise<void> }> = {
     overview,
     phones,

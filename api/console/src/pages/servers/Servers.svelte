@@ -16,8 +16,8 @@
   import { Searched } from '../compute/searched.svelte';
   import Pagination, { pageIn } from '../compute/Pagination.svelte';
   import { mayAct } from '../compute/writes';
-  import { Lazy } from '../dashboard/lazy.svelte';
-  import { lazyWithTexts } from '../guest/lazy';
+  import { Lazy } from '../protection/dashboard/lazy.svelte';
+  import { lazyWithTexts } from './guest/lazy';
   import { forms } from './open-form.svelte';
   import Filters from './Filters.svelte';
   import { getPage } from './cache';
@@ -60,13 +60,13 @@
 
   const table = new Lazy(() => import('./Table.svelte'));
   $effect(() => void table.load());
-  const tasks = lazyWithTexts(() => import('../compute/Tasks.svelte'), 'tasks');
+  const tasks = lazyWithTexts(() => import('../tasks/Tasks.svelte'), 'tasks');
   const none = lazyWithTexts(() => import('./NoServers.svelte'), 'readiness');
   const batches = lazyWithTexts(() => import('./Batches.svelte'), 'batches');
   const stranded = new Lazy(() => import('./Stranded.svelte'));
-  const deleted = lazyWithTexts(() => import('../deleted/Deleted.svelte'), 'deleted');
+  const deleted = lazyWithTexts(() => import('./deleted/Deleted.svelte'), 'deleted');
   const rows = lazyWithTexts(() => import('../alerts/Rows.svelte'), 'alerts');
-  const outages = lazyWithTexts(() => import('../outages/Outages.svelte'), 'outages');
+  const outages = lazyWithTexts(() => import('../alerts/outages/Outages.svelte'), 'outages');
   $effect(() => {
     if (!isProvider() && !customer) void outages.load();
   });

@@ -8,7 +8,7 @@
   import SortHead from '../../components/SortHead.svelte';
   import type { Server, ServerList } from '../compute/dto';
   import { mayAct } from '../compute/writes';
-  import { lazyWithTexts } from '../guest/lazy';
+  import { lazyWithTexts } from './guest/lazy';
   import Row from './Row.svelte';
   import { ServerSelection } from './selection.svelte';
 

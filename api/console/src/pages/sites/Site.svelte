@@ -17,8 +17,8 @@
   import Reason from '../compute/Reason.svelte';
   import Remark from '../compute/Remark.svelte';
   import { mayAct } from '../compute/writes';
-  import { Lazy } from '../dashboard/lazy.svelte';
-  import { lazyWithTexts } from '../guest/lazy';
+  import { Lazy } from '../protection/dashboard/lazy.svelte';
+  import { lazyWithTexts } from '../servers/guest/lazy';
   import type { FormRequest } from './open-form';
   import Networks from './Networks.svelte';
   import Points from './Points.svelte';
@@ -49,8 +49,8 @@
     })),
   );
   const forms = new Lazy(() => import('./Forms.svelte'));
-  const jobs = new Lazy(() => import('../replication/Jobs.svelte'));
-  const tasks = lazyWithTexts(() => import('../compute/Tasks.svelte'), 'tasks');
+  const jobs = new Lazy(() => import('../copies/replication/Jobs.svelte'));
+  const tasks = lazyWithTexts(() => import('../tasks/Tasks.svelte'), 'tasks');
   let request = $state.raw<FormRequest | null>(null);
   let addsJob = $state(false);
   const openForm = (next: FormRequest | null) => (request = next);

@@ -6,7 +6,7 @@
   import PageHeader from '../../components/PageHeader.svelte';
   import ResetFilters from '../../components/ResetFilters.svelte';
   import Search from '../../components/Search.svelte';
-  import Tasks from '../compute/Tasks.svelte';
+  import Tasks from './Tasks.svelte';
 
   const texts = words.tasks;
   const states = Object.entries(texts.filters).map(([value, text]) => ({ value, text }));

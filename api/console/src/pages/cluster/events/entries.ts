@@ -1,0 +1,316 @@
+/** Entries of the log as the page shows them. Pure. */
+
+import { isAddress } from '../../../lib/address';
+import { forPage } from '../../../lib/host-sentence';
+import { safeText } from '../../../lib/text';
+import { words } from '../../../words';
+import type { components } from '$openapi';
+
+export type Entry = components['schemas']['Entry'];
+export type EntryEvent = Entry['events'][number];
+
+/** The kinds of events that a reader looks for together. */
+export const KINDS = {
+  attacks: [
+    'AttackObserved',
+    'StrikesCounted',
+    'NoteObserved',
+    'StandingSeen',
+    'PhonesSpared',
+    'AttackRolledUp',
+  ],
+  blocks: ['AddressBlocked', 'AddressReleased', 'PartitionUnblocked', 'UnblockEnded'],
+  lists: [
+    'AddressDenied',
+    'AddressAllowed',
+    'AddressDelisted',
+    'StandingRemoved',
+    'FeedSubscribed',
+    'FeedUnsubscribed',
+    'FeedRefreshed',
+    'FeedFailed',
+    'UrlSealed',
+    'PartitionListed',
+    'PartitionDelisted',
+  ],
+  settings: [
+    'SettingsChanged',
+    'GeoDatabaseChosen',
+    'HostSwitched',
+    'HostModeSet',
+    'EndpointNamed',
+    'EndpointUnnamed',
+    'PartitionCountriesSet',
+    'CallRecordsSet',
+    'CallHabitsLearned',
+    'PartitionTollsSet',
+    'DiallingLearned',
+    'HomeCountrySet',
+    'TollsAllowed',
+  ],
+  hosts: [
+    'HostEnrolled',
+    'HostActive',
+    'HostInactive',
+    'HostRemoved',
+    'HostKeyAnnounced',
+    'HostVersionsReported',
+    'HostRenumbered',
+    'HostReplaced',
+    'SpoolDropped',
+    'ProtectionTested',
+    'JoinTokenIssued',
+    'JoinTokenRevoked',
+    'AuthorityAdded',
+    'AuthorityRetired',
+    'ClusterForced',
+    'TailLossAccepted',
+    'LicenseApplied',
+    'LicenseRemoved',
+  ],
+  servers: [
+    'HostSurveyed',
+    'NetworkDefined',
+    'NetworkRemoved',
+    'VpsAdded',
+    'VpsChanged',
+    'VpsPowerSet',
+    'VpsObserved',
+    'VpsMoved',
+    'VpsRemoved',
+    'VpsKept',
+    'VpsUndeleted',
+    'VpsPurged',
+    'PartitionKept',
+    'PartitionUndeleted',
+    'PartitionPurged',
+    'JobStarted',
+    'JobStepDone',
+    'JobStepFailed',
+    'JobHandedOver',
+    'JobEnded',
+    'LeftoversNoted',
+    'LeftoverRemoved',
+    'PointKept',
+    'DatasetDefined',
+    'DatasetRemoved',
+    'ScheduleDefined',
+    'ScheduleRemoved',
+    'RunClaimed',
+    'LinkJudged',
+    'JobPlanned',
+    'BridgeObserved',
+    'FaultObserved',
+    'NetworkClassified',
+    'PointLost',
+    'PointMeasured',
+    'PointChecked',
+    'SlotsReset',
+    'VpsEntered',
+    'CallsRead',
+    'GuestSetupSealed',
+    'NetworkServicesSet',
+    'ImageDefined',
+    'ImageUnpacked',
+    'ImageRemoved',
+    'QuotasSet',
+    'CapacityMeasured',
+    'PoolJudged',
+    'OverbookingSet',
+    'LimitsImposed',
+    'JobCharged',
+    'VolumeMeasured',
+    'ServerRemembered',
+    'BillingZoneSet',
+    'NetworkPolicySet',
+    'NetworkReachSet',
+    'PublicAddressesFound',
+    'NetworkRoutingSet',
+    'ForwardSet',
+    'ReachabilityLost',
+    'HookLimitFound',
+    'EncryptionSet',
+    'EncryptionObserved',
+    'AcmeSet',
+    'CertificateNamesGiven',
+    'CertificateChanged',
+    'CertificateIssued',
+    'CertificateFailed',
+    'RenewalRescheduled',
+    'CertificateNoted',
+    'KeysExposed',
+    'CertificateRevoked',
+    'CertificateInstalled',
+    'AddressRouted',
+    'NetworkFenceSet',
+    'FenceKeySet',
+    'PathProbed',
+    'FenceStageSet',
+    'ServersAsked',
+    'VpsRanAlone',
+    'PacketsFiltered',
+    'SnapshotRemoved',
+    'SipAnswered',
+    'PhonesCounted',
+    'TestCallSet',
+    'TestCallMade',
+    'OutageEnded',
+    'RepositoryLocated',
+    'FailoverSet',
+    'LeaseTermsSet',
+    'LeasesWaived',
+    'JobDeadlineSet',
+    'DrainSet',
+    'RepositoryDefined',
+    'StateBackedUp',
+    'RepositoryRemovalSet',
+    'RepositoryCheckBegun',
+    'RepositoryExamined',
+    'StateRestored',
+    'RecordCarried',
+    'VpsAdopted',
+    'SiteDefined',
+    'SiteRemoved',
+    'SiteJudged',
+    'SitePointExpected',
+    'SitePointReceived',
+    'SiteAllowlistSet',
+    'WhereaboutsSet',
+    'SourceServerSet',
+    'PowerAtSiteSet',
+    'VpsImported',
+    'NetworkOffered',
+    'UsageRecorded',
+    'DefaultsSet',
+    'ChoicesFound',
+    'DefaultsFollowed',
+    'BatchOrdered',
+    'BatchAdvanced',
+    'BatchCancelled',
+    'UpdateDefined',
+  ],
+  // These come every few minutes, and would bury the other events of servers.
+  copies: ['RoundClaimed', 'RoutinesBegun', 'RoutinesAdvanced', 'SpentPointsRemoved'],
+  alerts: ['AlertsRaised', 'AlertsEnded', 'AlertSilenced', 'AlertDismissed'],
+  access: ['SignedIn', 'UserSignedIn', 'SignInsFailed', 'TotpFailed', 'SessionsEnded'],
+  mail: [
+    'MailServerSet',
+    'NotificationsSet',
+    'MailChosen',
+    'AlertMailsChosen',
+    'MailTested',
+    'MailTestRefused',
+    'WebhookTested',
+    'LoginMailOrdered',
+    'MessagesQueued',
+    'MessageClaimed',
+    'MessageSent',
+    'MessageFailed',
+    'MessageDeferred',
+    'MessagesRetried',
+  ],
+  log: [
+    'ChapterCut',
+    'ChapterSealed',
+    'SealWitnessed',
+    'StateSaved',
+    'RetentionCut',
+    'LevelRaised',
+    'LogRanAhead',
+  ],
+} as const satisfies Record<string, readonly string[]>;
+
+export type Group = keyof typeof KINDS;
+export const GROUPS = Object.keys(KINDS) as Group[];
+
+export function readGroup(text: string | null): Group | null {
+  return GROUPS.find((group) => group === text) ?? null;
+}
+
+/** The events of an entry that the filter is about. */
+export function matching(entry: Entry, group: Group | null): EntryEvent[] {
+  const kinds: readonly string[] | null = group === null ? null : KINDS[group];
+  return kinds === null ? entry.events : entry.events.filter(({ kind }) => kinds.includes(kind));
+}
+
+/** Whether it is meant as the name of a server, a customer, a host or a user. */
+export const isName = (text: string): boolean => /[a-z]/i.test(text) && !/^[\da-f]*:[\da-f:./]*$/i.test(text);
+
+/** Whether the API accepts the text as an address or network. Half-typed text is not accepted. */
+export function isSource(text: string): boolean {
+  const [address = '', length, ...rest] = text.split('/');
+  const max = address.includes(':') ? 128 : 32;
+  return (
+    rest.length === 0 &&
+    isAddress(address) &&
+    (length === undefined || (/^\d{1,3}$/.test(length) && Number(length) <= max))
+  );
+}
+
+export function field(event: EntryEvent, name: string): string | null {
+  const value = event.fields.find((candidate) => candidate.name === name)?.value;
+  return typeof value === 'string' ? value : null;
+}
+
+/** The attacker or network that an event is about, as its sentence writes it. */
+export function subject(event: EntryEvent): string | null {
+  const network = field(event, 'source') ?? field(event, 'network') ?? field(event, 'address');
+  return network?.replace(/^([\d.]+)\/32$|^([\da-f:]+)\/128$/, '$1$2') ?? null;
+}
+
+/**
+ * Describes an event in the reader's language if that has a sentence for it. `host` returns a
+ * host's name.
+ */
+export function describeEvent(event: EntryEvent, host: (id: string) => string): string {
+  const rule = (name: string) => (words.rules as Record<string, string>)[name] ?? name;
+  const fieldText = (name: string) =>
+    [event.fields.find((candidate) => candidate.name === name)?.value ?? ''].flat().join(', ');
+  if (event.fields.length === 0) return words.events.erased;
+  return (
+    words.events.sentences[event.kind]?.({ field: fieldText, host, rule }) ??
+    forPage(event.sentence, Date.parse(event.observed_at))
+  );
+}
+
+/**
+ * Splits the sentence at its subject, which is shown as a link. Without a subject, all of it is in
+ * `before`.
+ */
+export function splitAtSubject(
+  event: EntryEvent,
+  sentence = event.sentence,
+): { before: string; subject: string | null; after: string } {
+  const about = subject(event);
+  const at = about === null ? -1 : sentence.indexOf(about);
+  const end = at + (about?.length ?? 0);
+  // `203.0.113.0` is also the beginning of `203.0.113.0/24`.
+  if (at < 0 || /^[\w/]|^:\S/.test(sentence.slice(end)))
+    return { before: sentence, subject: null, after: '' };
+  return { before: sentence.slice(0, at), subject: about, after: sentence.slice(end) };
+}
+
+/** Escapes a sentence word by word, so that only overlong words are cut. */
+export const escapeWords = (sentence: string) =>
+  sentence
+    .split(/(?<=\s)/)
+    .map(safeText)
+    .join('');
+
+/** The administrator behind an entry; null if the system did it by itself. */
+export function author(entry: Entry): string | null {
+  const names = entry.events
+    .map((event) => field(event, 'by'))
+    .filter((name) => name !== null && name !== 'system');
+  return names[0] ?? null;
+}
+
+/** An entry for a ticket or a message. */
+export function asText(entry: Entry): string {
+  const host = entry.host.name === '' ? entry.host.id : entry.host.name;
+  const lines = entry.events.flatMap((event) => [
+    event.sentence,
+    ...event.fields.map(({ name, value }) => `  ${name}: ${[value].flat().join(', ')}`),
+  ]);
+  return [`${entry.index}  ${entry.at}  ${host}`, ...lines].join('\n');
+}

@@ -1,8 +1,0 @@
-<script lang="ts">
-  import { words } from '../../words';
-  import PageHeader from '../../components/PageHeader.svelte';
-  import License from './License.svelte';
-</script>
-
-<PageHeader title={words.titles.license} />
-<License />

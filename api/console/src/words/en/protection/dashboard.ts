@@ -1,0 +1,77 @@
+import type { Range } from '../../../lib/range';
+import { count, many } from '../counts';
+
+export const dashboard = {
+  title: 'Dashboard',
+  attacksLastHour: 'attacks, last hour',
+  attacksIn: {
+    '1h': 'attacks, last hour',
+    '24h': 'attacks, last 24 hours',
+    '7d': 'attacks, last 7 days',
+    '30d': 'attacks, last 30 days',
+    '90d': 'attacks, last 90 days',
+  } satisfies Record<Range, string>,
+  attacksBetween: 'attacks in this time',
+  blockedNow: 'addresses blocked now',
+  dynamic: (n: number) => `${count.format(n)} dynamic`,
+  soft: (n: number) => `${count.format(n)} soft`,
+  denied: (n: number) => `${count.format(n)} denied`,
+  provisional: (n: number) => `${count.format(n)} provisional`,
+  dynamicTitle: 'Dropped for a time, on every host',
+  softTitle: 'Dropped on the SIP ports for minutes: the sender could have been forged',
+  deniedTitle: 'Dropped until removed from the denylist',
+  provisionalTitle: 'Dropped by the host that saw it, not yet confirmed by the cluster',
+  pulse: 'Attacks per minute',
+  pulseSummary: (total: number, peak: number) =>
+    `Attacks per minute in the last hour: ${count.format(total)} in all, at most ${count.format(peak)} in one minute.`,
+  trend: 'Attacks over time',
+  trendSummary: (total: number, peak: number, step: string) =>
+    `Attacks over time: ${count.format(total)} in all, at most ${count.format(peak)} in ${step}.`,
+  barAt: (n: number, time: string) => `${many(n, 'attack', 'attacks')} from ${time}`,
+  peak: (n: number, step: string) => `at most ${count.format(n)} in ${step}`,
+  pulsePeak: (n: number) => `at most ${count.format(n)}`,
+  hourAgo: '60 min ago',
+  halfAgo: '30 min ago',
+  now: 'now',
+  byType: 'What they try',
+  byTypeSpan: 'last 24 hours',
+  endpoints: 'Attacks per telephone system',
+  endpointsAttacked: (n: number) => `${count.format(n)} attacked`,
+  noneInRange: 'No attacks in this time.',
+  countriesShow: 'Show countries by',
+  countriesBlocked: 'Blocked now',
+  countriesAttacks: 'Attacks',
+  mostBlocked: 'Most blocked countries',
+  attacksPerCountry: 'Attacks per country',
+  addressesIn: (n: number, place: string) => `${place}: ${many(n, 'blocked address', 'blocked addresses')}`,
+  attacksFrom: (n: number, place: string) => `${place}: ${many(n, 'attack', 'attacks')}`,
+  blockedMap:
+    'Map of blocked addresses. The list beside it has the same numbers; arrow keys go from country to country.',
+  attacksMap:
+    'Map of attacks. The list beside it has the same numbers; arrow keys go from country to country.',
+  inCountries: (n: number, countries: number) =>
+    `${count.format(n)} in ${many(countries, 'country', 'countries')}`,
+  unknownPlaces: (n: number) => `${count.format(n)} from unknown places`,
+  noBlockedCountries: 'No blocked address has a known country.',
+  heatLegend: 'Colours of the map',
+  mapBy: 'Map made with Natural Earth',
+  partFailed: (reason: string) => `This could not be loaded: ${reason}`,
+  lastPassed: 'Last passed',
+  allProtected: (n: number) => `${many(n, 'more passed its', 'more passed their')} last test`,
+
+  latestBlocks: 'Latest blocks',
+  latestAttacks: 'Latest attacks',
+  allBlocks: (n: number) => `All ${count.format(n)}`,
+  seenBy: (host: string) => `seen by ${host}`,
+  attacker: 'Attacker',
+  time: 'Time',
+  countriesBy: 'IP Geolocation by DB-IP',
+  noBlocks: 'No address is blocked now.',
+  noAttacks: 'No attacks seen yet.',
+  quietTitle: (hosts: number) => `Watching on ${many(hosts, 'host', 'hosts')}. Nothing yet.`,
+  quiet:
+    'The first attack will show here within a second, and its sender will be blocked on every host that does more than watch. To see it happen, play the attacker yourself, from another computer (bash):',
+  quietAfter:
+    'It looks like a well-known scanner. One packet proves nothing about its sender, so that computer is blocked on the SIP ports for a few minutes only.',
+  failed: 'The dashboard could not be loaded.',
+};
