@@ -81,7 +81,7 @@ pub(crate) struct SourceFacts {
     /// Many sources are rejected with this account.
     pub(crate) is_account_attacked: bool,
     /// The failed authentication came from a SIP port with the name of a trunk, and the victim
-    /// serves nobody else: the source may be one of our systems, and the victim its carrier.
+    /// serves no other source: this may be one of our systems, and the victim its carrier.
     pub(crate) may_be_own_system: bool,
     /// The failed authentication came from a SIP port, as those of a gateway do.
     pub(crate) is_from_sip_port: bool,

@@ -199,7 +199,7 @@ impl Engine {
             ..
         } = *segment;
         let key = (destination, source, source_port);
-        // A server can make a connection that it opened to somebody's service look like one that
+        // A server can make a connection that it opened to a remote service look like one that
         // the other side opened. But a service sends no ClientHello, and seldom has a client's
         // port. The port is the only sign on a connection that is older than the sensor.
         let is_client = || {

@@ -7,7 +7,7 @@
 //! ```
 //! The prober notes when it sent each number, a sink which numbers came; both print JSON lines,
 //! which [`report`] reads back. All clocks are the machine's one wall clock. The datagrams are
-//! OPTIONS requests of a neutral agent, as keep-alives are; nobody answers them. A registrar
+//! OPTIONS requests of a neutral agent, as keep-alives are; no sink answers them. A registrar
 //! recognises them too and can be the sink of its own host.
 
 pub mod prober;
